@@ -5,7 +5,7 @@ DESTDIR ?=
 export DESTDIR
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all test-long test-bare check bench soak install package docs clean
+.PHONY: help demo test test-all test-long test-bare check coverage bench soak install package docs clean
 
 help:
 	@echo 'make demo        see a telephone exchange survive its own crashes; KEEP=1 keeps it running'
@@ -14,6 +14,7 @@ help:
 	@echo 'make test-all    also clang, the sanitizers, aarch64, the models and the checks of the source'
 	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
 	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
+	@echo 'make coverage    the lines that no test runs; SUITES="entity table" and FOLDERS=src/entity limit it'
 	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all, in over an hour'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
@@ -40,6 +41,9 @@ test-long:
 
 test-bare:
 	@scripts/test-bare
+
+coverage:
+	@scripts/coverage $(FOLDERS) $(addprefix --suite=,$(SUITES))
 
 bench:
 	@scripts/setup.sh bench

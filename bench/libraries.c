@@ -183,10 +183,14 @@ static void process_stalls(void)
     client->echo(process_connect(), MOCK_HOLD);
 }
 
+/* Without ES_BLOCKING, the callers that are bound to its thread would wait until the run is over. */
 static void process_blocks(void)
 {
-    while (!is_over)
-        usleep(NEIGHBOUR_BLOCKS_MS * 1000);
+    while (!is_over) {
+        ES_BLOCKING {
+            usleep(NEIGHBOUR_BLOCKS_MS * 1000);
+        }
+    }
 }
 
 static es_pid pids[MANY];

@@ -28,7 +28,7 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
   test('bench/instructions', find_program('python3'),
     args: [files('accept-instructions'), '--check', '--program', instructions],
     suite: 'bench',
-    priority: 1, # long, and busy on one core: not as the last
+    priority: priority_long,
     env: ['MALLOC_PERTURB_=0'], # filling memory takes instructions, too
     timeout: 300)
 endif

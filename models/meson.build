@@ -5,6 +5,7 @@ models = {
   'changeover': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'direct': ['BUG=1', 'BUG=2', 'BUG=3'],
   'entity': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7', 'BUG=8', 'BUG=9', 'BUG=10'],
+  'file_hold': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'remote_link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'hand_over': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'inbox': ['BUG=1', 'BUG=2', 'BUG=3'],
@@ -21,8 +22,8 @@ models = {
 }
 model_check = find_program('check.sh')
 foreach name, bugs : models
-  test('models/' + name, model_check, args: [files(name + '.pml')], suite: 'models', timeout: 300)
+  test('models/' + name, model_check, args: [files(name + '.pml')], depends: no_build, suite: 'models', timeout: 300)
   foreach bug : bugs
-    test('models/' + name + '/' + bug, model_check, args: [files(name + '.pml'), bug], suite: 'models', timeout: 300)
+    test('models/' + name + '/' + bug, model_check, args: [files(name + '.pml'), bug], depends: no_build, suite: 'models', timeout: 300)
   endforeach
 endforeach

@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# Groups: build test test-all bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
+# Groups: build test test-all coverage bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
 set -u
@@ -44,6 +44,7 @@ test-all|lld|cmd ld.lld|optional|links the builds with sanitizers in half the ti
 test-all|libclang-rt|tsan|required|the run-time library of ThreadSanitizer
 test-all|cmake|cmd cmake|required|a consumer of the installed library is built with it
 test-all|clang-format|cmd clang-format|optional|checks the form of the code
+test-all|abigail-tools|cmd abidiff|optional|compares the ABI with its baseline
 test-all|git|cmd git|optional|tells which lines are new, for the checks of new code
 test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
 test-all|pyflakes3|cmd pyflakes3|optional|finds mistakes in new scripts
@@ -79,6 +80,9 @@ test-all|wrk|cmd wrk|optional|the load in the tests of engset new --template htt
 test-all|curl|cmd curl|optional|the client in the README of engset new --template http
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
+coverage|clang|cmd clang|required|compiles the counters into the code
+coverage|libclang-rt|tsan|required|keeps the counters in a file
+coverage|llvm|cmd llvm-cov|required|finds the lines of the counters
 demo|libssl-dev|file /usr/include/openssl/ssl.h|required|digests of the telephone exchange's passwords
 demo|libosip2-dev|file /usr/include/osip2/osip.h|required|parses SIP in the telephone exchange
 demo|sip-tester|cmd sipp|required|plays the telephones of the exchange
@@ -190,10 +194,10 @@ for word in "$@"; do
         --list) list=yes ;;
         build) groups="$groups build" ;;
         test | demo | bench | tools | package) groups="$groups build $word" ;;
-        test-all) groups="$groups build test test-all" ;;
+        test-all | coverage) groups="$groups build test $word" ;;
         soak) groups="$groups build demo soak" ;;
         docs | ci | bare) groups="$groups $word" ;;
-        *) say "no such group: $word (build test test-all bare demo soak bench tools package docs ci)" >&2; exit 2 ;;
+        *) say "no such group: $word (build test test-all coverage bare demo soak bench tools package docs ci)" >&2; exit 2 ;;
     esac
 done
 [ -n "$groups" ] || groups=' build'

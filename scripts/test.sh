@@ -59,9 +59,7 @@ PATH=$PWD/build/bin:$PATH
 tree_suites=(all long source models explore seeded released bench fuzz)
 read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}" src/meson.build) tls cli story"
 
-# Some tests mostly wait: for time, an Erlang node, telephones.
 cores=$(nproc)
-at_once=$((cores + (cores + 1) / 2))
 
 # ThreadSanitizer of clang 14 wants a plain address space; where this is refused, it is tried without.
 plain_addresses=()
@@ -160,6 +158,11 @@ describe() { # BUILD
             for suite in "${module_suites[@]}"; do select+=(--suite "$suite"); done ;;
     esac
     [ "$build" = tree ] && [ "$rounds" = 1 ] || select+=(--no-suite long)
+    # Many long tests mostly wait: for time, an Erlang node, telephones. In `make test` only other tests can fill the cores
+    # meanwhile; later the compiler does.
+    at_once=$((cores * 3 / 2 + 1))
+    [ "$build" != gcc ] || at_once=$((at_once + 3))
+    tests_a_core=$((at_once / cores)) # a test's time limit is for a core of its own
     label=$compiler-$($compiler -dumpversion | cut -d. -f1)
     case $build in
         asan) label+=' asan+ubsan' ;;
@@ -199,7 +202,7 @@ test_build() { # BUILD
     printf '== %s: test\n' "$build"
     mkdir -p "build/log/$build.cases"
     PYTHONUNBUFFERED=1 ES_CASES_DIR="$PWD/build/log/$build.cases" MESON_TESTTHREADS=$at_once "${wrap[@]}" \
-        meson test -C "build/$folder" --logbase "$log" "${build_rest[@]}" "${select[@]}" 2>&1 </dev/null |
+        meson test -C "build/$folder" --logbase "$log" --timeout-multiplier "$tests_a_core" "${build_rest[@]}" "${select[@]}" 2>&1 </dev/null |
         tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
     # So that `meson test -C build/gcc` repeats a test of `gcc` or `tree` as it ran.
     [ "$build" != guarded ] || meson configure "build/$folder" -Dguard_examples=false >/dev/null

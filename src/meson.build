@@ -23,10 +23,11 @@ endif
 # The tests of ThreadSanitizer seldom run these. Those of AddressSanitizer would lose more time than the compiler saves.
 cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise', 'cluster', 'isolate', 'simulate', 'upgrade', 'observe'] : []
 
-# The end of the names of the shared libraries. Its first number is the soversion, which goes up when programs must be
-# compiled again. So a library never replaces the file of one that older programs still need.
-library_version = '3.0.0'
-module_args = {'entity': ['-DESI_SOVERSION=' + library_version.split('.')[0]]} # it loads the stores
+# The end of the names of the shared libraries. Its first number is the soversion, which stays:
+# docs/decisions/0022-structs-have-reserved-bytes.md.
+library_version = '4.0.0'
+soversion_args = ['-DESI_SOVERSION=' + library_version.split('.')[0]]
+module_args = {'entity': soversion_args, 'upgrade': soversion_args} # they load stores and modules
 
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it
@@ -92,7 +93,8 @@ if has_guarded
   libengset_guarded = shared_library('engset-guarded',
     files('guarded/access.c', 'guarded/allocator.c', 'guarded/calls.c', 'guarded/compiler.c', 'guarded/descriptors.c',
       'guarded/globals.c', 'guarded/heap.c', 'guarded/print_calls.c', 'guarded/quarantine.c', 'guarded/runtime.c',
-      'guarded/scan_calls.c', 'guarded/shadow.c', 'guarded/stacks.c', 'guarded/start.c', 'guarded/violation.c'),
+      'guarded/scan_calls.c', 'guarded/shadow.c', 'guarded/stacks.c', 'guarded/start.c', 'guarded/violation.c',
+      'platform/dso.c'),
     include_directories: [public_include, source_include],
     c_args: ['-U_FORTIFY_SOURCE', '-fno-builtin-malloc', '-fno-builtin-realloc', '-fno-builtin-free'] + fixed_args,
     dependencies: threads,

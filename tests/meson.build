@@ -20,6 +20,12 @@ endif
 test_timeout = get_option('rounds') == 1 ? 1800 : 120
 test_support_include = include_directories('support', '../src')
 
+# For tests that need nothing built. `meson test` builds everything for a test that depends on nothing.
+no_build = custom_target('no_build', output: 'no_build', command: [import('python').find_installation(), '-c', ''], capture: true)
+# Priorities. A test that runs alone comes first, when it has no other to wait for. A long one must not be the last to start.
+priority_alone = 2
+priority_long = 1
+
 # The smoke needs nothing but the library: the minimal build runs it too.
 smoke = executable('smoke', 'smoke/smoke.c', dependencies: engset_dep)
 test('smoke', smoke, suite: ['smoke', 'compiler'], env: test_env)
@@ -60,16 +66,23 @@ endif
 cmocka = dependency('cmocka', required: get_option('tests'))
 thread_test_programs = []
 compiler_test_programs = [smoke]
-# Each test has the runtime in it. Of GNU's linkers gold joins them in half the time; the library and the examples are linked as users do it.
+# Each test has the runtime in it. gold links it in half the time of the default linker, and lld in a third. The library and the
+# examples are linked as users do it.
 test_link_args = []
 if cc.get_id() == 'gcc' and cc.get_linker_id() == 'ld.bfd'
-  test_link_args = cc.get_supported_link_arguments('-fuse-ld=gold', '-Wl,--build-id=none')
+  test_link_args = ['-fuse-ld=lld', '-Wl,--threads=1,-O0,--build-id=none']
+  uses_lto = get_option('b_lto') or ' '.join(get_option('c_args')).contains('-flto') # lld cannot read such objects of gcc
+  if uses_lto or not cc.has_multi_link_arguments(test_link_args)
+    test_link_args = cc.get_supported_link_arguments('-fuse-ld=gold', '-Wl,--build-id=none')
+  endif
 endif
 if cmocka.found()
-  cmocka = declare_dependency(dependencies: cmocka, link_whole: static_library('only', 'support/only.c', dependencies: cmocka))
+  cmocka = declare_dependency(dependencies: cmocka, include_directories: 'support',
+    link_whole: static_library('case', 'support/case.c', dependencies: cmocka))
   test('support', find_program('support/test_support.py'), suite: 'story', env: test_env,
-    args: executable('failing', 'support/failing.c', include_directories: test_support_include, dependencies: [engset_dep, cmocka],
-      override_options: unoptimized))
+    args: [executable('failing', 'support/failing.c', include_directories: test_support_include, dependencies: [engset_dep, cmocka],
+      override_options: unoptimized), cc.cmd_array(), test_link_args], timeout: test_timeout)
+  test('support/python', find_program('support/test_python.py'), args: meson.project_build_root(), depends: smoke, suite: 'story', timeout: test_timeout)
   # Each module's tests link that module and the layers below it alone, so a call to a higher layer does not link. What stands in
   # the folders after the modules plays with all modules, or adds its tests by itself (fuzz).
   # libengset-tls stands beside the modules, on the public interface.
@@ -112,7 +125,7 @@ if cmocka.found()
         suite: suites,
         env: folder == 'simulate' ? cluster_env : test_env,
         is_parallel: name not in module_alone,
-        priority: name in module_alone ? 1 : 0,
+        priority: name in module_alone ? priority_alone : 0,
         timeout: module_timeouts.get(name, test_timeout))
     endforeach
   endforeach
@@ -127,12 +140,14 @@ if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
   subdir('guarded')
   subdir('gdb')
 endif
+subdir('boundary')
 if thread_test_programs.length() > 0
   alias_target('thread_tests', thread_test_programs)
 endif
 
 alias_target('compiler_tests', compiler_test_programs, libengset.get_shared_lib(), libengset.get_static_lib())
 
+subdir('differential')
 subdir('explore')
 subdir('libraries')
 
@@ -150,4 +165,5 @@ endif
 
 if not get_option('house').disabled()
   subdir('source')
+  subdir('abi')
 endif

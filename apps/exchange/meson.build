@@ -72,20 +72,20 @@ exchange_soak_node = executable('exchange_soak_node', 'soak/node.c', 'chaos/vict
   dependencies: [engset_dep, engset_tls_dep, exchange_protocol])
 
 # Telephones call through it while processes crash and are killed, and while memory is short. Alone, since the faults come by
-# the clock, and each kind must have come; and first, so that nothing waits for the tests beside it.
+# the clock, and each kind must have come.
 exchange_sipp = find_program('sipp', required: false)
 if exchange_sipp.found() and get_option('b_sanitize') == 'none' and is_variable('exchange_pressed')
   is_long = get_option('rounds') == 1
   test('exchange/soaks', find_program('tests/soaks.sh'),
     args: [exchange_pressed, exchange_attacked, is_long ? 'long' : []],
-    suite: 'exchange', is_parallel: false, priority: 1, timeout: is_long ? 800 : 150)
+    suite: 'exchange', is_parallel: false, priority: priority_alone, timeout: is_long ? 800 : 150)
 endif
 
-# `make soak` in a few seconds.
+# `make soak` in a few seconds. Alone: the calls come by the clock and need a whole core, or SIP's timers end them.
 if exchange_sipp.found() and find_program('erl', required: false).found() and get_option('b_sanitize') == 'none'
   test('exchange/axd301', find_program('soak/soak.py'),
     args: [engset_command, exchange_soak_node, exchange_versions, '--calls', '300', '--rate', '60', '--seconds', '4', '--quick'],
-    depends: engset_node, suite: 'exchange', timeout: 300)
+    depends: engset_node, suite: 'exchange', is_parallel: false, priority: priority_alone, timeout: 300)
 endif
 
 # Telephones call through it while it is upgraded, and while it goes back from a bad version.
@@ -99,5 +99,5 @@ endif
 if exchange_sipp.found() and jansson.found() and get_option('b_sanitize') == 'none'
   test('exchange/demo', find_program('tests/demo.py'), args: meson.project_build_root(),
     depends: [engset_command, engset_node, engset_observe, exchange_program, exchange_attacked, exchange_versions],
-    suite: 'exchange', timeout: 300)
+    suite: 'exchange', priority: priority_long, timeout: 300)
 endif

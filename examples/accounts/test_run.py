@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """test_run.py BUILD TEST - the commands and the requests of README.md."""
+import contextlib
 import os
 import pathlib
 import re
@@ -7,44 +8,39 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
-import time
-import unittest
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / 'tests/support'))
 import postgres
+import runner
+from nodes import NodeCase
+from ports import reserve_port
 
 PATIENCE_S = 120
 REQUESTS = re.findall(r'^\| `(.*?)` \| `(.*?)` \|', (HERE / 'README.md').read_text(), re.M)
 NAMES = ['alice', *(f"o'{i}" for i in range(12))]  # enough for some on each node
 
 
-class Run(unittest.TestCase):
+class Run(NodeCase):
     def setUp(self) -> None:
-        home = self.enterContext(tempfile.TemporaryDirectory())
-        os.chmod(home, 0o755)
-        self.ports = [postgres.free_port() for _ in range(3)]
-        self.env = {**os.environ, 'HOME': home, 'DATA': home, 'PORTS': ' '.join(self.ports), 'ERL_EPMD_PORT': postgres.free_port(),
-                    'PKG_CONFIG_PATH': os.path.abspath(sys.argv[1] + '/meson-uninstalled')}
+        super().setUp()
+        self.home.chmod(0o755)
+        self.ports = [str(reserve_port()) for _ in range(3)]
+        self.env |= {'DATA': str(self.home), 'PORTS': ' '.join(self.ports), 'PKG_CONFIG_PATH': os.path.abspath(sys.argv[1] + '/meson-uninstalled')}
 
     def start(self, *arguments: str) -> None:
-        self.script = self.enterContext(subprocess.Popen([str(HERE / 'run'), *arguments], env=self.env, stdout=subprocess.PIPE, text=True))
-        self.addCleanup(self.script.terminate)
+        self.script = self.spawn(HERE / 'run', *arguments, stdout=subprocess.PIPE)
+        self.addCleanup(self.script.stop, signal.SIGTERM, PATIENCE_S)  # it stops its database
 
     def ask(self, node: int, request: str) -> str:
-        deadline = time.monotonic() + PATIENCE_S
-        while time.monotonic() < deadline and self.script.poll() is None:
-            try:
-                with socket.create_connection(('127.0.0.1', int(self.ports[node])), PATIENCE_S) as connection:
-                    connection.sendall(request.encode() + b'\n')
-                    answer = connection.makefile().readline().strip()
+        def answers() -> list[str]:
+            with contextlib.suppress(ConnectionRefusedError), socket.create_connection(('127.0.0.1', int(self.ports[node])), PATIENCE_S) as client:
+                client.sendall(request.encode() + b'\n')
+                answer = client.makefile().readline().strip()
                 if not answer.startswith(('unknown', 'not done')):
-                    return answer
-            except ConnectionRefusedError:
-                pass
-            time.sleep(0.1)
-        self.fail(f'no answer to {request}')
+                    return [answer]
+            return []
+        return self.script.soon(answers, PATIENCE_S)[0]
 
     def converse(self, node: int, balance: int) -> None:
         self.assertTrue(REQUESTS)
@@ -60,8 +56,7 @@ class Run(unittest.TestCase):
         for request in '', 'add alice 1', 'add alice 1x 9', 'add alice 1 9 9', f'add alice {2**63} 9':
             self.assertRegex(self.ask(0, request), '^usage')
         self.assertEqual(self.ask(0, f'add alice {2**63 - 1} 9'), 'refused 70')
-        self.script.kill()
-        self.script.wait()
+        self.script.stop()
         self.start()
         self.converse(0, 70)
 
@@ -71,14 +66,12 @@ class Run(unittest.TestCase):
         assert self.script.stdout
         os.kill(int(self.script.stdout.readline().split()[-1]), signal.SIGKILL)
         self.converse(1, 70)
-        self.script.terminate()
-        self.assertEqual(self.script.wait(PATIENCE_S), 0)
+        self.assertEqual(self.script.stop(signal.SIGTERM, PATIENCE_S), 0)
         self.start('--cluster')
         self.converse(2, 70)
 
 
 if __name__ == '__main__':
     if 'postgres' in sys.argv[2] and not postgres.INITDB:
-        print('skipped: PostgreSQL is not installed')
-        sys.exit(77)
-    unittest.main(argv=[sys.argv[0], sys.argv[2]])
+        runner.skip('PostgreSQL is not installed')
+    runner.main(sys.argv[2:])

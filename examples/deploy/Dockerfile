@@ -12,7 +12,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     meson ninja-build pkg-config python3
 COPY . /engset
 RUN PREFIX=/usr /engset/scripts/install.sh
-RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset*.so.3 /image/usr/lib/ && \
+RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset*.so.4 /image/usr/lib/ && \
     cp /usr/bin/engset /usr/bin/engset-observe /image/usr/bin/ && \
     cc -O2 -g /engset/examples/deploy/greeter.c $(pkg-config --cflags --libs engset) -o /image/usr/bin/greeter
 

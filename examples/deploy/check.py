@@ -10,21 +10,19 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
+import signal
 import sys
 import tempfile
 import urllib.error
 import urllib.request
 from collections.abc import Callable
-from typing import NoReturn
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / 'tests/support'))
+import os_process
+import runner
+from os_process import Child
 
 HERE = pathlib.Path(__file__).resolve().parent
-SKIPPED = 77
-
-
-def skip(why: str) -> NoReturn:
-    print('skipped:', why)
-    sys.exit(SKIPPED)
 
 
 def found(pattern: str, text: str) -> str:
@@ -56,45 +54,32 @@ def status_of(port: str, path: str) -> int:
 
 def ask(program: str, enter: Callable[[], None] | None = None) -> None:
     """Plays a service from its start to its end; `enter` runs first in each of its OS processes."""
-    node = subprocess.Popen([program, '--set', 'greeter.port=0'], stderr=subprocess.PIPE, text=True, preexec_fn=enter)
-    assert node.stderr
-    said = ''
-    try:
-        while 'serves ' not in said:
-            line = node.stderr.readline()
-            assert line, 'the service ended: ' + said
-            said += line
-        port = found(r'serves 0\.0\.0\.0:(\d+)', said)
+    with Child(program, '--set', 'greeter.port=0', log=True, preexec_fn=enter) as node:
+        port = node.soon(lambda: re.search(r'serves 0\.0\.0\.0:(\d+)\D', node.log()))[1]
         for path in probe_paths():
             assert status_of(port, path) == 200, path
         command = [program, *health_command(port)[1:]]
-        subprocess.run(command, check=True, timeout=20, preexec_fn=enter)
-        node.terminate()
-        said += node.communicate(timeout=60)[1]
-        assert node.returncode == 0, f'status {node.returncode} after SIGTERM: {said}'
-    finally:
-        node.kill()
-        node.wait()
-    status = subprocess.run(command, timeout=20, preexec_fn=enter).returncode
-    assert status == 1, f'the probe gives {status} where no service runs'
+        os_process.run(*command, preexec_fn=enter)
+        assert node.stop(signal.SIGTERM) == 0, f'status {node.returncode} after SIGTERM: {node.log()}'
+    os_process.run(*command, status=1, preexec_fn=enter)  # no service runs
 
 
 def check_unit(program: str) -> None:
     if not shutil.which('systemd-analyze'):
-        skip('systemd-analyze is not installed (Debian package systemd)')
+        runner.skip('systemd-analyze is not installed (Debian package systemd)')
     with tempfile.TemporaryDirectory() as folder:
         unit = pathlib.Path(folder, 'greeter.service')
         unit.write_text((HERE / 'greeter.service').read_text().replace('/usr/local/bin/greeter', program))
-        done = subprocess.run(['systemd-analyze', 'verify', unit], capture_output=True, text=True)
+        done = os_process.run('systemd-analyze', 'verify', unit, status=None)
     # Keys that systemd does not know are a warning to it.
     assert done.returncode == 0 and not done.stderr, done.stderr
 
 
 def check_image(program: str) -> None:
     if os.geteuid() != 0:
-        skip('only root may change the root directory')
+        runner.skip('only root may change the root directory')
     user = int(found(r'^USER (\d+):', (HERE / 'Dockerfile').read_text()))
-    libraries = re.findall(r'(/\S+) \(0x', subprocess.run(['ldd', program], capture_output=True, text=True).stdout)
+    libraries = re.findall(r'(/\S+) \(0x', os_process.run('ldd', program, status=None).stdout)
     with tempfile.TemporaryDirectory() as folder:
         image = pathlib.Path(folder)
         for library in libraries:

@@ -22,11 +22,11 @@ test('examples/kv/failover', engset_command, args: ['test', '--seeds', '20', kv_
 if jansson.found()
   foreach name, cases : {'one_node': 'OneNode', 'three_nodes': 'ThreeNodes'}
     test('examples/kv/' + name, find_program('test/test_redis.py'), args: [meson.project_build_root(), cases],
-      depends: [kv_modules, engset_command, engset_node, engset_observe, engset_types], suite: 'examples', timeout: 600)
+      depends: [kv_modules, engset_command, engset_node, engset_observe, engset_types], suite: 'examples', priority: priority_long, timeout: 600)
   endforeach
   foreach name : ['redis_py', 'clients']
     test('examples/kv/' + name, find_program('test/test_' + name + '.py'), args: meson.project_build_root(),
       env: {'ES_ROUNDS_DIVISOR': get_option('rounds').to_string(), 'PYTHONDONTWRITEBYTECODE': '1'},
-      depends: [kv_modules, engset_command, engset_node, engset_observe], suite: 'examples', timeout: 600)
+      depends: [kv_modules, engset_command, engset_node, engset_observe], suite: 'examples', priority: priority_long, timeout: 600)
   endforeach
 endif

@@ -72,6 +72,7 @@ typedef struct es_application {
     /* Raises the node's default stack (es_options.stack_size_bytes) to at least this size, at most 64 MiB, before
      * the application starts or changes to this version. Processes that have a stack keep it. */
     size_t stack_size_bytes;
+    ESI_RESERVED(128);
 } es_application;
 
 /* ------------------------ running */

@@ -3,8 +3,8 @@
  * es_am_ok is the atom ok. It needs no load and no table, and can be used in static data. The name is the
  * text of the atom, with these exceptions: es_am_nonode_nohost is nonode@nohost, es_am_gen_call is
  * '$gen_call' (and likewise gen_cast, gen_all_state_event, gen_sync_all_state_event, ancestors),
- * es_am_call_initial is '$initial_call'. The numbers of the atoms never leave the OS process, so they may
- * change with each version.
+ * es_am_call_initial is '$initial_call'. The numbers of the atoms are compiled into programs, so a new atom
+ * stands at the end of the list.
  *
  * undefined is the first atom: a zeroed es_atom in a literal is undefined. */
 #ifndef ENGSET_ATOMS_H

@@ -7,7 +7,10 @@
  * Programs are written in C11, C17 or C2x. The headers also compile as C++17, but there they offer only types
  * and functions. The macros are C only, and without them a program cannot spawn, send, call, match, receive
  * or exit. Therefore write the code of processes in C. It can call C++ functions that are declared extern
- * "C". */
+ * "C".
+ *
+ * A struct that ends with ESI_RESERVED() gets more fields in later versions. Before you pass one to the
+ * library as input, give it an initializer, such as {0} or {.name = "clock"}. */
 #ifndef ENGSET_BASE_H
 #define ENGSET_BASE_H
 
@@ -17,7 +20,7 @@
 
 /* The version of these headers. es_version() is that of the library. */
 #define ES_VERSION_MAJOR  0
-#define ES_VERSION_MINOR  3
+#define ES_VERSION_MINOR  4
 #define ES_VERSION_PATCH  0
 #define ES_VERSION_NUMBER (ES_VERSION_MAJOR * 10000 + ES_VERSION_MINOR * 100 + ES_VERSION_PATCH)
 
@@ -72,6 +75,10 @@ static inline __attribute__((unused)) int esi_fd_narrow(int64_t fd)
 {
     return (int)fd;
 }
+
+/* Ends a struct that can grow. A later version takes its new fields from these bytes, so the size of the
+ * struct never changes. An initializer sets them to 0, which is the default of each new field. */
+#define ESI_RESERVED(bytes) unsigned char esi_reserved[bytes]
 
 /* As a time limit or a deadline: no limit. */
 #define ES_INFINITY ((int64_t)-1)

@@ -24,6 +24,7 @@ typedef struct es_behaviour {
     void (*main)(es_term args); /* the function that such a process runs */
     size_t state_bytes;         /* size of its state, which is zeroed before init */
     const void *calls;          /* the behaviour's own table of callbacks */
+    ESI_RESERVED(32);
 } es_behaviour;
 
 /* Tells the library that the module (executable or shared object) that contains `place` is being closed. The
@@ -76,6 +77,7 @@ struct esi_part {
     const char *version;
     es_err (*convert)(void *to, const void *from, es_term extra);
     struct esi_part *next;
+    ESI_RESERVED(32);
 };
 ES_API void esi_part_add(struct esi_part *part);
 ES_API const void *esi_part_current(const struct esi_part *part);

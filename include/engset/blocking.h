@@ -17,11 +17,12 @@ ES_BEGIN_DECLS
  * part before a dot or a version ("libpq"). Call it before the library is used.
  *
  * The program thereby promises that the library keeps no thread-local state but errno, and no lock that it
- * implements itself, across a wait. While a process holds a pthread lock, of any module that is loaded by
- * now, a wait blocks the thread. So does each wait in ES_BLOCKING, in a destructor and in a simulated world.
+ * implements itself, across a wait. While a process holds a pthread lock, a wait blocks the thread. So does
+ * each wait in ES_BLOCKING, in a destructor and in a simulated world. After a wait the process continues in
+ * the same thread, so it stands still while another process blocks or computes there.
  *
- * If a process is killed in such a wait, the library's call fails, as after a reset by the peer. The process ends
- * when it next waits or receives, at the latest.
+ * If a process is killed in such a wait, the library's call fails: on a connected stream socket as after a
+ * reset by the peer, and otherwise with EINTR. The process ends when it next waits or receives, at the latest.
  *   ES_ENOTFOUND  the library is not loaded
  *   ES_EINVAL     it is libssl, libcrypto, libc or Engset itself, or the name is empty or has more than 47 bytes
  *   ES_ELIMIT     32 libraries are named already
@@ -56,10 +57,14 @@ ES_API void esi_blocking_end(const bool *is_outermost);
  *         status = sqlite3_step(statement);
  *     }
  *
- * The process stays in its thread, as after es_pin(), and until its next Engset call after the block. So errno,
- * thread-local variables and pthread locks stay right. A block costs a few thread switches, even if nothing
- * in it blocks. `break` and `continue` leave the block, not a loop around it; `return` and `goto` may also
- * leave it, longjmp() must not.
+ * If other processes are bound to its thread, as in a wait of es_cooperate(), the process first moves to
+ * another one. It does not if it is pinned, holds a lock, was called by a library, or keeps the address of
+ * errno: those processes then wait for the block.
+ *
+ * From then on the process stays in its thread, as after es_pin(), and until its next Engset call after the
+ * block. So errno, thread-local variables and pthread locks stay right. A block costs a few thread switches,
+ * even if nothing in it blocks. `break` and `continue` leave the block, not a loop around it; `return` and
+ * `goto` may also leave it, and so may longjmp() unless the program is linked with -static.
  *
  * The block may call Engset, and wait. Such a call takes a scheduler back, and a call that blocks after it delays
  * other processes as it does outside a block. Put that one into an inner block: blocks nest. A fault, es_exit() and

@@ -205,6 +205,7 @@ typedef struct es_waiters {
     char where[200]; /* as in crash reports: "serve+0x1c in exchange" */
     int64_t count;
     int64_t longest_ms; /* how long the first of them has waited */
+    ESI_RESERVED(32);
 } es_waiters;
 
 /* Finds processes that wait for a channel for longer than `longer_than_ms`: those that will never get a
@@ -256,6 +257,7 @@ struct esi_alt {
     struct esi_guard *guards;
     struct esi_guard few[ESI_ALT_FEW];
     struct esi_struct_scope *scope;
+    ESI_RESERVED(32); /* not zeroed */
 };
 
 enum {

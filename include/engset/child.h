@@ -81,6 +81,7 @@ typedef struct es_child_options {
     const int *nice; /* -20 to 19 */
     const es_child_limit *limits;
     int limit_count;
+    ESI_RESERVED(132);
 } es_child_options;
 
 /* A child program that runs or has ended. A small value: copies refer to the same child. */
@@ -139,6 +140,7 @@ typedef struct es_simulated_child {
     const char *const *arguments;   /* its name first; NULL at the end */
     const char *const *environment; /* "NAME=value"; NULL at the end */
     int input, output, error;       /* its descriptors 0, 1 and 2: streams, for es_read() and es_write() */
+    ESI_RESERVED(36);
 } es_simulated_child;
 
 /* From now on es_child_start() of `path` in a simulated world runs `program`. NULL removes the registration.

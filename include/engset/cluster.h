@@ -53,6 +53,7 @@ typedef struct es_join_options {
     /* For a program that soon ends, such as a command: this node starts no epmd, and is not the port mapper
      * of its host. While none runs there, it can connect to other nodes, but they cannot connect to it. */
     bool never_mapper;
+    ESI_RESERVED(135);
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
@@ -109,6 +110,7 @@ typedef struct es_discovery {
     const char *dns;
     int64_t interval_ms;   /* between two polls of the file and the name server; 0: 5,000 */
     int64_t pause_most_ms; /* see es_discover(); 0: 60,000 */
+    ESI_RESERVED(64);
 } es_discovery;
 
 /* Keeps this node connected to the nodes that `where` names, as they start and end. A node that cannot be
@@ -161,6 +163,7 @@ struct esi_exported {
     int arity;
     es_term (*run)(es_term arguments);
     struct esi_exported *next;
+    ESI_RESERVED(32);
 };
 ES_API void esi_export_add(struct esi_exported *exported);
 ES_API es_err esi_rpc(es_atom node, es_atom module, es_atom function, es_term arguments, int64_t timeout_ms,
@@ -196,12 +199,12 @@ ES_END_DECLS
  * with {exception, Reason}, and a linked process gets {Tag, exit, Reason}. */
 #define ES_EXPORT(module_, function_, arity_, run_) \
     ESI_EXPORT(ESI_COUNTER, #module_, #function_, (arity_), (run_))
-#define ESI_EXPORT(number, ...)                                                       \
-    static struct esi_exported ESI_CAT(esi_exported_, number) = {__VA_ARGS__, NULL};  \
-    __attribute__((constructor(250))) static void ESI_CAT(esi_exports_, number)(void) \
-    {                                                                                 \
-        esi_export_add(&ESI_CAT(esi_exported_, number));                              \
-    }                                                                                 \
+#define ESI_EXPORT(number, ...)                                                           \
+    static struct esi_exported ESI_CAT(esi_exported_, number) = {__VA_ARGS__, NULL, {0}}; \
+    __attribute__((constructor(250))) static void ESI_CAT(esi_exports_, number)(void)     \
+    {                                                                                     \
+        esi_export_add(&ESI_CAT(esi_exported_, number));                                  \
+    }                                                                                     \
     _Static_assert(1, "")
 
 /* Calls module:function(Arguments...) on another node, Erlang's or Engset's, and waits for the result, at

@@ -187,6 +187,7 @@ struct es_contract {
     uint16_t message_count, state_count[2], level_count;
     uint32_t room[2]; /* how many messages to the client, and to the server, may wait */
     uint32_t size[2]; /* sizeof the struct with any message to the client, and to the server */
+    ESI_RESERVED(64);
 };
 
 /* A state of one side of a contract. */

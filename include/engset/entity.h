@@ -48,6 +48,7 @@ typedef struct es_entities_spec {
     const char *settings;
     int64_t idle_ms;         /* an entity stops when it is idle for this long; 0: 60,000; or ES_INFINITY */
     size_t stack_size_bytes; /* of each entity; 0: the node's default */
+    ESI_RESERVED(128);
 } es_entities_spec;
 
 /* The function that the top process of such a service runs. Process only. */
@@ -65,16 +66,17 @@ ES_END_DECLS
 
 /* Defines `const es_behaviour entities`, a child for a supervisor. The other arguments are the fields of
  * es_entities_spec. Write it at file scope. */
-#define ES_ENTITIES(entities, ...)                                                                          \
-    static const es_entities_spec entities##_spec = {__VA_ARGS__};                                          \
-    static void entities##_main(es_term args);                                                              \
-    const es_behaviour entities = {#entities, entities##_main, sizeof(es_entities_spec), &entities##_spec}; \
-    ESI_PART_OF(entities, ESI_PART_SERVICE)                                                                 \
-    ESI_CLOSES(entities)                                                                                    \
-    static void entities##_main(es_term args)                                                               \
-    {                                                                                                       \
-        esi_entities_main(&entities, args);                                                                 \
-    }                                                                                                       \
+#define ES_ENTITIES(entities, ...)                                                    \
+    static const es_entities_spec entities##_spec = {__VA_ARGS__};                    \
+    static void entities##_main(es_term args);                                        \
+    const es_behaviour entities = {                                                   \
+        #entities, entities##_main, sizeof(es_entities_spec), &entities##_spec, {0}}; \
+    ESI_PART_OF(entities, ESI_PART_SERVICE)                                           \
+    ESI_CLOSES(entities)                                                              \
+    static void entities##_main(es_term args)                                         \
+    {                                                                                 \
+        esi_entities_main(&entities, args);                                           \
+    }                                                                                 \
     _Static_assert(1, "")
 #endif
 #endif

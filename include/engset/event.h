@@ -67,6 +67,7 @@ typedef struct es_event_handler {
     es_term (*format_status)(void *self, es_atom why);
     es_err (*replace_state)(void *self, es_term state);
     struct es_event_handler *next; /* the next one in the list of all that the program defines */
+    ESI_RESERVED(64);
 } es_event_handler;
 
 /* Identifies a handler of a manager. Made by ES_HANDLER(). */
@@ -235,7 +236,8 @@ ES_END_DECLS
                                 handler##_code_change_,                                                    \
                                 handler##_format_status_,                                                  \
                                 handler##_replace_state_,                                                  \
-                                NULL};                                                                     \
+                                NULL,                                                                      \
+                                {0}};                                                                      \
     __attribute__((constructor(200))) static void handler##_announce_(void)                                \
     {                                                                                                      \
         esi_event_announce(&handler);                                                                      \

@@ -48,6 +48,7 @@ typedef struct es_file_info {
     int mode; /* permissions, as chmod(2) has them */
     int64_t size_bytes;
     int64_t modified_ns; /* since 1970, UTC */
+    ESI_RESERVED(64);
 } es_file_info;
 
 /* Describes the file at `path`. It follows symbolic links. */

@@ -36,6 +36,7 @@ typedef struct es_global_options {
      * keeps the name, or the atom `none`. */
     es_atom module, function;
     int64_t timeout_ms; /* how long es_global_register() waits for the other nodes; 0: no limit */
+    ESI_RESERVED(32);
 } es_global_options;
 
 /* Waits until this node and all connected visible nodes have exchanged their global names. It first waits

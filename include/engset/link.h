@@ -40,6 +40,7 @@ typedef struct es_monitor_options {
     es_atom tag; /* first element of the DOWN tuple; w 0: 'DOWN' */
     es_alias_mode alias;
     bool has_priority; /* the DOWN message comes before those that wait in the mailbox */
+    ESI_RESERVED(19);
 } es_monitor_options;
 
 ES_API es_ref esi_monitor_pid(es_pid pid, const es_monitor_options *options);

@@ -96,6 +96,7 @@ typedef struct es_listener_spec {
      * it is closed before init. See es_connection_addresses(). The listener trusts the header, so only the
      * proxy should be able to reach it. */
     bool proxy_protocol;
+    ESI_RESERVED(134);
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */
@@ -207,16 +208,16 @@ esi_piece esi_not_a_piece(bool value)
 
 /* Defines `const es_behaviour listener`. The other arguments are the fields of es_listener_spec. Write it at
  * file scope. If it cannot listen, its start fails with {listen, Text}. */
-#define ES_LISTENER(listener, ...)                                                                    \
-    static const es_listener_spec listener##_spec = {__VA_ARGS__};                                    \
-    static void listener##_main(es_term args);                                                        \
-    const es_behaviour listener = {#listener, listener##_main, 2 * sizeof(void *), &listener##_spec}; \
-    ESI_PART_OF(listener, ESI_PART_SUPERVISOR)                                                        \
-    ESI_CLOSES(listener)                                                                              \
-    static void listener##_main(es_term args)                                                         \
-    {                                                                                                 \
-        esi_listener_main(&listener, args);                                                           \
-    }                                                                                                 \
+#define ES_LISTENER(listener, ...)                                                                         \
+    static const es_listener_spec listener##_spec = {__VA_ARGS__};                                         \
+    static void listener##_main(es_term args);                                                             \
+    const es_behaviour listener = {#listener, listener##_main, 2 * sizeof(void *), &listener##_spec, {0}}; \
+    ESI_PART_OF(listener, ESI_PART_SUPERVISOR)                                                             \
+    ESI_CLOSES(listener)                                                                                   \
+    static void listener##_main(es_term args)                                                              \
+    {                                                                                                      \
+        esi_listener_main(&listener, args);                                                                \
+    }                                                                                                      \
     _Static_assert(1, "")
 #endif
 #endif

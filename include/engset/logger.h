@@ -108,6 +108,7 @@ typedef struct es_log_event {
     const char *pid, *name, *label, *application;
     const es_log_field *fields; /* in a report: its parts ("at", "told", "decision") */
     int64_t field_count;
+    ESI_RESERVED(64);
 } es_log_event;
 
 /* How a handler writes an event: a line for people, or a JSON object. */
@@ -164,6 +165,7 @@ typedef struct es_log_counts {
     int64_t dropped; /* dropped because the handler was too slow */
     int64_t lost;    /* could not be written */
     int64_t waiting;
+    ESI_RESERVED(32);
 } es_log_counts;
 
 /* Reads the counters of a handler. ES_ENOTFOUND: there is no handler of that name. Any thread. */

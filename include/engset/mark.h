@@ -4,7 +4,7 @@
  * its code was written for Engset. Only in such code, and in libc's memory and string functions that it
  * calls, does a fault end a process alone; see docs/explanation/containment.md. The mark also says whether
  * the object was compiled with the flags of engset.pc. Without these flags a large local array can jump over
- * a stack's guard.
+ * a stack's guard. A marked object cannot be loaded with a library of an earlier minor version.
  *
  * Replaced functions: abort() and a failed assert() end the calling process instead of the OS process. errno
  * and pthread_self() are function calls each time, because a process may continue in another thread after a
@@ -41,6 +41,10 @@ enum { ESI_MARK_FLAGS = 1 /* compiled with the flags of engset.pc */ };
  * or in dlopen(). Any thread. */
 ES_API void esi_module_mark(const void *address, unsigned flags);
 
+/* Each minor version adds one of these, which do nothing. The mark calls the last one. So the loader refuses
+ * an older library, which would ignore the newer fields of structs. Any thread. */
+ES_API void esi_needs_0_4(void);
+
 /* Removes the mark, before the module is unmapped. Any thread. */
 ES_API void esi_module_unmark(const void *address);
 
@@ -60,6 +64,7 @@ ES_END_DECLS
 
 static void __attribute__((constructor(150), used)) esi_mark_object(void)
 {
+    esi_needs_0_4();
     esi_module_mark((const void *)(uintptr_t)&esi_mark_object, ESI_MARK_FLAGS_HERE);
 }
 

@@ -116,8 +116,18 @@ ES_API es_err es_parse_term(const char *text, es_term *out);
 
 /* Registers `destructor(resource)`, which runs in this process when it ends, whatever the cause. Destructors
  * run in the reverse order of registration. A destructor must not wait. A fault in one is reported, and the
- * others still run. ES_ENOMEM: the resource is not registered. Process only. */
+ * others still run. A destructor that walks a structure asks es_was_interrupted() first. ES_ENOMEM: the
+ * resource is not registered. Process only. */
 ES_API ES_CHECKED es_err es_own(void *resource, void (*destructor)(void *resource));
+
+/* For a destructor or a terminate callback: was the code of this process stopped where it could not expect that?
+ * That is so after a fault, after an exit signal that came while it computed, and if it ends inside a library. An
+ * object that it was changing may then be half changed, as between `free(p)` and `p = next`: leak that one.
+ *
+ * False if the process has returned, or ends in a call that its own code has made: of Engset, or a wait of
+ * ES_COOPERATE. A callback of a library counts as inside that library. Also false in a thread that is not a
+ * process. Any thread. */
+ES_API bool es_was_interrupted(void);
 
 /* Removes the latest registration of `resource` by es_own(); the destructor does not run. ES_ENOTFOUND: there
  * is none. Process only. */
@@ -141,6 +151,19 @@ ES_API ES_CHECKED es_err es_own_fd(int fd);
  * Process only. */
 ES_API es_err es_close(int fd);
 
+/* ------------------------ values by key */
+
+/* Stores `value` under `key`, for the calling process alone. NULL removes the key. A key is any address, usually
+ * that of a static variable; it is never read, and a new version of a module has other ones. The value lasts
+ * until the destructors of es_own() have run, which can free it. ES_ENOMEM: nothing has changed.
+ *
+ * This function and the next never wait or change the thread. A thread that is not a process has values of its
+ * own. Any thread. Source: pthread_setspecific(3), erlang:put/2. */
+ES_API ES_CHECKED es_err es_set_specific(const void *key, void *value);
+
+/* Returns the caller's value under `key`, or NULL. Any thread. Source: pthread_getspecific(3), erlang:get/1. */
+ES_API void *es_get_specific(const void *key);
+
 /* ------------------------ the end of a block */
 
 struct esi_defer {
@@ -154,8 +177,8 @@ ES_API void esi_defer_run(struct esi_defer *defer);
 #ifndef __cplusplus
 /* Runs `function(argument)` when the program leaves the enclosing block, also by es_exit() in a function
  * called from there. It does not run after a fault, nor when an exit signal ends the process while it waits or has
- * branches (es_par): see es_own(). Without memory the function runs at once, and the process ends with
- * system_limit. Any thread. */
+ * branches (es_par): see es_own(). It never runs if longjmp() leaves the block. Without memory the function runs
+ * at once, and the process ends with system_limit. Any thread. */
 #define es_defer(function, argument)     ESI_DEFER(function, argument, ESI_COUNTER)
 #define ESI_DEFER(function, argument, n) ESI_DEFER_(function, argument, n)
 #define ESI_DEFER_(function, argument, n)                                                                \

@@ -74,6 +74,7 @@ struct esi_metric {
     const double *bounds;
     size_t bound_count;
     const char *texts[8]; /* the help, the labels, NULL */
+    ESI_RESERVED(32);
 };
 ES_API void esi_metric_declare(struct esi_metric *metric);
 ES_API void *esi_metric_series(struct esi_metric *metric, const char *const *values);
@@ -95,17 +96,18 @@ ES_API void *esi_metric_series(struct esi_metric *metric, const char *const *val
 #define ESI_METRIC_4(type, none) ESI_METRIC_3(type, none), type esi_label_4
 #define ESI_METRIC_5(type, none) ESI_METRIC_4(type, none), type esi_label_5
 #define ESI_METRIC_6(type, none) ESI_METRIC_5(type, none), type esi_label_6
-#define ESI_METRIC(series, type, name, bounds, bound_count, ...)                                             \
-    static struct esi_metric esi_metric_of_##name = {NULL, #name, type, bounds, bound_count, {__VA_ARGS__}}; \
-    static void __attribute__((constructor)) esi_declare_##name(void)                                        \
-    {                                                                                                        \
-        esi_metric_declare(&esi_metric_of_##name);                                                           \
-    }                                                                                                        \
-    static inline __attribute__((unused)) series *name(ESI_METRIC_EACH(__VA_ARGS__)(const char *, void))     \
-    {                                                                                                        \
-        const char *const esi_values[] = {ESI_METRIC_EACH(__VA_ARGS__)(, NULL)};                             \
-        return ESI_METRIC_CAST(series, esi_metric_series(&esi_metric_of_##name, esi_values));                \
-    }                                                                                                        \
+#define ESI_METRIC(series, type, name, bounds, bound_count, ...)                                         \
+    static struct esi_metric esi_metric_of_##name = {NULL,        #name,         type, bounds,           \
+                                                     bound_count, {__VA_ARGS__}, {0}};                   \
+    static void __attribute__((constructor)) esi_declare_##name(void)                                    \
+    {                                                                                                    \
+        esi_metric_declare(&esi_metric_of_##name);                                                       \
+    }                                                                                                    \
+    static inline __attribute__((unused)) series *name(ESI_METRIC_EACH(__VA_ARGS__)(const char *, void)) \
+    {                                                                                                    \
+        const char *const esi_values[] = {ESI_METRIC_EACH(__VA_ARGS__)(, NULL)};                         \
+        return ESI_METRIC_CAST(series, esi_metric_series(&esi_metric_of_##name, esi_values));            \
+    }                                                                                                    \
     struct esi_metric_semicolon
 
 ES_END_DECLS

@@ -40,6 +40,7 @@ typedef struct es_options {
     /* How many calls of es_blocking() run at once; at most 10,000. 0: the variable ES_BLOCKING_THREADS, or
      * else 32. */
     int blocking_thread_limit;
+    ESI_RESERVED(256);
 } es_options;
 
 /* The program's command line, as ES_MAIN receives it. */
@@ -182,6 +183,7 @@ typedef struct es_node_info {
     int64_t crashes_contained; /* those of them whose end was not the end of the node */
     int64_t handovers;    /* how often a spare thread took over from a process that blocked or computed */
     int64_t forced_kills; /* processes that were killed while they computed */
+    ESI_RESERVED(128);
 } es_node_info;
 
 /* Writes the counters of the node to `*out`. Any thread. */

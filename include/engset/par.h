@@ -46,6 +46,7 @@ struct esi_par_block {
     es_barrier barrier;
     es_term *reason; /* where to put the reason, or NULL: the caller ends with it */
     bool is_begun;
+    ESI_RESERVED(23);
 };
 
 ES_API bool esi_par_next(struct esi_par_block *block);
@@ -56,8 +57,8 @@ ES_API void esi_par_branch(struct esi_par_block *block, void (*function)(void), 
  *
  * If a branch ends with a reason other than `normal`, the others are killed, and then the caller ends with
  * that reason. es_try_par() puts the reason into `*reason`, an es_term, instead; after success that is
- * `normal`. The caller owns it until es_drop(). A process that leaves the block by break, return or goto
- * kills the branches. Process only (elsewhere it ends the OS process with a message). */
+ * `normal`. The caller owns it until es_drop(). A process that leaves the block by break, return, goto or
+ * longjmp() kills the branches. Process only (elsewhere it ends the OS process with a message). */
 #define es_par             ESI_PAR(NULL, NULL)
 #define es_try_par(reason) ESI_PAR(NULL, (reason))
 

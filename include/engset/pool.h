@@ -31,6 +31,7 @@ typedef struct es_pool_spec {
     int64_t queue_limit;
     size_t stack_size_bytes; /* of each worker, at most 64 MiB; 0: the node's default */
     bool blocks;             /* each worker runs as a server with `.blocks = true` (engset/server.h) */
+    ESI_RESERVED(135);
 } es_pool_spec;
 
 /* The function that a pool's process runs. Process only. */
@@ -66,16 +67,16 @@ ES_END_DECLS
 
 /* Defines `const es_behaviour pool`. The other arguments are the fields of es_pool_spec. Write it at file
  * scope. */
-#define ES_POOL(pool, ...)                                           \
-    static const es_pool_spec pool##_spec = {__VA_ARGS__};           \
-    static void pool##_main(es_term args);                           \
-    const es_behaviour pool = {#pool, pool##_main, 0, &pool##_spec}; \
-    ESI_PART_OF(pool, ESI_PART_POOL)                                 \
-    ESI_CLOSES(pool)                                                 \
-    static void pool##_main(es_term args)                            \
-    {                                                                \
-        esi_pool_main(&pool, args);                                  \
-    }                                                                \
+#define ES_POOL(pool, ...)                                                \
+    static const es_pool_spec pool##_spec = {__VA_ARGS__};                \
+    static void pool##_main(es_term args);                                \
+    const es_behaviour pool = {#pool, pool##_main, 0, &pool##_spec, {0}}; \
+    ESI_PART_OF(pool, ESI_PART_POOL)                                      \
+    ESI_CLOSES(pool)                                                      \
+    static void pool##_main(es_term args)                                 \
+    {                                                                     \
+        esi_pool_main(&pool, args);                                       \
+    }                                                                     \
     _Static_assert(1, "")
 #endif
 #endif

@@ -67,8 +67,9 @@ ES_API bool es_trap_exit(bool on);
  * nanosleep(). Source: timer:sleep/1. */
 ES_API void es_sleep(int64_t time_ms);
 
-/* Lets other processes run: the caller goes to the end of its run queue. Process only; in another thread it
- * calls sched_yield(). */
+/* Lets other processes run: the caller goes to the end of its run queue. The holder of a pthread lock keeps
+ * its thread instead, except in a simulated world and in a node that the program's loop drives. Process only;
+ * in another thread it calls sched_yield(). */
 ES_API void es_yield(void);
 
 /* Waits until a message is in the mailbox or a signal arrives, and gives back the stack's memory during the
@@ -179,6 +180,7 @@ typedef struct es_info {
      * memory_bytes only if the process was spawned with .counts_all_memory. */
     int64_t runtime_bytes;
     bool counts_all_memory;
+    ESI_RESERVED(103);
 } es_info;
 
 /* Writes the published snapshot of `pid` to `*out`, without a wait and without involving that process.

@@ -12,7 +12,7 @@
  * that must live longer. With ES_POISON=1 in the environment a process that uses a term after that ends with
  * {use_after_free, Why}.
  *
- * `break` and `continue` leave the block; `return` and `goto` may also leave it. Patterns must not have side
+ * `break` and `continue` leave the block; so may `return`, `goto` and longjmp(). Patterns must not have side
  * effects, and no statement may stand between the clauses. A pattern that did not match may have written some
  * of its variables. A guard may itself receive: it does not see the message that it checks. The time of
  * es_after() is evaluated once, and may receive too. With ES_INFINITY es_after() never runs; with 0 it runs
@@ -44,6 +44,7 @@ struct esi_rx {
     uint32_t epoch, looked; /* looked: messages that matched no clause */
     uint32_t number;        /* counts the receives that the process has begun */
     uint32_t tags[ESI_RX_TAGS];
+    ESI_RESERVED(20); /* not zeroed */
 };
 
 /* The value of `cur` for a typed message as long as no clause has asked for its tuple. */

@@ -28,7 +28,9 @@ ES_BEGIN_DECLS
 /* A field that is 0 has its default. The strings and arrays must last as long as the node runs. */
 typedef struct es_release_options {
     const char *folder;
-    /* The version to start in if the folder has no record yet. NULL: `builtin`, or the only version there. */
+    /* The version to start in if the folder has no record yet. NULL: `builtin`, or the only version there.
+     * With a record it counts only if the known good version cannot be loaded: see
+     * docs/reference/release-folder.md. The log says when the node starts in another version. */
     const char *version;
     /* A version that is linked into the executable. It can be replaced, but not unloaded. */
     const es_application *builtin;
@@ -50,6 +52,7 @@ typedef struct es_release_options {
     /* The node purges an old version by itself, in place of retiring it. The program makes the same promise
      * as for ES_RELEASE_PURGE. */
     bool auto_purge;
+    ESI_RESERVED(135);
 } es_release_options;
 
 /* Runs a node as es_application_run() does, with the application of the known good version. Returns the
@@ -105,6 +108,7 @@ typedef struct es_release_proxy {
     bool at_random; /* false: the key decides which version gets a session */
     /* A session ends with its caller, or after this time without a message; 0: 30,000. */
     int64_t idle_ms;
+    ESI_RESERVED(32);
 } es_release_proxy;
 
 /* A field that is 0 has its default. All pointers are lent for the call. */
@@ -139,6 +143,7 @@ typedef struct es_release_command {
     /* upgrade: names of nodes with spaces between them, less than 16 KiB. The version stays on trial until all
      * of them run it. If it runs here already, only this list changes. NULL: none. */
     const char *peers;
+    ESI_RESERVED(128);
 } es_release_command;
 
 /* Sends a command, and waits until it has finished. The command continues if the caller ends. After an error

@@ -55,6 +55,7 @@ struct esi_connection_calls {
     es_answer (*drain)(void *self);
     es_answer (*sent)(void *self);
     int framing;
+    ESI_RESERVED(36);
 };
 
 /* The callbacks as the library calls them: through functions that ES_SERVER() defines, which know the type of
@@ -74,6 +75,7 @@ struct esi_server_calls {
     void (*renew)(void *self, const es_behaviour *behaviour);
     struct esi_connection_calls (*connection)(void); /* NULL: it is no ES_SERVER() */
     const bool *blocks;                              /* NULL: false */
+    ESI_RESERVED(64);
 };
 
 /* The function that a server's process runs. Process only. */
@@ -196,8 +198,9 @@ ES_END_DECLS
                                                            server##_replace_state_,                    \
                                                            NULL,                                       \
                                                            server##_connection_,                       \
-                                                           &server##_has.blocks};                      \
-    const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls};                  \
+                                                           &server##_has.blocks,                       \
+                                                           {0}};                                       \
+    const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls, {0}};             \
     ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \
     ESI_CLOSES(server)                                                                                 \
     static void server##_main(es_term args)                                                            \

@@ -58,6 +58,7 @@ typedef struct es_service_spec {
      * SIGTERM or by `engset upgrade --restart`. Its child needs the time for that: a .shutdown_ms above the
      * sum of .shutdown_ms and .hand_over_ms here. */
     bool hand_over_at_stop;
+    ESI_RESERVED(135);
 } es_service_spec;
 
 /* The function that a service's process runs. Process only. */
@@ -118,16 +119,16 @@ ES_END_DECLS
 
 /* Defines `const es_behaviour service`. The other arguments are the fields of es_service_spec. Write it at
  * file scope. */
-#define ES_SERVICE(service, ...)                                                 \
-    static const es_service_spec service##_spec = {__VA_ARGS__};                 \
-    static void service##_main(es_term args);                                    \
-    const es_behaviour service = {#service, service##_main, 0, &service##_spec}; \
-    ESI_PART_OF(service, ESI_PART_SERVICE)                                       \
-    ESI_CLOSES(service)                                                          \
-    static void service##_main(es_term args)                                     \
-    {                                                                            \
-        esi_service_main(&service, args);                                        \
-    }                                                                            \
+#define ES_SERVICE(service, ...)                                                      \
+    static const es_service_spec service##_spec = {__VA_ARGS__};                      \
+    static void service##_main(es_term args);                                         \
+    const es_behaviour service = {#service, service##_main, 0, &service##_spec, {0}}; \
+    ESI_PART_OF(service, ESI_PART_SERVICE)                                            \
+    ESI_CLOSES(service)                                                               \
+    static void service##_main(es_term args)                                          \
+    {                                                                                 \
+        esi_service_main(&service, args);                                             \
+    }                                                                                 \
     _Static_assert(1, "")
 #endif
 #endif

@@ -74,6 +74,7 @@ typedef struct es_simulation {
     const es_options *options; /* as for es_run(); may be NULL */
     /* If not NULL, a hash of all events is written there. The same program and seed give the same hash. */
     uint64_t *trace;
+    ESI_RESERVED(128);
 } es_simulation;
 
 /* Runs a node in a simulated world, with `first(argument)` as its first process. No fault ends or stops that

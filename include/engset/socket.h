@@ -54,6 +54,7 @@ typedef struct es_listen_options {
     /* Unix paths only: the permissions, such as 0660. They are set before a client can connect. 0: by the
      * umask. */
     unsigned mode;
+    ESI_RESERVED(68);
 } es_listen_options;
 
 /* Listens at `local` (TCP port 0: any free port, see es_local_address()) and returns the descriptor.

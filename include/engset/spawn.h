@@ -60,6 +60,7 @@ typedef struct es_spawn_options {
     /* The process is hibernated, as by es_hibernate(), when it has waited in a function for this time.
      * 0: es_options.hibernate_after_ms. ES_INFINITY: never, for a process whose local variables others use. */
     int32_t hibernate_after_ms;
+    ESI_RESERVED(64);
 } es_spawn_options;
 
 typedef struct esi_argument {

@@ -22,6 +22,7 @@ typedef struct es_store_row {
     es_bin key;
     es_bin state;
     int64_t version; /* of the row that is loaded or replaced; 0: there is no such row */
+    ESI_RESERVED(16);
 } es_store_row;
 
 /* The functions of one kind of database, for es_entities_spec.store. */
@@ -57,6 +58,7 @@ typedef struct es_store {
      *
      * ES_EBUSY: no row was written, or will be. After any other error the outcome is unknown. */
     es_err (*commit)(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
+    ESI_RESERVED(64);
 } es_store;
 
 /* The store of libengset-sqlite, for .store in a program with libengset.a, which cannot load it. Link with

@@ -68,6 +68,7 @@ struct es_struct_field {
     uint32_t size;
     uint32_t kind;
     const struct es_struct_descriptor *type; /* of a nested struct; else NULL */
+    ESI_RESERVED(32);
 };
 
 /* Describes a struct that can be a message. Two descriptors with the same name, size and fields mean the same
@@ -92,6 +93,7 @@ struct esi_struct_scope {
     const struct esi_struct_entry *first, *end;
     const char *file;
     const struct es_struct_descriptor *found[8];
+    ESI_RESERVED(16);
 };
 
 ES_END_DECLS
@@ -104,7 +106,8 @@ extern struct esi_struct_entry __stop_esi_structs[] __attribute__((weak, visibil
 
 static inline struct esi_struct_scope *esi_struct_scope_here(void)
 {
-    static struct esi_struct_scope esi_scope = {__start_esi_structs, __stop_esi_structs, __BASE_FILE__, {0}};
+    static struct esi_struct_scope esi_scope = {
+        __start_esi_structs, __stop_esi_structs, __BASE_FILE__, {0}, {0}};
     return &esi_scope;
 }
 
@@ -139,7 +142,7 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
         __attribute__((unused)) = {#T, sizeof(T##_object_of_ES_STRUCT), ESI_COUNT(__VA_ARGS__),            \
                                    T##_fields_of_ES_STRUCT, &T##_atom_of_ES_STRUCT};                       \
     ESI_STRUCT_ENTRY(T)                                                                                    \
-    _Static_assert(sizeof(T##_object_of_ES_STRUCT) == sizeof(struct T##_twin),                             \
+    _Static_assert(sizeof(ESI_STRUCT_WHOLE(T)) == sizeof(struct T##_twin),                                 \
                    "ES_STRUCT(" #T "): a field is missing at the end")
 
 /* Among the fields of ES_STRUCT(): `field` is a T, or an array of them. T has an ES_STRUCT() of its own.
@@ -149,6 +152,20 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
  *
  * The tuple form is {line, {point, X, Y}, {point, X, Y}}. */
 #define ES_NESTED(T, field) (T, field)
+
+/* The type of which ES_STRUCT() must name all fields. Engset's own structs grow, so a program names the
+ * fields that it knows. Those in the list have no pointer. */
+#define ESI_STRUCT_WHOLE(T)                                                                             \
+    __typeof__(__builtin_choose_expr(ESI_STRUCT_GROWS(&T##_object_of_ES_STRUCT), *(struct T##_twin *)0, \
+                                     T##_object_of_ES_STRUCT))
+#define ESI_STRUCT_GROWS(address)                                                                \
+    _Generic((address), ESI_WHEN(struct es_backoff *, 1), ESI_WHEN(struct es_child_counts *, 1), \
+             ESI_WHEN(struct es_file_info *, 1), ESI_WHEN(struct es_global_options *, 1),        \
+             ESI_WHEN(struct es_isolation *, 1), ESI_WHEN(struct es_listen_options *, 1),        \
+             ESI_WHEN(struct es_log_counts *, 1), ESI_WHEN(struct es_monitor_options *, 1),      \
+             ESI_WHEN(struct es_node_info *, 1), ESI_WHEN(struct es_table_info *, 1),            \
+             ESI_WHEN(struct es_table_options *, 1), ESI_WHEN(struct es_task_options *, 1),      \
+             ESI_WHEN(struct es_tls_info *, 1), ESI_WHEN(struct es_waiters *, 1), default : 0)
 
 /* m(T, name, kind, descriptor) for `field`, which is a name or the pair of ES_NESTED(). */
 #define ESI_FIELD_WITH(m, T, field) \
@@ -178,17 +195,21 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
                    "ES_STRUCT(" #T "): '" #field "' is a pointer");                                          \
     _Static_assert((kind) != 0, "ES_STRUCT(" #T "): '" #field "' has a type that cannot be sent; "           \
                                 "write a struct as ES_NESTED(its type, " #field ")");
-#define ESI_FIELD_(T, field, kind, type)                                     \
-    {#field, (uint32_t)offsetof(__typeof__(T##_object_of_ES_STRUCT), field), \
-     (uint32_t)sizeof(T##_object_of_ES_STRUCT.field), kind, type},
+#define ESI_FIELD_(T, field, kind, type)                             \
+    {#field,                                                         \
+     (uint32_t)offsetof(__typeof__(T##_object_of_ES_STRUCT), field), \
+     (uint32_t)sizeof(T##_object_of_ES_STRUCT.field),                \
+     kind,                                                           \
+     type,                                                           \
+     {0}},
 
 /* clang counts initialisers. This is the only check that finds a forgotten field that fits into padding. */
 #if defined(__clang__)
 #define ESI_STRUCT_COUNT(T, ...)                                                                         \
     _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic error \"-Wmissing-field-initializers\"")      \
         _Pragma("GCC diagnostic ignored \"-Wmissing-braces\"")                                           \
-            _Pragma("GCC diagnostic ignored \"-Wbraced-scalar-init\"") static const T T##_misses_a_field \
-        __attribute__((unused)) = {ESI_EACH(ESI_FIELD_ZERO, T, __VA_ARGS__)};                            \
+            _Pragma("GCC diagnostic ignored \"-Wbraced-scalar-init\"") static const ESI_STRUCT_WHOLE(T)  \
+                T##_misses_a_field __attribute__((unused)) = {ESI_EACH(ESI_FIELD_ZERO, T, __VA_ARGS__)}; \
     _Pragma("GCC diagnostic pop")
 #define ESI_FIELD_ZERO(T, field) {0},
 #else

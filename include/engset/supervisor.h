@@ -67,6 +67,7 @@ typedef enum es_auto_shutdown {
 typedef struct es_backoff {
     int64_t first_ms, max_ms, reset_ms; /* .reset_ms 0: never, as ES_INFINITY */
     double jitter;
+    ESI_RESERVED(16);
 } es_backoff;
 
 /* The result of a start function that the program defines. If the function returns an error, the start fails
@@ -90,6 +91,7 @@ typedef struct es_isolation {
      * signal nor trace other OS processes (seccomp and landlock). If the kernel cannot do this, the start
      * fails. */
     bool confined;
+    ESI_RESERVED(39);
 } es_isolation;
 
 /* Describes a child: how to start it, and what to do when it ends. */
@@ -134,6 +136,7 @@ typedef struct es_child_spec {
      * field. */
     size_t stack_size_bytes;
     bool counts_all_memory; /* as in es_spawn_options, for .memory_limit_bytes */
+    ESI_RESERVED(135);
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */
@@ -153,6 +156,7 @@ typedef struct es_supervisor_spec {
      * memory to which it then points must last as long as the supervisor. It returns es_ok(), es_ignore() or
      * es_stop(). */
     es_answer (*init)(struct es_supervisor_spec *spec, es_term args);
+    ESI_RESERVED(64);
 } es_supervisor_spec;
 
 /* The function that a supervisor's process runs. Process only. */
@@ -228,6 +232,7 @@ typedef struct es_child_counts {
     int64_t specs;                /* in its list; of ES_SIMPLE_ONE_FOR_ONE: 1 */
     int64_t active;               /* that run */
     int64_t supervisors, workers; /* of each type, also those that do not run */
+    ESI_RESERVED(32);
 } es_child_counts;
 
 ES_API es_err esi_count_children(es_term supervisor, es_child_counts *out);
@@ -256,16 +261,17 @@ ES_END_DECLS
 
 /* Defines `const es_behaviour supervisor`. The other arguments are the fields of es_supervisor_spec. Write it
  * at file scope. */
-#define ES_SUPERVISOR(supervisor, ...)                                                                    \
-    static const es_supervisor_spec supervisor##_spec = {__VA_ARGS__};                                    \
-    static void supervisor##_main(es_term args);                                                          \
-    const es_behaviour supervisor = {#supervisor, supervisor##_main, sizeof(void *), &supervisor##_spec}; \
-    ESI_PART_OF(supervisor, ESI_PART_SUPERVISOR)                                                          \
-    ESI_CLOSES(supervisor)                                                                                \
-    static void supervisor##_main(es_term args)                                                           \
-    {                                                                                                     \
-        esi_supervisor_main(&supervisor, args);                                                           \
-    }                                                                                                     \
+#define ES_SUPERVISOR(supervisor, ...)                                            \
+    static const es_supervisor_spec supervisor##_spec = {__VA_ARGS__};            \
+    static void supervisor##_main(es_term args);                                  \
+    const es_behaviour supervisor = {                                             \
+        #supervisor, supervisor##_main, sizeof(void *), &supervisor##_spec, {0}}; \
+    ESI_PART_OF(supervisor, ESI_PART_SUPERVISOR)                                  \
+    ESI_CLOSES(supervisor)                                                        \
+    static void supervisor##_main(es_term args)                                   \
+    {                                                                             \
+        esi_supervisor_main(&supervisor, args);                                   \
+    }                                                                             \
     _Static_assert(1, "")
 #endif
 #endif

@@ -60,6 +60,7 @@ typedef struct es_table_options {
      * same es_table_new() in a child of that parent takes the table back, with its entries. Needs .name, and
      * excludes .heir. */
     bool survives_restart;
+    ESI_RESERVED(71);
 } es_table_options;
 
 /* The result of es_table_info_get() and es_tables(). */
@@ -70,6 +71,7 @@ typedef struct es_table_info {
     es_pid owner, heir;
     int64_t size;         /* entries */
     int64_t memory_bytes; /* including long binaries, which the table may share with processes */
+    ESI_RESERVED(64);
 } es_table_info;
 
 /* ------------------------ tables and their owners */
@@ -93,6 +95,7 @@ struct esi_table_cursor {
     int loop;
     es_term from, to, entry;
     uint64_t id, sequence;
+    ESI_RESERVED(16);
 };
 enum { ESI_TABLE_EACH, ESI_TABLE_RANGE, ESI_TABLE_VALUES };
 
@@ -248,9 +251,9 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
 #define es_table_previous(table, key, key_pattern, value_pattern) \
     esi_table_neighbour(es_lend(table), es_lend(key), false, es_lend(key_pattern), es_lend(value_pattern))
 
-#define ESI_TABLE_LOOP(n, loop, table, from, to, key_pattern, value_pattern)                           \
-    for (struct esi_table_cursor ESI_CAT(esi_cursor_, n) __attribute__((cleanup(                       \
-             esi_table_cursor_fini))) = {es_lend(table), loop, es_lend(from), es_lend(to), {0}, 0, 0}; \
+#define ESI_TABLE_LOOP(n, loop, table, from, to, key_pattern, value_pattern)                                \
+    for (struct esi_table_cursor ESI_CAT(esi_cursor_, n) __attribute__((cleanup(                            \
+             esi_table_cursor_fini))) = {es_lend(table), loop, es_lend(from), es_lend(to), {0}, 0, 0, {0}}; \
          esi_table_cursor_next(&ESI_CAT(esi_cursor_, n), es_lend(key_pattern), es_lend(value_pattern));)
 
 #endif

@@ -38,6 +38,7 @@ typedef struct es_task_options {
      * exits with `timeout`. */
     bool kills_late;
     bool is_unlinked; /* a crash gives {exit, Reason}, even if the caller does not trap exits */
+    ESI_RESERVED(70);
 } es_task_options;
 
 ES_API es_task esi_task_async(es_term (*function)(es_term), es_term args, bool is_linked);

@@ -52,6 +52,7 @@ typedef struct es_tls_options {
     const char *alpn;
     es_tls_verify verify;
     es_tls_version min_version;
+    ESI_RESERVED(128);
 } es_tls_options;
 
 /* Makes a context: the settings that many connections of a client, or of a server, share. Returns a number
@@ -203,6 +204,7 @@ typedef struct es_tls_info {
     char cipher[64];   /* "TLS_AES_256_GCM_SHA384" */
     int64_t expires_s; /* when the certificate expires, in seconds of Unix time; 0: there is none */
     bool is_verified;  /* its certificate was checked and is valid */
+    ESI_RESERVED(135);
 } es_tls_info;
 
 /* Describes the connection. ES_EINVAL: it belongs to another process. Process only. Source:

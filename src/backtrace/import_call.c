@@ -142,3 +142,54 @@ uintptr_t esi_tail_call_find(uintptr_t function, uintptr_t callee)
     }
     return found;
 }
+
+#if defined(__x86_64__)
+
+/* Returns the length of a call through a register or through memory that begins at `code`; 0: there is none. */
+static size_t call_indirect_bytes(const uint8_t *code, size_t bytes_max)
+{
+    const unsigned mode = code[1] >> 6, operation = code[1] >> 3 & 7, operand = code[1] & 7;
+    const size_t index_bytes = mode != 3 && operand == 4;
+    if (code[0] != 0xff || operation != 2 || 2 + index_bytes > bytes_max)
+        return 0;
+    const unsigned base = index_bytes ? code[2] & 7u : operand;
+    if (mode == 2 || (mode == 0 && base == 5))
+        return 2 + index_bytes + sizeof(int32_t);
+    return 2 + index_bytes + (mode == 1 ? sizeof(int8_t) : 0);
+}
+
+static bool code_ends_with_call(const uint8_t *end, size_t bytes_max)
+{
+    if (bytes_max >= DIRECT_BYTES && end[-DIRECT_BYTES] == 0xe8)
+        return true;
+    for (size_t bytes = 2; bytes <= bytes_max && bytes <= INDIRECT_BYTES + 1; bytes++) {
+        if (call_indirect_bytes(end - bytes, bytes) == bytes)
+            return true;
+    }
+    return false;
+}
+
+#else
+
+/* `bl`, or `blr` with or without authentication. */
+static bool code_ends_with_call(const uint8_t *end, size_t bytes_max)
+{
+    uint32_t code;
+    if (bytes_max < sizeof code || (uintptr_t)end % sizeof code != 0)
+        return false;
+    memcpy(&code, end - sizeof code, sizeof code);
+    return (code & 0xfc000000) == 0x94000000 || (code & 0xfefff000) == 0xd63f0000;
+}
+
+#endif
+
+bool esi_is_behind_call(uintptr_t address)
+{
+    enum { CALL_BYTES_MAX = 8 };
+    const struct esi_module *module = esi_module_of(address - 1);
+    uintptr_t start = address - CALL_BYTES_MAX, end;
+    const bool is_mapped = module && module->is_lasting && esi_module_of(start) == module;
+    if (!is_mapped && !esi_function_bounds(address - 1, &start, &end))
+        return false;
+    return code_ends_with_call((const uint8_t *)address, address - start);
+}

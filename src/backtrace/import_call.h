@@ -2,6 +2,7 @@
 #ifndef BACKTRACE_IMPORT_CALL_H
 #define BACKTRACE_IMPORT_CALL_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns the function that the call before `return_address` has reached through its module's global offset
@@ -16,5 +17,8 @@ uintptr_t esi_function_called(uintptr_t return_address);
  * no frame. Returns the address behind the jump, or behind the function's first byte if there are several;
  * 0: there is none. Async-signal-safe. */
 uintptr_t esi_tail_call_find(uintptr_t function, uintptr_t callee);
+
+/* Is `address` in code, directly behind a call instruction? Async-signal-safe. */
+bool esi_is_behind_call(uintptr_t address);
 
 #endif

@@ -11,6 +11,7 @@
 #include <string.h>
 #include "backtrace/origin.h"
 #include "base/alloc.h"
+#include "platform/dso.h"
 
 struct range {
     uintptr_t start, end;
@@ -61,29 +62,28 @@ static void add_range(struct table *table, uintptr_t start, size_t bytes, const 
     table->ranges[at] = (struct range){start, start + bytes, module};
 }
 
-static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
+static bool add_module(const struct esi_dso *dso, void *argument)
 {
     struct table *table = argument;
-    const struct esi_origin *origin = esi_origin_find(info->dlpi_addr, info->dlpi_name);
-    if (size < offsetof(struct dl_phdr_info, dlpi_tls_modid) || table->module_count == table->modules_max ||
-        (origin && origin->is_retired))
-        return 0;
+    const struct esi_origin *origin = esi_origin_find(dso->base, dso->path);
+    if (table->module_count == table->modules_max || (origin && origin->is_retired))
+        return false;
     bool is_executable = table->module_count == 0;
     struct esi_module *module = &table->modules[table->module_count++];
-    table->unloads = (unsigned)info->dlpi_subs;
-    atomic_store_explicit(&has_loaded, info->dlpi_adds != loads_at_start, memory_order_relaxed);
-    module->base = info->dlpi_addr;
-    module->phdrs = info->dlpi_phdr;
-    module->phdrs_hash = esi_phdrs_hash(info->dlpi_phdr, info->dlpi_phnum * sizeof(ElfW(Phdr)));
-    module->phdr_count = info->dlpi_phnum;
+    table->unloads = (unsigned)dso->unload_count;
+    atomic_store_explicit(&has_loaded, dso->load_count != loads_at_start, memory_order_relaxed);
+    module->base = dso->base;
+    module->phdrs = dso->segments;
+    module->phdrs_hash = esi_phdrs_hash(dso->segments, (size_t)dso->segment_count * sizeof(ElfW(Phdr)));
+    module->phdr_count = (uint16_t)dso->segment_count;
     module->is_lasting = is_executable;
-    const char *path = origin ? esi_origin_path(origin) : info->dlpi_name,
+    const char *path = origin ? esi_origin_path(origin) : dso->path,
                *name = origin ? origin->name : last_part(path);
     copy_cut(module->path, sizeof module->path, is_executable ? ESI_MODULE_EXECUTABLE : path);
     copy_cut(module->name, sizeof module->name, is_executable ? program_invocation_short_name : name);
     module->is_loader = strncmp(module->name, "ld-linux", 8) == 0;
-    for (int i = 0; i < info->dlpi_phnum; i++) {
-        const ElfW(Phdr) *p = &info->dlpi_phdr[i];
+    for (int i = 0; i < dso->segment_count; i++) {
+        const ElfW(Phdr) *p = &dso->segments[i];
         if (p->p_type == PT_GNU_EH_FRAME)
             module->frame_header = (const uint8_t *)(module->base + p->p_vaddr);
         if (p->p_type == PT_LOAD && p->p_flags & PF_X)
@@ -91,20 +91,19 @@ static int add_module(struct dl_phdr_info *info, size_t size, void *argument)
     }
     if (table->describe)
         table->describe(module);
-    return 0;
+    return false;
 }
 
-static int count_module(struct dl_phdr_info *info, size_t size, void *argument)
+static bool count_module(const struct esi_dso *dso, void *argument)
 {
     struct table *table = argument;
-    const struct esi_origin *origin = esi_origin_find(info->dlpi_addr, info->dlpi_name);
-    (void)size;
+    const struct esi_origin *origin = esi_origin_find(dso->base, dso->path);
     if (origin && origin->is_retired)
-        return 0;
+        return false;
     table->modules_max++;
-    for (int i = 0; i < info->dlpi_phnum; i++)
-        table->ranges_max += info->dlpi_phdr[i].p_type == PT_LOAD && info->dlpi_phdr[i].p_flags & PF_X;
-    return 0;
+    for (int i = 0; i < dso->segment_count; i++)
+        table->ranges_max += dso->segments[i].p_type == PT_LOAD && dso->segments[i].p_flags & PF_X;
+    return false;
 }
 
 static void free_table(struct table *table)
@@ -128,18 +127,10 @@ static struct table *find_equal(const struct table *table)
     return other;
 }
 
-static int note_loads(struct dl_phdr_info *info, size_t size, void *unused)
-{
-    (void)unused;
-    if (size >= offsetof(struct dl_phdr_info, dlpi_subs))
-        loads_at_start = info->dlpi_adds;
-    return 1;
-}
-
 /* Runs before the constructors of code that uses this library. */
 static void __attribute__((constructor(101))) note_start(void)
 {
-    dl_iterate_phdr(note_loads, NULL);
+    loads_at_start = esi_dso_executable().load_count;
 }
 
 /* ---- called by other files ---- */
@@ -151,14 +142,14 @@ bool esi_modules_build(esi_module_describe *describe)
         return false;
     table->describe = describe;
     /* A module that another thread loads between the two calls is in the next table. */
-    dl_iterate_phdr(count_module, table);
+    esi_dso_find(count_module, table, NULL);
     table->modules = esi_alloc_zeroed((size_t)table->modules_max, sizeof *table->modules);
     table->ranges = esi_alloc_zeroed((size_t)table->ranges_max, sizeof *table->ranges);
     if (!table->modules || !table->ranges) {
         free_table(table);
         return false;
     }
-    dl_iterate_phdr(add_module, table);
+    esi_dso_find(add_module, table, NULL);
     atomic_store_explicit(&generation, table->unloads, memory_order_relaxed);
     struct table *equal = find_equal(table);
     if (equal) {

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "platform/dso.h"
 #include "platform/proc_self.h"
 
 static struct esi_origin *_Atomic origins, *_Atomic loading;
@@ -94,16 +95,10 @@ void esi_origin_set_loaded(struct esi_origin *origin, struct link_map *map, uint
         origin_rename(origin);
 }
 
-static int origin_stop_iteration(struct dl_phdr_info *info, size_t size, void *unused)
-{
-    (void)info, (void)size, (void)unused;
-    return 1;
-}
-
-/* A caller of esi_origin_find() holds the lock that dl_iterate_phdr() takes. */
+/* A caller of esi_origin_find() holds the lock of the loader's list. */
 static void origin_await_readers(void)
 {
-    dl_iterate_phdr(origin_stop_iteration, NULL);
+    esi_dso_executable();
 }
 
 void esi_origin_detach(struct esi_origin *origin)

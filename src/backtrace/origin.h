@@ -59,7 +59,7 @@ static inline const char *esi_origin_path(const struct esi_origin *origin)
     return *origin->copy_path ? origin->copy_path : origin->file;
 }
 
-/* Finds the origin of a module, in a callback of dl_iterate_phdr(). NULL: it has none. */
+/* Finds the origin of a module, in an esi_dso_test. NULL: it has none. */
 const struct esi_origin *esi_origin_find(uintptr_t base, const char *loader_name);
 
 /* Finds the retired module whose code or data contains `address`. NULL: none. Async-signal-safe. */

@@ -9,8 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct esi_import;
-
 /* A call that the program has made. */
 struct esi_call_site {
     uint64_t process; /* the id of its pid; 0: a thread outside the runtime */
@@ -54,8 +52,6 @@ struct esi_shadow {
     /* For memory that the program never sees: it needs no red zones. */
     void *(*alloc_unchecked)(size_t bytes);
     void (*free_unchecked)(void *block);
-    /* Checks for a module with ES_COOPERATE. The runtime sets each row's `*original`. */
-    const struct esi_import *waiting_imports;
 };
 
 extern struct esi_shadow esi_shadow __attribute__((visibility("hidden")));

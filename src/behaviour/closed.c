@@ -4,7 +4,6 @@
 
 #include <engset/behaviour.h>
 #include <engset/link.h>
-#include <link.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "base/uninterrupted.h"
+#include "platform/dso.h"
 #include "proc/node/hooks.h"
 
 static struct esi_closed_list *lists; /* complete before main() */
@@ -80,27 +80,16 @@ bool esi_closed_since(const void *data, uint32_t stamp)
 
 /* ------------------------------------------------------------ a module is closed */
 
-static int find_module(struct dl_phdr_info *info, size_t size, void *argument)
+static bool find_module(struct module *module)
 {
-    struct module *module = argument;
-    uintptr_t start = UINTPTR_MAX, end = 0;
-    for (int i = 0; i < info->dlpi_phnum; i++) {
-        const ElfW(Phdr) *part = &info->dlpi_phdr[i];
-        if (part->p_type != PT_LOAD)
-            continue;
-        uintptr_t at = info->dlpi_addr + part->p_vaddr;
-        start = at < start ? at : start;
-        end = at + part->p_memsz > end ? at + part->p_memsz : end;
-    }
-    if (module->address < start || module->address >= end)
-        return 0;
-    const char *slash = strrchr(info->dlpi_name, '/');
-    module->start = start;
-    module->end = end;
-    module->unloads =
-        size >= offsetof(struct dl_phdr_info, dlpi_subs) + sizeof info->dlpi_subs ? info->dlpi_subs : 0;
-    strncpy(module->name, slash ? slash + 1 : info->dlpi_name, sizeof module->name - 1);
-    return 1;
+    struct esi_dso dso;
+    if (!esi_dso_at((const void *)module->address, &dso))
+        return false;
+    module->start = dso.start;
+    module->end = dso.end;
+    module->unloads = dso.unload_count;
+    strncpy(module->name, dso.name, sizeof module->name - 1);
+    return true;
 }
 
 /* Returns the entry for `module`. NULL: no memory. Call with the lock held. */
@@ -189,7 +178,7 @@ void esi_closes(const void *place)
         return;
     /* The process stays on its thread, which holds the loader's lock. */
     uint32_t before = esi_uninterrupted_begin();
-    if (dl_iterate_phdr(find_module, &module) && closed_note(&module)) {
+    if (find_module(&module) && closed_note(&module)) {
         for (const struct esi_closed_list *list = lists; list; list = list->next)
             list_forget(list, module.start, module.end);
         users = users_of(&module);

@@ -871,4 +871,5 @@ static void event_main(es_term args)
     esi_gen_up(gen);
 }
 
-const es_behaviour es_event_manager = {"event_manager", event_main, sizeof(struct manager), NULL};
+const es_behaviour es_event_manager = {
+    .name = "event_manager", .main = event_main, .state_bytes = sizeof(struct manager)};

@@ -6,11 +6,11 @@
  * calls the constructors behind it in the program's own list, and then runs the child. */
 #include "behaviour/isolated.h"
 
-#include <link.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
 #include <unistd.h>
 #include "base/last_message.h"
+#include "platform/dso.h"
 
 struct esi_isolated_hooks esi_isolated_hooks;
 
@@ -24,29 +24,21 @@ struct constructors {
 
 static bool has_begun;
 
-static int find_constructors(struct dl_phdr_info *info, size_t size, void *out)
+static struct constructors find_constructors(void)
 {
-    struct constructors *found = out;
-    (void)size;
-    for (int i = 0; i < info->dlpi_phnum; i++) {
-        const ElfW(Dyn) *entry = (const void *)(info->dlpi_addr + info->dlpi_phdr[i].p_vaddr);
-        for (; info->dlpi_phdr[i].p_type == PT_DYNAMIC && entry->d_tag != DT_NULL; entry++) {
-            if (entry->d_tag == DT_INIT_ARRAY)
-                found->all = (const void *)(info->dlpi_addr + entry->d_un.d_ptr);
-            else if (entry->d_tag == DT_INIT_ARRAYSZ)
-                found->count = entry->d_un.d_val / sizeof *found->all;
-        }
-    }
-    return 1; /* the program itself comes first */
+    const struct esi_dso program = esi_dso_executable();
+    return (struct constructors){
+        .all = (const void *)(program.base + esi_dso_dynamic(&program, DT_INIT_ARRAY)),
+        .count = esi_dso_dynamic(&program, DT_INIT_ARRAYSZ) / sizeof(constructor *),
+    };
 }
 
 void esi_begins(constructor *place, int count, char **arguments, char **environment)
 {
-    struct constructors own = {0};
     size_t at = 0;
     if (has_begun)
         return;
-    dl_iterate_phdr(find_constructors, &own);
+    const struct constructors own = find_constructors();
     while (at < own.count && own.all[at] != place)
         at++;
     if (at == own.count)

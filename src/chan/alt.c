@@ -19,6 +19,7 @@
 #include "chan/boxed_value.h"
 #include "platform/clock.h"
 #include "platform/poller.h"
+#include "platform/random.h"
 #include "port/fd.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
@@ -360,6 +361,8 @@ static bool let_others_run(struct round *r)
     int32_t others = scheduler ? atomic_load_explicit(&scheduler->runq.length, memory_order_relaxed) : 0;
     if (r->alt->count < 2 || !scheduler || others > FEW_PROCESSES || (others == 0 && !scheduler->next))
         return false;
+    if (esi_worker_now()->use.lock_count) /* the wait reports that */
+        return false;
     esi_yield(r->self);
     return try_all(r);
 }
@@ -489,8 +492,8 @@ static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t 
             "no guard can become ready: each is false or NULL. Add es_alt_after() or es_alt_skip");
     struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
     const struct esi_guard *chosen;
-    if (!alt->is_ordered && alt->count > 1 && scheduler)
-        r.random = esi_random_next(&scheduler->random) | 1;
+    if (!alt->is_ordered && alt->count > 1)
+        r.random = (scheduler ? esi_random_next(&scheduler->random) : esi_random_u64()) | 1;
     do {
         r.bytes = 0;
         if (!try_all(&r) && (alt->deadline_ns != 0 ? !let_others_run(&r) : r.channels > 1))

@@ -270,17 +270,25 @@ bool esi_par_next(struct esi_par_block *block)
     return begins;
 }
 
+static void par_abandon(struct esi_process *self)
+{
+    struct esi_par *par = self->extra->pars;
+    pthread_spin_lock(&par->lock);
+    kill_all(par);
+    pthread_spin_unlock(&par->lock);
+    while (has_branches(par))
+        esi_wait(self, ESI_NO_DEADLINE);
+    esi_drop_outside(free_par(self, par));
+}
+
 void esi_par_end(struct esi_par_block *block)
 {
     if (!block->par)
         return;
     struct esi_process *self = esi_enter();
-    pthread_spin_lock(&block->par->lock);
-    kill_all(block->par);
-    pthread_spin_unlock(&block->par->lock);
-    while (has_branches(block->par))
-        esi_wait(self, ESI_NO_DEADLINE);
-    esi_drop_outside(free_par(self, block->par));
+    while (self->extra->pars != block->par) /* an unnoticed jump has left these */
+        par_abandon(self);
+    par_abandon(self);
     esi_leave();
 }
 
@@ -308,4 +316,5 @@ bool esi_par_pauses(const struct esi_process *p, const struct esi_chan *barrier)
 __attribute__((constructor(150))) static void par_register(void)
 {
     esi_branches_end_hook = branches_end;
+    esi_par_abandon_hook = par_abandon;
 }

@@ -12,6 +12,7 @@ cli_files = files(
   'replay_chart.c',
   '../base/memstream.c',
   '../base/utf8.c',
+  '../platform/needed.c',
   'seed_run.c',
   'shrink.c',
   'syntax.c',

@@ -70,7 +70,7 @@
     X(setsockopt, outputs(a, d, (unsigned)e)) X(shutdown, uses(a)) \
     X(close, esi_descriptor_check_close((int)a); closes(a)) \
     X(mlockall, if ((int)a & MCL_CURRENT) a |= MCL_ONFAULT) /* or the whole shadow would get pages */ \
-    X(munmap, unmaps(a, b)) X(pthread_mutex_unlock, passes(); esi_runtime.lock_released()) \
+    X(munmap, unmaps(a, b)) X(pthread_mutex_unlock, passes()) \
     /* the runtime */ \
     X(es_read, inputs(a, b, c)) X(es_read_exactly, inputs(a, b, c)) X(es_read_packet, inputs(a, b, c)) \
     X(es_write, outputs(a, b, c)) X(es_write_packet, outputs(a, b, c)) \
@@ -97,7 +97,7 @@
     X(strstr, found(a, r, text(b, 1, SIZE_MAX))) X(strcasestr, found(a, r, text(b, 1, SIZE_MAX))) \
     X(open, opened((int)r)) X(open64, opened((int)r)) X(openat, opened((int)r)) X(openat64, opened((int)r)) \
     X(creat, opened((int)r)) X(creat64, opened((int)r)) X(mkstemp, opened((int)r)) X(mkstemp64, opened((int)r)) \
-    X(dup, opened((int)r)) X(dup2, opened((int)r); replaced(r)) X(dup3, opened((int)r); replaced(r)) \
+    X(dup, opened((int)r)) X(dup2, opened((int)r)) X(dup3, opened((int)r)) \
     X(socket, opened((int)r)) WAITING_AFTER(X) \
     X(eventfd, opened((int)r)) X(epoll_create1, opened((int)r)) X(timerfd_create, opened((int)r)) \
     X(pipe, opened_pair(r, a)) X(pipe2, opened_pair(r, a)) X(socketpair, opened_pair(r, d)) \
@@ -118,7 +118,6 @@ enum { WIDE = sizeof(wchar_t) };
 #define writes(address, bytes) esi_access_check((address), (bytes), true)
 #define wide(count)            esi_access_bytes((count), WIDE)
 #define uses(fd)               esi_descriptor_used((int)(fd))
-#define replaced(fd)           esi_runtime.replaced((int)(fd))
 #define passes()               esi_descriptors_may_pass()
 #define closes(fd)             esi_descriptor_closing((int)(fd), (word)__builtin_return_address(0))
 #define opened(fd)             esi_descriptor_opened((int64_t)(fd), (word)__builtin_return_address(0))
@@ -279,10 +278,10 @@ static ESI_CHECK_CODE void checked_makecontext(ucontext_t *context, void (*funct
 }
 
 /* A child of vfork() would leave the red zones of its frames on the parent's stack. */
-#define VFORK_ROW {"vfork", (esi_function *)fork, NULL, NULL, NULL},
+#define VFORK_ROW {"vfork", (esi_function *)fork, NULL, NULL},
 
-#define ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL, NULL},
-const struct esi_import esi_call_imports[] = {VFORK_ROW CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
+#define ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL},
+static const struct esi_import call_rows[] = {VFORK_ROW CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
                                                   ROW(makecontext, ){.name = NULL}};
 
 #define WAITING_REPLACEMENT_BEFORE(name, checks) REPLACEMENT_BEFORE(waiting_##name, checks)
@@ -290,8 +289,21 @@ const struct esi_import esi_call_imports[] = {VFORK_ROW CHECKED_BEFORE(ROW) CHEC
 WAITING_BEFORE(WAITING_REPLACEMENT_BEFORE)
 WAITING_AFTER(WAITING_REPLACEMENT_AFTER)
 
-#define WAITING_ROW(name, checks)                                                   \
-    {#name, (esi_function *)checked_waiting_##name, &original_waiting_##name, NULL, \
-     (esi_function *)checked_##name},
-const struct esi_import esi_waiting_imports[] = {WAITING_BEFORE(WAITING_ROW)
+#define WAITING_ROW(name, checks) \
+    {#name, (esi_function *)checked_waiting_##name, &original_waiting_##name, NULL},
+static const struct esi_import waiting_rows[] = {WAITING_BEFORE(WAITING_ROW)
                                                      WAITING_AFTER(WAITING_ROW){.name = NULL}};
+
+const struct esi_layer esi_guarded_call_layer = {
+    .purpose = "checks memory and descriptors",
+    .scope = ESI_SCOPE_GUARDED,
+    .rows = call_rows,
+    .only_checks = true,
+    .hides = "fopen fopen64",
+};
+
+const struct esi_layer esi_guarded_wait_layer = {
+    .purpose = "checks memory and descriptors",
+    .scope = ESI_SCOPE_GUARDED_COOPERATING,
+    .rows = waiting_rows,
+};

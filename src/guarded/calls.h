@@ -4,13 +4,13 @@
 #ifndef GUARDED_CALLS_H
 #define GUARDED_CALLS_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_call_imports[];  /* calls.c */
-extern const struct esi_import esi_print_imports[]; /* print_calls.c */
-extern const struct esi_import esi_scan_imports[];  /* scan_calls.c */
+extern const struct esi_layer esi_guarded_call_layer;  /* calls.c */
+extern const struct esi_layer esi_guarded_print_layer; /* print_calls.c */
+extern const struct esi_layer esi_guarded_scan_layer;  /* scan_calls.c */
 
-/* The calls of the first table that may wait, once more: for a module with ES_COOPERATE. */
-extern const struct esi_import esi_waiting_imports[];
+/* The calls of the first layer that may wait, once more: for a module with ES_COOPERATE. */
+extern const struct esi_layer esi_guarded_wait_layer;
 
 #endif

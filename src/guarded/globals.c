@@ -1,10 +1,10 @@
 /* guarded/globals.c - see globals.h. */
 #include "guarded/globals.h"
 
-#include <link.h>
 #include <pthread.h>
 #include <stdio.h>
 #include "guarded/heap.h"
+#include "platform/dso.h"
 
 struct array {
     struct array *next;
@@ -26,36 +26,15 @@ __attribute__((constructor)) static void globals_start(void)
     (void)pthread_atfork(NULL, NULL, globals_in_child); /* without memory, the start has failed before */
 }
 
-struct module_span {
-    uintptr_t inside, low, high;
-};
-
-static int module_measure(struct dl_phdr_info *info, size_t size, void *argument)
-{
-    struct module_span *span = argument;
-    (void)size;
-    span->low = UINTPTR_MAX;
-    span->high = 0;
-    for (const ElfW(Phdr) *segment = info->dlpi_phdr; segment < info->dlpi_phdr + info->dlpi_phnum;
-         segment++) {
-        const uintptr_t low = info->dlpi_addr + segment->p_vaddr, high = low + segment->p_memsz;
-        if (segment->p_type == PT_LOAD) {
-            span->low = low < span->low ? low : span->low;
-            span->high = high > span->high ? high : span->high;
-        }
-    }
-    return span->inside >= span->low && span->inside < span->high;
-}
-
 /* The loader may have bound a name to the variable of another module, which has no red zone or its own. */
 static void globals_set_red_zones(const struct esi_global *globals, size_t count, bool is_added)
 {
-    struct module_span span = {.inside = (uintptr_t)globals};
-    if (count == 0 || !dl_iterate_phdr(module_measure, &span))
+    struct esi_dso dso;
+    if (count == 0 || !esi_dso_at(globals, &dso))
         return;
     for (const struct esi_global *global = globals; global < globals + count; global++) {
         const uintptr_t end = global->start + global->size, high = global->start + global->size_with_red_zone;
-        if (global->start < span.low || global->start >= span.high || high % ESI_GRANULE != 0)
+        if (global->start < dso.start || global->start >= dso.end || high % ESI_GRANULE != 0)
             continue;
         if (is_added)
             esi_shadow_set_behind(end, high, ESI_POISON_GLOBAL);

@@ -69,7 +69,14 @@ static ESI_CHECK_CODE void print_check_wide(wchar_t *buffer, size_t size, const 
 
 FUNCTIONS(REPLACEMENTS)
 
-#define ROWS(name, list_name, ...)                                                    \
-    {#name, (esi_function *)checked_##name, &original_##list_name, #list_name, NULL}, \
-        {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL, NULL},
-const struct esi_import esi_print_imports[] = {FUNCTIONS(ROWS){.name = NULL}};
+#define ROWS(name, list_name, ...)                                              \
+    {#name, (esi_function *)checked_##name, &original_##list_name, #list_name}, \
+        {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL},
+static const struct esi_import print_rows[] = {FUNCTIONS(ROWS){.name = NULL}};
+
+const struct esi_layer esi_guarded_print_layer = {
+    .purpose = "checks memory and descriptors",
+    .scope = ESI_SCOPE_GUARDED,
+    .rows = print_rows,
+    .only_checks = true,
+};

@@ -18,10 +18,6 @@ static uint64_t early_process(void)
     return 0;
 }
 
-static void early_lock_released(void)
-{
-}
-
 static void early_descriptor(int fd)
 {
     (void)fd;
@@ -40,9 +36,7 @@ static __attribute__((noreturn)) void early_fail(const struct esi_violation *vio
 
 struct esi_guarded_runtime esi_runtime = {.find_site = early_find_site,
                                           .process = early_process,
-                                          .lock_released = early_lock_released,
                                           .closing = early_descriptor,
-                                          .replaced = early_descriptor,
                                           .stack = early_stack,
                                           .fail = early_fail};
 

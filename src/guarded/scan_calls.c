@@ -203,16 +203,25 @@ STANDARD_REPLACEMENTS()
 STANDARD_REPLACEMENTS(__isoc99_)
 STANDARD_REPLACEMENTS(__isoc23_)
 
-#define VARIADIC_ROW(name, list_name)                                                  \
-    {                                                                                  \
-#name, (esi_function *)checked_##name, &original_##list_name, #list_name, NULL \
+#define VARIADIC_ROW(name, list_name)                                            \
+    {                                                                            \
+#name, (esi_function *)checked_##name, &original_##list_name, #list_name \
     }
-#define LIST_ROW(name)                                                      \
-    {                                                                       \
-#name, (esi_function *)checked_##name, &original_##name, NULL, NULL \
+#define LIST_ROW(name)                                                \
+    {                                                                 \
+#name, (esi_function *)checked_##name, &original_##name, NULL \
     }
 #define STANDARD_ROWS(prefix)                                                                     \
     VARIADIC_ROW(prefix##sscanf, prefix##vsscanf), VARIADIC_ROW(prefix##fscanf, prefix##vfscanf), \
         VARIADIC_ROW(prefix##scanf, prefix##vfscanf), LIST_ROW(prefix##vsscanf), LIST_ROW(prefix##vfscanf)
-const struct esi_import esi_scan_imports[] = {
+static const struct esi_import scan_rows[] = {
     STANDARD_ROWS(), STANDARD_ROWS(__isoc99_), STANDARD_ROWS(__isoc23_), {.name = NULL}};
+
+const struct esi_layer esi_guarded_scan_layer = {
+    .purpose = "checks memory and descriptors",
+    .scope = ESI_SCOPE_GUARDED,
+    .rows = scan_rows,
+    .only_checks = true,
+    .hides = "scanf fscanf vfscanf __isoc99_scanf __isoc99_fscanf __isoc99_vfscanf __isoc23_scanf "
+             "__isoc23_fscanf __isoc23_vfscanf",
+};

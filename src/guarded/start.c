@@ -15,6 +15,39 @@
 
 static _Atomic(bool) has_module;
 
+/* What allocator.c, descriptors.c and stacks.c define. */
+static const struct esi_import defined_rows[] = {
+    {.name = "malloc"},
+    {.name = "calloc"},
+    {.name = "realloc"},
+    {.name = "reallocarray"},
+    {.name = "free"},
+    {.name = "memalign"},
+    {.name = "aligned_alloc"},
+    {.name = "posix_memalign"},
+    {.name = "valloc"},
+    {.name = "pvalloc"},
+    {.name = "malloc_usable_size"},
+    {.name = "close"},
+    {.name = "fclose"},
+    {.name = "closedir"},
+    {.name = "longjmp"},
+    {.name = "_longjmp"},
+    {.name = "siglongjmp"},
+    {.name = "__longjmp_chk"},
+    {.name = "_Unwind_RaiseException"},
+    {.name = "pthread_create"},
+    {.name = "pthread_cancel"},
+    {.name = NULL},
+};
+
+static const struct esi_layer defined_layer = {
+    .purpose = "keeps track of the heap, descriptors and stacks",
+    .scope = ESI_SCOPE_DEFINED,
+    .rows = defined_rows,
+    .hides = "free realloc reallocarray close fclose closedir",
+};
+
 static bool start_has_guarded_code(void)
 {
     return has_module;
@@ -47,7 +80,6 @@ __attribute__((constructor)) static void guarded_start(void)
         .set_kind = start_set_kind,
         .alloc_unchecked = esi_libc_malloc,
         .free_unchecked = esi_libc_free,
-        .waiting_imports = esi_waiting_imports,
     };
     esi_shadow_map();
     esi_malloc_start();
@@ -57,12 +89,16 @@ __attribute__((constructor)) static void guarded_start(void)
     if (!runtime)
         esi_guarded_refuse("libengset-guarded and libengset are of different versions: install both of one");
     esi_runtime = *runtime;
+    runtime->add_layer(&defined_layer);
+    runtime->add_layer(&esi_guarded_wait_layer); /* first: the next one alone would hide the waits */
+    runtime->add_layer(&esi_guarded_call_layer);
+    runtime->add_layer(&esi_guarded_print_layer);
+    runtime->add_layer(&esi_guarded_scan_layer);
 }
 
 void esi_guarded_add_module(const void *address)
 {
     guarded_start();
     has_module = true;
-    esi_runtime.redirect(address, (const struct esi_import *const[]){esi_call_imports, esi_print_imports,
-                                                                     esi_scan_imports, NULL});
+    esi_runtime.redirect(address, ESI_SCOPE_BIT(ESI_SCOPE_GUARDED));
 }

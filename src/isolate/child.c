@@ -92,7 +92,7 @@ static bool start_child(es_bin name, es_term args, es_ref *monitor)
 {
     esi_assert(!inside.unconfined);
     esi_assert(inside.behaviour);
-    const es_behaviour begins = {inside.behaviour->name, isolated_begin, 0, NULL};
+    const es_behaviour begins = {.name = inside.behaviour->name, .main = isolated_begin};
     char text[256];
     es_term reason = es_none();
     snprintf(text, sizeof text, "%.*s", (int)name.size, (const char *)name.data);

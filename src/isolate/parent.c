@@ -358,7 +358,7 @@ static void proxy_main(es_term about)
     proxy_loop(&p);
 }
 
-static const es_behaviour proxy = {"isolated", proxy_main, 0, NULL};
+static const es_behaviour proxy = {.name = "isolated", .main = proxy_main, .calls = NULL};
 
 static void (*const wanted[])(void) __attribute__((used)) = {esi_remote_send_is_wanted};
 

@@ -133,7 +133,7 @@ static void remove_pair(struct esi_process_extra *extra, const char *key)
             continue;
         size_t bytes = pair_bytes(at);
         memmove(at, at + bytes, (size_t)(end - at) - bytes);
-        extra->metadata_size -= (uint32_t)bytes;
+        extra->metadata_size -= (uint16_t)bytes;
         return;
     }
 }
@@ -170,7 +170,7 @@ static es_err set_pair(struct esi_process *self, const char *key, size_t key_len
     char *at = extra->metadata + extra->metadata_size;
     memcpy(at, key, key_length + 1);
     memcpy(at + key_length + 1, value, value_length + 1);
-    extra->metadata_size += (uint32_t)bytes;
+    extra->metadata_size += (uint16_t)bytes;
     return ES_OK;
 }
 

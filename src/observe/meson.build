@@ -12,6 +12,7 @@ module_sources = files(
   'doctor/doctor.c',
   'doctor/expect.c',
   'doctor/finding.c',
+  'doctor/held_thread.c',
   'doctor/lock_waits.c',
   'doctor/node_limits.c',
   'doctor/sample.c',

@@ -1,50 +1,61 @@
-/* platform/imports.h - redirects the calls that a loaded module makes of functions in other modules.
+/* platform/imports.h - lists and overwrites the addresses through which a module reaches other modules.
  *
- * A module calls such a function through an address that the dynamic loader stores for it, mostly in its global
- * offset table. Another address in that place reaches all files of the module, and the calls that the compiler
- * adds or renames. No other module is affected. A program that is linked with -static has no such addresses. */
+ * The dynamic loader stores such an address in a slot, mostly in the module's global offset table. Another
+ * address there reaches all files of the module, and the calls that the compiler adds or renames. No other
+ * module is affected. A program that is linked with -static has no slots. proc/libc/registry.h decides what
+ * goes where. */
 #ifndef PLATFORM_IMPORTS_H
 #define PLATFORM_IMPORTS_H
 
-#include <stdbool.h>
-
-struct link_map;
+#include "platform/dso.h"
 
 /* Stands for a function of any type. */
 typedef void esi_function(void);
 
-/* One row of a table that ends with a NULL name. */
-struct esi_import {
-    const char *name;
-    esi_function *replacement; /* NULL: the import stays, and `*original` shows that there is one */
-    /* Gets the function that the module has called so far, before the first call of `replacement`. It never
-     * changes afterwards. May be NULL. */
-    esi_function **original;
-    /* For a variadic function of libc: `*original` gets the function of this name, which takes a va_list. The
-     * row is left out if another library replaces `name`. */
-    const char *va_list_name;
-    esi_function *instead_of; /* the replacement of another table, whose place this one takes; or NULL */
+enum esi_slot_kind {
+    ESI_SLOT_CALLS,   /* only for calls; the loader may bind it at the first one */
+    ESI_SLOT_ADDRESS, /* for code that takes the function's address; calls may use it too */
+    ESI_SLOT_DATA,    /* a pointer in initialised data */
 };
 
-/* Makes `module` call the replacements in place of the functions that it imports. Pointers to such a function
- * that the module takes, or has in initialised data, lead to the replacement too. An import stays as it is if
- * the module binds it to another definition than the program does (RTLD_DEEPBIND). A second call changes
- * nothing. False: the kernel has refused to make the addresses writable, and some calls are not redirected.
- *
- * Takes the loader's lock. Any thread, also in a constructor; a process must not be killed meanwhile. */
-bool esi_imports_redirect(const struct link_map *module, const struct esi_import *table);
+struct esi_import_slot {
+    const char *name;
+    esi_function **address;
+    enum esi_slot_kind kind;
+    size_t symbol_index;
+};
 
-/* The same for each loaded module, as far as the kernel allows. An import that is not bound yet is redirected
- * even in a module with RTLD_DEEPBIND. Call from: a constructor, during which no module is unloaded. */
-void esi_imports_redirect_everywhere(const struct esi_import *table);
+/* Goes over the slots of the symbols that a module does not define. */
+struct esi_imports {
+    const struct esi_dso *dso;
+    const ElfW(Sym) * symbols;
+    const char *names;
+    const ElfW(Rela) * of_data, *of_calls;
+    size_t data_count, call_count, index;
+};
+void esi_imports_begin(const struct esi_dso *dso, struct esi_imports *out);
+bool esi_imports_next(struct esi_imports *imports, struct esi_import_slot *out);
 
-/* The same for one module. Unlike esi_imports_redirect() it does not open the module, which would run its
- * constructors before their turn. It also takes an import that is not bound yet and that a preloaded library
- * defines. The module must stay loaded meanwhile. */
-bool esi_imports_redirect_unopened(const struct link_map *module, const struct esi_import *table);
+/* Returns the version of the symbol that the module asks for; NULL: none. */
+const char *esi_import_version(const struct esi_dso *dso, const struct esi_import_slot *slot);
 
-/* Returns the function that the program's calls of `name` lead to unless they are redirected, or NULL. Takes the
- * loader's lock. */
+/* Stores `function` in a slot that has held `before`. A pointer in data that the program has changed since
+ * then stays. False: the kernel has refused to make the slot writable. Any thread; a process must not be
+ * killed meanwhile. */
+bool esi_import_store(const struct esi_dso *dso, const struct esi_import_slot *slot, esi_function *before,
+                      esi_function *function);
+
+/* The next three take the loader's lock, and return NULL if there is no such function. */
+
+/* Returns the function that the program's calls of `name` lead to unless they are redirected. */
 esi_function *esi_import_definition(const char *name);
+
+/* Returns the address that all modules use for it. That is a stub in an executable that is not
+ * position-independent and takes the address. */
+esi_function *esi_import_canonical(const char *name);
+
+/* Looks `name` up in a loaded module and in what that module needs. Runs its constructors if they have not
+ * begun. */
+esi_function *esi_import_definition_below(const char *path, const char *name);
 
 #endif

@@ -74,6 +74,10 @@ static es_err poller_control(struct esi_poller *poller, int operation, int fd, u
         event.events |= EPOLLIN | EPOLLRDHUP;
     if (interest & ESI_POLL_OUT)
         event.events |= EPOLLOUT;
+    if (interest & ESI_POLL_END)
+        event.events |= EPOLLRDHUP;
+    if (interest & ESI_POLL_URGENT)
+        event.events |= EPOLLPRI;
     if (epoll_ctl(poller->epoll_fd, operation, fd, &event) == 0)
         return ES_OK;
     return error_from(errno);

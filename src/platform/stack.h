@@ -59,6 +59,7 @@ struct esi_stack {
     struct esi_stack_slab *slab;
     struct esi_stack *next; /* while closed and warm: the next in its cache or pool. The owner may use it. */
     uintptr_t return_address; /* for the owner, while the reserve is open */
+    uint32_t step_count;      /* likewise */
     unsigned valgrind_id;
 #if ESI_ASAN || ESI_TSAN
     void *tsan_fiber;        /* kept while the stack is warm */

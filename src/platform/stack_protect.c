@@ -104,6 +104,15 @@ bool esi_stack_discard(const struct esi_stack *stack, const void *sp)
     return is_done;
 }
 
+bool esi_stack_try_reopen(const struct esi_stack *stack, const void *sp)
+{
+    const struct pages pages = pages_in_use(stack, sp);
+    if (!esi_guard_open(pages.low, pages.bytes, esi_stack_guard_kind()))
+        return false;
+    esi_stack_reopen(stack, sp); /* it cannot fail now */
+    return true;
+}
+
 void esi_stack_reopen(const struct esi_stack *stack, const void *sp)
 {
     const struct pages pages = pages_in_use(stack, sp);

@@ -22,4 +22,7 @@ ES_CHECKED bool esi_stack_discard(const struct esi_stack *stack, const void *sp)
 /* Pages that the program has locked are not zero, but as they were. */
 void esi_stack_reopen(const struct esi_stack *stack, const void *sp);
 
+/* The same for a stack that no process needs. False: the kernel refuses. */
+ES_CHECKED bool esi_stack_try_reopen(const struct esi_stack *stack, const void *sp);
+
 #endif

@@ -30,11 +30,16 @@
 #include "platform/thread_rights.h"
 #include "platform/valgrind.h"
 #include "port/child_arguments.h"
+#include "proc/schedule/worker.h"
 
 #undef errno /* this code never moves to another thread */
 #define errno (*__errno_location())
 
 #define BARE ESI_BARE
+
+#ifndef ESI_COVERAGE /* scripts/coverage sets it */
+#define ESI_COVERAGE 0
+#endif
 
 /* A variadic call passes each argument with the type that is written. An argument that the kernel reads as a
  * long must be written as one. Otherwise its upper half is whatever was on the stack. */
@@ -653,7 +658,7 @@ static BARE void drop_memory(void)
 {
     char text[8192]; /* more than the longest path */
     long length = 0, count;
-    if (ESI_ASAN || ESI_TSAN || esi_valgrind_is_running())
+    if (ESI_ASAN || ESI_TSAN || ESI_COVERAGE || esi_valgrind_is_running())
         return; /* these tools need memory that this code does not know of */
     int maps = (int)SYS(openat, AT_FDCWD, "/proc/self/maps", O_RDONLY, 0);
     while ((count = SYS(read, maps, text + length, sizeof text - (size_t)length)) > 0) {
@@ -719,6 +724,7 @@ static BARE void child_server_run(int socket, const char *node_status)
 {
     for (size_t i = 0; i < sizeof server.node_status; i++)
         server.node_status[i] = node_status[i];
+    esi_this_worker = NULL; /* errno would note its use there, in memory that is unmapped */
     server.idle_since_ns = now_ns();
     if (set_up(socket))
         child_server_loop();

@@ -190,7 +190,10 @@ static void program_main(void *given)
 {
     struct child *c = given;
     struct esi_process *self = esi_enter();
-    es_simulated_child child = {(int)c->request->argument_count, NULL, NULL, c->fds[0], c->fds[1], c->fds[2]};
+    es_simulated_child child = {.argument_count = (int)c->request->argument_count,
+                                .input = c->fds[0],
+                                .output = c->fds[1],
+                                .error = c->fds[2]};
     bool has_all = true;
     for (int i = 0; i < STREAMS; i++)
         has_all &= child_sim_take(self, c, i, ESI_FD_PIPE);

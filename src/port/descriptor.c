@@ -4,11 +4,14 @@
 
 #include <unistd.h>
 #include "base/alloc.h"
+#include "base/uninterrupted.h"
 #include "platform/os.h"
 #include "platform/poller.h"
+#include "port/file_hold.h"
 #include "port/pause.h"
 #include "port/stream.h"
 #include "proc/node/hooks.h"
+#include "proc/node/outside.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -49,13 +52,22 @@ struct esi_descriptor *esi_descriptor_find(int fd)
 
 /* ---------------------------------------------------------------- waking */
 
+enum { ANY_EVENT = ESI_POLL_IN | ESI_POLL_OUT | ESI_POLL_HANGUP | ESI_POLL_STAYS };
+
 /* Wakes those in the list that wait for `ready`. The caller holds the lock. */
 static void mark_ready(struct esi_descriptor *d, uint32_t ready)
 {
+    /* The poller repeats an event of a descriptor that stays ready, unless that is edge-triggered. */
+    const bool wakes_all =
+        (ready & ESI_POLL_STAYS) || atomic_load_explicit(&d->is_watched, memory_order_relaxed);
+    bool has_woken_exclusive = false;
     ESI_LIST_EACH(it, &d->waiters)
     {
         struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
+        if (w->is_exclusive && has_woken_exclusive && !wakes_all)
+            continue;
         if (!w->is_ready && (w->wanted & ready)) {
+            has_woken_exclusive |= w->is_exclusive;
             w->is_ready = w->process ? true : w->ready(w->tag);
             if (w->process)
                 esi_wake(w->process);
@@ -186,7 +198,7 @@ static void wake_list(struct esi_descriptor *d, uint32_t ready)
     mark_ready(d, ready);
     /* If the poller cannot watch it for the others, they are woken and try their call. */
     if (!atomic_load_explicit(&d->is_watched, memory_order_relaxed) && esi_descriptor_watch_once(d) != ES_OK)
-        mark_ready(d, ESI_POLL_IN | ESI_POLL_OUT);
+        mark_ready(d, ANY_EVENT);
     pthread_mutex_unlock(&d->lock);
 }
 
@@ -277,6 +289,7 @@ void esi_descriptor_closing(int fd)
     struct esi_descriptor *d = esi_descriptor_find(fd);
     if (!d)
         return;
+    esi_file_hold_move(d, false);
     pthread_mutex_lock(&d->lock);
     if (d->is_in_poller)
         esi_poller_remove(esi_node.poller, fd);
@@ -305,7 +318,7 @@ static void after_close(void)
     if (!d)
         return;
     pthread_mutex_lock(&d->lock);
-    mark_ready(d, ESI_POLL_IN | ESI_POLL_OUT);
+    mark_ready(d, ANY_EVENT);
     wake_slot(d, ESI_IN);
     wake_slot(d, ESI_OUT);
     pthread_mutex_unlock(&d->lock);
@@ -313,11 +326,53 @@ static void after_close(void)
 
 /* ---------------------------------------------------------------- the hooks of proc/process/fd_claim.h */
 
-/* relaxed: a wait that begins at this moment meets a close in any case. */
+/* A wait that begins at this moment meets a close in any case. */
 static bool claim_is_awaited(int fd)
 {
     const struct esi_descriptor *d = esi_descriptor_find(fd);
-    return d && atomic_load_explicit(&d->waiter_count, memory_order_relaxed) > 0;
+    if (!d)
+        return false;
+    return d->hold || d->waiter_count > 0 || d->waiter[ESI_IN] || d->waiter[ESI_OUT];
+}
+
+/* The records that the program has closed while processes waited. The thread that closes may be in a signal
+ * handler, so the next worker that leaves the poller wakes them. All accesses are seq_cst. */
+static struct esi_descriptor *_Atomic first_closed;
+
+static void closed_push(struct esi_descriptor *d)
+{
+    if (atomic_exchange(&d->is_listed_as_closed, true))
+        return;
+    struct esi_descriptor *first = first_closed;
+    do
+        d->next_closed = first;
+    while (!atomic_compare_exchange_weak(&first_closed, &first, d));
+    esi_poller_interrupt(esi_node.poller);
+}
+
+/* Registered as esi_descriptor_hooks.polled. */
+static void closed_wake_all(void)
+{
+    struct esi_descriptor *next = first_closed ? atomic_exchange(&first_closed, NULL) : NULL;
+    for (struct esi_descriptor *d = next; d; d = next) {
+        next = d->next_closed;
+        d->is_listed_as_closed = false;
+        descriptor_forget_if_lost(d);
+    }
+}
+
+static void claim_closing_awaited(int fd)
+{
+    struct esi_descriptor *d = esi_descriptor_find(fd);
+    const uint32_t before = esi_uninterrupted_begin();
+    if (d && esi_outside_enter()) {
+        esi_file_hold_move(d, true);
+        d->tracking = ESI_TRACKING_LOST;
+        if (!esi_node.is_sim)
+            closed_push(d);
+        esi_outside_leave();
+    }
+    esi_uninterrupted_end(before);
 }
 
 static void claim_closing(int fd)
@@ -361,17 +416,19 @@ static void claim_gone(int fd, bool was_noticed)
     pthread_mutex_lock(&d->lock);
     if (d->tracking == ESI_TRACKED && !esi_fd_is_claimed(fd))
         descriptor_clear(d);
-    mark_ready(d, ESI_POLL_IN | ESI_POLL_OUT);
+    mark_ready(d, ANY_EVENT);
     pthread_mutex_unlock(&d->lock);
 }
 
 __attribute__((constructor(150))) static void descriptor_register(void)
 {
     esi_descriptor_hooks.ready = descriptor_ready;
+    esi_descriptor_hooks.polled = closed_wake_all;
     esi_descriptor_hooks.closing = before_close;
     esi_descriptor_hooks.closed = after_close;
     esi_claim_hooks = (struct esi_claim_hooks){.closing = claim_closing,
                                                .is_awaited = claim_is_awaited,
+                                               .closing_awaited = claim_closing_awaited,
                                                .owned = claim_owned,
                                                .unwatch = claim_unwatch,
                                                .gone = claim_gone};

@@ -62,17 +62,21 @@ struct esi_fd_waiter {
     uint32_t wanted; /* its only writer may read it without the lock */
     bool is_ready;   /* an event came, and the poller no longer watches for it */
     bool is_closed;
+    bool is_exclusive; /* fd.h */
 };
 
 struct esi_descriptor {
     pthread_mutex_t lock;
     struct esi_list waiters; /* struct esi_fd_waiter, in order of arrival; guarded */
+    struct esi_descriptor *next_closed;
+    _Atomic(struct esi_file_hold *) hold; /* file_hold.h; set under the lock */
     int fd;
     _Atomic(int32_t) waiter_count; /* written under the lock; read without it as a hint */
     _Atomic(uint8_t) kind;         /* enum esi_descriptor_kind */
     _Atomic(uint8_t) tracking;     /* enum esi_tracking; only ESI_TRACKING_LOST is written without the lock */
     bool is_in_poller;             /* false: the poller has not got this file; guarded */
     bool keeps_spare;              /* pause.h; guarded */
+    _Atomic(bool) is_listed_as_closed; /* then `next_closed` is in use: descriptor.c */
     /* The fields below are used only for streams and listeners. */
     _Atomic(bool) is_watched; /* the poller watches it, edge-triggered; written under the lock */
     /* The poller has reported a condition that it does not report again. So a read may be short although

@@ -140,13 +140,19 @@ es_err esi_descriptor_wait(struct esi_process *self, struct esi_descriptor *d, u
 
 /* ---------------------------------------------------------------- waiting for several */
 
-/* 0: the poller has no such event. As poll(2), it reports an error or a hang-up without being asked. */
+/* As poll(2), the poller reports an error or a hang-up without being asked. */
 static uint32_t wanted_for(int events)
 {
-    if (!(events & ~(POLLERR | POLLHUP | POLLNVAL)))
-        return ESI_POLL_ERROR | ESI_POLL_HANGUP;
-    return (events & (POLLIN | POLLRDNORM) ? ESI_POLL_IN : 0u) |
-           (events & (POLLOUT | POLLWRNORM) ? ESI_POLL_OUT : 0u);
+    uint32_t wanted = 0;
+    if (events & (POLLIN | POLLRDNORM))
+        wanted |= ESI_POLL_IN;
+    if (events & (POLLOUT | POLLWRNORM | POLLWRBAND))
+        wanted |= ESI_POLL_OUT;
+    if (events & POLLRDHUP)
+        wanted |= ESI_POLL_END | ESI_POLL_STAYS;
+    if (events & (POLLPRI | POLLRDBAND))
+        wanted |= ESI_POLL_URGENT | ESI_POLL_STAYS;
+    return wanted ? wanted : ESI_POLL_ERROR | ESI_POLL_HANGUP;
 }
 
 /* The waiter of `self` for the lowest descriptor above `fd`, or NULL. */
@@ -166,7 +172,7 @@ static struct esi_fd_waiter *waiter_find(struct esi_process *self, int fd)
 }
 
 /* A descriptor that is named twice has one waiter. */
-static es_err fds_watch_one(struct esi_process *self, int fd, uint32_t wanted)
+static es_err fds_watch_one(struct esi_process *self, int fd, uint32_t wanted, bool is_exclusive)
 {
     struct esi_descriptor *d;
     const es_err error = esi_descriptor_make(fd, &d);
@@ -181,24 +187,16 @@ static es_err fds_watch_one(struct esi_process *self, int fd, uint32_t wanted)
             return ES_ENOMEM;
     }
     w->wanted |= wanted;
+    w->is_exclusive = is_exclusive;
     return enter_record(w, atomic_load_explicit(&d->generation, memory_order_relaxed));
 }
 
-bool esi_fds_are_watchable(const struct pollfd *fds, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (fds[i].fd >= 0 && !wanted_for(fds[i].events))
-            return false;
-    }
-    return true;
-}
-
-es_err esi_fds_watch(struct esi_process *self, const struct pollfd *fds, size_t count)
+es_err esi_fds_watch(struct esi_process *self, const struct pollfd *fds, size_t count, bool is_exclusive)
 {
     es_err error = ES_OK;
     for (size_t i = 0; i < count && error == ES_OK; i++) {
         if (fds[i].fd >= 0)
-            error = fds_watch_one(self, fds[i].fd, wanted_for(fds[i].events));
+            error = fds_watch_one(self, fds[i].fd, wanted_for(fds[i].events), is_exclusive);
     }
     return error;
 }
@@ -215,7 +213,7 @@ void esi_fds_wait(struct esi_process *self, uint64_t until_ns)
     }
 }
 
-bool esi_fds_was_closed(struct esi_process *self, int fd)
+static bool fds_was_closed(struct esi_process *self, int fd)
 {
     struct esi_fd_waiter *w = fd < 0 ? NULL : waiter_find(self, fd);
     struct esi_descriptor *d;
@@ -373,7 +371,7 @@ static int fds_mark_closed(struct esi_process *self, struct pollfd *fds, size_t 
 {
     int closed = 0;
     for (size_t i = 0; i < count; i++) {
-        fds[i].revents = esi_fds_was_closed(self, fds[i].fd) ? POLLNVAL : 0;
+        fds[i].revents = fds_was_closed(self, fds[i].fd) ? POLLNVAL : 0;
         closed += fds[i].revents != 0;
     }
     return closed;
@@ -397,7 +395,7 @@ static int64_t fds_wait_for_events(struct esi_process *self, struct pollfd *fds,
         if (self->is_ending || self->is_deferring || until_ns <= esi_clock_now_ns())
             return esi_fail(self, ES_ETIMEOUT,
                             "wait_fds: no event before the deadline, a time of es_now_ns()");
-        const es_err error = esi_fds_watch(self, fds, count);
+        const es_err error = esi_fds_watch(self, fds, count, false);
         if (error == ES_OK)
             esi_fds_wait(self, until_ns);
         ready = fds_mark_closed(self, fds, count);

@@ -29,16 +29,12 @@ es_err esi_descriptor_wait(struct esi_process *self, struct esi_descriptor *d, u
 
 /* A wait for several descriptors has three steps, all by the process itself, in the runtime. The first takes the
  * entries of poll(2), and has the errors of esi_fd_wait(). The second returns when one may be ready, at `until_ns` of
- * the node's clock, or when the process is doomed. The third is due after an error, too. */
-ES_CHECKED es_err esi_fds_watch(struct esi_process *self, const struct pollfd *fds, size_t count);
+ * the node's clock, or when the process is doomed. The third is due after an error, too. An event wakes only one
+ * of the processes that wait with `is_exclusive`; while the descriptor stays ready, further events follow. */
+ES_CHECKED es_err esi_fds_watch(struct esi_process *self, const struct pollfd *fds, size_t count,
+                                bool is_exclusive);
 void esi_fds_wait(struct esi_process *self, uint64_t until_ns);
 void esi_fds_unwatch(struct esi_process *self);
-
-/* Has `fd` been closed since the first step? Call it before the third. */
-bool esi_fds_was_closed(struct esi_process *self, int fd);
-
-/* Is each of them to be read or written, or only watched for its end? Other events do not end a wait. */
-bool esi_fds_are_watchable(const struct pollfd *fds, size_t count);
 
 /* Calls `ready(tag)` each time `fd` may be ready for `wanted` (as above), until it returns true. It is
  * called by any worker thread, in the runtime, under the descriptor's lock. It must be short, must not

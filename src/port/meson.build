@@ -4,4 +4,4 @@ module_sources = files(
   'inherit.c', 'listen.c', 'nonblocking.c', 'packet.c', 'pause.c', 'resolve.c', 'socket.c', 'store.c', 'stream.c',
   'stream_state.c', 'udp.c',
   'cooperate/connection.c', 'cooperate/cooperate.c', 'cooperate/lookup.c', 'cooperate/poll.c', 'cooperate/sleep.c', 'cooperate/transfer.c',
-  'cooperate/wait.c')
+  'cooperate/pipe_transfer.c', 'cooperate/socket_transfer.c', 'cooperate/wait.c', 'file_hold.c')

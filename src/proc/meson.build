@@ -10,6 +10,11 @@ module_sources = files(
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
   'schedule/retire.c', 'schedule/stranded.c', 'schedule/blocking_section.c',
+  # what keeps a process on its thread
+  'schedule/binding.c', 'schedule/callers.c', 'schedule/free_thread.c', 'schedule/locked_wait.c',
+  'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',
+  # what an end leaves behind
+  'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'libc/jumps.c',
   # when no thread is left
   'schedule/no_thread.c', 'node/main_thread.c',
   # OS signals as messages
@@ -25,6 +30,7 @@ module_sources = files(
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',
   'fault/call_site.c', 'fault/guarded.c', 'fault/exit_call.c', 'fault/facts.c', 'fault/overflow.c', 'fault/stack_hint.c', 'fault/unlocked.c',
   # what a module calls in place of functions of libc
+  'libc/registry.c', 'libc/redirect.c', 'libc/layers.c',
   'libc/aborts.c', 'libc/closes.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
   'libc/locks.c', 'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
 )

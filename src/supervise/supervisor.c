@@ -173,7 +173,8 @@ static ES_NORETURN void partition_main(es_term told)
     supervise(behaviour, number, args);
 }
 
-static const es_behaviour partition = {"partition", partition_main, sizeof(void *), NULL};
+static const es_behaviour partition = {
+    .name = "partition", .main = partition_main, .state_bytes = sizeof(void *)};
 static const es_child_spec partition_spec = {
     .id = "partition", .behaviour = &partition, .type = ES_CHILD_SUPERVISOR};
 

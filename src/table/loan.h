@@ -32,6 +32,8 @@ ESI_INLINE struct esi_loans *esi_loans_get(struct esi_process *self, int schedul
         _Alignas(128) uint64_t process;
         struct esi_loans *loans;
     } last[ESI_SCHEDULERS_MAX];
+    if (__builtin_expect(scheduler == ESI_NO_SCHEDULER, 0))
+        return esi_loans_search(self);
     if (__builtin_expect(last[scheduler].process != esi_process_pid(self).id, 0)) {
         last[scheduler].loans = esi_loans_search(self);
         last[scheduler].process = last[scheduler].loans ? esi_process_pid(self).id : 0;

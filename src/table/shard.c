@@ -34,6 +34,22 @@ void esi_shard_admit_reader(struct esi_shard *shard, int scheduler)
     esi_spin_unlock(&shard->lock);
 }
 
+/* A reader has one shard at a time, and stays on its thread meanwhile. */
+static __thread struct esi_shard *unscheduled_shard __attribute__((tls_model("initial-exec")));
+
+void esi_shard_lock_unscheduled(struct esi_shard *shard)
+{
+    esi_assert(!unscheduled_shard);
+    esi_spin_lock(&shard->lock);
+    unscheduled_shard = shard;
+}
+
+void esi_shard_unlock_unscheduled(void)
+{
+    esi_spin_unlock(&unscheduled_shard->lock);
+    unscheduled_shard = NULL;
+}
+
 void esi_shard_await_readers(struct esi_shard *shard)
 {
     for (uint64_t readers = atomic_exchange_explicit(&shard->readers, 0, memory_order_seq_cst); readers;

@@ -47,10 +47,16 @@ extern struct esi_shard_announcement esi_shard_announcements[ESI_SCHEDULERS_MAX]
 /* The slow paths of the functions below. */
 void esi_shard_admit_reader(struct esi_shard *shard, int scheduler);
 void esi_shard_await_readers(struct esi_shard *shard);
+void esi_shard_lock_unscheduled(struct esi_shard *shard);
+void esi_shard_unlock_unscheduled(void);
 
-/* `scheduler` is the index of the caller's. */
+/* `scheduler` is the index of the caller's. A reader with ESI_NO_SCHEDULER keeps `lock` while it reads. */
 ESI_INLINE void esi_shard_read_lock(struct esi_shard *shard, int scheduler)
 {
+    if (__builtin_expect(scheduler == ESI_NO_SCHEDULER, 0)) {
+        esi_shard_lock_unscheduled(shard);
+        return;
+    }
     atomic_store_explicit(&esi_shard_announcements[scheduler].shard, shard, memory_order_seq_cst);
     if (__builtin_expect(!(atomic_load_explicit(&shard->readers, memory_order_seq_cst) >> scheduler & 1), 0))
         esi_shard_admit_reader(shard, scheduler);
@@ -59,7 +65,10 @@ ESI_INLINE void esi_shard_read_lock(struct esi_shard *shard, int scheduler)
 /* release: pairs with the load in esi_shard_await_readers(). */
 ESI_INLINE void esi_shard_read_unlock(int scheduler)
 {
-    atomic_store_explicit(&esi_shard_announcements[scheduler].shard, NULL, memory_order_release);
+    if (__builtin_expect(scheduler == ESI_NO_SCHEDULER, 0))
+        esi_shard_unlock_unscheduled();
+    else
+        atomic_store_explicit(&esi_shard_announcements[scheduler].shard, NULL, memory_order_release);
 }
 
 /* `own` is the bit of the caller's scheduler, which cannot read meanwhile, or 0. relaxed: I1. */

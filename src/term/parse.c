@@ -475,12 +475,17 @@ static bool push_bit(struct bits *b, bool bit)
     return true;
 }
 
+/* The byte fills the free bits of the last one, and the rest of it begins the next. */
 static bool push_whole_byte(struct bits *b, uint8_t byte)
 {
+    const unsigned free_bits = (8 - b->count % 8) % 8;
+    if (free_bits)
+        b->bytes[b->count / 8] |= (char)(byte >> (8 - free_bits));
+    b->count += free_bits;
     if (!begin_byte(b))
         return false;
-    b->bytes[b->count / 8] = (char)byte;
-    b->count += 8;
+    b->bytes[b->count / 8] = (char)(byte << free_bits);
+    b->count += 8 - free_bits;
     return true;
 }
 
@@ -527,23 +532,17 @@ static bool push_integer(struct bits *b, es_term value, uint64_t size, bool litt
     struct twos t = twos_of(value);
     if (little && size % 8 != 0)
         return parse_fail(b->p, "expected whole bytes for a little-endian integer");
-    bool are_bytes = size % 8 == 0 && b->count % 8 == 0;
-    for (uint64_t i = 0; are_bytes && i < size / 8; i++) {
+    for (uint64_t left = size; left % 8 != 0; left--) {
+        const uint64_t index = left - 1;
+        if (!push_bit(b, parse_word_of(&t, index / 64) >> index % 64 & 1))
+            return false;
+    }
+    for (uint64_t i = 0; i < size / 8; i++) {
         uint64_t at = little ? i : size / 8 - 1 - i;
         if (!push_whole_byte(b, (uint8_t)(parse_word_of(&t, at / 8) >> at % 8 * 8)))
             return false;
     }
-    for (uint64_t i = 0; !are_bytes && i < size; i++) {
-        uint64_t index = little ? i / 8 * 8 + 7 - i % 8 : size - 1 - i;
-        if (!push_bit(b, parse_word_of(&t, index / 64) >> index % 64 & 1))
-            return false;
-    }
     return true;
-}
-
-static bool push_text_byte(struct bits *b, uint8_t byte)
-{
-    return push_integer(b, esi_small_term(byte), 8, false);
 }
 
 /* Adds a string to a bitstring: its characters as bytes, or as UTF-8. */
@@ -555,10 +554,10 @@ static bool push_string(struct bits *b, bool utf8)
         unsigned step = esi_utf8_decode(p->bytes + at, p->byte_count - at, &c);
         if (!utf8 && c > 255)
             return parse_fail(p, "expected /utf8 after a string with this character");
-        if (!utf8 && !push_text_byte(b, (uint8_t)c))
+        if (!utf8 && !push_whole_byte(b, (uint8_t)c))
             return false;
         for (unsigned i = 0; utf8 && i < step; i++)
-            if (!push_text_byte(b, (uint8_t)p->bytes[at + i]))
+            if (!push_whole_byte(b, (uint8_t)p->bytes[at + i]))
                 return false;
         at += step;
     }

@@ -14,9 +14,8 @@ static struct esi_stack_span filled_stack(void)
     return (struct esi_stack_span){(uintptr_t)words, (uintptr_t)(words + 16)};
 }
 
-static void test_only_whole_words_within_the_stack_are_read(void **state)
+TEST(test_only_whole_words_within_the_stack_are_read)
 {
-    (void)state;
     struct esi_stack_span stack = filled_stack();
     uintptr_t word = 0;
     assert_true(esi_stack_read(stack, stack.low, &word) && word == 100);
@@ -87,9 +86,8 @@ static uintptr_t cfa_at(const char *pc, bool is_call)
     return esi_unwind_step(&frame, filled_stack()) ? (frame.sp - (uintptr_t)words) / sizeof *words : 0;
 }
 
-static void test_each_instruction_leads_to_the_caller_or_ends_the_unwinding(void **state)
+TEST(test_each_instruction_leads_to_the_caller_or_ends_the_unwinding)
 {
-    (void)state;
     static const struct {
         const char *name, *code;
         int cfa, back, fp;
@@ -106,9 +104,8 @@ static void test_each_instruction_leads_to_the_caller_or_ends_the_unwinding(void
     }
 }
 
-static void test_a_rule_holds_from_its_address_on_and_a_call_lies_before_its_return_address(void **state)
+TEST(test_a_rule_holds_from_its_address_on_and_a_call_lies_before_its_return_address)
 {
-    (void)state;
     static const int changes[] = {1, 101, 401, 66401};
     for (int i = 0; i < 4; i++) {
         assert_int_equal(cfa_at(frame_grows + changes[i] - 1, false), i + 1);
@@ -117,16 +114,14 @@ static void test_a_rule_holds_from_its_address_on_and_a_call_lies_before_its_ret
     }
 }
 
-static void test_a_function_with_cleanup_has_a_caller_and_the_frame_of_a_signal_has_none(void **state)
+TEST(test_a_function_with_cleanup_has_a_caller_and_the_frame_of_a_signal_has_none)
 {
-    (void)state;
     assert_int_equal(cfa_at(frame_with_cleanup + 1, false), 2);
     assert_int_equal(cfa_at(frame_of_a_signal, false), 0);
 }
 
-static void test_the_bounds_of_a_function_are_exact(void **state)
+TEST(test_the_bounds_of_a_function_are_exact)
 {
-    (void)state;
     uintptr_t start, end;
     for (int i = 0; i < 2; i++) {
         assert_true(esi_function_bounds((uintptr_t)(frame_offset + i), &start, &end));
@@ -134,9 +129,8 @@ static void test_the_bounds_of_a_function_are_exact(void **state)
     }
 }
 
-static void test_unwinding_ends_with_its_room_or_at_a_return_address_of_0(void **state)
+TEST(test_unwinding_ends_with_its_room_or_at_a_return_address_of_0)
 {
-    (void)state;
     struct esi_stack_span stack = filled_stack();
     uintptr_t pcs[8] = {0};
     words[0] = words[1] = words[2] = (uintptr_t)frame_grows + 1;
@@ -150,15 +144,5 @@ static void test_unwinding_ends_with_its_room_or_at_a_return_address_of_0(void *
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_only_whole_words_within_the_stack_are_read),
-#if defined(__x86_64__)
-        cmocka_unit_test(test_each_instruction_leads_to_the_caller_or_ends_the_unwinding),
-        cmocka_unit_test(test_a_rule_holds_from_its_address_on_and_a_call_lies_before_its_return_address),
-        cmocka_unit_test(test_a_function_with_cleanup_has_a_caller_and_the_frame_of_a_signal_has_none),
-        cmocka_unit_test(test_the_bounds_of_a_function_are_exact),
-        cmocka_unit_test(test_unwinding_ends_with_its_room_or_at_a_return_address_of_0),
-#endif
-    };
-    return cmocka_run_group_tests(tests, make_tables, free_tables);
+    return run_all_tests(make_tables, free_tables);
 }

@@ -18,9 +18,8 @@ static size_t pack(size_t size, unsigned values)
 }
 
 /* zlib uses the fixed code for short input, and stores random input. */
-static void test_each_kind_of_block_is_decoded(void **state)
+TEST(test_each_kind_of_block_is_decoded)
 {
-    (void)state;
     for (size_t size = 15; size <= BYTES_MAX; size *= 10) {
         for (unsigned values = 1; values <= 256; values *= 2) {
             const size_t packed_size = pack(size, values);
@@ -30,9 +29,8 @@ static void test_each_kind_of_block_is_decoded(void **state)
     }
 }
 
-static void test_a_damaged_stream_or_a_wrong_size_is_refused(void **state)
+TEST(test_a_damaged_stream_or_a_wrong_size_is_refused)
 {
-    (void)state;
     const size_t size = 500, packed_size = pack(size, 8);
     assert_false(esi_inflate(packed, packed_size, result, size - 1));
     assert_false(esi_inflate(packed, packed_size, result, size + 1));
@@ -43,13 +41,4 @@ static void test_a_damaged_stream_or_a_wrong_size_is_refused(void **state)
             assert_memory_equal(result, plain, size);
         packed[at] ^= 0xff;
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_kind_of_block_is_decoded),
-        cmocka_unit_test(test_a_damaged_stream_or_a_wrong_size_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,9 +83,10 @@ static const char *place_within(uint64_t address, size_t size)
 
 #define assert_place(address, expected) assert_string_equal(place_within((address), 64), (expected))
 
-static void test_before_version_5_a_file_has_the_last_part_of_its_directory(void **state)
+FIXTURE(NULL, forget)
+
+TEST(test_before_version_5_a_file_has_the_last_part_of_its_directory)
 {
-    (void)state;
     static const char *const places[] = {"m.c:1", "one/n.c:1", "two/o.c:1", "p.c:1",
                                          "q.c:1", "y/r.c:1",   "y/s.c:1",   "unknown"};
 #define NEXT(n) IN_FILE(n) ROW PC("\1")
@@ -99,9 +100,8 @@ static void test_before_version_5_a_file_has_the_last_part_of_its_directory(void
     }
 }
 
-static void test_in_version_5_each_form_of_a_number_or_a_string_is_read(void **state)
+TEST(test_in_version_5_each_form_of_a_number_or_a_string_is_read)
 {
-    (void)state;
     /* Two directories. Then the formats of a file, and two files. */
 #define NAMES_5(formats, zero, one) \
     BYTES("\1\1\x08\2"              \
@@ -129,9 +129,8 @@ static void test_in_version_5_each_form_of_a_number_or_a_string_is_read(void **s
     }
 }
 
-static void test_each_instruction_moves_address_and_line_by_its_own_amount(void **state)
+TEST(test_each_instruction_moves_address_and_line_by_its_own_amount)
 {
-    (void)state;
     /* An instruction of this machine has 4 bytes. */
     add_unit(4, 4, NAMES_4,
              BYTES(AT("\1") LINE("\xe3\0") ROW    /* 0x100: 100 */
@@ -154,9 +153,8 @@ static void test_each_instruction_moves_address_and_line_by_its_own_amount(void 
     assert_place(0x268, "unknown");
 }
 
-static void test_sequences_are_found_in_any_order_and_each_begins_anew(void **state)
+TEST(test_sequences_are_found_in_any_order_and_each_begins_anew)
 {
-    (void)state;
     add_unit(4, 1, NAMES_4,
              BYTES(AT("\5") IN_FILE("\3") LINE("\4") ROW PC("\1") END AT("\2") ROW PC("\x80\2") END AT("\0")
                        ROW PC("\x10") END));
@@ -172,9 +170,8 @@ static void test_sequences_are_found_in_any_order_and_each_begins_anew(void **st
     assert_place(1, "unknown");     /* code that the linker removed */
 }
 
-static void test_a_name_is_cut_to_its_room(void **state)
+TEST(test_a_name_is_cut_to_its_room)
 {
-    (void)state;
     add_unit(4, 1, NAMES_4, BYTES(AT("\1") IN_FILE("\2") ROW PC("\1") END));
     assert_string_equal(place_within(0x100, 8), "one/n.c:1");
     assert_string_equal(place_within(0x100, 7), "one/n.:1");
@@ -186,9 +183,8 @@ static struct esi_dwarf reader_of(struct esi_bytes bytes)
     return (struct esi_dwarf){bytes.data, bytes.data + bytes.size, false};
 }
 
-static void test_numbers_are_those_of_the_standard_and_end_with_their_bytes(void **state)
+TEST(test_numbers_are_those_of_the_standard_and_end_with_their_bytes)
 {
-    (void)state;
     struct esi_dwarf r = reader_of(BYTES("\xb9\x64"
                                          "\x7e"
                                          "\xff\0"
@@ -208,17 +204,4 @@ static void test_numbers_are_those_of_the_standard_and_end_with_their_bytes(void
     r = reader_of(BYTES("\x80"));
     (void)esi_dwarf_uleb(&r);
     assert_true(r.failed && copy.failed);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(test_before_version_5_a_file_has_the_last_part_of_its_directory, forget),
-        cmocka_unit_test_teardown(test_in_version_5_each_form_of_a_number_or_a_string_is_read, forget),
-        cmocka_unit_test_teardown(test_each_instruction_moves_address_and_line_by_its_own_amount, forget),
-        cmocka_unit_test_teardown(test_sequences_are_found_in_any_order_and_each_begins_anew, forget),
-        cmocka_unit_test_teardown(test_a_name_is_cut_to_its_room, forget),
-        cmocka_unit_test_teardown(test_numbers_are_those_of_the_standard_and_end_with_their_bytes, forget),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,9 +28,8 @@ static void *open_library(uintptr_t *function)
     return library;
 }
 
-static void test_code_belongs_to_its_module_and_data_to_none(void **state)
+TEST(test_code_belongs_to_its_module_and_data_to_none)
 {
-    (void)state;
     static int data;
     assert_string_equal(esi_module_of((uintptr_t)&start)->name, program_invocation_short_name);
     assert_string_equal(esi_module_of((uintptr_t)&_cmocka_run_group_tests)->name, "libcmocka.so.0");
@@ -39,16 +38,15 @@ static void test_code_belongs_to_its_module_and_data_to_none(void **state)
     assert_null(esi_module_of(UINTPTR_MAX));
 }
 
-static void test_without_a_table_no_address_has_a_module(void **state)
+TEST(test_without_a_table_no_address_has_a_module)
 {
     stop(state);
     assert_null(esi_module_of((uintptr_t)&start));
     assert_int_equal(start(state), 0);
 }
 
-static void test_a_module_that_is_loaded_later_is_in_the_next_table(void **state)
+TEST(test_a_module_that_is_loaded_later_is_in_the_next_table)
 {
-    (void)state;
     uintptr_t function;
     void *library = open_library(&function);
     assert_null(esi_module_of(function));
@@ -58,9 +56,8 @@ static void test_a_module_that_is_loaded_later_is_in_the_next_table(void **state
     dlclose(library);
 }
 
-static void test_the_generation_grows_after_a_module_was_unloaded(void **state)
+TEST(test_the_generation_grows_after_a_module_was_unloaded)
 {
-    (void)state;
     uintptr_t function;
     void *library = open_library(&function);
     assert_true(esi_modules_build(NULL));
@@ -78,18 +75,16 @@ static void describe(struct esi_module *module)
     module->kind = esi_module_holds(module, (uintptr_t)&start) ? 7 : 3;
 }
 
-static void test_the_caller_gives_each_module_a_kind(void **state)
+TEST(test_the_caller_gives_each_module_a_kind)
 {
-    (void)state;
     assert_int_equal(esi_module_of((uintptr_t)&start)->kind, 0);
     assert_true(esi_modules_build(describe));
     assert_int_equal(esi_module_of((uintptr_t)&start)->kind, 7);
     assert_int_equal(esi_module_of((uintptr_t)&_cmocka_run_group_tests)->kind, 3);
 }
 
-static void test_the_loader_has_a_range_of_its_own(void **state)
+TEST(test_the_loader_has_a_range_of_its_own)
 {
-    (void)state;
     uintptr_t start_address, end;
     if (!esi_modules_loader(&start_address, &end))
         skip_since("there is no dynamic loader");
@@ -98,9 +93,8 @@ static void test_the_loader_has_a_range_of_its_own(void **state)
     assert_false(esi_module_of((uintptr_t)&start)->is_loader);
 }
 
-static void test_without_memory_the_earlier_table_stays(void **state)
+TEST(test_without_memory_the_earlier_table_stays)
 {
-    (void)state;
     uint64_t n = 1;
     for (;; n++) {
         const struct esi_module *before = esi_module_of((uintptr_t)&start);
@@ -116,14 +110,5 @@ static void test_without_memory_the_earlier_table_stays(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_code_belongs_to_its_module_and_data_to_none),
-        cmocka_unit_test(test_without_a_table_no_address_has_a_module),
-        cmocka_unit_test(test_a_module_that_is_loaded_later_is_in_the_next_table),
-        cmocka_unit_test(test_the_generation_grows_after_a_module_was_unloaded),
-        cmocka_unit_test(test_the_caller_gives_each_module_a_kind),
-        cmocka_unit_test(test_the_loader_has_a_range_of_its_own),
-        cmocka_unit_test(test_without_memory_the_earlier_table_stays),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

@@ -19,9 +19,8 @@ static __attribute__((AS_WRITTEN)) uintptr_t call_of_this(void)
     return (uintptr_t)__builtin_return_address(0);
 }
 
-static void test_an_address_has_a_function_and_a_line(void **state)
+TEST(test_an_address_has_a_function_and_a_line)
 {
-    (void)state;
     struct esi_symbol symbol;
     uintptr_t here = call_of_this() - 1;
     int line = __LINE__ - 1;
@@ -33,9 +32,8 @@ static void test_an_address_has_a_function_and_a_line(void **state)
     assert_false(symbol.is_global);
 }
 
-static void test_the_text_of_a_place_says_what_is_known(void **state)
+TEST(test_the_text_of_a_place_says_what_is_known)
 {
-    (void)state;
     char bytes[200];
     struct esi_text text;
     struct esi_symbol symbol;
@@ -53,17 +51,15 @@ static void test_the_text_of_a_place_says_what_is_known(void **state)
 
 extern void _init(void); /* the C library's: the linker puts it before all others */
 
-static void test_the_first_function_of_a_file_has_a_name_too(void **state)
+TEST(test_the_first_function_of_a_file_has_a_name_too)
 {
-    (void)state;
     struct esi_symbol symbol;
     esi_symbol_find((uintptr_t)&_init, false, &symbol);
     assert_string_equal(symbol.function, "_init");
 }
 
-static void test_a_function_of_an_unloaded_module_still_has_its_name(void **state)
+TEST(test_a_function_of_an_unloaded_module_still_has_its_name)
 {
-    (void)state;
     struct esi_symbol symbol;
     /* A library that no other one needs. */
     void *library = dlopen("libBrokenLocale.so.1", RTLD_NOW);
@@ -78,9 +74,8 @@ static void test_a_function_of_an_unloaded_module_still_has_its_name(void **stat
 
 /* Another module may get the addresses of one that was unloaded. Here the cached answer is "no line", since
  * there was no memory for the line table. */
-static void test_cached_lines_are_forgotten_when_a_module_is_unloaded(void **state)
+TEST(test_cached_lines_are_forgotten_when_a_module_is_unloaded)
 {
-    (void)state;
     struct esi_symbol symbol;
     uintptr_t here = call_of_this() - 1;
     int line = __LINE__ - 1;
@@ -110,9 +105,8 @@ static int line_without_descriptors(uintptr_t pc)
     return symbol.line;
 }
 
-static void test_complete_tables_of_the_program_are_read_once(void **state)
+TEST(test_complete_tables_of_the_program_are_read_once)
 {
-    (void)state;
     struct esi_symbol symbol;
     uintptr_t here = call_of_this() - 1;
     int line = __LINE__ - 1;
@@ -128,9 +122,8 @@ static void test_complete_tables_of_the_program_are_read_once(void **state)
     assert_int_equal(line_without_descriptors(here), line);
 }
 
-static void test_an_earlier_node_does_not_change_which_allocation_fails(void **state)
+TEST(test_an_earlier_node_does_not_change_which_allocation_fails)
 {
-    (void)state;
     struct esi_symbol symbol;
     esi_symbol_find((uintptr_t)&call_of_this, true, &symbol);
     esi_symbols_trim();
@@ -140,9 +133,8 @@ static void test_an_earlier_node_does_not_change_which_allocation_fails(void **s
     esi_symbols_stop();
 }
 
-static void test_without_memory_a_place_has_its_module_alone(void **state)
+TEST(test_without_memory_a_place_has_its_module_alone)
 {
-    (void)state;
     struct esi_symbol symbol;
     for (uint64_t n = 1;; n++) {
         esi_symbols_stop();
@@ -158,9 +150,8 @@ static void test_without_memory_a_place_has_its_module_alone(void **state)
     assert_true(symbol.line > 0);
 }
 
-static void test_a_damaged_line_table_is_read_within_its_bytes(void **state)
+TEST(test_a_damaged_line_table_is_read_within_its_bytes)
 {
-    (void)state;
     uint8_t bytes[512];
     char file[64];
     int line;
@@ -185,9 +176,8 @@ static void test_a_damaged_line_table_is_read_within_its_bytes(void **state)
     }
 }
 
-static void test_each_part_of_a_place_is_shown_if_it_is_known(void **state)
+TEST(test_each_part_of_a_place_is_shown_if_it_is_known)
 {
-    (void)state;
     static const struct {
         struct esi_symbol symbol;
         const char *text;
@@ -206,9 +196,8 @@ static void test_each_part_of_a_place_is_shown_if_it_is_known(void **state)
     }
 }
 
-static void test_an_exported_function_is_global_and_a_line_is_found_only_on_request(void **state)
+TEST(test_an_exported_function_is_global_and_a_line_is_found_only_on_request)
 {
-    (void)state;
     struct esi_symbol symbol;
     esi_symbol_find((uintptr_t)dlsym(RTLD_DEFAULT, "_cmocka_run_group_tests"), false, &symbol);
     assert_string_equal(symbol.function, "_cmocka_run_group_tests");
@@ -222,9 +211,8 @@ extern const char four_bytes[] __attribute__((visibility("hidden")));
 __asm__(".pushsection .text\n.globl four_bytes\n.hidden four_bytes\n.type four_bytes, %function\n"
         "four_bytes:\n.skip 8\n.size four_bytes, 4\n.popsection");
 
-static void test_a_function_ends_with_its_size(void **state)
+TEST(test_a_function_ends_with_its_size)
 {
-    (void)state;
     struct esi_symbol symbol;
     uintptr_t pc = (uintptr_t)four_bytes + 4;
     esi_symbol_find(pc - 1, false, &symbol);
@@ -235,9 +223,8 @@ static void test_a_function_ends_with_its_size(void **state)
     assert_int_equal(symbol.offset, pc - esi_module_of(pc)->base);
 }
 
-static void test_the_cache_gives_each_address_its_own_line(void **state)
+TEST(test_the_cache_gives_each_address_its_own_line)
 {
-    (void)state;
     enum { COUNT = 600 }; /* more than the cache holds */
     static int lines[COUNT];
     struct esi_symbol symbol;
@@ -253,9 +240,8 @@ static void test_the_cache_gives_each_address_its_own_line(void **state)
     }
 }
 
-static void test_a_file_that_is_not_the_loaded_one_is_refused_and_closed(void **state)
+TEST(test_a_file_that_is_not_the_loaded_one_is_refused_and_closed)
 {
-    (void)state;
     struct esi_module module = *esi_module_of((uintptr_t)&call_of_this);
     struct esi_elf elf;
     assert_true(esi_elf_open(&module, &elf));
@@ -273,21 +259,5 @@ static void test_a_file_that_is_not_the_loaded_one_is_refused_and_closed(void **
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_address_has_a_function_and_a_line),
-        cmocka_unit_test(test_the_text_of_a_place_says_what_is_known),
-        cmocka_unit_test(test_the_first_function_of_a_file_has_a_name_too),
-        cmocka_unit_test(test_a_function_of_an_unloaded_module_still_has_its_name),
-        cmocka_unit_test(test_cached_lines_are_forgotten_when_a_module_is_unloaded),
-        cmocka_unit_test(test_complete_tables_of_the_program_are_read_once),
-        cmocka_unit_test(test_an_earlier_node_does_not_change_which_allocation_fails),
-        cmocka_unit_test(test_without_memory_a_place_has_its_module_alone),
-        cmocka_unit_test(test_a_damaged_line_table_is_read_within_its_bytes),
-        cmocka_unit_test(test_each_part_of_a_place_is_shown_if_it_is_known),
-        cmocka_unit_test(test_an_exported_function_is_global_and_a_line_is_found_only_on_request),
-        cmocka_unit_test(test_a_function_ends_with_its_size),
-        cmocka_unit_test(test_the_cache_gives_each_address_its_own_line),
-        cmocka_unit_test(test_a_file_that_is_not_the_loaded_one_is_refused_and_closed),
-    };
-    return cmocka_run_group_tests(tests, make_tables, free_tables);
+    return run_all_tests(make_tables, free_tables);
 }

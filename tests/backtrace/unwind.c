@@ -79,9 +79,8 @@ static void assert_all_callers(const char *last)
     assert_called_by(&i, last);
 }
 
-static void test_unwinding_finds_every_caller(void **state)
+TEST(test_unwinding_finds_every_caller)
 {
-    (void)state;
     call_all(unwind_here);
     assert_all_callers("call_all");
 }
@@ -97,9 +96,8 @@ static void raise_signal(void)
     raise(SIGUSR1);
 }
 
-static void test_a_signal_handler_finds_the_callers_of_what_it_interrupted(void **state)
+TEST(test_a_signal_handler_finds_the_callers_of_what_it_interrupted)
 {
-    (void)state;
     struct sigaction action = {.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO}, before;
     sigaction(SIGUSR1, &action, &before);
     call_all(raise_signal);
@@ -113,9 +111,8 @@ static __attribute__((AS_WRITTEN)) void first_on_stack(void)
     pcs[15]++; /* no tail call */
 }
 
-static void test_unwinding_ends_where_a_stack_of_its_own_begins(void **state)
+TEST(test_unwinding_ends_where_a_stack_of_its_own_begins)
 {
-    (void)state;
     static char stack[256 << 10];
     ucontext_t back, there;
     begin = unwind_here;
@@ -130,9 +127,8 @@ static void test_unwinding_ends_where_a_stack_of_its_own_begins(void **state)
     assert_true(pc_count < 16);
 }
 
-static void test_unwinding_reads_nothing_outside_the_given_stack(void **state)
+TEST(test_unwinding_reads_nothing_outside_the_given_stack)
 {
-    (void)state;
     ucontext_t here;
     getcontext(&here);
     struct esi_frame frame = esi_frame_of_context(&here);
@@ -141,9 +137,8 @@ static void test_unwinding_reads_nothing_outside_the_given_stack(void **state)
     assert_false(esi_unwind_step(&frame, (struct esi_stack_span){0, UINTPTR_MAX}));
 }
 
-static void test_unwinding_ends_at_a_damaged_frame(void **state)
+TEST(test_unwinding_ends_at_a_damaged_frame)
 {
-    (void)state;
     struct esi_symbol symbol = {0};
     int i = 0;
     call_all(unwind_here);
@@ -154,9 +149,8 @@ static void test_unwinding_ends_at_a_damaged_frame(void **state)
     assert_false(esi_unwind_step(&frame, span));
 }
 
-static void test_a_function_has_a_first_and_a_last_address(void **state)
+TEST(test_a_function_has_a_first_and_a_last_address)
 {
-    (void)state;
     uintptr_t first, end;
     assert_true(esi_function_bounds((uintptr_t)&outermost + 1, &first, &end));
     assert_int_equal(first, (uintptr_t)&outermost);
@@ -188,25 +182,13 @@ static UNCHECKED void search_from_large_frame(void)
     assert_int_equal(noted.pc, (uintptr_t)__builtin_return_address(0));
 }
 
-static void test_the_search_for_a_caller_skips_local_variables(void **state)
+TEST(test_the_search_for_a_caller_skips_local_variables)
 {
-    (void)state;
     search_from_large_frame();
 }
 #endif
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_unwinding_finds_every_caller),
-        cmocka_unit_test(test_a_signal_handler_finds_the_callers_of_what_it_interrupted),
-        cmocka_unit_test(test_unwinding_ends_where_a_stack_of_its_own_begins),
-        cmocka_unit_test(test_unwinding_reads_nothing_outside_the_given_stack),
-        cmocka_unit_test(test_unwinding_ends_at_a_damaged_frame),
-        cmocka_unit_test(test_a_function_has_a_first_and_a_last_address),
-#if defined(__x86_64__)
-        cmocka_unit_test(test_the_search_for_a_caller_skips_local_variables),
-#endif
-    };
-    return cmocka_run_group_tests(tests, make_tables, free_tables);
+    return run_all_tests(make_tables, free_tables);
 }

@@ -80,17 +80,17 @@ static const char *pairs_of(const struct esi_log_field *fields, int count)
 
 /* ---------------------------------------------------------------- time and level */
 
-static void test_json_has_utc_and_text_has_the_local_time(void **state)
+FIXTURE(start, NULL)
+
+TEST(test_json_has_utc_and_text_has_the_local_time)
 {
-    (void)state;
     set_zone("EAST-13:30");
     assert_memory_equal(json_of(event_with(NULL, 0)), "{\"ts\":\"2026-09-25T12:41:07.213456Z\"", 35);
     assert_string_equal(text_of(event_with(NULL, 0), false), "02:11:07.213 NTC m");
 }
 
-static void test_each_part_of_a_time_has_its_leading_zeros_and_is_not_rounded_up(void **state)
+TEST(test_each_part_of_a_time_has_its_leading_zeros_and_is_not_rounded_up)
 {
-    (void)state;
     struct esi_log_event event = event_with(NULL, 0);
     event.ns = UINT64_C(1767323045006007999);
     assert_memory_equal(json_of(event), "{\"ts\":\"2026-01-02T03:04:05.006007Z\"", 35);
@@ -100,17 +100,15 @@ static void test_each_part_of_a_time_has_its_leading_zeros_and_is_not_rounded_up
     assert_string_equal(text_of(event, false), "23:59:59.999 NTC m");
 }
 
-static void test_without_a_hook_the_time_is_that_of_the_wall_clock(void **state)
+TEST(test_without_a_hook_the_time_is_that_of_the_wall_clock)
 {
-    (void)state;
     esi_log_set_clock(NULL);
     uint64_t seconds = esi_log_now_ns() / 1000000000, now = (uint64_t)time(NULL);
     assert_in_range(seconds, now - 3600, now + 3600);
 }
 
-static void test_each_level_has_its_name_its_mark_and_its_colour(void **state)
+TEST(test_each_level_has_its_name_its_mark_and_its_colour)
 {
-    (void)state;
     static const char *const levels[][3] = {{"emergency", "EMG", "1;31"}, {"alert", "ALR", "1;31"},
                                             {"critical", "CRT", "1;31"},  {"error", "ERR", "31"},
                                             {"warning", "WRN", "33"},     {"notice", "NTC", "36"},
@@ -129,9 +127,8 @@ static void test_each_level_has_its_name_its_mark_and_its_colour(void **state)
     }
 }
 
-static void test_none_and_all_are_levels_and_other_words_are_not(void **state)
+TEST(test_none_and_all_are_levels_and_other_words_are_not)
 {
-    (void)state;
     assert_int_equal(esi_log_level_named("none", 99), ESI_LOG_NOTHING);
     assert_int_equal(esi_log_level_named("all", 99), ESI_LOG_DEBUG);
     assert_int_equal(esi_log_level_named(NULL, 99), 99);
@@ -139,9 +136,8 @@ static void test_none_and_all_are_levels_and_other_words_are_not(void **state)
     assert_int_equal(esi_log_level_named("errors", 99), 99);
 }
 
-static void test_unknown_values_in_the_environment_leave_the_defaults_and_errno(void **state)
+TEST(test_unknown_values_in_the_environment_leave_the_defaults_and_errno)
 {
-    (void)state;
     setenv("ES_LOG", "text", 1);
     setenv("ES_LOG_LEVEL", "loud", 1);
     errno = EPIPE;
@@ -153,9 +149,8 @@ static void test_unknown_values_in_the_environment_leave_the_defaults_and_errno(
     assert_false(esi_log_admits(ESI_LOG_CRITICAL));
 }
 
-static void test_a_level_out_of_range_counts_as_an_error(void **state)
+TEST(test_a_level_out_of_range_counts_as_an_error)
 {
-    (void)state;
     static const int levels[][2] = {{-1, ESI_LOG_ERROR}, {0, 0}, {7, 7}, {8, ESI_LOG_ERROR}};
     esi_log_set_level(ESI_LOG_DEBUG);
     for (int i = 0; i < 4; i++) {
@@ -164,9 +159,8 @@ static void test_a_level_out_of_range_counts_as_an_error(void **state)
     }
 }
 
-static void test_only_a_terminal_without_no_color_gets_colours(void **state)
+TEST(test_only_a_terminal_without_no_color_gets_colours)
 {
-    (void)state;
     int terminal = open("/dev/ptmx", O_RDWR | O_NOCTTY | O_CLOEXEC);
     if (terminal < 0)
         skip_since("there is no pseudo-terminal");
@@ -199,9 +193,8 @@ static void test_only_a_terminal_without_no_color_gets_colours(void **state)
 
 /* ---------------------------------------------------------------- fields */
 
-static void test_a_value_is_quoted_unless_it_is_one_word(void **state)
+TEST(test_a_value_is_quoted_unless_it_is_one_word)
 {
-    (void)state;
     static const char *const rows[][2] = {{"word", "word"},       {"", "\"\""},       {" a", "\" a\""},
                                           {"a ", "\"a \""},       {"a=b", "\"a=b\""}, {"a\"b", "\"a\\\"b\""},
                                           {"a\\b", "\"a\\\\b\""}, {"a\nb", "a\\nb"}};
@@ -223,17 +216,15 @@ static void be_everything(struct esi_log_who *who)
     who->metadata_size = 8;
 }
 
-static void test_a_name_or_a_key_cannot_forge_a_line(void **state)
+TEST(test_a_name_or_a_key_cannot_forge_a_line)
 {
-    (void)state;
     esi_log_set_who(be_everything);
     esi_log(ESI_LOG_NOTICE, "m");
     assert_string_equal(bytes, "12:41:07.213 NTC na\\n pi m k\\n=v e=\"\"");
 }
 
-static void test_json_has_all_that_is_known_of_the_process(void **state)
+TEST(test_json_has_all_that_is_known_of_the_process)
 {
-    (void)state;
     esi_log_set_who(be_everything);
     esi_log_set_format(ESI_LOG_JSON);
     esi_log_at("main.c", 7, ESI_LOG_NOTICE, "%s", "");
@@ -243,9 +234,8 @@ static void test_json_has_all_that_is_known_of_the_process(void **state)
         "\"file\":\"main.c\",\"line\":7,\"msg\":\"\",\"k\\n\":\"v\",\"e\":\"\"}");
 }
 
-static void test_a_report_has_its_code_and_one_aligned_line_a_field(void **state)
+TEST(test_a_report_has_its_code_and_one_aligned_line_a_field)
 {
-    (void)state;
     const struct esi_log_field fields[] = {
         {"at", "here", 4}, {"fifteen letters", "a", 1}, {"sixteen letters!", "b c", 3}};
     struct esi_log_event event = event_with(fields, 3);
@@ -258,9 +248,8 @@ static void test_a_report_has_its_code_and_one_aligned_line_a_field(void **state
                         "\"sixteen_letters!\":\"b c\"}");
 }
 
-static void test_each_name_of_the_log_is_reserved_also_if_the_event_lacks_it(void **state)
+TEST(test_each_name_of_the_log_is_reserved_also_if_the_event_lacks_it)
 {
-    (void)state;
     static const char *const own[] = {"ts",    "level",       "code", "node", "pid", "name",
                                       "label", "application", "file", "line", "msg"};
     char expected[64];
@@ -273,9 +262,8 @@ static void test_each_name_of_the_log_is_reserved_also_if_the_event_lacks_it(voi
     assert_string_equal(pairs_of(&(struct esi_log_field){" a  \" ", "v", 1}, 1), ",\"_a__\\\"_\":\"v\"}");
 }
 
-static void test_sixteen_equal_keys_get_sixteen_names(void **state)
+TEST(test_sixteen_equal_keys_get_sixteen_names)
 {
-    (void)state;
     struct esi_log_field fields[ESI_LOG_FIELDS];
     char expected[300] = ",\"k\":\"\"";
     for (int i = 0; i < ESI_LOG_FIELDS; i++)
@@ -285,9 +273,8 @@ static void test_sixteen_equal_keys_get_sixteen_names(void **state)
     assert_string_equal(pairs_of(fields, ESI_LOG_FIELDS), expected);
 }
 
-static void test_the_pairs_behind_one_without_room_are_left_out_too(void **state)
+TEST(test_the_pairs_behind_one_without_room_are_left_out_too)
 {
-    (void)state;
     static char long_value[ESI_LOG_LINE_BYTES];
     memset(long_value, 'v', sizeof long_value);
     const struct esi_log_field fields[] = {
@@ -295,9 +282,8 @@ static void test_the_pairs_behind_one_without_room_are_left_out_too(void **state
     assert_string_equal(pairs_of(fields, 3), ",\"a\":\"1\"}");
 }
 
-static void test_metadata_fills_the_fields_that_are_left(void **state)
+TEST(test_metadata_fills_the_fields_that_are_left)
 {
-    (void)state;
     struct esi_log_field fields[ESI_LOG_FIELDS + 1];
     static const char metadata[] = "a\0xy\0b\0z";
     assert_int_equal(esi_log_unpack(NULL, 0, fields, 3), 3);
@@ -308,9 +294,8 @@ static void test_metadata_fills_the_fields_that_are_left(void **state)
     assert_int_equal(fields[15].length, 2);
 }
 
-static void test_a_message_is_cut_at_2047_bytes(void **state)
+TEST(test_a_message_is_cut_at_2047_bytes)
 {
-    (void)state;
     for (int length = 2046; length <= 2049; length++) {
         esi_log(ESI_LOG_NOTICE, "%*d", length, 1);
         assert_int_equal(strlen(bytes) - strlen("12:41:07.213 NTC "), length < 2047 ? length : 2047);
@@ -319,9 +304,8 @@ static void test_a_message_is_cut_at_2047_bytes(void **state)
 
 /* ---------------------------------------------------------------- limits and readers */
 
-static void test_only_events_over_the_limit_count_as_suppressed_and_only_once(void **state)
+TEST(test_only_events_over_the_limit_count_as_suppressed_and_only_once)
 {
-    (void)state;
     for (uint64_t asked = 1; asked <= 4; asked++) {
         struct esi_log_limit limit = {0};
         uint64_t suppressed = 9;
@@ -357,9 +341,8 @@ static void back_settle(int ms)
     settled_ms = ms;
 }
 
-static void test_an_event_goes_to_the_sink_or_else_to_a_back_end_that_wants_it(void **state)
+TEST(test_an_event_goes_to_the_sink_or_else_to_a_back_end_that_wants_it)
 {
-    (void)state;
     static const struct esi_log_back back = {back_take, back_wants, back_settle};
     struct esi_log_event event = event_with(NULL, 0);
     assert_false(esi_log_offer(&event));
@@ -377,30 +360,4 @@ static void test_an_event_goes_to_the_sink_or_else_to_a_back_end_that_wants_it(v
     assert_int_equal(taken, 1);
     esi_log_settle(17);
     assert_int_equal(settled_ms, 17);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_json_has_utc_and_text_has_the_local_time, start),
-        cmocka_unit_test_setup(test_each_part_of_a_time_has_its_leading_zeros_and_is_not_rounded_up, start),
-        cmocka_unit_test_setup(test_without_a_hook_the_time_is_that_of_the_wall_clock, start),
-        cmocka_unit_test_setup(test_each_level_has_its_name_its_mark_and_its_colour, start),
-        cmocka_unit_test_setup(test_none_and_all_are_levels_and_other_words_are_not, start),
-        cmocka_unit_test_setup(test_unknown_values_in_the_environment_leave_the_defaults_and_errno, start),
-        cmocka_unit_test_setup(test_a_level_out_of_range_counts_as_an_error, start),
-        cmocka_unit_test_setup(test_only_a_terminal_without_no_color_gets_colours, start),
-        cmocka_unit_test_setup(test_a_value_is_quoted_unless_it_is_one_word, start),
-        cmocka_unit_test_setup(test_a_name_or_a_key_cannot_forge_a_line, start),
-        cmocka_unit_test_setup(test_json_has_all_that_is_known_of_the_process, start),
-        cmocka_unit_test_setup(test_a_report_has_its_code_and_one_aligned_line_a_field, start),
-        cmocka_unit_test_setup(test_each_name_of_the_log_is_reserved_also_if_the_event_lacks_it, start),
-        cmocka_unit_test_setup(test_sixteen_equal_keys_get_sixteen_names, start),
-        cmocka_unit_test_setup(test_the_pairs_behind_one_without_room_are_left_out_too, start),
-        cmocka_unit_test_setup(test_metadata_fills_the_fields_that_are_left, start),
-        cmocka_unit_test_setup(test_a_message_is_cut_at_2047_bytes, start),
-        cmocka_unit_test_setup(test_only_events_over_the_limit_count_as_suppressed_and_only_once, start),
-        cmocka_unit_test_setup(test_an_event_goes_to_the_sink_or_else_to_a_back_end_that_wants_it, start),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

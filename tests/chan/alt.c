@@ -207,19 +207,3 @@ STORY(a_closed_channel_is_ready, "")
     }
     EXPECT(error == ES_ECLOSED);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ready_guards_are_chosen_fairly),
-        cmocka_unit_test(the_first_ready_guard_in_the_text_can_be_preferred),
-        cmocka_unit_test(one_guard_that_becomes_ready_is_taken_and_the_others_are_left),
-        cmocka_unit_test(two_that_choose_between_sending_and_receiving_make_pairs),
-        cmocka_unit_test(guards_that_are_all_false_are_an_error),
-        cmocka_unit_test(a_timeout_of_0_only_tries),
-        cmocka_unit_test(the_mailbox_is_a_guard_beside_channels),
-        cmocka_unit_test(a_process_that_is_killed_in_es_alt_leaves_no_clause),
-        cmocka_unit_test(a_closed_channel_is_ready),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -112,15 +112,3 @@ STORY(an_empty_struct_is_a_value_and_writes_no_byte, "")
                got.behind == 7);
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ready_guards_have_the_same_chance_wherever_the_idle_ones_stand),
-        cmocka_unit_test(a_time_that_stands_first_wins_against_a_busy_channel_and_a_timeout_does_not),
-        cmocka_unit_test(the_earliest_time_ends_a_wait),
-        cmocka_unit_test(the_skip_is_not_chosen_while_some_guard_is_always_ready),
-        cmocka_unit_test(an_empty_struct_is_a_value_and_writes_no_byte),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

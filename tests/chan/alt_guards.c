@@ -446,27 +446,5 @@ SIMULATED_STORY(a_descriptor_that_is_not_open_is_ready, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(of_several_timeouts_the_earliest_is_chosen),
-        cmocka_unit_test(a_partner_that_comes_in_time_wins_over_a_timeout_that_stands_first),
-        cmocka_unit_test(a_tick_is_waited_for_unless_it_has_passed),
-        cmocka_unit_test(a_negative_time_and_a_wait_that_nothing_can_end_are_errors),
-        cmocka_unit_test(each_of_many_guards_can_be_the_chosen_one),
-        cmocka_unit_test(values_of_different_sizes_wait_side_by_side),
-        cmocka_unit_test(a_guard_whose_condition_is_false_does_nothing),
-        cmocka_unit_test(a_channel_may_stand_in_two_guards),
-        cmocka_unit_test(a_channel_that_is_closed_during_the_wait_is_chosen_with_an_error),
-        cmocka_unit_test(a_channel_that_is_gone_is_ready),
-        cmocka_unit_test(an_end_belongs_to_the_process_whose_guard_was_not_chosen),
-        cmocka_unit_test(a_guard_at_an_end_on_which_another_process_waits_is_an_error),
-        cmocka_unit_test(a_block_whose_chosen_guard_is_missing_the_second_time_ends_the_process),
-        cmocka_unit_test(an_object_that_a_guard_receives_belongs_to_the_receiver),
-        cmocka_unit_test(a_guard_sends_no_plain_value_among_objects),
-        cmocka_unit_test(a_message_ends_the_wait_only_if_the_mailbox_is_a_guard),
-        cmocka_unit_test(a_message_that_comes_later_chooses_the_first_guard_for_it),
-        cmocka_unit_test(of_two_descriptors_the_one_with_data_or_an_end_is_chosen),
-        cmocka_unit_test(a_full_pipe_is_writable_when_it_has_been_read),
-        cmocka_unit_test(a_descriptor_that_is_not_open_is_ready),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

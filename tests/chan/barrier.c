@@ -213,18 +213,5 @@ CASE(a_branch_that_cannot_be_started_ends_the_block_with_system_limit, 1, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_barrier_opens_for_the_last_member_each_time),
-        cmocka_unit_test(a_barrier_opens_when_the_last_member_resigns_or_ends),
-        cmocka_unit_test(a_member_that_is_killed_at_the_barrier_does_not_count_as_arrived),
-        cmocka_unit_test(a_member_that_resigns_and_ends_leaves_once),
-        cmocka_unit_test(a_process_that_has_resigned_may_enrol_again),
-        cmocka_unit_test(no_branch_passes_before_all_are_started_and_the_starter_counts_again_afterwards),
-        cmocka_unit_test(the_starter_may_resign_within_the_block),
-        cmocka_unit_test(a_process_that_is_not_enrolled_ends_with_the_name_of_its_call),
-        cmocka_unit_test(each_reason_but_normal_kills_the_other_branches_and_the_first_one_counts),
-        cmocka_unit_test(a_starter_that_is_killed_takes_the_branches_of_all_its_blocks_along),
-        cmocka_unit_test(a_branch_that_cannot_be_started_ends_the_block_with_system_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

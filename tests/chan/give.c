@@ -268,22 +268,3 @@ STORY(times_are_compared_over_the_wrap, "")
     EXPECT(es_tick_is_after(late + 10, late) && !es_tick_is_after(late, late + 10));
     EXPECT(!es_tick_is_after(late, late));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_object_changes_its_owner_without_a_copy),
-        cmocka_unit_test(an_object_that_is_not_sent_stays_with_its_owner),
-        cmocka_unit_test(an_object_of_a_process_that_is_killed_meanwhile_is_freed),
-        cmocka_unit_test(a_channel_carries_either_objects_or_plain_values),
-        cmocka_unit_test(an_end_belongs_to_the_process_that_was_started_with_it),
-        cmocka_unit_test(an_end_can_be_given_through_a_channel),
-        cmocka_unit_test(an_end_in_a_channel_that_nobody_reads_is_closed),
-        cmocka_unit_test(the_other_side_can_ask_why_a_channel_was_closed),
-        cmocka_unit_test(a_descriptor_can_be_a_guard),
-        cmocka_unit_test(a_descriptor_that_is_chosen_takes_the_process_off_the_channel),
-        cmocka_unit_test(a_process_that_is_killed_leaves_no_watch),
-        cmocka_unit_test(times_are_compared_over_the_wrap),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

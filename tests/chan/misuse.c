@@ -179,13 +179,5 @@ SIMULATED_STORY(the_first_abnormal_exit_of_a_sender_is_the_reason_of_the_channel
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_abnormal_exit_of_a_sender_is_the_reason_of_the_channel),
-        cmocka_unit_test(a_shared_receiving_end_that_closes_under_its_users_is_logged_once),
-        cmocka_unit_test(not_owner_is_logged_with_the_way_out),
-        cmocka_unit_test(the_report_of_a_badarg_names_its_cause),
-        cmocka_unit_test(a_wrong_handle_ends_only_its_user),
-        cmocka_unit_test(an_end_of_a_null_channel_is_never_ready),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -378,25 +378,5 @@ SIMULATED_STORY(an_end_closes_when_its_receiver_is_killed_before_it_runs, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_value_of_any_size_arrives_whole_and_no_byte_behind_it_changes),
-        cmocka_unit_test(a_send_and_a_receive_wait_as_long_as_was_said_and_leave_nothing),
-        cmocka_unit_test(a_bad_argument_ends_the_caller_with_the_name_of_the_function),
-        cmocka_unit_test(a_thread_outside_the_runtime_is_refused),
-        cmocka_unit_test(senders_get_their_turn_in_the_order_in_which_they_came),
-        cmocka_unit_test(receivers_get_their_turn_in_the_order_in_which_they_came),
-        cmocka_unit_test(all_that_wait_are_notified_whichever_end_is_closed),
-        cmocka_unit_test(a_closed_receiving_end_takes_no_value_though_the_buffer_has_space),
-        cmocka_unit_test(the_reason_of_the_other_end_can_be_asked_again_and_again),
-        cmocka_unit_test(the_end_of_a_process_does_not_replace_the_reason_that_it_gave),
-        cmocka_unit_test(a_new_channel_has_nothing_of_an_old_one),
-        cmocka_unit_test(a_process_closes_all_ends_that_it_has_used_last_and_no_other),
-        cmocka_unit_test(a_new_process_gets_neither_a_whole_channel_nor_a_shared_end_nor_that_of_another),
-        cmocka_unit_test(a_shared_end_closes_with_the_process_that_had_it),
-        cmocka_unit_test(an_end_on_its_way_outlives_its_giver_and_closes_with_its_receiver),
-        cmocka_unit_test(the_ends_that_wait_in_a_channel_close_with_it_and_no_others),
-        cmocka_unit_test(an_end_closes_when_its_giver_is_killed_before_it_is_received),
-        cmocka_unit_test(an_end_closes_when_its_receiver_is_killed_before_it_runs),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

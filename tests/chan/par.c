@@ -481,27 +481,3 @@ STORY(who_is_not_enrolled_may_not_wait, "")
     es_spawn_monitor(&ref, syncs_uninvited, es_barrier_new());
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_block_waits_for_all_its_branches),
-        cmocka_unit_test(a_branch_takes_what_a_process_takes),
-        cmocka_unit_test(a_crash_ends_the_other_branches_and_is_reported),
-        cmocka_unit_test(without_a_handler_the_starter_ends_with_the_reason),
-        cmocka_unit_test(leaving_the_block_ends_the_branches),
-        cmocka_unit_test(a_term_that_cannot_be_copied_ends_the_starter),
-        cmocka_unit_test(a_starter_that_is_killed_keeps_its_stack_until_its_branches_have_ended),
-        cmocka_unit_test(so_does_one_that_exits),
-        cmocka_unit_test(so_does_one_that_has_a_fault),
-        cmocka_unit_test(a_servers_terminate_runs_when_its_branches_have_ended),
-        cmocka_unit_test(a_callback_that_is_left_ends_its_branches),
-        cmocka_unit_test(what_branches_use_is_not_freed_before_their_end),
-        cmocka_unit_test(blocks_nest_a_thousand_deep),
-        cmocka_unit_test(a_crash_goes_through_all_levels),
-        cmocka_unit_test(those_who_are_enrolled_wait_for_each_other),
-        cmocka_unit_test(a_member_that_is_killed_is_no_longer_waited_for),
-        cmocka_unit_test(who_is_not_enrolled_may_not_wait),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

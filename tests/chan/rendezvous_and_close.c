@@ -304,23 +304,3 @@ CASE(a_thread_outside_the_runtime_ends_with_the_name_of_the_call, 1, "")
         assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_sender_and_a_receiver_wait_for_each_other),
-        cmocka_unit_test(a_receiver_that_came_first_has_the_value_when_the_send_returns),
-        cmocka_unit_test(values_that_wait_keep_their_order),
-        cmocka_unit_test(what_was_sent_before_the_end_is_received_first),
-        cmocka_unit_test(a_sender_whose_partner_ends_is_notified),
-        cmocka_unit_test(a_process_that_is_killed_while_it_waits_leaves_nothing),
-        cmocka_unit_test(a_destructor_uses_channels_though_its_process_was_killed_at_one),
-        cmocka_unit_test(an_end_on_which_another_process_waits_is_not_used),
-        cmocka_unit_test(a_shared_end_is_used_by_many),
-        cmocka_unit_test(an_end_stays_shared_when_the_other_end_is_shared_too),
-        cmocka_unit_test(a_shared_end_stays_open_when_a_gift_of_it_is_lost),
-        cmocka_unit_test(a_number_as_an_argument_is_not_taken_for_an_end),
-        cmocka_unit_test(a_thread_outside_the_runtime_ends_with_the_name_of_the_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -194,17 +194,7 @@ STORY(without_senders_it_closes_at_once_and_without_sharing_it_is_refused, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_closed_channel_stays_closed_when_its_memory_has_had_all_generations),
-        cmocka_unit_test(a_process_that_ends_before_it_uses_its_ends_closes_them),
-        cmocka_unit_test(a_field_that_is_no_end_is_named),
-        cmocka_unit_test(a_send_that_fails_for_the_end_of_another_sender_is_logged_once),
-        cmocka_unit_test(senders_that_take_turns_and_a_channel_that_was_closed_on_purpose_are_not_logged),
-        cmocka_unit_test(a_shared_end_closes_when_its_last_sender_has_ended),
-        cmocka_unit_test(the_caller_is_no_sender_afterwards),
-        cmocka_unit_test(without_senders_it_closes_at_once_and_without_sharing_it_is_refused),
-    };
     be_quiet();
     esi_log_set_sink(count_warning);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -44,6 +44,6 @@ if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found(
   foreach part, suites : {'Sqlite': [], 'Postgres': [], 'Prometheus': ['all']}
     test('cli/new/http/' + part.to_lower(), find_program('test_http.py'),
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
-      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
+      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, priority: priority_long, timeout: 1200)
   endforeach
 endif

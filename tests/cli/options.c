@@ -26,9 +26,8 @@ static void read_line(const char *line)
     esi_command_line_read(count, words, &given);
 }
 
-static void test_each_verb_has_its_node_and_its_version(void **state)
+TEST(test_each_verb_has_its_node_and_its_version)
 {
-    (void)state;
     static const struct {
         const char *line;
         es_release_verb verb;
@@ -49,9 +48,8 @@ static void test_each_verb_has_its_node_and_its_version(void **state)
     }
 }
 
-static void test_a_command_has_a_name_of_its_own_on_the_host_of_its_node(void **state)
+TEST(test_a_command_has_a_name_of_its_own_on_the_host_of_its_node)
 {
-    (void)state;
     char name[64];
     snprintf(name, sizeof name, "engset_%d@localhost", (int)getpid());
     read_line("status a@localhost");
@@ -61,9 +59,8 @@ static void test_a_command_has_a_name_of_its_own_on_the_host_of_its_node(void **
     assert_string_equal(given.name, "me@127.0.0.1");
 }
 
-static void test_a_release_is_named_after_its_folder(void **state)
+TEST(test_a_release_is_named_after_its_folder)
 {
-    (void)state;
     char folder[] = "/tmp/engset-a.b c9-XXXXXX", name[64], path[64];
     assert_non_null(mkdtemp(folder));
     snprintf(path, sizeof path, "%s/.", folder);
@@ -78,9 +75,8 @@ static void test_a_release_is_named_after_its_folder(void **state)
     assert_string_equal(given.name, "release@127.0.0.1");
 }
 
-static void test_each_switch_sets_its_field_and_no_other(void **state)
+TEST(test_each_switch_sets_its_field_and_no_other)
 {
-    (void)state;
     const struct {
         const char *line;
         const bool *field;
@@ -99,9 +95,8 @@ static void test_each_switch_sets_its_field_and_no_other(void **state)
     }
 }
 
-static void test_the_options_of_run_have_their_values(void **state)
+TEST(test_the_options_of_run_have_their_values)
 {
-    (void)state;
     read_line("run . --cookie-file c --certs d --version 3 --trial-seconds 1.5 --trial-reductions 7");
     assert_string_equal(given.join.cookie_file, "c");
     assert_string_equal(given.certs, "d");
@@ -115,9 +110,8 @@ static void test_the_options_of_run_have_their_values(void **state)
     assert_int_equal(given.node_options.hibernate_after_ms, 250);
 }
 
-static void test_settings_are_passed_on_in_their_order(void **state)
+TEST(test_settings_are_passed_on_in_their_order)
 {
-    (void)state;
     static const char *const expected[] = {"engset-node", "--set",       "a.b=1",     "--config",
                                            "f",           "--set=a.c=2", "--config=g"};
     read_line("run --set a.b=1 . --config f --name=n --set=a.c=2 --config=g");
@@ -126,9 +120,8 @@ static void test_settings_are_passed_on_in_their_order(void **state)
         assert_string_equal(given.settings.values[i], expected[i]);
 }
 
-static void test_there_can_be_64_operators(void **state)
+TEST(test_there_can_be_64_operators)
 {
-    (void)state;
     char line[2048] = "run . --operator first@localhost";
     for (int i = 1; i < 64; i++)
         sprintf(line + strlen(line), " --operator o%d", i);
@@ -139,9 +132,8 @@ static void test_there_can_be_64_operators(void **state)
     assert_null(given.release.operators[64]);
 }
 
-static void test_the_options_of_an_upgrade_have_their_values(void **state)
+TEST(test_the_options_of_an_upgrade_have_their_values)
 {
-    (void)state;
     read_line("upgrade a 2 --extra [x] --timeout 2 --proxy s --steps 1,2,100 --step-seconds 0.001 "
               "--step-calls 5 --key 6 --idle-seconds 7");
     const es_release_proxy *proxy = &given.command.proxy;
@@ -157,9 +149,8 @@ static void test_the_options_of_an_upgrade_have_their_values(void **state)
     assert_int_equal(proxy->key, INT_MAX);
 }
 
-static void test_an_option_that_is_given_twice_has_its_last_value(void **state)
+TEST(test_an_option_that_is_given_twice_has_its_last_value)
 {
-    (void)state;
     read_line("upgrade a 2 --proxy s --steps 10,20,30 --steps 50 --timeout 1 --timeout 2");
     assert_memory_equal(given.command.proxy.steps, ((int[]){50, 0}), 2 * sizeof(int));
     assert_int_equal(given.command.timeout_ms, 2000);
@@ -167,16 +158,5 @@ static void test_an_option_that_is_given_twice_has_its_last_value(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_verb_has_its_node_and_its_version),
-        cmocka_unit_test(test_a_command_has_a_name_of_its_own_on_the_host_of_its_node),
-        cmocka_unit_test(test_a_release_is_named_after_its_folder),
-        cmocka_unit_test(test_each_switch_sets_its_field_and_no_other),
-        cmocka_unit_test(test_the_options_of_run_have_their_values),
-        cmocka_unit_test(test_settings_are_passed_on_in_their_order),
-        cmocka_unit_test(test_there_can_be_64_operators),
-        cmocka_unit_test(test_the_options_of_an_upgrade_have_their_values),
-        cmocka_unit_test(test_an_option_that_is_given_twice_has_its_last_value),
-    };
-    return cmocka_run_group_tests(tests, NULL, tear_down);
+    return run_all_tests(NULL, tear_down);
 }

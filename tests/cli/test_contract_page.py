@@ -13,6 +13,9 @@ import subprocess
 import sys
 import tempfile
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+
 ENGSET, LIBRARY, PAGE = (pathlib.Path(name).resolve() for name in sys.argv[1:4])
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.dont_write_bytecode = True
@@ -36,8 +39,8 @@ def expect(holds: bool, what: str, seen: str) -> None:
 
 def build(compiler: str, text: str, folder: pathlib.Path) -> subprocess.CompletedProcess[str]:
     (folder / 'coffee.c').write_text(text)
-    return subprocess.run([compiler, *FLAGS, '-O1', 'coffee.c', 'bar.c', '-o', 'coffee', str(LIBRARY), '-pthread', '-lm'], cwd=folder,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env={'LC_ALL': 'C', 'PATH': os.environ['PATH']})
+    return os_process.run(compiler, *FLAGS, '-O1', 'coffee.c', 'bar.c', '-o', 'coffee', str(LIBRARY), '-pthread', '-lm', status=None, cwd=folder,
+                          stderr=subprocess.STDOUT, env={'LC_ALL': 'C', 'PATH': os.environ['PATH']})
 
 
 def replaced(text: str, old: str, new: str) -> str:
@@ -60,7 +63,7 @@ refused = {'Closed is not handled': 'bar_client_Asked_RECV(', 'paid at the count
 with tempfile.TemporaryDirectory() as name:
     folder = pathlib.Path(name)
     (folder / 'bar.contract').write_text(contract)
-    done = subprocess.run([ENGSET, 'contract', 'bar.contract'], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    done = os_process.run(ENGSET, 'contract', 'bar.contract', status=None, cwd=folder, stderr=subprocess.STDOUT)
     expect(done.returncode == 0, 'engset contract writes the files', done.stdout)
     for compiler in ('gcc', 'clang'):
         if not shutil.which(compiler):
@@ -68,7 +71,7 @@ with tempfile.TemporaryDirectory() as name:
             continue
         done = build(compiler, program, folder)
         expect(done.returncode == 0 and not done.stdout, f'{compiler} takes the program', done.stdout)
-        ran = subprocess.run([folder / 'coffee'], stdout=subprocess.PIPE, text=True, timeout=60)
+        ran = os_process.run(folder / 'coffee', status=None, timeout=60, stderr=None)
         expect(ran.stdout.strip() == outputs[0], f'what {compiler} makes prints what the page says', ran.stdout)
         for (what, text), error in zip(mistakes.items(), outputs[1:], strict=True):
             if compiler == 'clang' and what == 'ordered twice':

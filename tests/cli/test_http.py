@@ -15,7 +15,6 @@ import socket
 import subprocess
 import sys
 import time
-import unittest
 import urllib.parse
 
 import test_new
@@ -23,6 +22,12 @@ from test_new import LIMIT_S
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 import postgres
+import os_process
+import procfs
+import runner
+from os_process import Child
+from ports import is_listening, reserve_port
+from waiting import soon
 
 setUpModule = test_new.setUpModule
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/how-to/web-service.md'
@@ -62,12 +67,12 @@ class Service(test_new.Installed):
     def setUp(self):
         super().setUp()
         # pkg-config puts the folder of the installation in front of the system's folders, too.
-        for flag in subprocess.check_output(['pkg-config', '--cflags-only-I', *LIBRARIES], text=True).split():
+        for flag in os_process.run('pkg-config', '--cflags-only-I', *LIBRARIES).stdout.split():
             link = pathlib.Path(test_new.ROOT.name + flag[2:])
             link.parent.mkdir(parents=True, exist_ok=True)
             if not link.exists():
                 link.symlink_to(flag[2:])
-        self.port = self.reserve_port()
+        self.port = reserve_port()
         self.database = 'web_shop.db'
         self.make_project('web-shop --template http')
 
@@ -83,21 +88,17 @@ class Service(test_new.Installed):
         self.edit(table, pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + table + row + ROUTES)
         self.shell('make release CFLAGS=-g')
         self.node, _ = self.start(f'''engset run build/release --name web_shop --set web_shop.listen={self.port} {settings} \\
-            --set web_shop.request_ms={LONG_MS} --set 'web_shop.database="{self.database}"' >log 2>&1''', lambda _: self.is_listening())
+            --set web_shop.request_ms={LONG_MS} --set 'web_shop.database="{self.database}"' >log 2>&1''', lambda _: is_listening(self.port))
         self.expect('POST /items', 201, '{"name": "tea", "price": 0}')
-
-    def is_listening(self):
-        with socket.socket() as client:
-            return client.connect_ex(('127.0.0.1', int(self.port))) == 0
 
     def log(self):
         return (self.folder / 'log').read_text()
 
     def count(self, kind):
-        return len(os.listdir(f'/proc/{self.node.pid}/{kind}'))
+        return len(procfs.numbers(self.node.pid, kind))
 
     def connect(self):
-        return http.client.HTTPConnection('127.0.0.1', int(self.port), LIMIT_S)
+        return http.client.HTTPConnection('127.0.0.1', self.port, LIMIT_S)
 
     def ask(self, request, body=None, connection=None):
         client = connection or self.connect()
@@ -125,11 +126,7 @@ class Service(test_new.Installed):
             return list(threads.map(lambda _: action(), range(count)))
 
     def wait_until(self, look, holds):
-        deadline = time.monotonic() + LIMIT_S / 4
-        while not holds(seen := look()):
-            self.assertLess(time.monotonic(), deadline, f'{seen}\n{self.log()[-3000:]}')
-            time.sleep(0.05)
-        return seen
+        return soon(look, lambda: self.log()[-3000:], holds)
 
     def check_values(self):
         self.assertEqual(self.expect('GET /test/values?text=%C3%A9%27', 200),
@@ -175,7 +172,7 @@ class Sqlite(Service):
         self.assertIn('apt install libjansson-dev', self.shell('make test LIBRARIES=absent', 2))
         self.assertIn('all tests passed', self.shell('make test'))
         self.make_run(f'--set web_shop.listen={self.port} --set web_shop.request_ms={LONG_MS}', 'listener')
-        self.follow_readme(('8080', self.port), 'database')
+        self.follow_readme(('8080', str(self.port)), 'database')
         for setting in '\'database="mysql://host/shop"\'', '\'database=":memory:"\'', 'request_ms=0':
             output = self.shell(f'make release RELEASE=other VERSION=1 CFLAGS= >/dev/null 2>&1; engset run other --set web_shop.{setting}', 1)
             self.assertRegex(output, 'web_shop.(database must|request_ms is 0)')
@@ -184,7 +181,7 @@ class Sqlite(Service):
 
     def talk(self, *parts):
         """Returns all that the service sends until it closes."""
-        with socket.create_connection(('127.0.0.1', int(self.port)), LIMIT_S) as client, client.makefile('rb') as answers:
+        with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, client.makefile('rb') as answers:
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             for part in parts:
                 client.sendall(part)
@@ -200,7 +197,7 @@ class Sqlite(Service):
                    b'Connection: close\r\n\r\n2\r\nab\r\n1;x=y\r\nc\r\n0\r\nName: trailer\r\n\r\n')
         for parts in [request + LAST], [bytes([byte]) for byte in request]:
             self.assertEqual(self.talk(*parts).split('\r\n\r\n')[1:], ['["A+%4","& =%","","a b","abc"]\n'])
-        with socket.create_connection(('127.0.0.1', int(self.port)), LIMIT_S) as client, client.makefile('rb') as answers:
+        with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, client.makefile('rb') as answers:
             client.sendall(b'POST /test/echo/a HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n')
             self.assertEqual(answers.readline(), b'HTTP/1.1 100 Continue\r\n')
             client.sendall(b'ok')
@@ -246,7 +243,7 @@ class Sqlite(Service):
     def check_requests_in_parts_outlast_their_version(self):
         request = b'POST /test/echo/abc HTTP/1.0\r\nName: def\r\nContent-Length: 3\r\n\r\nghi'
         self.shell('make release CFLAGS=-g')
-        clients = [socket.create_connection(('127.0.0.1', int(self.port)), LIMIT_S) for _ in request]
+        clients = [socket.create_connection(('127.0.0.1', self.port), LIMIT_S) for _ in request]
         for size, client in enumerate(clients):
             self.addCleanup(client.close)
             client.sendall(request[:size])
@@ -307,7 +304,7 @@ class Sqlite(Service):
         self.serve('--set web_shop.client_ms=2000')
         beginnings = [b'', b'GET /hea', b'POST /items HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{']
         self.assertEqual(self.at_once(3, lambda: self.exchange(beginnings.pop())), [[], [], []])
-        with socket.create_connection(('127.0.0.1', int(self.port)), LIMIT_S) as client, self.assertRaises(ConnectionError):
+        with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, self.assertRaises(ConnectionError):
             client.sendall(b'GET /test/text/50000000 HTTP/1.1\r\n\r\n')
             self.wait_until(lambda: client.send(b'\n'), lambda _: False)  # it takes no answer
 
@@ -332,18 +329,14 @@ class Sqlite(Service):
 class Postgres(Service):
     def setUp(self):
         super().setUp()
-        self.server = postgres.Server(self.reserve_port())
-        self.addCleanup(self.server.remove)
-        self.server.create()
-        self.server.start()
+        self.server = self.enterContext(postgres.Server())
         self.database = self.server.uri
 
     def load_start(self):
         (self.folder / 'load.lua').write_text(LOAD)
-        self.load = subprocess.Popen(['wrk', '-t1', '-c64', f'-d{LIMIT_S}s', f'--timeout={LIMIT_S}s', '-s', self.folder / 'load.lua',
-                                      f'http://127.0.0.1:{self.port}'], stdout=subprocess.PIPE, text=True)
-        self.addCleanup(self.load.communicate)
-        self.addCleanup(self.load.kill)
+        self.load = Child('wrk', '-t1', '-c64', f'-d{LIMIT_S}s', f'--timeout={LIMIT_S}s', '-s', self.folder / 'load.lua',
+                          f'http://127.0.0.1:{self.port}', stdout=subprocess.PIPE)
+        self.enterContext(self.load)
         self.load_await()
 
     def load_await(self):
@@ -439,7 +432,7 @@ class Postgres(Service):
 class Prometheus(Service):
     def fetch(self, port, path):
         """Returns the body; nothing while the server starts."""
-        client = http.client.HTTPConnection('127.0.0.1', int(port), LIMIT_S)
+        client = http.client.HTTPConnection('127.0.0.1', port, LIMIT_S)
         try:
             client.request('GET', path)
             answer = client.getresponse()
@@ -456,12 +449,12 @@ class Prometheus(Service):
             self.expect('GET /nothing', 404)
         text = self.fetch(self.port, '/metrics')
         self.assertIn(b'\nhttp_request_seconds_count 5\n', text)
-        subprocess.run(['promtool', 'check', 'metrics'], input=text, check=True)
+        os_process.run('promtool', 'check', 'metrics', input=text, text=False)
 
         job = {'job_name': 'shop', 'scrape_interval': '2s', 'static_configs': [{'targets': [f'127.0.0.1:{self.port}']}]}
         rules = next(pathlib.Path(test_new.ROOT.name).rglob('engset/alerts.yml'))
         (self.folder / 'prometheus.yml').write_text(json.dumps({'rule_files': [str(rules)], 'scrape_configs': [job]}))
-        port = self.reserve_port()
+        port = reserve_port()
         self.start(f'prometheus --config.file=prometheus.yml --storage.tsdb.path=series --web.listen-address=127.0.0.1:{port} '
                    '--log.level=error', lambda _: self.fetch(port, '/-/ready'))
 
@@ -476,10 +469,9 @@ class Prometheus(Service):
 if __name__ == '__main__':
     tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Prometheus': ['prometheus', 'promtool']}[sys.argv[1].split('.')[0]]]
     missing = [tool for tool in tools if not shutil.which(tool)]
-    missing = missing or [name for name in LIBRARIES if subprocess.run(['pkg-config', '--exists', name], check=False).returncode]
+    missing = missing or [name for name in LIBRARIES if os_process.run('pkg-config', '--exists', name, status=None).returncode]
     if sys.argv[1].startswith('Postgres') and not postgres.INITDB:
         missing.append('PostgreSQL')
     if missing:
-        print(f'skipped: {missing[0]} is not installed')
-        sys.exit(77)
-    unittest.main()
+        runner.skip(f'{missing[0]} is not installed')
+    runner.main()

@@ -3,9 +3,12 @@
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import runner
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ENGSET, MAN3, MAN1 = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
@@ -14,7 +17,7 @@ TEMPLATES = (['new', 'shop', '--template', ''], ['server', 'tcp', 'http', 'elixi
 
 
 def output(*command):
-    return subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=True, cwd=MAN3.parent).stdout
+    return os_process.output(*command, cwd=MAN3.parent)
 
 
 OPTIONS = {name: re.findall(r'^  (-\S+)', output(ENGSET, name, '--help'), re.M) for name in re.findall(r'^  (\w+) ', output(ENGSET, '--help'), re.M)}
@@ -51,4 +54,4 @@ class Completions(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    runner.main()

@@ -11,9 +11,14 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 import urllib.request
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import runner
+from os_process import Child
+from ports import reserve_port
 
 BUILD, ELIXIR = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
 LIMIT_S = 240
@@ -22,7 +27,7 @@ ROOT = tempfile.TemporaryDirectory()
 
 def setUpModule():
     unittest.addModuleCleanup(ROOT.cleanup)
-    subprocess.run(['meson', 'install', '-C', BUILD, '--no-rebuild', '--quiet', '--destdir', ROOT.name], check=True)
+    os_process.run('meson', 'install', '-C', BUILD, '--no-rebuild', '--quiet', '--destdir', ROOT.name, timeout=None)
 
 
 class Installed(unittest.TestCase):
@@ -31,18 +36,11 @@ class Installed(unittest.TestCase):
         command, package = (next(pathlib.Path(ROOT.name).rglob(name)) for name in ('bin/engset', 'engset.pc'))
         self.env = {'PATH': f'{command.parent}:{os.environ["PATH"]}', 'HOME': str(self.home), 'LC_ALL': 'C.UTF-8',
                     'PKG_CONFIG_PATH': str(package.parent), 'PKG_CONFIG_SYSROOT_DIR': ROOT.name, 'CC': os.environ.get('CC', 'cc'),
-                    'ERL_EPMD_PORT': self.reserve_port(), 'ES_START_EPMD': '0'}
-
-    def reserve_port(self):
-        holder = socket.socket()
-        self.addCleanup(holder.close)
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        return str(holder.getsockname()[1])
+                    'ERL_EPMD_PORT': str(reserve_port()), 'ES_START_EPMD': '0'}
 
     def attempt(self, command):
-        return subprocess.run(command, shell=True, cwd=self.folder, env=self.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, check=False, timeout=LIMIT_S)
+        return os_process.run(command, status=None, shell=True, cwd=self.folder, env=self.env, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,
+                              timeout=LIMIT_S)
 
     def shell(self, command, status=0):
         result = self.attempt(command)
@@ -52,14 +50,10 @@ class Installed(unittest.TestCase):
 
     def start(self, command, ready):
         """Runs a command in the background. Returns it, and the first true result of `ready(output)`."""
-        with tempfile.NamedTemporaryFile(dir=self.home, delete=False) as log:
-            process = subprocess.Popen(f'exec {command}', shell=True, cwd=self.folder, env=self.env, stdin=subprocess.PIPE, stdout=log,
-                                       stderr=log, start_new_session=True)
+        process = self.enterContext(Child(f'exec >&2 {command}', shell=True, cwd=self.folder, env=self.env, stdin=subprocess.PIPE, log=True,
+                                          start_new_session=True))
         self.addCleanup(self.stop, process)
-        deadline = time.monotonic() + LIMIT_S
-        while not (result := ready(output := pathlib.Path(log.name).read_text())):
-            self.assertTrue(process.poll() is None and time.monotonic() < deadline, pathlib.Path(log.name).read_text())
-            time.sleep(0.1)
+        output, result = process.soon(lambda: (found := ready(log := process.log())) and (log, found), LIMIT_S)
         self.assertNotIn('warning', output)
         return process, result
 
@@ -152,7 +146,7 @@ class Server(Installed):
 
 class Tcp(Installed):
     def test_the_readme_holds_and_a_connection_outlives_the_upgrade(self):
-        port = self.reserve_port()
+        port = str(reserve_port())
         self.make_project('web-shop --template tcp')
         self.check_make_test()
         self.env['GUARDED'] = '1'
@@ -210,10 +204,7 @@ class Names(Installed):
 if __name__ == '__main__':
     if sys.argv[1] == 'Elixir' and not shutil.which('mix'):
         if not (ELIXIR / 'bin/mix').exists() and shutil.which('micromamba'):
-            subprocess.run(['micromamba', 'create', '-q', '-y', '-p', ELIXIR, '-c', 'conda-forge', 'elixir'], check=True)
+            os_process.run('micromamba', 'create', '-q', '-y', '-p', ELIXIR, '-c', 'conda-forge', 'elixir', timeout=None)
         os.environ['PATH'] = f'{ELIXIR}/bin:{os.environ["PATH"]}'
-    for tool in ('make', 'pkg-config', *{'Tcp': ['nc'], 'Elixir': ['mix']}.get(sys.argv[1], [])):
-        if not shutil.which(tool):
-            print(f'skipped: {tool} is not installed')
-            sys.exit(77)
-    unittest.main()
+    runner.need('make', 'pkg-config', *{'Tcp': ['nc'], 'Elixir': ['mix']}.get(sys.argv[1], []))
+    runner.main()

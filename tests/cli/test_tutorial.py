@@ -12,6 +12,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 import test_new
+import runner
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 setUpModule = test_new.setUpModule
@@ -157,4 +158,4 @@ class Pages(test_new.Installed):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    runner.main()

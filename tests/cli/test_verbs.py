@@ -8,12 +8,17 @@ import pathlib
 import re
 import shlex
 import shutil
-import socket
 import ssl
 import subprocess
 import sys
 import tempfile
 import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import runner
+from nodes import environment_of, put_version
+from os_process import Child
 
 ENGSET, MODULE = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 CONTRACT = 'contract t { in X(); out Y(); state A { X? -> B; } state B { X? -> C; } state C { Y! -> end; } }'
@@ -21,14 +26,13 @@ CONTRACT = 'contract t { in X(); out Y(); state A { X? -> B; } state B { X? -> C
 
 class InFolder(unittest.TestCase):
     def setUp(self) -> None:
-        self.folder = pathlib.Path(tempfile.mkdtemp()).resolve()
-        self.addCleanup(shutil.rmtree, self.folder)
-        self.environment = {name: value for name, value in os.environ.items() if not name.startswith('ES_SIM')}
+        os.umask(0o022)
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
+        self.environment = {name: value for name, value in environment_of(self.folder).items() if not name.startswith('ES_SIM')}
 
     def engset(self, status: int, *arguments: str) -> tuple[str, str]:
         """Expects this exit status. Returns the standard output and the standard error."""
-        done = subprocess.run([ENGSET, *arguments], capture_output=True, text=True, timeout=200, cwd=self.folder,
-                              env=self.environment, input='typed\n', umask=0o022)
+        done = os_process.run(ENGSET, *arguments, status=None, timeout=200, cwd=self.folder, env=self.environment, input='typed\n')
         self.assertEqual(done.returncode, status, done)
         return done.stdout, done.stderr
 
@@ -55,7 +59,7 @@ class Command(InFolder):
             self.assertEqual(self.engset(0, word)[0], f'engset {version}\n')
 
     def test_a_missing_part_of_the_installation_is_named(self) -> None:
-        done = subprocess.run([shutil.copy(ENGSET, self.folder), 'status', 'a'], capture_output=True, text=True, timeout=200)
+        done = os_process.run(shutil.copy(ENGSET, self.folder), 'status', 'a', status=None, timeout=200)
         self.assertEqual(done.returncode, 1)
         self.assertIn(f'{self.folder}/engset-node cannot be started', done.stderr)
 
@@ -273,8 +277,7 @@ class Seeds(InFolder):
 @unittest.skipUnless(shutil.which('openssl'), 'certificates need the program openssl')
 class Certificates(InFolder):
     def shown(self, name: str) -> str:
-        return subprocess.run(['openssl', 'x509', '-noout', '-text', '-in', self.folder / name], capture_output=True, text=True,
-                              timeout=200, check=True).stdout
+        return os_process.run('openssl', 'x509', '-noout', '-text', '-in', self.folder / name, timeout=200).stdout
 
     def days_of(self, shown: str) -> int:
         start, end = (ssl.cert_time_to_seconds(time) for time in re.findall(r'Not (?:Before|After ): (.*)', shown))
@@ -311,31 +314,20 @@ class Certificates(InFolder):
             (self.folder / there).unlink()
 
     def test_a_node_and_a_command_join_with_the_files_of_their_names(self) -> None:
-        holder = socket.socket()  # keeps the port from other programs; it does not listen, so the node can
-        self.addCleanup(holder.close)
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        self.environment |= {'HOME': str(self.folder), 'ERL_EPMD_PORT': str(holder.getsockname()[1])}
         self.engset(0, 'certs', 'app@127.0.0.1', 'me@127.0.0.1')
-        subprocess.run(['sh', '-c', 'mkdir -p app/1 && cd app/1 && cp "$0" app.so && sha256sum app.so > SHA256SUMS', MODULE],
-                       cwd=self.folder, umask=0o022, check=True)
-        with subprocess.Popen([ENGSET, 'run', 'app', '--certs', 'certs'], cwd=self.folder, env=self.environment,
-                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as node:
-            try:
-                line = next(line for line in node.stderr or () if 'takes commands' in line or 'OpenSSL' in line)
-                if 'OpenSSL' in line:
-                    self.skipTest('this build has no OpenSSL')
-                self.assertIn('"a?b?" is no version', self.engset(1, 'load', 'app', 'a\x1bb\x7f', '--name', 'me', '--certs', 'certs')[1])
-                self.assertIn('certs/other@127.0.0.1.pem: No such file',
-                              self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
-                self.assertIn('runs version 1', self.engset(0, 'status', 'app', '--certs', 'certs')[0])
-            finally:
-                node.kill()
+        put_version(self.folder / 'app/1', MODULE)
+        with Child(ENGSET, 'run', 'app', '--certs', 'certs', cwd=self.folder, env=self.environment, stdout=subprocess.DEVNULL,
+                   stderr=subprocess.PIPE) as node:
+            line = next(line for line in node.stderr or () if 'takes commands' in line or 'OpenSSL' in line)
+            if 'OpenSSL' in line:
+                self.skipTest('this build has no OpenSSL')
+            self.assertIn('"a?b?" is no version', self.engset(1, 'load', 'app', 'a\x1bb\x7f', '--name', 'me', '--certs', 'certs')[1])
+            self.assertIn('certs/other@127.0.0.1.pem: No such file',
+                          self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
+            self.assertIn('runs version 1', self.engset(0, 'status', 'app', '--certs', 'certs')[0])
 
     def test_a_node_listens_at_the_address_that_is_given(self) -> None:
-        self.environment |= {'HOME': str(self.folder)}
-        subprocess.run(['sh', '-c', 'mkdir -p app/1 && cd app/1 && cp "$0" app.so && sha256sum app.so > SHA256SUMS', MODULE],
-                       cwd=self.folder, umask=0o022, check=True)
+        put_version(self.folder / 'app/1', MODULE)
         self.assertIn('192.0.2.1', self.engset(1, 'run', 'app', '--listen', '192.0.2.1', '--insecure-cleartext')[1])  # no address of this machine
 
     def test_misuse_makes_no_file(self) -> None:
@@ -357,4 +349,4 @@ class Certificates(InFolder):
         self.assertIn('Install the package openssl', self.engset(1, 'certs', 'a@b')[1])
 
 
-unittest.main()
+runner.main()

@@ -162,11 +162,5 @@ REAL_STORY(a_search_without_sense_is_refused, 1, "")
 int main(void)
 {
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_are_read_from_a_file_however_it_was_saved),
-        cmocka_unit_test(the_log_says_once_that_a_file_is_missing),
-        cmocka_unit_test(names_are_found_by_the_name_server),
-        cmocka_unit_test(a_search_without_sense_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -134,19 +134,3 @@ REAL_STORY(a_text_for_a_lost_node_is_told_as_an_error, 1, "")
     esi_group_leader_set((es_pid){5, esi_atom_index(abcdef), 1});
     EXPECT(es_io_write("text") == ES_ECLOSED);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(texts_are_written_as_by_erlang),
-        cmocka_unit_test(numbers_are_written_as_by_erlang),
-        cmocka_unit_test(a_number_in_another_base_has_at_most_ten_thousand_decimal_digits),
-        cmocka_unit_test(a_float_has_its_digits_in_each_decade),
-        cmocka_unit_test(a_value_that_just_fits_its_field_is_written),
-        cmocka_unit_test(terms_are_written_as_by_erlang),
-        cmocka_unit_test(formats_without_their_arguments_are_refused),
-        cmocka_unit_test(lists_in_lists_without_end_are_refused),
-        cmocka_unit_test(a_text_for_a_lost_node_is_told_as_an_error),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

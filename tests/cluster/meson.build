@@ -6,7 +6,7 @@ module_tests = [
   'node/addresses', 'node/cookie_file', 'node/embedded', 'node/environment', 'node/join_leave', 'node/service',
   'rpc/builtin', 'rpc/tool_requests',
   'security/limits', 'security/secrets',
-  'service/lease', 'service/one_node',
+  'service/callers', 'service/lease', 'service/one_node',
   'signal/memory', 'signal/peer_capabilities', 'signal/signals', 'signal/urgent',
 ]
 module_thread_tests = ['conn/flow_control', 'conn/faulty_peer']

@@ -515,30 +515,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_item_of_a_process_is_its_own_field),
-        cmocka_unit_test(each_state_has_the_status_that_erlang_knows),
-        cmocka_unit_test(the_shell_gets_the_usual_items_of_a_process),
-        cmocka_unit_test(observer_gets_the_label_of_a_process),
-        cmocka_unit_test(the_reductions_of_the_node_are_those_of_its_processes),
-        cmocka_unit_test(a_wrong_argument_is_badarg),
-        cmocka_unit_test(a_function_is_exported_with_its_module_name_and_arity),
-        cmocka_unit_test(the_shell_and_observer_get_the_numbers_of_the_node),
-        cmocka_unit_test(the_shell_gets_the_visible_nodes),
-        cmocka_unit_test(the_memory_of_the_node_is_that_of_all_processes_and_the_rest),
-        cmocka_unit_test(the_uptime_is_in_milliseconds),
-        cmocka_unit_test(observer_and_etop_get_a_record_for_each_process),
-        cmocka_unit_test(load_charts_come_in_their_interval_until_a_message_or_the_end_of_their_window),
-        cmocka_unit_test(appmon_gets_each_application_once_and_only_its_processes),
-        cmocka_unit_test(appmon_gets_names_as_characters_and_ends_at_a_normal_exit_signal),
-        cmocka_unit_test(appmon_delivers_each_change_within_two_seconds_until_its_starter_ends),
-        cmocka_unit_test(the_dashboard_finds_a_process_by_its_name_or_its_pid),
-        cmocka_unit_test(the_dashboard_sorts_by_memory_and_by_reductions),
-        cmocka_unit_test(the_dashboard_gets_the_reductions_since_it_asked_last),
-        cmocka_unit_test(the_dashboard_gets_the_applications_and_their_trees),
-        cmocka_unit_test(the_dashboard_gets_the_largest_size_of_the_pool_and_the_processes_that_wait),
-        cmocka_unit_test(the_dashboard_gets_the_usage_and_the_environment),
-        cmocka_unit_test(each_page_for_what_the_node_does_not_have_is_empty),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

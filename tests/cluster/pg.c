@@ -200,18 +200,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_a_living_process_of_this_node_joins_a_group),
-        cmocka_unit_test(a_scope_starts_when_its_name_is_free),
-        cmocka_unit_test(each_join_and_each_leave_is_told_to_each_peer),
-        cmocka_unit_test(a_process_that_ends_leaves_as_often_as_it_is_in_a_group),
-        cmocka_unit_test(a_peer_joins_and_leaves_with_lists_of_its_own_processes),
-        cmocka_unit_test(all_members_of_a_peer_replace_those_that_were_known),
-        cmocka_unit_test(the_members_of_other_nodes_stay_when_one_node_is_lost),
-        cmocka_unit_test(a_scope_that_is_started_again_has_the_members_that_it_had),
-        cmocka_unit_test(a_scope_asks_each_visible_node_whichever_was_there_first),
-        cmocka_unit_test(a_peer_with_version_1_gets_and_gives_maps_and_updates),
-        cmocka_unit_test(a_local_process_is_not_taken_for_a_peer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -5,6 +5,7 @@
 
 #include <engset.h>
 #include "peer.h"
+#include "substring.h"
 
 static inline void play_in_two_worlds(void (*body)(void))
 {
@@ -62,11 +63,8 @@ static inline void keep_log(void)
 
 static inline int times_logged(const char *text)
 {
-    int count = 0;
     settle();
-    for (const char *at = log_text; (at = strstr(at, text)); at++)
-        count++;
-    return count;
+    return text_count(log_text, text);
 }
 
 /* ---- the node and its peers ---- */

@@ -389,26 +389,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lost_node_takes_only_its_own_members_from_each_group),
-        cmocka_unit_test(a_group_exists_as_long_as_it_has_members),
-        cmocka_unit_test(the_local_members_are_those_of_this_node_alone),
-        cmocka_unit_test(long_keys_that_differ_at_their_end_are_two_keys),
-        cmocka_unit_test(a_lock_is_free_when_its_last_holder_has_released_it),
-        cmocka_unit_test(a_holder_that_ends_releases_only_its_own_share),
-        cmocka_unit_test(a_name_that_gets_another_process_forgets_the_one_before),
-        cmocka_unit_test(a_process_with_two_names_loses_both_when_it_ends),
-        cmocka_unit_test(references_that_differ_in_one_word_are_different_monitors),
-        cmocka_unit_test(a_table_that_is_empty_again_has_no_memory),
-        cmocka_unit_test(a_node_belongs_to_the_connection_process_that_claimed_it_first),
-        cmocka_unit_test(a_new_route_has_nothing_of_the_one_before),
-        cmocka_unit_test(each_of_a_hundred_nodes_has_its_own_route),
-        cmocka_unit_test(a_node_is_calling_until_its_handshake_is_over_or_its_process_ends),
-        cmocka_unit_test(a_node_may_make_100000_atoms_and_the_log_warns_once_before),
-        cmocka_unit_test(all_nodes_together_may_make_half_of_the_atoms),
-        cmocka_unit_test(fragments_count_down_by_one),
-        cmocka_unit_test(a_connection_may_have_1_gib_of_unfinished_messages),
-        cmocka_unit_test(a_whole_message_has_the_atoms_of_its_first_fragment),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

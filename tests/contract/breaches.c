@@ -46,7 +46,8 @@ static struct es_contract release_of(const struct es_contract_level *known, uint
 {
     return (struct es_contract){"pen", messages, {states, states},
                                 known, MESSAGES, {2, 2},
-                                count, {2, 2},   {sizeof(letter), sizeof(letter)}};
+                                count, {2, 2},   {sizeof(letter), sizeof(letter)},
+                                {0}};
 }
 
 static struct es_contract pen, other;
@@ -274,14 +275,5 @@ SIMULATED_STORY(an_address_or_a_channel_in_place_of_an_endpoint_ends_only_its_us
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_breach_names_the_contract_the_state_what_was_allowed_and_what_happened),
-        cmocka_unit_test(a_breach_lists_all_of_many_messages),
-        cmocka_unit_test(a_message_has_its_name_in_erlangs_way_and_its_fields_in_order),
-        cmocka_unit_test(a_term_that_does_not_fit_its_message_is_refused),
-        cmocka_unit_test(an_endpoint_on_which_another_process_waits_is_not_used),
-        cmocka_unit_test(an_endpoint_on_its_way_outlives_its_giver_and_closes_with_the_channel),
-        cmocka_unit_test(an_address_or_a_channel_in_place_of_an_endpoint_ends_only_its_user),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

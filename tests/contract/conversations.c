@@ -60,12 +60,3 @@ CASE(each_message_of_each_example_arrives_in_another_node, 1, "")
 {
     assert_int_equal(es_simulate_cluster(2, runs_a_machine, 0, &(es_simulation){.seed = test_seed_or(1)}), 0);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_message_of_each_example_arrives_with_its_arguments_and_leads_to_its_state),
-        cmocka_unit_test(each_message_of_each_example_arrives_in_another_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

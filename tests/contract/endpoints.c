@@ -12,6 +12,46 @@
 
 ES_ATOMS(wrong_side);
 
+static void sends_out_of_range(es_term which)
+{
+    void *c, *s;
+    typed_entry_max3 entries = {.count = es_match(which, 0) ? 4 : 1};
+    const typed_kind kinds[2] = {0};
+    if (es_match(which, 2)) {
+        pop3_to_client m;
+        esi_talk_new(&pop3_contract_, &c, &s);
+        pop3_server_Authorization_close(pop3_server_Greeting_send_Ok(s));
+        c = NEXT(pop3, ESI_CLIENT, Greeting, c, m, Ok);
+        pop3_client_Authorization_User_close(
+            pop3_client_Authorization_send_User(c, "12345678901234567890123456789012345678901"));
+        return;
+    }
+    entries.items[0].kind = (typed_kind)2;
+    esi_talk_new(&typed_contract_, &c, &s);
+    typed_client_Start_Put_close(typed_client_Start_send_Put(c, entries, kinds, (typed_bytes_max4){0},
+                                                             (typed_string_4_max2){0}, (typed_spot_max1){0}));
+}
+
+REAL_STORY(an_argument_out_of_range_ends_its_sender_and_is_named, 1, "")
+{
+    static const char *const texts[] = {"typed: 'entries' of Put has the count 4",
+                                        "typed: 'kind' of Put has the value 2",
+                                        "pop3: 'name' of User: the string has 41 bytes"};
+    static char logged[1 << 16];
+    const int file = memfd_create("log", 0);
+    const es_log_level before = es_log_set_level(ES_LOG_ERROR);
+    EXPECT(es_log_add_descriptor("test", ES_LOG_ERROR, ES_LOG_TEXT, file) == ES_OK);
+    for (int i = 0; i < 3; i++) {
+        es_ref ref;
+        es_spawn_monitor(&ref, sends_out_of_range, i);
+        EXPECT(got_down(ref, ES_ANY, es_am_badarg) && es_log_flush(ES_INFINITY) == ES_OK);
+        EXPECT(pread(file, logged, sizeof logged - 1, 0) > 0 && strstr(logged, texts[i]));
+    }
+    EXPECT(es_log_remove_handler("test") == ES_OK);
+    es_log_set_level(before);
+    close(file);
+}
+
 STORY(only_a_derived_endpoint_becomes_one_again, "")
 {
     files_client_Start *c;
@@ -91,46 +131,6 @@ STORY(an_endpoint_of_the_wrong_side_ends_its_user, "")
         EXPECT(got_down(monitors[i], ES_ANY, ES_TUPLE(es_am_protocol, ES_ANY, ES_ANY, ES_ANY, wrong_side)));
 }
 
-static void sends_out_of_range(es_term which)
-{
-    void *c, *s;
-    typed_entry_max3 entries = {.count = es_match(which, 0) ? 4 : 1};
-    const typed_kind kinds[2] = {0};
-    if (es_match(which, 2)) {
-        pop3_to_client m;
-        esi_talk_new(&pop3_contract_, &c, &s);
-        pop3_server_Authorization_close(pop3_server_Greeting_send_Ok(s));
-        c = NEXT(pop3, ESI_CLIENT, Greeting, c, m, Ok);
-        pop3_client_Authorization_User_close(
-            pop3_client_Authorization_send_User(c, "12345678901234567890123456789012345678901"));
-        return;
-    }
-    entries.items[0].kind = (typed_kind)2;
-    esi_talk_new(&typed_contract_, &c, &s);
-    typed_client_Start_Put_close(typed_client_Start_send_Put(c, entries, kinds, (typed_bytes_max4){0},
-                                                             (typed_string_4_max2){0}, (typed_spot_max1){0}));
-}
-
-REAL_STORY(an_argument_out_of_range_ends_its_sender_and_is_named, 1, "")
-{
-    static const char *const texts[] = {"typed: 'entries' of Put has the count 4",
-                                        "typed: 'kind' of Put has the value 2",
-                                        "pop3: 'name' of User: the string has 41 bytes"};
-    static char logged[1 << 16];
-    const int file = memfd_create("log", 0);
-    const es_log_level before = es_log_set_level(ES_LOG_ERROR);
-    EXPECT(es_log_add_descriptor("test", ES_LOG_ERROR, ES_LOG_TEXT, file) == ES_OK);
-    for (int i = 0; i < 3; i++) {
-        es_ref ref;
-        es_spawn_monitor(&ref, sends_out_of_range, i);
-        EXPECT(got_down(ref, ES_ANY, es_am_badarg) && es_log_flush(ES_INFINITY) == ES_OK);
-        EXPECT(pread(file, logged, sizeof logged - 1, 0) > 0 && strstr(logged, texts[i]));
-    }
-    EXPECT(es_log_remove_handler("test") == ES_OK);
-    es_log_set_level(before);
-    close(file);
-}
-
 STORY(a_term_out_of_range_is_refused, "")
 {
     static const struct {
@@ -156,13 +156,5 @@ int main(void)
 {
     esi_report_configure();
     esi_report_set_sink(quiet_report);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_argument_out_of_range_ends_its_sender_and_is_named),
-        cmocka_unit_test(only_a_derived_endpoint_becomes_one_again),
-        cmocka_unit_test(a_conversation_begins_in_the_state_in_which_its_endpoint_is_handed_over),
-        cmocka_unit_test(the_end_of_another_conversation_arrives),
-        cmocka_unit_test(an_endpoint_of_the_wrong_side_ends_its_user),
-        cmocka_unit_test(a_term_out_of_range_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

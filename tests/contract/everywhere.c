@@ -80,12 +80,13 @@ static void test_a_pair(void **state)
 
 int main(void)
 {
-    int failures = pair_list == NULL;
+    static struct CMUnitTest tests[256];
+    size_t count = 0;
     be_quiet();
     for (struct pair *next = pair_list; next; next = next->next) {
-        const struct CMUnitTest tests[] = {
-            {.name = next->name, .test_func = test_a_pair, .initial_state = next}};
-        failures += cmocka_run_group_tests(tests, NULL, NULL);
+        assert_true(count < sizeof tests / sizeof *tests);
+        tests[count++] =
+            (struct CMUnitTest){.name = next->name, .test_func = test_a_pair, .initial_state = next};
     }
-    return failures;
+    return case_run_list("pairs", tests, count, NULL, NULL);
 }

@@ -197,18 +197,3 @@ STORY(an_object_that_a_process_has_taken_itself_finds_its_handler, "")
         }
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_brings_its_results),
-        cmocka_unit_test(a_call_carries_arguments_of_each_type),
-        cmocka_unit_test(a_request_is_a_term_that_anybody_can_send),
-        cmocka_unit_test(a_request_that_is_not_in_the_interface_is_unknown),
-        cmocka_unit_test(a_call_returns_why_there_is_no_answer),
-        cmocka_unit_test(an_answer_of_another_type_is_an_error),
-        cmocka_unit_test(an_object_moves_and_its_tag_tells_which_cast_it_is),
-        cmocka_unit_test(an_object_that_a_process_has_taken_itself_finds_its_handler),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

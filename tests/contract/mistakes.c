@@ -318,12 +318,3 @@ CASE(an_old_state_is_reported_as_a_crash, 1, "")
         assert_non_null(strstr(report, "makes the old state invalid"));
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_mistake_that_compiles_ends_its_process_with_the_reason_of_the_check),
-        cmocka_unit_test(an_old_state_is_reported_as_a_crash),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

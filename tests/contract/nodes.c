@@ -170,11 +170,5 @@ CASE(a_lost_connection_is_a_peer_that_is_gone, 1, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_client_is_monitored_when_the_server_has_answered),
-        cmocka_unit_test(an_endpoint_is_refused_and_both_sides_get_the_reason),
-        cmocka_unit_test(an_unknown_message_is_named_to_both_sides),
-        cmocka_unit_test(a_lost_connection_is_a_peer_that_is_gone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -79,7 +79,8 @@ static const struct es_contract_state states[] = {{"Open", open_steps, 3, OPEN, 
 static const struct es_contract_level levels[] = {{"bank", 1, 1}};
 static const struct es_contract bank = {"bank", messages, {states, states},
                                         levels, 4,        {2, 2},
-                                        1,      {1, 4},   {sizeof(bank_message), sizeof(bank_message)}};
+                                        1,      {1, 4},   {sizeof(bank_message), sizeof(bank_message)},
+                                        {0}};
 
 static es_pid boss;
 
@@ -237,8 +238,8 @@ static const struct es_contract_message new_messages[] = {
     {"Balance", balance_fields, 2, 0, ESI_SERVER, false, true, sizeof(bank_Balance)},
 };
 static const struct es_contract_level two_levels[] = {{"bank", 1, 1}, {"bank2", 2, 7}};
-static const struct es_contract old_bank = {"bank", messages, {old_states, old_states},  levels, 4, {2, 2},
-                                            1,      {1, 4},   {24, sizeof(bank_message)}},
+static const struct es_contract old_bank = {"bank", messages, {old_states, old_states},   levels, 4, {2, 2},
+                                            1,      {1, 4},   {24, sizeof(bank_message)}, {0}},
                                 new_bank = {"bank",
                                             new_messages,
                                             {states, states},
@@ -247,7 +248,8 @@ static const struct es_contract old_bank = {"bank", messages, {old_states, old_s
                                             {2, 2},
                                             2,
                                             {1, 4},
-                                            {sizeof(bank_message), sizeof(bank_message)}};
+                                            {sizeof(bank_message), sizeof(bank_message)},
+                                            {0}};
 
 /* Serves one client with the contract, as a release of it. */
 static void accepts(const struct es_contract *contract)
@@ -366,19 +368,4 @@ STORY(a_copy_of_an_endpoint_is_over_when_its_owner_has_ended, "")
     es_spawn_monitor(&ref, makes_and_ends);
     EXPECT(got(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, es_am_normal)));
     expect_breach(uses_a_copy, "Open", "stale_state");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_conversation_follows_its_contract),
-        cmocka_unit_test(an_endpoint_moves_in_a_message),
-        cmocka_unit_test(the_other_side_is_notified_when_the_holder_ends),
-        cmocka_unit_test(so_it_is_when_the_holder_never_used_its_end),
-        cmocka_unit_test(a_fault_is_reported_to_the_partners_of_a_call_a_channel_and_a_conversation),
-        cmocka_unit_test(releases_of_a_contract_use_what_both_know),
-        cmocka_unit_test(what_the_compiler_did_not_see_ends_the_process),
-        cmocka_unit_test(a_copy_of_an_endpoint_is_over_when_its_owner_has_ended),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,13 @@
 #!/usr/bin/env python3
 """test_strict.py COMPILER FLAG... - what ES_STRICT_CONTRACTS refuses, and where the error for a missing handler begins."""
 import os
-import subprocess
+import pathlib
 import sys
 import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import runner
 
 PROGRAM = '''#include "tcp.h"
 #include "booking.h"
@@ -29,8 +33,7 @@ STRICT = '-DES_STRICT_CONTRACTS'
 
 def errors(source, *flags):
     """Returns all that the compiler says if it refuses the source."""
-    done = subprocess.run([*sys.argv[1:], *flags, '-fsyntax-only', '-xc', '-'], input=source, stderr=subprocess.PIPE, text=True, check=False,
-                          env={**os.environ, 'LC_ALL': 'C'})
+    done = os_process.run(*sys.argv[1:], *flags, '-fsyntax-only', '-xc', '-', status=None, input=source, env={**os.environ, 'LC_ALL': 'C'})
     return done.stderr if done.returncode else ''
 
 
@@ -55,4 +58,4 @@ class Strict(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1])
+    runner.main([])

@@ -2,8 +2,13 @@
 import base64
 import json
 import os
+import pathlib
 import subprocess
+import sys
 import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+from os_process import Child
 
 FLAGS = ['--headless', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking',
          '--disable-component-update', '--disable-sync', '--disable-dev-shm-usage', '--no-proxy-server', '--remote-debugging-pipe',
@@ -19,8 +24,8 @@ class Chromium:
     def __init__(self):
         self.profile = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
         flags = FLAGS + [f'--user-data-dir={self.profile.name}'] + (['--no-sandbox'] if os.geteuid() == 0 else [])
-        self.process = subprocess.Popen(['sh', '-c', 'exec chromium "$@" 3<&0 4>&1 </dev/null >&2', 'sh', *flags, 'about:blank'],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.process = Child('sh', '-c', 'exec chromium "$@" 3<&0 4>&1 </dev/null >&2', 'sh', *flags, 'about:blank', stdin=subprocess.PIPE,
+                             stdout=subprocess.PIPE, text=False)
         self.input, self.id, self.session = b'', 0, {}
         self.errors = []  # exceptions, and violations of the content security policy
         self.tab = self.call('Target.createTarget', url='about:blank')

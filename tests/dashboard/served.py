@@ -2,52 +2,38 @@
 import http.client
 import json
 import pathlib
+import signal
 import subprocess
 import sys
-import tempfile
-import time
-import unittest
 import urllib.parse
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+from nodes import NodeCase
 
 ENGSET, SHOP = (pathlib.Path(path).resolve() for path in sys.argv[1:3])
 PATIENCE_S = 90  # only ends a test that hangs
 
 
-def until(what, condition):
-    deadline = time.monotonic() + PATIENCE_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f'waited in vain for: {what}'
-        time.sleep(0.1)
-    return result
+class Served(NodeCase):
+    ENGSET, patience_s = ENGSET, PATIENCE_S
 
-
-class Served(unittest.TestCase):
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.pid_file = self.folder / 'pid'
+        super().setUp()
+        self.pid_file = self.home / 'pid'
         self.start_node()
 
-    def start(self, *command, **options):
-        process = self.enterContext(subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, text=True, cwd=self.folder, **options))
-        self.addCleanup(process.kill)
-        return process
-
     def start_node(self, program=SHOP, *arguments):
-        self.node = self.start(program, *arguments)
-        self.assertEqual(self.node.stdout.readline(), 'ready\n')
+        self.node = self.spawn(program, *arguments, stdout=subprocess.PIPE, log=None)
+        self.assertEqual(self.node.await_line(), '')
         self.pid_file.write_text(f'{self.node.pid}\n')
 
     def serve(self, *arguments):
-        self.server = self.start(ENGSET, 'observe', *arguments)
+        self.server = self.spawn(ENGSET, 'observe', *arguments, stdout=subprocess.PIPE, log=None)
         self.address = self.server.stdout.readline().strip()
         self.assertRegex(self.address, r'^http://127\.0\.0\.1:\d+/[\w-]{16,}/$')
         parts = urllib.parse.urlsplit(self.address)
         self.port, self.token = parts.port, parts.path.strip('/')
-        self.addCleanup(self.stop, self.server)
-
-    def stop(self, server):
-        server.terminate()
-        self.assertEqual(server.wait(PATIENCE_S), 0)
+        self.addCleanup(lambda server: self.assertEqual(server.stop(signal.SIGTERM), 0), self.server)
 
     def fetch(self, path, method='GET', **headers):
         """A relative path gets the token."""

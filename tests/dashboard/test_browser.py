@@ -4,15 +4,13 @@ import itertools
 import json
 import os
 import pathlib
-import shutil
-import socket
-import subprocess
 import sys
-import unittest
-from unittest import mock
 
 from chromium import Chromium, Navigated
-from served import ENGSET, Served, until
+from served import Served
+import runner
+from nodes import put_version
+from waiting import soon
 
 DEPOT, TROUBLED, MEMBER, *VERSIONS = (pathlib.Path(path).resolve() for path in sys.argv[3:8])
 MARKUP = '<img src=x id=injected>'
@@ -31,7 +29,7 @@ class Browser(Served):
         self.see(f'#{page.split("?")[0]}-page')
 
     def wait(self, expression):
-        until(expression, lambda: self.browser.holds(expression))
+        soon(lambda: self.browser.holds(expression), expression, patience_s=self.patience_s)
 
     def see(self, selector, text=''):
         self.wait(f'[...document.querySelectorAll("{selector}")].some(e => e.textContent.includes({json.dumps(text)}))')
@@ -41,7 +39,7 @@ class Browser(Served):
         script = f'{{ const found = document.querySelector("{selector}"); found?.click(); !!found }}'
         self.see(selector)
         with contextlib.suppress(Navigated):  # the click has followed a link
-            until(selector, lambda: self.browser.evaluate(script))
+            soon(lambda: self.browser.evaluate(script), selector, patience_s=self.patience_s)
 
     def filter(self, text):
         self.see('input')
@@ -168,7 +166,7 @@ class Browser(Served):
         self.filter('NO PEARS')
         self.see('.heading', '1 event,')
         self.see('.event', 'no pears')
-        subprocess.run([ENGSET, 'loglevel', str(self.node.pid), 'debug'], check=True)
+        self.engset('loglevel', str(self.node.pid), 'debug')
         self.see('#level', 'debug. It returns to')
 
     def test_a_table_and_a_socket_lead_to_their_owner(self):
@@ -209,7 +207,6 @@ class Browser(Served):
             self.assertEqual(''.join(result.split()), ''.join(text.split()))
 
     def test_a_peer_is_a_link_to_its_dashboard(self):
-        self.use_own_port_mapper()
         a, b = (self.start_release(name, [MEMBER], '--set', "app.nodes=['a@127.0.0.1','b@127.0.0.1']") for name in 'ab')
         for first in 'a', a.pid:
             self.serve(first, '--actions')
@@ -228,25 +225,12 @@ class Browser(Served):
         self.click('#home')
         self.see('h1', 'a@127.0.0.1')
 
-    def use_own_port_mapper(self):
-        mapper = self.enterContext(socket.socket())  # reserves the port; it does not listen, so the node can
-        mapper.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        mapper.bind(('127.0.0.1', 0))
-        self.enterContext(mock.patch.dict(os.environ, HOME=str(self.folder), ERL_EPMD_PORT=str(mapper.getsockname()[1])))
-
     def start_release(self, name, modules, *options):
-        os.umask(0o022)
         for version, module in enumerate(modules, 1):
-            folder = self.folder / name / str(version)
-            folder.mkdir(parents=True)
-            shutil.copyfile(module, folder / 'app.so')
-            subprocess.run('sha256sum app.so > SHA256SUMS', shell=True, cwd=folder, check=True)
-        node = self.start(ENGSET, 'run', name, '--name', name, '--version', 1, *options, stderr=subprocess.STDOUT)
-        self.assertTrue(any('takes commands' in line for line in node.stdout))
-        return node
+            put_version(self.home / name / str(version), module)
+        return self.run_release(name, '--name', name, *options)
 
     def test_the_services_show_their_holders_and_the_loss_of_their_majority(self):
-        self.use_own_port_mapper()
         settings = '--set', "app.nodes=['a@127.0.0.1','b@127.0.0.1','c@127.0.0.1']", '--set', 'app.lease_ms=2000'
         nodes = [self.start_release(name, [MEMBER], *settings) for name in 'ab']
         self.serve('a')
@@ -259,9 +243,8 @@ class Browser(Served):
         self.check_page('no-holder')
 
     def test_a_node_with_a_name_shows_its_peers_and_its_trial(self):
-        self.use_own_port_mapper()
         self.start_release('app', VERSIONS)
-        subprocess.run([ENGSET, 'upgrade', 'app', '2'], check=True)
+        self.engset('upgrade', 'app', '2')
         self.serve('app')
         self.open('versions')
         self.see('h2', 'Version 2 is on trial')
@@ -295,7 +278,5 @@ class Browser(Served):
 
 
 if __name__ == '__main__':
-    if not shutil.which('chromium'):
-        print('chromium is not installed')
-        sys.exit(77)
-    unittest.main(argv=sys.argv[:1] + sys.argv[8:])
+    runner.need('chromium')
+    runner.main(sys.argv[8:])

@@ -1,12 +1,11 @@
 """test_http.py - what the dashboard's server answers and refuses, without a browser."""
-import subprocess
 import sys
 import time
-import unittest
 from concurrent.futures import ThreadPoolExecutor
 from xml.etree import ElementTree
 
-from served import ENGSET, PATIENCE_S, Served, until
+from served import ENGSET, PATIENCE_S, Served
+import runner
 
 
 class Http(Served):
@@ -50,7 +49,7 @@ class Http(Served):
         self.expect(403, 'api/kill?process=cart', 'POST', Origin='http://other.test')
         self.assertEqual(self.ask('process?process=cart')['pid'], pid)
         self.expect(200, 'api/kill?process=cart', 'POST')
-        until('a new cart', lambda: self.ask('process?process=cart').get('pid', pid) != pid)
+        self.soon(lambda: self.ask('process?process=cart').get('pid', pid) != pid)
 
     def test_a_bad_argument_is_refused(self):
         self.serve(self.node.pid)
@@ -68,7 +67,7 @@ class Http(Served):
         self.assertIn(r'a\u202eb', self.expect(400, 'api/process?process=a%E2%80%AEb').text)
 
     def test_the_metrics_take_a_bearer_token_from_a_file(self):
-        (self.folder / 'token').write_text('a' * 128 + '\n')
+        (self.home / 'token').write_text('a' * 128 + '\n')
         self.serve(self.node.pid, '--token-file', 'token')
         self.assertIn('# TYPE engset_', self.expect(200, '/metrics', Authorization='Bearer ' + 'a' * 128).text)
         self.expect(403, '/metrics', Authorization='Bearer ' + 'b' * 128)
@@ -77,7 +76,7 @@ class Http(Served):
         self.serve(self.node.pid)
         for options, cause in ((('--http-port', self.port), 'in use'), (('--http-port', 65536), '--http-port'), (('--token-file', 'pid'), '16 to 128'),
                                (('--token-file', 'absent'), 'No such file'), (('--pid-file', 'pid'), '--pid-file')):
-            command = self.start(ENGSET, 'observe', self.node.pid, *options, stderr=subprocess.STDOUT)
+            command = self.background(ENGSET, 'observe', self.node.pid, *options)
             self.assertIn(cause, command.communicate(timeout=PATIENCE_S)[0])
             self.assertNotEqual(command.returncode, 0)
 
@@ -95,9 +94,9 @@ class Http(Served):
         self.expect(503, 'api/overview')
         for _ in range(2):
             self.start_node()
-            until('the new node', lambda: self.ask('overview').get('os_pid') == self.node.pid)
+            self.soon(lambda: self.ask('overview').get('os_pid') == self.node.pid)
         self.node.kill()
-        until('the loss', lambda: self.fetch('api/tree').status == 503)
+        self.soon(lambda: self.fetch('api/tree').status == 503)
         self.expect(503, 'metrics')
 
     def test_a_trace_comes_in_each_format(self):
@@ -110,4 +109,4 @@ class Http(Served):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+    runner.main(sys.argv[3:])

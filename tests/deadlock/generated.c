@@ -215,9 +215,8 @@ static void reported_read(struct reported out[PROCESSES])
     }
 }
 
-static void test_each_cycle_of_a_generated_program_is_reported_and_nothing_else(void **state)
+TEST(test_each_cycle_of_a_generated_program_is_reported_and_nothing_else)
 {
-    (void)state;
     static const char *const words[] = {
         [END] = "", [SEND] = "sends", [RECEIVE] = "receives", [CALL] = "calls", [ACCEPT] = "waits"};
     int ended = 0, proved = 0, long_ones = 0, unused = 0;
@@ -255,11 +254,4 @@ static void test_each_cycle_of_a_generated_program_is_reported_and_nothing_else(
     print_message("%d end, %d have a cycle (%d of more than two), %d one through an unused end\n", ended,
                   proved, long_ones, unused);
     assert_true(ended >= 200 && proved >= 100 && long_ones >= 20 && unused >= 20);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_cycle_of_a_generated_program_is_reported_and_nothing_else)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

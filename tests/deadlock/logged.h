@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <string.h>
 #include "base/log.h"
+#include "substring.h"
 
 static pthread_mutex_t logged_lock = PTHREAD_MUTEX_INITIALIZER;
 static char logged_bytes[1 << 16];
@@ -28,10 +29,8 @@ static inline void logged_begin(void)
 
 static inline int logged_count(const char *part)
 {
-    int count = 0;
     pthread_mutex_lock(&logged_lock);
-    for (const char *at = logged_bytes; (at = strstr(at, part)); at++)
-        count++;
+    const int count = text_count(logged_bytes, part);
     pthread_mutex_unlock(&logged_lock);
     return count;
 }

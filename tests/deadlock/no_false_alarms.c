@@ -107,9 +107,8 @@ static void makes_two_cycles(void)
     }
 }
 
-static void test_a_real_node_logs_each_cycle_once(void **state)
+TEST(test_a_real_node_logs_each_cycle_once)
 {
-    (void)state;
     logged_begin();
     play_real(makes_two_cycles);
     assert_int_equal(logged_count("deadlock: "), 2);
@@ -120,15 +119,4 @@ SIMULATED_STORY(an_idle_node_plans_no_further_check, "")
     const uint64_t due_ns = esi_cycle_hooks.tick(1, true);
     EXPECT(due_ns < 2 * ESI_NS_PER_S && esi_cycle_hooks.tick(2, false) == due_ns);
     EXPECT(esi_cycle_hooks.tick(due_ns, false) == ESI_NO_DEADLINE);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(processes_that_wait_for_each_other_in_turns_are_not_accused),
-        cmocka_unit_test(test_a_real_node_logs_each_cycle_once),
-        cmocka_unit_test(a_wait_that_has_ended_since_it_was_collected_closes_no_cycle),
-        cmocka_unit_test(an_idle_node_plans_no_further_check),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

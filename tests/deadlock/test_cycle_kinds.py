@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """test_cycle_kinds.py ENGSET HANGS STATIC_LINK - proves that a program that hangs logs who waits for whom, and at which line."""
 import concurrent.futures
-import fnmatch
+import functools
 import os
 import pathlib
 import re
 import subprocess
 import sys
 import threading
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import runner
+from os_process import Child
 
 ENGSET, HANGS, STATIC_LINK = sys.argv[1:4]
 AT = {mark: rf'at [^\n]*{name}:{number}\)'
@@ -43,7 +47,7 @@ def check(case, expected, forbidden=None, is_real=False, command=(HANGS,), **mor
     """Reads the output until all that is expected has come; with `forbidden`, to its end. Returns the failure."""
     environment = dict(os.environ, CASE=case, **more, **({} if is_real else {'ES_SIM': '1'}))
     output, missing = '', expected
-    with subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as child:
+    with Child(*command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
         patience = threading.Timer(60, child.kill)
         patience.start()
         for line in child.stdout:
@@ -52,35 +56,34 @@ def check(case, expected, forbidden=None, is_real=False, command=(HANGS,), **mor
             if (not missing and not forbidden) or len(output) > 100000:
                 break
         patience.cancel()
-        child.kill()
     if missing or (forbidden and re.search(forbidden, output, re.S)):
         return f'FAIL {case} (real: {is_real}): missing {missing}, forbidden {forbidden}\n{output[:1500]}'
     return None
 
 
+def add(*arguments, **options):
+    runs.append(functools.partial(check, *arguments, **options))
+
+
+runs = []
+add('static', [PROVED, f'calls {PID} {AT["static"]}'], is_real=True, command=[STATIC_LINK])
+for words, lines in CYCLES.items():
+    add(words, [PROVED, *lines], is_real=True)
+for words, lines in CYCLES.items():
+    add(words, [PROVED, *lines])
+    add(words + ' timer', [PROVED, *lines])
+    add(words + ' timer slow ask', ['cycles: 0'], 'deadlock: ')
+add('mailbox limited timer', ['simulated with seed'], 'deadlock: ')
+add('timer ask', [PROVED, 'cycles: 1', '^deadlock: 2'], 'ERR deadlock.*ERR deadlock|suspected')
+for words in 'shared', 'maker unused':
+    add(words, [PROVED, SEND, BACK])
+    add(words + ' timer ask', ['cycles: 1', '^suspected deadlock: 2', SEND, BACK], 'ERR')
+add('unused', UNUSED, 'deadlock: ')
+add('unused timer', UNUSED, ES_SIM_LIST_MS='1')
+add('the list comes before the kill', ['^75000$'], is_real=True,
+    command=[ENGSET, 'test', '--replay', '1', '--timeout', '100000', 'printenv', 'ES_SIM_LIST_MS'])
+runs = runner.chosen(runs, lambda run: run.args[0])
 with concurrent.futures.ThreadPoolExecutor(16) as pool:
-    runs = []
-
-    def start(case, *arguments, **options):
-        if fnmatch.fnmatchcase(case, os.environ.get('ES_TEST_ONLY') or '*'):
-            runs.append(pool.submit(check, case, *arguments, **options))
-
-    start('static', [PROVED, f'calls {PID} {AT["static"]}'], is_real=True, command=[STATIC_LINK])
-    for words, lines in CYCLES.items():
-        start(words, [PROVED, *lines], is_real=True)
-    for words, lines in CYCLES.items():
-        start(words, [PROVED, *lines])
-        start(words + ' timer', [PROVED, *lines])
-        start(words + ' timer slow ask', ['cycles: 0'], 'deadlock: ')
-    start('mailbox limited timer', ['simulated with seed'], 'deadlock: ')
-    start('timer ask', [PROVED, 'cycles: 1', '^deadlock: 2'], 'ERR deadlock.*ERR deadlock|suspected')
-    for words in 'shared', 'maker unused':
-        start(words, [PROVED, SEND, BACK])
-        start(words + ' timer ask', ['cycles: 1', '^suspected deadlock: 2', SEND, BACK], 'ERR')
-    start('unused', UNUSED, 'deadlock: ')
-    start('unused timer', UNUSED, ES_SIM_LIST_MS='1')
-    start('the list comes before the kill', ['^75000$'], is_real=True,
-          command=[ENGSET, 'test', '--replay', '1', '--timeout', '100000', 'printenv', 'ES_SIM_LIST_MS'])
-    failures = [run.result() for run in runs if run.result()]
+    failures = list(filter(None, pool.map(lambda run: run(), runs)))
 print(*failures, f'{len(runs)} runs, {len(failures)} failed', sep='\n')
 sys.exit(bool(failures))

@@ -5,6 +5,7 @@
 #include <engset/par.h>
 #include <string.h>
 #include "outcome.h"
+#include "substring.h"
 
 static bool contains(const char *text, const char *what)
 {
@@ -234,14 +235,6 @@ SIMULATED_STORY(all_members_of_a_large_cycle_are_counted, "")
     break_ring(first);
 }
 
-static int count_of(const char *text, const char *part)
-{
-    int count = 0;
-    for (; (text = strstr(text, part)); text++)
-        count++;
-    return count;
-}
-
 LOGGED_STORY(the_text_has_a_line_for_each_member_and_none_for_a_process_that_waits_for_them)
 {
     char text[1000], pid[32], line_end[48];
@@ -249,10 +242,10 @@ LOGGED_STORY(the_text_has_a_line_for_each_member_and_none_for_a_process_that_wai
     es_spawn(asks, first);
     let_all_come_to_rest();
     EXPECT(es_deadlock(text, sizeof text) == 4 && !contains(text, "asks"));
-    EXPECT(count_of(text, "\n") == 3 && count_of(text, " sends at ") == 3);
+    EXPECT(text_count(text, "\n") == 3 && text_count(text, " sends at ") == 3);
     es_print(pid, sizeof pid, es_lend(first));
     snprintf(line_end, sizeof line_end, " to %s\n", pid);
-    EXPECT(count_of(text, pid) == 2 && count_of(text, line_end) == 1);
+    EXPECT(text_count(text, pid) == 2 && text_count(text, line_end) == 1);
     memset(text, 'x', sizeof text);
     EXPECT(es_deadlock(text, 10) == 4 && strnlen(text, 11) == 9 && text[10] == 'x');
     break_ring(first);
@@ -298,20 +291,4 @@ LOGGED_STORY(a_process_with_two_guards_is_counted_once)
     es_pid first = ring_of(1, CHOOSES);
     EXPECT(es_chan_waiters(0, &place, 1) == 1 && place.count == 1);
     break_ring(first);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_cycle_of_channels_is_found),
-        cmocka_unit_test(a_cycle_with_a_call_is_found),
-        cmocka_unit_test(places_where_many_wait_are_counted),
-        cmocka_unit_test(a_cycle_is_stuck_only_if_nothing_else_can_end_a_wait),
-        cmocka_unit_test(any_process_may_serve_a_shared_end),
-        cmocka_unit_test(all_members_of_a_large_cycle_are_counted),
-        cmocka_unit_test(the_text_has_a_line_for_each_member_and_none_for_a_process_that_waits_for_them),
-        cmocka_unit_test(a_place_has_the_number_of_its_processes_and_the_longest_time),
-        cmocka_unit_test(a_process_with_two_guards_is_counted_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -76,14 +76,3 @@ STORY(keys_with_a_stride_reach_all_shards, "")
             EXPECT(abs(counts[shard] - MEAN) < MEAN / 2);
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_have_their_frozen_encodings_and_hashes),
-        cmocka_unit_test(other_terms_are_no_keys),
-        cmocka_unit_test(a_key_has_limits_of_size_and_depth),
-        cmocka_unit_test(keys_with_a_stride_reach_all_shards),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -173,17 +173,3 @@ SIMULATED_STORY(a_damaged_row_is_refused_or_whole, "")
         es_drop(again);
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_row_of_format_1_is_read_and_written),
-        cmocka_unit_test(another_version_keeps_the_fields_that_it_lacks),
-        cmocka_unit_test(a_term_that_was_cleared_is_none_after_a_load),
-        cmocka_unit_test(a_state_that_could_not_be_read_is_not_written),
-        cmocka_unit_test(a_value_that_does_not_fit_names_its_field),
-        cmocka_unit_test(a_field_keeps_its_type_and_is_no_pid),
-        cmocka_unit_test(a_damaged_row_is_refused_or_whole),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

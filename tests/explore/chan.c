@@ -486,9 +486,16 @@ static const struct es_contract_message parcel_messages[] = {
 static const struct es_contract_step parcel_steps[] = {{0, ESI_CONTRACT_END, false}};
 static const struct es_contract_state parcel_states[] = {{"Open", parcel_steps, 1, 0, 0}};
 static const struct es_contract_level parcel_levels[] = {{"post", 1, 1}};
-static const struct es_contract post = {
-    "post", parcel_messages, {parcel_states, parcel_states},  parcel_levels, 1, {1, 1},
-    1,      {1, 1},          {sizeof(packet), sizeof(packet)}};
+static const struct es_contract post = {"post",
+                                        parcel_messages,
+                                        {parcel_states, parcel_states},
+                                        parcel_levels,
+                                        1,
+                                        {1, 1},
+                                        1,
+                                        {1, 1},
+                                        {sizeof(packet), sizeof(packet)},
+                                        {0}};
 static const struct es_contract_place sender = {&post, ESI_CLIENT, 0}, receiver = {&post, ESI_SERVER, 0};
 static void *client, *server;
 

@@ -61,7 +61,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   }
   weak_bugs = ['enter-barrier', 'sleep-order']
   # Of the module port, the programs link only what channels need to wait for a descriptor.
-  explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/nonblocking.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
+  explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/file_hold.c', '../../src/port/nonblocking.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
   explored_modules += files('../../src/listener/notifier.c', '../../src/port/edge.c')
   explored_modules += files('../../src/metrics/declaration.c', '../../src/metrics/registry.c')
   # No program links these large files. The linker tells if one comes to need them.
@@ -83,11 +83,12 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     c_args: ['-fno-builtin', '-O2'], build_by_default: false)
   stage = static_library('stage', 'stage.c', include_directories: [public_include, source_include, test_support_include],
     c_args: explore_args, dependencies: threads, build_by_default: false).extract_objects('stage.c')
-  explore_stand_ins = ['malloc', 'calloc', 'realloc', 'free', 'aligned_alloc', 'mmap', 'mmap64', 'munmap', 'madvise', 'memcpy', 'memmove', 'memset',
+  explore_stand_ins = ['malloc', 'calloc', 'realloc', 'free', 'aligned_alloc', 'mmap', 'mmap64', 'munmap', 'madvise', 'esi_stack_discard',
+    'memcpy', 'memmove', 'memset',
     'pthread_mutex_lock', 'pthread_mutex_trylock', 'pthread_mutex_unlock',
     'pthread_spin_lock', 'pthread_spin_trylock', 'pthread_spin_unlock', 'syscall', 'pause', 'clock_gettime']
   foreach name, stand_ins : explored
-    wraps = test_link_args
+    wraps = test_link_args + '-Wl,-z,now' # lld puts the table of lazy bindings among the data that the explorer watches
     foreach function : explore_stand_ins + stand_ins
       wraps += '-Wl,--wrap=' + function
     endforeach

@@ -1,4 +1,5 @@
 /* report.c - a program's options, what it says of each script, and how a violation is shown. */
+#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -198,6 +199,14 @@ static bool try_script(const struct plan *plan)
     exit(2);
 }
 
+static bool is_selected(const struct explore_script *scripts, int index, int only)
+{
+    const char *pattern = getenv("ES_TEST_ONLY");
+    if (only >= 0)
+        return only == index;
+    return !pattern || !*pattern || fnmatch(pattern, scripts[index].sentence, 0) == 0;
+}
+
 /* Tries all scripts, or number `only`. Gives whether something was found. */
 static bool try_scripts(const struct explore_script *scripts, int count, int only, const struct plan *plan)
 {
@@ -205,7 +214,7 @@ static bool try_scripts(const struct explore_script *scripts, int count, int onl
     for (int i = 0; i < count && !(is_found && now.must_find); i++) {
         now.script = &scripts[i];
         now.number = i;
-        if (only < 0 || only == i)
+        if (is_selected(scripts, i, only))
             is_found |= try_script(plan);
     }
     return is_found;
@@ -256,6 +265,14 @@ int explore_main(int argc, char **argv, const struct explore_script *scripts, in
             plan.schedule = value;
         else
             return printf(usage, argv[0]), strcmp(option, "--help") != 0;
+    }
+    bool has_script = false;
+    for (int i = 0; i < count; i++)
+        has_script |= is_selected(scripts, i, only);
+    if (!has_script) {
+        printf("%s matches none of the %d scripts of this program\n", only < 0 ? "ES_TEST_ONLY" : "--script",
+               count);
+        return 1;
     }
     now.is_weak = plan.is_weak;
     if (!now.must_find)

@@ -397,6 +397,13 @@ int __wrap_munmap(void *memory, size_t bytes)
     return mprotect(memory, bytes, PROT_NONE);
 }
 
+/* The journal must read and write the pages of a stack. So it fails, as when the kernel has no mapping left. */
+bool __wrap_esi_stack_discard(const void *stack, const void *sp)
+{
+    (void)stack, (void)sp;
+    return false;
+}
+
 int __wrap_madvise(void *memory, size_t bytes, int advice)
 {
     if (advice != MADV_DONTNEED || !world_is_shared((uintptr_t)memory))

@@ -53,5 +53,6 @@ void *__wrap_mmap(void *hint, size_t bytes, int protection, int flags, int fd, o
 void *__wrap_mmap64(void *hint, size_t bytes, int protection, int flags, int fd, off_t offset);
 int __wrap_munmap(void *memory, size_t bytes);
 int __wrap_madvise(void *memory, size_t bytes, int advice);
+bool __wrap_esi_stack_discard(const void *stack, const void *sp);
 
 #endif

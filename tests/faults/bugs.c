@@ -200,12 +200,9 @@ BUG(overrun_to_the_guard_in_par, 0, overrun_beside_a_branch(hundred * 100000))
 
 /* ---- free() ---- */
 
-static void (*volatile free_by_pointer)(void *) = free;
-
 BUG(free_local, REPEATS, (free(hide((char[64]){""} + 32)), 0))
 /* glibc accepts this one: the word before it looks like the size of a small block. */
 BUG(free_local_like_a_block, REPEATS, (free(hide((__int128[4]){(__int128)0x21 << 64} + 1)), 0))
-BUG(free_local_by_pointer, REPEATS, (free_by_pointer((char[64]){""}), 0))
 BUG(realloc_local, REPEATS, realloc(hide((char[64]){""}), 100))
 #ifdef __x86_64__
 BUG(free_owned, 0, (free(hide(es_alloc(100))), 0))

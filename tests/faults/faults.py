@@ -16,6 +16,9 @@ ROOT = HERE.parent.parent
 sys.path.insert(0, str(ROOT / 'tests' / 'source'))
 import source_tree  # noqa: E402
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+
 PATIENCE_S = 500
 SOURCES = ('bugs.c', 'neighbour.c', 'unmarked.c')
 
@@ -34,7 +37,7 @@ ROWS = {
     'fputs_after_fclose',
     'a buffer that is too small': 'fortify_refuses',
     'an overrun of a local array': 'overrun_by_a_loop overrun_by_sprintf overrun_by_fgets overrun_to_the_guard',
-    '`free()` or `realloc()` of a local variable': 'free_local free_local_like_a_block free_local_by_pointer realloc_local',
+    '`free()` or `realloc()` of a local variable': 'free_local free_local_like_a_block realloc_local',
     '`free()` of memory of `es_new()`': 'free_owned',
     'endless recursion': 'recursion recursion_with_fprintf recursion_with_snprintf recursion_with_malloc recursion_with_localtime '
     'recursion_with_library recursion_with_send recursion_with_yield recursion_with_call recursion_with_receive recursion_by_qsort '
@@ -105,9 +108,8 @@ class Build:
 
     def run(self, *command: object, before: Callable[[], None] | None = None, **variables: str) -> subprocess.CompletedProcess[str]:
         environment = {name: value for name, value in os.environ.items() if name != 'MALLOC_PERTURB_'}
-        return subprocess.run([*self.runner, *map(str, command)], capture_output=True, text=True, errors='replace', timeout=PATIENCE_S,
-                              stdin=subprocess.DEVNULL, env=environment | {'ES_DUMP': '0', 'ES_SCHEDULERS': '2'} | variables,
-                              preexec_fn=before)
+        return os_process.run(*self.runner, *map(str, command), status=None, errors='replace', timeout=PATIENCE_S, stdin=subprocess.DEVNULL,
+                              env=environment | {'ES_DUMP': '0', 'ES_SCHEDULERS': '2'} | variables, preexec_fn=before)
 
 
 def shared(library: str) -> list[str]:

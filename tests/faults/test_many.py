@@ -14,14 +14,16 @@ import faults
 
 sys.path.insert(0, str(faults.ROOT / 'tests' / 'surroundings'))
 import system_calls as seccomp  # noqa: E402
+import runner
+from os_process import Child
 
 
-def storm(build):
+def test_storm(build):
     """100,000 faults at random depths: no hang, no damage, and memory that levels off."""
     return faults.check_storm(build, 100000)
 
 
-def variants(build):
+def test_variants(build):
     """Each set of features that is switched off makes glibc choose other variants, down to those of SSE2."""
     steps = ['none', '-AVX512F', '-AVX512VL', '-RTM', '-AVX2,-AVX_Fast_Unaligned_Load', '-SSE4_2,-SSE4_1,-Fast_Unaligned_Copy', '-SSSE3']
     sets = [','.join(steps[:count + 1]) for count in range(len(steps))]
@@ -29,7 +31,7 @@ def variants(build):
     return faults.check_variants(build, sets + more if os.uname().machine == 'x86_64' else ['none'])
 
 
-def system_calls(build):
+def test_system_calls(build):
     """A system call that release 0.2.0 does not list kills the program."""
     kill_process = 0x80000000
     listed = re.sub(r'#.*', '', (faults.HERE / 'system_calls-0.2.txt').read_text()).split()
@@ -38,12 +40,11 @@ def system_calls(build):
     known = seccomp.numbers()
     install = seccomp.install(seccomp.filter_of(seccomp.ALLOW, [known[call] for call in listed if call in known], kill_process))
     if build.run('true', before=install).returncode == seccomp.SKIPPED:
-        print('skipped: this system allows no seccomp filter')
-        sys.exit(seccomp.SKIPPED)
+        runner.skip('this system allows no seccomp filter')
     return faults.check_bugs(build, install)
 
 
-def full_stderr(build):
+def test_full_stderr(build):
     """The node ends although nobody reads stderr. Its flags are the same afterwards."""
     program, found = build.with_bugs('one.c'), []
     kinds = {'pipe': os.pipe, 'socket': lambda: [end.detach() for end in socket.socketpair()], 'terminal': pty.openpty}
@@ -53,7 +54,7 @@ def full_stderr(build):
         for bug, status in endings.items():
             reader, writer = make()
             fill(writer)
-            children.append((kind, bug, status, writer, subprocess.Popen([program, bug], stderr=writer, env=os.environ | {'ES_DUMP': '0'})))
+            children.append((kind, bug, status, writer, Child(program, bug, stderr=writer, env=os.environ | {'ES_DUMP': '0'})))
     for kind, bug, status, writer, child in children:
         try:
             if child.wait(faults.PATIENCE_S / 5) != status or not os.get_blocking(writer):
@@ -75,7 +76,7 @@ def fill(descriptor):
     os.set_blocking(descriptor, True)
 
 
-def costs(build):
+def test_costs(build):
     """In instructions, snprintf() takes at most half as many again, and malloc() with free() at most 15 more."""
     faults.source_tree.have('valgrind')
 
@@ -94,5 +95,6 @@ def costs(build):
 
 if __name__ == '__main__':
     library, compiler, name = sys.argv[1:]
+    runner.chosen([name])
     with tempfile.TemporaryDirectory() as folder:
-        faults.source_tree.verdict(globals()[name](faults.Build(compiler, [], faults.shared(library), pathlib.Path(folder))), 1)
+        faults.source_tree.verdict(runner.functions()[name](faults.Build(compiler, [], faults.shared(library), pathlib.Path(folder))), 1)

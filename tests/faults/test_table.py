@@ -8,6 +8,7 @@ import sys
 import tempfile
 
 import faults
+import runner
 
 WAYS = {
     'plain': [],
@@ -20,6 +21,11 @@ if __name__ == '__main__':
     shared, static, compiler, way = sys.argv[1:]
     flags = [flag for flag in WAYS[way] if flag != '-fcf-protection' or os.uname().machine == 'x86_64']
     library = [str(pathlib.Path(static).resolve())] if way == 'static_runtime' else faults.shared(shared)
+    bugs = list(faults.fates_in_the_manual())
+    names = runner.chosen([*bugs, 'correct'])
     with tempfile.TemporaryDirectory() as folder:
         build = faults.Build(compiler, flags, library, pathlib.Path(folder))
-        faults.source_tree.verdict(faults.check_bugs(build) + faults.check_correct(build), len(faults.ROWS))
+        wrong = faults.check_bugs(build, left_out=set(bugs) - set(names))
+        if 'correct' in names:
+            wrong += faults.check_correct(build)
+        faults.source_tree.verdict(wrong, len(names))

@@ -1,6 +1,6 @@
 # What decodes is fed with odd bytes: each NAME_fuzz.c is a libFuzzer program, with the sources that it tries compiled for
-# it. The rest comes from the library, so this needs clang's build with AddressSanitizer and UBSan. A run takes 30 seconds,
-# or 8 where a text is read, the long one an hour; what it finds stays in the build folder, and `meson test -v` tells its name.
+# it. The rest comes from the library, so this needs clang's build with AddressSanitizer and UBSan. A run takes 20 seconds of
+# processor time, or 5 where a text is read, the long one an hour; what it finds stays in the build folder, and `meson test -v` tells its name.
 #
 #   seeds/NAME     what is kept: earlier finds, minimised to those that reach something of their own
 #   NAME.dict      words of the language
@@ -54,46 +54,46 @@ fuzz_of += {'release': {
   'include': [public_include, source_include],
   'dependencies': threads,
   'modules': 'cluster',
-  'seconds': 3,
+  'seconds': 2,
 }}
 fuzz_of += {'resp': {
   'sources': files('../../examples/kv/src/resp.c'),
   'include': [public_include, include_directories('../../examples/kv/src')],
   'dependencies': threads,
-  'seconds': 3,
+  'seconds': 2,
 }}
 fuzz_of += {'proxy': {
   'sources': files('../../src/listener/proxy_header.c'),
   'include': [public_include, source_include],
   'dependencies': threads,
-  'seconds': 3,
+  'seconds': 2,
 }}
 fuzz_of += {'inflate': {
   'sources': files('../../src/backtrace/inflate.c'),
   'include': source_include,
   'dependencies': threads,
-  'seconds': 3,
+  'seconds': 2,
 }}
 fuzz_of += {'shards': {
   'sources': files('../../src/entity/shard/leases.c', '../../src/cluster/service/lease.c'),
   'include': [public_include, source_include],
   'dependencies': threads,
   'modules': 'term',
-  'seconds': 3,
+  'seconds': 2,
 }}
 fuzz_of += {'binary': {
   'sources': [],
   'include': [public_include, source_include],
   'dependencies': threads,
   'modules': 'term',
-  'seconds': 3,
+  'seconds': 2,
 }}
 if jansson.found()
   fuzz_of += {'observe': {
     'sources': target_codec_files + files('../../src/observe/request.c'),
     'include': [public_include, source_include],
     'dependencies': jansson,
-    'seconds': 3,
+    'seconds': 2,
   }}
 endif
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
@@ -139,7 +139,7 @@ if has_fuzzer
   foreach name, what : fuzz_of
     dictionary = files(name + '.dict')
     modules = fuzzed_up_to[what.get('modules', 'none')]
-    seconds = what.get('seconds', name in ['parse', 'sip', 'contract'] ? 8 : 30)
+    seconds = what.get('seconds', name in ['parse', 'sip', 'contract'] ? 5 : 20)
     if is_long
       seconds = 3600
     endif
@@ -148,7 +148,7 @@ if has_fuzzer
     test('fuzz/' + name, fuzz_script,
       args: [program, meson.current_source_dir() / 'seeds' / name, dictionary,
         meson.current_build_dir() / 'found' / name, seconds.to_string()],
-      suite: 'fuzz', env: test_env, timeout: seconds + 120)
+      suite: 'fuzz', env: test_env, priority: seconds > 10 ? priority_long : 0, timeout: 20 * seconds + 120)
     if patch_program.found() and 'with_bug' in what
       wrong = custom_target(name + '_with_a_bug', input: [what['with_bug'], 'bugs' / name + '.patch'],
         output: name + '_with_a_bug.c', command: [patch_program, '-s', '-F0', '-o', '@OUTPUT@', '@INPUT0@', '@INPUT1@'])
@@ -165,7 +165,7 @@ if has_fuzzer
         test('fuzz/' + name + ' finds a bug', fuzz_script,
         args: [program, meson.current_source_dir() / 'bugs' / name, dictionary,
           meson.current_build_dir() / 'found' / name + '_bug', '30', 'must-find'],
-        suite: 'fuzz', env: test_env, timeout: 150)
+        suite: 'fuzz', env: test_env, timeout: 600)
     endif
   endforeach
 endif

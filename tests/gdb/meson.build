@@ -1,9 +1,9 @@
-# The commands of src/gdb. The test for aarch64 compiles the library for that machine.
-gdb_tests = get_option('context') == 'auto' ? {'Live': [], 'Core': [], 'Static': [], 'Aarch64': ['all']} : {}
-foreach name, size : gdb_tests
+# The commands of src/gdb. source/aarch64, which has the library for that machine, runs the class Aarch64.
+gdb_tests = get_option('context') == 'auto' ? ['Live', 'Core', 'Static'] : []
+foreach name : gdb_tests
   test('gdb/' + name.to_lower(), import('python').find_installation(),
     args: [files('test_gdb.py'), meson.project_build_root(), name],
     depends: [libengset.get_shared_lib(), libengset.get_static_lib()],
     env: {'PYTHONPATH': meson.project_source_root() / 'tests/source', 'CC': ' '.join(cc.cmd_array())},
-    suite: ['gdb'] + size, timeout: 600)
+    suite: 'gdb', timeout: 600)
 endforeach

@@ -11,7 +11,11 @@ import tempfile
 import unittest
 
 import source_tree
-from test_thread_pointer import flags_of_ours
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import procfs
+import runner
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(sys.argv.pop(1)).resolve()
@@ -52,11 +56,6 @@ COMMANDS = [
     *(f'engset mailbox {name}' for name in ('sleeper', 'spinner', 'spinner 1', '"a secret"')),
     'output spinner', 'output reference', *TERMS, *REFUSED, *(command + ' ' for command in SELECTION),
     'delete', 'engset apply hibernator continue']
-
-
-def skip(reason):
-    print(reason)
-    sys.exit(source_tree.SKIPPED)
 
 
 class Session:
@@ -101,9 +100,9 @@ class Session:
     def dump(cls, pattern, *emulator):
         limit = resource.getrlimit(resource.RLIMIT_CORE)[1]
         if limit != resource.RLIM_INFINITY:
-            skip('the size of core files is limited')
+            runner.skip('the size of core files is limited')
         resource.setrlimit(resource.RLIMIT_CORE, (limit, limit))
-        subprocess.run([*emulator, './node', 'dump'], cwd=cls.home, timeout=PATIENCE_S)
+        os_process.run(*emulator, './node', 'dump', status=None, cwd=cls.home, timeout=PATIENCE_S, stdout=None, stderr=None)
         [core] = cls.home.glob(pattern)
         return core
 
@@ -112,7 +111,7 @@ class Session:
         cls.printed = cls.tool(gdb, '-q', '-nx', '-batch', '-iex', 'set debuginfod enabled off', 'node', *options,
                                *(f'-ex={line}' for command in COMMANDS for line in ('echo @@@', command)), '-ex=echo')
         if 'ptrace: ' in cls.printed or 'not supported in this copy of GDB' in cls.printed:
-            skip('gdb has no Python, or may not trace a program')
+            runner.skip('gdb has no Python, or may not trace a program')
         print(cls.printed)
         cls.printed = re.sub(r'warning: .*\.reg-xstate.*\n', '', cls.printed)  # the processor is newer than gdb
         cls.output = dict(zip(COMMANDS, (part.strip() for part in cls.printed.split('@@@')[1:]), strict=True))
@@ -184,8 +183,8 @@ class Live(Session, unittest.TestCase):
 class Core(Session, unittest.TestCase):
     @classmethod
     def start(cls):
-        if pathlib.Path('/proc/sys/kernel/core_pattern').read_text() != 'core\n':
-            skip('core files do not go to the working directory')
+        if procfs.read('sys', 'kernel/core_pattern') != 'core\n':
+            runner.skip('core files do not go to the working directory')
         cls.debug(*cls.install('-O1'), '-c', cls.dump('core*'))
 
 
@@ -204,19 +203,14 @@ class Aarch64(Session, unittest.TestCase):
     def start(cls):
         compiler = 'aarch64-linux-gnu-gcc'
         source_tree.have(compiler, 'qemu-aarch64', 'gdb-multiarch')
-        sources = source_tree.sources(ROOT, *(f'src/{m}' for m in source_tree.modules(ROOT)), endings=('.c', '.S'))
-        sources = [s for s in sources if not re.search('contract/compiler|context_(ucontext|x86_64)', str(s))]
-        objects = {source: f'{number}.o' for number, source in enumerate(sources)}
-        flags = [*flags_of_ours(ROOT), '-O0', '-DESI_RUNTIME']
-        source_tree.in_parallel(lambda source: cls.tool(compiler, *flags, '-c', source, '-o', objects[source]), sources)
-        cls.tool(compiler, '-shared', '-s', *objects.values(), '-o', 'libengset.so')
-        cls.compile([compiler], '-O1', '-no-pie', cls.home / 'libengset.so')  # gdb cannot place a PIE by the emulator's core file
+        library = pathlib.Path(os.environ['AARCH64_LIBRARY'])  # by tests/source/test_aarch64.py
+        cls.compile([compiler], '-O1', '-no-pie', library)  # gdb cannot place a PIE by the emulator's core file
         system = '/usr/aarch64-linux-gnu'
         # The emulator's server for gdb does not stop the other threads.
         core = cls.dump('qemu_node_*.core', 'qemu-aarch64', '-L', system)
-        cls.debug(*LOAD, f'-iex=set sysroot {system}', f'-iex=set solib-search-path {cls.home}', '-c', core, gdb='gdb-multiarch')
+        cls.debug(*LOAD, f'-iex=set sysroot {system}', f'-iex=set solib-search-path {library.parent}', '-c', core, gdb='gdb-multiarch')
 
 
 if __name__ == '__main__':
     os.environ.pop('LD_LIBRARY_PATH', None)  # Meson's would hide the installed library
-    unittest.main()
+    runner.main()

@@ -3,20 +3,20 @@ import os
 import pathlib
 import re
 import shlex
-import subprocess
 import sys
 from typing import Sequence
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / 'faults'))
 import faults  # noqa: E402
+import os_process
 
 source_tree = faults.source_tree
 
 
 def package(build: pathlib.Path, *arguments: str) -> list[str]:
     """The answer of pkg-config for the libraries in that build folder."""
-    return shlex.split(subprocess.check_output(['pkg-config', *arguments], text=True, env=os.environ | {'PKG_CONFIG_PATH': f'{build}/meson-uninstalled'}))
+    return shlex.split(os_process.run('pkg-config', *arguments, env=os.environ | {'PKG_CONFIG_PATH': f'{build}/meson-uninstalled'}).stdout)
 
 
 def line_of(source: str, text: str) -> int:

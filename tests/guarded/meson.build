@@ -7,3 +7,8 @@ endforeach
 if has_guarded
   compiler_test_programs += libengset_guarded
 endif
+if has_guarded and cmocka.found()
+  test('guarded/errors', executable('test_guarded_errors', 'errors.c', include_directories: test_support_include,
+      dependencies: [engset_guarded_dep, cmocka], override_options: unoptimized),
+    suite: 'guarded', env: test_env, timeout: test_timeout)
+endif

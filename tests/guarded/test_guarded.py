@@ -10,7 +10,9 @@ import tempfile
 
 import guarded
 from guarded import faults, source_tree
+import runner
 
+IN_EACH_WAY = 'bugs', 'correct', 'cooperating'  # the way `surroundings` runs all others
 WAYS = {
     'optimised': [],
     'unoptimised': ['-O0', '-fno-pie', '-no-pie'],
@@ -22,7 +24,8 @@ def limit(kind, gib):
     return lambda: resource.setrlimit(kind, (gib << 30, gib << 30))
 
 
-def check_start(build, plain):
+def test_start(build):
+    plain = faults.Build(build.compiler, [], [], build.folder)
     bugs = guarded.program(build, 'bugs.c', 'main.c')
     wrong = []
 
@@ -54,12 +57,16 @@ def check_start(build, plain):
     return wrong
 
 
-def check_exceptions(build):
+def test_exceptions(build):
     compiler = {'gcc': 'g++', 'clang': 'clang++'}[build.compiler]
     if not shutil.which(compiler):
         return []
     done = build.run(guarded.program(faults.Build(build.compiler, [*build.flags, '-std=gnu++17'], [*build.library, '-lstdc++'], build.folder), 'throws.cc'))
     return [f'throws.cc: {done}'] if done.returncode else []
+
+
+def test_simulated(build):
+    return guarded.check_bugs(build, ['write_behind_local', 'read_after_free', 'read_after_receive', 'write_after_give'], 'simulated')
 
 
 if __name__ == '__main__':
@@ -68,10 +75,6 @@ if __name__ == '__main__':
         folder = pathlib.Path(name)
         build = faults.Build(compiler, guarded.package(top, '--cflags', 'engset-guarded') + WAYS.get(way, []),
                              [*guarded.package(top, '--libs', 'engset-guarded'), f'-Wl,-rpath,{top}/src'], folder)
-        if way == 'surroundings':
-            wrong = (check_start(build, faults.Build(compiler, [], [], folder)) + guarded.check_fatal(build) + check_exceptions(build) +
-                     guarded.check_concurrent(build) +
-                     guarded.check_bugs(build, ['write_behind_local', 'read_after_free', 'read_after_receive', 'write_after_give'], 'simulated'))
-        else:
-            wrong = guarded.check_bugs(build) + guarded.check_correct(build) + guarded.check_cooperating(build)
-        source_tree.verdict(wrong, 1)
+        tests = runner.functions() | {name.removeprefix('check_'): test for name, test in vars(guarded).items() if name.startswith('check_')}
+        names = runner.chosen(IN_EACH_WAY if way in WAYS else [name for name in tests if name not in IN_EACH_WAY])
+        source_tree.verdict([fault for name in names for fault in tests[name](build)], len(names))

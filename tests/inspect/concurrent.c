@@ -189,11 +189,3 @@ STORY_WITH(a_process_is_found_in_each_state_until_it_ends, 1, "", play_without_w
         EXPECT(!inspect(pids[i]));
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_is_found_in_each_state_until_it_ends),
-        cmocka_unit_test(inspection_loses_no_message_and_interrupts_no_system_call)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

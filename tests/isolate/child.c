@@ -9,11 +9,12 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include "as_written.h"
 #include "mapper_port.h"
 #include "quiet.h"
 #include "story.h"
+#include "os_process.h"
+#include "procfs.h"
 
 ES_ATOMS(quit, find, keep, exit_status, sigkill, sigxcpu, casts_, harm, files, possible, allocate, compute,
          whoami, value, ask, store, segv, leave, get_killed, scribble, tell, hello, told, spawned, monitor,
@@ -481,24 +482,19 @@ static bool has_cookie(const char *at, const char *masked)
 /* Searches the memory of this OS process for a text. The text is not sent as it is, or it would be found. */
 static int64_t times_in_memory(const char *masked)
 {
-    char line[512], rights[8];
-    unsigned long from, to;
     int64_t count = 0;
-    FILE *maps = fopen("/proc/self/maps", "r");
-    while (maps && fgets(line, sizeof line, maps)) {
-        if (sscanf(line, "%lx-%lx %7s", &from, &to, rights) != 3 || strncmp(rights, "rw", 2) != 0 ||
-            to - from > REGION_MAX)
+    FILE *maps = procfs_open(0, "maps");
+    for (struct procfs_mapping m; procfs_next_mapping(maps, &m);) {
+        if (!m.is_writable || m.to - m.from > REGION_MAX)
             continue;
-        char *copy = malloc(to - from);
+        char *copy = malloc(m.to - m.from);
         int memory = open("/proc/self/mem", O_RDONLY | O_CLOEXEC);
-        ssize_t size = pread(memory, copy, to - from, (off_t)from);
+        ssize_t size = pread(memory, copy, m.to - m.from, (off_t)m.from);
         for (ssize_t i = 0; i + COOKIE_BYTES <= size; i++)
             count += has_cookie(copy + i, masked);
         close(memory);
         free(copy);
     }
-    if (maps)
-        fclose(maps);
     return count;
 }
 
@@ -604,10 +600,10 @@ static void tells_and_waits(void *pipe)
 
 CASE(isolated_children_end_with_their_node, 1, "CRH-14")
 {
-    int ends[2], status;
+    int ends[2];
     pid_t child = 0;
     assert_int_equal(pipe(ends), 0);
-    pid_t program = fork();
+    const pid_t program = os_process_fork();
     if (program == 0)
         _exit(es_run(tells_and_waits, &ends[1], NULL));
     assert_int_equal(read(ends[0], &child, sizeof child), sizeof child);
@@ -615,7 +611,7 @@ CASE(isolated_children_end_with_their_node, 1, "CRH-14")
     assert_true(end.fd >= 0);
     assert_int_equal(poll(&end, 1, 0), 0); /* it runs */
     assert_int_equal(kill(program, SIGKILL), 0);
-    assert_int_equal(waitpid(program, &status, 0), program);
+    os_process_wait(program);
     assert_int_equal(poll(&end, 1, STORY_PATIENCE_MS), 1);
     close(end.fd);
     close(ends[0]);
@@ -626,21 +622,5 @@ int main(void)
 {
     choose_mapper_port();
     of_the_program = 2;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_isolated_child_is_a_child_as_any_other),
-        cmocka_unit_test(an_isolated_child_of_a_simulated_node_runs_there),
-        cmocka_unit_test(the_end_of_an_isolated_child_is_told_with_its_reason),
-        cmocka_unit_test(an_isolated_child_ends_in_order),
-        cmocka_unit_test(an_isolated_child_answers_heartbeats),
-        cmocka_unit_test(an_isolated_child_cannot_end_processes_of_the_node),
-        cmocka_unit_test(an_isolated_child_does_not_reach_processes_of_the_runtime),
-        cmocka_unit_test(what_an_isolated_child_prints_last_is_in_the_log),
-        cmocka_unit_test(an_isolated_child_may_decide_not_to_run),
-        cmocka_unit_test(an_isolated_child_cannot_use_a_reference_that_it_did_not_get),
-        cmocka_unit_test(an_isolated_child_has_nothing_that_is_for_the_node),
-        cmocka_unit_test(an_isolated_child_of_a_cluster_node_has_no_cookie),
-        cmocka_unit_test(an_isolated_child_has_limits),
-        cmocka_unit_test(isolated_children_end_with_their_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -68,9 +68,8 @@ static void fails_in_its_set_up(void *unused)
     es_drop(reason);
 }
 
-static void test_each_step_of_the_set_up_ends_the_child_when_it_fails(void **state)
+TEST(test_each_step_of_the_set_up_ends_the_child_when_it_fails)
 {
-    (void)state;
     static const int calls[] = {-1, SYS_getsockopt, SYS_fcntl, SYS_openat, SYS_dup3};
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         set_refused(calls[i]);
@@ -78,9 +77,8 @@ static void test_each_step_of_the_set_up_ends_the_child_when_it_fails(void **sta
     }
 }
 
-static void test_a_child_needs_no_dup2(void **state)
+TEST(test_a_child_needs_no_dup2)
 {
-    (void)state;
 #ifdef SYS_dup2
     set_refused(SYS_dup2);
 #else
@@ -95,20 +93,14 @@ static bool change_real_user(void)
     return !ESI_ASAN && !ESI_TSAN && geteuid() == 0 && setresuid(NOBODY, 0, 0) == 0;
 }
 
-static void test_a_child_of_a_node_with_two_users_ends(void **state)
+TEST(test_a_child_of_a_node_with_two_users_ends)
 {
-    (void)state;
     assert_int_equal(unsetenv(REFUSED_CALL), 0);
     play_apart(change_real_user, fails_in_its_set_up);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_step_of_the_set_up_ends_the_child_when_it_fails),
-        cmocka_unit_test(test_a_child_needs_no_dup2),
-        cmocka_unit_test(test_a_child_of_a_node_with_two_users_ends),
-    };
     if (getenv(MAIN_HAS_RUN))
         return STATUS_OF_MAIN;
     if (prctl(PR_GET_SECCOMP) < 0) {
@@ -117,5 +109,5 @@ int main(void)
     }
     if (setenv(MAIN_HAS_RUN, "1", 1) != 0)
         return 1;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -43,9 +43,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_message_of_an_isolated_child_goes_only_to_the_process_that_was_checked),
-        cmocka_unit_test(an_isolated_child_reaches_neither_the_runtime_nor_other_nodes_and_forges_no_signal),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

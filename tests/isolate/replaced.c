@@ -84,11 +84,6 @@ int main(int count, char **arguments)
     if (!library_install(1) || setenv(LIBRARY, path, 1) != 0)
         return 2;
     library_load();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(after_its_library_is_replaced_a_child_runs_the_same_server_or_is_refused),
-        cmocka_unit_test(a_behaviour_of_a_library_that_only_the_node_has_loaded_is_refused),
-        cmocka_unit_test(an_event_manager_can_be_isolated),
-    };
-    const int failures = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failures = run_all_tests(NULL, NULL);
     return unlink(path) == 0 && rmdir(folder) == 0 ? failures : 1;
 }

@@ -4,7 +4,6 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <pthread.h>
@@ -23,6 +22,7 @@
 #include "cluster/conn/connection_table.h"
 #include "quiet.h"
 #include "story.h"
+#include "remove_all.h"
 
 ES_ATOMS(tester, inner, isolated);
 
@@ -394,9 +394,8 @@ static void try_etc(void)
     expect_refused("etc", ATTEMPTS(TRY(read_key), TRY(read_key_in_closed_folder), TRY(read_key_by_link)));
 }
 
-static void below_etc_a_confined_child_reads_only_what_all_may_read(void **state)
+TEST(below_etc_a_confined_child_reads_only_what_all_may_read)
 {
-    (void)state;
     play_real(try_etc);
     if (!is_etc_tried)
         skip_since("the child cannot make a user namespace");
@@ -434,18 +433,12 @@ REAL_STORY(a_child_starts_although_an_old_connection_has_its_name, 1, "")
     tester_stop(tester_start(&of_open, ""));
 }
 
-static int remove_entry(const char *path, const struct stat *about, int type, struct FTW *walk)
-{
-    (void)about, (void)type, (void)walk;
-    return remove(path);
-}
-
 /* An argument selects the tests by a pattern. */
 int main(int count, char **arguments)
 {
     char folder[] = "/tmp/engset-confined-XXXXXX", number[16];
     if (count > 1) {
-        cmocka_set_test_filter(arguments[1]);
+        setenv("ES_TEST_ONLY", arguments[1], 1);
     } else if (syscall(SYS_landlock_create_ruleset, NULL, 0, 1 /* the version */) < 1) {
         puts("skipped: this kernel has no landlock");
         return 77;
@@ -456,18 +449,6 @@ int main(int count, char **arguments)
     setenv(NODE_PID, number, 1);
     snprintf(number, sizeof number, "%u", getuid());
     setenv("CONFINED_UID", number, 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_confined_child_can_do_what_a_library_needs),
-        cmocka_unit_test(a_confined_child_can_be_a_supervisor),
-        cmocka_unit_test(a_confined_child_neither_reads_nor_changes_the_files_of_its_user),
-        cmocka_unit_test(a_confined_child_neither_signals_nor_limits_the_node),
-        cmocka_unit_test(a_confined_child_sends_to_no_socket),
-        cmocka_unit_test(a_confined_child_gets_no_memory_that_its_limit_does_not_count),
-        cmocka_unit_test(a_thread_that_a_constructor_has_started_is_confined_too),
-        cmocka_unit_test(below_etc_a_confined_child_reads_only_what_all_may_read),
-        cmocka_unit_test(a_child_that_cannot_be_confined_does_not_start_and_gives_the_cause),
-        cmocka_unit_test(a_child_starts_although_an_old_connection_has_its_name),
-    };
-    const int failures = cmocka_run_group_tests(tests, NULL, NULL);
-    return nftw(folder, remove_entry, 4, FTW_DEPTH | FTW_PHYS) == 0 ? failures : 1;
+    const int failures = run_all_tests(NULL, NULL);
+    return remove_all(folder) == 0 ? failures : 1;
 }

@@ -87,10 +87,9 @@ REAL_STORY(zlib_libpng_and_sqlite_work_in_a_confined_child, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(zlib_libpng_and_sqlite_work_in_a_confined_child)};
     if (syscall(SYS_landlock_create_ruleset, NULL, 0, 1 /* the version */) < 1) {
         puts("skipped: this kernel has no landlock");
         return 77;
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -9,18 +9,18 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / 'surroundings'))
 from system_calls import ALLOW, REFUSE, SKIPPED, filter_of, install, numbers
+import os_process
 
 
 def calls_of(word: str) -> set[str]:
     if not word.startswith('@'):
         return {word}
-    lines = subprocess.run(['systemd-analyze', 'syscall-filter', word], check=True, capture_output=True, text=True).stdout
+    lines = os_process.run('systemd-analyze', 'syscall-filter', word).stdout
     return {call for member in re.findall(r'^ +([@\w-]+)$', lines, re.M) for call in calls_of(member)}
 
 
@@ -44,7 +44,8 @@ def main() -> int:
         restrict()
     # LeakSanitizer needs ptrace, which the unit forbids. isolate/sandbox looks for leaks in the same tests.
     environment = os.environ | {'LSAN_OPTIONS': 'detect_leaks=0'}
-    return subprocess.run([program, 'a_confined_child_*'], preexec_fn=enter, env=environment).returncode
+    return os_process.run(program, 'a_confined_child_*', status=None, preexec_fn=enter, env=environment, stdout=None, stderr=None,
+                          timeout=None).returncode
 
 
 if __name__ == '__main__':

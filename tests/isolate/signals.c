@@ -116,10 +116,5 @@ int main(void)
 {
     be_quiet();
     setenv("ENGSET_READY_FILE", "", 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(long_messages_and_exit_signals_keep_their_order_among_short_ones),
-        cmocka_unit_test(the_log_of_a_child_keeps_its_level_and_all_of_its_output_is_logged),
-        cmocka_unit_test(a_child_that_does_not_start_gives_its_reason),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

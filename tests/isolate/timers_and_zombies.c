@@ -141,11 +141,5 @@ REAL_STORY(a_child_that_crashes_at_its_limit_of_memory_does_not_seem_to_end_well
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_timers_of_an_isolated_child_fire),
-        cmocka_unit_test(an_isolated_child_leaves_no_zombie_however_it_ends),
-        cmocka_unit_test(what_a_child_prints_before_a_crash_is_logged_and_so_is_its_report),
-        cmocka_unit_test(a_child_that_crashes_at_its_limit_of_memory_does_not_seem_to_end_well),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

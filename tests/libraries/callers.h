@@ -7,6 +7,7 @@
 #include <signal.h>
 #include "client.h"
 #include "expect.h"
+#include "real_node.h"
 
 static const struct client *client;
 static long descriptor_limit;
@@ -96,13 +97,6 @@ static inline void expect_ends(int count, es_atom expected)
                 return;
             }
         }
-}
-
-static inline es_node_info node_info(void)
-{
-    es_node_info info;
-    es_node_info_get(&info);
-    return info;
 }
 
 #endif

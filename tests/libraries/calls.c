@@ -90,11 +90,5 @@ CASE(a_thread_outside_the_runtime_calls_the_library_as_before, 1, "")
 int main(int argc, char **argv)
 {
     callers_init(argc, argv);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_process_gets_its_own_answers),
-        cmocka_unit_test(one_thread_serves_all_callers),
-        cmocka_unit_test(a_large_text_arrives_whole),
-        cmocka_unit_test(a_thread_outside_the_runtime_calls_the_library_as_before),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -140,27 +140,18 @@ CASE(kills_in_a_connect_lose_nothing, rounds(KILLS), "")
 
 CASE(kills_in_a_call_with_tls_lose_nothing, rounds(KILLS), "")
 {
-    play_in_mode(MOCK_TLS);
+    if (client->has_tls)
+        play_in_mode(MOCK_TLS);
 }
 
 CASE(kills_in_a_tls_handshake_lose_nothing, rounds(KILLS), "")
 {
-    play_in_mode(MOCK_NO_HANDSHAKE);
+    if (client->has_tls)
+        play_in_mode(MOCK_NO_HANDSHAKE);
 }
 
 int main(int argc, char **argv)
 {
     callers_init(argc, argv);
-    const struct CMUnitTest plain[] = {
-        cmocka_unit_test(kills_in_a_call_lose_nothing),
-        cmocka_unit_test(kills_in_a_connect_lose_nothing),
-    };
-    const struct CMUnitTest with_tls[] = {
-        cmocka_unit_test(kills_in_a_call_with_tls_lose_nothing),
-        cmocka_unit_test(kills_in_a_tls_handshake_lose_nothing),
-    };
-    int failures = cmocka_run_group_tests(plain, NULL, NULL);
-    if (client->has_tls)
-        failures += cmocka_run_group_tests(with_tls, NULL, NULL);
-    return failures;
+    return run_all_tests(NULL, NULL);
 }

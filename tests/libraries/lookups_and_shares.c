@@ -185,11 +185,5 @@ STORY_WITH(processes_share_connections_before_and_after_kills, 1, "", play_witho
 int main(int argc, char **argv)
 {
     callers_init(argc, argv);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(localhost_is_reached_by_its_name),
-        cmocka_unit_test(one_thread_serves_all_that_wait_for_the_resolver),
-        cmocka_unit_test(a_process_that_is_killed_in_a_lookup_ends_with_its_destructors),
-        cmocka_unit_test(processes_share_connections_before_and_after_kills),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* timeouts.c - a library's own time limits hold after es_cooperate(), with the error that a thread gets. They do
- * so too when the process goes on in another thread, because a neighbour blocks the one in which it began. */
+ * so too beside a neighbour that blocks until the process has ended, and began in the same thread. */
 #include <errno.h>
 #include <poll.h>
 #include "callers.h"
@@ -45,14 +45,26 @@ static void times_out(void)
     thread_after = gettid();
 }
 
-/* Blocks its thread until the waiter has ended. A library that kept the address of this thread's errno over its
- * wait would read EDOM there, or overwrite it. */
+/* AddressSanitizer leaves the address of errno in the frame, and a process that has it there does not move. The
+ * array keeps that frame away from those of the next call. */
+static void errno_set_in_deep_frame(int value, int depth)
+{
+    volatile char distance[1024] = {0};
+    if (depth > distance[0])
+        errno_set_in_deep_frame(value, depth - 1);
+    else
+        errno = value;
+}
+
+/* Blocks until the waiter has ended. That one is bound to this thread, so the section must move to another. */
 static void blocks_its_thread(void)
 {
     char byte;
     thread_blocked = gettid();
-    errno = EDOM;
-    EXPECT_INT(poll(&(struct pollfd){wake_neighbour[0], POLLIN, 0}, 1, STORY_PATIENCE_MS), 1);
+    errno_set_in_deep_frame(EDOM, 4);
+    ES_BLOCKING {
+        EXPECT_INT(poll(&(struct pollfd){wake_neighbour[0], POLLIN, 0}, 1, STORY_PATIENCE_MS), 1);
+    }
     EXPECT_INT(errno, EDOM);
     EXPECT_INT(read(wake_neighbour[0], &byte, 1), 1);
 }
@@ -71,7 +83,7 @@ static void times_out_alone(void)
     expect_ends(1, es_am_normal);
 }
 
-/* Returns whether the waiter had to move. Under load its limit may expire before the neighbour runs. */
+/* Returns whether the two have shared a thread. Under load its limit may expire before the neighbour runs. */
 static bool times_out_beside_a_neighbour(void)
 {
     es_ref monitor;
@@ -81,16 +93,16 @@ static bool times_out_beside_a_neighbour(void)
     expect_ends(1, es_am_normal);
     EXPECT_INT(write(wake_neighbour[1], "", 1), 1);
     expect_ends(1, es_am_normal);
-    return thread_blocked == thread_before && thread_after != thread_before;
+    return thread_blocked == thread_before && thread_after == thread_before;
 }
 
-static void times_out_after_a_move(void)
+static void times_out_in_a_shared_thread(void)
 {
-    bool has_moved = false;
+    bool has_shared = false;
     cooperate();
-    for (int i = 0; i < ATTEMPTS && !has_moved && !story_notes.failures; i++)
-        has_moved = times_out_beside_a_neighbour();
-    EXPECT(has_moved);
+    for (int i = 0; i < ATTEMPTS && !has_shared && !story_notes.failures; i++)
+        has_shared = times_out_beside_a_neighbour();
+    EXPECT(has_shared);
 }
 
 /* With one scheduler the neighbour runs in the thread in which the waiter ran last. */
@@ -109,18 +121,14 @@ CASE(each_limit_gives_its_error, 1, "")
     play_each_limit(times_out_alone);
 }
 
-CASE(each_limit_gives_its_error_after_a_move_to_another_thread, 1, "")
+CASE(each_limit_gives_its_error_beside_a_neighbour_that_blocks, 1, "")
 {
     assert_int_equal(pipe(wake_neighbour), 0);
-    play_each_limit(times_out_after_a_move);
+    play_each_limit(times_out_in_a_shared_thread);
 }
 
 int main(int argc, char **argv)
 {
     callers_init(argc, argv);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_limit_gives_its_error),
-        cmocka_unit_test(each_limit_gives_its_error_after_a_move_to_another_thread),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -486,32 +486,7 @@ ALONE(a_reference_of_another_node_is_not_taken_for_the_local_one_with_its_number
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_exit_signal_comes_first_only_if_sender_and_alias_ask_for_priority),
-        cmocka_unit_test(an_alias_that_is_gone_takes_no_exit_signal),
-        cmocka_unit_test(an_exit_signal_of_another_node_acts_as_a_local_one),
-        cmocka_unit_test(a_process_of_another_node_that_has_linked_is_told_of_the_end),
-        cmocka_unit_test(a_link_from_another_node_to_the_dead_is_answered_with_noproc),
-        cmocka_unit_test(an_unlink_from_another_node_is_confirmed_with_its_id_also_for_the_dead),
-        cmocka_unit_test(another_node_is_told_of_a_link_and_of_an_unlink_once),
-        cmocka_unit_test(the_id_of_an_unlink_comes_from_the_range_of_the_scheduler),
-        cmocka_unit_test(until_the_last_unlink_is_confirmed_link_and_exit_of_the_other_side_are_ignored),
-        cmocka_unit_test(a_late_confirmation_leaves_a_link_that_was_made_anew),
-        cmocka_unit_test(a_process_that_has_unlinked_does_not_tell_another_node_of_its_end),
-        cmocka_unit_test(pids_that_differ_in_number_node_or_creation_have_links_of_their_own),
-        cmocka_unit_test(another_node_is_told_of_a_monitor_and_of_its_removal),
-        cmocka_unit_test(a_monitor_gives_the_reason_of_the_other_node_or_noconnection),
-        cmocka_unit_test(a_monitor_that_is_made_for_a_process_is_as_its_own),
-        cmocka_unit_test(what_is_sent_to_another_node_has_the_wait_and_the_error_of_the_connection),
-        cmocka_unit_test(a_thread_that_is_no_process_sends_to_another_node_too),
-        cmocka_unit_test(an_exit_signal_through_an_alias_ends_a_process_that_computes),
-        cmocka_unit_test(without_a_cluster_a_link_or_monitor_gives_noconnection),
-        cmocka_unit_test(nothing_for_a_pid_of_another_node_reaches_the_local_process_with_its_number),
-        cmocka_unit_test(a_pid_of_another_node_is_not_taken_for_the_local_process_with_its_number),
-        cmocka_unit_test(a_process_of_another_node_is_neither_suspended_nor_resumed),
-        cmocka_unit_test(a_reference_of_another_node_is_not_taken_for_the_local_one_with_its_number),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

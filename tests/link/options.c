@@ -350,35 +350,7 @@ SHORT_STORY(references_differ_also_after_many)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_mode_decides_whether_alias_and_monitor_outlive_a_message),
-        cmocka_unit_test(the_mode_decides_whether_an_alias_outlives_its_monitor),
-        cmocka_unit_test(the_alias_of_a_monitor_of_oneself_follows_its_mode_too),
-        cmocka_unit_test(the_alias_of_a_monitor_takes_priority_only_if_asked),
-        cmocka_unit_test(a_plain_message_through_an_alias_with_priority_keeps_its_place),
-        cmocka_unit_test(a_plain_reference_or_monitor_is_no_alias),
-        cmocka_unit_test(a_monitor_by_name_has_its_options),
-        cmocka_unit_test(a_flush_takes_a_down_with_any_tag_and_gives_its_memory_back),
-        cmocka_unit_test(a_down_with_its_own_tag_is_found_in_a_long_mailbox),
-        cmocka_unit_test(both_sides_count_links_and_monitors_up_and_down),
-        cmocka_unit_test(a_process_that_kills_itself_ends_at_once),
-        cmocka_unit_test(of_two_exit_signals_the_first_gives_the_reason),
-        cmocka_unit_test(without_memory_for_a_reason_links_and_monitors_get_system_limit),
-        cmocka_unit_test(a_list_of_names_is_cut_at_its_room_and_counts_all),
-        cmocka_unit_test(each_of_many_atoms_can_be_a_name),
-        cmocka_unit_test(a_process_that_lost_its_name_shows_none_and_takes_none_along),
-        cmocka_unit_test(a_spawn_under_a_taken_name_leaves_no_link_monitor_or_process),
-        cmocka_unit_test(a_list_of_members_is_cut_at_its_room_and_has_one_group),
-        cmocka_unit_test(a_process_that_ends_leaves_all_its_groups_and_no_other_process_does),
-        cmocka_unit_test(the_time_that_is_left_is_rounded_up),
-        cmocka_unit_test(a_timer_at_a_time_of_the_clock_fires_then),
-        cmocka_unit_test(a_timer_that_is_due_has_no_time_left),
-        cmocka_unit_test(the_reference_in_the_message_of_a_timer_is_the_one_that_was_returned),
-        cmocka_unit_test(a_timer_to_a_name_outlives_the_process_that_had_the_name),
-        cmocka_unit_test(the_end_of_a_receiver_leaves_the_timers_of_others),
-        cmocka_unit_test(references_differ_also_after_many),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -275,28 +275,3 @@ STORY(nothing_is_written_after_an_error_or_a_wrong_piece, "")
     EXPECT_INT(rest_of(ask_writer(es_bytes("atom", 4))), 0);
     EXPECT_EQUAL(end_reason(server), ES_TUPLE(es_am_badarg, connection_write));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lines_are_answered_until_the_client_sends_no_more),
-        cmocka_unit_test(packets_are_the_same_however_the_stream_is_cut),
-        cmocka_unit_test(bad_input_ends_its_connection_after_the_earlier_answers),
-        cmocka_unit_test(the_pieces_of_a_write_get_one_header),
-        cmocka_unit_test(a_server_may_write_after_the_end_of_its_input),
-        cmocka_unit_test(a_client_that_does_not_read_waits_and_its_server_does_not),
-        cmocka_unit_test(output_beyond_the_limit_ends_the_connection),
-        cmocka_unit_test(the_last_output_arrives_after_the_server_has_ended),
-        cmocka_unit_test(the_last_output_is_dropped_after_its_time),
-        cmocka_unit_test(a_paused_server_gets_no_packets),
-        cmocka_unit_test(a_callback_may_be_left_or_receive_any_message),
-        cmocka_unit_test(a_part_of_a_packet_does_not_end_the_idle_time),
-        cmocka_unit_test(a_write_by_another_process_is_reported),
-        cmocka_unit_test(a_packet_that_the_frame_function_refuses_is_logged),
-        cmocka_unit_test(a_crash_report_shows_the_input_of_the_callback),
-        cmocka_unit_test(a_burst_beyond_a_turn_or_a_read_is_answered_without_further_input),
-        cmocka_unit_test(a_packet_has_a_mebibyte_at_most_and_each_write_is_one_packet),
-        cmocka_unit_test(nothing_is_written_after_an_error_or_a_wrong_piece),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -2,6 +2,8 @@
 #include "client.h"
 #include "listener/progress.h"
 #include "outcome.h"
+#include "real_node.h"
+#include "procfs.h"
 
 ES_ATOMS(send_timeout);
 
@@ -41,15 +43,6 @@ ES_SERVER(stream_server, session, .init = session_init, .framing = ES_PACKET_LIN
 ES_LISTENER(streams, .server = &stream_server, LOOPBACK, .memory_limit_bytes = BIG);
 ES_LISTENER(unwatched, .server = &stream_server, LOOPBACK, .send_timeout_ms = ES_INFINITY);
 
-static int64_t resident_bytes(void)
-{
-    char text[100] = "";
-    FILE *file = fopen("/proc/self/statm", "r");
-    EXPECT(fgets(text, sizeof text, file) != NULL);
-    fclose(file);
-    return strtol(strchr(text, ' '), NULL, 10) * getpagesize();
-}
-
 REAL_STORY(a_gigabyte_is_streamed_in_little_memory_also_after_the_end_of_the_input, 1, "")
 {
     const long megabytes = 64 + rounds(960);
@@ -85,12 +78,6 @@ static es_answer endless_sent(session *self)
 
 SESSION_SERVER(endless_server, .framing = ES_PACKET_LINE, .sent = endless_sent);
 ES_LISTENER(endless, .server = &endless_server, LOOPBACK);
-
-static void play_on_one_scheduler(void (*body)(void))
-{
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "one scheduler", 0);
-}
 
 STORY_WITH(an_endless_stream_leaves_turns_to_messages_packets_and_other_processes, 1, "",
            play_on_one_scheduler)
@@ -415,33 +402,4 @@ LARGE_STORY(a_client_may_complete_a_large_request_before_it_reads_the_last_answe
     for (int i = 0; i < 12; i++)
         EXPECT_INT(es_write(fd, big, BIG, soon()), BIG);
     EXPECT_INT(rest_of(fd), 7L * BIG);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_gigabyte_is_streamed_in_little_memory_also_after_the_end_of_the_input),
-        cmocka_unit_test(an_endless_stream_leaves_turns_to_messages_packets_and_other_processes),
-        cmocka_unit_test(sent_needs_no_turn_of_its_own_if_the_socket_takes_the_answer),
-        cmocka_unit_test(a_relay_makes_its_source_wait_for_its_sink),
-        cmocka_unit_test(a_client_that_never_reads_gets_a_reset),
-        cmocka_unit_test(progress_starts_the_send_timeout_again_and_input_does_not),
-        cmocka_unit_test(the_send_timeout_spares_a_client_that_has_read_all),
-        cmocka_unit_test(a_read_is_progress_although_nothing_more_is_written),
-        cmocka_unit_test(without_a_send_timeout_the_log_warns_once_after_30_seconds),
-        cmocka_unit_test(the_idle_time_does_not_run_out_while_packets_are_held_back),
-        cmocka_unit_test(the_idle_time_waits_for_a_stream_and_starts_again_after_it),
-        cmocka_unit_test(the_send_timeout_also_holds_after_the_server_has_stopped),
-        cmocka_unit_test(the_last_output_counts_as_a_connection_for_30_seconds_but_is_no_child),
-        cmocka_unit_test(the_last_output_ends_with_its_listener_after_two_seconds),
-        cmocka_unit_test(an_answer_that_is_written_but_not_delivered_survives_late_input),
-        cmocka_unit_test(a_connection_ends_when_its_answer_is_delivered_although_the_client_stays),
-        cmocka_unit_test(a_client_may_complete_a_large_request_before_it_reads_the_last_answer),
-        cmocka_unit_test(the_idle_time_waits_while_the_client_reads_the_rest_of_the_output),
-        cmocka_unit_test(the_last_output_counts_for_max_connections),
-        cmocka_unit_test(a_client_that_has_sent_more_keeps_its_connection_until_it_closes),
-        cmocka_unit_test(the_send_timeout_does_not_apply_to_output_that_the_system_has_taken),
-        cmocka_unit_test(a_last_answer_that_times_out_ends_with_a_reset),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

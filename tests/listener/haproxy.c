@@ -72,14 +72,10 @@ REAL_STORY(a_server_sees_the_addresses_of_version_2_with_and_without_extensions,
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_server_sees_the_addresses_of_version_1),
-        cmocka_unit_test(a_server_sees_the_addresses_of_version_2_with_and_without_extensions),
-    };
     if (argc < 2) {
         puts("skipped: haproxy is not installed");
         return 77;
     }
     program = argv[1];
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

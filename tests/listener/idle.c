@@ -6,11 +6,12 @@
 #include <poll.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include <signal.h>
 #include <unistd.h>
 #include "needs.h"
 #include "platform/fiber.h"
+#include "os_process.h"
+#include "procfs.h"
 
 ES_ATOMS(attach);
 
@@ -88,8 +89,7 @@ static pid_t node_start(es_address *out)
 {
     int ends[2];
     assert_int_equal(pipe(ends), 0);
-    const pid_t node = fork();
-    assert_int_not_equal(node, -1);
+    const pid_t node = os_process_fork();
     if (node == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0); /* one huge page would be 200 bytes for each connection */
@@ -103,24 +103,10 @@ static pid_t node_start(es_address *out)
 
 /* ---- the clients ---- */
 
-static long node_read_bytes(pid_t node, const char *name, const char *key)
-{
-    char line[256];
-    long kilobytes = 0;
-    snprintf(line, sizeof line, "/proc/%d/%s", (int)node, name);
-    FILE *file = fopen(line, "r");
-    assert_non_null(file);
-    while (fgets(line, sizeof line, file))
-        if (strncmp(line, key, strlen(key)) == 0)
-            kilobytes += strtol(line + strlen(key), NULL, 10);
-    fclose(file);
-    return 1024 * kilobytes;
-}
-
 /* Not VmRSS, which the kernel only estimates. */
 static long node_bytes(pid_t node)
 {
-    return node_read_bytes(node, "smaps", "Anonymous:") + node_read_bytes(node, "status", "VmPTE:");
+    return procfs_bytes(node, "smaps", "Anonymous:") + procfs_bytes(node, "status", "VmPTE:");
 }
 
 static int client_open(const es_address *at)
@@ -168,7 +154,7 @@ static void expect_at_most(long limit_bytes, const char *name, struct shape want
     clients_open(&at, fds + WARM_UP, COUNT);
     const long bytes = (node_bytes(node) - before) / COUNT;
     kill(node, SIGKILL);
-    waitpid(node, NULL, 0);
+    os_process_wait(node);
     for (int i = 0; i < WARM_UP + COUNT; i++)
         close(fds[i]);
     printf("%s: %ld bytes\n", name, bytes);
@@ -189,14 +175,4 @@ CASE(with_an_idle_timeout_it_takes_at_most_1900_bytes, 1, "")
 CASE(with_a_supervised_session_too_it_takes_at_most_3500_bytes, 1, "")
 {
     expect_at_most(3500, "with a session too", (struct shape){.timeout_ms = HOUR_MS, .has_session = true});
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_connection_takes_at_most_1700_bytes),
-        cmocka_unit_test(with_an_idle_timeout_it_takes_at_most_1900_bytes),
-        cmocka_unit_test(with_a_supervised_session_too_it_takes_at_most_3500_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

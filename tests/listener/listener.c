@@ -206,21 +206,3 @@ STORY(a_reload_takes_a_new_limit_and_refuses_a_new_address, "")
     EXPECT_ECHO(waiting, "b\n");
     EXPECT_INT(es_application_stop("shop", PATIENCE_MS), ES_OK);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(init_owns_the_descriptor_and_delays_no_other_connection),
-        cmocka_unit_test(a_client_beyond_the_limit_waits_for_a_connection_to_end),
-        cmocka_unit_test(output_counts_for_the_memory_limit),
-        cmocka_unit_test(a_listener_that_stops_refuses_new_clients_and_serves_the_others),
-        cmocka_unit_test(connections_end_after_the_time_to_drain_or_with_a_killed_listener),
-        cmocka_unit_test(the_setting_gives_address_and_limit),
-        cmocka_unit_test(a_wrong_description_fails_the_start_with_its_cause),
-        cmocka_unit_test(a_listener_without_descriptors_closes_new_connections_and_goes_on),
-        cmocka_unit_test(clients_of_a_suspended_listener_wait_and_its_connections_go_on),
-        cmocka_unit_test(a_burst_of_more_clients_than_a_turn_accepts_is_served_and_counted),
-        cmocka_unit_test(a_reload_takes_a_new_limit_and_refuses_a_new_address),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -134,16 +134,3 @@ STORY(the_arguments_count_once_for_the_limit_and_live_until_the_server_drops_the
     EXPECT_READ(fd, "hello");
     EXPECT_INT(rest_of(fd), 0);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_connection_has_the_keepalive_and_the_buffers_of_its_listener),
-        cmocka_unit_test(a_unix_socket_has_its_mode_whatever_the_umask),
-        cmocka_unit_test(an_option_that_cannot_hold_is_refused),
-        cmocka_unit_test(timers_count_for_the_memory_limit_only_with_counts_all_memory),
-        cmocka_unit_test(a_server_has_the_message_limit_of_its_listener),
-        cmocka_unit_test(the_arguments_count_once_for_the_limit_and_live_until_the_server_drops_them),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

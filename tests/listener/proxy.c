@@ -108,16 +108,3 @@ STORY(without_the_option_a_header_is_ordinary_input, "")
     EXPECT_ECHO(fd, V1);
     EXPECT_SOCKET_ADDRESSES(fd);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_server_gets_the_addresses_and_all_later_bytes_however_the_header_is_cut),
-        cmocka_unit_test(the_longest_header_has_unix_addresses_and_extensions),
-        cmocka_unit_test(a_header_without_addresses_leaves_those_of_the_socket),
-        cmocka_unit_test(an_invalid_header_closes_the_connection_before_init),
-        cmocka_unit_test(a_header_has_five_seconds_and_delays_no_other_connection),
-        cmocka_unit_test(without_the_option_a_header_is_ordinary_input),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -171,18 +171,3 @@ SIMULATED_STORY(a_simulated_world_stores_nothing_and_its_listeners_bind, "")
     stop(es_start(&first, 0), es_am_kill);
     EXPECT_ECHO(dial(es_start(&first, 0)), "a\n");
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stored_socket_is_open_until_it_is_replaced_or_removed),
-        cmocka_unit_test(the_store_refuses_wrong_names_other_files_and_too_many),
-        cmocka_unit_test(a_listener_serves_the_stored_socket_at_each_start),
-        cmocka_unit_test(without_the_socket_a_listener_binds_its_address_or_says_what_is_stored),
-        cmocka_unit_test(a_kept_socket_outlives_its_listener_until_it_is_removed),
-        cmocka_unit_test(a_kept_socket_is_closed_at_a_start_with_another_address),
-        cmocka_unit_test(a_kept_socket_keeps_its_path_and_goes_with_a_listener_that_does_not_keep_it),
-        cmocka_unit_test(a_simulated_world_stores_nothing_and_its_listeners_bind),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

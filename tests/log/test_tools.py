@@ -5,7 +5,6 @@ import pathlib
 import re
 import resource
 import socket
-import subprocess
 import sys
 import tempfile
 import unittest
@@ -15,6 +14,8 @@ sys.dont_write_bytecode = True
 sys.path += [str(HERE.parent / 'upgrade'), str(HERE.parent / 'observe')]
 from release_node import ENGSET, compiled
 from support import PATIENCE_S, Node, soon
+import os_process
+import runner
 
 SOURCE = HERE / 'fixtures/shop.c'
 AWKWARD = 'x\nforged\x1b[2J\u202e\u200f漢'
@@ -47,9 +48,8 @@ class Case(unittest.TestCase):
     def start(self, program, text='text', **env):
         self.node = self.enterContext(Node(program, text, env={**self.env, **env}))
 
-    def execute(self, *command, check=False, **options):
-        return subprocess.run(command, cwd=self.home, env=self.env, capture_output=True, encoding='utf-8', timeout=PATIENCE_S,
-                              check=check, **options)
+    def execute(self, *command, status=None, **options):
+        return os_process.run(*command, status=status, cwd=self.home, env=self.env, encoding='utf-8', **options)
 
     def engset(self, subcommand, *arguments):
         return self.execute(ENGSET, subcommand, str(self.node.pid), *arguments)
@@ -76,8 +76,8 @@ class Crashes(Case):
 class Stripped(Case):
     def strip(self, program, path, *options, is_linked=True):
         (self.home / path).parent.mkdir(parents=True, exist_ok=True)
-        self.execute('objcopy', '--only-keep-debug', *options, program, path, check=True)
-        self.execute('objcopy', '--strip-all', *[f'--add-gnu-debuglink={path}'] * is_linked, program, 'bare', check=True)
+        self.execute('objcopy', '--only-keep-debug', *options, program, path, status=0)
+        self.execute('objcopy', '--strip-all', *[f'--add-gnu-debuglink={path}'] * is_linked, program, 'bare', status=0)
 
     def place(self):
         with Node(self.home / 'bare', 'text', env=self.env) as self.node:
@@ -108,7 +108,7 @@ class Stripped(Case):
         for program, other in (shop(), shop('none')), (shop('none'), shop()):
             self.strip(program, 'shop.debug')
             self.assertEqual(self.place(), ('shop_call', line_of('buy')))
-            self.execute('objcopy', '--only-keep-debug', other, 'shop.debug', check=True)
+            self.execute('objcopy', '--only-keep-debug', other, 'shop.debug', status=0)
             self.assertEqual(self.place(), ('', None))
 
 
@@ -205,4 +205,4 @@ class Memory(Case):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:])
+    runner.main(sys.argv[2:])

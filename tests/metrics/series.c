@@ -230,18 +230,3 @@ REAL_STORY(beyond_a_limit_new_values_share_a_series, 1, "")
     struct esi_family *family;
     EXPECT(esi_family_get(&(struct esi_metric){.name = "late"}, &family) != NULL);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_type_has_the_text_of_prometheus),
-        cmocka_unit_test(values_that_are_shown_alike_are_one_series),
-        cmocka_unit_test(an_invalid_number_is_dropped_and_counted),
-        cmocka_unit_test(a_declaration_that_would_break_a_scrape_is_refused),
-        cmocka_unit_test(threads_lose_no_update_and_pass_their_cells_on),
-        cmocka_unit_test(a_kill_leaves_no_half_update),
-        cmocka_unit_test(a_scheduler_is_busy_while_it_computes_and_not_while_it_sleeps),
-        cmocka_unit_test(beyond_a_limit_new_values_share_a_series),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

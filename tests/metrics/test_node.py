@@ -4,11 +4,12 @@ import json
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / 'upgrade'))
 import release_node
+import os_process
+import runner
 
 HERE = pathlib.Path(__file__).resolve().parent
 RULES = HERE.parents[1] / 'src/metrics/alerts.yml'
@@ -64,10 +65,10 @@ class Node(Shop):
 
 class Promtool(Shop):
     def test_it_accepts_the_metrics(self):
-        subprocess.run(['promtool', 'check', 'metrics'], input=self.text().encode(), check=True)
+        os_process.run('promtool', 'check', 'metrics', input=self.text().encode(), text=False)
 
     def test_each_alert_fires_for_a_troubled_node_and_not_for_a_healthy_one(self):
-        subprocess.run(['promtool', 'check', 'rules', RULES], check=True)
+        os_process.run('promtool', 'check', 'rules', RULES)
         healthy = {name: f'{value:.0f}+0x30' for name, value in self.values().items() if '{' not in name} | {'engset_service_running': '1+0x30'}
         self.assertLessEqual(set(re.findall(r'engset_\w+', RULES.read_text())), set(healthy))
         troubled = healthy | {name: '0+100000x30' for name in healthy if name.endswith(('_total', '_messages'))}
@@ -77,11 +78,10 @@ class Promtool(Shop):
                                         'exp_samples': [{'labels': '{}', 'value': count}]}]}
                  for series, count in ((healthy, 0), (troubled, RULES.read_text().count('- alert:')))]
         (self.home / 'tests.yml').write_text(json.dumps({'rule_files': [str(RULES)], 'tests': tests}))
-        subprocess.run(['promtool', 'test', 'rules', self.home / 'tests.yml'], check=True)
+        os_process.run('promtool', 'test', 'rules', self.home / 'tests.yml')
 
 
 if __name__ == '__main__':
     if 'Promtool' in sys.argv and not shutil.which('promtool'):
-        print('skipped: promtool is not installed')
-        sys.exit(77)
+        runner.skip('promtool is not installed')
     release_node.main()

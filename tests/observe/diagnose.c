@@ -1,9 +1,7 @@
 /* diagnose.c - the rules of `engset doctor`, on given samples. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include "observe/doctor/diagnose.h"
 
-#include <cmocka.h>
+#include "case.h"
 
 #define GROWING                                                                   \
     {                                                                             \
@@ -20,9 +18,8 @@
         assert_int_equal(suspect.diagnosis, ESI_DIAGNOSIS_##expected); \
     } while (0)
 
-static void test_only_steady_growth_counts(void **state)
+TEST(test_only_steady_growth_counts)
 {
-    (void)state;
     EXPECT(MEMORY_GROWS, .has_waited = true, .memory = GROWING);
     EXPECT(NONE, .has_waited = true, .memory = STEP);
     EXPECT(NONE, .has_waited = true, .memory = GROWING, .has_more_links = true);
@@ -31,9 +28,8 @@ static void test_only_steady_growth_counts(void **state)
     EXPECT(NONE, .has_waited = true, .has_read = true, .messages = STEP);
 }
 
-static void test_a_table_may_grow_with_the_number_of_processes(void **state)
+TEST(test_a_table_may_grow_with_the_number_of_processes)
 {
-    (void)state;
     struct esi_suspect table = {.has_waited = true, .memory = GROWING};
     table.memory.samples[ESI_SAMPLES - 1] *= 2; /* its buckets */
     esi_suspects_diagnose(&table, 1, 5);
@@ -42,9 +38,8 @@ static void test_a_table_may_grow_with_the_number_of_processes(void **state)
     assert_int_equal(table.diagnosis, ESI_DIAGNOSIS_MEMORY_GROWS);
 }
 
-static void test_a_busy_or_starved_process_does_not_spin(void **state)
+TEST(test_a_busy_or_starved_process_does_not_spin)
 {
-    (void)state;
     EXPECT(SPINNING, .has_run = true, .turns = 50);
     EXPECT(SPINNING, .has_run = true, .turns = 1, .cpu_ns = 100000000);
     EXPECT(SPINNING, .has_run = true, .turns = 1, .turn_ms = 60000);
@@ -54,9 +49,8 @@ static void test_a_busy_or_starved_process_does_not_spin(void **state)
     EXPECT(NONE, .messages = GROWING);
 }
 
-static void test_a_victim_is_not_named(void **state)
+TEST(test_a_victim_is_not_named)
 {
-    (void)state;
     struct esi_suspect two[] = {{.id = 1, .has_waited = true, .messages = GROWING, .awaited = {3, 2}},
                                 {.id = 2, .has_run = true, .turns = 50}};
     esi_suspects_diagnose(two, 2, 0);
@@ -64,22 +58,11 @@ static void test_a_victim_is_not_named(void **state)
     assert_int_equal(two[1].diagnosis, ESI_DIAGNOSIS_SPINNING);
 }
 
-static void test_a_crash_loop_counts_while_it_goes_on(void **state)
+TEST(test_a_crash_loop_counts_while_it_goes_on)
 {
-    (void)state;
     assert_int_equal(esi_crash_loop_length((int64_t[]){30000, 50000, 60000}, 3), 3);
     assert_int_equal(esi_crash_loop_length((int64_t[]){30000, 30100, 30200}, 3), 0);
     assert_int_equal(esi_crash_loop_length((int64_t[]){5000, 5010, 5020}, 3), 3);
     assert_int_equal(esi_crash_loop_length((int64_t[]){5001, 5010, 5020}, 3), 0);
     assert_int_equal(esi_crash_loop_length((int64_t[]){0, 100, 900000}, 3), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_steady_growth_counts),
-                                       cmocka_unit_test(test_a_table_may_grow_with_the_number_of_processes),
-                                       cmocka_unit_test(test_a_busy_or_starved_process_does_not_spin),
-                                       cmocka_unit_test(test_a_victim_is_not_named),
-                                       cmocka_unit_test(test_a_crash_loop_counts_while_it_goes_on)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

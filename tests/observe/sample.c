@@ -43,9 +43,8 @@ bool sampler_pause(struct esi_query *query, int64_t ms)
     return true;
 }
 
-static void test_a_deadlock_that_begins_after_the_choice_of_suspects_is_found(void **state)
+TEST(test_a_deadlock_that_begins_after_the_choice_of_suspects_is_found)
 {
-    (void)state;
     assert_int_equal(es_node_start(NULL), ES_OK);
     for (int i = 0; i < 2; i++)
         for (callers[i] = es_spawn(caller_main); !is_waiting(callers[i], 0);)
@@ -60,8 +59,5 @@ static void test_a_deadlock_that_begins_after_the_choice_of_suspects_is_found(vo
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_deadlock_that_begins_after_the_choice_of_suspects_is_found),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

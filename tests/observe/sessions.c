@@ -2,11 +2,9 @@
 #include <engset.h>
 #include <pthread.h>
 #include <sched.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
+#include "case.h"
 #include "observe/attach/session.h"
 #include "rounds.h"
 #include "term/external.h"
@@ -50,10 +48,9 @@ static void *watch(void *unused)
     return unused;
 }
 
-static void test_each_request_has_a_reply_while_nodes_start_and_stop(void **state)
+TEST(test_each_request_has_a_reply_while_nodes_start_and_stop)
 {
     pthread_t watchers[WATCHERS];
-    (void)state;
     for (int i = 0; i < WATCHERS; i++)
         assert_int_equal(pthread_create(&watchers[i], NULL, watch, NULL), 0);
     for (long i = 0; i < rounds(3000); i++) {
@@ -66,11 +63,4 @@ static void test_each_request_has_a_reply_while_nodes_start_and_stop(void **stat
     for (int i = 0; i < WATCHERS; i++)
         assert_int_equal(pthread_join(watchers[i], NULL), 0);
     assert_int_equal(missing_replies, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_request_has_a_reply_while_nodes_start_and_stop)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

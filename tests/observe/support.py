@@ -2,16 +2,19 @@
 import contextlib
 import ctypes
 import io
-import os
 import pathlib
 import signal
 import socket
 import struct
 import subprocess
-import tempfile
-import time
+import sys
 
-PATIENCE_S = 60
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import procfs
+from os_process import Child
+from waiting import PATIENCE_S, soon
+
 MARK = 'engset/watch'
 # The findings of doctor that are true of any program on a machine that holds it up.
 OF_DELAY = {'overload', 'bottleneck', 'no_reply', 'timeouts', 'blocked', 'blocking'}
@@ -19,15 +22,6 @@ OF_DELAY = {'overload', 'bottleneck', 'no_reply', 'timeouts', 'blocked', 'blocki
 
 class QueryError(Exception):
     pass
-
-
-def soon(condition):
-    """Returns the first true result."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not (result := condition()):
-        assert time.monotonic() < deadline, 'the condition has not become true'
-        time.sleep(0.005)
-    return result
 
 
 def watch_times_ms(first_ms=2000):
@@ -71,19 +65,7 @@ def decode(stream):
 
 def threads(pid):
     """Returns the oldest thread of each name."""
-    found = {}
-    for task in pathlib.Path(f'/proc/{pid}/task').iterdir():
-        with contextlib.suppress(OSError):
-            found.setdefault((task / 'comm').read_text().strip(), int(task.name))
-    return found
-
-
-def children(pid):
-    found = []
-    for path in pathlib.Path('/proc').glob('[0-9]*'):
-        with contextlib.suppress(OSError):
-            found += [int(path.name)] * (f'\nPPid:\t{pid}\n' in (path / 'status').read_text())
-    return found
+    return {status['Name']: int(status['Pid']) for status in reversed(procfs.threads(pid))}
 
 
 def listener(pid):
@@ -140,21 +122,12 @@ def query(pid, name, /, **arguments):
         return connection.query(name, **arguments)
 
 
-class Node(contextlib.AbstractContextManager):
-    """A program that prints the line `ready`. `options` are those of Popen."""
+class Node(Child):
+    """A program that prints the line `ready`."""
 
     def __init__(self, *command, **options):
-        self.errors = tempfile.TemporaryFile()
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.errors, text=True, **options)
-        self.pid = self.process.pid
-        assert 'ready\n' in self.process.stdout, self.log()
-
-    def __exit__(self, *_):
-        with self.process, self.errors:
-            self.process.kill()
-
-    def log(self):
-        return os.pread(self.errors.fileno(), 1 << 24, 0).decode(errors='replace')
+        super().__init__(*command, log=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
+        self.await_line()
 
     def query(self, name, /, **arguments):
         return query(self.pid, name, **arguments)
@@ -164,4 +137,4 @@ class Node(contextlib.AbstractContextManager):
 
     def engset(self, command, subcommand, *arguments):
         """Runs `COMMAND SUBCOMMAND PID ARGUMENTS`, where `command` is the path of engset."""
-        return subprocess.run([command, subcommand, str(self.pid), *arguments], capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        return os_process.run(command, subcommand, str(self.pid), *arguments, status=None)

@@ -2,15 +2,15 @@
 """test_by_pid.py ASK HOST STATIC_HOST TROUBLED - attaches to programs of many kinds, with watchers of many kinds."""
 import contextlib
 import os
-import pathlib
-import re
 import signal
 import sys
 import time
 import unittest
 
-from support import MARK, Connection, Node, QueryError, children, listener, soon, threads
+from support import MARK, Connection, Node, QueryError, listener, soon, threads
 from watcher import Lost, Watcher, tell
+import procfs
+import runner
 
 ASK, HOST, STATIC_HOST, TROUBLED = map(os.path.abspath, sys.argv[1:5])
 LONG_MS = 600000  # far more than the test may take
@@ -27,12 +27,8 @@ print('ready', flush=True)
 '''
 
 
-def status_values(pid, key):
-    values = []
-    for path in pathlib.Path(f'/proc/{pid}/task').glob('*/status'):
-        with contextlib.suppress(OSError):
-            values += re.findall(rf'^{key}:\t(\S+)', path.read_text(), re.M)
-    return values
+def status_values(pid, *keys):
+    return [status[key] for status in procfs.threads(pid) for key in keys]
 
 
 class ByPid(unittest.TestCase):
@@ -52,7 +48,7 @@ class ByPid(unittest.TestCase):
             Watcher([ASK], pid, **options)
 
     def skip_with_thread_sanitizer(self, node):
-        if b'__tsan_init' in pathlib.Path(f'/proc/{node.pid}/exe').read_bytes():
+        if b'__tsan_init' in procfs.path(node.pid, 'exe').read_bytes():
             self.skipTest('ThreadSanitizer has a thread that wakes, and needs one descriptor table')
 
     def test_each_kind_of_program_answers_and_is_not_interrupted(self):
@@ -89,11 +85,11 @@ class ByPid(unittest.TestCase):
         trimmer = {'engset-trim': None}  # starts by the program's size, attached or not
         self.assertIsNone(listener(node.pid))
         with Connection(node.pid):
-            name = listener(node.pid)[1:].encode()
-            self.assertIn(name, pathlib.Path('/proc/net/unix').read_bytes())
+            name = listener(node.pid)[1:]
+            self.assertIn(name, procfs.read('self', 'net/unix'))
             tell(node, 'fork')
         soon(lambda: threads(node.pid) | trimmer == before | trimmer)
-        self.assertNotIn(name, pathlib.Path('/proc/net/unix').read_bytes())
+        self.assertNotIn(name, procfs.read('self', 'net/unix'))
         soon(is_quiet)
         self.answers(node)
 
@@ -101,7 +97,7 @@ class ByPid(unittest.TestCase):
         for name in 'other', 'engset-watch', MARK:  # the second is the watchdog of an older Engset
             program = self.start(sys.executable, '-c', OTHER_PROGRAM, name)
             self.refused('opened no socket' if name == MARK else 'has no node', program.pid, timeout_ms=1000)
-            self.assertEqual(any(int(mask, 16) for mask in status_values(program.pid, '(?:Sig|Shd)Pnd')), name == MARK)
+            self.assertEqual(any(int(mask, 16) for mask in status_values(program.pid, 'SigPnd', 'ShdPnd')), name == MARK)
 
     def test_the_socket_of_another_program_is_refused(self):
         node = self.start()
@@ -122,7 +118,7 @@ class ByPid(unittest.TestCase):
         node = self.start('sh', '-c', script, HOST, ASK)
         tell(node, 'isolate')
         soon(lambda: 'isolated children and child programs may not attach' in node.log())
-        child, = (child for server in children(node.pid) for child in children(server))
+        child, = (child for server in procfs.children(node.pid) for child in procfs.children(server))
         self.refused('has no node', child)
 
     def test_errors_name_the_cause(self):
@@ -140,11 +136,10 @@ class ByPid(unittest.TestCase):
                 watcher.query(name, **arguments)
         pid = watcher.query('process', process='idle')['pid']
         self.assertEqual(watcher.query('process', process=pid.strip('<>'))['pid'], pid)
-        node.process.send_signal(signal.SIGSTOP)
+        node.send_signal(signal.SIGSTOP)
         os.waitpid(node.pid, os.WUNTRACED)
         self.refused('kill -CONT', node.pid)
-        node.process.kill()
-        node.process.wait()
+        node.stop()
         for _ in range(2):
             self.assertRaisesRegex(Lost, 'has ended', watcher.query, 'overview')
 
@@ -188,4 +183,4 @@ class ByPid(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1] + sys.argv[5:])
+    runner.main(sys.argv[5:])

@@ -3,14 +3,14 @@ import json
 import os
 import pathlib
 import re
-import socket
 import subprocess
 import sys
-import tempfile
 import unicodedata
-import unittest
 
 from support import PATIENCE_S, Node, listener, soon
+import os_process
+import runner
+from nodes import NodeCase
 
 try:
     from prometheus_client.parser import text_string_to_metric_families
@@ -31,10 +31,10 @@ def place(mark):
     return f'troubled.c:{len(source[:source.index(f"/* at: {mark} */")].splitlines())}'
 
 
-class Case(unittest.TestCase):
+class Case(NodeCase):
     def setUp(self):
-        self.home = self.enterContext(tempfile.TemporaryDirectory())
-        self.env = {**os.environ, 'LC_ALL': 'C.UTF-8', 'COLUMNS': '80', 'HOME': self.home}
+        super().setUp()
+        self.env |= {'LC_ALL': 'C.UTF-8', 'COLUMNS': '80', 'ES_START_EPMD': '0'}
         self.env.pop('ES_REPORTS', None)
 
     def start(self, *command, **env):
@@ -43,7 +43,7 @@ class Case(unittest.TestCase):
 
     def engset(self, *words, status=0):
         """Returns the output; after a failure, the errors. Neither may have a control character."""
-        done = subprocess.run([ENGSET, *words], capture_output=True, env=self.env, timeout=PATIENCE_S, check=False)
+        done = os_process.run(ENGSET, *words, status=None, env=self.env, text=False)
         self.assertEqual(done.returncode, status, done)
         self.assertEqual([c for c in (done.stdout + done.stderr).decode() if c != '\n' and unicodedata.category(c)[0] == 'C'], [], done)
         return (done.stderr if status and '--json' not in words else done.stdout).decode()
@@ -93,14 +93,14 @@ class CommandLine(Case):
         self.assertNotIn(closed, listed)
         self.assertIsNone(listener(self.node.pid))
         script = '. "$0"; COMP_WORDS=("$1" top "") COMP_CWORD=2; _engset "$1" ""; echo "${COMPREPLY[*]}"'
-        self.assertIn(self.target, subprocess.check_output(['bash', '-c', script, ROOT / 'src/cli/completion/engset', ENGSET], text=True).split())
+        self.assertIn(self.target, os_process.run('bash', '-c', script, ROOT / 'src/cli/completion/engset', ENGSET).stdout.split())
 
     def test_a_failure_has_status_1_and_json_tells_whether_the_node_is_lost(self):
         self.start(TROUBLED)
         self.assertRegex(self.text('inspect', 'nobody', status=1), "no process 'nobody'.* the pid that engset ps or engset tree shows")
         self.assertFalse(self.json('inspect', 'nobody', status=1)['is_lost'])
         with open('/dev/full', 'w') as full:
-            self.assertEqual(subprocess.call([ENGSET, 'ps', self.target], stdout=full, stderr=subprocess.DEVNULL), 1)
+            os_process.run(ENGSET, 'ps', self.target, status=1, stdout=full)
         self.start(TROUBLED, ES_ATTACH='0')
         self.assertTrue(self.json('ps', status=1)['is_lost'])
 
@@ -162,12 +162,10 @@ class Subcommands(Case):
     def test_stop_ends_the_node(self):
         self.start(TROUBLED)
         self.json('stop')
-        self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
 
     def follow(self, *words):
-        follower = self.enterContext(subprocess.Popen([ENGSET, 'log', self.target, '-f', *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True))
-        self.addCleanup(follower.kill)
-        return follower
+        return self.spawn(ENGSET, 'log', self.target, '-f', *words, stdout=subprocess.PIPE)
 
     def test_log_follows_until_its_reader_or_the_node_ends(self):
         self.start(TEXTS, 'first')
@@ -182,14 +180,10 @@ class Subcommands(Case):
         self.assertNotIn('got', warnings)
         text.stdout.close()
         text.wait(PATIENCE_S)
-        self.node.process.kill()
+        self.node.kill()
         self.assertEqual(data.wait(PATIENCE_S), 1)
 
     def test_nodes_shows_the_command_that_comes_by_name_and_a_failure(self):
-        holder = self.enterContext(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        self.env |= {'ERL_EPMD_PORT': str(holder.getsockname()[1]), 'ES_START_EPMD': '0'}
         self.start(TROUBLED, ENGSET_NODE='shop@127.0.0.1')
         self.assertEqual(self.text('nodes'), 'The node has no peers.\n')
         self.assertRegex(self.engset('nodes', 'shop', '--name', 'night'), r'night@127.0.0.1 +up \S+, hidden +\d')
@@ -251,6 +245,5 @@ class Metrics(Case):
 
 if __name__ == '__main__':
     if sys.argv[1:] == ['Metrics'] and not text_string_to_metric_families:
-        print('skipped: python3-prometheus-client is not installed')
-        sys.exit(77)
-    unittest.main()
+        runner.skip('python3-prometheus-client is not installed')
+    runner.main()

@@ -6,23 +6,21 @@ import os
 import pathlib
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
 
-from support import Connection, Node, QueryError, children, listener
+from support import Connection, Node, QueryError, listener
 from watcher import Watcher
+import os_process
+import procfs
+import runner
 
 UNIT = pathlib.Path(__file__).resolve().parents[2] / 'examples/deploy/greeter.service'
 OWNER, OTHER = 61001, 61002
 NAMESPACES = ['unshare', '--pid', '--mount', '--net', '--mount-proc', '--kill-child']
 READ_ONLY = ['sh', '-c', 'mount -o remount,bind,ro / && mount -t tmpfs -o ro none /tmp && exec "$@"', 'sh']
 SECCOMP_ERRNO, SECCOMP_ALLOW = 0x50000, 0x7fff0000
-
-
-def output(*command):
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout
 
 
 def as_user(user):
@@ -32,7 +30,7 @@ def as_user(user):
 def system_calls(names):
     for name in names:
         if name.startswith('@'):
-            yield from system_calls(re.findall(r'^ +([@\w-]+)$', output('systemd-analyze', 'syscall-filter', name), re.M))
+            yield from system_calls(re.findall(r'^ +([@\w-]+)$', os_process.output('systemd-analyze', 'syscall-filter', name), re.M))
         else:
             yield name
 
@@ -40,10 +38,10 @@ def system_calls(names):
 class Confined(unittest.TestCase):
     def start(self, *within, **options):
         """Returns the pid of the node."""
-        if subprocess.run([*within, 'true'], check=False).returncode:
+        if os_process.run(*within, 'true', status=None).returncode:
             self.skipTest('this machine does not allow these namespaces')
         pid = self.enterContext(Node(*within, './host', **options)).pid
-        return children(pid)[0] if '--pid' in within else pid
+        return procfs.children(pid)[0] if '--pid' in within else pid
 
     def overview(self, user, pid, *within):
         with Watcher([*within, *as_user(user), './ask'], pid) as watcher:
@@ -102,12 +100,11 @@ class Confined(unittest.TestCase):
 
 if __name__ == '__main__':
     if os.geteuid() != 0:
-        print('skipped: only root may change its user')
-        sys.exit(77)
+        runner.skip('only root may change its user')
     with tempfile.TemporaryDirectory(dir='/var/tmp') as folder:  # other users may not be able to read the build folder
-        for path in *sys.argv[1:3], *re.findall(r'libengset\S* => (\S+)', output('ldd', sys.argv[1])):
+        for path in *sys.argv[1:3], *re.findall(r'libengset\S* => (\S+)', os_process.output('ldd', sys.argv[1])):
             os.chmod(shutil.copy(path, folder), 0o755)
         os.chmod(folder, 0o755)
         os.chdir(folder)
         os.environ['LD_LIBRARY_PATH'] = folder
-        unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+        runner.main(sys.argv[3:])

@@ -9,6 +9,7 @@ import time
 import unittest
 
 import support
+import runner
 
 ENGSET, TROUBLED = sys.argv[1:3]
 SOURCE = (pathlib.Path(__file__).parent / 'fixtures/troubled.c').read_text()
@@ -37,8 +38,8 @@ def culprits(reply):
 
 
 class Doctor(unittest.TestCase):
-    def expect(self, node, *expected, first_ms=500):
-        """Waits for a reply with just these culprits. An earlier one may name another process only for a delay."""
+    def expect(self, node, *expected, first_ms=500, count=None):
+        """Waits for a reply with just these culprits, in `count` findings. An earlier one may name another process only for a delay."""
         for duration_ms in support.watch_times_ms(first_ms):
             began = time.monotonic()
             done = node.doctor(ENGSET, '--json', '--for', f'{duration_ms}ms')
@@ -49,7 +50,7 @@ class Doctor(unittest.TestCase):
             self.assertEqual((reply['schema'], done.returncode), (1, 1 if found else 0))
             named = {each[1] for each in found if each[0] not in support.OF_DELAY}
             self.assertLessEqual(named, {each[1] for each in expected}, reply)
-            if found == set(expected):
+            if found == set(expected) and count in (None, len(reply['findings'])):
                 return reply
             print('  differs in', found ^ set(expected))
 
@@ -116,6 +117,22 @@ class Doctor(unittest.TestCase):
         self.assertIn('es_cooperate("libtest_client.so")', often['client']['hint'])
         self.assertRegex(often['napper']['hint'], r'^Use ES_BLOCKING \{ \} .* \.blocks = true')
 
+    def finding_of(self, node, kind):
+        return support.soon(lambda: [each for each in node.query('doctor', duration_ms=1000)['findings'] if each['kind'] == kind])[0]
+
+    def test_a_named_library_that_blocks_is_named_with_the_cause(self):
+        with start('locked_client=8 ticker') as node:
+            finding = self.finding_of(node, 'blocking')
+        self.assertIn('es_cooperate() names libtest_client.so, but the process holds a lock', finding['text'])
+        self.assertNotIn('es_cooperate', finding['hint'])
+
+    def test_processes_that_wait_for_a_blocked_thread_are_named(self):
+        with start('binder', ES_SCHEDULERS='1') as node:
+            finding = self.finding_of(node, 'blocked')
+            support.soon(lambda: 'processes that are bound to its thread wait for it' in node.log())
+        self.assertIn('es_cooperate() names libtest_client.so, but this call is not redirected', finding['text'])
+        self.assertRegex(finding['text'], r'<[\d.]+> (is|and \d more are) ready, but bound to the thread of <')
+
     def test_it_answers_while_all_schedulers_are_stuck(self):
         with start('hoarder ticker stuck=300') as node:
             support.soon(lambda: 258 in [each['count'] for each in node.query('doctor', duration_ms=500)['findings']])
@@ -160,7 +177,7 @@ class Doctor(unittest.TestCase):
 
     def test_stranded_processes_are_found(self):
         with start('locked=2 spin_locked=2') as node:
-            reply = self.expect(node, at('blocked', 'locked'), at('spinning', 'spin_locked'))
+            reply = self.expect(node, at('blocked', 'locked'), at('spinning', 'spin_locked'), count=4)
             for finding in reply['findings']:
                 node.query('kill', process=finding['processes'][0]['pid'])
             support.soon(lambda: node.query('overview')['stranded'] == len(reply['findings']))
@@ -179,4 +196,4 @@ class Doctor(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1] + sys.argv[4:])
+    runner.main(sys.argv[4:])

@@ -4,6 +4,7 @@ import sys
 import unittest
 
 import support
+import runner
 
 ENGSET, GUARDS = sys.argv[1:3]
 
@@ -27,4 +28,4 @@ class Guards(unittest.TestCase):
         self.assertRegex(text, r'of its 1000 stack guards, which vm.max_map_count limits')
 
 
-unittest.main(argv=sys.argv[:1])
+runner.main([])

@@ -15,6 +15,11 @@ import tempfile
 import threading
 
 import support
+import os_process
+import runner
+from nodes import environment_of, put_version
+from os_process import Child
+from ports import reserve_port
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 RUNS = int(sys.argv[2]) if sys.argv[2:] else None
@@ -51,18 +56,11 @@ class Program(contextlib.ExitStack):
         self.name, self.numbers, self.ends = name, itertools.count(), threading.Event()
         self.pause_s = PAUSE_S
         self.home = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
-        self.port = self.reserve_port()
-        self.env = {**os.environ, 'HOME': str(self.home), 'ES_LOG_LEVEL': 'warning', 'ERL_EPMD_PORT': str(self.reserve_port()),
-                    'PKG_CONFIG_PATH': str(BUILD / 'meson-uninstalled')}
+        self.port = reserve_port()
+        self.env = {**environment_of(self.home), 'ES_LOG_LEVEL': 'warning', 'PKG_CONFIG_PATH': str(BUILD / 'meson-uninstalled')}
 
-    def reserve_port(self):
-        holder = self.enter_context(socket.socket())  # it does not listen, so a server can
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        return holder.getsockname()[1]
-
-    def run(self, *command, check=True):
-        return subprocess.run(command, cwd=self.home, env=self.env, stdout=subprocess.PIPE, timeout=300, check=check)
+    def run(self, *command, status=0):
+        return os_process.run(*command, status=status, cwd=self.home, env=self.env, stderr=None, timeout=300)
 
     def build(self):
         """Returns the command that starts the program."""
@@ -74,8 +72,7 @@ class Program(contextlib.ExitStack):
         if self.name == 'http_hello':
             return [BUILD / 'examples/http_hello', str(self.port)]
         if self.name == 'kv':
-            self.run('install', '-D', BUILD / 'examples/kv/single_1.so', 'release/1/kv.so')
-            self.run('sh', '-c', 'cd release/1 && sha256sum kv.so >SHA256SUMS')
+            put_version(self.home / 'release/1', BUILD / 'examples/kv/single_1.so', 'kv.so')
             return [ENGSET, 'run', 'release', '--set', f'kv.listen={address}']
         self.run(ENGSET, 'new', 'shop', '--template', self.name)
         self.run('make', '-C', 'shop', 'release', 'CFLAGS=-O0')
@@ -88,7 +85,7 @@ class Program(contextlib.ExitStack):
         if not request:
             self.ends.wait(2)
             next(self.numbers)
-            return self.run(ENGSET, 'call', 'shop', 'counter', '{add, 0}', check=False).returncode == 0
+            return self.run(ENGSET, 'call', 'shop', 'counter', '{add, 0}', status=None).returncode == 0
         with contextlib.suppress(ConnectionRefusedError), socket.create_connection(('127.0.0.1', self.port), support.PATIENCE_S) as peer:
             for _ in range(1 if answer.startswith(b'HTTP') else REQUESTS_A_CONNECTION):
                 self.ends.wait(self.pause_s)
@@ -104,7 +101,7 @@ class Program(contextlib.ExitStack):
                 is_served.set()
 
     def is_found_healthy(self, node):
-        done = self.run(ENGSET, 'doctor', str(node.pid), '--json', '--timeout', '60s', check=False)
+        done = self.run(ENGSET, 'doctor', str(node.pid), '--json', '--timeout', '60s', status=None)
         reply = json.loads(done.stdout)
         for key in 'findings', 'notes':
             for each in reply[key]:
@@ -116,9 +113,8 @@ class Program(contextlib.ExitStack):
         return done.returncode == 0
 
     def examine(self):
-        node = self.enter_context(subprocess.Popen(self.build(), cwd=self.home, env=self.env, stdout=subprocess.DEVNULL))
-        self.callback(node.kill)
-        support.soon(self.converse)
+        node = self.enter_context(Child(*self.build(), cwd=self.home, env=self.env, stdout=subprocess.DEVNULL))
+        node.soon(self.converse)
         pool = self.enter_context(concurrent.futures.ThreadPoolExecutor(CLIENTS))
         self.callback(self.ends.set)
         served = [threading.Event() for _ in range(CLIENTS)]
@@ -140,4 +136,4 @@ def check(name):
 
 os.umask(0o022)
 with concurrent.futures.ThreadPoolExecutor(len(PROGRAMS)) as programs:
-    list(programs.map(check, PROGRAMS))
+    list(programs.map(check, runner.chosen(PROGRAMS)))

@@ -2,10 +2,10 @@
 import os
 import pathlib
 import re
-import subprocess
 import sys
 
 import support
+import os_process
 
 PAGE, ENGSET, BROKER = (pathlib.Path(argument).absolute() for argument in sys.argv[1:])
 
@@ -18,7 +18,7 @@ def essence(text):
 
 def prints(node, command, shown):
     environment = {**os.environ, 'PID': str(node.pid), 'PATH': f'{ENGSET.parent}:{os.environ["PATH"]}', 'COLUMNS': '100'}
-    done = subprocess.run(command, shell=True, env=environment, stdout=subprocess.PIPE, text=True, check=False)
+    done = os_process.run(command, status=None, shell=True, env=environment, stderr=None)
     print(f'$ {command}\n{done.stdout}', flush=True)
     pattern = '.*'.join(map(re.escape, essence(shown).split('...')))
     return re.fullmatch(pattern, essence(done.stdout)) and done.returncode == int('findings' in shown)
@@ -31,4 +31,4 @@ with support.Node(BROKER) as broker:
     for step in steps:
         # The bugs show when the broker has had a core for some time.
         support.soon(lambda: prints(broker, *step))
-    broker.process.wait(support.PATIENCE_S)
+    broker.wait(support.PATIENCE_S)

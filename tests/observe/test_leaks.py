@@ -7,6 +7,7 @@ import sys
 import unittest
 
 import support
+import runner
 
 ENGSET, LEAKS, SANITIZER = sys.argv[1:4]
 GAIN = r', \d+ more than [\d.]+ s ago\.'
@@ -90,4 +91,4 @@ class Leaks(unittest.TestCase):
         self.side_by_side(check, ['timeouts', 'visitors', 'connections'])
 
 
-unittest.main(argv=sys.argv[:1] + sys.argv[4:])
+runner.main(sys.argv[4:])

@@ -1,5 +1,4 @@
 """test_locks.py LOCKED LIBRARY CLASS - the log and `doctor` name the waiters for a lock, and the process that has ended with it."""
-import contextlib
 import os
 import pathlib
 import re
@@ -9,6 +8,7 @@ import tempfile
 import unittest
 
 import support
+import runner
 
 LOCKED, LIBRARY = (os.path.abspath(path) for path in sys.argv[1:3])
 SOURCE = (pathlib.Path(__file__).parent / 'fixtures/locked.c').read_text()
@@ -21,10 +21,8 @@ CERTAIN = 'The thread on which it ended there has taken the lock'
 class Case(unittest.TestCase):
     def start(self, *cases):
         """The nodes wait at the same time."""
-        stack = contextlib.ExitStack()
-        self.addCleanup(stack.close)
         env = {**os.environ, 'ES_SCHEDULERS': '2', 'ES_REPORTS': '1'}
-        return [stack.enter_context(support.Node(LOCKED, *case.split(), env=env)) for case in cases]
+        return [self.enterContext(support.Node(LOCKED, *case.split(), env=env)) for case in cases]
 
     def expect_in_log(self, node, pattern):
         support.soon(lambda: sum(map(int, re.findall(r'E0123\]: (\d+) process', node.log()))) >= 3)
@@ -57,7 +55,7 @@ class Locks(Case):
         self.expect(stream, rf'{CRASHED}, below .*(libc|san[-\w]*)\.so.*\. {CERTAIN}')
         self.expect(rwlock, rf'{CRASHED}, below call_back\+.*The holder of the lock is not known')
         if os.confstr('CS_GNU_LIBC_VERSION') != 'glibc 2.34':  # it cannot find a module in a signal handler
-            self.expect(late, rf'{CRASHED}, below liblate\.so\+\w+\. {CERTAIN}')
+            self.expect(late, rf'{CRASHED}, below call_back_locked\+\w+ in liblate\.so\. {CERTAIN}')
 
     def test_a_mutex_of_the_program(self):
         crashes, exits, killed, moves = self.start('mutex crashes', 'mutex exits', 'mutex killed', 'mutex moves')
@@ -70,7 +68,7 @@ class Locks(Case):
         self.expect_in_log(node, CRASHED + ', below call_back_locked')
 
     def test_a_holder_that_lives_is_no_reason_to_name_a_crash(self):
-        for node in self.start('mutex lives', 'mutex thread', 'stream thread'):
+        for node in self.start('mutex lives', 'mutex follows', 'mutex thread', 'stream thread'):
             support.soon(lambda: len(re.findall(r'E0120.*waiter', node.log())) == 3)
             self.assertEqual({each['kind'] for each in node.query('doctor', duration_ms=500)['findings']}, {'blocked'})
             self.assertNotIn('E0123', node.log())
@@ -83,4 +81,4 @@ class SQLite(Case):
         self.assertRegex(node.log(), r'below +sqlite3_exec\+\w+ in libsqlite3\.so\.0, which may still hold a lock: the thread retires')
 
 
-unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+runner.main(sys.argv[3:])

@@ -8,6 +8,7 @@ import termios
 import unittest
 
 from support import PATIENCE_S, Connection, Node, listener, soon, threads
+import runner
 
 ENGSET, BLOCKERS = map(os.path.abspath, sys.argv[1:3])
 LONG_MS = 600000  # far more than the test may take
@@ -21,8 +22,8 @@ class NoThread(unittest.TestCase):
 
     def tell(self, *commands):
         for command in commands:
-            print(command, file=self.node.process.stdin, flush=True)
-            self.assertEqual(self.node.process.stdout.readline(), 'ready\n')
+            print(command, file=self.node.stdin, flush=True)
+            self.assertEqual(self.node.stdout.readline(), 'ready\n')
 
     def logs(self, limit):
         """The hand-over has failed at each tick for a second when E0120 comes."""
@@ -60,7 +61,7 @@ class NoThread(unittest.TestCase):
         soon(lambda: not listener(self.node.pid))
         self.assertEqual(threads(self.node.pid)['blockers'], self.node.pid)
         self.assertEqual(self.node.engset(ENGSET, 'stop').returncode, 0)
-        self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
 
     def test_a_listener_that_has_its_thread_serves_a_watcher_that_gets_none(self):
         self.start()
@@ -70,8 +71,8 @@ class NoThread(unittest.TestCase):
             with Connection(self.node.pid) as second:
                 self.answers(second)
                 self.answers(first)
-                self.node.process.send_signal(signal.SIGTERM)
-                self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+                self.node.send_signal(signal.SIGTERM)
+                self.assertEqual(self.node.wait(PATIENCE_S), 0)
 
     def test_a_query_ends_when_its_watcher_has_gone(self):
         self.start('limit')
@@ -81,14 +82,14 @@ class NoThread(unittest.TestCase):
             self.answers(connection)
 
     def test_the_node_stops_during_a_query(self):
-        for stop in lambda: self.tell('end'), lambda: self.node.process.send_signal(signal.SIGTERM):
+        for stop in lambda: self.tell('end'), lambda: self.node.send_signal(signal.SIGTERM):
             self.start('limit')
             with Connection(self.node.pid) as connection:
                 self.answers(connection)
                 connection.send('doctor', duration_ms=LONG_MS)
                 soon(lambda: not unread_bytes(connection))
                 stop()
-                self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+                self.assertEqual(self.node.wait(PATIENCE_S), 0)
 
     def test_several_watchers_attach_again_when_there_are_threads(self):
         self.start('limit')
@@ -105,4 +106,4 @@ def unread_bytes(connection):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=[sys.argv[0], *sys.argv[3:]])
+    runner.main(sys.argv[3:])

@@ -18,12 +18,8 @@ def line_of(mark):
 
 class Queries(Node):
     def launch(self, count=0, **env):
-        with open(self.home / 'log', 'a') as log:
-            node = subprocess.Popen([compiled(str(SOURCE), '-g', package='engset'), str(count)], env={**self.env, **env},
-                                    stdout=subprocess.PIPE, stderr=log)
-        for cleanup in node.stdout.close, node.wait, node.kill:
-            self.addCleanup(cleanup)
-        self.assertEqual(node.stdout.readline(), b'ready\n', self.log())
+        node = self.spawn(compiled(str(SOURCE), '-g', package='engset'), count, env={**self.env, **env}, stdout=subprocess.PIPE)
+        self.assertEqual(node.await_line(), '')
         self.node = self.node or node
         return node
 

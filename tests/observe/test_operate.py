@@ -2,16 +2,17 @@
 import fcntl
 import json
 import os
-import pathlib
 import resource
 import socket
-import subprocess
 import sys
 import tempfile
 import time
 import unittest
 
 from support import PATIENCE_S, Connection, Node, QueryError, soon, threads
+import os_process
+import procfs
+import runner
 
 ENGSET, OPERATED = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
 
@@ -71,11 +72,7 @@ class Looking(Case):
     def test_the_node_sleeps_again_after_inspect(self):
         def is_quiet():
             """A thread that spins is runnable all the time, also on a busy machine."""
-            tasks = pathlib.Path(f'/proc/{self.node.pid}/task')
-            try:
-                return all('State:\tS' in path.read_text() for _ in range(5) for path in tasks.glob('*/status'))
-            except OSError:
-                return False
+            return all(status['State'].startswith('S') for _ in range(5) for status in procfs.threads(self.node.pid))
         self.start('waits')
         soon(is_quiet)
         for name in 'sleeper', 'writer', 'caller', 'napper':
@@ -85,9 +82,9 @@ class Looking(Case):
 
     def test_nothing_is_missing_after_the_main_thread_has_ended(self):
         self.start('no_main')
-        soon(lambda: 'State:\tZ' in pathlib.Path(f'/proc/{self.node.pid}/status').read_text())
+        soon(lambda: procfs.status(self.node.pid)['State'].startswith('Z'))
         self.assertEqual(self.query('sockets', filter='control')['matched'], 2)
-        self.assertRegex(subprocess.run([ENGSET, 'ps'], capture_output=True, text=True, check=False).stderr, rf'{self.node.pid} +/')
+        self.assertRegex(os_process.run(ENGSET, 'ps', status=None).stderr, rf'{self.node.pid} +/')
         self.assertGreater(self.query('overview')['descriptors'], 4)
         self.assertGreater(self.query('overview')['resident_bytes'], 0)
         self.assertRegex(self.text('inspect', 'control'), r'control_serve at\s+\S*operated.c:\d+')
@@ -98,16 +95,15 @@ class Looking(Case):
         self.start('resources', pass_fds=[high])
         for limit, past in (high + 1, 0), (high, 1):
             resource.prlimit(self.node.pid, resource.RLIMIT_NOFILE, (limit, limit))
-            soon(lambda: self.query('overview')['descriptors'] == len(os.listdir(f'/proc/{self.node.pid}/fd')) - past)
-        full = min(set(range(high)) - set(map(int, os.listdir(f'/proc/{self.node.pid}/fd'))))
+            soon(lambda: self.query('overview')['descriptors'] == len(procfs.numbers(self.node.pid, 'fd')) - past)
+        full = min(set(range(high)) - set(procfs.numbers(self.node.pid, 'fd')))
         resource.prlimit(self.node.pid, resource.RLIMIT_NOFILE, (full, full))
         self.assertEqual(self.query('overview')['descriptors'], full)
 
     def test_a_silent_port_mapper_is_named_with_the_node(self):
         with socket.create_server(('127.0.0.1', 0)) as mapper, tempfile.TemporaryDirectory() as home:
             port = mapper.getsockname()[1]
-            done = subprocess.run([ENGSET, 'ps', 'shop'], env={**os.environ, 'HOME': home, 'ERL_EPMD_PORT': str(port)},
-                                  capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+            done = os_process.run(ENGSET, 'ps', 'shop', status=None, env={**os.environ, 'HOME': home, 'ERL_EPMD_PORT': str(port)})
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stderr, 'shop@127.0.0.1 .*port mapper .*does not answer')
 
@@ -152,8 +148,8 @@ class Log(Case):
     def test_a_level_does_not_delay_the_stop(self):
         self.start('resources')
         self.text('loglevel', 'debug', '--for', '24h')
-        self.node.process.stdin.close()
-        self.assertEqual(self.node.process.wait(PATIENCE_S), 0)
+        self.node.stdin.close()
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
 
     def test_a_wrong_request_changes_nothing(self):
         self.start('resources')
@@ -199,4 +195,4 @@ class Lists(Case):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    runner.main()

@@ -3,10 +3,10 @@
 import pathlib
 import re
 import sys
-import time
 import unittest
 
 import support
+import runner
 
 SOURCE = pathlib.Path(__file__).parent / 'fixtures' / 'inspected.c'
 LINES = {mark[1]: number for number, line in enumerate(SOURCE.read_text().splitlines(), 1)
@@ -18,10 +18,7 @@ def program_frames(process):
 
 
 def settled(query, is_settled, **arguments):
-    deadline = time.monotonic() + 30
-    while not is_settled(reply := node.query(query, **arguments)):
-        assert time.monotonic() < deadline, reply
-    return reply
+    return support.soon(lambda: node.query(query, **arguments), holds=is_settled)
 
 
 def inspect(name):
@@ -104,4 +101,4 @@ class Processes(unittest.TestCase):
 
 if __name__ == '__main__':
     with support.Node(sys.argv[-1]) as node:
-        unittest.main(argv=sys.argv[:1])
+        runner.main([])

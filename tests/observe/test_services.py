@@ -4,7 +4,6 @@ import json
 import pathlib
 import re
 import sys
-import time
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path += [str(TESTS / 'support'), str(TESTS / 'upgrade')]
@@ -20,7 +19,7 @@ class Services(Cluster):
         return {service['name']: service for service in json.loads(self.engset(*arguments, '--json'))['services']}
 
     def await_text(self, pattern, *arguments):
-        self.soon(lambda: re.search(pattern, self.engset(*arguments, status=None)) or time.sleep(0.1))
+        self.soon(lambda: re.search(pattern, self.engset(*arguments, status=None)))
 
     def await_finding(self, name, pattern):
         self.await_text(pattern, 'doctor', str(self.nodes[name].pid), '--for', '500ms')
@@ -47,7 +46,7 @@ class Services(Cluster):
 
         self.end('b')
         self.engset('services', 'b', '--wait', '--timeout', '300ms', status=1)
-        waiting = self.background('services', 'b', '--wait', '--json')
+        waiting = self.background(self.ENGSET, 'services', 'b', '--wait', '--json')
         self.launch('b')
         services = json.loads(waiting.communicate(timeout=2 * PATIENCE_S)[0])['services']
         self.assertEqual([(service['is_voter'], service['state']) for service in services], [(True, 'running')] * 2)

@@ -4,6 +4,7 @@ import sys
 import unittest
 
 from support import Connection, Node, soon
+import runner
 
 STATES = sys.argv.pop(1)
 
@@ -35,4 +36,4 @@ class States(unittest.TestCase):
             self.assertEqual([frame['function'] for frame in stack if frame['is_program']], ['sleep_long', 'sleeper'])
 
 
-unittest.main()
+runner.main()

@@ -3,27 +3,22 @@ import os
 import pathlib
 import re
 import shlex
-import shutil
 import signal
-import socket
-import subprocess
 import sys
-import tempfile
-import time
-import unittest
 
-from support import PATIENCE_S, Node, soon
+from support import Node, soon
+import os_process
+import procfs
+import runner
+from nodes import NodeCase
 
 ENGSET, TROUBLED, TEXTS = (os.path.abspath(sys.argv.pop(1)) for _ in range(3))
 
 
-class Top(unittest.TestCase):
+class Top(NodeCase):
     def setUp(self):
-        self.home = self.enterContext(tempfile.TemporaryDirectory())
-        holder = self.enterContext(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        self.env = {**os.environ, 'LC_ALL': 'C.UTF-8', 'HOME': self.home, 'ERL_EPMD_PORT': str(holder.getsockname()[1]), 'ES_START_EPMD': '0'}
+        super().setUp()
+        self.env |= {'LC_ALL': 'C.UTF-8', 'ES_START_EPMD': '0'}
         # Unlike bash, dash does not repair the terminal after a program.
         self.tmux('new-session', '-d', '-x', '80', '-y', '24', 'env', 'PS1=ready>', 'sh', '-i')
         self.addCleanup(self.tmux, 'kill-server')
@@ -35,20 +30,18 @@ class Top(unittest.TestCase):
         self.node = self.enterContext(Node(*command, env={**self.env, **env}, cwd=self.home))
 
     def tmux(self, *words):
-        return subprocess.check_output(['tmux', '-u', '-f', '/dev/null', '-S', f'{self.home}/socket', *words], env=self.env, cwd=self.home, encoding='utf-8')
+        return os_process.run('tmux', '-u', '-f', '/dev/null', '-S', f'{self.home}/socket', *words, env=self.env, cwd=self.home,
+                              encoding='utf-8').stdout
 
     def terminal(self):
         device, *modes = self.tmux('display', '-p', '#{pane_tty} #{alternate_on} #{cursor_flag} #{wrap_flag}').split()
-        return modes, subprocess.check_output(['stty', '-g', '-F', device])
+        return modes, os_process.run('stty', '-g', '-F', device, text=False).stdout
 
     def expect(self, pattern, *keys):
         """Presses the keys, and waits until the screen matches."""
         if keys:
             self.tmux('send-keys', *keys)
-        deadline = time.monotonic() + PATIENCE_S
-        while not re.search(pattern, screen := self.tmux('capture-pane', '-p')):
-            self.assertLess(time.monotonic(), deadline, f'{pattern} is not in\n{screen}')
-            time.sleep(0.03)
+        soon(lambda: self.tmux('capture-pane', '-p'), pattern, holds=re.compile(pattern).search)
 
     def top(self, options='', node=None):
         """Returns the pid of the command."""
@@ -100,14 +93,13 @@ class Top(unittest.TestCase):
         self.top('--interval 100ms')
         self.node.query('send', process='message_limit', term='more')
         self.expect(r'message_limit +waiting +43 ')
-        self.node.process.kill()
+        self.node.kill()
         self.expect(r'(?s)The node is lost.*message_limit')
 
     def test_by_name_it_finds_a_node_that_starts_again(self):
         self.start(TROUBLED, ENGSET_NODE='shop@127.0.0.1')
         self.top('--interval 100ms', 'shop')
-        self.node.process.kill()
-        self.node.process.wait()
+        self.node.stop()
         self.expect('The node is lost')
         self.start(TROUBLED, ENGSET_NODE='shop@127.0.0.1')
         self.expect(rf'shop@127.0.0.1, pid {self.node.pid},.*\n.*\n\d+ processes')
@@ -115,7 +107,7 @@ class Top(unittest.TestCase):
 
     def test_keys_work_while_the_node_does_not_answer(self):
         self.top('--timeout 1h')
-        self.node.process.send_signal(signal.SIGSTOP)
+        self.node.send_signal(signal.SIGSTOP)
         self.expect('by memory', 'm')
         self.expect('refresh now', '?')
         self.expect_shell('q')
@@ -123,7 +115,7 @@ class Top(unittest.TestCase):
     def test_it_ends_with_its_terminal(self):
         pid = self.top()
         self.tmux('respawn-pane', '-k', 'sh')
-        soon(lambda: not os.path.exists(f'/proc/{pid}/exe'))
+        soon(lambda: procfs.has_ended(pid))
 
     def test_once_leaves_the_screen_alone_and_a_label_stays_text(self):
         self.start(TEXTS, '\x1b[2J\u202e漢')
@@ -133,7 +125,5 @@ class Top(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    if not shutil.which('tmux'):
-        print('skipped: tmux is not installed')
-        sys.exit(77)
-    unittest.main()
+    runner.need('tmux')
+    runner.main()

@@ -8,15 +8,15 @@ from xml.etree import ElementTree
 
 sys.dont_write_bytecode = True
 from support import PATIENCE_S, Node, soon
+import runner
+from os_process import Child
 
 ENGSET, TROUBLED = sys.argv[1:]
 
 
 class Trace(unittest.TestCase):
     def start(self, node, *arguments):
-        trace = self.enterContext(subprocess.Popen([ENGSET, 'trace', str(node.pid), '--for', '10m', *arguments],
-                                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
-        self.addCleanup(trace.kill)
+        trace = self.enterContext(Child(ENGSET, 'trace', str(node.pid), '--for', '10m', *arguments, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.assertIn('tracing', trace.stderr.readline())
         return trace
 
@@ -72,4 +72,4 @@ class Trace(unittest.TestCase):
                 self.assertIn(text, result.stderr)
 
 
-unittest.main(argv=sys.argv[:1])
+runner.main([])

@@ -5,10 +5,10 @@ import os
 import pathlib
 import re
 import sys
-import time
 import unittest
 
 import support
+import runner
 
 ENGSET, WAITS = sys.argv[1:3]
 HERE = pathlib.Path(__file__).resolve().parent
@@ -30,18 +30,17 @@ def start(case, health='troubled'):
 class Waits(unittest.TestCase):
     def check_troubled(self, case):
         """A trouble needs time to build up, so this asks again."""
+        def names_the_culprit(findings):
+            if not findings:
+                return False
+            first = findings[0]
+            process = (first['processes'] or [{}])[0]
+            line = (process.get('location') or {}).get('line')
+            return (first['kind'], process.get('name'), line) == (kind, 'culprit', LINES.get(case, line)) and waiters in (None, first['waiters'])
         kind, waiters = CASES[case]
-        deadline = time.monotonic() + support.PATIENCE_S
         with start(case) as node:
-            while time.monotonic() < deadline:
-                reply = node.query('doctor')
-                for first in reply['findings'][:1]:
-                    process = (first['processes'] or [{}])[0]
-                    line = (process.get('location') or {}).get('line')
-                    if (first['kind'], process.get('name'), line) == (kind, 'culprit', LINES.get(case, line)) and waiters in (None, first['waiters']):
-                        print(f'{case}: {first["text"]}')
-                        return
-        self.fail(reply)
+            findings = support.soon(lambda: node.query('doctor')['findings'], holds=names_the_culprit)
+        print(f'{case}: {findings[0]["text"]}')
 
     def check_healthy(self, case):
         """A loaded machine can make a program slow in truth, so this waits until it is not. waiting.c has the thresholds."""
@@ -86,4 +85,4 @@ class Waits(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1] + sys.argv[3:])
+    runner.main(sys.argv[3:])

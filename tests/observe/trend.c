@@ -1,10 +1,7 @@
 /* trend.c - doctor's rules about growth, on given samples. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include "observe/doctor/growth/trend.h"
 
-#include <cmocka.h>
+#include "case.h"
 
 #define SERIES(...)          ((const int64_t[ESI_TREND_SAMPLES]){__VA_ARGS__})
 #define EXPECT(verdict, ...) assert_int_equal(decide((struct esi_trend){__VA_ARGS__}), ESI_GROWTH_##verdict)
@@ -20,9 +17,8 @@ static enum esi_growth decide(struct esi_trend trend)
     return esi_trend_decide(&trend);
 }
 
-static void test_steady_growth_of_each_figure_is_a_leak(void **state)
+TEST(test_steady_growth_of_each_figure_is_a_leak)
 {
-    (void)state;
     int64_t bytes[ESI_TREND_SAMPLES];
     for (int i = 0; i < ESI_TREND_SAMPLES; i++)
         bytes[i] = steady[i] * 4096;
@@ -31,16 +27,14 @@ static void test_steady_growth_of_each_figure_is_a_leak(void **state)
     EXPECT(NONE, .leak = ESI_LEAK_MALLOC, .samples = steady);
 }
 
-static void test_a_leak_shows_in_steps_and_through_noise(void **state)
+TEST(test_a_leak_shows_in_steps_and_through_noise)
 {
-    (void)state;
     EXPECT(LEAK, .samples = SERIES(800, 850, 850, 850, 900, 900, 950, 950, 950, 1000));
     EXPECT(LEAK, .samples = SERIES(1000, 1060, 1055, 1090, 1120, 1115, 1150, 1170, 1215, 1210));
 }
 
-static void test_a_level_a_step_bursts_and_an_ended_growth_are_nothing(void **state)
+TEST(test_a_level_a_step_bursts_and_an_ended_growth_are_nothing)
 {
-    (void)state;
     EXPECT(NONE, .samples = SERIES(900, 900, 900, 900, 900, 900, 900, 900, 900, 900));
     EXPECT(NONE, .samples = SERIES(100, 100, 100, 100, 900, 900, 900, 900, 900, 900));
     EXPECT(NONE, .samples = SERIES(500, 600, 700, 800, 100, 500, 900, 950, 1000, 1100));
@@ -60,18 +54,16 @@ static enum esi_growth decide_batches(int64_t phase_ms, int64_t pause_ms)
     return decide((struct esi_trend){.leak = ESI_LEAK_TIMERS, .samples = samples, .times_ms = at_ms});
 }
 
-static void test_batches_are_no_leak_unless_the_samples_miss_each_fall(void **state)
+TEST(test_batches_are_no_leak_unless_the_samples_miss_each_fall)
 {
-    (void)state;
     for (int phase_ms = 0; phase_ms < BATCH_MS; phase_ms++)
         for (int pause_ms = 90; pause_ms <= BATCH_MS; pause_ms++)
             assert_int_not_equal(decide_batches(phase_ms, pause_ms), ESI_GROWTH_LEAK);
     assert_int_equal(decide_batches(0, BATCH_MS + 50), ESI_GROWTH_LEAK);
 }
 
-static void test_weak_evidence_is_only_suspect(void **state)
+TEST(test_weak_evidence_is_only_suspect)
 {
-    (void)state;
     EXPECT(SMALL, .samples = SERIES(20, 25, 27, 29, 31, 33, 35, 37, 39, 41));
     EXPECT(SMALL, .samples = SERIES(900, 901, 901, 901, 902, 902, 902, 903, 903, 903));
     EXPECT(RECENT, .samples = times_ms);
@@ -80,9 +72,8 @@ static void test_weak_evidence_is_only_suspect(void **state)
     EXPECT(VARIES, .samples = SERIES(5000, 5900, 5100, 5500, 6400, 5600, 6000, 6900, 6100, 6500));
 }
 
-static void test_what_grows_with_another_figure_is_nothing(void **state)
+TEST(test_what_grows_with_another_figure_is_nothing)
 {
-    (void)state;
     EXPECT(NONE, .leak = ESI_LEAK_MONITORS, .samples = steady, .processes_gained = 100);
     EXPECT(LEAK, .leak = ESI_LEAK_MONITORS, .samples = steady, .processes_gained = 10);
     EXPECT(LEAK, .leak = ESI_LEAK_ATOMS, .samples = steady, .processes_gained = 1000);
@@ -103,9 +94,8 @@ static enum esi_growth decide_heap(int64_t large_bytes, struct esi_memory_gain g
 #define EXPECT_HEAP(verdict, large_bytes, ...) \
     assert_int_equal(decide_heap(large_bytes, (struct esi_memory_gain){__VA_ARGS__}), ESI_GROWTH_##verdict)
 
-static void test_small_blocks_of_processes_do_not_explain_the_heap(void **state)
+TEST(test_small_blocks_of_processes_do_not_explain_the_heap)
 {
-    (void)state;
     EXPECT_HEAP(LEAK, 0, .process_bytes = 540000, .chunk_bytes = 550000);
     EXPECT_HEAP(NONE, 0, .process_bytes = 290000, .chunk_bytes = 300000, .is_resident = true);
     EXPECT_HEAP(NONE, 290000, .process_bytes = 290000);
@@ -117,34 +107,16 @@ static void test_small_blocks_of_processes_do_not_explain_the_heap(void **state)
     EXPECT_HEAP(NONE, 0, .chunk_bytes = 200000);
 }
 
-static void test_timeouts_explain_less_than_a_minute_of_growth(void **state)
+TEST(test_timeouts_explain_less_than_a_minute_of_growth)
 {
-    (void)state;
     EXPECT(LEAK, .samples = steady, .ending = 100, .in_use = 100);
     EXPECT(IN_USE, .samples = steady, .ending = 200);
     EXPECT(LEAK, .samples = steady, .ending = 200, .times_ms = minute_ms);
     EXPECT(IN_USE, .samples = steady, .in_use = 200, .times_ms = minute_ms);
 }
 
-static void test_only_work_at_each_rise_accompanies_it(void **state)
+TEST(test_only_work_at_each_rise_accompanies_it)
 {
-    (void)state;
     assert_true(esi_trend_accompanies(SERIES(1, 2, 2, 4, 5, 6, 7, 8, 9, 9), steady));
     assert_false(esi_trend_accompanies(SERIES(1, 2, 2, 2, 2, 3, 3, 3, 3, 4), steady));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_steady_growth_of_each_figure_is_a_leak),
-        cmocka_unit_test(test_a_leak_shows_in_steps_and_through_noise),
-        cmocka_unit_test(test_a_level_a_step_bursts_and_an_ended_growth_are_nothing),
-        cmocka_unit_test(test_batches_are_no_leak_unless_the_samples_miss_each_fall),
-        cmocka_unit_test(test_weak_evidence_is_only_suspect),
-        cmocka_unit_test(test_what_grows_with_another_figure_is_nothing),
-        cmocka_unit_test(test_small_blocks_of_processes_do_not_explain_the_heap),
-        cmocka_unit_test(test_timeouts_explain_less_than_a_minute_of_growth),
-        cmocka_unit_test(test_only_work_at_each_rise_accompanies_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,19 +1,16 @@
 /* waiting.c - the rules about waiting of `engset doctor`, on given samples. */
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdlib.h>
 #include "observe/doctor/waiting/decide.h"
 #include "observe/doctor/waiting/graph.h"
 
-#include <cmocka.h>
+#include "case.h"
 
 #define VERDICT(...)  esi_decide_queue(&(struct esi_queue_facts){__VA_ARGS__})
 #define SEVERITY(...) VERDICT(__VA_ARGS__).severity
 #define STEADY(n)     .waiters = (n), .waiters_before = (n)
 
-static void test_a_bottleneck_is_slow_and_stays(void **state)
+TEST(test_a_bottleneck_is_slow_and_stays)
 {
-    (void)state;
     assert_int_equal(SEVERITY(STEADY(80), .departed = 40, .longest_ms = 4000), ESI_TROUBLED);
     assert_int_equal(SEVERITY(STEADY(8000), .departed = 8000, .longest_ms = 400), ESI_HEALTHY);
     assert_int_equal(SEVERITY(STEADY(4), .departed = 4, .longest_ms = 900), ESI_HEALTHY);
@@ -23,9 +20,8 @@ static void test_a_bottleneck_is_slow_and_stays(void **state)
                      ESI_SUSPECT);
 }
 
-static void test_a_long_job_and_a_long_poll_are_no_missing_reply(void **state)
+TEST(test_a_long_job_and_a_long_poll_are_no_missing_reply)
 {
-    (void)state;
     assert_int_equal(SEVERITY(STEADY(3), .longest_ms = 2000), ESI_TROUBLED);
     assert_int_equal(SEVERITY(STEADY(1), .longest_ms = 9000), ESI_SUSPECT);
     assert_int_equal(SEVERITY(STEADY(1), .longest_ms = 9000, .end_asleep_ms = 9000), ESI_TROUBLED);
@@ -42,9 +38,8 @@ static void test_a_long_job_and_a_long_poll_are_no_missing_reply(void **state)
     assert_int_equal(esi_decide_queue(&polls).severity, ESI_HEALTHY);
 }
 
-static void test_a_busy_pool_is_not_used_up(void **state)
+TEST(test_a_busy_pool_is_not_used_up)
 {
-    (void)state;
     assert_int_equal(SEVERITY(STEADY(50), .is_pool = true, .longest_ms = 100), ESI_HEALTHY);
     assert_int_equal(SEVERITY(STEADY(50), .is_pool = true, .longest_ms = 900), ESI_TROUBLED);
     assert_int_equal(SEVERITY(.is_pool = true, .pool_failures = 9), ESI_SUSPECT);
@@ -54,9 +49,8 @@ static void test_a_busy_pool_is_not_used_up(void **state)
     assert_int_equal(esi_decide_threads(0, 1, 10, 5000), ESI_TROUBLED);
 }
 
-static void test_a_backlog_neither_drains_nor_comes_in_bursts(void **state)
+TEST(test_a_backlog_neither_drains_nor_comes_in_bursts)
 {
-    (void)state;
     struct esi_suspect suspect = {.has_read = true,
                                   .messages.samples = {900, 910, 900, 890, 900, 910, 900, 890, 900}};
     assert_true(esi_backlog_stands(&suspect));
@@ -69,9 +63,8 @@ static void test_a_backlog_neither_drains_nor_comes_in_bursts(void **state)
 }
 
 /* The healthy programs of fixtures/waits.c: at their own pace, and on a machine that delays them. */
-static void test_a_healthy_program_is_named_only_while_it_is_held_up(void **state)
+TEST(test_a_healthy_program_is_named_only_while_it_is_held_up)
 {
-    (void)state;
     assert_int_equal(SEVERITY(STEADY(5), .departed = 5, .longest_ms = 40), ESI_HEALTHY);
     assert_int_equal(SEVERITY(STEADY(5), .departed = 5, .longest_ms = 1000), ESI_TROUBLED);
     assert_int_equal(SEVERITY(STEADY(4), .is_pool = true, .longest_ms = 40), ESI_HEALTHY);
@@ -87,9 +80,8 @@ static void test_a_healthy_program_is_named_only_while_it_is_held_up(void **stat
     assert_int_equal(esi_decide_errors(0, 0, 2000), ESI_HEALTHY);
 }
 
-static void test_less_evidence_makes_a_note(void **state)
+TEST(test_less_evidence_makes_a_note)
 {
-    (void)state;
     assert_int_equal(SEVERITY(.is_start = true, .longest_ms = 5000), ESI_TROUBLED);
     assert_int_equal(SEVERITY(.is_start = true, .longest_ms = 4999), ESI_SUSPECT);
     assert_int_equal(esi_decide_accept_queue(3, 6, 100), ESI_TROUBLED);
@@ -113,9 +105,8 @@ static void edge_add(struct esi_wait_edges *graph, uint64_t from, uint64_t to, i
     assert_true(esi_edges_add(graph, (struct esi_wait_edge){.from = from, .to = to, .age_ms = age_ms}));
 }
 
-static void test_a_chain_of_any_length_ends_before_a_brief_call(void **state)
+TEST(test_a_chain_of_any_length_ends_before_a_brief_call)
 {
-    (void)state;
     enum { FIRST = 10, LAST = 100000 };
     struct esi_wait_edges graph = {0}, before = {0};
     edge_add(&graph, 1, 2, 1000);
@@ -133,18 +124,4 @@ static void test_a_chain_of_any_length_ends_before_a_brief_call(void **state)
     assert_int_equal(esi_edges_find(&graph, 5)->age_ms, 2300);
     free(graph.edges);
     free(before.edges);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_bottleneck_is_slow_and_stays),
-        cmocka_unit_test(test_a_long_job_and_a_long_poll_are_no_missing_reply),
-        cmocka_unit_test(test_a_busy_pool_is_not_used_up),
-        cmocka_unit_test(test_a_backlog_neither_drains_nor_comes_in_bursts),
-        cmocka_unit_test(test_a_healthy_program_is_named_only_while_it_is_held_up),
-        cmocka_unit_test(test_less_evidence_makes_a_note),
-        cmocka_unit_test(test_a_chain_of_any_length_ends_before_a_brief_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@ import json
 import subprocess
 
 from support import PATIENCE_S, QueryError
+from os_process import Child
 
 
 class Lost(QueryError):
@@ -15,7 +16,7 @@ class Watcher(contextlib.AbstractContextManager):
 
     def __init__(self, command, node, env=None, **options):
         options = {'node': str(node), 'timeout_ms': 1000 * PATIENCE_S, **options}
-        self.process = subprocess.Popen([*command, json.dumps(options)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=env)
+        self.process = Child(*command, json.dumps(options), stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env)
         try:
             self.receive()
         except QueryError:
@@ -42,9 +43,5 @@ class Watcher(contextlib.AbstractContextManager):
 
 def tell(node, command):
     """Runs a command of fixtures/host.c, and returns what it prints."""
-    print(command, file=node.process.stdin, flush=True)
-    printed = ''
-    while (line := node.process.stdout.readline()) != 'ready\n':
-        assert line, f'the program has ended with {node.process.wait()}: {node.log()}'
-        printed += line
-    return printed
+    print(command, file=node.stdin, flush=True)
+    return node.await_line()

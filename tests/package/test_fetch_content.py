@@ -5,9 +5,12 @@ The repository is a new one with the files of the source tree as they are now.
 import os
 import pathlib
 import shutil
-import subprocess
 import sys
 import tempfile
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import runner
 
 ROOT = pathlib.Path(sys.argv[1])
 PROJECT = """
@@ -37,11 +40,7 @@ install(TARGETS shared)
 
 def must(*command: object, **variables: str) -> str:
     env = {k: v for k, v in os.environ.items() if k not in ('CFLAGS', 'LDFLAGS', 'DESTDIR', 'MAKEFLAGS') and not k.startswith('GIT_')}
-    words = [str(word) for word in command]
-    done = subprocess.run(words, env={**env, **variables}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
-    if done.returncode:
-        sys.exit(f'{" ".join(words)}\n{done.stdout}')
-    return done.stdout
+    return os_process.output(*command, env={**env, **variables}, timeout=None)
 
 
 def make_repository(folder: pathlib.Path) -> None:
@@ -53,7 +52,7 @@ def make_repository(folder: pathlib.Path) -> None:
 
 def main(temp: pathlib.Path) -> None:
     make_repository(temp / 'engset')
-    has_tls = subprocess.run(['pkg-config', '--exists', 'openssl >= 3.0'], check=False).returncode == 0
+    has_tls = os_process.run('pkg-config', '--exists', 'openssl >= 3.0', status=None).returncode == 0
     (temp / 'CMakeLists.txt').write_text(PROJECT.format(url=(temp / 'engset').as_uri(), root=ROOT))
     build = temp / 'build'
     must('cmake', '-G', 'Ninja', '-S', temp, '-B', build, '-DCMAKE_BUILD_TYPE=Debug', '-DCMAKE_C_FLAGS=-g0 -DFROM_THE_PROJECT')
@@ -86,9 +85,6 @@ def main(temp: pathlib.Path) -> None:
 
 
 if __name__ == '__main__':
-    for needed in ('cmake', 'git', 'meson', 'ninja', 'pkg-config'):
-        if not shutil.which(needed):
-            print(f'{needed} is not installed')
-            sys.exit(77)
+    runner.need('cmake', 'git', 'meson', 'ninja', 'pkg-config')
     with tempfile.TemporaryDirectory() as name:
         main(pathlib.Path(name))

@@ -1,9 +1,6 @@
 /* os.c - proves src/platform/os.c: the functions of os.h that are more than one system call. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include <errno.h>
 #include <dlfcn.h>
@@ -24,18 +21,16 @@ static void expect_refused(void)
     fclose(full);
 }
 
-static void test_names_that_cannot_be_written_are_an_error(void **state)
+TEST(test_names_that_cannot_be_written_are_an_error)
 {
-    (void)state;
     expect_refused();
     esi_platform_sim_start(1);
     expect_refused();
     esi_platform_sim_stop();
 }
 
-static void test_an_address_is_found_again_by_its_module_and_its_offset(void **state)
+TEST(test_an_address_is_found_again_by_its_module_and_its_offset)
 {
-    (void)state;
     static char module[ESI_MODULE_NAME_MOST];
     uint64_t offset;
     const void *addresses[] = {module, dlsym(RTLD_DEFAULT, "_cmocka_run_group_tests")};
@@ -48,9 +43,8 @@ static void test_an_address_is_found_again_by_its_module_and_its_offset(void **s
     assert_null(esi_module_address_find("libnone.so", 1));
 }
 
-static void test_each_closed_standard_descriptor_leads_to_dev_null_and_errno_stays(void **state)
+TEST(test_each_closed_standard_descriptor_leads_to_dev_null_and_errno_stays)
 {
-    (void)state;
     for (int fd = 0; fd <= 2; fd++) {
         int saved = fcntl(fd, F_DUPFD_CLOEXEC, 3);
         close(fd);
@@ -64,14 +58,4 @@ static void test_each_closed_standard_descriptor_leads_to_dev_null_and_errno_sta
         assert_int_equal(error, EPIPE);
         assert_true(flags >= 0 && (flags & O_ACCMODE) == O_RDWR);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_names_that_cannot_be_written_are_an_error),
-        cmocka_unit_test(test_an_address_is_found_again_by_its_module_and_its_offset),
-        cmocka_unit_test(test_each_closed_standard_descriptor_leads_to_dev_null_and_errno_stays),
-    };
-    return cmocka_run_group_tests_name("platform/os", tests, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "case.h"
 #include "platform/quota.h"
+#include "remove_all.h"
 
 static char mount[32], groups[64];
 
@@ -20,9 +21,7 @@ static int make_mount(void **state)
 static int remove_mount(void **state)
 {
     (void)state;
-    char command[64];
-    snprintf(command, sizeof command, "rm -r %s", mount);
-    return system(command);
+    return remove_all(mount);
 }
 
 /* Writes a file below the mount, and makes its folders. */
@@ -46,9 +45,10 @@ static int cores(void)
     return esi_quota_cores(&(struct esi_quota_source){groups, mount});
 }
 
-static void test_version_2_gives_its_quota_rounded_up(void **state)
+FIXTURE(make_mount, remove_mount)
+
+TEST(test_version_2_gives_its_quota_rounded_up)
 {
-    (void)state;
     write_file("self", "0::/\n");
     assert_int_equal(cores(), 0);
     write_file("cpu.max", "max 100000\n");
@@ -61,18 +61,16 @@ static void test_version_2_gives_its_quota_rounded_up(void **state)
     assert_int_equal(cores(), 4);
 }
 
-static void test_a_group_above_limits_too(void **state)
+TEST(test_a_group_above_limits_too)
 {
-    (void)state;
     write_file("self", "0::/machine/service\n");
     write_file("machine/service/cpu.max", "800000 100000\n");
     write_file("machine/cpu.max", "200000 100000\n");
     assert_int_equal(cores(), 2);
 }
 
-static void test_version_1_gives_its_quota_also_beside_version_2(void **state)
+TEST(test_version_1_gives_its_quota_also_beside_version_2)
 {
-    (void)state;
     write_file("self", "4:memory:/a\n3:cpu,cpuacct:/a\n2:cpuset:/a\n0::/\n");
     write_file("cpu/a/cpu.cfs_quota_us", "-1\n");
     write_file("cpu/a/cpu.cfs_period_us", "100000\n");
@@ -82,18 +80,16 @@ static void test_version_1_gives_its_quota_also_beside_version_2(void **state)
 }
 
 /* A container sees the host's path, while the mount shows its own group. */
-static void test_a_path_that_is_not_visible_leaves_the_mount(void **state)
+TEST(test_a_path_that_is_not_visible_leaves_the_mount)
 {
-    (void)state;
     write_file("self", "3:cpu:/docker/1234\n");
     write_file("cpu/cpu.cfs_quota_us", "100000\n");
     write_file("cpu/cpu.cfs_period_us", "100000\n");
     assert_int_equal(cores(), 1);
 }
 
-static void test_odd_files_mean_no_quota(void **state)
+TEST(test_odd_files_mean_no_quota)
 {
-    (void)state;
     const char *odd[] = {"", "\n", "0 0\n", "100000\n", "x y\n", "-5 100000\n", "100000 -1\n"};
     write_file("self", "0::/\nnonsense\n\n:\n::\n");
     for (size_t i = 0; i < sizeof odd / sizeof *odd; i++) {
@@ -103,9 +99,8 @@ static void test_odd_files_mean_no_quota(void **state)
     assert_int_equal(esi_quota_cores(&(struct esi_quota_source){"/nowhere", mount}), 0);
 }
 
-static void test_the_least_part_of_a_core_counts_as_a_core(void **state)
+TEST(test_the_least_part_of_a_core_counts_as_a_core)
 {
-    (void)state;
     static const struct {
         const char *text;
         int cores;
@@ -118,9 +113,8 @@ static void test_the_least_part_of_a_core_counts_as_a_core(void **state)
     }
 }
 
-static void test_the_smallest_quota_counts_wherever_it_stands(void **state)
+TEST(test_the_smallest_quota_counts_wherever_it_stands)
 {
-    (void)state;
     write_file("a/b/cpu.max", "200000 100000\n");
     write_file("a/cpu.max", "max 100000\n");
     write_file("cpu.max", "500000 100000\n");
@@ -136,28 +130,11 @@ static void test_the_smallest_quota_counts_wherever_it_stands(void **state)
     assert_int_equal(cores(), 5);
 }
 
-static void test_no_folder_above_the_mount_is_read(void **state)
+TEST(test_no_folder_above_the_mount_is_read)
 {
-    (void)state;
     char inner[64];
     snprintf(inner, sizeof inner, "%s/inner", mount);
     write_file("self", "0::/a\n");
     write_file("cpu.max", "100000 100000\n");
     assert_int_equal(esi_quota_cores(&(struct esi_quota_source){groups, inner}), 0);
-}
-
-int main(void)
-{
-#define QUOTA_TEST(test) cmocka_unit_test_setup_teardown(test, make_mount, remove_mount)
-    const struct CMUnitTest tests[] = {
-        QUOTA_TEST(test_version_2_gives_its_quota_rounded_up),
-        QUOTA_TEST(test_a_group_above_limits_too),
-        QUOTA_TEST(test_version_1_gives_its_quota_also_beside_version_2),
-        QUOTA_TEST(test_a_path_that_is_not_visible_leaves_the_mount),
-        QUOTA_TEST(test_odd_files_mean_no_quota),
-        QUOTA_TEST(test_the_least_part_of_a_core_counts_as_a_core),
-        QUOTA_TEST(test_the_smallest_quota_counts_wherever_it_stands),
-        QUOTA_TEST(test_no_folder_above_the_mount_is_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,9 +68,10 @@ static mode_t mode_of(const char *path)
 
 /* ---------------------------------------------------------------- open files */
 
-static void test_a_descriptor_does_only_what_it_was_opened_for(void **state)
+FIXTURE(machine_start, machine_stop)
+
+TEST(test_a_descriptor_does_only_what_it_was_opened_for)
 {
-    (void)state;
     assert_fails(esi_os_write(esi_os_open("real", O_RDONLY, 0), "a", 1), EBADF);
     assert_fails(esi_os_read(esi_os_open("real", O_WRONLY, 0), text, 1), EBADF);
     assert_fails(esi_os_read(esi_os_open("real", O_PATH, 0), text, 1), EBADF);
@@ -80,9 +81,8 @@ static void test_a_descriptor_does_only_what_it_was_opened_for(void **state)
         O_WRONLY | O_APPEND);
 }
 
-static void test_a_directory_is_not_opened_as_a_file_nor_a_file_as_a_directory(void **state)
+TEST(test_a_directory_is_not_opened_as_a_file_nor_a_file_as_a_directory)
 {
-    (void)state;
     assert_fails(esi_os_open(".", O_WRONLY, 0), EISDIR);
     assert_fails(esi_os_open(".", O_RDWR, 0), EISDIR);
     assert_fails(esi_os_open(".", O_RDONLY | O_CREAT, 0600), EISDIR);
@@ -97,9 +97,8 @@ static void test_a_directory_is_not_opened_as_a_file_nor_a_file_as_a_directory(v
     assert_fails(esi_os_unlink("none"), ENOENT);
 }
 
-static void test_a_call_with_an_offset_leaves_the_position(void **state)
+TEST(test_a_call_with_an_offset_leaves_the_position)
 {
-    (void)state;
     int fd = made("new", "0123");
     struct iovec pieces[] = {{"ab", 2}, {"c", 1}}, two = {text, 2};
     assert_int_equal(esi_os_pwritev2(fd, pieces, 2, 0, 0), 3);
@@ -111,9 +110,8 @@ static void test_a_call_with_an_offset_leaves_the_position(void **state)
     assert_string_equal(content_of("new"), "abc3abcab");
 }
 
-static void test_a_pipe_has_no_offset_and_cannot_be_synced(void **state)
+TEST(test_a_pipe_has_no_offset_and_cannot_be_synced)
 {
-    (void)state;
     int ends[2];
     struct iovec one = {text, 1};
     assert_works(esi_os_pipe2(ends, 0));
@@ -124,9 +122,8 @@ static void test_a_pipe_has_no_offset_and_cannot_be_synced(void **state)
     assert_fails(esi_os_fsync(ends[1]), EINVAL);
 }
 
-static void test_each_append_goes_to_the_end_that_the_file_has_then(void **state)
+TEST(test_each_append_goes_to_the_end_that_the_file_has_then)
 {
-    (void)state;
     int fd = made("new", "a"), appends = esi_os_open("new", O_WRONLY | O_APPEND, 0);
     assert_int_equal(esi_os_write(appends, "b", 1), 1);
     assert_int_equal(esi_os_write(fd, "cd", 2), 2);
@@ -134,9 +131,8 @@ static void test_each_append_goes_to_the_end_that_the_file_has_then(void **state
     assert_string_equal(content_of("new"), "acde");
 }
 
-static void test_a_truncated_file_has_nothing_of_its_old_bytes(void **state)
+TEST(test_a_truncated_file_has_nothing_of_its_old_bytes)
 {
-    (void)state;
     int old = made("new", "abc");
     assert_works(esi_os_close(made("new", "")));
     assert_string_equal(content_of("new"), "");
@@ -148,9 +144,8 @@ static void test_a_truncated_file_has_nothing_of_its_old_bytes(void **state)
     assert_string_equal(content_of("real"), "");
 }
 
-static void test_a_write_in_pieces_ends_with_the_piece_that_fails(void **state)
+TEST(test_a_write_in_pieces_ends_with_the_piece_that_fails)
 {
-    (void)state;
     struct iovec pieces[] = {{"ab", 2}, {"cd", 2}, {"ef", 2}};
     int fd = made("new", "");
     inject(ESI_INJECTION_DISK, 2);
@@ -160,9 +155,8 @@ static void test_a_write_in_pieces_ends_with_the_piece_that_fails(void **state)
     assert_string_equal(content_of("new"), "ababc");
 }
 
-static void test_each_call_that_uses_the_disk_can_fail_and_then_changes_nothing(void **state)
+TEST(test_each_call_that_uses_the_disk_can_fail_and_then_changes_nothing)
 {
-    (void)state;
     int fd = made("new", "a");
     for (int call = 0; call < 6; call++) {
         inject(ESI_INJECTION_DISK, 1);
@@ -180,9 +174,8 @@ static void test_each_call_that_uses_the_disk_can_fail_and_then_changes_nothing(
 
 /* ---------------------------------------------------------------- status */
 
-static void test_new_files_have_their_mode_less_the_umask_and_old_ones_keep_theirs(void **state)
+TEST(test_new_files_have_their_mode_less_the_umask_and_old_ones_keep_theirs)
 {
-    (void)state;
     int fd = made("new", "");
     assert_int_equal(mode_of("new"), S_IFREG | 0644);
     assert_works(esi_os_mkdir("folder", 0773));
@@ -194,9 +187,8 @@ static void test_new_files_have_their_mode_less_the_umask_and_old_ones_keep_thei
     assert_int_equal(umask(022), 022);
 }
 
-static void test_a_new_mode_of_a_real_file_outlasts_its_descriptor(void **state)
+TEST(test_a_new_mode_of_a_real_file_outlasts_its_descriptor)
 {
-    (void)state;
     int fd = esi_os_open("real", O_RDONLY, 0);
     assert_works(esi_os_fstat(fd, &status));
     assert_true(status.st_mode == (S_IFREG | 0640) && status.st_size == 4 && status.st_mtim.tv_sec == 2000);
@@ -215,9 +207,8 @@ static void assert_modified_now(const char *path)
     esi_sim_clock_advance_to(esi_clock_now_ns() + ESI_NS_PER_S + 5);
 }
 
-static void test_making_writing_and_truncating_set_the_time_of_a_file(void **state)
+TEST(test_making_writing_and_truncating_set_the_time_of_a_file)
 {
-    (void)state;
     int fd = made("new", "");
     assert_modified_now("new");
     assert_int_equal(esi_os_write(fd, "a", 1), 1);
@@ -226,9 +217,8 @@ static void test_making_writing_and_truncating_set_the_time_of_a_file(void **sta
     assert_modified_now("new");
 }
 
-static void test_each_file_has_an_inode_that_a_rename_keeps(void **state)
+TEST(test_each_file_has_an_inode_that_a_rename_keeps)
 {
-    (void)state;
     struct stat other;
     assert_works(esi_os_fstat(made("a", "abc"), &status));
     assert_true(status.st_size == 3 && status.st_nlink == 1 && status.st_uid == geteuid());
@@ -243,9 +233,8 @@ static void test_each_file_has_an_inode_that_a_rename_keeps(void **state)
     assert_true(S_ISSOCK(status.st_mode));
 }
 
-static void test_only_lstat_shows_a_link_and_a_device_is_the_real_one(void **state)
+TEST(test_only_lstat_shows_a_link_and_a_device_is_the_real_one)
 {
-    (void)state;
     assert_true(S_ISREG(mode_of("link")));
     assert_works(esi_os_lstat("link", &status));
     assert_true(S_ISLNK(status.st_mode));
@@ -256,9 +245,8 @@ static void test_only_lstat_shows_a_link_and_a_device_is_the_real_one(void **sta
     assert_works(esi_os_close(zero));
 }
 
-static void test_a_path_is_made_whole_or_refused(void **state)
+TEST(test_a_path_is_made_whole_or_refused)
 {
-    (void)state;
     static char whole[PATH_MAX], too_long[PATH_MAX + 1];
     assert_string_equal(esi_os_realpath("/../dev/..//.", whole), "/");
     made(".a", "");
@@ -285,9 +273,8 @@ static void make_directories(void)
     made("ab/3", "three");
 }
 
-static void test_a_directory_replaces_only_an_empty_directory(void **state)
+TEST(test_a_directory_replaces_only_an_empty_directory)
 {
-    (void)state;
     make_directories();
     assert_fails(esi_os_rename("a", "ab"), ENOTEMPTY);
     assert_fails(esi_os_rename("a", "real"), ENOTDIR);
@@ -297,9 +284,8 @@ static void test_a_directory_replaces_only_an_empty_directory(void **state)
     assert_string_equal(names_in("ab"), "3 ");
 }
 
-static void test_a_rename_needs_its_source_and_the_parent_of_its_target(void **state)
+TEST(test_a_rename_needs_its_source_and_the_parent_of_its_target)
 {
-    (void)state;
     make_directories();
     assert_fails(esi_os_rename("none", "b"), ENOENT);
     assert_fails(esi_os_rename("a/1", "none/1"), ENOENT);
@@ -309,9 +295,8 @@ static void test_a_rename_needs_its_source_and_the_parent_of_its_target(void **s
     assert_string_equal(content_of("a/1"), "one");
 }
 
-static void test_a_directory_cannot_move_into_itself(void **state)
+TEST(test_a_directory_cannot_move_into_itself)
 {
-    (void)state;
     make_directories();
     assert_fails(esi_os_rename("a", "a/below"), EINVAL);
     assert_string_equal(names_in("a"), "1 2 ");
@@ -319,9 +304,8 @@ static void test_a_directory_cannot_move_into_itself(void **state)
     assert_string_equal(content_of("ab/below/2"), "two");
 }
 
-static void test_a_descriptor_stays_with_its_file_through_a_rename(void **state)
+TEST(test_a_descriptor_stays_with_its_file_through_a_rename)
 {
-    (void)state;
     int moved = made("a", "a"), replaced = made("b", "b");
     assert_works(esi_os_rename("a", "b"));
     assert_int_equal(esi_os_write(moved, "1", 1), 1);
@@ -330,9 +314,8 @@ static void test_a_descriptor_stays_with_its_file_through_a_rename(void **state)
     assert_string_equal(content_of("b"), "a1");
 }
 
-static void test_a_directory_is_removed_when_it_is_empty(void **state)
+TEST(test_a_directory_is_removed_when_it_is_empty)
 {
-    (void)state;
     make_directories();
     assert_fails(esi_os_remove("ab"), ENOTEMPTY);
     assert_works(esi_os_unlink("ab/3"));
@@ -341,9 +324,8 @@ static void test_a_directory_is_removed_when_it_is_empty(void **state)
     assert_string_equal(names_in("a"), "1 2 ");
 }
 
-static void test_the_next_machine_has_none_of_the_files(void **state)
+TEST(test_the_next_machine_has_none_of_the_files)
 {
-    (void)state;
     made("new", "a");
     made("real", "b");
     machine_stop(state);
@@ -354,9 +336,8 @@ static void test_the_next_machine_has_none_of_the_files(void **state)
 
 /* ---------------------------------------------------------------- a power cut */
 
-static void test_a_power_cut_ends_a_file_before_its_first_byte_that_was_not_synced(void **state)
+TEST(test_a_power_cut_ends_a_file_before_its_first_byte_that_was_not_synced)
 {
-    (void)state;
     int fds[] = {made("longer", "abc"), made("changed", "abc"), made("truncated", "abc")};
     for (int i = 0; i < 3; i++)
         assert_works(esi_os_fsync(fds[i]));
@@ -373,9 +354,8 @@ static void test_a_power_cut_ends_a_file_before_its_first_byte_that_was_not_sync
     assert_string_equal(content_of("real"), "real");
 }
 
-static void test_a_power_cut_may_lose_the_names_of_a_directory_that_was_not_synced(void **state)
+TEST(test_a_power_cut_may_lose_the_names_of_a_directory_that_was_not_synced)
 {
-    (void)state;
     make_directories();
     made("kept", "");
     made("moved", "");
@@ -390,53 +370,5 @@ static void test_a_power_cut_may_lose_the_names_of_a_directory_that_was_not_sync
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_a_descriptor_does_only_what_it_was_opened_for, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_directory_is_not_opened_as_a_file_nor_a_file_as_a_directory,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_call_with_an_offset_leaves_the_position, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_pipe_has_no_offset_and_cannot_be_synced, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_each_append_goes_to_the_end_that_the_file_has_then,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_truncated_file_has_nothing_of_its_old_bytes, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_write_in_pieces_ends_with_the_piece_that_fails, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_each_call_that_uses_the_disk_can_fail_and_then_changes_nothing,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(
-            test_new_files_have_their_mode_less_the_umask_and_old_ones_keep_theirs, machine_start,
-            machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_new_mode_of_a_real_file_outlasts_its_descriptor, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_making_writing_and_truncating_set_the_time_of_a_file,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_each_file_has_an_inode_that_a_rename_keeps, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_only_lstat_shows_a_link_and_a_device_is_the_real_one,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_path_is_made_whole_or_refused, machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_directory_replaces_only_an_empty_directory, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_rename_needs_its_source_and_the_parent_of_its_target,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_directory_cannot_move_into_itself, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_descriptor_stays_with_its_file_through_a_rename, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_directory_is_removed_when_it_is_empty, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_the_next_machine_has_none_of_the_files, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(
-            test_a_power_cut_ends_a_file_before_its_first_byte_that_was_not_synced, machine_start,
-            machine_stop),
-        cmocka_unit_test_setup_teardown(
-            test_a_power_cut_may_lose_the_names_of_a_directory_that_was_not_synced, machine_start,
-            machine_stop),
-    };
-    return cmocka_run_group_tests_name("platform/sim_files", tests, make_folder, remove_folder);
+    return run_all_tests(make_folder, remove_folder);
 }

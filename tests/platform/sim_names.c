@@ -20,9 +20,10 @@ static int accepted(int listener)
 
 /* ---------------------------------------------------------------- binding */
 
-static void test_tcp_and_udp_have_ports_of_their_own(void **state)
+FIXTURE(machine_start, machine_stop)
+
+TEST(test_tcp_and_udp_have_ports_of_their_own)
 {
-    (void)state;
     listening("127.0.0.1", 5060, 1);
     int udp = bound("127.0.0.1", 5060, SOCK_DGRAM);
     assert_int_equal(option_of(udp, SO_TYPE), SOCK_DGRAM);
@@ -31,9 +32,8 @@ static void test_tcp_and_udp_have_ports_of_their_own(void **state)
     assert_int_equal(connect_at(tcp(), "127.0.0.1", 53), ECONNREFUSED);
 }
 
-static void test_two_addresses_conflict_if_they_overlap_in_either_order(void **state)
+TEST(test_two_addresses_conflict_if_they_overlap_in_either_order)
 {
-    (void)state;
     static const struct {
         const char *ips[2];
         bool is_only_6, conflicts;
@@ -61,9 +61,8 @@ static void test_two_addresses_conflict_if_they_overlap_in_either_order(void **s
     }
 }
 
-static void test_each_port_is_its_own(void **state)
+TEST(test_each_port_is_its_own)
 {
-    (void)state;
     int low = listening("127.0.0.1", 80, 9);
     for (uint16_t more = 256; more <= 4096; more *= 2) {
         assert_int_equal(connect_at(tcp(), "127.0.0.1", 80 + more), ECONNREFUSED);
@@ -72,9 +71,8 @@ static void test_each_port_is_its_own(void **state)
     assert_fails(accepted(low), EAGAIN);
 }
 
-static void test_an_address_is_reused_if_both_ask_for_it_and_none_listens(void **state)
+TEST(test_an_address_is_reused_if_both_ask_for_it_and_none_listens)
 {
-    (void)state;
     int a = tcp(), b = tcp(), c = tcp();
     bound("127.0.0.1", 81, SOCK_STREAM);
     set_on(a, SOL_SOCKET, SO_REUSEADDR);
@@ -89,9 +87,8 @@ static void test_an_address_is_reused_if_both_ask_for_it_and_none_listens(void *
     assert_fails(bind_at(c, "127.0.0.1", 80), EADDRINUSE);
 }
 
-static void test_listeners_that_share_a_port_share_its_connections(void **state)
+TEST(test_listeners_that_share_a_port_share_its_connections)
 {
-    (void)state;
     int fds[2] = {tcp(), tcp()}, late = tcp();
     for (int i = 0; i < 2; i++) {
         set_on(fds[i], SOL_SOCKET, SO_REUSEPORT);
@@ -107,9 +104,8 @@ static void test_listeners_that_share_a_port_share_its_connections(void **state)
     assert_true(accepted(fds[0]) >= 0 && accepted(fds[1]) >= 0);
 }
 
-static void test_a_specific_address_goes_before_the_any_address(void **state)
+TEST(test_a_specific_address_goes_before_the_any_address)
 {
-    (void)state;
     static const char *const ips[] = {"0.0.0.0", "127.0.0.1"};
     for (uint16_t first = 0; first < 2; first++) {
         int fds[2];
@@ -128,9 +124,8 @@ static void test_a_specific_address_goes_before_the_any_address(void **state)
     }
 }
 
-static void test_a_listener_gets_only_what_is_for_its_address(void **state)
+TEST(test_a_listener_gets_only_what_is_for_its_address)
 {
-    (void)state;
     int only_6 = socket_for("::", SOCK_STREAM);
     set_on(only_6, IPPROTO_IPV6, IPV6_V6ONLY);
     assert_works(bind_at(only_6, "::", 1));
@@ -146,9 +141,8 @@ static void test_a_listener_gets_only_what_is_for_its_address(void **state)
     }
 }
 
-static void test_port_0_gives_a_port_that_no_other_socket_has(void **state)
+TEST(test_port_0_gives_a_port_that_no_other_socket_has)
 {
-    (void)state;
     uint16_t first = port_of(bound("127.0.0.1", 0, SOCK_STREAM));
     assert_in_range(first, 32768, 60999);
     int fds[2] = {tcp(), tcp()};
@@ -159,9 +153,8 @@ static void test_port_0_gives_a_port_that_no_other_socket_has(void **state)
     assert_not_in_range(port_of(fds[1]), first, first + 1);
 }
 
-static void test_calls_that_do_not_fit_the_socket_are_refused(void **state)
+TEST(test_calls_that_do_not_fit_the_socket_are_refused)
 {
-    (void)state;
     struct address a = address_of("127.0.0.1", 80);
     int fd = tcp(), udp = bound("127.0.0.1", 1, SOCK_DGRAM), ends[2];
     assert_fails(esi_os_socket(AF_INET, SOCK_RAW, 0), EAFNOSUPPORT);
@@ -189,9 +182,8 @@ static void test_calls_that_do_not_fit_the_socket_are_refused(void **state)
 
 /* ---------------------------------------------------------------- connecting */
 
-static void test_both_ends_of_a_connection_know_both_addresses(void **state)
+TEST(test_both_ends_of_a_connection_know_both_addresses)
 {
-    (void)state;
     static const char *const rows[][3] = {{"0.0.0.0", "127.0.0.7", "127.0.0.1"}, {"::", "::1", "::1"}};
     for (uint16_t i = 0; i < 2; i++) {
         int listener = listening(rows[i][0], 80 + i, 1), client = socket_for(rows[i][1], SOCK_STREAM);
@@ -208,9 +200,8 @@ static void test_both_ends_of_a_connection_know_both_addresses(void **state)
     }
 }
 
-static void test_a_client_keeps_its_port_and_the_any_address_leads_to_loopback(void **state)
+TEST(test_a_client_keeps_its_port_and_the_any_address_leads_to_loopback)
 {
-    (void)state;
     struct address a = {.length = sizeof a.in6};
     int client = bound("127.0.0.1", 99, SOCK_STREAM);
     listening("127.0.0.1", 80, 1);
@@ -220,17 +211,15 @@ static void test_a_client_keeps_its_port_and_the_any_address_leads_to_loopback(v
     assert_address(&a, "127.0.0.1", 80);
 }
 
-static void test_an_address_is_cut_to_its_room_and_its_whole_length_is_told(void **state)
+TEST(test_an_address_is_cut_to_its_room_and_its_whole_length_is_told)
 {
-    (void)state;
     struct address a = {.length = 4};
     assert_works(esi_os_getsockname(bound("127.0.0.1", 80, SOCK_STREAM), &a.any, &a.length));
     assert_address(&a, "0.0.0.0", 80);
 }
 
-static void test_connections_are_accepted_in_their_order_and_one_more_than_the_backlog_waits(void **state)
+TEST(test_connections_are_accepted_in_their_order_and_one_more_than_the_backlog_waits)
 {
-    (void)state;
     int listener = listening("127.0.0.1", 80, 2), clients[3], late = tcp();
     struct address a = address_of("127.0.0.1", 80);
     for (int i = 0; i < 3; i++)
@@ -250,9 +239,8 @@ static void test_connections_are_accepted_in_their_order_and_one_more_than_the_b
     assert_works(connect_at(late, "127.0.0.1", 80));
 }
 
-static void test_a_listener_that_closes_resets_those_that_wait_and_frees_its_port(void **state)
+TEST(test_a_listener_that_closes_resets_those_that_wait_and_frees_its_port)
 {
-    (void)state;
     int listener = listening("127.0.0.1", 80, 1), client = tcp();
     char byte;
     assert_works(connect_at(client, "127.0.0.1", 80));
@@ -281,9 +269,8 @@ static int named(int (*call)(int, const struct sockaddr *, socklen_t), const cha
                : -1;
 }
 
-static void test_the_path_of_a_socket_stays_until_it_is_removed(void **state)
+TEST(test_the_path_of_a_socket_stays_until_it_is_removed)
 {
-    (void)state;
     struct stat status;
     assert_fails(named(esi_os_connect, PATH), ENOENT);
     assert_fails(named(esi_os_bind, PATH "/below"), ENOENT);
@@ -302,9 +289,8 @@ static void test_the_path_of_a_socket_stays_until_it_is_removed(void **state)
     assert_true(named(esi_os_bind, PATH) >= 0);
 }
 
-static void test_an_abstract_name_goes_with_its_socket(void **state)
+TEST(test_an_abstract_name_goes_with_its_socket)
 {
-    (void)state;
     struct sockaddr_un a;
     socklen_t length = sizeof a;
     int listener = named(esi_os_bind, "@name");
@@ -337,9 +323,8 @@ static ssize_t send_to(int fd, const char *ip, uint16_t port, const void *bytes,
     return count;
 }
 
-static void test_a_datagram_has_at_most_65507_bytes_and_needs_a_destination(void **state)
+TEST(test_a_datagram_has_at_most_65507_bytes_and_needs_a_destination)
 {
-    (void)state;
     int fd = bound("127.0.0.1", 9, SOCK_DGRAM);
     assert_int_equal(send_to(fd, "127.0.0.1", 9, much, 65507), 65507);
     assert_int_equal(esi_os_read(fd, much, sizeof much), 65507);
@@ -349,9 +334,8 @@ static void test_a_datagram_has_at_most_65507_bytes_and_needs_a_destination(void
     assert_fails(esi_os_sendto(fd, much, 1, 0, NULL, 0), EDESTADDRREQ);
 }
 
-static void test_a_datagram_tells_an_address_to_which_an_answer_can_go(void **state)
+TEST(test_a_datagram_tells_an_address_to_which_an_answer_can_go)
 {
-    (void)state;
     int fd = bound("127.0.0.1", 9, SOCK_DGRAM);
     int senders[] = {socket_for("127.0.0.1", SOCK_DGRAM), bound("0.0.0.0", 10, SOCK_DGRAM),
                      bound("127.0.0.5", 11, SOCK_DGRAM)};
@@ -364,9 +348,8 @@ static void test_a_datagram_tells_an_address_to_which_an_answer_can_go(void **st
     }
 }
 
-static void test_a_datagram_is_read_once_unless_the_reader_peeks(void **state)
+TEST(test_a_datagram_is_read_once_unless_the_reader_peeks)
 {
-    (void)state;
     int fd = bound("127.0.0.1", 9, SOCK_DGRAM);
     struct pollfd ready = {.fd = fd, .events = POLLIN | POLLOUT};
     assert_int_equal(send_to(fd, "127.0.0.1", 9, "abc", 3), 3);
@@ -378,60 +361,12 @@ static void test_a_datagram_is_read_once_unless_the_reader_peeks(void **state)
     assert_true(esi_os_poll(&ready, 1, 0) == 1 && ready.revents == POLLOUT);
 }
 
-static void test_datagrams_that_find_no_room_are_lost(void **state)
+TEST(test_datagrams_that_find_no_room_are_lost)
 {
-    (void)state;
     int fd = bound("127.0.0.1", 9, SOCK_DGRAM), count = 0;
     for (int i = 0; i < 140; i++)
         assert_int_equal(send_to(fd, "127.0.0.1", 9, much, 65000), 65000);
     while (esi_os_read(fd, much, 1) == 1)
         count++;
     assert_in_range(count, 120, 130); /* 8 MiB */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_tcp_and_udp_have_ports_of_their_own, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_two_addresses_conflict_if_they_overlap_in_either_order,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_each_port_is_its_own, machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_an_address_is_reused_if_both_ask_for_it_and_none_listens,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_listeners_that_share_a_port_share_its_connections, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_specific_address_goes_before_the_any_address, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_listener_gets_only_what_is_for_its_address, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_port_0_gives_a_port_that_no_other_socket_has, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_calls_that_do_not_fit_the_socket_are_refused, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_both_ends_of_a_connection_know_both_addresses, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_client_keeps_its_port_and_the_any_address_leads_to_loopback,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_an_address_is_cut_to_its_room_and_its_whole_length_is_told,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(
-            test_connections_are_accepted_in_their_order_and_one_more_than_the_backlog_waits, machine_start,
-            machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_listener_that_closes_resets_those_that_wait_and_frees_its_port,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_the_path_of_a_socket_stays_until_it_is_removed, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_an_abstract_name_goes_with_its_socket, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_datagram_has_at_most_65507_bytes_and_needs_a_destination,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_datagram_tells_an_address_to_which_an_answer_can_go,
-                                        machine_start, machine_stop),
-        cmocka_unit_test_setup_teardown(test_a_datagram_is_read_once_unless_the_reader_peeks, machine_start,
-                                        machine_stop),
-        cmocka_unit_test_setup_teardown(test_datagrams_that_find_no_room_are_lost, machine_start,
-                                        machine_stop),
-    };
-    return cmocka_run_group_tests_name("platform/sim_names", tests, NULL, NULL);
 }

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include <errno.h>
 #include <netinet/in.h>

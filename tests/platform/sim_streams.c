@@ -56,9 +56,10 @@ static int lowest_free(void)
 
 /* ---------------------------------------------------------------- pipes */
 
-static void test_each_end_of_a_pipe_has_one_direction(void **state)
+FIXTURE(start, stop)
+
+TEST(test_each_end_of_a_pipe_has_one_direction)
 {
-    (void)state;
     assert_works(esi_os_pipe2(ends, O_NONBLOCK | O_CLOEXEC));
     assert_int_equal(esi_os_flags(ends[0]), O_RDONLY | O_NONBLOCK);
     assert_int_equal(esi_os_flags(ends[1]), O_WRONLY | O_NONBLOCK);
@@ -70,9 +71,8 @@ static void test_each_end_of_a_pipe_has_one_direction(void **state)
     assert_int_equal(ready_of(ends[1]), POLLOUT);
 }
 
-static void test_a_pipe_holds_64_kib_and_takes_4096_bytes_whole_or_not_at_all(void **state)
+TEST(test_a_pipe_holds_64_kib_and_takes_4096_bytes_whole_or_not_at_all)
 {
-    (void)state;
     assert_works(esi_os_pipe2(ends, 0));
     assert_int_equal(esi_os_write(ends[1], much, sizeof much), 64 << 10);
     assert_int_equal(esi_os_write(ends[1], much, 0), 0);
@@ -86,9 +86,8 @@ static void test_a_pipe_holds_64_kib_and_takes_4096_bytes_whole_or_not_at_all(vo
     assert_int_equal(esi_os_write(ends[1], much, 4096), 4096);
 }
 
-static void test_a_pipe_ends_with_the_last_number_of_its_writer(void **state)
+TEST(test_a_pipe_ends_with_the_last_number_of_its_writer)
 {
-    (void)state;
     assert_works(esi_os_pipe2(ends, 0));
     int again = esi_os_duplicate(ends[1]);
     assert_works(esi_os_close(ends[1]));
@@ -100,9 +99,8 @@ static void test_a_pipe_ends_with_the_last_number_of_its_writer(void **state)
     assert_int_equal(esi_os_read(ends[0], much, 9), 0);
 }
 
-static void test_a_writer_that_waits_learns_that_the_reader_is_gone(void **state)
+TEST(test_a_writer_that_waits_learns_that_the_reader_is_gone)
 {
-    (void)state;
     assert_works(esi_os_pipe2(ends, 0));
     assert_true(esi_os_write(ends[1], much, sizeof much) > 0);
     assert_int_equal(esi_poller_add(poller, ends[1], ESI_POLL_OUT, NULL), ES_OK);
@@ -113,9 +111,8 @@ static void test_a_writer_that_waits_learns_that_the_reader_is_gone(void **state
     assert_fails(esi_os_write(ends[1], "a", 1), EPIPE);
 }
 
-static void test_pieces_are_written_in_their_order_as_far_as_there_is_room(void **state)
+TEST(test_pieces_are_written_in_their_order_as_far_as_there_is_room)
 {
-    (void)state;
     struct iovec pieces[] = {{"ab", 2}, {"", 0}, {"cde", 3}, {much, sizeof much}};
     assert_works(esi_os_pipe2(ends, 0));
     assert_int_equal(esi_os_writev(ends[1], pieces, 3), 5);
@@ -129,9 +126,8 @@ static int make_two(int which)
     return which ? esi_os_socketpair(AF_UNIX, SOCK_STREAM, 0, ends) : esi_os_pipe2(ends, 0);
 }
 
-static void test_two_ends_that_cannot_be_made_leave_no_descriptor(void **state)
+TEST(test_two_ends_that_cannot_be_made_leave_no_descriptor)
 {
-    (void)state;
     int before = lowest_free();
     for (int which = 0; which < 2; which++) {
         for (int number = 1; number <= 2; number++) {
@@ -152,9 +148,8 @@ static void test_two_ends_that_cannot_be_made_leave_no_descriptor(void **state)
     }
 }
 
-static void test_the_end_of_the_machine_closes_all_of_its_descriptors(void **state)
+TEST(test_the_end_of_the_machine_closes_all_of_its_descriptors)
 {
-    (void)state;
     machine_stop(state);
     int before = lowest_free(), last = -1;
     machine_start(state);
@@ -170,9 +165,8 @@ static void test_the_end_of_the_machine_closes_all_of_its_descriptors(void **sta
 
 /* ---------------------------------------------------------------- connections */
 
-static void test_a_pair_in_records_gives_one_write_to_each_read(void **state)
+TEST(test_a_pair_in_records_gives_one_write_to_each_read)
 {
-    (void)state;
     assert_works(esi_os_socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends));
     for (int i = 0; i < 2; i++) {
         assert_int_equal(esi_os_write(ends[i], "abc", 3), 3);
@@ -187,9 +181,8 @@ static void test_a_pair_in_records_gives_one_write_to_each_read(void **state)
     }
 }
 
-static void test_a_unix_socket_knows_at_once_that_its_peer_is_closed(void **state)
+TEST(test_a_unix_socket_knows_at_once_that_its_peer_is_closed)
 {
-    (void)state;
     assert_works(make_two(1));
     assert_int_equal(esi_os_write(ends[0], "ab", 2), 2);
     assert_works(esi_os_close(ends[0]));
@@ -200,9 +193,8 @@ static void test_a_unix_socket_knows_at_once_that_its_peer_is_closed(void **stat
     assert_int_equal(esi_os_read(ends[1], much, 9), 0);
 }
 
-static void test_a_shutdown_ends_only_the_directions_that_it_names(void **state)
+TEST(test_a_shutdown_ends_only_the_directions_that_it_names)
 {
-    (void)state;
     for (int how = SHUT_RD; how <= SHUT_RDWR; how++) {
         connect_ends();
         assert_works(esi_os_shutdown(ends[0], how));
@@ -214,9 +206,8 @@ static void test_a_shutdown_ends_only_the_directions_that_it_names(void **state)
     }
 }
 
-static void test_a_socket_has_a_peer_until_both_directions_have_ended(void **state)
+TEST(test_a_socket_has_a_peer_until_both_directions_have_ended)
 {
-    (void)state;
     struct address a = {.length = sizeof a.in6};
     connect_ends();
     assert_works(esi_os_shutdown(ends[0], SHUT_WR));
@@ -227,9 +218,8 @@ static void test_a_socket_has_a_peer_until_both_directions_have_ended(void **sta
     assert_fails(esi_os_getpeername(ends[1], &a.any, &a.length), ENOTCONN);
 }
 
-static void test_only_a_linger_of_no_time_makes_a_close_a_reset(void **state)
+TEST(test_only_a_linger_of_no_time_makes_a_close_a_reset)
 {
-    (void)state;
     static const struct linger lingers[] = {{1, 0}, {0, 0}, {1, 5}};
     for (int i = 0; i < 3; i++) {
         connect_ends();
@@ -241,9 +231,8 @@ static void test_only_a_linger_of_no_time_makes_a_close_a_reset(void **state)
     }
 }
 
-static void test_faults_of_the_network_spare_pipes_and_unix_sockets(void **state)
+TEST(test_faults_of_the_network_spare_pipes_and_unix_sockets)
 {
-    (void)state;
     static const enum esi_injection kinds[] = {ESI_INJECTION_CUT, ESI_INJECTION_HALF_CLOSE,
                                                ESI_INJECTION_DELAY};
     for (int i = 0; i < 6; i++) {
@@ -255,9 +244,8 @@ static void test_faults_of_the_network_spare_pipes_and_unix_sockets(void **state
     }
 }
 
-static void test_a_delay_lasts_from_a_millisecond_to_a_second(void **state)
+TEST(test_a_delay_lasts_from_a_millisecond_to_a_second)
 {
-    (void)state;
     uint64_t longest_ms = 0;
     connect_ends();
     for (int i = 0; i < 30; i++) {
@@ -272,9 +260,8 @@ static void test_a_delay_lasts_from_a_millisecond_to_a_second(void **state)
     assert_true(longest_ms > 500);
 }
 
-static void test_the_trace_depends_on_the_bytes_that_are_sent(void **state)
+TEST(test_the_trace_depends_on_the_bytes_that_are_sent)
 {
-    (void)state;
     uint64_t hashes[2];
     for (int i = 0; i < 2; i++) {
         machine_stop(state);
@@ -288,9 +275,8 @@ static void test_the_trace_depends_on_the_bytes_that_are_sent(void **state)
 
 /* ---------------------------------------------------------------- waiting */
 
-static void test_poll_tells_only_what_is_asked_and_counts_the_descriptors(void **state)
+TEST(test_poll_tells_only_what_is_asked_and_counts_the_descriptors)
 {
-    (void)state;
     int listener = listening("127.0.0.1", 81, 1), real = open("/dev/null", O_RDONLY | O_CLOEXEC);
     assert_works(make_two(1));
     assert_int_equal(esi_os_write(ends[0], "a", 1), 1);
@@ -305,9 +291,8 @@ static void test_poll_tells_only_what_is_asked_and_counts_the_descriptors(void *
     close(real);
 }
 
-static void test_an_interest_gives_one_event_until_it_is_set_again(void **state)
+TEST(test_an_interest_gives_one_event_until_it_is_set_again)
 {
-    (void)state;
     assert_works(make_two(1));
     assert_int_equal(esi_poller_modify(poller, ends[0], ESI_POLL_IN, NULL), ES_ENOTFOUND);
     assert_int_equal(esi_poller_add(poller, ends[0], ESI_POLL_IN, NULL), ES_OK);
@@ -323,9 +308,8 @@ static void test_an_interest_gives_one_event_until_it_is_set_again(void **state)
     assert_ptr_equal(events[0].tag, much);
 }
 
-static void test_no_event_comes_for_what_was_removed_closed_or_read_meanwhile(void **state)
+TEST(test_no_event_comes_for_what_was_removed_closed_or_read_meanwhile)
 {
-    (void)state;
     assert_works(make_two(1));
     assert_int_equal(esi_poller_add(poller, ends[0], ESI_POLL_OUT, NULL), ES_OK);
     esi_poller_remove(poller, ends[0]);
@@ -339,9 +323,8 @@ static void test_no_event_comes_for_what_was_removed_closed_or_read_meanwhile(vo
     assert_int_equal(event(), 0);
 }
 
-static void test_events_that_find_no_room_come_with_the_next_wait(void **state)
+TEST(test_events_that_find_no_room_come_with_the_next_wait)
 {
-    (void)state;
     for (int i = 0; i < 3; i++) {
         assert_works(make_two(0));
         assert_int_equal(esi_poller_add(poller, ends[1], ESI_POLL_OUT, NULL), ES_OK);
@@ -351,37 +334,4 @@ static void test_events_that_find_no_room_come_with_the_next_wait(void **state)
     int file = esi_os_open("/tmp/engset-only-in-the-simulation", O_RDWR | O_CREAT, 0600);
     assert_int_equal(esi_poller_add(poller, file, ESI_POLL_IN, NULL), ES_EINVAL);
     assert_int_equal(ready_of(file), POLLIN | POLLOUT);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(test_each_end_of_a_pipe_has_one_direction, start, stop),
-        cmocka_unit_test_setup_teardown(test_a_pipe_holds_64_kib_and_takes_4096_bytes_whole_or_not_at_all,
-                                        start, stop),
-        cmocka_unit_test_setup_teardown(test_a_pipe_ends_with_the_last_number_of_its_writer, start, stop),
-        cmocka_unit_test_setup_teardown(test_a_writer_that_waits_learns_that_the_reader_is_gone, start, stop),
-        cmocka_unit_test_setup_teardown(test_pieces_are_written_in_their_order_as_far_as_there_is_room, start,
-                                        stop),
-        cmocka_unit_test_setup_teardown(test_two_ends_that_cannot_be_made_leave_no_descriptor, start, stop),
-        cmocka_unit_test_setup_teardown(test_the_end_of_the_machine_closes_all_of_its_descriptors, start,
-                                        stop),
-        cmocka_unit_test_setup_teardown(test_a_pair_in_records_gives_one_write_to_each_read, start, stop),
-        cmocka_unit_test_setup_teardown(test_a_unix_socket_knows_at_once_that_its_peer_is_closed, start,
-                                        stop),
-        cmocka_unit_test_setup_teardown(test_a_shutdown_ends_only_the_directions_that_it_names, start, stop),
-        cmocka_unit_test_setup_teardown(test_a_socket_has_a_peer_until_both_directions_have_ended, start,
-                                        stop),
-        cmocka_unit_test_setup_teardown(test_only_a_linger_of_no_time_makes_a_close_a_reset, start, stop),
-        cmocka_unit_test_setup_teardown(test_faults_of_the_network_spare_pipes_and_unix_sockets, start, stop),
-        cmocka_unit_test_setup_teardown(test_a_delay_lasts_from_a_millisecond_to_a_second, start, stop),
-        cmocka_unit_test_setup_teardown(test_the_trace_depends_on_the_bytes_that_are_sent, start, stop),
-        cmocka_unit_test_setup_teardown(test_poll_tells_only_what_is_asked_and_counts_the_descriptors, start,
-                                        stop),
-        cmocka_unit_test_setup_teardown(test_an_interest_gives_one_event_until_it_is_set_again, start, stop),
-        cmocka_unit_test_setup_teardown(test_no_event_comes_for_what_was_removed_closed_or_read_meanwhile,
-                                        start, stop),
-        cmocka_unit_test_setup_teardown(test_events_that_find_no_room_come_with_the_next_wait, start, stop),
-    };
-    return cmocka_run_group_tests_name("platform/sim_streams", tests, NULL, NULL);
 }

@@ -23,10 +23,9 @@ static void *counts(void *unused)
     return NULL;
 }
 
-static void test_threads_that_count_under_the_lock_lose_nothing(void **state)
+TEST(test_threads_that_count_under_the_lock_lose_nothing)
 {
     pthread_t threads[THREADS];
-    (void)state;
     esi_spin_init(&lock);
     for (int i = 0; i < THREADS; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, counts, NULL), 0);
@@ -35,22 +34,12 @@ static void test_threads_that_count_under_the_lock_lose_nothing(void **state)
     assert_int_equal(count, THREADS * ROUNDS);
 }
 
-static void test_a_held_lock_is_not_taken(void **state)
+TEST(test_a_held_lock_is_not_taken)
 {
-    (void)state;
     esi_spin_init(&lock);
     assert_true(esi_spin_try(&lock));
     assert_false(esi_spin_try(&lock));
     esi_spin_unlock(&lock);
     assert_true(esi_spin_try(&lock));
     esi_spin_unlock(&lock);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_threads_that_count_under_the_lock_lose_nothing),
-        cmocka_unit_test(test_a_held_lock_is_not_taken),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

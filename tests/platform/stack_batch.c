@@ -1,10 +1,6 @@
 /* tests/platform/stack_batch.c - many stacks come in batches, and go back after a delay. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <cmocka.h>
 
 #include <errno.h>
 #include <linux/filter.h>
@@ -136,15 +132,15 @@ static void check_that_stacks_come_singly(void)
 
 /* ---- batches ---- */
 
-static void test_few_stacks_get_no_memory_in_advance(void **state)
+FIXTURE(set_up, tear_down)
+
+TEST(test_few_stacks_get_no_memory_in_advance)
 {
-    (void)state;
     check_that_stacks_come_singly();
 }
 
-static void test_many_stacks_come_by_slabs_with_their_guards_and_one_page(void **state)
+TEST(test_many_stacks_come_by_slabs_with_their_guards_and_one_page)
 {
-    (void)state;
     need_no_limits();
     const struct iovec range = {open_stacks(FEW, BYTES)->low, BYTES};
     if (kind != ESI_GUARD_MADVISE || !esi_advise_ranges(&range, 1, MADV_DONTNEED))
@@ -155,9 +151,8 @@ static void test_many_stacks_come_by_slabs_with_their_guards_and_one_page(void *
     }
 }
 
-static void test_slabs_that_were_mapped_in_advance_are_unmapped(void **state)
+TEST(test_slabs_that_were_mapped_in_advance_are_unmapped)
 {
-    (void)state;
     need_no_limits();
     if (!esi_guard_may_batch() || ESI_ASAN)
         skip_since("there are no batches, or the checker takes long for so many stacks");
@@ -171,18 +166,16 @@ static void test_slabs_that_were_mapped_in_advance_are_unmapped(void **state)
     assert_int_equal(stats().mapped_bytes, 2 * slab_bytes); /* the tests before this one use no other size */
 }
 
-static void test_guards_that_cost_mappings_are_not_made_in_advance(void **state)
+TEST(test_guards_that_cost_mappings_are_not_made_in_advance)
 {
-    (void)state;
     need_no_limits();
     esi_stack_guard_use(ESI_GUARD_MPROTECT, 0);
     open_stacks(FEW, BYTES);
     check_that_stacks_come_singly();
 }
 
-static void test_a_batch_ends_at_the_last_guard_that_can_be_made(void **state)
+TEST(test_a_batch_ends_at_the_last_guard_that_can_be_made)
 {
-    (void)state;
     need_no_limits();
     size_t used, limit;
     struct esi_stack_slab *slab;
@@ -197,26 +190,6 @@ static void test_a_batch_ends_at_the_last_guard_that_can_be_made(void **state)
         esi_slab_give(slab, slot);
 }
 
-static void test_stacks_have_guards_under_a_filter_that_kills_for_process_madvise(void **state)
-{
-    (void)state;
-    need_no_limits();
-    struct sock_filter code[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_process_madvise, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-    };
-    const struct sock_fprog filter = {sizeof code / sizeof *code, code};
-    open_stacks(FEW + SLAB, BYTES);
-    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
-        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) != 0)
-        skip_since("no seccomp filter can be installed");
-    for (int i = 0; i < SLAB; i++) /* the batch that finds the filter */
-        open_and_check(0);
-    check_that_stacks_come_singly();
-}
-
 /* ---- the surplus ---- */
 
 static size_t count_resident(char *const lows[BURST])
@@ -227,9 +200,8 @@ static size_t count_resident(char *const lows[BURST])
     return count;
 }
 
-static void test_closed_stacks_lose_their_pages_after_the_delay_and_survivors_do_not(void **state)
+TEST(test_closed_stacks_lose_their_pages_after_the_delay_and_survivors_do_not)
 {
-    (void)state;
     need_no_limits();
     enum { ONE_IN = 100 };
     char *lows[BURST];
@@ -254,9 +226,8 @@ static void test_closed_stacks_lose_their_pages_after_the_delay_and_survivors_do
         assert_int_equal(*lows[i], 1);
 }
 
-static void test_the_next_burst_takes_the_stacks_that_wait(void **state)
+TEST(test_the_next_burst_takes_the_stacks_that_wait)
 {
-    (void)state;
     need_no_limits();
     for (int i = 0; i < BURST; i++)
         *open_stacks(1, BYTES)->low = 1;
@@ -266,18 +237,16 @@ static void test_the_next_burst_takes_the_stacks_that_wait(void **state)
     assert_int_equal(stats().cached_count, 0);
 }
 
-static void test_large_stacks_do_not_wait(void **state)
+TEST(test_large_stacks_do_not_wait)
 {
-    (void)state;
     need_no_limits();
     open_stacks(300, ESI_SURPLUS_STACK_MAX + 1);
     close_stacks();
     assert_in_range(stats().cached_count, 0, 150);
 }
 
-static void test_no_stack_waits_under_a_limit_of_memory(void **state)
+TEST(test_no_stack_waits_under_a_limit_of_memory)
 {
-    (void)state;
     need_no_limits();
     const int resources[] = {RLIMIT_AS, RLIMIT_DATA};
     for (int i = 0; i < 2; i++) {
@@ -295,9 +264,8 @@ static void test_no_stack_waits_under_a_limit_of_memory(void **state)
     }
 }
 
-static void test_stacks_that_wait_give_their_mappings_to_another_size(void **state)
+TEST(test_stacks_that_wait_give_their_mappings_to_another_size)
 {
-    (void)state;
     need_no_limits();
     size_t used, limit;
     esi_stack_guard_use(ESI_GUARD_MPROTECT, 0);
@@ -317,9 +285,8 @@ static struct esi_stack *close_alone(size_t index)
     return stack;
 }
 
-static void test_later_stacks_of_a_slab_do_not_put_off_its_release(void **state)
+TEST(test_later_stacks_of_a_slab_do_not_put_off_its_release)
 {
-    (void)state;
     need_no_limits();
     open_stacks(2, BYTES);
     esi_surplus_give(close_alone(0));
@@ -331,9 +298,8 @@ static void test_later_stacks_of_a_slab_do_not_put_off_its_release(void **state)
     assert_int_equal(esi_surplus_count(), 0);
 }
 
-static void test_slots_of_two_slabs_are_no_neighbours(void **state)
+TEST(test_slots_of_two_slabs_are_no_neighbours)
 {
-    (void)state;
     for (int i = 0; i < 2 * SLAB; i++)
         *open_stacks(1, BYTES)->low = 1;
     const size_t lower = (uintptr_t)stacks[0]->low < (uintptr_t)stacks[SLAB]->low ? 0 : SLAB;
@@ -357,9 +323,8 @@ static void *gives_and_takes(void *argument)
     return stack;
 }
 
-static void test_threads_that_give_and_take_lose_no_stack(void **state)
+TEST(test_threads_that_give_and_take_lose_no_stack)
 {
-    (void)state;
     need_no_limits();
     enum { THREADS = 4 };
     pthread_t threads[THREADS];
@@ -400,9 +365,8 @@ static void *makes_bursts(void *argument)
     return NULL;
 }
 
-static void test_a_release_beside_bursts_frees_no_open_stack(void **state)
+TEST(test_a_release_beside_bursts_frees_no_open_stack)
 {
-    (void)state;
     need_no_limits();
     static struct esi_stack *theirs[2][BURST];
     pthread_t threads[2];
@@ -419,25 +383,22 @@ static void test_a_release_beside_bursts_frees_no_open_stack(void **state)
     assert_int_equal(stats().open_count, FEW);
 }
 
-int main(void)
+/* This test is the last, because the filter stays. */
+TEST(test_stacks_have_guards_under_a_filter_that_kills_for_process_madvise)
 {
-#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-    const struct CMUnitTest tests[] = {
-        TEST(test_few_stacks_get_no_memory_in_advance),
-        TEST(test_many_stacks_come_by_slabs_with_their_guards_and_one_page),
-        TEST(test_slabs_that_were_mapped_in_advance_are_unmapped),
-        TEST(test_guards_that_cost_mappings_are_not_made_in_advance),
-        TEST(test_a_batch_ends_at_the_last_guard_that_can_be_made),
-        TEST(test_closed_stacks_lose_their_pages_after_the_delay_and_survivors_do_not),
-        TEST(test_the_next_burst_takes_the_stacks_that_wait),
-        TEST(test_large_stacks_do_not_wait),
-        TEST(test_no_stack_waits_under_a_limit_of_memory),
-        TEST(test_stacks_that_wait_give_their_mappings_to_another_size),
-        TEST(test_later_stacks_of_a_slab_do_not_put_off_its_release),
-        TEST(test_slots_of_two_slabs_are_no_neighbours),
-        TEST(test_threads_that_give_and_take_lose_no_stack),
-        TEST(test_a_release_beside_bursts_frees_no_open_stack),
-        TEST(test_stacks_have_guards_under_a_filter_that_kills_for_process_madvise), /* last: it stays */
+    need_no_limits();
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_process_madvise, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
     };
-    return cmocka_run_group_tests_name("platform/stack_batch", tests, NULL, NULL);
+    const struct sock_fprog filter = {sizeof code / sizeof *code, code};
+    open_stacks(FEW + SLAB, BYTES);
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0 ||
+        prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) != 0)
+        skip_since("no seccomp filter can be installed");
+    for (int i = 0; i < SLAB; i++) /* the batch that finds the filter */
+        open_and_check(0);
+    check_that_stacks_come_singly();
 }

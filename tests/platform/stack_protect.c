@@ -1,5 +1,6 @@
 /* tests/platform/stack_protect.c - the states of a stopped stack, with both kinds of guards. */
 #include "platform/stack_protect.h"
+#include "procfs.h"
 
 #include <errno.h>
 #include <sys/mman.h>
@@ -43,13 +44,11 @@ int madvise(void *start, size_t bytes, int advice)
 /* Returns the size of the mapping that holds `address`. */
 static size_t mapping_bytes(const char *address)
 {
-    size_t low, high, bytes = 0;
-    FILE *file = fopen("/proc/self/maps", "re");
-    assert_non_null(file);
-    while (fscanf(file, "%zx-%zx%*[^\n]", &low, &high) == 2)
-        if (low <= (uintptr_t)address && (uintptr_t)address < high)
-            bytes = high - low;
-    fclose(file);
+    size_t bytes = 0;
+    FILE *maps = procfs_open(0, "maps");
+    for (struct procfs_mapping m; procfs_next_mapping(maps, &m);)
+        if (m.from <= (uintptr_t)address && (uintptr_t)address < m.to)
+            bytes = m.to - m.from;
     return bytes;
 }
 
@@ -92,22 +91,19 @@ static void check_with_both_guards(bool is_full)
     }
 }
 
-static void test_the_used_pages_are_guarded_before_they_are_dropped(void **state)
+TEST(test_the_used_pages_are_guarded_before_they_are_dropped)
 {
-    (void)state;
     check_with_both_guards(false);
 }
 
 /* As each default stack where a page has 64 KiB. */
-static void test_a_stack_that_uses_all_its_pages_drops_them_and_keeps_its_mapping(void **state)
+TEST(test_a_stack_that_uses_all_its_pages_drops_them_and_keeps_its_mapping)
 {
-    (void)state;
     check_with_both_guards(true);
 }
 
-static void test_a_slot_stays_taken_until_its_pages_are_dropped(void **state)
+TEST(test_a_slot_stays_taken_until_its_pages_are_dropped)
 {
-    (void)state;
     struct esi_stack *stack;
     assert_int_equal(esi_stack_open(NULL, ESI_STACK_DEFAULT, &stack), ES_OK);
     esi_stack_pool_trim();
@@ -118,11 +114,6 @@ static void test_a_slot_stays_taken_until_its_pages_are_dropped(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_used_pages_are_guarded_before_they_are_dropped),
-        cmocka_unit_test(test_a_stack_that_uses_all_its_pages_drops_them_and_keeps_its_mapping),
-        cmocka_unit_test(test_a_slot_stays_taken_until_its_pages_are_dropped),
-    };
     best_kind = esi_stack_guard_kind();
-    return cmocka_run_group_tests_name("platform/stack_protect", tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #define TESTS_PORT_ASKER_H
 
 #include "cooperating.h"
+#include "procfs.h"
 
 static int (*volatile asking)(int fd);
 static _Atomic(int) answer, thread_before, thread_after;
@@ -37,13 +38,10 @@ static inline void expect_it_waits(int (*function)(int fd))
 /* Is the thread asleep in the kernel? */
 static inline bool thread_sleeps(int tid)
 {
-    char path[64], line[256] = "";
-    snprintf(path, sizeof path, "/proc/self/task/%d/stat", tid);
-    FILE *file = fopen(path, "re");
-    EXPECT(file && fgets(line, sizeof line, file));
-    if (file)
-        fclose(file);
-    return strstr(line, ") S ") != NULL;
+    const char state = procfs_stat_of(tid).state;
+    EXPECT(tid != 0);
+    EXPECT(state != 0);
+    return state == 'S';
 }
 
 static inline void expect_it_blocks(int (*function)(int fd))

@@ -7,6 +7,7 @@
 #include "base/fail.h"
 #include "port/child_inherit.h"
 #include "streams.h"
+#include "procfs.h"
 
 #define COUNT_OF(array)     (sizeof(array) / sizeof *(array))
 #define ARGUMENTS(...)      ((const char *const[]){__VA_ARGS__, NULL})
@@ -95,14 +96,9 @@ REAL_STORY(only_a_child_with_a_group_of_its_own_leads_one_and_signals_reach_all_
 REAL_STORY(a_child_that_is_suspended_still_gets_its_stop_signal, 1, "")
 {
     es_child child = start(SHELL("exec sleep 1000", .grace_ms = ES_INFINITY));
-    char path[32], text[64] = "";
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)child.os_pid);
     EXPECT(es_child_kill(child, SIGSTOP) == ES_OK);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    for (int64_t until_ns = soon();
-         pread(fd, text, sizeof text - 1, 0) > 0 && !strstr(text, ") T") && es_now_ns() < until_ns;)
+    for (int64_t until_ns = soon(); procfs_stat_of(child.os_pid).state != 'T' && es_now_ns() < until_ns;)
         es_sleep(1); /* no event tells it */
-    close(fd);
     EXPECT(es_child_stop(child) == ES_OK);
     if (!EXPECT(status_of(child) == ES_CHILD_SIGNALED(SIGTERM)))
         es_child_kill(child, SIGKILL);
@@ -351,10 +347,9 @@ SIMULATED_STORY(a_start_without_memory_leaves_no_process_and_no_descriptor, "")
     }
 }
 
-static void test_a_server_of_children_is_kept_unless_rights_or_hard_limits_have_grown(void **state)
+TEST(test_a_server_of_children_is_kept_unless_rights_or_hard_limits_have_grown)
 {
     struct esi_inherited then = {.rights = 1}, now = then;
-    (void)state;
     assert_true(esi_inherit_suffices(&then, &now));
     now.limits[RLIM_NLIMITS - 1].rlim_max = 1;
     assert_false(esi_inherit_suffices(&then, &now));
@@ -366,27 +361,6 @@ static void test_a_server_of_children_is_kept_unless_rights_or_hard_limits_have_
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(output_and_error_have_a_pipe_each_and_the_status_has_8_bits),
-        cmocka_unit_test(the_null_device_can_be_read_and_written),
-        cmocka_unit_test(descriptor_0_can_be_given_to_a_child),
-        cmocka_unit_test(a_change_of_one_variable_leaves_those_with_a_longer_or_shorter_name),
-        cmocka_unit_test(the_greatest_umask_and_nice_value_and_each_limit_reach_a_child),
-        cmocka_unit_test(only_a_child_with_a_group_of_its_own_leads_one_and_signals_reach_all_of_it),
-        cmocka_unit_test(a_child_that_is_suspended_still_gets_its_stop_signal),
-        cmocka_unit_test(a_child_with_a_short_grace_time_does_not_wait_for_one_with_a_long_time),
-        cmocka_unit_test(a_signal_for_a_child_that_has_just_ended_is_no_error_and_leaves_nothing),
-        cmocka_unit_test(a_signal_that_crosses_the_end_of_a_child_does_not_change_its_status),
-        cmocka_unit_test(each_way_to_end_has_the_status_of_a_real_program),
-        cmocka_unit_test(signals_that_end_no_program_have_no_effect),
-        cmocka_unit_test(a_child_gets_its_stop_signal_once_and_the_kill_after_its_grace_time),
-        cmocka_unit_test(a_program_is_found_by_its_path_or_by_the_last_part_of_it),
-        cmocka_unit_test(a_program_has_its_name_its_environment_and_an_empty_input),
-        cmocka_unit_test(a_number_just_beyond_its_range_is_refused),
-        cmocka_unit_test(a_wait_that_timed_out_or_of_another_process_does_not_take_the_message),
-        cmocka_unit_test(a_start_without_memory_leaves_no_process_and_no_descriptor),
-        cmocka_unit_test(test_a_server_of_children_is_kept_unless_rights_or_hard_limits_have_grown),
-    };
     (void)signal(SIGTERM, SIG_DFL); /* children ignore what this program ignores */
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -89,12 +89,3 @@ REAL_STORY(a_process_that_waits_just_before_the_descriptor_closes_wakes, 1, "")
     EXPECT(es_close(pair[0]) == ES_OK);
     EXPECT(got(ES_TUPLE(ready, ES_ECLOSED)));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_descriptor_that_is_closed_after_the_first_look_is_not_waited_for),
-        cmocka_unit_test(a_process_that_waits_just_before_the_descriptor_closes_wakes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

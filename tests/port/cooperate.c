@@ -12,9 +12,8 @@ static void expect_refused(const char *name, es_err error, const char *words)
     assert_true(detail_says(words));
 }
 
-static void test_what_cannot_cooperate_is_refused_with_the_cause(void **state)
+TEST(test_what_cannot_cooperate_is_refused_with_the_cause)
 {
-    (void)state;
     expect_refused(NULL, ES_EINVAL, "1 to 47 bytes");
     expect_refused("", ES_EINVAL, "1 to 47 bytes");
     expect_refused("libwaiting", ES_ENOTFOUND, "ldd(1)");
@@ -229,12 +228,9 @@ static bool asker_moves(int (*function)(int fd))
     return thread_after != thread_before;
 }
 
-LIBRARY_STORY(after_a_forced_move_a_timeout_is_in_the_errno_that_the_library_reads)
+LIBRARY_STORY(beside_a_blocked_neighbour_a_timeout_is_in_the_errno_that_the_library_reads)
 {
-    bool has_moved = false;
-    for (int i = 0; i < 10 && !has_moved; i++) /* the limit may pass before the thread is blocked */
-        has_moved = asker_moves(LIB.ask);
-    EXPECT(has_moved);
+    EXPECT(!asker_moves(LIB.ask));
 }
 
 LIBRARY_STORY(a_library_with_thread_local_variables_stays_in_its_thread)
@@ -279,18 +275,5 @@ SIMULATED_STORY(in_a_simulated_world_the_library_blocks_and_the_clock_stands_sti
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_what_cannot_cooperate_is_refused_with_the_cause),
-        cmocka_unit_test(a_named_library_waits_and_another_one_blocks),
-        cmocka_unit_test(calls_that_never_have_to_wait_let_other_processes_run),
-        cmocka_unit_test(a_wait_blocks_the_thread_only_while_the_process_holds_a_lock),
-        cmocka_unit_test(a_wait_in_a_blocking_section_blocks_its_thread),
-        cmocka_unit_test(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls),
-        cmocka_unit_test(after_a_forced_move_a_timeout_is_in_the_errno_that_the_library_reads),
-        cmocka_unit_test(a_library_with_thread_local_variables_stays_in_its_thread),
-        cmocka_unit_test(a_library_below_one_that_is_not_named_stays_in_its_thread),
-        cmocka_unit_test(a_thread_outside_the_runtime_blocks),
-        cmocka_unit_test(in_a_simulated_world_the_library_blocks_and_the_clock_stands_still),
-    };
-    return cmocka_run_group_tests(tests, name_libraries, NULL);
+    return run_all_tests(name_libraries, NULL);
 }

@@ -272,7 +272,9 @@ LIBRARY_STORY(a_connect_waits_for_space_in_the_queue_of_a_unix_socket)
     const int late = stream_socket(AF_UNIX);
     socket_limit(late, SO_SNDTIMEO, LIMIT_MS);
     EXPECT_TIMEOUT(LIB.connect(late, (struct sockaddr *)&local, local_size), EAGAIN);
-    const es_pid pid = start_waiting(connects_locally);
+    const es_pid pid = es_spawn(connects_locally);
+    while (state_of(pid) == ES_STATE_RUNNABLE) /* no event tells of space, so it blocks its thread */
+        es_yield();
     accepts();
     wait_for_end(pid);
 }
@@ -377,20 +379,5 @@ LIBRARY_STORY(polls_and_sleeps_last_their_time)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_read_returns_what_has_come),
-        cmocka_unit_test(a_read_that_would_not_block_does_not_wait),
-        cmocka_unit_test(a_datagram_comes_alone_and_with_its_sender),
-        cmocka_unit_test(an_eventfd_is_waited_for),
-        cmocka_unit_test(a_blocking_write_writes_all_its_bytes),
-        cmocka_unit_test(the_wrong_end_of_a_pipe_fails_at_once),
-        cmocka_unit_test(the_time_limits_of_a_socket_hold),
-        cmocka_unit_test(connect_and_accept_give_the_results_of_blocking_calls),
-        cmocka_unit_test(an_accept_waits_again_if_another_process_has_taken_the_connection),
-        cmocka_unit_test(a_connect_waits_for_space_in_the_queue_of_a_unix_socket),
-        cmocka_unit_test(a_poll_tells_which_descriptor_is_ready),
-        cmocka_unit_test(an_entry_without_events_takes_no_thread_and_tells_of_a_hang_up),
-        cmocka_unit_test(polls_and_sleeps_last_their_time),
-    };
-    return cmocka_run_group_tests(tests, name_libraries, NULL);
+    return run_all_tests(name_libraries, NULL);
 }

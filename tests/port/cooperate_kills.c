@@ -84,7 +84,7 @@ static void polls(void)
 
 static void selects(void)
 {
-    EXPECT(LIB.select(0, NULL, NULL, NULL, NULL) == -1 && errno == ECONNRESET);
+    EXPECT(LIB.select(0, NULL, NULL, NULL, NULL) == -1 && errno == EINTR);
 }
 
 static void sleeps(void)
@@ -230,15 +230,5 @@ REAL_STORY(a_crowd_that_is_killed_at_any_moment_leaves_nothing, 5, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_call_fails_and_returns_and_the_process_ends_at_its_next_wait),
-        cmocka_unit_test(a_library_that_tries_again_for_ever_does_not_keep_the_process_alive),
-        cmocka_unit_test(a_process_that_computes_after_the_failure_is_ended),
-        cmocka_unit_test(the_reason_stays_that_of_the_kill),
-        cmocka_unit_test(a_suspended_process_is_killed_too),
-        cmocka_unit_test(messages_and_trapped_exits_do_not_disturb_the_call),
-        cmocka_unit_test(a_stranded_process_ends_in_its_next_call_of_the_library),
-        cmocka_unit_test(a_crowd_that_is_killed_at_any_moment_leaves_nothing),
-    };
-    return cmocka_run_group_tests(tests, name_libraries, NULL);
+    return run_all_tests(name_libraries, NULL);
 }

@@ -55,9 +55,8 @@ LIBRARY_STORY(a_module_cooperates_for_itself_alone)
     expect_it_blocks(library_unnamed()->ask);
 }
 
-static void test_the_constructors_of_modules_keep_their_order(void **state)
+TEST(test_the_constructors_of_modules_keep_their_order)
 {
-    (void)state;
     int (*is_in_order)(void) = function_of(cooperating_path, "outer_is_in_order");
     assert_true(is_in_order());
 }
@@ -68,10 +67,5 @@ int main(int argc, char **argv)
         return 2;
     marked_path = argv[1];
     cooperating_path = argv[2];
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_locks_of_a_module_that_is_loaded_later_are_counted),
-        cmocka_unit_test(a_module_cooperates_for_itself_alone),
-        cmocka_unit_test(test_the_constructors_of_modules_keep_their_order),
-    };
-    return cmocka_run_group_tests(tests, name_libraries, NULL);
+    return run_all_tests(name_libraries, NULL);
 }

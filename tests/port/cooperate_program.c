@@ -73,10 +73,10 @@ static void pair_open_high(void)
     close(low);
 }
 
-static void reads_in_vain(void)
+static void reads_the_closed_socket(void)
 {
     char byte;
-    EXPECT(read(pair[0], &byte, 1) == -1 && errno == EBADF);
+    EXPECT(read(pair[0], &byte, 1) == 1 && byte == 'o');
 }
 
 LIBRARY_STORY(after_a_close_a_waiting_read_takes_nothing_from_the_next_socket_of_that_number)
@@ -84,14 +84,15 @@ LIBRARY_STORY(after_a_close_a_waiting_read_takes_nothing_from_the_next_socket_of
     char byte;
     pair_open_high();
     const int number = pair[0], peer = pair[1];
-    const es_pid stale = start_waiting(reads_in_vain);
+    const es_pid stale = start_waiting(reads_the_closed_socket);
     EXPECT(close(number) == 0);
     pair_open_high();
     EXPECT(pair[0] == number);
     const es_pid reader = start_waiting(reads);
     EXPECT(write(pair[1], "xy", 2) == 2);
-    wait_for_end(stale);
     wait_for_end(reader);
+    EXPECT(write(peer, "o", 1) == 1);
+    wait_for_end(stale);
     EXPECT(recv(pair[0], &byte, 1, MSG_DONTWAIT) == 1);
     close(peer);
     close(pair[0]);
@@ -171,13 +172,5 @@ int main(void)
 {
     real_getaddrinfo = esi_libc.getaddrinfo;
     esi_libc.getaddrinfo = name_server;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_calls_of_the_program_wait_without_a_thread),
-        cmocka_unit_test(a_process_that_is_killed_ends_in_the_call),
-        cmocka_unit_test(after_a_close_a_waiting_read_takes_nothing_from_the_next_socket_of_that_number),
-        cmocka_unit_test(a_child_of_fork_ends_at_sigterm),
-        cmocka_unit_test(a_name_is_looked_up_in_another_thread_and_an_address_at_once),
-        cmocka_unit_test(a_kill_does_not_wait_for_the_name_server),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include <engset.h>
 #include "waiting.h"
 #include "waiting_library.h"
+#include "real_node.h"
 
 #define LIB (*library_plain())
 
@@ -63,11 +64,6 @@ static inline es_pid start_waiting(void (*function)(void))
 }
 
 /* With one scheduler, a process that has blocked its thread is RUNNING while another one runs. */
-static inline void play_on_one_scheduler(void (*body)(void))
-{
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
-}
 #define LIBRARY_STORY(name) STORY_WITH(name, 1, "", play_on_one_scheduler)
 
 #endif

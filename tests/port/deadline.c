@@ -42,12 +42,3 @@ REAL_STORY(the_log_tells_of_a_duration, 1, "")
         es_sleep(50);
     EXPECT(strstr(last_line, "es_deadline_in_ms(200)") != NULL);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_deadline_is_so_many_milliseconds_from_now),
-        cmocka_unit_test(the_log_tells_of_a_duration),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

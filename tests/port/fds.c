@@ -91,15 +91,3 @@ STORY(the_deadline_holds_and_wrong_events_are_refused, "")
     EXPECT(es_wait_fds(fds, 4, 0) == ES_EINVAL);
     EXPECT(detail_says("POLLIN, POLLOUT or both"));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_descriptor_that_becomes_ready_is_marked_in_each_of_its_entries),
-        cmocka_unit_test(
-            a_descriptor_that_is_closed_meanwhile_is_invalid_although_its_number_is_in_use_again),
-        cmocka_unit_test(a_process_that_is_killed_leaves_all_descriptors),
-        cmocka_unit_test(the_deadline_holds_and_wrong_events_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

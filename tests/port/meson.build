@@ -9,9 +9,9 @@ foreach name, flags : {'plain': [], 'local': ['-DHAS_THREAD_LOCAL'], 'unnamed': 
     override_options: ['optimization=2']) # only then do compilers keep the address of errno
 endforeach
 module_needs = {}
-foreach name : ['cooperate', 'cooperate_calls', 'cooperate_kills', 'cooperate_program']
+foreach name : ['cooperate', 'cooperate_calls', 'cooperate_errors', 'cooperate_kills', 'cooperate_program']
   module_tests += name
-  module_thread_tests += name == 'cooperate_program' ? [] : name # ThreadSanitizer defines read() in the program
+  module_thread_tests += name in ['cooperate_errors', 'cooperate_program'] ? [] : name # ThreadSanitizer defines read() in the program
   module_needs += {name: declare_dependency(link_with: waiting_libraries)}
 endforeach
 cooperating_module = shared_library('loaded_cooperating', 'loaded_module.c', c_args: consumer_cflags + '-DCOOPERATES', dependencies: engset_dep)
@@ -25,6 +25,6 @@ module_tests += 'fds'
 module_thread_tests += 'fds'
 module_compiler_tests = ['cooperate']
 
-module_tests += ['own_sockets', 'plain_close']
+module_tests += ['own_sockets', 'plain_close', 'cooperate_callers']
 module_thread_tests += 'own_sockets'
 module_needs += {'plain_close': declare_dependency(link_with: shared_library('closing', 'closing_library.c'))}

@@ -207,16 +207,3 @@ STORY(a_local_address_that_cannot_be_used_is_named, "")
     EXPECT_INT(es_connect_from(&name, &name, soon()), ES_EINVAL);
     EXPECT_INT(descriptors_open(), before);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(several_processes_accept_from_a_socket_of_the_program),
-        cmocka_unit_test(a_listener_that_blocks_turns_clients_away_when_no_descriptor_is_left),
-        cmocka_unit_test(sockets_and_pipes_of_the_program_are_streams_and_keep_their_flags),
-        cmocka_unit_test(other_descriptors_are_refused_with_the_cause),
-        cmocka_unit_test(a_connection_comes_from_the_local_address),
-        cmocka_unit_test(a_local_address_that_cannot_be_used_is_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -321,28 +321,3 @@ SIMULATED_STORY(a_packet_without_memory_is_an_error_and_can_be_read_later, "")
     int64_t count = es_read_packet(pair[1], &byte, 1, soon());
     EXPECT(esi_fail_stop() && count == ES_ENOMEM && reads_packet(pair[1], "a"));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_packet_may_be_as_long_as_the_limit_and_the_buffer_and_no_longer),
-        cmocka_unit_test(a_line_without_a_feed_is_refused_when_it_passes_the_limit),
-        cmocka_unit_test(the_limit_is_a_mebibyte_again_when_it_is_set_to_0),
-        cmocka_unit_test(a_header_is_big_endian_and_takes_each_length_that_fits),
-        cmocka_unit_test(many_packets_that_wait_are_read_whole_and_in_order),
-        cmocka_unit_test(the_last_line_is_read_once_and_then_the_end_has_no_error_number),
-        cmocka_unit_test(half_a_packet_at_the_end_is_no_data),
-        cmocka_unit_test(another_type_of_packets_holds_for_what_was_read_ahead),
-        cmocka_unit_test(an_active_stream_refuses_each_read_until_it_is_passive),
-        cmocka_unit_test(credit_that_is_endless_or_too_large_to_count_stays_so),
-        cmocka_unit_test(a_stream_that_has_ended_is_passive_and_says_nothing_without_credit),
-        cmocka_unit_test(a_new_stream_has_nothing_of_the_one_that_had_its_number),
-        cmocka_unit_test(all_bytes_that_wait_in_a_pipe_come_as_messages),
-        cmocka_unit_test(a_new_owner_gets_the_error_and_the_end_and_no_message_of_another_stream),
-        cmocka_unit_test(a_descriptor_that_cannot_be_given_stays_with_its_owner),
-        cmocka_unit_test(a_datagram_socket_is_given_too_and_closed_with_its_new_owner),
-        cmocka_unit_test(two_ends_without_memory_are_both_closed_and_not_told),
-        cmocka_unit_test(a_packet_without_memory_is_an_error_and_can_be_read_later),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

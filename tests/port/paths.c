@@ -3,7 +3,6 @@
 #include <engset/child.h>
 #include <engset/file.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -12,6 +11,7 @@
 #include "platform/os.h"
 #include "port/child_text.h"
 #include "streams.h"
+#include "remove_all.h"
 
 static char folder[] = "/tmp/engset-paths-XXXXXX";
 
@@ -256,33 +256,10 @@ REAL_STORY(a_program_is_the_first_file_in_the_path_that_can_be_executed, 1, "")
     EXPECT(is_found("", "sh", "/bin/sh"));
 }
 
-static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *place)
-{
-    (void)status, (void)kind, (void)place;
-    return remove(path);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_properties_of_a_file_are_exact_also_through_a_link),
-        cmocka_unit_test(new_files_and_directories_get_their_mode_less_the_umask),
-        cmocka_unit_test(a_file_is_opened_with_the_flags_of_the_caller_and_those_of_the_library),
-        cmocka_unit_test(an_offset_of_0_is_the_start_and_leaves_the_position_alone),
-        cmocka_unit_test(a_directory_lists_each_name_once_and_is_removed_only_when_it_is_empty),
-        cmocka_unit_test(a_file_without_a_size_is_read_to_its_end),
-        cmocka_unit_test(a_replaced_file_keeps_its_special_bits_and_all_attributes_and_not_its_hard_links),
-        cmocka_unit_test(a_link_of_this_user_in_a_shared_folder_and_a_long_chain_are_followed),
-        cmocka_unit_test(a_path_that_is_too_long_is_refused),
-        cmocka_unit_test(a_listener_removes_its_path_after_a_change_of_directory),
-        cmocka_unit_test(a_listener_without_memory_leaves_no_path),
-        cmocka_unit_test(the_path_of_a_socket_has_107_bytes_at_most),
-        cmocka_unit_test(a_listener_has_the_options_that_it_was_given),
-        cmocka_unit_test(pipes_and_pairs_are_not_inherited_and_a_pipe_is_no_socket),
-        cmocka_unit_test(a_program_is_the_first_file_in_the_path_that_can_be_executed),
-    };
     if (!mkdtemp(folder) || chdir(folder) != 0)
         return 1;
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    return nftw(folder, remove_entry, 8, FTW_DEPTH | FTW_PHYS) != 0 || failed;
+    int failed = run_all_tests(NULL, NULL);
+    return remove_all(folder) != 0 || failed;
 }

@@ -263,8 +263,13 @@ REAL_STORY(a_close_after_a_hand_over_counts_for_the_new_owner, 1, "")
 
 REAL_STORY(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered, 1, "")
 {
-    for (int i = 0; i < 100; i++)
-        close(number = own_root());
+    /* Mostly one number, but the watchdog may have that for a moment. */
+    uint64_t numbers = 0;
+    for (int i = 0; i < 100; i++) {
+        number = own_root();
+        numbers |= UINT64_C(1) << number % 64;
+        close(number);
+    }
     struct esi_process *self = esi_enter();
     int record_count = 0;
     ESI_LIST_EACH(it, &self->extra->owned)
@@ -272,7 +277,7 @@ REAL_STORY(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered, 1, ""
         record_count++;
     }
     esi_leave();
-    EXPECT_INT(record_count, 1);
+    EXPECT_INT(record_count, __builtin_popcountll(numbers));
     reuse(open("/", O_RDONLY | O_CLOEXEC));
     EXPECT_INT(es_fd_give(number, es_spawn(waits)), ES_ENOTFOUND);
     EXPECT_INT(es_close(number), ES_ENOTFOUND);
@@ -337,24 +342,4 @@ REAL_STORY(a_process_that_waits_learns_of_the_close_when_the_owner_ends, 1, "")
     owner_end(owner);
     EXPECT(got(ES_TUPLE(received, (int)ES_ECLOSED)));
     EXPECT_INT(waiters_now(), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_end_spares_the_next_descriptor_even_if_it_is_the_same_file),
-        cmocka_unit_test(the_end_spares_the_next_descriptor_after_a_close_that_went_unnoticed),
-        cmocka_unit_test(a_close_by_another_process_counts_too),
-        cmocka_unit_test(a_close_that_returns_late_spares_the_next_owner_of_the_number),
-        cmocka_unit_test(a_close_in_a_child_does_not_count),
-        cmocka_unit_test(a_close_in_a_thread_with_a_table_of_its_own_does_not_count),
-        cmocka_unit_test(a_number_stays_owned_when_dup2_gives_it_another_file),
-        cmocka_unit_test(the_last_process_that_owns_a_descriptor_is_its_only_owner),
-        cmocka_unit_test(a_close_after_a_hand_over_counts_for_the_new_owner),
-        cmocka_unit_test(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered),
-        cmocka_unit_test(the_next_descriptor_gets_nothing_of_the_old_one),
-        cmocka_unit_test(the_file_that_dup2_brings_gets_nothing_of_the_old_one),
-        cmocka_unit_test(a_process_that_waits_learns_of_the_close_when_the_owner_ends),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -392,7 +392,7 @@ REAL_STORY(a_replacement_whose_sync_fails_is_an_error_before_and_after_the_renam
 
 /* ---------------------------------------------------------------- threads that are no processes */
 
-static void test_a_thread_that_is_no_process_is_refused_by_each_call(void **state)
+TEST(test_a_thread_that_is_no_process_is_refused_by_each_call)
 {
     es_address at;
     es_child child = {.os_pid = 0};
@@ -400,7 +400,6 @@ static void test_a_thread_that_is_no_process_is_refused_by_each_call(void **stat
     es_file_info info;
     int fds[2];
     char byte = 0;
-    (void)state;
     assert_int_equal(es_address_parse("127.0.0.1:0", &at), ES_OK);
     const int64_t results[] = {es_listen(&at, NULL),
                                es_accept(-1, NULL, 0),
@@ -442,30 +441,11 @@ static void test_a_thread_that_is_no_process_is_refused_by_each_call(void **stat
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_error_of_an_active_stream_comes_with_its_name),
-        cmocka_unit_test(only_a_connection_that_is_gone_is_called_closed),
-        cmocka_unit_test(a_write_that_breaks_off_tells_how_much_was_written),
-        cmocka_unit_test(a_reset_within_what_is_wanted_exactly_tells_how_much_there_was),
-        cmocka_unit_test(a_connection_that_was_lost_before_it_was_accepted_is_skipped),
-        cmocka_unit_test(a_lack_of_the_system_makes_a_listener_wait_and_another_error_does_not),
-        cmocka_unit_test(a_connect_that_fails_names_a_remedy_and_closes_its_socket),
-        cmocka_unit_test(a_connect_to_a_unix_socket_is_tried_again_when_it_was_interrupted),
-        cmocka_unit_test(every_address_keeps_its_port_on_a_machine_without_ipv6),
-        cmocka_unit_test(a_lookup_counts_all_addresses_and_writes_those_that_have_room),
-        cmocka_unit_test(a_name_and_a_service_may_be_as_long_as_the_system_takes_them),
-        cmocka_unit_test(each_error_of_a_lookup_has_its_kind),
-        cmocka_unit_test(a_lookup_or_a_call_that_takes_too_long_says_so),
-        cmocka_unit_test(a_slow_disk_gets_and_gives_all_bytes_at_their_offsets),
-        cmocka_unit_test(each_error_of_the_disk_has_its_kind_and_its_number),
-        cmocka_unit_test(a_replacement_whose_sync_fails_is_an_error_before_and_after_the_rename),
-        cmocka_unit_test(test_a_thread_that_is_no_process_is_refused_by_each_call),
-    };
     int fd = mkstemp(path);
     if (fd < 0)
         return 1;
     close(fd);
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = run_all_tests(NULL, NULL);
     unlink(path);
     return failed;
 }

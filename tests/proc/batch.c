@@ -72,9 +72,8 @@ static void sends_rows(void *unused)
         wait_end(&ends[i]);
 }
 
-static void test_each_receiver_gets_its_messages_in_order(void **state)
+TEST(test_each_receiver_gets_its_messages_in_order)
 {
-    (void)state;
     for (int schedulers = 1; schedulers <= 2; schedulers++) {
         run(sends_rows, schedulers);
         for (int i = 0; i < RECEIVERS; i++)
@@ -111,9 +110,8 @@ static void sends_over_the_limit(void *unused)
     wait_end(&ends[0]);
 }
 
-static void test_a_message_limit_holds_for_each_message(void **state)
+TEST(test_a_message_limit_holds_for_each_message)
 {
-    (void)state;
     run(sends_over_the_limit, 1);
     assert_int_equal(seen, LIMIT);
 }
@@ -151,19 +149,8 @@ static void loses_sender_and_receiver(void *unused)
     seen = blocks_in_use() - before;
 }
 
-static void test_the_messages_are_freed_if_their_sender_or_receiver_has_ended(void **state)
+TEST(test_the_messages_are_freed_if_their_sender_or_receiver_has_ended)
 {
-    (void)state;
     run(loses_sender_and_receiver, 1);
     assert_int_equal(seen, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_receiver_gets_its_messages_in_order),
-        cmocka_unit_test(test_a_message_limit_holds_for_each_message),
-        cmocka_unit_test(test_the_messages_are_freed_if_their_sender_or_receiver_has_ended),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

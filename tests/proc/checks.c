@@ -214,9 +214,8 @@ static bool is_stopped(void (*error)(void), const char *condition)
 }
 
 #define STOPS(error, condition)                    \
-    static void test_stops_##error(void **state)   \
+    TEST(test_stops_##error)                       \
     {                                              \
-        (void)state;                               \
         assert_true(is_stopped(error, condition)); \
     }
 
@@ -250,10 +249,3 @@ static bool is_stopped(void (*error)(void), const char *condition)
     X(an_armed_timer_is_armed, "!esi_wheel_is_armed(&timer->node)")
 
 EACH(STOPS)
-
-int main(void)
-{
-#define TEST(error, condition) cmocka_unit_test(test_stops_##error),
-    const struct CMUnitTest tests[] = {EACH(TEST)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -7,6 +7,7 @@
 #include "proc/fault/report.h"
 #include "proc/fault/report_text.h"
 #include "proc/process/label.h"
+#include "substring.h"
 
 static char said[16384];
 
@@ -60,23 +61,15 @@ CASE(a_misaligned_address_has_its_hint_and_a_division_touches_none, 1, "")
     assert_null(strstr(said, "hint"));
 }
 
-static int count_said(const char *part)
-{
-    int count = 0;
-    for (const char *at = said; (at = strstr(at, part)); at++)
-        count++;
-    return count;
-}
-
 CASE(a_report_shows_four_frames_and_the_caller_in_a_recursion_once, 1, "")
 {
     report((struct esi_fault){.frame_count = 6, .frames = {0x100, 0x201, 0x301, 0x401, 0x501, 0x601}});
-    assert_int_equal(count_said("\n  at  "), 1);
-    assert_int_equal(count_said("\n  called by  "), 3);
+    assert_int_equal(text_count(said, "\n  at  "), 1);
+    assert_int_equal(text_count(said, "\n  called by  "), 3);
     assert_said("0x100\n");
     assert_said("0x400\n");
     report((struct esi_fault){.frame_count = 5, .frames = {0x100, 0x201, 0x201, 0x201, 0x301}});
-    assert_int_equal(count_said("\n  called by  "), 2);
+    assert_int_equal(text_count(said, "\n  called by  "), 2);
     assert_said("0x300\n");
 }
 
@@ -249,27 +242,16 @@ CASE(each_figure_of_a_dump_stands_under_its_key, 1, "")
     assert_said("\nworkers: 11\nspares: 12\nstranded: 13\nspawned: 14\n");
     assert_said("\ncrashes: 15\ncontained: 16\nhandovers: 17\nforced_kills: 18\n");
     assert_said("\nmessage: 1\nmessage: 2\nmessage: 3\nmessage: 4\nmessage: 5\n");
-    assert_int_equal(count_said("\nmessage: "), 5);
+    assert_int_equal(text_count(said, "\nmessage: "), 5);
 }
 
 CASE(a_dump_shows_no_message_of_a_sensitive_process, 1, "")
 {
     read_dump(dumps_a_sensitive_process);
-    assert_int_equal(count_said("\nmessage: (private)"), 5);
+    assert_int_equal(text_count(said, "\nmessage: (private)"), 5);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_an_address_in_the_first_page_is_called_null),
-        cmocka_unit_test(a_misaligned_address_has_its_hint_and_a_division_touches_none),
-        cmocka_unit_test(a_report_shows_four_frames_and_the_caller_in_a_recursion_once),
-        cmocka_unit_test(suppressed_reports_are_counted_in_singular_and_plural),
-        cmocka_unit_test(a_decision_has_room_however_many_and_long_the_fields_are),
-        cmocka_unit_test(a_system_call_is_named_as_the_c_library_names_it),
-        cmocka_unit_test(the_name_of_a_contained_library_has_at_most_63_bytes),
-        cmocka_unit_test(each_figure_of_a_dump_stands_under_its_key),
-        cmocka_unit_test(a_dump_shows_no_message_of_a_sensitive_process),
-    };
-    return cmocka_run_group_tests(tests, prepare, NULL);
+    return run_all_tests(prepare, NULL);
 }

@@ -89,16 +89,14 @@ static void check_not_simple(es_term term)
     assert_int_equal(esi_simple_words(term), 0);
 }
 
-static void test_numbers_references_short_binaries_and_their_tuples_are_simple(void **state)
+TEST(test_numbers_references_short_binaries_and_their_tuples_are_simple)
 {
-    (void)state;
     each_simple(check_simple);
 }
 
-static void test_other_terms_and_freed_memory_are_left_to_the_general_copy(void **state)
+TEST(test_other_terms_and_freed_memory_are_left_to_the_general_copy)
 {
     const uint64_t freed[] = {ESI_FREED, ESI_FREED};
-    (void)state;
     each_other(check_not_simple);
     each_invalid(check_not_simple);
     each_form(check_not_simple, (es_literal){esi_word_of_box(freed)});
@@ -165,19 +163,8 @@ static void copies_all(void *unused)
     each_invalid(check_refused);
 }
 
-static void test_each_path_gives_a_block_with_the_term_its_tag_and_its_size(void **state)
+TEST(test_each_path_gives_a_block_with_the_term_its_tag_and_its_size)
 {
-    (void)state;
     assert_int_equal(es_run(copies_all, NULL, &(es_options){.schedulers = 1}), 0);
     assert_string_equal(failure, "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_numbers_references_short_binaries_and_their_tuples_are_simple),
-        cmocka_unit_test(test_other_terms_and_freed_memory_are_left_to_the_general_copy),
-        cmocka_unit_test(test_each_path_gives_a_block_with_the_term_its_tag_and_its_size),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,9 +29,8 @@ static uintptr_t libc_function(const char *name)
     return address;
 }
 
-static void test_code_that_includes_engset_is_marked_and_other_code_is_not(void **state)
+TEST(test_code_that_includes_engset_is_marked_and_other_code_is_not)
 {
-    (void)state;
     static int data;
     assert_int_equal(esi_module_kind_of((uintptr_t)&start), ESI_MODULE_MARKED);
     assert_int_equal(esi_module_kind_of(libc_function("printf")), ESI_MODULE_LIBC);
@@ -41,23 +40,22 @@ static void test_code_that_includes_engset_is_marked_and_other_code_is_not(void 
     assert_int_equal(esi_module_kind_of(UINTPTR_MAX), ESI_MODULE_NONE);
 }
 
-static void test_without_a_table_nobody_has_code(void **state)
+TEST(test_without_a_table_nobody_has_code)
 {
     stop(state);
     assert_int_equal(esi_module_kind_of((uintptr_t)&start), ESI_MODULE_NONE);
     assert_int_equal(start(state), ES_OK);
 }
 
-static void test_a_mark_that_goes_takes_the_trust_with_it(void **state)
+TEST(test_a_mark_that_goes_takes_the_trust_with_it)
 {
-    (void)state;
     esi_module_unmark((void *)(uintptr_t)&start);
     assert_int_equal(esi_module_kind_of((uintptr_t)&start), ESI_MODULE_RUNTIME); /* it is linked in here */
     esi_module_mark((void *)(uintptr_t)&start, ESI_MARK_FLAGS);
     assert_int_equal(esi_module_kind_of((uintptr_t)&start), ESI_MODULE_MARKED);
 }
 
-static void test_strict_refuses_modules_without_the_flags(void **state)
+TEST(test_strict_refuses_modules_without_the_flags)
 {
     stop(state);
     esi_module_mark((void *)(uintptr_t)&start, 0);
@@ -71,9 +69,8 @@ static void test_strict_refuses_modules_without_the_flags(void **state)
     esi_leaves_start();
 }
 
-static void test_a_promise_is_kept_for_a_library_that_is_there(void **state)
+TEST(test_a_promise_is_kept_for_a_library_that_is_there)
 {
-    (void)state;
     assert_int_equal(es_contain("libnobody.so.7"), ES_ENOTFOUND);
     assert_int_equal(es_contain(NULL), ES_EINVAL);
     assert_int_equal(es_contain("libcmocka.so.0"), ES_OK);
@@ -81,9 +78,8 @@ static void test_a_promise_is_kept_for_a_library_that_is_there(void **state)
     assert_int_equal(esi_module_kind_of((uintptr_t)&_cmocka_run_group_tests), ESI_MODULE_CONTAINED);
 }
 
-static void test_leaf_functions_are_those_the_loader_chose(void **state)
+TEST(test_leaf_functions_are_those_the_loader_chose)
 {
-    (void)state;
     static const char *const names[] = {"strlen", "memcpy", "memset", "strcmp", "memchr", "strncat"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         assert_true(esi_leaf_holds(libc_function(names[i])));
@@ -93,14 +89,13 @@ static void test_leaf_functions_are_those_the_loader_chose(void **state)
     assert_false(esi_leaf_holds((uintptr_t)&start));
 }
 
-static __attribute__((AS_WRITTEN)) int caller_of_strlen(int x)
+static __attribute__((unused)) __attribute__((AS_WRITTEN)) int caller_of_strlen(int x)
 {
     return x + 1;
 }
 
-static void test_a_leaf_functions_caller_is_found_from_its_first_instruction(void **state)
+TEST(test_a_leaf_functions_caller_is_found_from_its_first_instruction)
 {
-    (void)state;
 #if defined(__x86_64__)
     uintptr_t stack[4] = {0, (uintptr_t)&caller_of_strlen + 1, 0, 0};
     struct esi_stack_span span = {(uintptr_t)stack, (uintptr_t)(stack + 4)};
@@ -116,14 +111,5 @@ static void test_a_leaf_functions_caller_is_found_from_its_first_instruction(voi
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_code_that_includes_engset_is_marked_and_other_code_is_not),
-        cmocka_unit_test(test_without_a_table_nobody_has_code),
-        cmocka_unit_test(test_a_mark_that_goes_takes_the_trust_with_it),
-        cmocka_unit_test(test_strict_refuses_modules_without_the_flags),
-        cmocka_unit_test(test_a_promise_is_kept_for_a_library_that_is_there),
-        cmocka_unit_test(test_leaf_functions_are_those_the_loader_chose),
-        cmocka_unit_test(test_a_leaf_functions_caller_is_found_from_its_first_instruction),
-    };
-    return cmocka_run_group_tests(tests, start, stop);
+    return run_all_tests(start, stop);
 }

@@ -62,9 +62,10 @@ static int milliseconds_to_offer(void)
     return time_ms;
 }
 
-static void test_processes_that_compute_between_messages_are_shared(void **state)
+FIXTURE(set_up, NULL)
+
+TEST(test_processes_that_compute_between_messages_are_shared)
 {
-    (void)state;
     assert_true(run_for_a_millisecond(COMPUTE_NS));
     assert_true(wake_and_steal());
     assert_true(wake_and_steal());
@@ -73,9 +74,8 @@ static void test_processes_that_compute_between_messages_are_shared(void **state
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
 }
 
-static void test_processes_that_only_talk_are_kept_until_they_compute(void **state)
+TEST(test_processes_that_only_talk_are_kept_until_they_compute)
 {
-    (void)state;
     milliseconds_to_offer();
     assert_false(esi_scheduler_has_backlog(&here));
     assert_false(esi_scheduler_has_backlog(&there));
@@ -106,18 +106,16 @@ static bool run_both_for_a_millisecond(uint32_t reduction_ns)
     return shares;
 }
 
-static void test_a_trial_needs_an_idle_core(void **state)
+TEST(test_a_trial_needs_an_idle_core)
 {
-    (void)state;
     assert_false(begins_to_share(BETWEEN_NS, 100, 100));
     esi_node.idle_count = 1;
     assert_true(begins_to_share(BETWEEN_NS, 100, 100));
     assert_true(here.bypasses_next);
 }
 
-static void test_a_scheduler_that_has_time_to_sleep_begins_no_trial(void **state)
+TEST(test_a_scheduler_that_has_time_to_sleep_begins_no_trial)
 {
-    (void)state;
     esi_node.idle_count = 1;
     for (int ms = 0; ms < 20; ms++) {
         esi_placement_was_idle(&here, now_ns, now_ns + 1000);
@@ -125,9 +123,8 @@ static void test_a_scheduler_that_has_time_to_sleep_begins_no_trial(void **state
     }
 }
 
-static void test_processes_that_talk_get_a_trial_only_if_several_chains_wait(void **state)
+TEST(test_processes_that_talk_get_a_trial_only_if_several_chains_wait)
 {
-    (void)state;
     esi_node.idle_count = 1;
     assert_false(begins_to_share(TALK_NS, 5000, 2500));
     assert_false(begins_to_share(TALK_NS, 25, 25));
@@ -141,9 +138,8 @@ static void test_processes_that_talk_get_a_trial_only_if_several_chains_wait(voi
     assert_int_equal(here.placement.wake_mask + 1, 4); /* turns of 40 us */
 }
 
-static void test_a_trial_counts_the_work_of_all_schedulers(void **state)
+TEST(test_a_trial_counts_the_work_of_all_schedulers)
 {
-    (void)state;
     esi_node.idle_count = 1;
     assert_true(begins_to_share(TALK_NS, 5000, 25));
     esi_placement_was_idle(&there, there.placement.since_ns, now_ns);
@@ -156,9 +152,8 @@ static void test_a_trial_counts_the_work_of_all_schedulers(void **state)
     assert_int_not_equal(esi_placement_state(&there), ESI_PLACEMENT_SHARES);
 }
 
-static void test_a_sender_that_only_fills_a_mailbox_on_another_core_does_no_work(void **state)
+TEST(test_a_sender_that_only_fills_a_mailbox_on_another_core_does_no_work)
 {
-    (void)state;
     esi_node.idle_count = 1;
     assert_true(begins_to_share(BETWEEN_NS, 100, 100));
     esi_placement_note_receiver(&receiver);
@@ -166,9 +161,8 @@ static void test_a_sender_that_only_fills_a_mailbox_on_another_core_does_no_work
     assert_false(run_for_a_millisecond(TALK_NS));
 }
 
-static void test_a_penalty_shortens_the_turn_and_is_no_work(void **state)
+TEST(test_a_penalty_shortens_the_turn_and_is_no_work)
 {
-    (void)state;
     static struct esi_process sender = {.budget = ESI_BUDGET};
     esi_node.idle_count = 1;
     assert_true(begins_to_share(BETWEEN_NS, 100, 100));
@@ -177,17 +171,15 @@ static void test_a_penalty_shortens_the_turn_and_is_no_work(void **state)
     assert_false(run_for_a_millisecond(TALK_NS));
 }
 
-static void test_long_reductions_now_and_then_begin_no_trial(void **state)
+TEST(test_long_reductions_now_and_then_begin_no_trial)
 {
-    (void)state;
     esi_node.idle_count = 1;
     for (int ms = 0; ms < 20; ms++)
         assert_false(run_for_a_millisecond(ms % 4 ? BETWEEN_NS : TALK_NS));
 }
 
-static void test_a_node_that_has_just_started_keeps_its_next_slots(void **state)
+TEST(test_a_node_that_has_just_started_keeps_its_next_slots)
 {
-    (void)state;
     esi_node.decisions = 0;
     for (int i = 0; i < ESI_WARM_DECISIONS; i++) {
         assert_false(here.bypasses_next);
@@ -196,17 +188,15 @@ static void test_a_node_that_has_just_started_keeps_its_next_slots(void **state)
     assert_true(here.bypasses_next);
 }
 
-static void test_idle_time_does_not_count_as_work(void **state)
+TEST(test_idle_time_does_not_count_as_work)
 {
-    (void)state;
     now_ns += 100 * (uint64_t)MS;
     esi_placement_was_idle(&here, now_ns - 100 * (uint64_t)MS, now_ns);
     assert_false(run_for_a_millisecond(TALK_NS));
 }
 
-static void test_the_longer_processes_run_the_fewer_are_worth_a_wake_up(void **state)
+TEST(test_the_longer_processes_run_the_fewer_are_worth_a_wake_up)
 {
-    (void)state;
     const uint32_t run_ns[] = {2000, 10000, 40000, 200000}, lengths[] = {64, 16, 4, 1};
     for (int i = 0; i < 4; i++) {
         here.picks += MS / run_ns[i];
@@ -215,9 +205,8 @@ static void test_the_longer_processes_run_the_fewer_are_worth_a_wake_up(void **s
     }
 }
 
-static void test_the_pause_between_offers_doubles_up_to_half_a_second(void **state)
+TEST(test_the_pause_between_offers_doubles_up_to_half_a_second)
 {
-    (void)state;
     const int expected[] = {1, 1, 3, 7, 15, 31, 63, 127, 255, 511, 512, 512};
     for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
         assert_int_equal(milliseconds_to_offer(), expected[i]);
@@ -226,9 +215,8 @@ static void test_the_pause_between_offers_doubles_up_to_half_a_second(void **sta
     assert_int_equal(milliseconds_to_offer(), 1);
 }
 
-static void test_a_thief_that_was_busy_for_a_turn_needs_no_offer(void **state)
+TEST(test_a_thief_that_was_busy_for_a_turn_needs_no_offer)
 {
-    (void)state;
     while (milliseconds_to_offer() < 100) {
     }
     now_ns += MS - 1;
@@ -240,9 +228,8 @@ static void test_a_thief_that_was_busy_for_a_turn_needs_no_offer(void **state)
     assert_false(steal());
 }
 
-static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void **state)
+TEST(test_no_process_is_kept_behind_a_holder_that_does_not_come_back)
 {
-    (void)state;
     milliseconds_to_offer();
     atomic_store(&here.is_starving, 1);
     assert_true(esi_scheduler_has_backlog(&here));
@@ -253,9 +240,8 @@ static void test_no_process_is_kept_behind_a_holder_that_does_not_come_back(void
 }
 
 /* Another scheduler would try to steal, and never sleep, until the kernel runs that holder again. */
-static void test_a_queue_that_stays_locked_by_its_holder_is_no_backlog(void **state)
+TEST(test_a_queue_that_stays_locked_by_its_holder_is_no_backlog)
 {
-    (void)state;
     esi_spin_lock(&here.runq.lock);
     assert_true(esi_scheduler_has_backlog(&here));
     atomic_store(&here.is_starving, 1);
@@ -264,9 +250,8 @@ static void test_a_queue_that_stays_locked_by_its_holder_is_no_backlog(void **st
     assert_true(esi_scheduler_has_backlog(&here));
 }
 
-static void test_a_sender_that_only_talks_follows_its_receiver(void **state)
+TEST(test_a_sender_that_only_talks_follows_its_receiver)
 {
-    (void)state;
     run_for_a_millisecond(TALK_NS);
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &there);
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here); /* the next one has sent nothing */
@@ -275,17 +260,15 @@ static void test_a_sender_that_only_talks_follows_its_receiver(void **state)
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
 }
 
-static void test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back(void **state)
+TEST(test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back)
 {
-    (void)state;
     run_for_a_millisecond(TALK_NS);
     atomic_store(&there.is_starving, 1);
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
 }
 
-static void test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges(void **state)
+TEST(test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges)
 {
-    (void)state;
     run_for_a_millisecond(TALK_NS);
     assert_true(esi_scheduler_has_backlog(&there));
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &there);
@@ -294,49 +277,19 @@ static void test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges(vo
     assert_true(esi_scheduler_has_backlog(&there));
 }
 
-static void test_a_node_that_spreads_keeps_nothing(void **state)
+TEST(test_a_node_that_spreads_keeps_nothing)
 {
-    (void)state;
     esi_node.spreads = true;
     const bool shares = run_for_a_millisecond(TALK_NS);
     esi_node.spreads = false;
     assert_true(shares);
 }
 
-static void test_no_more_schedulers_are_woken_than_there_are_cores(void **state)
+TEST(test_no_more_schedulers_are_woken_than_there_are_cores)
 {
-    (void)state;
     esi_node.surplus_count = 62; /* 64 schedulers on two cores */
     esi_node.idle_count = 63;
     assert_true(esi_rouse_is_useful());
     esi_node.idle_count = 62;
     assert_false(esi_rouse_is_useful());
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_processes_that_compute_between_messages_are_shared, set_up),
-        cmocka_unit_test_setup(test_processes_that_only_talk_are_kept_until_they_compute, set_up),
-        cmocka_unit_test_setup(test_a_trial_needs_an_idle_core, set_up),
-        cmocka_unit_test_setup(test_a_scheduler_that_has_time_to_sleep_begins_no_trial, set_up),
-        cmocka_unit_test_setup(test_processes_that_talk_get_a_trial_only_if_several_chains_wait, set_up),
-        cmocka_unit_test_setup(test_a_trial_counts_the_work_of_all_schedulers, set_up),
-        cmocka_unit_test_setup(test_a_sender_that_only_fills_a_mailbox_on_another_core_does_no_work, set_up),
-        cmocka_unit_test_setup(test_long_reductions_now_and_then_begin_no_trial, set_up),
-        cmocka_unit_test_setup(test_a_penalty_shortens_the_turn_and_is_no_work, set_up),
-        cmocka_unit_test_setup(test_a_node_that_has_just_started_keeps_its_next_slots, set_up),
-        cmocka_unit_test_setup(test_idle_time_does_not_count_as_work, set_up),
-        cmocka_unit_test_setup(test_the_longer_processes_run_the_fewer_are_worth_a_wake_up, set_up),
-        cmocka_unit_test_setup(test_the_pause_between_offers_doubles_up_to_half_a_second, set_up),
-        cmocka_unit_test_setup(test_a_thief_that_was_busy_for_a_turn_needs_no_offer, set_up),
-        cmocka_unit_test_setup(test_no_process_is_kept_behind_a_holder_that_does_not_come_back, set_up),
-        cmocka_unit_test_setup(test_a_queue_that_stays_locked_by_its_holder_is_no_backlog, set_up),
-        cmocka_unit_test_setup(test_a_sender_that_only_talks_follows_its_receiver, set_up),
-        cmocka_unit_test_setup(test_a_sender_does_not_follow_to_a_holder_that_does_not_come_back, set_up),
-        cmocka_unit_test_setup(test_a_follower_is_not_stolen_back_until_its_new_scheduler_judges, set_up),
-        cmocka_unit_test_setup(test_a_node_that_spreads_keeps_nothing, set_up),
-        cmocka_unit_test_setup(test_no_more_schedulers_are_woken_than_there_are_cores, set_up),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,9 +17,8 @@ static uint64_t finishes(struct esi_worker *worker, uint64_t now_ns)
 static struct esi_quiet_job jobs[2] = {{.bout = finishes}, {.bout = finishes}};
 static struct esi_worker worker;
 
-static void test_the_next_work_is_due_with_the_earliest_job(void **state)
+TEST(test_the_next_work_is_due_with_the_earliest_job)
 {
-    (void)state;
     for (int earliest = 0; earliest < 2; earliest++) {
         for (int i = 0; i < 2; i++)
             esi_quiet_start(&jobs[i], i == earliest ? SOON_NS : LATE_NS);
@@ -38,10 +37,9 @@ static void counts(struct esi_scheduler *scheduler)
     flushes++;
 }
 
-static void test_a_scheduler_wakes_once_for_its_flush_while_another_does_the_job(void **state)
+TEST(test_a_scheduler_wakes_once_for_its_flush_while_another_does_the_job)
 {
     static struct esi_scheduler scheduler;
-    (void)state;
     worker.scheduler = &scheduler;
     jobs[0].flush = counts;
     esi_quiet_start(&jobs[0], SOON_NS);
@@ -55,13 +53,4 @@ static void test_a_scheduler_wakes_once_for_its_flush_while_another_does_the_job
     assert_int_equal(esi_quiet_work(&worker, SOON_NS), ESI_NO_DEADLINE);
     assert_int_equal(flushes, 1);
     assert_true(esi_quiet_begin(&jobs[0])); /* another pass follows */
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_next_work_is_due_with_the_earliest_job),
-        cmocka_unit_test(test_a_scheduler_wakes_once_for_its_flush_while_another_does_the_job),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

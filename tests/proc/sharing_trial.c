@@ -58,51 +58,47 @@ static int permille_shared(struct load kept, struct load shared)
     return shared_ms / 10;
 }
 
-static void test_a_node_shares_if_it_gets_more_done(void **state)
+FIXTURE(set_up, NULL)
+
+TEST(test_a_node_shares_if_it_gets_more_done)
 {
-    (void)state;
     for (proposed = ESI_SHARING_QUEUE; proposed <= ESI_SHARING_ALL; proposed++) {
         assert_in_range(permille_shared(ONE_CORE, GAIN), 970, 999);
         assert_in_range(permille_shared(ONE_CORE, LOSS), 1, 10);
     }
 }
 
-static void test_a_small_gain_is_not_worth_a_core(void **state)
+TEST(test_a_small_gain_is_not_worth_a_core)
 {
-    (void)state;
     assert_in_range(permille_shared(ONE_CORE, NO_GAIN), 1, 15);
     assert_in_range(permille_shared(ONE_CORE, (struct load){200, 105}), 1, 20);
     assert_in_range(permille_shared(ONE_CORE, ONE_CORE), 1, 15); /* the thief finds nothing */
 }
 
-static void test_a_run_that_has_lived_on_its_first_credit_has_failed(void **state)
+TEST(test_a_run_that_has_lived_on_its_first_credit_has_failed)
 {
-    (void)state;
     run_until_change(ONE_CORE);
     assert_int_equal(run_until_change((struct load){200, 112}), 16);
     assert_int_equal(trial.pause_ns, 2 * MS);
 }
 
-static void test_each_further_core_must_add_work(void **state)
+TEST(test_each_further_core_must_add_work)
 {
-    (void)state;
     assert_in_range(permille_shared(ONE_CORE, (struct load){800, 150}), 1, 10);
     assert_in_range(permille_shared(ONE_CORE, (struct load){800, 300}), 970, 999);
     assert_in_range(permille_shared((struct load){700, 700}, (struct load){800, 750}), 970, 999);
 }
 
-static void test_no_trial_runs_without_saturation_reductions_and_a_proposal(void **state)
+TEST(test_no_trial_runs_without_saturation_reductions_and_a_proposal)
 {
-    (void)state;
     assert_int_equal(permille_shared((struct load){80, 80}, GAIN), 0);
     assert_int_equal(permille_shared((struct load){100, 0}, GAIN), 0);
     proposed = ESI_SHARING_NONE;
     assert_int_equal(permille_shared(ONE_CORE, GAIN), 0);
 }
 
-static void test_the_pause_grows_with_each_failure_and_ends_with_a_success(void **state)
+TEST(test_the_pause_grows_with_each_failure_and_ends_with_a_success)
 {
-    (void)state;
     const int pauses_ms[] = {2, 8, 32, 128, 512, 512}, baseline_ms = 2;
     run_until_change(ONE_CORE);
     for (size_t i = 0; i < sizeof pauses_ms / sizeof *pauses_ms; i++) {
@@ -113,9 +109,8 @@ static void test_the_pause_grows_with_each_failure_and_ends_with_a_success(void 
     assert_int_equal(trial.pause_ns, 0);
 }
 
-static void test_the_baseline_is_renewed_less_and_less_often(void **state)
+TEST(test_the_baseline_is_renewed_less_and_less_often)
 {
-    (void)state;
     const int lengths_ms[] = {16, 64, 128, 128};
     for (size_t i = 0; i < sizeof lengths_ms / sizeof *lengths_ms; i++) {
         run_until_change(ONE_CORE);
@@ -123,9 +118,8 @@ static void test_the_baseline_is_renewed_less_and_less_often(void **state)
     }
 }
 
-static void test_a_run_outlasts_a_short_loss_but_not_a_long_one(void **state)
+TEST(test_a_run_outlasts_a_short_loss_but_not_a_long_one)
 {
-    (void)state;
     run_until_change(ONE_CORE);
     run_until_change(GAIN);
     run_until_change(ONE_CORE);
@@ -134,9 +128,8 @@ static void test_a_run_outlasts_a_short_loss_but_not_a_long_one(void **state)
     assert_int_equal(run_until_change(LOSS), 5);
 }
 
-static void test_a_baseline_without_a_second_proposal_is_dropped(void **state)
+TEST(test_a_baseline_without_a_second_proposal_is_dropped)
 {
-    (void)state;
     run_for_a_millisecond(ONE_CORE);
     assert_int_equal(trial.phase, ESI_SHARING_MEASURES);
     proposed = ESI_SHARING_NONE;
@@ -145,37 +138,17 @@ static void test_a_baseline_without_a_second_proposal_is_dropped(void **state)
     assert_int_equal(trial.phase, ESI_SHARING_PAUSES);
 }
 
-static void test_an_idle_day_ends_a_run_without_a_pause(void **state)
+TEST(test_an_idle_day_ends_a_run_without_a_pause)
 {
-    (void)state;
     run_until_change(ONE_CORE);
     now.time_ns += UINT64_C(86400000) * MS;
     assert_int_equal(run_until_change(GAIN), 1);
     assert_int_equal(trial.pause_ns, 0);
 }
 
-static void test_a_sample_that_another_scheduler_has_overtaken_changes_nothing(void **state)
+TEST(test_a_sample_that_another_scheduler_has_overtaken_changes_nothing)
 {
-    (void)state;
     run_until_change(ONE_CORE);
     now.time_ns--;
     assert_int_equal(esi_sharing_trial_next(trial, now, proposed).credit_ns, trial.credit_ns);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_a_node_shares_if_it_gets_more_done, set_up),
-        cmocka_unit_test_setup(test_a_small_gain_is_not_worth_a_core, set_up),
-        cmocka_unit_test_setup(test_a_run_that_has_lived_on_its_first_credit_has_failed, set_up),
-        cmocka_unit_test_setup(test_each_further_core_must_add_work, set_up),
-        cmocka_unit_test_setup(test_no_trial_runs_without_saturation_reductions_and_a_proposal, set_up),
-        cmocka_unit_test_setup(test_the_pause_grows_with_each_failure_and_ends_with_a_success, set_up),
-        cmocka_unit_test_setup(test_the_baseline_is_renewed_less_and_less_often, set_up),
-        cmocka_unit_test_setup(test_a_run_outlasts_a_short_loss_but_not_a_long_one, set_up),
-        cmocka_unit_test_setup(test_a_baseline_without_a_second_proposal_is_dropped, set_up),
-        cmocka_unit_test_setup(test_an_idle_day_ends_a_run_without_a_pause, set_up),
-        cmocka_unit_test_setup(test_a_sample_that_another_scheduler_has_overtaken_changes_nothing, set_up),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,7 +4,7 @@ if cc.get_id() == 'gcc' and get_option('b_sanitize') == 'none' and patch_program
   test('seeded/bugs', find_program('./run'),
     args: ['--objects', meson.project_build_root()], suite: 'seeded', timeout: 900)
   # checks/ has bugs that an assertion of src/proc/ must stop. They need a build with all assertions on, which the long run alone makes.
-  test('seeded/fits', find_program('./run'), args: '--fits', suite: 'seeded')
+  test('seeded/fits', find_program('./run'), args: '--fits', depends: no_build, suite: 'seeded')
   if get_option('rounds') == 1
     test('seeded/checks', find_program('./run'), args: '--checks', suite: 'seeded', timeout: 900)
   endif

@@ -67,10 +67,9 @@ static void sleeps_and_notes(void *shared)
     }
 }
 
-static void test_the_machines_have_one_clock_and_their_own_variables(void **state)
+TEST(test_the_machines_have_one_clock_and_their_own_variables)
 {
     uint64_t traces[3];
-    (void)state;
     for (int i = 0; i < 3; i++)
         assert_int_equal(
             run(sleeps_and_notes,
@@ -91,11 +90,10 @@ static void prints_twice(void *shared)
     printf("%d", machine);
 }
 
-static void test_what_the_machines_print_is_in_the_order_of_the_clock(void **state)
+TEST(test_what_the_machines_print_is_in_the_order_of_the_clock)
 {
     char printed[64];
     FILE *file = tmpfile();
-    (void)state;
     assert_non_null(file);
     fflush(stdout);
     int before = dup(STDOUT_FILENO);
@@ -184,9 +182,8 @@ static void asks_each_server(void *shared)
     w->answers = MACHINES - 1;
 }
 
-static void test_bytes_reach_another_machine_whole_and_in_order(void **state)
+TEST(test_bytes_reach_another_machine_whole_and_in_order)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
         assert_int_equal(run(asks_each_server,
                              (es_simulation){.seed = seed,
@@ -234,9 +231,8 @@ static void asks_until_it_is_answered(void *shared)
     w->answers = QUESTIONS;
 }
 
-static void test_a_client_outlives_partitions_and_power_cuts(void **state)
+TEST(test_a_client_outlives_partitions_and_power_cuts)
 {
-    (void)state;
     seen = mmap(NULL, sizeof *seen, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_ptr_not_equal(seen, MAP_FAILED);
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(SEEDS); seed++)
@@ -277,9 +273,8 @@ static void waits_for_ever(void *shared)
         ;
 }
 
-static void test_a_failure_on_one_machine_is_one_of_the_cluster(void **state)
+TEST(test_a_failure_on_one_machine_is_one_of_the_cluster)
 {
-    (void)state;
     assert_int_equal(run(finds_a_fault, (es_simulation){.holds = nothing_is_wrong}), 1);
     assert_int_equal(run(crashes_the_machine, (es_simulation){0}), 3);
     assert_int_equal(run(waits_for_ever, (es_simulation){0}), 1);
@@ -295,9 +290,8 @@ static void kills_the_machine(void *shared)
     es_sleep(ES_INFINITY);
 }
 
-static void test_a_machine_that_a_signal_ends_gives_128_and_the_signals_number(void **state)
+TEST(test_a_machine_that_a_signal_ends_gives_128_and_the_signals_number)
 {
-    (void)state;
     assert_int_equal(run(kills_the_machine, (es_simulation){0}), 128 + SIGKILL);
 }
 
@@ -339,9 +333,8 @@ static void ends_with_a_slow_thread(void *shared)
     hold_the_thread_that_stops();
 }
 
-static void test_the_clock_stands_until_the_processes_are_told_to_end(void **state)
+TEST(test_the_clock_stands_until_the_processes_are_told_to_end)
 {
-    (void)state;
     assert_int_equal(run(ends_with_a_slow_thread, (es_simulation){.settle_ms = 5000}), 0);
 }
 
@@ -360,9 +353,8 @@ static void ends_beside_a_busy_process(void *turns)
     *(int *)turns = 0;
 }
 
-static void test_no_process_runs_until_the_processes_are_told_to_end(void **state)
+TEST(test_no_process_runs_until_the_processes_are_told_to_end)
 {
-    (void)state;
     int turns = 0;
     assert_int_equal(es_run_simulated(1, ends_beside_a_busy_process, &turns, NULL, NULL), 0);
     assert_int_equal(turns, 0);
@@ -371,15 +363,5 @@ static void test_no_process_runs_until_the_processes_are_told_to_end(void **stat
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_machines_have_one_clock_and_their_own_variables),
-        cmocka_unit_test(test_what_the_machines_print_is_in_the_order_of_the_clock),
-        cmocka_unit_test(test_bytes_reach_another_machine_whole_and_in_order),
-        cmocka_unit_test(test_a_client_outlives_partitions_and_power_cuts),
-        cmocka_unit_test(test_a_failure_on_one_machine_is_one_of_the_cluster),
-        cmocka_unit_test(test_a_machine_that_a_signal_ends_gives_128_and_the_signals_number),
-        cmocka_unit_test(test_the_clock_stands_until_the_processes_are_told_to_end),
-        cmocka_unit_test(test_no_process_runs_until_the_processes_are_told_to_end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -40,7 +40,7 @@ static uint64_t trace_with(const char *variable)
     return strtoull(line, NULL, 10);
 }
 
-static void test_an_inherited_variable_changes_no_event(void **state)
+TEST(test_an_inherited_variable_changes_no_event)
 {
     static const char *const variables[] = {"ERL_EPMD_ADDRESS=127.0.0.1",
                                             "ERL_EPMD_PORT=none",
@@ -51,7 +51,6 @@ static void test_an_inherited_variable_changes_no_event(void **state)
                                             "XDG_CONFIG_HOME=/dev/null",
                                             "ES_START_EPMD=1",
                                             "ES_SCHEDULERS=3"};
-    (void)state;
     const uint64_t expected = trace_with("");
     for (size_t i = 0; i < sizeof variables / sizeof *variables; i++) {
         print_message("%s\n", variables[i]);
@@ -69,8 +68,5 @@ int main(int argc, char **argv)
         printf("%" PRIu64 "\n", trace);
         return status;
     }
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_inherited_variable_changes_no_event),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

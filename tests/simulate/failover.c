@@ -170,15 +170,13 @@ static void run_seeds(uint64_t first, long last, uint32_t faults)
                       (long long)totals->vacant_ms);
 }
 
-static void test_one_copy_through_partitions_and_power_cuts(void **state)
+TEST(test_one_copy_through_partitions_and_power_cuts)
 {
-    (void)state;
     run_seeds(1, rounds(2000), ES_FAULTS_CLUSTER | ES_FAULT_HAND_OVER | ES_FAULT_WAKE);
 }
 
-static void test_one_copy_while_processes_are_killed(void **state)
+TEST(test_one_copy_while_processes_are_killed)
 {
-    (void)state;
     run_seeds(1, rounds(500), ES_FAULT_KILL | ES_FAULT_CRASH | ES_FAULT_CUT | ES_FAULT_HAND_OVER);
 }
 
@@ -197,9 +195,8 @@ static void has_two_lists(void *shared)
     CHECK(w->holder == PREFERRED);
 }
 
-static void test_no_copy_runs_while_two_lists_have_a_majority(void **state)
+TEST(test_no_copy_runs_while_two_lists_have_a_majority)
 {
-    (void)state;
     assert_int_equal(es_simulate_cluster(MACHINES, has_two_lists, sizeof(struct world),
                                          &(es_simulation){.holds = is_the_only_copy}),
                      0);
@@ -210,10 +207,5 @@ int main(void)
     if (!test_seed_or(0))
         be_quiet();
     totals = mmap(NULL, sizeof *totals, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_one_copy_through_partitions_and_power_cuts),
-        cmocka_unit_test(test_one_copy_while_processes_are_killed),
-        cmocka_unit_test(test_no_copy_runs_while_two_lists_have_a_majority),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

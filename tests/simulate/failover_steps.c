@@ -251,16 +251,15 @@ static bool holds(void *shared)
 static int play(const es_behaviour *service, void (*body)(void))
 {
     const es_simulation how = {.seed = test_seed_or(1), .holds = holds, .settle_ms = ES_INFINITY};
-    shop = (es_behaviour){"shop", shop_main, 0, service->calls};
+    shop = (es_behaviour){"shop", shop_main, 0, service->calls, {0}};
     steps = body;
     return es_simulate_cluster(MACHINES, machine_main, sizeof *w, &how);
 }
 
 #define STEPS(name, service, with_folder)                    \
     static void name##_steps(void);                          \
-    static void name(void **state)                           \
+    TEST(name)                                               \
     {                                                        \
-        (void)state;                                         \
         has_folder = with_folder;                            \
         assert_int_equal(play(&(service), name##_steps), 0); \
     }                                                        \
@@ -407,9 +406,8 @@ static void kill_steps(void)
     AWAIT(w->holder == A);
 }
 
-static void a_kill_in_any_phase_ends_the_copy_before_the_next_begins(void **state)
+TEST(a_kill_in_any_phase_ends_the_copy_before_the_next_begins)
 {
-    (void)state;
     has_folder = false;
     for (phase = IDLE; phase < PHASES; phase++) {
         const bool has_copy = phase >= STARTING && phase <= STOPPING;
@@ -430,11 +428,10 @@ static void writes_a_number_twice(void *shared)
     CHECK_INT(number, 10);
 }
 
-static void a_file_that_cannot_be_replaced_is_overwritten(void **state)
+TEST(a_file_that_cannot_be_replaced_is_overwritten)
 {
     static struct world world;
     const es_simulation how = {.faults = ES_FAULT_DISK, .faults_from_ms = 1000};
-    (void)state;
     assert_int_equal(setenv("ES_SIM_STRIKES", "disk@1", 1), 0);
     const int result = es_simulate(writes_a_number_twice, &world, &how);
     assert_int_equal(unsetenv("ES_SIM_STRIKES"), 0);
@@ -466,20 +463,5 @@ int main(void)
 {
     if (!test_seed_or(0))
         be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_whose_copy_cannot_start_returns_the_state_and_is_tried_less_often),
-        cmocka_unit_test(a_state_with_which_a_part_of_a_tree_has_run_is_dropped),
-        cmocka_unit_test(a_copy_that_hangs_in_init_loses_the_lease),
-        cmocka_unit_test(a_copy_that_hangs_in_a_callback_loses_the_lease),
-        cmocka_unit_test(a_state_that_is_not_confirmed_in_time_stays_with_the_holder),
-        cmocka_unit_test(the_state_survives_each_stop_on_request),
-        cmocka_unit_test(without_that_request_a_stop_is_no_move),
-        cmocka_unit_test(a_drained_node_votes_and_holds_nothing),
-        cmocka_unit_test(a_standby_whose_disk_fails_takes_over_and_then_abstains_until_it_is_mended),
-        cmocka_unit_test(a_kill_in_any_phase_ends_the_copy_before_the_next_begins),
-        cmocka_unit_test(a_file_that_cannot_be_replaced_is_overwritten),
-        cmocka_unit_test(the_first_node_undoes_its_drain_when_no_other_is_left),
-        cmocka_unit_test(a_holder_that_loses_its_global_name_registers_it_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -83,15 +83,13 @@ static void run_seeds(int count, es_simulation how)
     }
 }
 
-static void test_five_nodes_agree_on_a_name(void **state)
+TEST(test_five_nodes_agree_on_a_name)
 {
-    (void)state;
     run_seeds(rounds(500), (es_simulation){.faults = ES_FAULTS_ORDER});
 }
 
-static void test_five_nodes_agree_after_partitions(void **state)
+TEST(test_five_nodes_agree_after_partitions)
 {
-    (void)state;
     run_seeds(rounds(2000), (es_simulation){.faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
                                             .faults_from_ms = 1000,
                                             .faults_ms = 60000});
@@ -100,9 +98,5 @@ static void test_five_nodes_agree_after_partitions(void **state)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_five_nodes_agree_on_a_name),
-        cmocka_unit_test(test_five_nodes_agree_after_partitions),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -49,9 +49,8 @@ static void draws(void *shared)
         es_sleep(10);
 }
 
-static void test_a_cluster_has_1_to_16_machines_each_with_its_own_random_numbers(void **state)
+TEST(test_a_cluster_has_1_to_16_machines_each_with_its_own_random_numbers)
 {
-    (void)state;
     assert_int_equal(es_simulated_machine(), 0);
     assert_int_equal(run(0, draws, (es_simulation){0}), 70);
     assert_int_equal(es_simulate_cluster(1, draws, 8192, NULL), 0);
@@ -63,9 +62,8 @@ static void test_a_cluster_has_1_to_16_machines_each_with_its_own_random_numbers
     }
 }
 
-static void test_the_end_of_another_child_of_the_program_does_not_end_the_run(void **state)
+TEST(test_the_end_of_another_child_of_the_program_does_not_end_the_run)
 {
-    (void)state;
     pid_t child = fork();
     if (child == 0)
         _exit(5);
@@ -84,9 +82,8 @@ static void takes_turns(void *shared)
     }
 }
 
-static void test_the_seed_of_the_environment_also_orders_the_machines(void **state)
+TEST(test_the_seed_of_the_environment_also_orders_the_machines)
 {
-    (void)state;
     assert_int_equal(run(2, takes_turns, (es_simulation){.seed = 16}), 0);
     int64_t order = seen->numbers[0];
     setenv("ES_SIM", "0x10", 1);
@@ -110,9 +107,8 @@ static bool is_machine_1(void *shared)
     return es_simulated_machine() == 1;
 }
 
-static void test_a_run_ends_when_any_machine_finds_it_settled(void **state)
+TEST(test_a_run_ends_when_any_machine_finds_it_settled)
 {
-    (void)state;
     assert_int_equal(run(2, ticks, (es_simulation){.settled = is_machine_1, .settle_ms = 5000}), 0);
 }
 
@@ -127,9 +123,8 @@ static void notes_its_starts(void *shared)
         es_sleep(1000);
 }
 
-static void test_a_machine_without_power_starts_again_later_and_the_first_never_loses_it(void **state)
+TEST(test_a_machine_without_power_starts_again_later_and_the_first_never_loses_it)
 {
-    (void)state;
     char number[16], report[256] = "";
     int file = memfd_create("report", 0);
     assert_int_equal(ftruncate(file, 4096), 0);
@@ -201,9 +196,8 @@ static void compares_addresses(void *shared)
     CHECK(me == 1 || (connect_to("127.0.0.1:80") < 0 && *es_errno() == ECONNREFUSED));
 }
 
-static void test_each_machine_has_its_own_address_and_its_own_loopback(void **state)
+TEST(test_each_machine_has_its_own_address_and_its_own_loopback)
 {
-    (void)state;
     run_with_3_seeds(compares_addresses);
 }
 
@@ -223,9 +217,8 @@ static void answers_after_the_end(void *shared)
     es_sleep(1000);
 }
 
-static void test_each_direction_between_two_machines_ends_by_itself(void **state)
+TEST(test_each_direction_between_two_machines_ends_by_itself)
 {
-    (void)state;
     run_with_3_seeds(answers_after_the_end);
 }
 
@@ -244,9 +237,8 @@ static void closes_without_reading(void *shared)
     es_sleep(1000);
 }
 
-static void test_a_close_with_unread_bytes_is_a_reset_on_the_other_machine(void **state)
+TEST(test_a_close_with_unread_bytes_is_a_reset_on_the_other_machine)
 {
-    (void)state;
     run_with_3_seeds(closes_without_reading);
 }
 
@@ -272,9 +264,8 @@ static void writes_until_it_is_full(void *shared)
     }
 }
 
-static void test_a_writer_gets_as_much_room_as_the_other_machine_has_read(void **state)
+TEST(test_a_writer_gets_as_much_room_as_the_other_machine_has_read)
 {
-    (void)state;
     run_with_3_seeds(writes_until_it_is_full);
 }
 
@@ -293,9 +284,8 @@ static void outlives_its_peer(void *shared)
     CHECK((now_ms() - before_ms) / 1000 == 1 + 2 + 4 + 8 + 16 + 32);
 }
 
-static void test_a_machine_that_has_ended_closes_its_connections_and_answers_no_more(void **state)
+TEST(test_a_machine_that_has_ended_closes_its_connections_and_answers_no_more)
 {
-    (void)state;
     run_with_3_seeds(outlives_its_peer);
 }
 
@@ -314,9 +304,8 @@ static void writes_through_a_partition(void *shared)
     es_sleep(40000);
 }
 
-static void test_a_partition_holds_bytes_back_for_up_to_30_seconds_and_loses_none(void **state)
+TEST(test_a_partition_holds_bytes_back_for_up_to_30_seconds_and_loses_none)
 {
-    (void)state;
     setenv("ES_SIM_STRIKES", "partition@1,partition@2,partition@3,partition@4,partition@5,partition@6", 1);
     int status = run(2, writes_through_a_partition, (es_simulation){.faults_from_ms = 50});
     unsetenv("ES_SIM_STRIKES");
@@ -331,18 +320,5 @@ int main(void)
     seen = mmap(NULL, sizeof *seen, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (seen == MAP_FAILED)
         return 1;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_cluster_has_1_to_16_machines_each_with_its_own_random_numbers),
-        cmocka_unit_test(test_the_end_of_another_child_of_the_program_does_not_end_the_run),
-        cmocka_unit_test(test_the_seed_of_the_environment_also_orders_the_machines),
-        cmocka_unit_test(test_a_run_ends_when_any_machine_finds_it_settled),
-        cmocka_unit_test(test_a_machine_without_power_starts_again_later_and_the_first_never_loses_it),
-        cmocka_unit_test(test_each_machine_has_its_own_address_and_its_own_loopback),
-        cmocka_unit_test(test_each_direction_between_two_machines_ends_by_itself),
-        cmocka_unit_test(test_a_close_with_unread_bytes_is_a_reset_on_the_other_machine),
-        cmocka_unit_test(test_a_writer_gets_as_much_room_as_the_other_machine_has_read),
-        cmocka_unit_test(test_a_machine_that_has_ended_closes_its_connections_and_answers_no_more),
-        cmocka_unit_test(test_a_partition_holds_bytes_back_for_up_to_30_seconds_and_loses_none),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,7 +1,7 @@
 module_tests = ['cluster', 'global', 'nodes', 'services', 'order', 'plan', 'run']
 module_tests += ['failover', 'failover_steps', 'machines', 'options', 'restarts']
 
-module_tests += ['environment', 'urgent']
+module_tests += ['environment', 'stalled_stop', 'urgent']
 
 # Programs for `engset test`, each with many seeds.
 scenario_run = find_program('scenarios/run.py')

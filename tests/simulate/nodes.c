@@ -105,16 +105,14 @@ static void calls_each_server(void *shared)
     }
 }
 
-static void test_calls_reach_other_nodes(void **state)
+TEST(test_calls_reach_other_nodes)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(run(calls_each_server, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
-static void test_calls_reach_other_nodes_over_a_network_that_fails(void **state)
+TEST(test_calls_reach_other_nodes_over_a_network_that_fails)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(2000)); seed++)
         assert_int_equal(
             run_on(MACHINES_MAX, calls_each_server,
@@ -222,16 +220,14 @@ static void loses_its_helpers(void *shared)
         w->wrong = "the node cannot be reached after one of its processes was killed";
 }
 
-static void test_a_node_starts_its_processes_again(void **state)
+TEST(test_a_node_starts_its_processes_again)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(200)); seed++)
         assert_int_equal(run(loses_its_helpers, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
 
-static void test_a_node_is_reached_again_after_its_carrier_was_killed(void **state)
+TEST(test_a_node_is_reached_again_after_its_carrier_was_killed)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(200)); seed++)
         assert_int_equal(run(kills_its_carrier, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
@@ -317,9 +313,8 @@ static void links_to_other_nodes(void *shared)
         world->wrong = "no link was made";
 }
 
-static void test_both_ends_of_a_link_end(void **state)
+TEST(test_both_ends_of_a_link_end)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(2000)); seed++)
         assert_int_equal(run_on(MACHINES_MAX, links_to_other_nodes,
                                 (es_simulation){.seed = seed,
@@ -330,9 +325,8 @@ static void test_both_ends_of_a_link_end(void **state)
 }
 
 /* The processes of both nodes crash, are killed and have no memory. */
-static void test_both_ends_of_a_link_end_whatever_else_fails(void **state)
+TEST(test_both_ends_of_a_link_end_whatever_else_fails)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(4000)); seed++)
         assert_int_equal(
             run(links_to_other_nodes, (es_simulation){.seed = seed,
@@ -362,9 +356,8 @@ static void has_a_quiet_connection(void *shared)
         w->wrong = "an idle connection has more than 64 KiB";
 }
 
-static void test_an_idle_connection_has_little_memory(void **state)
+TEST(test_an_idle_connection_has_little_memory)
 {
-    (void)state;
     assert_int_equal(run(has_a_quiet_connection, (es_simulation){.seed = 1}), 0);
 }
 
@@ -433,9 +426,8 @@ static void searches(void *shared)
     es_sleep(1000); /* the others look, too */
 }
 
-static void test_nodes_that_search_for_one_another_are_connected_again(void **state)
+TEST(test_nodes_that_search_for_one_another_are_connected_again)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(1000)); seed++)
         assert_int_equal(
             run(searches, (es_simulation){.seed = seed,
@@ -476,9 +468,8 @@ static void gives_a_struct(void *shared)
         w->wrong = "the struct has not arrived";
 }
 
-static void test_a_struct_is_given_to_a_process_of_another_node(void **state)
+TEST(test_a_struct_is_given_to_a_process_of_another_node)
 {
-    (void)state;
     assert_int_equal(run(gives_a_struct, (es_simulation){.seed = 1}), 0);
 }
 
@@ -506,9 +497,8 @@ static void sends_and_leaves(void *shared)
         w->wrong = "what was sent before the node left is lost";
 }
 
-static void test_what_was_sent_goes_before_the_node_leaves(void **state)
+TEST(test_what_was_sent_goes_before_the_node_leaves)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(run(sends_and_leaves, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
@@ -542,9 +532,8 @@ static void leaves_and_joins(void *shared)
     }
 }
 
-static void test_a_node_leaves_and_joins_again(void **state)
+TEST(test_a_node_leaves_and_joins_again)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(run(leaves_and_joins, (es_simulation){.seed = seed, .faults = ES_FAULTS_ORDER}), 0);
 }
@@ -566,9 +555,8 @@ static void monitors_and_leaves(void *shared)
         w->wrong = "a local process got a signal for another node";
 }
 
-static void test_a_monitor_ends_after_its_node_has_left(void **state)
+TEST(test_a_monitor_ends_after_its_node_has_left)
 {
-    (void)state;
     assert_int_equal(run(monitors_and_leaves, (es_simulation){.seed = 1}), 0);
 }
 
@@ -595,31 +583,13 @@ static void registers_elsewhere(void *shared)
     w->answers++;
 }
 
-static void test_a_port_mapper_registers_the_nodes_of_its_machine_alone(void **state)
+TEST(test_a_port_mapper_registers_the_nodes_of_its_machine_alone)
 {
-    (void)state;
     assert_int_equal(run(registers_elsewhere, (es_simulation){.seed = 1}), 0);
 }
 
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_calls_reach_other_nodes),
-        cmocka_unit_test(test_calls_reach_other_nodes_over_a_network_that_fails),
-        cmocka_unit_test(test_a_node_is_reached_again_after_its_carrier_was_killed),
-        cmocka_unit_test(two_nodes_that_call_each_other_have_one_connection),
-        cmocka_unit_test(test_a_node_starts_its_processes_again),
-        cmocka_unit_test(test_both_ends_of_a_link_end),
-        cmocka_unit_test(test_both_ends_of_a_link_end_whatever_else_fails),
-        cmocka_unit_test(test_an_idle_connection_has_little_memory),
-        cmocka_unit_test(a_process_of_another_node_is_linked_from_its_beginning),
-        cmocka_unit_test(test_nodes_that_search_for_one_another_are_connected_again),
-        cmocka_unit_test(test_a_struct_is_given_to_a_process_of_another_node),
-        cmocka_unit_test(test_what_was_sent_goes_before_the_node_leaves),
-        cmocka_unit_test(test_a_node_leaves_and_joins_again),
-        cmocka_unit_test(test_a_monitor_ends_after_its_node_has_left),
-        cmocka_unit_test(test_a_port_mapper_registers_the_nodes_of_its_machine_alone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

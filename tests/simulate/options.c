@@ -84,9 +84,10 @@ static void draws(void *count)
 
 /* ------------------------------------------------------------ times and counts */
 
-static void test_infinity_is_the_only_negative_time(void **state)
+FIXTURE(clear_environment, NULL)
+
+TEST(test_infinity_is_the_only_negative_time)
 {
-    (void)state;
     assert_int_equal(simulate(sleeps_for_a_day, (es_simulation){.faults_ms = ES_INFINITY}), 0);
     assert_int_equal(simulate(sleeps_for_a_day, (es_simulation){.settle_ms = ES_INFINITY}), 0);
     static const es_simulation wrong[] = {
@@ -97,18 +98,16 @@ static void test_infinity_is_the_only_negative_time(void **state)
     }
 }
 
-static void test_a_time_too_long_to_count_has_no_end(void **state)
+TEST(test_a_time_too_long_to_count_has_no_end)
 {
-    (void)state;
     assert_int_equal(simulate(sleeps_for_a_day, (es_simulation){.faults_ms = INT64_MAX}), 0);
     assert_int_equal(simulate(sleeps_for_a_day, (es_simulation){.settle_ms = UINT64_MAX / 1000000}), 0);
     assert_int_equal(simulate(sleeps_for_a_day, (es_simulation){.faults_from_ms = UINT64_MAX / 1000000 + 1}),
                      0);
 }
 
-static void test_the_time_to_settle_counts_from_the_end_of_the_faults(void **state)
+TEST(test_the_time_to_settle_counts_from_the_end_of_the_faults)
 {
-    (void)state;
     assert_int_equal(simulate(ticks_for_ever, (es_simulation){.seed = 7, .faults_from_ms = 25000}), 1);
     assert_int_equal(ticks, (25000 + 10000 + 600000) / 10000);
     assert_printed("simulation: seed 7: it has not settled 600000 ms after");
@@ -129,9 +128,8 @@ static bool always(void *unused)
     return true;
 }
 
-static void test_a_run_that_fails_names_its_seed_and_the_cause(void **state)
+TEST(test_a_run_that_fails_names_its_seed_and_the_cause)
 {
-    (void)state;
     assert_int_equal(simulate(ticks_for_ever, (es_simulation){.seed = 8, .turns_most = 20}), 1);
     assert_in_range(ticks, 1, 20);
     assert_printed("seed 8: it has not ended after 20 turns");
@@ -151,9 +149,8 @@ static int drawn_with(const char *variable, uint64_t seed)
     return ticks;
 }
 
-static void test_the_seed_of_the_environment_goes_before_that_of_the_program(void **state)
+TEST(test_the_seed_of_the_environment_goes_before_that_of_the_program)
 {
-    (void)state;
     assert_int_equal(drawn_with("", 0), drawn_with("", 1));
     assert_int_not_equal(drawn_with("", 1), drawn_with("", 16));
     assert_int_equal(drawn_with("16", 1), drawn_with("", 16));
@@ -162,16 +159,14 @@ static void test_the_seed_of_the_environment_goes_before_that_of_the_program(voi
     assert_int_equal(es_simulate(draws, &ticks, NULL), 0);
 }
 
-static void test_a_program_that_the_environment_simulates_has_no_time_limit(void **state)
+TEST(test_a_program_that_the_environment_simulates_has_no_time_limit)
 {
-    (void)state;
     setenv("ES_SIM", "3", 1);
     assert_int_equal(es_run(sleeps_for_a_day, NULL, NULL), 0);
 }
 
-static void test_a_variable_that_is_refused_is_named_with_its_value(void **state)
+TEST(test_a_variable_that_is_refused_is_named_with_its_value)
 {
-    (void)state;
     static const char *const rows[][2] = {{"ES_SIM", "7x"},
                                           {"ES_SIM", "18446744073709551616"},
                                           {"ES_SIM_FAULTS", "kil"},
@@ -196,9 +191,8 @@ static int struck_in_20_seeds(uint32_t faults)
     return count;
 }
 
-static void test_the_faults_of_the_environment_replace_those_of_the_program(void **state)
+TEST(test_the_faults_of_the_environment_replace_those_of_the_program)
 {
-    (void)state;
     setenv("ES_SIM_FAULTS", "kill", 1);
     assert_true(struck_in_20_seeds(ES_FAULTS_NONE) > 0);
     setenv("ES_SIM_FAULTS", "none", 1);
@@ -237,9 +231,8 @@ static void watches_for_faults(void *count)
     *(int *)count += es_now_ns() - before_ns > 130000000 ? 2 : 0;
 }
 
-static void test_each_listed_fault_of_a_process_strikes_unless_the_process_is_spared(void **state)
+TEST(test_each_listed_fault_of_a_process_strikes_unless_the_process_is_spared)
 {
-    (void)state;
     static const char *const strikes[] = {"kill@3", "crash@3", "no_memory@3", "freeze@3,freeze@4"};
     for (int i = 0; i < 8; i++) {
         is_spared = i % 2;
@@ -259,9 +252,8 @@ static void spares_256_of_257(void *count)
     *(int *)count = there_is(ES_TUPLE(es_am_DOWN, refs[256], ES_ANY, ES_ANY, es_am_killed)) && is_quiet();
 }
 
-static void test_a_run_spares_256_processes(void **state)
+TEST(test_a_run_spares_256_processes)
 {
-    (void)state;
     setenv("ES_SIM_STRIKES", "kill@1,kill@4", 1);
     assert_int_equal(simulate(spares_256_of_257, (es_simulation){.faults_from_ms = 15}), 0);
     assert_int_equal(ticks, 1);
@@ -283,9 +275,8 @@ static void talks(void *unused)
     es_sleep(1);
 }
 
-static void test_a_trace_of_level_1_has_only_the_faults(void **state)
+TEST(test_a_trace_of_level_1_has_only_the_faults)
 {
-    (void)state;
     setenv("ES_SIM_STRIKES", "crash@9", 1);
     assert_int_equal(simulate(watches_one, (es_simulation){0}), 0);
     assert_null(strstr(printed, "crash@9"));
@@ -307,9 +298,8 @@ static void assert_line(const char *one, const char *other)
     fail_msg("no line has \"%s\" and \"%s\" in:\n%s", one, other, printed);
 }
 
-static void test_a_trace_of_level_2_has_each_turn_spawn_message_and_end(void **state)
+TEST(test_a_trace_of_level_2_has_each_turn_spawn_message_and_end)
 {
-    (void)state;
     setenv("ES_SIM_TRACE", "2", 1);
     assert_int_equal(simulate(talks, (es_simulation){0}), 0);
     assert_line("  0.0", " (first) runs\n");
@@ -336,9 +326,8 @@ static void report_to_file(off_t size, es_simulation how)
     read_printed(file);
 }
 
-static void test_the_report_has_each_fault_and_the_end_as_far_as_it_has_room(void **state)
+TEST(test_the_report_has_each_fault_and_the_end_as_far_as_it_has_room)
 {
-    (void)state;
     char expected[100];
     for (off_t size = 0; size <= 4096; size += 4096) {
         report_to_file(size, (es_simulation){0});
@@ -352,30 +341,4 @@ static void test_the_report_has_each_fault_and_the_end_as_far_as_it_has_room(voi
     assert_string_equal(printed, "inject wake@5\n");
     report_to_file(4096, (es_simulation){.holds = never});
     assert_printed("end 1 trace ");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_infinity_is_the_only_negative_time, clear_environment),
-        cmocka_unit_test_setup(test_a_time_too_long_to_count_has_no_end, clear_environment),
-        cmocka_unit_test_setup(test_the_time_to_settle_counts_from_the_end_of_the_faults, clear_environment),
-        cmocka_unit_test_setup(test_a_run_that_fails_names_its_seed_and_the_cause, clear_environment),
-        cmocka_unit_test_setup(test_the_seed_of_the_environment_goes_before_that_of_the_program,
-                               clear_environment),
-        cmocka_unit_test_setup(test_a_program_that_the_environment_simulates_has_no_time_limit,
-                               clear_environment),
-        cmocka_unit_test_setup(test_a_variable_that_is_refused_is_named_with_its_value, clear_environment),
-        cmocka_unit_test_setup(test_the_faults_of_the_environment_replace_those_of_the_program,
-                               clear_environment),
-        cmocka_unit_test_setup(test_each_listed_fault_of_a_process_strikes_unless_the_process_is_spared,
-                               clear_environment),
-        cmocka_unit_test_setup(test_a_run_spares_256_processes, clear_environment),
-        cmocka_unit_test_setup(test_a_trace_of_level_1_has_only_the_faults, clear_environment),
-        cmocka_unit_test_setup(test_a_trace_of_level_2_has_each_turn_spawn_message_and_end,
-                               clear_environment),
-        cmocka_unit_test_setup(test_the_report_has_each_fault_and_the_end_as_far_as_it_has_room,
-                               clear_environment),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,14 +127,13 @@ static void follows_all(void *shared)
     es_sleep(1); /* .holds is checked only while this process lives */
 }
 
-static void test_a_node_that_starts_again_has_a_new_creation(void **state)
+TEST(test_a_node_that_starts_again_has_a_new_creation)
 {
     enum { RESTARTS_LEAST = 2 };
     es_simulation how = {.faults = ES_FAULTS_ORDER | ES_FAULTS_CLUSTER,
                          .faults_from_ms = 100,
                          .faults_ms = FAULTS_MS,
                          .holds = nothing_is_wrong};
-    (void)state;
     restarts_seen = mmap(NULL, sizeof(int), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(restarts_seen != MAP_FAILED);
     /* Many seeds have no such fault. */
@@ -150,8 +149,5 @@ static void test_a_node_that_starts_again_has_a_new_creation(void **state)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_node_that_starts_again_has_a_new_creation),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -39,10 +39,9 @@ static void parts_and_meets(void *unused)
            "the names stay locked");
 }
 
-static void test_discovery_and_global_names_work_after_all_faults(void **state)
+TEST(test_discovery_and_global_names_work_after_all_faults)
 {
     static const uint32_t faults[] = {ES_FAULT_KILL, ES_FAULT_CRASH, ES_FAULTS_ALL};
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(6000)); seed++) {
         const es_simulation how = {.seed = seed,
                                    .faults = faults[seed % 3],
@@ -78,9 +77,8 @@ static void syncs_and_registers(void *unused)
     expect(es_pid_is_none(es_global_whereis(other)), "the late registration stays");
 }
 
-static void test_names_are_known_after_a_sync_and_a_late_registration_is_taken_back(void **state)
+TEST(test_names_are_known_after_a_sync_and_a_late_registration_is_taken_back)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++)
         assert_int_equal(es_simulate_cluster(2, syncs_and_registers, 1,
                                              &(es_simulation){.seed = seed, .faults = ES_FAULTS_NONE}),
@@ -90,9 +88,5 @@ static void test_names_are_known_after_a_sync_and_a_late_registration_is_taken_b
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_discovery_and_global_names_work_after_all_faults),
-        cmocka_unit_test(test_names_are_known_after_a_sync_and_a_late_registration_is_taken_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -165,9 +165,8 @@ static struct result run(uint64_t seed, struct scenario chosen)
     return shared_results->final;
 }
 
-static void test_votes_and_calls_go_on_soon_after_a_long_outage(void **state)
+TEST(test_votes_and_calls_go_on_soon_after_a_long_outage)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(300)); seed++) {
         const struct result ordinary = run(seed, (struct scenario){.cut_ms = 30000, .is_ordinary = true});
         assert_in_range(ordinary.call_ms, 15000, 30000);
@@ -177,25 +176,22 @@ static void test_votes_and_calls_go_on_soon_after_a_long_outage(void **state)
     }
 }
 
-static void test_a_short_outage_breaks_no_link(void **state)
+TEST(test_a_short_outage_breaks_no_link)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(4); seed++) {
         const struct scenario outage = {.cut_ms = 3000 * (int64_t)seed, .after_ms = 15000};
         assert_int_equal(run(seed, outage).nodedowns, 0);
     }
 }
 
-static void test_a_main_connection_that_is_only_slow_stays(void **state)
+TEST(test_a_main_connection_that_is_only_slow_stays)
 {
-    (void)state;
     const struct scenario slow = {.cut_ms = 3000, .has_bulk = true, .is_throttled = true, .after_ms = 8000};
     assert_int_equal(run(1, slow).nodedowns, 0);
 }
 
-static void test_votes_pass_the_data_on_a_slow_link(void **state)
+TEST(test_votes_pass_the_data_on_a_slow_link)
 {
-    (void)state;
     struct scenario slow = {.has_bulk = true, .is_throttled = true, .after_ms = 11000};
     const struct result urgent = run(1, slow);
     assert_in_range(urgent.delay_ms, 0, 50);
@@ -218,22 +214,19 @@ static void check_seeds(struct scenario urgent, int64_t gap_ms)
         assert_in_range(run(seed, urgent).gap_ms, 0, gap_ms);
 }
 
-static void test_seeds_find_the_back_off(void **state)
+TEST(test_seeds_find_the_back_off)
 {
-    (void)state;
     check_seeds((struct scenario){.faults = ES_FAULT_PARTITION, .after_ms = 40000}, LEASE_MS + 2 * BEAT_MS);
 }
 
-static void test_seeds_find_the_queue_of_data(void **state)
+TEST(test_seeds_find_the_queue_of_data)
 {
-    (void)state;
     check_seeds((struct scenario){.faults = ES_FAULT_DELAY, .has_bulk = true, .after_ms = FAULTS_MS},
                 LEASE_MS);
 }
 
-static void test_a_service_is_back_soon_after_a_healed_network(void **state)
+TEST(test_a_service_is_back_soon_after_a_healed_network)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(500)); seed++) {
         const struct result r =
             run(seed, (struct scenario){.has_service = true, .cut_ms = 30000, .after_ms = 30000});
@@ -241,9 +234,8 @@ static void test_a_service_is_back_soon_after_a_healed_network(void **state)
     }
 }
 
-static void test_bulk_traffic_does_not_cost_the_lease(void **state)
+TEST(test_bulk_traffic_does_not_cost_the_lease)
 {
-    (void)state;
     const struct scenario slow = {
         .has_service = true, .has_bulk = true, .is_throttled = true, .after_ms = 8000};
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(100)); seed++) {
@@ -273,9 +265,8 @@ static void stops_the_application(void *shared)
         es_exit(es_am_noconnection);
 }
 
-static void test_connections_outlive_the_application_that_has_caused_them(void **state)
+TEST(test_connections_outlive_the_application_that_has_caused_them)
 {
-    (void)state;
     scenario = (struct scenario){0};
     assert_int_equal(es_simulate_cluster(2, stops_the_application, 0, NULL), 0);
 }
@@ -287,16 +278,5 @@ int main(void)
     shared_results =
         mmap(NULL, sizeof *shared_results, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     result = &shared_results->current;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_votes_and_calls_go_on_soon_after_a_long_outage),
-        cmocka_unit_test(test_a_short_outage_breaks_no_link),
-        cmocka_unit_test(test_a_main_connection_that_is_only_slow_stays),
-        cmocka_unit_test(test_votes_pass_the_data_on_a_slow_link),
-        cmocka_unit_test(test_seeds_find_the_back_off),
-        cmocka_unit_test(test_seeds_find_the_queue_of_data),
-        cmocka_unit_test(test_a_service_is_back_soon_after_a_healed_network),
-        cmocka_unit_test(test_bulk_traffic_does_not_cost_the_lease),
-        cmocka_unit_test(test_connections_outlive_the_application_that_has_caused_them),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

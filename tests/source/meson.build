@@ -36,18 +36,29 @@ source_tests = {
 foreach name, needed : source_tests
   test('source/' + name, python,
     args: [files('test_' + name + '.py'), root, build, cc.get_id()],
-    depends: needed,
+    depends: [needed, no_build],
+    priority: name in ['aarch64', 'new_code', 'mistakes'] ? priority_long : 0,
     suite: 'source',
     env: test_env,
     timeout: name in ['aarch64', 'new_code'] ? 1800 : 600) # these two compile most of the sources
 endforeach
 test('source/fetch_content', python, args: [files('../package/test_fetch_content.py'), root],
-  suite: ['source', 'all'], env: test_env, timeout: 1200)
+  depends: no_build, suite: ['source', 'all'], env: test_env, priority: priority_long, timeout: 1800)
 tls_sample = openssl.found() ? ['--tls', libengset_tls.get_static_lib()] : []
 test('source/doc_samples', python,
   args: [files('doc-samples'), '--library', libengset.get_static_lib(), tls_sample],
   suite: 'source', env: test_env, timeout: 600)
-test('source/reference', python, args: [files('../../scripts/reference'), '--check'], suite: 'source', env: test_env)
+test('source/reference', python, args: [files('../../scripts/reference'), '--check'], depends: no_build, suite: 'source', env: test_env)
 # Calls between files go in one direction. The objects are those of the library.
 test('source/calls', python, args: [files('call-graph'), build, '--check'],
   depends: libengset.get_static_lib(), suite: 'source', env: test_env)
+# The registry is hidden in the shared library. So this program has its own runtime, and exports it to libengset-guarded.
+if has_guarded and not meson.is_cross_build()
+  libc_table = executable('libc_table', 'libc_table.c',
+    dependencies: module_dependencies[module_names[-1]],
+    link_with: libengset_guarded,
+    export_dynamic: true,
+    override_options: ['b_asneeded=false'])
+  test('source/libc_table', python, args: [files('test_libc_table.py'), root, build],
+    depends: libc_table, suite: 'source', env: test_env)
+endif

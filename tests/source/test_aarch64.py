@@ -1,8 +1,8 @@
 """test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py, and the context switch runs in
-an emulator, in assembly and with ucontext. So do the bugs of tests/faults and tests/guarded.
+an emulator, in assembly and with ucontext. So do the bugs of tests/faults and tests/guarded, and the node of tests/gdb.
 
-Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run only checks them for
-warnings, and takes each of their functions for one that waits. The long run reads their machine code, too.
+Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run does not optimize
+them, and takes each of their functions for one that waits. The long run reads their machine code, too.
 """
 import os
 import pathlib
@@ -53,16 +53,16 @@ def stand_ins(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Pa
     return folder / 'stand_ins.o'
 
 
-def compiled(root: pathlib.Path, folder: pathlib.Path, left_out: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
+def compiled(root: pathlib.Path, folder: pathlib.Path, unoptimized: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
     """Source -> object, of the runtime with both kinds of context switch."""
     sources = source_tree.sources(root, *(f'src/{module}' for module in source_tree.modules(root)), endings=('.c', '.S'))
     sources = [source for source in sources if root / 'src/contract/compiler' not in source.parents]  # a part of the command
     sources = [s for s in sources if s.suffix == '.c' or s.name in IN_ASSEMBLY]
-    objects = {source: folder / f'{number}.o' for number, source in enumerate(sources) if source not in left_out}
+    objects = {source: folder / f'{number}.o' for number, source in enumerate(sources)}
 
     def compile_one(source: pathlib.Path) -> str:
-        output = ('-c', '-o', objects[source]) if source in objects else ('-fsyntax-only',)
-        status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, source, *output)
+        level = ['-O0'] if source in unoptimized else []
+        status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, *level, '-c', source, '-o', objects[source])
         return str(said) if status else ''
 
     faults = ''.join(source_tree.in_parallel(compile_one, sources))
@@ -98,7 +98,8 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
     """What is wrong with the tests of tests/guarded. It follows bugs(), whose library it uses."""
     runtime, library = folder / 'libengset-lower.so', folder / 'libengset-guarded.so'
     status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, '-fPIC', '-shared', '-pthread', '-Wl,-Bsymbolic-functions,-z,now',
-                                   *source_tree.sources(root, 'src/guarded', endings=('.c',)), runtime, '-o', library)
+                                   *source_tree.sources(root, 'src/guarded', endings=('.c',)), root / 'src/platform/dso.c',
+                                   runtime, '-o', library)
     if status:
         return [str(said)]
     # The emulator's own addresses would leave no room for the shadow.
@@ -111,6 +112,19 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
     return guarded_tests.check_bugs(programs, names) + guarded_tests.check_correct(programs)
 
 
+def debugged(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Path]) -> list[str]:
+    """What is wrong with the commands for gdb."""
+    library = folder / 'libengset.so'
+    status, said = source_tree.run(COMPILER, '-shared', '-s', *objects, '-o', library)
+    if not status:
+        env = dict(os.environ, PYTHONPATH=str(root / 'tests/source'), AARCH64_LIBRARY=str(library))
+        status, said = source_tree.run(sys.executable, root / 'tests/gdb/test_gdb.py', build, 'Aarch64', env=env)
+    if status == source_tree.SKIPPED:
+        print('left out:', said)
+        return []
+    return [str(said)] if status else []
+
+
 def main() -> None:
     root, build = source_tree.arguments()
     source_tree.have(COMPILER, TOOLS + 'objdump', TOOLS + 'readelf', TOOLS + 'nm', 'readelf')
@@ -119,8 +133,9 @@ def main() -> None:
         print('no qemu-aarch64: the context switch is not tried')
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
-        objects = compiled(root, folder, without_thread_locals(root, build))
-        runtime = [o for s, o in objects.items() if s.name not in PORTABLE]
+        plain = without_thread_locals(root, build)
+        objects = compiled(root, folder, plain)
+        runtime = [o for s, o in objects.items() if s.name not in PORTABLE and s not in plain]
         faults, looked_at = look_at_runtime(root, COMPILER, Aarch64(), TOOLS, *runtime, stand_ins(root, folder, runtime))
         for other_kind in (PORTABLE, IN_ASSEMBLY) if emulator else ():
             chosen = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in SMOKE_MODULES and s.name not in other_kind]
@@ -131,6 +146,7 @@ def main() -> None:
             lower = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in FAULT_MODULES and s.name not in PORTABLE]
             faults += bugs(folder, lower, str(emulator))
             faults += guarded_bugs(root, build, folder, str(emulator))
+            faults += debugged(root, build, folder, [o for s, o in objects.items() if s.name not in PORTABLE])
     source_tree.verdict(faults, looked_at)
 
 

@@ -10,12 +10,14 @@ The sources must also configure with every optional feature off; `scripts/test.s
 import os
 import pathlib
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
 
 import source_tree
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+from ports import reserve_port
 
 CMAKE = """
 cmake_minimum_required(VERSION 3.16)
@@ -122,7 +124,7 @@ def check_cmake(source, temp, env, libraries):
     must('CMake', 'cmake', '--build', folder / 'b', env=env)
     for program in ('shared', 'static'):
         must(f'CMake {program}', folder / 'b' / program, env=dict(env, LD_LIBRARY_PATH=libraries))
-    if 'libengset.so.3' not in must('ldd', 'ldd', folder / 'b' / 'shared') or \
+    if 'libengset.so.4' not in must('ldd', 'ldd', folder / 'b' / 'shared') or \
             'libengset' in must('ldd', 'ldd', folder / 'b' / 'static'):
         raise Failed('CMake: engset::engset should be the shared library and engset::static the other')
 
@@ -188,9 +190,7 @@ def check_modules(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], l
         if version != '1':
             must('a module', 'ninja', '-C', folder / version, env=env)
         (folder / version / 'SHA256SUMS').write_text(must('sha256sum', 'sha256sum', 'libcounter.so', cwd=folder / version))
-    with socket.socket() as free:
-        free.bind(('127.0.0.1', 0))
-        env = dict(env, HOME=str(temp), ERL_EPMD_PORT=str(free.getsockname()[1]), LD_LIBRARY_PATH='')
+    env = dict(env, HOME=str(temp), ERL_EPMD_PORT=str(reserve_port()), LD_LIBRARY_PATH='')
     engset = temp / 'root/usr/local/bin/engset'
     command = [engset, 'run', folder, '--version', '1', '--insecure-files']  # whatever the umask is
     with subprocess.Popen(command, env=env, stderr=subprocess.PIPE, text=True) as node:

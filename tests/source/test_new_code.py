@@ -16,7 +16,7 @@ import sys
 
 import source_tree
 
-SINCE = '7c0d6804'  # all before it has passed this test
+SINCE = '40949025'  # all before it has passed this test
 WARNINGS = ('-Wextra', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla')
 # Options of gcc in the list of commands that clang does not know.
 UNKNOWN = ('-Wno-unknown-warning-option', '-Wno-ignored-optimization-argument', '-Wno-unused-command-line-argument')
@@ -81,7 +81,12 @@ def tidy(root: pathlib.Path, build: pathlib.Path, lines: dict[str, list[tuple[in
                                  *options, *without_slow(source), root / source)
         return '\n'.join(line for line in str(said).splitlines() if not re.match(r'\d+ warnings? ', line)) if status else ''
 
-    return [said for said in source_tree.in_parallel(look_at, sorted(chosen)) if said], len(chosen)
+    faults = dict(zip(sorted(chosen), source_tree.in_parallel(look_at, sorted(chosen))))
+    for source, said in faults.items():
+        if 'file not found' in said:  # a generated header, which the build makes before the object
+            source_tree.run('ninja', '-C', build, os.path.relpath(root / source, build) + '^')
+            faults[source] = look_at(source)
+    return [said for said in faults.values() if said], len(chosen)
 
 
 def lint_python(root: pathlib.Path, files: list[str]) -> list[str]:

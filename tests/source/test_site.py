@@ -12,14 +12,15 @@ import shutil
 import sys
 import tempfile
 import threading
-import time
 import unittest
 
 import source_tree
 
 ROOT = source_tree.arguments()[0].resolve()
-sys.path.append(str(ROOT / 'tests/dashboard'))
+sys.path += [str(ROOT / 'tests/dashboard'), str(ROOT / 'tests/support')]
 from chromium import Chromium
+import runner
+from waiting import soon
 
 PATIENCE_S = 120  # only ends a test that hangs
 WIDTHS = (1280, 400)
@@ -62,10 +63,7 @@ class Browser(unittest.TestCase):
         cls.browser.call('Emulation.setFocusEmulationEnabled', enabled=True)
 
     def wait(self, condition):
-        deadline = time.monotonic() + PATIENCE_S
-        while not self.browser.holds(condition):
-            self.assertLess(time.monotonic(), deadline, condition)
-            time.sleep(0.05)
+        soon(lambda: self.browser.holds(condition), condition, patience_s=PATIENCE_S)
 
     def open(self, page):
         self.browser.call('Page.navigate', url=self.address + page)
@@ -142,4 +140,4 @@ class Build(unittest.TestCase):
 
 if __name__ == '__main__':
     source_tree.have('mkdocs', 'chromium')
-    unittest.main(argv=sys.argv[:1] + sys.argv[4:])
+    runner.main(sys.argv[4:])

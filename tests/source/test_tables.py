@@ -1,6 +1,6 @@
 """test_tables.py - each report code and each environment variable of the library has a row in its reference page, and no row is left over.
 
-Likewise each folder of tests/ has a row in testing.md.
+Likewise each folder of tests/ has a row in testing.md, and each guarantee that a test names has one in tests/guarantees.md.
 """
 import pathlib
 import re
@@ -11,6 +11,7 @@ PAGES = {
     'errors.md': r'"(E\d{4})"',
     'environment.md': r'(?:(?:getenv|setenv|set_text|number_from|from_environment|unsetenv)\w*\(|option_rule \w+ = \{"\w+",)\s*"((?:ES_|NO_|ERL_|ENGSET_|NOTIFY_)[A-Z_]+)"',
 }
+GUARANTEE = r'\b(?!UTF|CRC|OTP)[A-Z]{3}-\d\d\b'
 ROW = r'^\| `?([A-Z][A-Z0-9_]+)`? \|'
 
 
@@ -20,7 +21,7 @@ def found_in(files: list[pathlib.Path], pattern: str) -> set[str]:
 
 def faults_of_test_folders(root: pathlib.Path) -> list[str]:
     page = 'docs/explanation/testing.md'
-    section = (root / page).read_text().split('## Where a test belongs')[1].split('\n## ')[0]
+    section = (root / page).read_text().split('## The folders')[1].split('\n## ')[0]
     first_cells = ' '.join(re.findall(r'^\|([^|]*)\|', section, re.M))
     listed = set(re.findall(r'`(?:tests/)?([\w/-]+)`', first_cells))
     folders = {path.name for path in (root / 'tests').glob('[a-z]*') if path.is_dir()}
@@ -29,10 +30,21 @@ def faults_of_test_folders(root: pathlib.Path) -> list[str]:
     return faults
 
 
+def faults_of_guarantees(root: pathlib.Path) -> list[str]:
+    page = 'tests/guarantees.md'
+    listed = re.findall(r'^- ([A-Z]{3}-\d\d): .+', (root / page).read_text(), re.M)
+    files = source_tree.sources(root, 'tests', endings=('.c', '.h', '.erl', '.eterm', '.py'))
+    named = {name for file in files for name in re.findall(GUARANTEE, file.read_text(errors='replace'))}
+    faults = [f'{page}: {name} has no row' for name in sorted(named - set(listed))]
+    faults += [f'{page}: no test names {name}' for name in listed if name not in named]
+    faults += [f'{page}: {name} has several rows' for name in sorted(named) if listed.count(name) > 1]
+    return faults
+
+
 def main() -> None:
     root, _ = source_tree.arguments()
     files = source_tree.sources(root, 'src')
-    faults = faults_of_test_folders(root)
+    faults = faults_of_test_folders(root) + faults_of_guarantees(root)
     rows = 0
     for page, pattern in PAGES.items():
         told = set(re.findall(ROW, (root / 'docs/reference' / page).read_text(), re.M))

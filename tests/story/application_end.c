@@ -4,11 +4,11 @@
 #include <engset/server.h>
 #include <semaphore.h>
 #include <signal.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "story.h"
 #include "supervise/application.h"
 #include "quiet.h"
+#include "os_process.h"
 
 ES_ATOMS(crash, r, host, port, none, application_controller);
 
@@ -304,11 +304,9 @@ ES_APPLICATION(never_up, .start = never_comes_up, .needs = ES_NEEDS("below"));
 
 CASE(a_program_that_is_still_starting_stops_on_SIGTERM, 1, "APP-16")
 {
-    int status = -1;
     char said[8] = "";
     assert_int_equal(pipe(pipe_of_program), 0);
-    fflush(NULL);
-    pid_t pid = fork();
+    const pid_t pid = os_process_fork();
     if (pid == 0) {
         alarm(30);
         _exit(es_application_run(&never_up_application, (es_args){0, NULL}, &(es_options){.schedulers = 2}));
@@ -316,8 +314,7 @@ CASE(a_program_that_is_still_starting_stops_on_SIGTERM, 1, "APP-16")
     close(pipe_of_program[1]);
     assert_int_equal(read(pipe_of_program[0], said, 1), 1);
     kill(pid, SIGTERM);
-    assert_int_equal(waitpid(pid, &status, 0), pid);
-    assert_int_equal(status, 0);
+    assert_int_equal(os_process_wait(pid), 0);
     assert_int_equal(read(pipe_of_program[0], said, sizeof said), 2);
     assert_memory_equal(said, "ps", 2);
     close(pipe_of_program[0]);
@@ -476,19 +473,5 @@ SIMULATED_STORY(a_setting_that_is_set_again_and_again_takes_the_room_of_one, "AP
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_program_that_is_told_to_end_at_any_point_of_its_start_ends_in_order),
-        cmocka_unit_test(a_start_that_hangs_is_cut_short),
-        cmocka_unit_test(a_node_that_stops_does_not_wait_for_a_start),
-        cmocka_unit_test(a_program_that_is_still_starting_stops_on_SIGTERM),
-        cmocka_unit_test(a_prep_stop_that_crashes_does_not_change_the_order),
-        cmocka_unit_test(a_phase_that_crashes_leaves_no_process_behind),
-        cmocka_unit_test(a_tree_that_ends_by_itself_has_both_hooks_called),
-        cmocka_unit_test(a_process_that_is_left_when_an_application_stops_is_killed),
-        cmocka_unit_test(a_start_that_is_given_up_leaves_no_process_behind),
-        cmocka_unit_test(starting_an_application_that_is_just_ending_waits_for_its_end),
-        cmocka_unit_test(a_reason_is_the_starts_whatever_it_looks_like),
-        cmocka_unit_test(a_setting_that_is_set_again_and_again_takes_the_room_of_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -89,10 +89,5 @@ LOGGED_STORY(a_phase_that_fails_gives_its_own_detail_only)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_setting_is_read_as_a_c_value),
-        cmocka_unit_test(a_wrong_setting_ends_its_reader_with_its_name),
-        cmocka_unit_test(a_phase_that_fails_gives_its_own_detail_only),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -372,25 +372,5 @@ LOGGED_STORY(a_start_that_has_waited_for_the_stop_has_its_own_type)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_need_of_two_applications_starts_once),
-        cmocka_unit_test(a_start_that_fails_stops_those_that_it_has_started_and_no_other),
-        cmocka_unit_test(the_need_that_is_missing_is_named_wherever_it_stands),
-        cmocka_unit_test(a_circle_is_named_without_the_way_to_it),
-        cmocka_unit_test(a_chain_of_needs_may_have_64_applications),
-        cmocka_unit_test(the_top_supervisor_gets_the_arguments_if_they_are_a_term),
-        cmocka_unit_test(a_phase_that_fails_is_named_and_neither_later_phases_nor_hooks_run),
-        cmocka_unit_test(a_start_that_is_given_up_during_a_phase_runs_both_hooks),
-        cmocka_unit_test(a_stop_that_is_late_goes_on_and_a_new_start_follows_it),
-        cmocka_unit_test(a_start_that_was_given_up_does_not_follow_the_stop),
-        cmocka_unit_test(applications_run_on_that_start_after_all_were_stopped),
-        cmocka_unit_test(the_log_tells_the_end_of_an_application_that_was_not_stopped),
-        cmocka_unit_test(a_setting_lasts_until_its_application_is_unloaded),
-        cmocka_unit_test(a_thread_that_is_no_process_is_refused),
-        cmocka_unit_test(the_last_setting_of_the_command_line_counts),
-        cmocka_unit_test(the_time_to_stop_is_30_s_or_that_of_the_environment),
-        cmocka_unit_test(no_application_starts_again_while_all_are_stopped),
-        cmocka_unit_test(a_start_that_has_waited_for_the_stop_has_its_own_type),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

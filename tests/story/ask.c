@@ -8,6 +8,7 @@
 #include "proc/call/held.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
+#include "substring.h"
 
 ES_ATOMS(add, crash, silent, all, boom, ask, a_server, a_name, nobody);
 
@@ -171,14 +172,6 @@ static void keep_report(const char *text, size_t length)
     atomic_fetch_add(&said_count, 1);
 }
 
-static bool is_said(const char *what)
-{
-    if (strstr(said, what))
-        return true;
-    print_message("\"%s\" is missing in:\n%s\n", what, said);
-    return false;
-}
-
 /* Runs `body` to its end and returns the number of reports. */
 static int reports_of(void (*body)(es_term), es_pid server)
 {
@@ -208,10 +201,10 @@ REAL_STORY(a_process_that_forgets_its_answers_is_told_once_where, 1, "")
 {
     es_pid p = es_spawn(server);
     EXPECT(reports_of(forgets_all_answers, p) == 1);
-    EXPECT(is_said("warning[E0122]: process <0."));
-    EXPECT(is_said(" (forgets_all_answers) holds 10000 answers that it did not drop\n"));
-    EXPECT(is_said("\n  at              forgets_all_answers+0x"));
-    EXPECT(is_said("\n  hint            es_ask() drops the answer itself"));
+    EXPECT(text_has(said, "warning[E0122]: process <0."));
+    EXPECT(text_has(said, " (forgets_all_answers) holds 10000 answers that it did not drop\n"));
+    EXPECT(text_has(said, "\n  at              forgets_all_answers+0x"));
+    EXPECT(text_has(said, "\n  hint            es_ask() drops the answer itself"));
     EXPECT(reports_of(drops_all_answers, p) == 0);
 }
 
@@ -263,9 +256,9 @@ static __attribute__((AS_WRITTEN)) void awaits_a_task(es_term to)
 REAL_STORY(an_answer_counts_however_it_was_asked_for, 1, "")
 {
     es_pid p = es_spawn(server);
-    EXPECT(reports_of(tries_to_call, p) == 1 && is_said("\n  at              tries_to_call+0x"));
-    EXPECT(reports_of(takes_a_response, p) == 1 && is_said("\n  at              takes_a_response+0x"));
-    EXPECT(reports_of(awaits_a_task, p) == 1 && is_said("\n  at              awaits_a_task+0x"));
+    EXPECT(reports_of(tries_to_call, p) == 1 && text_has(said, "\n  at              tries_to_call+0x"));
+    EXPECT(reports_of(takes_a_response, p) == 1 && text_has(said, "\n  at              takes_a_response+0x"));
+    EXPECT(reports_of(awaits_a_task, p) == 1 && text_has(said, "\n  at              awaits_a_task+0x"));
 }
 
 /* ---- reports that name the called process ---- */
@@ -323,19 +316,20 @@ REAL_STORY(the_report_of_a_failed_call_names_the_process_that_was_called, 1, "")
     EXPECT(es_register(a_server, p) == ES_OK);
     setenv("ES_REPORTS", "all", 1);
     esi_report_configure();
-    EXPECT(reports_of(calls_a_free_name, p) == 1 && is_said(" exited: noproc\n"));
-    EXPECT(is_said("\n  detail          call: nobody: no such process, or it has ended\n"));
-    EXPECT(reports_of(fails_again_at_its_end, p) == 1 && is_said("  call: nobody: no such process"));
-    EXPECT(reports_of(calls_itself, p) == 1 && is_said(" exited: calling_self\n") &&
-           is_said(" is the caller itself\n"));
-    EXPECT(reports_of(calls_a_server_that_is_silent, p) == 1 && is_said(" exited: timeout\n"));
-    EXPECT(is_said("\n  detail          call: a_server <0.") && is_said(">: no answer in time\n"));
-    EXPECT(reports_of(asks_for_another_answer, p) == 1 && is_said(" crashed: {badmatch,{ok,5}}\n"));
-    EXPECT(is_said("\n  detail          ask: the pattern does not match the answer of a_server <0."));
-    EXPECT(reports_of(awaits_a_task_in_vain, p) == 1 && is_said(" exited: timeout\n"));
-    EXPECT(is_said("\n  detail          task: it has no result yet\n"));
+    EXPECT(reports_of(calls_a_free_name, p) == 1 && text_has(said, " exited: noproc\n"));
+    EXPECT(text_has(said, "\n  detail          call: nobody: no such process, or it has ended\n"));
+    EXPECT(reports_of(fails_again_at_its_end, p) == 1 && text_has(said, "  call: nobody: no such process"));
+    EXPECT(reports_of(calls_itself, p) == 1 && text_has(said, " exited: calling_self\n") &&
+           text_has(said, " is the caller itself\n"));
+    EXPECT(reports_of(calls_a_server_that_is_silent, p) == 1 && text_has(said, " exited: timeout\n"));
+    EXPECT(text_has(said, "\n  detail          call: a_server <0.") &&
+           text_has(said, ">: no answer in time\n"));
+    EXPECT(reports_of(asks_for_another_answer, p) == 1 && text_has(said, " crashed: {badmatch,{ok,5}}\n"));
+    EXPECT(text_has(said, "\n  detail          ask: the pattern does not match the answer of a_server <0."));
+    EXPECT(reports_of(awaits_a_task_in_vain, p) == 1 && text_has(said, " exited: timeout\n"));
+    EXPECT(text_has(said, "\n  detail          task: it has no result yet\n"));
     EXPECT(reports_of(calls_a_server_that_crashes, p) == 2 &&
-           is_said("> ended and had not answered: boom\n"));
+           text_has(said, "> ended and had not answered: boom\n"));
     unsetenv("ES_REPORTS");
     esi_report_configure();
 }
@@ -352,30 +346,18 @@ static void calls_no_process(void *unused)
     es_call(nobody, all, STORY_PATIENCE_MS);
 }
 
-static void the_line_about_the_first_processs_end_names_the_process_that_was_called(void **state)
+TEST(the_line_about_the_first_processs_end_names_the_process_that_was_called)
 {
-    (void)state;
     esi_log_set_sink(keep_line);
     int status = es_run(calls_no_process, NULL, &(es_options){.schedulers = 2});
     esi_log_set_sink(quiet_line);
     assert_int_equal(status, 1);
-    assert_true(is_said("and the node with it: noproc (call: nobody: no such process, or it has ended)\n"));
+    assert_true(
+        text_has(said, "and the node with it: noproc (call: nobody: no such process, or it has ended)\n"));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_asks_gets_the_values_and_holds_no_answer),
-        cmocka_unit_test(all_that_is_a_copy_can_be_asked_for),
-        cmocka_unit_test(an_answer_that_does_not_match_ends_the_caller),
-        cmocka_unit_test(trying_to_ask_gives_the_failure_back),
-        cmocka_unit_test(a_part_of_the_answer_is_refused_before_the_request_is_sent),
-        cmocka_unit_test(a_thread_that_is_no_process_may_try_to_ask),
-        cmocka_unit_test(a_process_that_forgets_its_answers_is_told_once_where),
-        cmocka_unit_test(an_answer_counts_however_it_was_asked_for),
-        cmocka_unit_test(the_report_of_a_failed_call_names_the_process_that_was_called),
-        cmocka_unit_test(the_line_about_the_first_processs_end_names_the_process_that_was_called),
-    };
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -112,13 +112,7 @@ STORY(a_mistake_ends_its_process_and_is_named, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_receive_selects_by_segments),
-        cmocka_unit_test(ask_binds_integers_and_refuses_bytes),
-        cmocka_unit_test(a_float_is_rounded_to_its_segment_and_to_its_variable),
-        cmocka_unit_test(a_mistake_ends_its_process_and_is_named),
-    };
     setenv("ES_REPORTS", "0", 1);
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

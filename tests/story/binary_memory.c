@@ -188,27 +188,12 @@ STORY(a_binary_that_is_given_up_counts_no_longer, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_binary_counts_after_keep),
-        cmocka_unit_test(a_binary_counts_after_build),
-        cmocka_unit_test(a_binary_counts_after_leave_in_builder),
-        cmocka_unit_test(a_binary_counts_after_encode),
-        cmocka_unit_test(a_binary_counts_after_decode),
-        cmocka_unit_test(a_binary_counts_after_call),
-        cmocka_unit_test(a_binary_counts_after_leave_in_mailbox),
-        cmocka_unit_test(a_binary_counts_after_give_struct),
-        cmocka_unit_test(a_binary_counts_after_take_from_channel),
-        cmocka_unit_test(a_binary_counts_after_read_file),
-        cmocka_unit_test(a_binary_counts_after_read_stream),
-        cmocka_unit_test(the_argument_of_a_process_counts),
-        cmocka_unit_test(a_binary_that_is_given_up_counts_no_longer),
-    };
     const int fd = mkstemp(path);
     if (fd < 0 || ftruncate(fd, BYTES) != 0 || close(fd) != 0)
         return 1;
     setenv("ES_REPORTS", "0", 1);
     be_quiet();
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = run_all_tests(NULL, NULL);
     unlink(path);
     return failed;
 }

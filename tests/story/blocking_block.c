@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "blocking_block.h"
 #include "quiet.h"
+#include "real_node.h"
 
 ES_ATOMS(inside, done);
 
@@ -18,28 +19,27 @@ static long thread_now(void)
     return syscall(SYS_gettid);
 }
 
-static void play_with(es_options options, void (*body)(void))
+static void play_with_gate(es_options options, void (*body)(void))
 {
     count = 0;
     sem_init(&gate, 0, 0);
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &options), "real node", 0);
+    play_with(body, &options);
     sem_destroy(&gate);
 }
 
 static void play_on_one(void (*body)(void))
 {
-    play_with((es_options){.schedulers = 1}, body);
+    play_with_gate((es_options){.schedulers = 1}, body);
 }
 
 static void play_on_two(void (*body)(void))
 {
-    play_with((es_options){.schedulers = 2}, body);
+    play_with_gate((es_options){.schedulers = 2}, body);
 }
 
 static void play_with_two_spares(void (*body)(void))
 {
-    play_with((es_options){.schedulers = 1, .spare_thread_limit = 2}, body);
+    play_with_gate((es_options){.schedulers = 1, .spare_thread_limit = 2}, body);
 }
 
 static void await_count(int wanted)
@@ -413,9 +413,8 @@ SIMULATED_STORY(in_a_simulated_world_it_is_a_plain_block, "")
     }
 }
 
-static void test_outside_the_runtime_it_is_a_plain_block(void **state)
+TEST(test_outside_the_runtime_it_is_a_plain_block)
 {
-    (void)state;
     assert_int_equal(returns_from_a_block(), 7);
     assert_int_equal(es_node_start(NULL), ES_OK);
     assert_int_equal(returns_from_a_block(), 7);
@@ -431,9 +430,8 @@ static void notes_its_thread(void *thread)
     *(long *)thread = thread_now();
 }
 
-static void test_a_driven_node_stays_in_its_thread(void **state)
+TEST(test_a_driven_node_stays_in_its_thread)
 {
-    (void)state;
     long thread = 0;
     story_begin(NULL);
     assert_int_equal(es_node_start(&(es_options){.is_driven = true}), ES_OK);
@@ -448,23 +446,5 @@ static void test_a_driven_node_stays_in_its_thread(void **state)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(other_processes_run_while_many_are_in_blocks),
-        cmocka_unit_test(errno_locks_and_thread_locals_stay_right_over_waits_in_a_block),
-        cmocka_unit_test(a_block_may_spawn_send_and_receive),
-        cmocka_unit_test(an_inner_block_gives_the_scheduler_away_again_and_does_not_end_the_outer_one),
-        cmocka_unit_test(a_block_keeps_a_pin_that_was_there),
-        cmocka_unit_test(processes_in_blocks_starve_neither_the_queue_nor_the_timers),
-        cmocka_unit_test(break_continue_return_and_goto_leave_the_block),
-        cmocka_unit_test(a_process_that_gives_up_its_stack_leaves_the_block),
-        cmocka_unit_test(a_fault_or_an_exit_in_a_block_ends_the_process_in_its_thread),
-        cmocka_unit_test(a_kill_ends_a_process_in_a_block_in_its_thread),
-        cmocka_unit_test(a_process_that_survives_an_error_in_a_block_has_left_the_block),
-        cmocka_unit_test(without_spare_threads_all_blocks_run_in_turn),
-        cmocka_unit_test(without_spare_threads_a_block_keeps_its_scheduler_and_may_wait),
-        cmocka_unit_test(in_a_simulated_world_it_is_a_plain_block),
-        cmocka_unit_test(test_outside_the_runtime_it_is_a_plain_block),
-        cmocka_unit_test(test_a_driven_node_stays_in_its_thread),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

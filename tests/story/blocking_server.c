@@ -252,16 +252,5 @@ STORY(a_pool_whose_worker_is_no_server_refuses_the_option, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_callback_of_a_server_runs_without_a_scheduler),
-        cmocka_unit_test(in_a_simulated_world_the_option_changes_nothing),
-        cmocka_unit_test(a_server_has_no_thread_between_its_callbacks),
-        cmocka_unit_test(the_option_outlasts_a_suspension),
-        cmocka_unit_test(an_error_in_a_callback_runs_terminate_and_frees_the_thread),
-        cmocka_unit_test(the_callbacks_of_a_connection_run_without_a_scheduler),
-        cmocka_unit_test(the_option_of_a_pool_holds_for_its_workers_and_for_no_other_server),
-        cmocka_unit_test(all_workers_of_a_pool_block_at_once),
-        cmocka_unit_test(a_pool_whose_worker_is_no_server_refuses_the_option),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

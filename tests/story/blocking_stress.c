@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "blocking_block.h"
 #include "quiet.h"
+#include "real_node.h"
 
 enum { PROCESSES = 24, STEPS = 12 };
 
@@ -68,7 +69,7 @@ static void starts_and_kills(void)
     EXPECT(owned_count <= 0); /* a kill may come between es_own() and the count */
 }
 
-static void test_all_processes_end_and_free_their_threads(void **state)
+TEST(test_all_processes_end_and_free_their_threads)
 {
     static const es_options options[] = {
         {.schedulers = 1},
@@ -76,17 +77,14 @@ static void test_all_processes_end_and_free_their_threads(void **state)
         {.schedulers = 1, .spare_thread_limit = 1},
         {.schedulers = 2, .spare_thread_limit = 5},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
         owned_count = 0;
-        story_begin(starts_and_kills);
-        story_check(es_run(story_first, NULL, &options[i]), "real node", 0);
+        play_with(starts_and_kills, &options[i]);
     }
 }
 
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_all_processes_end_and_free_their_threads)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

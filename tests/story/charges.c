@@ -5,6 +5,7 @@
 #include "leftovers.h"
 #include "proc/process/charge.h"
 #include "quiet.h"
+#include "ending.h"
 
 ES_ATOMS(done, nobody);
 
@@ -63,13 +64,6 @@ static enum esi_charge_kind take_one(enum way way, es_pid peer)
         es_must(es_own(NULL, releases_nothing));
         return ESI_CHARGE_RESOURCES;
     }
-}
-
-static es_info info_of(es_pid pid)
-{
-    es_info info = {0};
-    EXPECT(es_process_info(pid, &info));
-    return info;
 }
 
 static int64_t own_bytes(void)
@@ -252,17 +246,7 @@ REAL_STORY(the_check_for_leftovers_finds_each_kind, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_shows_and_ends_no_process_without_the_option),
-        cmocka_unit_test(each_kind_counts_for_the_limit_with_the_option),
-        cmocka_unit_test(what_is_given_back_counts_no_more),
-        cmocka_unit_test(a_timer_counts_with_its_binary_until_its_receiver_ends),
-        cmocka_unit_test(a_late_charge_or_credit_leaves_the_next_process_of_the_slot_alone),
-        cmocka_unit_test(the_timers_of_an_ended_process_do_not_count_for_the_next_of_its_slot),
-        cmocka_unit_test(a_child_gets_the_option_from_its_specification),
-        cmocka_unit_test(the_check_for_leftovers_finds_each_kind),
-    };
     setenv("ES_REPORTS", "0", 1);
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

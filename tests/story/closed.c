@@ -317,17 +317,5 @@ int main(int argc, char **argv)
         return es_run(waits_for_exit, NULL, NULL);
     assert_true(argc == 2);
     path = argv[1];
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_end_of_the_program_closes_no_module),
-        cmocka_unit_test(handlers_can_be_added_after_a_module_with_one_was_closed),
-        cmocka_unit_test(a_manager_removes_a_handler_whose_module_was_closed),
-        cmocka_unit_test(applications_start_after_a_module_with_one_was_closed),
-        cmocka_unit_test(processes_of_a_module_leave_nothing_behind_when_it_is_closed),
-        cmocka_unit_test(a_child_whose_module_was_closed_is_listed_and_is_not_started),
-        cmocka_unit_test(a_message_whose_type_was_a_closed_modules_is_received),
-        cmocka_unit_test(the_texts_of_a_closed_module_are_known_still),
-        cmocka_unit_test(a_module_that_was_closed_gives_its_mark_back),
-        cmocka_unit_test(closing_a_module_whose_code_is_run_logs_a_warning),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

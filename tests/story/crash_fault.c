@@ -59,7 +59,7 @@ static UNCHECKED void jump_into_data(void)
     __asm__ volatile("" ::: "memory");
 }
 
-static UNCHECKED void divide_by_zero(void)
+static __attribute__((unused)) UNCHECKED void divide_by_zero(void)
 {
 #if defined(__x86_64__)
     volatile int zero = 0;

@@ -90,14 +90,3 @@ REAL_STORY(a_huge_reason_is_printed_only_as_far_as_it_is_kept, 1, "")
     expect_newest();
     EXPECT_INT(strlen(expected), sizeof expected - 1);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_reason_is_read_as_it_was),
-        cmocka_unit_test(the_history_refers_to_no_bytes_of_a_reason_of_any_size),
-        cmocka_unit_test(a_large_reason_replaces_a_small_one_that_nobody_has_read),
-        cmocka_unit_test(a_huge_reason_is_printed_only_as_far_as_it_is_kept),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

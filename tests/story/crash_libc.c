@@ -51,9 +51,8 @@ CALL(strlcat_null, strlcat(bytes, null, few))
 
 #define FAULTS(name) (assert_ends_as(name, "{signal,sigsegv,<<\"", ""), assert_reported(#name "+0x"))
 
-static void test_a_bad_pointer_in_a_function_without_locks_ends_the_process(void **state)
+TEST(test_a_bad_pointer_in_a_function_without_locks_ends_the_process)
 {
-    (void)state;
     need_checks();
     FAULTS(memcpy_null);
     FAULTS(strcpy_null);
@@ -129,9 +128,8 @@ static __attribute__((noinline)) void heap_overrun(void)
     (assert_ends_as(name, "{signal,sigabrt,<<\"", ""), assert_reported(#name), \
      assert_reported("_FORTIFY_SOURCE refused"))
 
-static void test_a_check_that_fails_with_no_lock_held_ends_the_process(void **state)
+TEST(test_a_check_that_fails_with_no_lock_held_ends_the_process)
 {
-    (void)state;
     need_checks();
     REFUSED(memcpy_overrun);
     REFUSED(memset_overrun);
@@ -167,11 +165,10 @@ static void grow_owned_memory_with_a_stream_locked(void)
         es_exit(es_am_error);
 }
 
-static void test_an_abort_with_a_lock_held_ends_the_node(void **state)
+TEST(test_an_abort_with_a_lock_held_ends_the_node)
 {
     static void (*const misdeeds[])(void) = {fgets_overrun, printf_with_a_writable_count,
                                              grow_owned_memory_with_a_stream_locked};
-    (void)state;
     need_checks();
     for (size_t i = 0; i < sizeof misdeeds / sizeof *misdeeds; i++) {
         end_by(misdeeds[i]);
@@ -187,9 +184,8 @@ static size_t free_size;
 CALL(free_owned_memory, (free_of_libc(es_alloc(free_size)), 0))
 
 /* mallinfo2() takes the lock of each arena, so it would hang. */
-static void test_free_of_memory_of_a_process_leaves_no_arena_locked(void **state)
+TEST(test_free_of_memory_of_a_process_leaves_no_arena_locked)
 {
-    (void)state;
     need_checks();
     for (free_size = 1; free_size < (1 << 22); free_size = 2 * free_size + 3) {
         assert_ends_as(free_owned_memory, "{signal,sigabrt,<<\"", "free_owned_memory+0x");
@@ -225,9 +221,8 @@ static void fault_with_a_stale_record(void)
     read_null();
 }
 
-static void test_a_fault_is_contained_after_a_process_has_left_pthread_once(void **state)
+TEST(test_a_fault_is_contained_after_a_process_has_left_pthread_once)
 {
-    (void)state;
     need_checks();
     assert_ends_as(fault_with_a_stale_record, "{signal,sigsegv,<<\"", "");
     assert_false(is_record_followed);
@@ -235,13 +230,6 @@ static void test_a_fault_is_contained_after_a_process_has_left_pthread_once(void
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_bad_pointer_in_a_function_without_locks_ends_the_process),
-        cmocka_unit_test(test_a_check_that_fails_with_no_lock_held_ends_the_process),
-        cmocka_unit_test(test_an_abort_with_a_lock_held_ends_the_node),
-        cmocka_unit_test(test_free_of_memory_of_a_process_leaves_no_arena_locked),
-        cmocka_unit_test(test_a_fault_is_contained_after_a_process_has_left_pthread_once),
-    };
     zeros = fopen("/dev/zero", "r");
-    return zeros ? cmocka_run_group_tests(tests, make_folder, remove_folder) : 1;
+    return zeros ? run_all_tests(make_folder, remove_folder) : 1;
 }

@@ -188,14 +188,3 @@ CASE(memory_that_is_not_ones_own_is_not_given_back, 1, "CRH-12")
     assert_memory_equal(seen.reason, "{not_owner,", 11);
     assert_reported("crashed: {not_owner,");
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(two_faults_at_the_same_instant_are_both_contained),
-        cmocka_unit_test(what_a_crashed_process_held_is_released),
-        cmocka_unit_test(a_fault_on_a_thread_that_lost_its_scheduler_is_contained),
-        cmocka_unit_test(memory_that_is_not_ones_own_is_not_given_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -209,14 +209,5 @@ SIMULATED_STORY(a_supervisor_that_is_told_to_end_waits_no_longer_for_a_child, ""
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(starting_and_stopping_a_server_wait_as_long_as_was_said),
-        cmocka_unit_test(a_call_to_an_event_handler_waits_as_long_as_was_said),
-        cmocka_unit_test(awaiting_a_task_waits_as_long_as_was_said),
-        cmocka_unit_test(time_outs_come_when_they_are_due),
-        cmocka_unit_test(timers_and_waits_are_over_when_they_are_due),
-        cmocka_unit_test(starting_an_application_waits_as_long_as_was_said),
-        cmocka_unit_test(a_supervisor_that_is_told_to_end_waits_no_longer_for_a_child),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -417,29 +417,5 @@ SIMULATED_STORY(each_valid_state_of_a_list_is_taken_by_the_handler_with_its_id, 
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_handler_that_was_added_last_is_told_first),
-        cmocka_unit_test(handlers_of_one_kind_are_told_apart_by_ids),
-        cmocka_unit_test(a_handler_whose_init_fails_is_not_added),
-        cmocka_unit_test(a_handler_that_crashes_is_removed_and_no_other),
-        cmocka_unit_test(all_handlers_may_crash_on_one_event),
-        cmocka_unit_test(events_stay_in_order_when_a_handler_crashes),
-        cmocka_unit_test(a_handler_that_gives_nonsense_is_removed),
-        cmocka_unit_test(a_handler_may_ask_to_be_removed),
-        cmocka_unit_test(deleting_a_handler_gives_what_its_terminate_gave),
-        cmocka_unit_test(a_call_that_finds_no_handler_or_breaks_one_gives_an_error),
-        cmocka_unit_test(sync_notify_comes_back_when_all_are_done),
-        cmocka_unit_test(a_dead_manager_is_notified_in_vain),
-        cmocka_unit_test(other_messages_are_told_to_info),
-        cmocka_unit_test(a_manager_knows_erlangs_own_messages),
-        cmocka_unit_test(the_states_of_handlers_can_be_seen_and_replaced),
-        cmocka_unit_test(a_handler_that_refuses_new_code_is_heard_wherever_it_stands),
-        cmocka_unit_test(a_handler_that_takes_a_parcel_and_crashes_mixes_nothing_up),
-        cmocka_unit_test(a_handler_may_hibernate_but_has_no_idle_time_and_no_continue),
-        cmocka_unit_test(another_process_may_answer_the_call_of_a_handler_later),
-        cmocka_unit_test(a_manager_lists_its_modules_refuses_an_unknown_one_and_stops_on_request),
-        cmocka_unit_test(a_second_handler_of_the_same_name_is_refused),
-        cmocka_unit_test(each_valid_state_of_a_list_is_taken_by_the_handler_with_its_id),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

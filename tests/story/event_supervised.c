@@ -190,18 +190,5 @@ LOGGED_STORY(a_handler_that_makes_an_error_is_logged_and_one_that_leaves_is_not)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_supervises_a_handler_is_told_of_its_crash),
-        cmocka_unit_test(a_process_that_supervises_a_handler_is_told_that_it_was_removed),
-        cmocka_unit_test(a_handler_is_removed_when_the_process_that_supervises_it_ends),
-        cmocka_unit_test(a_process_that_supervises_a_handler_is_told_that_it_was_swapped),
-        cmocka_unit_test(a_manager_that_stops_ends_all_handlers),
-        cmocka_unit_test(a_process_that_supervised_a_handler_is_told_of_the_managers_end_once),
-        cmocka_unit_test(a_parent_that_supervises_a_handler_gets_the_managers_exit_too),
-        cmocka_unit_test(the_end_of_a_process_removes_all_handlers_that_it_supervised_and_no_other),
-        cmocka_unit_test(the_old_supervisor_is_told_who_supervises_the_new_handler),
-        cmocka_unit_test(a_handler_that_swaps_itself_keeps_its_place_and_its_supervisor),
-        cmocka_unit_test(a_handler_that_makes_an_error_is_logged_and_one_that_leaves_is_not),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

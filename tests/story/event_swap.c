@@ -81,11 +81,5 @@ STORY(a_swap_without_an_old_handler_installs_the_new_one, "GEV-12")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_swap_loses_no_event_and_shows_none_twice),
-        cmocka_unit_test(a_handler_may_put_another_in_its_place),
-        cmocka_unit_test(a_handler_that_is_swapped_in_from_outside_comes_first),
-        cmocka_unit_test(a_swap_without_an_old_handler_installs_the_new_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -35,11 +35,3 @@ CASE(the_copy_has_the_signal_mask_with_which_the_node_was_started, 1, "")
     play_real(forks);
     assert_int_equal(pthread_sigmask(SIG_SETMASK, &before, NULL), 0);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_copy_has_the_signal_mask_with_which_the_node_was_started),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -4,6 +4,7 @@
 #include "story.h"
 #include "quiet.h"
 #include "proc/process/table.h"
+#include "real_node.h"
 
 ES_ATOMS(boss, up, none, a, b, inner);
 
@@ -66,13 +67,6 @@ static es_pid pid_of(es_pid sup, es_atom id)
 static es_pid others[LIMIT + RESERVE_MOST];
 static int other_count;
 
-static int64_t processes(void)
-{
-    es_node_info info;
-    es_node_info_get(&info);
-    return info.processes;
-}
-
 /* Takes all places of the table. `all`: those of the reserve, too. */
 static void take_places(bool all)
 {
@@ -80,7 +74,7 @@ static void take_places(bool all)
     while (!es_pid_is_none(others[other_count] = es_spawn(waits)))
         other_count++;
     esi_reserve_use(false);
-    EXPECT(es_last_error() == ES_ELIMIT && processes() >= LIMIT);
+    EXPECT(es_last_error() == ES_ELIMIT && node_info().processes >= LIMIT);
 }
 
 static void free_places(int count)
@@ -96,10 +90,10 @@ static void free_places(int count)
  * before the supervisor `sup` handles the exit. */
 static void lose_places(es_pid sup, es_pid pid, int count, bool all)
 {
-    int64_t before = processes();
+    int64_t before = node_info().processes;
     EXPECT(es_suspend(sup) == ES_OK);
     es_send_exit(pid, es_am_kill);
-    while (processes() > before - count)
+    while (node_info().processes > before - count)
         es_sleep(1);
     take_places(all);
     EXPECT(es_resume(sup) == ES_OK);
@@ -109,8 +103,7 @@ static void play_with_limit(void (*body)(void))
 {
     const es_options options = {.schedulers = 2, .process_limit = LIMIT};
     other_count = 0;
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &options), "real node", 0);
+    play_with(body, &options);
     for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(10); seed++) {
         other_count = 0;
         story_begin(body);
@@ -134,7 +127,7 @@ FULL_STORY(children_come_back_though_others_took_their_places)
     es_pid outer, sup = tree(&outer);
     lose_places(sup, pid_of(sup, a), 1, false);
     EXPECT(comes_up(a) && comes_up(b));
-    EXPECT(es_pid_equal(pid_of(outer, inner), sup) && processes() == LIMIT + 1);
+    EXPECT(es_pid_equal(pid_of(outer, inner), sup) && node_info().processes == LIMIT + 1);
     EXPECT(es_pid_is_none(es_spawn(waits)) && es_last_error() == ES_ELIMIT);
 }
 
@@ -145,9 +138,9 @@ FULL_STORY(a_new_child_gets_no_place_of_the_reserve)
     es_pid crowd = es_start_link(&crowd_sup, none);
     EXPECT(es_start_child(crowd, a, &pid, NULL) == ES_OK && comes_up(a));
     take_places(false);
-    EXPECT(es_start_child(crowd, b, NULL, NULL) == ES_ELIMIT && processes() == LIMIT);
+    EXPECT(es_start_child(crowd, b, NULL, NULL) == ES_ELIMIT && node_info().processes == LIMIT);
     lose_places(crowd, pid, 1, false);
-    EXPECT(comes_up(a) && processes() == LIMIT + 1);
+    EXPECT(comes_up(a) && node_info().processes == LIMIT + 1);
 }
 
 FULL_STORY(a_round_of_restarts_goes_on_when_there_is_a_place)
@@ -185,7 +178,7 @@ FULL_STORY(a_worker_of_a_pool_comes_back_though_another_took_its_place)
     EXPECT(comes_up(a) && comes_up(a));
     EXPECT(es_pool_take(pool, 5000, &worker) == ES_OK);
     lose_places(pool, worker, 1, false);
-    EXPECT(comes_up(a) && es_is_alive(pool) && processes() == LIMIT + 1);
+    EXPECT(comes_up(a) && es_is_alive(pool) && node_info().processes == LIMIT + 1);
 }
 
 ES_POOL(growing_pool, .worker = &worker_server, .args = "a", .size = 1, .most = 2, .queue_limit = 1);
@@ -264,16 +257,5 @@ int main(void)
 {
     if (!getenv("LOUD"))
         be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(children_come_back_though_others_took_their_places),
-        cmocka_unit_test(a_new_child_gets_no_place_of_the_reserve),
-        cmocka_unit_test(a_round_of_restarts_goes_on_when_there_is_a_place),
-        cmocka_unit_test(a_branch_that_finds_places_for_a_part_of_it_comes_back_later),
-        cmocka_unit_test(a_worker_of_a_pool_comes_back_though_another_took_its_place),
-        cmocka_unit_test(a_pool_that_cannot_grow_is_busy),
-        cmocka_unit_test(a_pool_tries_to_grow_for_as_long_as_a_user_waits),
-        cmocka_unit_test(a_thread_may_call_though_the_table_is_full),
-        cmocka_unit_test(a_child_comes_back_though_there_was_no_memory_for_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

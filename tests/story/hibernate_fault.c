@@ -8,6 +8,7 @@
 #include "last_run.h"
 #include "platform/stack.h"
 #include "proc/fault/report.h"
+#include "procfs.h"
 
 #define HINT ", which hibernates: make the variable static"
 
@@ -120,18 +121,6 @@ CASE(a_write_of_a_thread_ends_the_node_with_the_hint, 1, "")
 
 /* ---- mappings ---- */
 
-static int count_mappings(void)
-{
-    int count = 0;
-    FILE *file = fopen("/proc/self/maps", "re");
-    if (!EXPECT(file != NULL))
-        return 0;
-    for (int c; (c = fgetc(file)) != EOF;)
-        count += c == '\n';
-    fclose(file);
-    return count;
-}
-
 static void hibernates_when_told(void)
 {
     EXPECT(got(go));
@@ -144,13 +133,13 @@ static void many_hibernate(void)
     static es_pid pids[MANY];
     for (int i = 0; i < MANY; i++)
         pids[i] = spawn_until(hibernates_when_told, ES_STATE_WAITING);
-    const int before = count_mappings();
+    const int before = procfs_count_mappings("");
     for (int i = 0; i < MANY; i++) {
         es_send(pids[i], go);
         for (es_info info; es_process_info(pids[i], &info) && info.state != ES_STATE_HIBERNATED;)
             es_yield();
     }
-    EXPECT(count_mappings() - before < MANY / 2); /* threads and the heap may get some */
+    EXPECT(procfs_count_mappings("") - before < MANY / 2); /* threads and the heap may get some */
 }
 
 CASE(a_hibernated_stack_costs_no_mapping, 1, "")
@@ -220,13 +209,5 @@ static int set_up(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_read_or_a_write_ends_its_process_with_a_hint_and_the_owner_goes_on),
-        cmocka_unit_test(a_write_of_a_thread_ends_the_node_with_the_hint),
-        cmocka_unit_test(a_hibernated_stack_costs_no_mapping),
-        cmocka_unit_test(a_write_between_the_copy_and_the_guard_faults),
-        cmocka_unit_test(a_process_keeps_its_stack_if_the_guard_fails_half_way),
-        cmocka_unit_test(a_write_that_the_restore_overwrites_is_logged),
-    };
-    return cmocka_run_group_tests(tests, set_up, remove_folder);
+    return run_all_tests(set_up, remove_folder);
 }

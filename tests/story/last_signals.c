@@ -187,16 +187,7 @@ REAL_STORY(a_breakpoint_without_a_debugger_ends_the_process_with_sigtrap, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_second_sigterm_or_sigint_ends_the_os_process_at_once),
-        cmocka_unit_test(after_a_node_each_signal_has_the_action_that_the_program_gave_it_last),
-        cmocka_unit_test(a_node_beside_the_program_leaves_the_signals_that_stop_it_alone),
-        cmocka_unit_test(a_halt_writes_what_is_buffered_and_runs_no_function_of_atexit),
-        cmocka_unit_test(a_copy_that_a_process_forked_ends_with_70_when_it_calls_the_runtime),
-        cmocka_unit_test(a_read_behind_the_end_of_a_mapped_file_ends_the_process_with_sigbus),
-        cmocka_unit_test(a_breakpoint_without_a_debugger_ends_the_process_with_sigtrap),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -77,9 +77,8 @@ static void shares_with_plugin(void)
     meanwhile(continues_with_b);
 }
 
-static void test_a_library_that_is_loaded_later_shares_the_position_of_libc(void **state)
+TEST(test_a_library_that_is_loaded_later_shares_the_position_of_libc)
 {
-    (void)state;
     void *plugin = dlopen(PLUGIN, RTLD_NOW);
     assert_non_null(plugin);
     cut_in_plugin = (cut_function *)dlsym(plugin, "cut_in_plugin");
@@ -107,9 +106,8 @@ STORY(a_process_or_thread_that_began_no_string_continues_the_latest, "")
     EXPECT_TEXT(cut_here(NULL), "e");
 }
 
-static void test_a_process_continues_the_string_of_main_and_gives_it_back(void **state)
+TEST(test_a_process_continues_the_string_of_main_and_gives_it_back)
 {
-    (void)state;
     char text[] = "a,b,c";
     assert_string_equal(cut_here(text), "a");
     play_real(continues_with_b);
@@ -187,9 +185,8 @@ static void hands_results_on(void)
     expect_all_kept();
 }
 
-static void test_a_result_outlives_its_process_and_its_node(void **state)
+TEST(test_a_result_outlives_its_process_and_its_node)
 {
-    (void)state;
     play(hands_results_on);
     expect_all_kept();
     assert_int_equal(story_notes.failures, 0);
@@ -373,9 +370,8 @@ static void ends_by_each_bug(void)
     EXPECT_INT(pthread_join(thread, NULL), 0);
 }
 
-static void test_a_bad_pointer_ends_only_its_process(void **state)
+TEST(test_a_bad_pointer_ends_only_its_process)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer reports the bad pointer itself");
     play_real(ends_by_each_bug);
@@ -394,9 +390,8 @@ static void runs_a_library_with_a_bad_pointer(void)
     _exit(es_run(story_first, NULL, NULL));
 }
 
-static void test_a_bad_pointer_of_a_library_without_the_mark_ends_the_node(void **state)
+TEST(test_a_bad_pointer_of_a_library_without_the_mark_ends_the_node)
 {
-    (void)state;
     char said[4096];
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer reports the bad pointer itself");
@@ -452,20 +447,5 @@ int main(void)
     setenv("ES_DUMP", "0", 1);
     setenv("ES_SPREAD", "1", 1);
     setenv("TZ", "UTC0", 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_module_continues_the_string_of_its_process_after_a_wait),
-        cmocka_unit_test(test_a_library_that_is_loaded_later_shares_the_position_of_libc),
-        cmocka_unit_test(a_process_or_thread_that_began_no_string_continues_the_latest),
-        cmocka_unit_test(test_a_process_continues_the_string_of_main_and_gives_it_back),
-        cmocka_unit_test(the_calls_of_another_process_change_no_result),
-        cmocka_unit_test(test_a_result_outlives_its_process_and_its_node),
-        cmocka_unit_test(processes_share_the_place_in_a_database_but_not_the_entry),
-        cmocka_unit_test(a_large_entry_is_found_and_a_missing_one_is_no_error),
-        cmocka_unit_test(the_time_functions_do_what_those_of_libc_do),
-        cmocka_unit_test(the_functions_work_in_an_uninterrupted_function_and_after_a_fork),
-        cmocka_unit_test(test_a_bad_pointer_ends_only_its_process),
-        cmocka_unit_test(test_a_bad_pointer_of_a_library_without_the_mark_ends_the_node),
-        cmocka_unit_test(short_processes_race_and_their_memory_is_used_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

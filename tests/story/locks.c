@@ -108,14 +108,7 @@ CASE(a_thread_that_waits_gets_the_lock_from_a_process_that_unlocks_or_ends, 1, "
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lock_goes_to_the_longest_waiter_whichever_waiter_ends),
-        cmocka_unit_test(of_two_locks_only_the_one_that_was_held_at_the_end_tells_of_it_once),
-        cmocka_unit_test(a_waiter_that_ends_as_it_gets_the_lock_has_not_touched_the_data),
-        cmocka_unit_test(a_thread_gets_the_errors_of_a_lock_as_a_process_does),
-        cmocka_unit_test(a_thread_that_waits_gets_the_lock_from_a_process_that_unlocks_or_ends),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -5,6 +5,7 @@
 #include <engset.h>
 #include <fcntl.h>
 #include "story.h"
+#include "substring.h"
 
 static char path[64];
 static char content[1 << 16];
@@ -30,18 +31,12 @@ static inline const char *written(void)
 
 static inline bool has(const char *what)
 {
-    if (strstr(content, what))
-        return true;
-    print_message("\"%s\" is missing in:\n%s\n", what, content);
-    return false;
+    return text_has(content, what);
 }
 
 static inline int times(const char *what)
 {
-    int count = 0;
-    for (const char *at = content; (at = strstr(at, what)); at++)
-        count++;
-    return count;
+    return text_count(content, what);
 }
 
 static inline void open_file(es_log_level level, es_log_format format)

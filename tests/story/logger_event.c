@@ -27,7 +27,7 @@ static void flush(void)
 
 static es_log_counts counts_of(const char *id)
 {
-    es_log_counts counts = {-1, -1, -1, -1};
+    es_log_counts counts = {-1, -1, -1, -1, {0}};
     EXPECT(es_log_handler_counts(id, &counts) == ES_OK);
     return counts;
 }
@@ -419,9 +419,8 @@ SIMULATED_STORY(a_long_value_with_a_line_feed_has_its_whole_length_in_front, "")
     close_journal(-1);
 }
 
-static void test_the_journal_is_behind_a_descriptor_only_if_device_and_inode_agree(void **state)
+TEST(test_the_journal_is_behind_a_descriptor_only_if_device_and_inode_agree)
 {
-    (void)state;
     struct stat at;
     char stream[64];
     int fd = open("/", O_RDONLY | O_CLOEXEC);
@@ -436,28 +435,5 @@ static void test_the_journal_is_behind_a_descriptor_only_if_device_and_inode_agr
 int main(void)
 {
     es_log_remove_handler("default");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_function_gets_each_part_of_an_event),
-        cmocka_unit_test(what_is_not_known_of_an_event_is_empty),
-        cmocka_unit_test(a_message_has_2047_bytes_and_a_value_2048),
-        cmocka_unit_test(an_event_has_16_fields_and_those_of_the_process_come_last),
-        cmocka_unit_test(metadata_has_512_bytes_and_a_refusal_changes_nothing),
-        cmocka_unit_test(only_the_eight_levels_make_events),
-        cmocka_unit_test(a_log_call_can_say_errno_and_leaves_it_also_if_the_write_fails),
-        cmocka_unit_test(sensitive_gives_the_value_before),
-        cmocka_unit_test(a_flush_gives_up_after_its_time_and_the_events_still_wait),
-        cmocka_unit_test(a_removal_waits_a_second_and_then_ends_the_handler),
-        cmocka_unit_test(a_removal_lets_the_handler_take_what_waits),
-        cmocka_unit_test(each_overload_is_told_with_its_own_number_and_errors_get_through),
-        cmocka_unit_test(a_name_has_up_to_31_bytes),
-        cmocka_unit_test(a_file_is_made_with_mode_0640_and_is_appended_to),
-        cmocka_unit_test(a_handler_closes_each_descriptor_that_it_opened),
-        cmocka_unit_test(a_descriptor_of_the_program_gets_its_format_and_stays_open),
-        cmocka_unit_test(a_path_that_cannot_be_opened_gives_its_cause),
-        cmocka_unit_test(the_journal_gets_each_part_of_an_event_that_is_known),
-        cmocka_unit_test(a_key_becomes_a_valid_name_of_the_journal_that_the_log_does_not_use),
-        cmocka_unit_test(a_long_value_with_a_line_feed_has_its_whole_length_in_front),
-        cmocka_unit_test(test_the_journal_is_behind_a_descriptor_only_if_device_and_inode_agree),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -65,31 +65,23 @@ static void runs_well(void (*body)(void))
     assert_int_equal(status, 0);
 }
 
-static void test_a_first_event_below_the_level_has_no_effect(void **state)
+TEST(test_a_first_event_below_the_level_has_no_effect)
 {
-    (void)state;
     runs_well(logs_below_the_level);
 }
 
-static void test_the_level_before_the_first_line_is_that_of_the_environment(void **state)
+TEST(test_the_level_before_the_first_line_is_that_of_the_environment)
 {
-    (void)state;
     runs_well(sets_the_level);
 }
 
-static void test_a_forked_child_does_not_wait_for_the_lines_of_its_parent(void **state)
+TEST(test_a_forked_child_does_not_wait_for_the_lines_of_its_parent)
 {
-    (void)state;
     runs_well(waits_for_its_own_lines);
 }
 
 int main(void)
 {
     unsetenv("ES_LOG_LEVEL");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_first_event_below_the_level_has_no_effect),
-        cmocka_unit_test(test_the_level_before_the_first_line_is_that_of_the_environment),
-        cmocka_unit_test(test_a_forked_child_does_not_wait_for_the_lines_of_its_parent),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

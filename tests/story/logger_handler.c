@@ -96,9 +96,8 @@ STORY(a_handler_that_crashes_is_removed_and_nothing_else_stops, "")
     close_file();
 }
 
-static void test_a_function_needs_a_node(void **state)
+TEST(test_a_function_needs_a_node)
 {
-    (void)state;
     assert_int_equal(es_log_add_handler("function", ES_LOG_ERROR, faults, NULL), ES_ECLOSED);
     assert_int_equal(es_log_remove_handler("function"), ES_ENOTFOUND);
 }
@@ -115,9 +114,8 @@ static int journal_at(char *socket_path, size_t size)
     return journal;
 }
 
-static void test_journald_gets_its_own_protocol(void **state)
+TEST(test_journald_gets_its_own_protocol)
 {
-    (void)state;
     char socket_path[100], got_bytes[4096];
     story_notes.failures = 0;
     make_file();
@@ -140,9 +138,8 @@ static void test_journald_gets_its_own_protocol(void **state)
     unlink(path);
 }
 
-static void test_it_is_known_whether_stderr_is_the_journals(void **state)
+TEST(test_it_is_known_whether_stderr_is_the_journals)
 {
-    (void)state;
     struct stat at;
     char stream[64];
     assert_int_equal(fstat(STDOUT_FILENO, &at), 0);
@@ -296,19 +293,5 @@ STORY(a_new_handler_knows_nothing_of_what_the_one_before_dropped, "")
 int main(void)
 {
     es_log_remove_handler("default");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_of_handlers_are_unique_and_there_are_eight),
-        cmocka_unit_test(a_function_gets_events_in_a_process_of_its_own),
-        cmocka_unit_test(a_handler_that_gives_an_error_is_removed_with_a_line),
-        cmocka_unit_test(a_handler_that_crashes_is_removed_and_nothing_else_stops),
-        cmocka_unit_test(test_a_function_needs_a_node),
-        cmocka_unit_test(test_journald_gets_its_own_protocol),
-        cmocka_unit_test(test_it_is_known_whether_stderr_is_the_journals),
-        cmocka_unit_test(a_full_disk_loses_lines_and_nothing_else),
-        cmocka_unit_test(a_flush_waits_for_what_a_handler_reports_about_the_events),
-        cmocka_unit_test(after_lines_that_failed_the_next_begins_on_a_line_of_its_own),
-        cmocka_unit_test(a_new_handler_knows_nothing_of_what_the_one_before_lost),
-        cmocka_unit_test(a_new_handler_knows_nothing_of_what_the_one_before_dropped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

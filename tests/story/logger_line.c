@@ -1,7 +1,8 @@
 /* logger_line.c - log lines: their text, their levels, and the last ones of a program. */
 #include <dirent.h>
-#include <sys/wait.h>
 #include "logger.h"
+#include "os_process.h"
+#include "procfs.h"
 
 ES_ATOMS(worker_name);
 
@@ -79,9 +80,8 @@ STORY(a_value_takes_the_room_of_the_one_before, "")
     EXPECT(es_log_metadata("long", value) == ES_OK);
 }
 
-static void test_any_thread_may_speak(void **state)
+TEST(test_any_thread_may_speak)
 {
-    (void)state;
     story_notes.failures = 0;
     open_file(ES_LOG_NOTICE, ES_LOG_TEXT);
     assert_int_equal(es_log_metadata("key", "value"), ES_ENOPROC);
@@ -92,9 +92,8 @@ static void test_any_thread_may_speak(void **state)
     assert_int_equal(story_notes.failures, 0);
 }
 
-static void test_a_message_that_is_too_long_is_cut_and_fields_that_do_not_fit_are_left_out(void **state)
+TEST(test_a_message_that_is_too_long_is_cut_and_fields_that_do_not_fit_are_left_out)
 {
-    (void)state;
     static char big[10000];
     memset(big, 'm', sizeof big - 1);
     story_notes.failures = 0;
@@ -131,34 +130,25 @@ static void speaks(void)
 }
 
 /* A thread that was joined stays in /proc for a moment, with the kernel's flag for one that exits. */
-static bool is_running(const char *thread)
+static bool is_running(pid_t tid)
 {
-    enum { EXITING = 4, FIELDS_BEFORE_FLAGS = 7 };
-    char text[512];
-    snprintf(text, sizeof text, "/proc/self/task/%s/stat", thread);
-    FILE *file = fopen(text, "re");
-    const char *at = file && fgets(text, sizeof text, file) ? strrchr(text, ')') : NULL;
-    if (file)
-        (void)fclose(file);
-    for (int i = 0; at && i < FIELDS_BEFORE_FLAGS; i++)
-        at = strchr(at + 1, ' ');
-    return at && !(strtoul(at, NULL, 10) & EXITING);
+    enum { EXITING = 4 };
+    const struct procfs_stat about = procfs_stat_of(tid);
+    return about.state && !(about.flags & EXITING);
 }
 
 static int threads_now(void)
 {
     int count = 0;
-    DIR *folder = opendir("/proc/self/task");
-    for (const struct dirent *entry; folder && (entry = readdir(folder));)
-        count += entry->d_name[0] != '.' && is_running(entry->d_name);
-    closedir(folder);
+    DIR *threads = opendir("/proc/self/task");
+    for (pid_t tid; (tid = procfs_next_id(threads));)
+        count += is_running(tid);
     assert_true(count > 0);
     return count;
 }
 
-static void test_in_a_simulated_world_the_same_lines_come_at_the_same_times_without_a_thread(void **state)
+TEST(test_in_a_simulated_world_the_same_lines_come_at_the_same_times_without_a_thread)
 {
-    (void)state;
     static char first[sizeof content];
     play_simulated(speaks, 1);
     memcpy(first, content, sizeof first);
@@ -173,23 +163,14 @@ static void test_in_a_simulated_world_the_same_lines_come_at_the_same_times_with
 /* Runs `body` in a child process, and reads its stderr until it ends. */
 static void told_by_child(void (*body)(void))
 {
-    int ends[2];
-    assert_int_equal(pipe2(ends, O_CLOEXEC), 0);
-    pid_t child = fork();
+    const pid_t child = os_process_capture(content, sizeof content);
     if (child == 0) {
-        dup2(ends[1], STDERR_FILENO);
         dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO); /* cmocka's last lines */
         (void)es_log_add_descriptor("again", ES_LOG_DEBUG, ES_LOG_TEXT, STDERR_FILENO);
         body();
         _exit(99);
     }
-    close(ends[1]);
-    size_t length = 0;
-    for (ssize_t n; (n = read(ends[0], content + length, sizeof content - 1 - length)) > 0;)
-        length += (size_t)n;
-    content[length] = '\0';
-    close(ends[0]);
-    assert_int_equal(waitpid(child, NULL, 0), child);
+    os_process_wait(child);
 }
 
 static void exits_normally(void)
@@ -215,9 +196,8 @@ static void aborts(void)
     *(volatile int *)NULL = 1;
 }
 
-static void test_what_was_said_is_written_when_the_program_ends(void **state)
+TEST(test_what_was_said_is_written_when_the_program_ends)
 {
-    (void)state;
     void (*const ends[])(void) = {exits_normally, halts, aborts};
     for (int i = 0; i < 3; i++) {
         told_by_child(ends[i]);
@@ -229,16 +209,5 @@ static void test_what_was_said_is_written_when_the_program_ends(void **state)
 int main(void)
 {
     es_log_remove_handler("default");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_line_names_the_process_the_level_and_the_message),
-        cmocka_unit_test(what_is_below_the_level_is_not_made),
-        cmocka_unit_test(a_handler_gets_its_level_and_worse),
-        cmocka_unit_test(a_process_says_things_of_itself_in_each_line),
-        cmocka_unit_test(a_value_takes_the_room_of_the_one_before),
-        cmocka_unit_test(test_any_thread_may_speak),
-        cmocka_unit_test(test_a_message_that_is_too_long_is_cut_and_fields_that_do_not_fit_are_left_out),
-        cmocka_unit_test(test_in_a_simulated_world_the_same_lines_come_at_the_same_times_without_a_thread),
-        cmocka_unit_test(test_what_was_said_is_written_when_the_program_ends),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

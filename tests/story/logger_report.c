@@ -260,16 +260,5 @@ STORY(progress_is_logged_at_the_level_info, "")
 int main(void)
 {
     es_log_remove_handler("default");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_report_a_crash_names_the_process_the_cause_and_the_decision),
-        cmocka_unit_test(an_exit_for_a_reason_of_its_own_is_reported_in_the_same_way),
-        cmocka_unit_test(what_is_private_is_not_printed),
-        cmocka_unit_test(the_decision_says_why_a_child_stays_away),
-        cmocka_unit_test(a_restart_that_lasts_does_not_keep_the_report),
-        cmocka_unit_test(a_supervisor_that_ends_first_does_not_keep_the_report),
-        cmocka_unit_test(what_has_no_report_has_a_line),
-        cmocka_unit_test(with_reports_off_a_line_is_left),
-        cmocka_unit_test(progress_is_logged_at_the_level_info),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

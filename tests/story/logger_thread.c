@@ -34,9 +34,8 @@ static void read_all_lines(void)
     }
 }
 
-static void test_a_full_descriptor_that_does_not_block_loses_no_line(void **state)
+TEST(test_a_full_descriptor_that_does_not_block_loses_no_line)
 {
-    (void)state;
     es_log_counts counts;
     overfill_a_pipe();
     read_all_lines();
@@ -48,9 +47,8 @@ static void test_a_full_descriptor_that_does_not_block_loses_no_line(void **stat
     close(ends[1]);
 }
 
-static void test_a_handler_that_is_stuck_at_its_removal_frees_its_place_later(void **state)
+TEST(test_a_handler_that_is_stuck_at_its_removal_frees_its_place_later)
 {
-    (void)state;
     overfill_a_pipe();
     const struct esi_log_handler *handler = esi_handler_find("pipe");
     assert_int_equal(es_log_remove_handler("pipe"), ES_OK);
@@ -100,9 +98,8 @@ static void leaves_a_handler(void)
     es_sleep(1);
 }
 
-static void test_a_function_ends_with_the_node_and_no_line_says_so(void **state)
+TEST(test_a_function_ends_with_the_node_and_no_line_says_so)
 {
-    (void)state;
     open_file(ES_LOG_NOTICE, ES_LOG_TEXT);
     for (int i = 0; i < 2; i++)
         play_simulated(leaves_a_handler, 1);
@@ -115,11 +112,5 @@ static void test_a_function_ends_with_the_node_and_no_line_says_so(void **state)
 int main(void)
 {
     es_log_remove_handler("default");
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_full_descriptor_that_does_not_block_loses_no_line),
-        cmocka_unit_test(test_a_handler_that_is_stuck_at_its_removal_frees_its_place_later),
-        cmocka_unit_test(a_function_also_gets_the_events_of_a_thread_that_is_no_process),
-        cmocka_unit_test(test_a_function_ends_with_the_node_and_no_line_says_so),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -113,13 +113,3 @@ CASE(the_place_of_a_stranded_process_that_computes_is_named, 1, "")
 {
     expect_report("E0121", spin_in_libc, "spin_in_libc");
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_loop_around_the_vdso_is_named),
-        cmocka_unit_test(the_caller_of_a_system_call_deep_in_libc_is_named),
-        cmocka_unit_test(the_place_of_a_stranded_process_that_computes_is_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

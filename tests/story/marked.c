@@ -4,11 +4,11 @@
 #include <engset/cluster.h>
 #include <engset/global.h>
 #include <engset/release.h>
-#include <ftw.h>
 #include "isolate/isolate.h"
 #include "mapper_port.h"
 #include "quiet.h"
 #include "story.h"
+#include "remove_all.h"
 
 ES_ATOMS(hello, group, shop, till, greet);
 
@@ -79,12 +79,6 @@ static es_err ignore_event(const es_log_event *event, void *unused)
 /* The release handler writes to it as long as the node runs. */
 static char folder[] = "/tmp/engset-marked-XXXXXX";
 
-static int remove_entry(const char *path, const struct stat *about, int type, struct FTW *walk)
-{
-    (void)about, (void)type, (void)walk;
-    return remove(path);
-}
-
 /* Among them are those that remove a global name and roll a release back. */
 REAL_STORY(an_isolated_child_reaches_no_process_of_the_library, 1, "")
 {
@@ -114,12 +108,8 @@ REAL_STORY(an_isolated_child_reaches_no_process_of_the_library, 1, "")
 int main(void)
 {
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_isolated_child_reaches_the_processes_that_run_the_code_of_the_program),
-        cmocka_unit_test(an_isolated_child_reaches_no_process_of_the_library),
-    };
     if (!mkdtemp(folder))
         return 1;
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    return nftw(folder, remove_entry, 4, FTW_DEPTH | FTW_PHYS) != 0 || failed;
+    const int failed = run_all_tests(NULL, NULL);
+    return remove_all(folder) != 0 || failed;
 }

@@ -1,5 +1,5 @@
 module_tests = ['crash_fault', 'crash_resources', 'crash_end', 'kill', 'room', 'receive', 'send', 'call', 'ask', 'spawn', 'simulate', 'schedule', 'signals', 'report', 'embed', 'loop', 'sweep', 'no_memory', 'limits', 'server_start', 'server_time', 'server_end', 'server_call', 'supervisor_start', 'supervisor_restart', 'supervisor_stop', 'supervisor_many', 'supervisor_asked', 'application', 'pool', 'statem_event', 'statem_time', 'statem_end', 'statem_sys', 'statem_model', 'event_handler', 'event_supervised', 'event_swap', 'request', 'debug', 'task', 'tree', 'logger_first', 'logger_line', 'logger_handler', 'logger_report']
-module_tests += ['full', 'deadlines']
+module_tests += ['full', 'deadlines', 'leftovers']
 module_tests += ['logger_event', 'logger_thread']
 module_tests += ['second_wait', 'no_interrupt']
 module_tests += ['misuse', 'misuse_report', 'snapshot', 'owned', 'receivers', 'report_fields', 'own_settings', 'last_signals', 'locks']

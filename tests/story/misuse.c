@@ -227,6 +227,8 @@ static int stop_node(void **state)
 
 #define ON_A_NODE(name) CASE(name, 1, "")
 
+FIXTURE(start_node, stop_node)
+
 ON_A_NODE(a_call_for_processes_does_nothing_in_another_thread)
 {
     es_pid p = es_spawn(waits);
@@ -385,6 +387,8 @@ static void assert_fatal(void (*call)(void), const char *what)
         fail_msg("%s: status %x, said %s", what, (unsigned)status, said);
 }
 
+FIXTURE(NULL, NULL)
+
 CASE(a_call_that_cannot_fail_ends_the_program_in_another_thread_and_says_its_name, 1, "")
 {
 #define ASSERT_FATAL(name, what, call) assert_fatal(name, what);
@@ -393,30 +397,7 @@ CASE(a_call_that_cannot_fail_ends_the_program_in_another_thread_and_says_its_nam
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_wrong_argument_ends_the_caller_with_the_name_of_the_function),
-        cmocka_unit_test(each_option_of_a_spawn_is_valid_up_to_its_limit),
-        cmocka_unit_test(a_big_stack_has_at_most_64_mib),
-        cmocka_unit_test(a_process_frees_neither_a_message_nor_the_builder_of_another),
-        cmocka_unit_test(a_process_neither_runs_a_node_nor_blocks_for_a_process),
-        cmocka_unit_test(without_a_node_a_call_of_any_thread_is_refused_by_its_name),
-        cmocka_unit_test(without_a_node_there_is_no_process_name_or_member),
-        cmocka_unit_test_setup_teardown(a_call_for_processes_does_nothing_in_another_thread, start_node,
-                                        stop_node),
-        cmocka_unit_test_setup_teardown(a_wrong_argument_in_another_thread_is_an_error, start_node,
-                                        stop_node),
-        cmocka_unit_test_setup_teardown(no_second_node_runs_beside_one_that_was_started, start_node,
-                                        stop_node),
-        cmocka_unit_test_setup_teardown(another_thread_spawns_without_link_and_monitor, start_node,
-                                        stop_node),
-        cmocka_unit_test_setup_teardown(another_thread_sends_in_all_ways, start_node, stop_node),
-        cmocka_unit_test_setup_teardown(another_thread_uses_names_groups_leaders_and_timers, start_node,
-                                        stop_node),
-        cmocka_unit_test_setup_teardown(a_deadline_that_has_passed_ends_the_wait_for_a_process, start_node,
-                                        stop_node),
-        cmocka_unit_test(a_call_that_cannot_fail_ends_the_program_in_another_thread_and_says_its_name),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

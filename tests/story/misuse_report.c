@@ -73,11 +73,3 @@ static void drops_a_lent_value(size_t size)
         EXPECT(is_logged("crashed: " reason) && is_logged(part)); \
     }
 MISTAKES(DEFINE)
-
-#define LIST(name, ...) cmocka_unit_test(name##_is_reported),
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {MISTAKES(LIST)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

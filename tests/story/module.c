@@ -127,16 +127,14 @@ static void ends_the_node(void (*what)(void), int signo)
     }
 }
 
-static void test_a_crash_in_what_the_loader_calls_ends_the_node(void **state)
+TEST(test_a_crash_in_what_the_loader_calls_ends_the_node)
 {
-    (void)state;
     ends_the_node(read_null, SIGSEGV);
     ends_the_node(call_abort, SIGABRT);
 }
 
-static void test_so_does_any_other_end_there(void **state)
+TEST(test_so_does_any_other_end_there)
 {
-    (void)state;
     ends_the_node(exits_for_a_reason, SIGABRT);
     ends_the_node(exits_its_thread, SIGABRT);
     ends_the_node(exits_on_a_big_stack, SIGABRT);
@@ -204,12 +202,5 @@ REAL_STORY(a_process_that_has_loaded_a_module_crashes_alone, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_crash_in_what_the_loader_calls_ends_the_node),
-        cmocka_unit_test(test_so_does_any_other_end_there),
-        cmocka_unit_test(a_constructor_may_wait),
-        cmocka_unit_test(a_kill_leaves_a_constructor_alone),
-        cmocka_unit_test(a_process_that_has_loaded_a_module_crashes_alone),
-    };
-    return cmocka_run_group_tests(tests, make_folder, remove_folder);
+    return run_all_tests(make_folder, remove_folder);
 }

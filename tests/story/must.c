@@ -88,12 +88,7 @@ REAL_STORY(an_integer_in_place_of_a_bool_gets_a_hint, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(must_evaluates_once_and_returns_a_count),
-        cmocka_unit_test(must_exits_with_the_detail_of_its_error_and_reports_its_line),
-        cmocka_unit_test(an_integer_in_place_of_a_bool_gets_a_hint),
-    };
     be_quiet();
     esi_report_set_sink(report_keep);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -103,10 +103,5 @@ int main(void)
 {
     if (pipe(ends) != 0)
         return 1;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_exit_signal_that_is_trapped_interrupts_no_call),
-        cmocka_unit_test(a_program_that_is_not_dumpable_gets_its_report_and_no_signal),
-        cmocka_unit_test(a_node_without_descriptors_reports_a_blocked_process_and_answers_for_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

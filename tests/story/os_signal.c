@@ -101,9 +101,17 @@ static void gets_each_signal_once(void)
     EXPECT(next_signal(0) == 0);
 }
 
-static void test_a_subscriber_gets_each_signal_once_and_the_actions_come_back(void **state)
+static int reset_counts(void **state)
 {
     (void)state;
+    drops = warnings = handled = 0;
+    return 0;
+}
+
+FIXTURE(reset_counts, NULL)
+
+TEST(test_a_subscriber_gets_each_signal_once_and_the_actions_come_back)
+{
     play_real(gets_each_signal_once);
     for (int i = 0; i < 3; i++)
         assert_true(has_action(numbers[i], SIG_DFL));
@@ -168,9 +176,8 @@ REAL_STORY(a_handler_of_the_program_stays_and_other_signals_are_refused, 1, "")
     signal(SIGHUP, SIG_DFL);
 }
 
-static void test_a_signal_arrives_that_the_program_had_ignored_or_blocked(void **state)
+TEST(test_a_signal_arrives_that_the_program_had_ignored_or_blocked)
 {
-    (void)state;
     signal(SIGHUP, SIG_IGN);
     change_mask(SIG_BLOCK, SIGUSR2);
     play_real(gets_each_signal_once);
@@ -228,9 +235,8 @@ static void serve_beside_a_loop(bool is_driven)
     assert_true(has_action(SIGHUP, SIG_DFL));
 }
 
-static void test_a_node_beside_the_threads_of_a_program_gets_signals(void **state)
+TEST(test_a_node_beside_the_threads_of_a_program_gets_signals)
 {
-    (void)state;
     assert_int_equal(es_os_signal_subscribe(SIGHUP), ES_ENOPROC);
     serve_beside_a_loop(false);
     serve_beside_a_loop(true);
@@ -263,6 +269,20 @@ static void loses_its_signal(void)
     EXPECT(reaches(&drops, 1));
 }
 
+static void reads_signalfd(void)
+{
+    struct signalfd_siginfo info;
+    EXPECT(read(open_signalfd(), &info, sizeof info) == sizeof info);
+}
+
+TEST(test_signalfd_gets_a_signal_that_was_blocked_before_the_start)
+{
+    change_mask(SIG_BLOCK, SIGHUP);
+    play_real(reads_signalfd);
+    change_mask(SIG_UNBLOCK, SIGHUP);
+    assert_int_equal(warnings, 0);
+}
+
 CASE(the_log_says_that_signalfd_in_a_process_loses_its_signal, 1, "")
 {
     if (ESI_TSAN)
@@ -270,47 +290,11 @@ CASE(the_log_says_that_signalfd_in_a_process_loses_its_signal, 1, "")
     play_real(loses_its_signal);
 }
 
-static void reads_signalfd(void)
-{
-    struct signalfd_siginfo info;
-    EXPECT(read(open_signalfd(), &info, sizeof info) == sizeof info);
-}
-
-static void test_signalfd_gets_a_signal_that_was_blocked_before_the_start(void **state)
-{
-    (void)state;
-    change_mask(SIG_BLOCK, SIGHUP);
-    play_real(reads_signalfd);
-    change_mask(SIG_UNBLOCK, SIGHUP);
-    assert_int_equal(warnings, 0);
-}
-
-static int reset_counts(void **state)
-{
-    (void)state;
-    drops = warnings = handled = 0;
-    return 0;
-}
-
-#define TEST(name) cmocka_unit_test_setup(name, reset_counts)
-
 int main(void)
 {
     for (int i = 0; i < 3; i++)
         signal(numbers[i], SIG_DFL); /* nohup ignores SIGHUP */
     esi_log_set_sink(count_line);
     esi_log_set_level(ESI_LOG_NOTICE);
-    const struct CMUnitTest tests[] = {
-        TEST(test_a_subscriber_gets_each_signal_once_and_the_actions_come_back),
-        TEST(each_subscriber_gets_the_signals_that_it_asked_for_until_it_ends),
-        TEST(a_series_of_signals_without_a_subscriber_is_logged_once_and_ends_nothing),
-        TEST(a_handler_of_the_program_stays_and_other_signals_are_refused),
-        TEST(test_a_signal_arrives_that_the_program_had_ignored_or_blocked),
-        TEST(a_signal_interrupts_no_call_of_a_process),
-        TEST(test_a_node_beside_the_threads_of_a_program_gets_signals),
-        TEST(in_a_simulated_world_a_test_sends_the_message_itself),
-        TEST(test_signalfd_gets_a_signal_that_was_blocked_before_the_start),
-        TEST(the_log_says_that_signalfd_in_a_process_loses_its_signal),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -341,22 +341,7 @@ SHORT_STORY(a_builder_is_freed_once_by_its_owner_or_at_its_end)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(errno_stays_with_its_process_over_each_kind_of_wait),
-        cmocka_unit_test(a_signal_mask_is_taken_off_the_thread_at_a_wait_and_at_the_end),
-        cmocka_unit_test(a_wrong_change_of_the_signal_mask_fails_as_in_the_c_library),
-        cmocka_unit_test(a_process_gets_the_stack_that_it_asked_for_each_time),
-        cmocka_unit_test(a_deep_stack_is_as_before_after_a_hibernation),
-        cmocka_unit_test(a_process_that_ends_does_not_become_another_function),
-        cmocka_unit_test(a_wait_that_ended_early_does_not_change_the_next_time_out),
-        cmocka_unit_test(the_longest_time_out_does_not_wrap),
-        cmocka_unit_test(a_message_ends_a_hibernation_and_not_a_sleep),
-        cmocka_unit_test(a_handler_gets_a_struct_from_either_form_and_from_no_other_message),
-        cmocka_unit_test(a_suspended_process_handles_no_message_by_its_handler),
-        cmocka_unit_test(a_builder_gives_exactly_one_whole_term),
-        cmocka_unit_test(a_builder_is_freed_once_by_its_owner_or_at_its_end),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

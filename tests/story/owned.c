@@ -418,26 +418,7 @@ SHORT_STORY(compressed_bytes_with_more_than_a_term_leave_the_result_unchanged)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(descriptor_0_can_be_owned_and_closed),
-        cmocka_unit_test(only_its_owner_closes_a_descriptor_and_only_once),
-        cmocka_unit_test(a_close_that_fails_gives_its_cause_and_ends_the_ownership),
-        cmocka_unit_test(disowning_removes_the_latest_registration_alone),
-        cmocka_unit_test(what_a_destructor_registers_is_released_too),
-        cmocka_unit_test(deferred_functions_run_once_before_the_destructors_except_after_a_fault),
-        cmocka_unit_test(an_exit_during_the_end_leaves_the_reason_as_it_is),
-        cmocka_unit_test(becoming_frees_the_message_in_hand_and_the_last_argument),
-        cmocka_unit_test(a_process_that_reacts_can_become_one_with_a_stack),
-        cmocka_unit_test(each_way_to_get_a_term_is_counted_until_the_term_is_dropped),
-        cmocka_unit_test(answers_that_the_caller_does_not_get_leave_no_memory),
-        cmocka_unit_test(a_struct_is_counted_as_long_as_it_is_owned_in_either_form),
-        cmocka_unit_test(a_process_may_use_exactly_its_memory_limit),
-        cmocka_unit_test(terms_from_bytes_and_text_count_for_the_memory_limit),
-        cmocka_unit_test(a_size_that_cannot_exist_ends_the_process_with_system_limit),
-        cmocka_unit_test(binaries_of_all_sizes_become_bytes_and_compression_never_adds_any),
-        cmocka_unit_test(compressed_bytes_with_more_than_a_term_leave_the_result_unchanged),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -79,11 +79,3 @@ CASE(a_pair_that_talks_comes_to_one_scheduler_and_stays_there, 1, "RES-14")
     test_clock_ns = 0;
     story_check(es_node_stop(STORY_PATIENCE_MS), "real node", 0);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pair_that_talks_comes_to_one_scheduler_and_stays_there),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -45,29 +45,27 @@ static int percent_spun(uint64_t with_sleep_ns, uint64_t with_spin_ns)
     return spun / (EVENTS / 100);
 }
 
-static void test_a_scheduler_spins_where_that_makes_the_events_come_sooner(void **state)
+FIXTURE(set_up, NULL)
+
+TEST(test_a_scheduler_spins_where_that_makes_the_events_come_sooner)
 {
-    (void)state;
     assert_in_range(percent_spun(30 * US, 25 * US), 95, 99);
 }
 
-static void test_it_seldom_spins_for_a_sender_with_a_pace_of_its_own(void **state)
+TEST(test_it_seldom_spins_for_a_sender_with_a_pace_of_its_own)
 {
-    (void)state;
     assert_in_range(percent_spun(30 * US, 30 * US), 1, 2);
 }
 
-static void test_it_follows_a_change_of_the_traffic(void **state)
+TEST(test_it_follows_a_change_of_the_traffic)
 {
-    (void)state;
     percent_spun(60 * US, 40 * US);
     assert_in_range(percent_spun(10 * US, 10 * US), 1, 4);
     assert_in_range(percent_spun(60 * US, 40 * US), 90, 99);
 }
 
-static void test_it_seldom_spins_for_events_at_random_times(void **state)
+TEST(test_it_seldom_spins_for_events_at_random_times)
 {
-    (void)state;
     struct esi_random random;
     esi_random_seed(&random, 1);
     int spun = 0;
@@ -80,25 +78,22 @@ static void test_it_seldom_spins_for_events_at_random_times(void **state)
     assert_in_range(spun, 0, EVENTS / 10);
 }
 
-static void test_smaller_groups_of_the_same_events_are_no_gain(void **state)
+TEST(test_smaller_groups_of_the_same_events_are_no_gain)
 {
-    (void)state;
     int spun = 0;
     for (int i = 0; i < EVENTS; i++)
         spun += spin.is_on ? wait_for(WORK_NS, 5) : wait_for(9 * WORK_NS, 25);
     assert_in_range(spun, 0, EVENTS / 10);
 }
 
-static void test_it_never_spins_for_events_that_come_late(void **state)
+TEST(test_it_never_spins_for_events_that_come_late)
 {
-    (void)state;
     for (int i = 0; i < EVENTS; i++)
         assert_false(wait_for(i % 10 ? 10 * US : ESI_POLL_SPIN_NS, 1));
 }
 
-static void test_it_spins_in_vain_four_times_at_most(void **state)
+TEST(test_it_spins_in_vain_four_times_at_most)
 {
-    (void)state;
     for (int i = 0; i < ESI_POLL_ROUND_EVENTS; i++)
         wait_for(30 * US, 1);
     int spun = 0;
@@ -140,9 +135,10 @@ static void waits_for_a_timer_descriptor(void *unused)
     close(fd);
 }
 
-static void test_events_are_noted_only_on_a_node_with_several_cores(void **state)
+FIXTURE(NULL, NULL)
+
+TEST(test_events_are_noted_only_on_a_node_with_several_cores)
 {
-    (void)state;
     run(waits_for_a_timer_descriptor);
     assert_int_equal(noted[0], 0);
     assert_int_equal(noted[1], 1);
@@ -162,9 +158,8 @@ static void sleeps_with_spin(void *unused)
     }
 }
 
-static void test_a_spin_ends_long_before_a_timer_is_due(void **state)
+TEST(test_a_spin_ends_long_before_a_timer_is_due)
 {
-    (void)state;
     run(sleeps_with_spin);
     assert_in_range(polls, POLLS_LEAST, POLLS_MOST);
 }
@@ -206,28 +201,10 @@ static void asks_with_spin(void *unused)
     pthread_join(thread, NULL);
 }
 
-static void test_a_spinning_scheduler_misses_no_message_of_a_thread(void **state)
+TEST(test_a_spinning_scheduler_misses_no_message_of_a_thread)
 {
-    (void)state;
     assert_int_equal(sem_init(&is_asked, 0, 0), 0);
     run(asks_with_spin);
     assert_int_equal(answers, ROUNDS);
     sem_destroy(&is_asked);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_a_scheduler_spins_where_that_makes_the_events_come_sooner, set_up),
-        cmocka_unit_test_setup(test_it_seldom_spins_for_a_sender_with_a_pace_of_its_own, set_up),
-        cmocka_unit_test_setup(test_it_follows_a_change_of_the_traffic, set_up),
-        cmocka_unit_test_setup(test_it_seldom_spins_for_events_at_random_times, set_up),
-        cmocka_unit_test_setup(test_smaller_groups_of_the_same_events_are_no_gain, set_up),
-        cmocka_unit_test_setup(test_it_never_spins_for_events_that_come_late, set_up),
-        cmocka_unit_test_setup(test_it_spins_in_vain_four_times_at_most, set_up),
-        cmocka_unit_test(test_events_are_noted_only_on_a_node_with_several_cores),
-        cmocka_unit_test(test_a_spin_ends_long_before_a_timer_is_due),
-        cmocka_unit_test(test_a_spinning_scheduler_misses_no_message_of_a_thread),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

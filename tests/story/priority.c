@@ -191,17 +191,3 @@ STORY(a_down_message_can_have_priority, "")
         es_case(&message)
             EXPECT(es_is(message, work));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(messages_with_priority_come_first_in_their_own_order),
-        cmocka_unit_test(an_alias_without_priority_keeps_the_usual_order),
-        cmocka_unit_test(a_reply_alias_takes_one_message_with_priority),
-        cmocka_unit_test(a_message_with_priority_is_found_in_a_long_mailbox),
-        cmocka_unit_test(a_message_with_priority_that_comes_during_a_guard_is_seen),
-        cmocka_unit_test(a_server_handles_a_message_with_priority_next),
-        cmocka_unit_test(a_down_message_can_have_priority),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -91,12 +91,7 @@ STORY(misuse_ends_the_process, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_queue_keeps_its_order_at_both_ends),
-        cmocka_unit_test(realloc_keeps_the_contents_and_adds_zeros),
-        cmocka_unit_test(misuse_ends_the_process),
-    };
     setenv("ES_REPORTS", "0", 1);
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

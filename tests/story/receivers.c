@@ -422,30 +422,7 @@ SHORT_STORY(a_reference_that_is_the_whole_message_is_found_in_a_long_mailbox)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_term_is_a_receiver_if_it_is_a_pid_name_pair_or_alias),
-        cmocka_unit_test(a_sender_may_wait_for_a_name_on_its_own_node),
-        cmocka_unit_test(a_wait_for_room_that_fails_names_receiver_and_cause),
-        cmocka_unit_test(a_message_that_was_not_sent_takes_no_room),
-        cmocka_unit_test(a_process_never_waits_for_room_in_its_own_mailbox),
-        cmocka_unit_test(senders_get_room_in_the_order_in_which_they_began_to_wait),
-        cmocka_unit_test(a_limit_counts_messages_by_name_and_structs_and_dropping_frees_them),
-        cmocka_unit_test(a_message_too_many_ends_a_receiver_that_computes),
-        cmocka_unit_test(a_call_reaches_a_name_on_its_own_node_and_not_that_of_another),
-        cmocka_unit_test(a_call_that_fails_names_server_and_cause),
-        cmocka_unit_test(calls_can_be_answered_in_any_order_and_the_first_answer_counts),
-        cmocka_unit_test(another_process_than_the_server_may_answer),
-        cmocka_unit_test(a_server_that_ends_tells_the_callers_that_it_has_not_answered),
-        cmocka_unit_test(a_part_of_the_answer_is_refused_wherever_the_pattern_has_it),
-        cmocka_unit_test(each_of_ten_clauses_finds_its_message_in_a_long_mailbox),
-        cmocka_unit_test(a_clause_with_a_new_reference_hides_no_older_message_from_the_others),
-        cmocka_unit_test(the_first_message_after_a_reference_is_found_when_older_ones_are_gone),
-        cmocka_unit_test(a_tuple_that_does_not_fit_a_struct_stays_for_other_clauses),
-        cmocka_unit_test(messages_with_priority_keep_their_order_when_some_are_taken),
-        cmocka_unit_test(a_struct_in_a_long_mailbox_is_found_in_either_form_and_by_its_type_alone),
-        cmocka_unit_test(a_reference_that_is_the_whole_message_is_found_in_a_long_mailbox),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -466,26 +466,5 @@ REGISTRY_STORY(a_hundred_thousand_names_and_members_are_found, play_real)
 int main(void)
 {
     setenv("ES_SPREAD", "1", 1); /* the races need two cores */
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_term_is_a_name),
-        cmocka_unit_test(a_wrong_argument_is_refused),
-        cmocka_unit_test(a_thread_outside_the_runtime_may_only_read),
-        cmocka_unit_test(a_behaviour_is_started_and_called_by_its_name),
-        cmocka_unit_test(a_supervisor_with_a_start_function_is_refused_if_it_must_be_asked),
-        cmocka_unit_test(an_isolated_child_has_registries_of_its_own),
-        cmocka_unit_test(a_restarted_child_has_its_name_again),
-        cmocka_unit_test(of_many_finders_one_starts_the_process),
-        cmocka_unit_test(after_an_init_that_fails_the_next_finder_starts),
-        cmocka_unit_test(a_killed_starter_leaves_no_finder_waiting),
-        cmocka_unit_test(the_wait_for_another_start_times_out_and_leaves_no_message),
-        cmocka_unit_test(a_child_whose_name_is_taken_before_its_restart_is_removed),
-        cmocka_unit_test(a_name_is_free_as_soon_as_its_process_is_seen_to_end),
-        cmocka_unit_test(a_process_that_is_found_is_neither_linked_nor_monitored),
-        cmocka_unit_test(a_group_has_a_value_for_each_member_that_lives),
-        cmocka_unit_test(a_send_leaves_out_one_process_and_a_leave_keeps_the_mailbox),
-        cmocka_unit_test(the_keys_of_a_registry_and_the_members_of_a_group_are_counted),
-        cmocka_unit_test(members_that_are_killed_at_any_time_leave_nothing),
-        cmocka_unit_test(a_hundred_thousand_names_and_members_are_found),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

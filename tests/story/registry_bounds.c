@@ -5,6 +5,7 @@
 #include "quiet.h"
 #include "registry_story.h"
 #include "term/copy.h"
+#include "real_node.h"
 
 ES_ATOMS(rooms, joined, news, in_init, result, refuse);
 
@@ -15,13 +16,6 @@ enum { MANY = 4 * ESI_BUDGET / ESI_REDUCTIONS_AN_ENTRY + 1 };
 
 static const char long_text[1000] = "x";
 #define LONG_TEXT es_bytes(long_text, sizeof long_text)
-
-/* Here another process runs only if the current one yields. */
-static void play_on_one_scheduler(void (*body)(void))
-{
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "one scheduler", 0);
-}
 
 /* ---- steps ---- */
 
@@ -419,20 +413,5 @@ REGISTRY_STORY(entries_count_for_the_limit_only_with_counts_all_memory, play_rea
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_around_the_size_of_a_step_are_listed_and_removed),
-        cmocka_unit_test(others_run_while_a_member_of_many_groups_ends),
-        cmocka_unit_test(others_run_while_a_process_with_many_timers_and_aliases_ends),
-        cmocka_unit_test(a_process_joins_during_a_call_on_a_large_group_and_is_left_out),
-        cmocka_unit_test(a_few_large_values_are_listed_in_steps_too),
-        cmocka_unit_test(a_process_that_is_killed_at_any_step_of_a_listing_leaves_nothing),
-        cmocka_unit_test(a_failed_start_leaves_the_crowd_asleep_and_a_success_wakes_all),
-        cmocka_unit_test(all_waits_for_the_starts_of_others_share_one_timeout),
-        cmocka_unit_test(the_own_start_has_its_full_time_after_a_wait),
-        cmocka_unit_test(a_waiter_that_is_killed_or_suspended_holds_up_no_other),
-        cmocka_unit_test(inits_that_ask_for_each_other_are_a_deadlock),
-        cmocka_unit_test(an_entry_is_charged_to_its_process_while_it_exists),
-        cmocka_unit_test(entries_count_for_the_limit_only_with_counts_all_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -408,26 +408,6 @@ REPORTED(the_report_of_a_long_run_says_what_moved_and_what_stands_still)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_heading_has_name_pid_label_and_reason),
-        cmocka_unit_test(a_report_shows_the_first_three_messages_that_wait),
-        cmocka_unit_test(a_report_shows_the_message_in_hand_apart_from_those_that_wait),
-        cmocka_unit_test(a_report_shows_no_message_of_a_sensitive_process),
-        cmocka_unit_test(a_report_shows_a_struct_by_its_type),
-        cmocka_unit_test(a_report_shows_the_metadata_of_the_process),
-        cmocka_unit_test(a_report_counts_links_and_monitors_and_names_three_processes),
-        cmocka_unit_test(each_misuse_has_its_hint),
-        cmocka_unit_test(an_answer_that_does_not_match_is_reported_with_the_server),
-        cmocka_unit_test(a_failed_assertion_is_reported_and_the_next_abort_has_none),
-        cmocka_unit_test(a_report_waits_for_the_last_decision_about_its_own_process),
-        cmocka_unit_test(each_report_waits_one_second_and_the_earliest_is_due_next),
-        cmocka_unit_test(the_end_of_a_supervisor_writes_the_reports_that_wait_for_it_alone),
-        cmocka_unit_test(a_report_that_finds_no_place_to_wait_is_written_at_once),
-        cmocka_unit_test(only_the_report_of_a_linked_child_waits),
-        cmocka_unit_test(the_report_of_a_supervised_process_names_its_function_and_ancestors),
-        cmocka_unit_test(the_exit_of_a_supervised_process_is_reported_unless_it_is_orderly),
-        cmocka_unit_test(the_report_of_a_long_run_says_what_moved_and_what_stands_still),
-    };
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

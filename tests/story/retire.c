@@ -16,6 +16,8 @@
 #include "proc/fault/report.h"
 #include "proc/schedule/worker.h"
 #include "story.h"
+#include "real_node.h"
+#include "procfs.h"
 
 ES_ATOMS(inside);
 
@@ -448,8 +450,7 @@ static void both_outlive_the_retirement(void)
 
 CASE(the_thread_serves_only_the_processes_that_are_bound_to_it_and_ends_after_them, 1, "")
 {
-    story_begin(both_outlive_the_retirement);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+    play_on_one_scheduler(both_outlive_the_retirement);
 }
 
 static void occupies_the_thread(void)
@@ -483,8 +484,7 @@ static void is_killed_behind_another_process(void)
 
 CASE(a_kill_ends_the_process_also_if_its_thread_never_becomes_free, 1, "")
 {
-    story_begin(is_killed_behind_another_process);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+    play_on_one_scheduler(is_killed_behind_another_process);
 }
 
 static es_answer handler_event(int *self, es_term event)
@@ -511,15 +511,7 @@ REAL_STORY(an_event_manager_that_survives_its_handler_goes_on_in_another_thread,
 
 static long status_figure(const char *key)
 {
-    char line[200];
-    long figure = -1;
-    FILE *file = fopen("/proc/self/status", "r");
-    while (file && fgets(line, sizeof line, file))
-        if (strncmp(line, key, strlen(key)) == 0)
-            figure = strtol(line + strlen(key), NULL, 10);
-    if (file)
-        fclose(file);
-    return figure;
+    return procfs_number(0, "status", key);
 }
 
 static void crash_often(long count)
@@ -605,17 +597,5 @@ CASE(the_report_names_the_library_and_tells_what_becomes_of_the_thread, 1, "")
 int main(void)
 {
     setenv("ES_REPORTS", "0", 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_end_in_a_callback_of_a_library_retires_the_thread),
-        cmocka_unit_test(each_end_in_a_callback_of_a_stream_retires_the_thread),
-        cmocka_unit_test(no_later_thread_becomes_the_owner_of_a_stream),
-        cmocka_unit_test(an_end_in_qsort_and_its_like_or_in_own_code_retires_no_thread),
-        cmocka_unit_test(the_destructors_of_the_process_run_on_the_thread_that_owns_the_lock),
-        cmocka_unit_test(the_thread_serves_only_the_processes_that_are_bound_to_it_and_ends_after_them),
-        cmocka_unit_test(a_kill_ends_the_process_also_if_its_thread_never_becomes_free),
-        cmocka_unit_test(an_event_manager_that_survives_its_handler_goes_on_in_another_thread),
-        cmocka_unit_test(many_such_ends_leave_threads_and_memory_level),
-        cmocka_unit_test(the_report_names_the_library_and_tells_what_becomes_of_the_thread),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -215,15 +215,5 @@ SIMULATED_STORY(the_tries_to_connect_to_a_full_backlog_end_at_the_deadline, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(messages_that_wake_a_process_do_not_give_it_more_time),
-        cmocka_unit_test(a_sender_that_waits_for_room_that_others_take_waits_no_longer),
-        cmocka_unit_test(the_wait_for_a_worker_is_part_of_the_time_for_its_answer),
-        cmocka_unit_test(the_workers_of_a_pool_that_ends_have_their_time_together),
-        cmocka_unit_test(all_nodes_have_the_time_of_one_call_together),
-        cmocka_unit_test(a_task_has_no_more_time_because_another_was_done),
-        cmocka_unit_test(bytes_that_trickle_do_not_give_a_reader_more_time),
-        cmocka_unit_test(the_tries_to_connect_to_a_full_backlog_end_at_the_deadline),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -398,26 +398,5 @@ LOGGED_STORY(messages_of_ever_new_kinds_do_not_fill_the_log)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_callbacks_without_a_caller_allow_the_same_answers),
-        cmocka_unit_test(an_init_that_fails_calls_no_terminate_and_leaves_no_monitor),
-        cmocka_unit_test(a_call_has_one_reply_and_only_in_its_own_callback),
-        cmocka_unit_test(a_callback_that_is_left_runs_what_it_deferred_and_terminate_cannot_be_left),
-        cmocka_unit_test(without_a_callback_for_it_the_idle_time_goes_to_info),
-        cmocka_unit_test(what_a_server_does_not_know_is_logged_once_for_each_kind),
-        cmocka_unit_test(a_server_that_is_late_to_stop_ends_later_and_leaves_no_message),
-        cmocka_unit_test(a_function_is_not_started_under_a_taken_name),
-        cmocka_unit_test(a_thread_that_is_no_process_is_refused),
-        cmocka_unit_test(the_status_names_the_kind_the_parent_and_whether_the_server_is_suspended),
-        cmocka_unit_test(a_state_is_undefined_unless_the_server_can_show_it),
-        cmocka_unit_test(a_state_that_looks_like_an_error_is_a_state),
-        cmocka_unit_test(a_change_of_code_gets_its_arguments_and_may_be_refused),
-        cmocka_unit_test(a_request_of_sys_waits_five_seconds_and_may_be_unknown),
-        cmocka_unit_test(a_log_keeps_its_newest_events_in_order_when_its_size_changes),
-        cmocka_unit_test(a_log_without_a_size_has_ten_events_or_keeps_its_size),
-        cmocka_unit_test(a_trace_names_the_kind_of_each_message_and_the_caller),
-        cmocka_unit_test(statistics_count_from_the_time_at_which_they_were_first_switched_on),
-        cmocka_unit_test(messages_of_ever_new_kinds_do_not_fill_the_log),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

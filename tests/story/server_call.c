@@ -141,18 +141,5 @@ STORY(a_servers_state_can_be_seen_and_replaced, "SYS-03 SYS-04")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_answer_outside_of_a_callback_is_an_error),
-        cmocka_unit_test(a_server_that_crashes_in_a_call_ends_the_caller_with_its_reason),
-        cmocka_unit_test(a_call_that_times_out_leaves_the_server_as_it_was),
-        cmocka_unit_test(stop_with_a_reply_gives_the_reply),
-        cmocka_unit_test(a_callback_may_be_left_from_any_depth_with_an_answer),
-        cmocka_unit_test(an_answer_may_come_from_another_process),
-        cmocka_unit_test(a_cast_to_a_process_that_is_not_there_is_ok),
-        cmocka_unit_test(casts_and_calls_of_one_come_in_order),
-        cmocka_unit_test(a_server_that_leaves_its_first_callback_early_starts_once),
-        cmocka_unit_test(a_suspended_server_handles_messages_later_and_in_order),
-        cmocka_unit_test(a_servers_state_can_be_seen_and_replaced),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

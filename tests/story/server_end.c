@@ -124,17 +124,5 @@ STORY(the_last_reply_is_given_though_terminate_crashes, "GSV-13 GSV-39")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nonsense_ends_the_server_after_terminate),
-        cmocka_unit_test(a_caller_that_was_answered_does_not_see_the_crash_after_it),
-        cmocka_unit_test(a_server_that_traps_ends_with_its_parent_after_terminate),
-        cmocka_unit_test(a_server_that_does_not_trap_ends_with_its_parent_and_no_terminate),
-        cmocka_unit_test(an_exit_of_another_is_a_message_for_info),
-        cmocka_unit_test(a_server_can_be_stopped),
-        cmocka_unit_test(a_suspended_server_without_a_parent_hears_that_the_node_stops),
-        cmocka_unit_test(an_error_in_a_callback_is_told_to_terminate),
-        cmocka_unit_test(a_crash_in_terminate_is_the_reason),
-        cmocka_unit_test(the_last_reply_is_given_though_terminate_crashes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -223,22 +223,5 @@ STORY(a_function_can_be_started_and_waited_for, "SYS-06 SYS-07 SYS-08")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_server_holds_state_and_is_asked),
-        cmocka_unit_test(init_that_stops_is_an_error_of_the_start),
-        cmocka_unit_test(init_that_ignores_gives_ignore_and_ends_normal),
-        cmocka_unit_test(init_that_gives_nonsense_is_a_bad_return_value),
-        cmocka_unit_test(init_that_exits_gives_its_reason),
-        cmocka_unit_test(the_reason_of_a_failed_start_is_in_its_message),
-        cmocka_unit_test(a_start_that_takes_too_long_leaves_no_process),
-        cmocka_unit_test(the_kill_after_a_timeout_does_not_reach_a_linked_caller),
-        cmocka_unit_test(a_start_that_failed_leaves_no_process),
-        cmocka_unit_test(a_start_under_a_taken_name_gives_the_process_that_has_it),
-        cmocka_unit_test(of_a_process_that_is_killed_in_init_no_exit_message_remains),
-        cmocka_unit_test(continue_comes_before_what_was_sent_in_init),
-        cmocka_unit_test(a_server_without_callbacks_has_defaults),
-        cmocka_unit_test(start_monitor_watches_a_server_that_is_ready_and_no_other),
-        cmocka_unit_test(a_function_can_be_started_and_waited_for),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

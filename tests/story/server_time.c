@@ -468,23 +468,5 @@ STORY(a_server_goes_on_though_it_does_not_know_with_what, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_a_server_goes_on_with_is_not_kept),
-        cmocka_unit_test(an_idle_time_is_over_when_no_message_comes),
-        cmocka_unit_test(a_message_before_an_idle_time_is_over_ends_it),
-        cmocka_unit_test(what_is_asked_for_at_once_for_ever_takes_no_stack_and_lets_others_in),
-        cmocka_unit_test(a_receive_in_init_a_continue_and_an_ended_idle_time_leave_no_memory),
-        cmocka_unit_test(what_sys_asks_begins_an_idle_time_anew),
-        cmocka_unit_test(a_heartbeat_leaves_an_idle_time_alone),
-        cmocka_unit_test(an_idle_time_that_is_over_too_late_does_not_end_the_next_one),
-        cmocka_unit_test(what_callbacks_that_are_left_early_ask_for_takes_no_stack),
-        cmocka_unit_test(a_message_that_waits_survives_a_continue_that_is_left_early),
-        cmocka_unit_test(rounds_of_continue_in_front_of_a_message_take_no_memory),
-        cmocka_unit_test(what_a_callback_went_on_with_is_not_kept_when_that_is_left_early),
-        cmocka_unit_test(an_idle_time_of_0_is_ended_by_a_message_alone),
-        cmocka_unit_test(of_a_parcel_nothing_is_kept),
-        cmocka_unit_test(what_stands_behind_a_parcel_that_was_taken_is_not_lost),
-        cmocka_unit_test(a_server_goes_on_though_it_does_not_know_with_what),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

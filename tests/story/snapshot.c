@@ -382,29 +382,7 @@ CASE(the_log_has_the_failed_call_that_ended_the_first_process, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_snapshot_shows_what_the_process_has_set),
-        cmocka_unit_test(a_new_process_has_nothing_of_the_one_that_ended_before),
-        cmocka_unit_test(a_label_is_cut_at_31_bytes_and_replaced_as_a_whole),
-        cmocka_unit_test(pins_nest_and_an_unpin_too_many_does_nothing),
-        cmocka_unit_test(each_priority_can_be_set_and_given_at_the_spawn),
-        cmocka_unit_test(the_state_follows_the_process),
-        cmocka_unit_test(a_process_is_exiting_while_its_destructors_run),
-        cmocka_unit_test(a_snapshot_says_since_when_the_process_is_in_its_state),
-        cmocka_unit_test(a_list_of_processes_is_cut_at_its_room_and_counts_all),
-        cmocka_unit_test(a_group_leader_is_set_at_once_for_the_caller_and_never_for_the_dead),
-        cmocka_unit_test(each_process_has_its_own_last_error),
-        cmocka_unit_test(a_process_runs_again_when_the_last_of_its_suspenders_lets_it),
-        cmocka_unit_test(a_suspended_process_that_has_ended_cannot_be_resumed),
-        cmocka_unit_test(no_time_out_lets_a_suspended_process_run),
-        cmocka_unit_test(the_node_counts_processes_spawns_and_crashes),
-        cmocka_unit_test(an_option_of_the_node_counts_before_its_variable),
-        cmocka_unit_test(a_node_with_a_wrong_option_does_not_start_and_the_next_one_does),
-        cmocka_unit_test(the_status_of_a_node_says_how_its_first_process_ended),
-        cmocka_unit_test(random_numbers_of_a_simulated_world_follow_its_seed),
-        cmocka_unit_test(the_log_has_the_failed_call_that_ended_the_first_process),
-    };
     setenv("ES_REPORTS", "0", 1); /* the places in reports take long to find */
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

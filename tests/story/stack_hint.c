@@ -212,10 +212,5 @@ static int set_up(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_report_names_the_setting_of_each_kind_of_process),
-        cmocka_unit_test(the_report_of_an_isolated_child_names_its_spec),
-        cmocka_unit_test(the_last_message_and_the_dump_name_the_setting_of_each_kind_of_process),
-    };
-    return cmocka_run_group_tests(tests, set_up, remove_folder);
+    return run_all_tests(set_up, remove_folder);
 }

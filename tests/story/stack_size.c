@@ -173,15 +173,5 @@ int main(void)
 {
     be_quiet();
     built_in_bytes = esi_default_stack_bytes();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_child_has_the_stack_of_its_spec),
-        cmocka_unit_test(a_child_has_its_stack_after_a_restart),
-        cmocka_unit_test(first_additional_and_replaced_workers_have_the_stack_of_their_pool),
-        cmocka_unit_test(a_connection_has_the_stack_of_its_listener),
-        cmocka_unit_test(a_size_above_64_mib_is_refused_with_the_cause),
-        cmocka_unit_test(the_default_is_that_of_the_options_or_else_of_the_variable),
-        cmocka_unit_test(a_default_out_of_range_is_refused),
-        cmocka_unit_test(an_application_raises_the_default_and_does_not_lower_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

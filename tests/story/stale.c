@@ -3,11 +3,11 @@
  *
  * The test is compiled with and without optimization, since the library finds literals in different ways. */
 #include <pthread.h>
-#include <sys/wait.h>
 #include "story.h"
 #include "platform/sanitize.h"
 #include "proc/fault/report.h"
 #include "proc/mailbox/quarantine.h"
+#include "os_process.h"
 
 ES_ATOMS(direct, n);
 
@@ -160,18 +160,7 @@ CASE(a_thread_that_is_no_process_ends_the_program_and_says_why, 1, "")
     void (*const ways[])(void) = {uses_literals_in_the_first_thread, uses_literals_in_a_thread};
     for (int i = 0; i < 2; i++) {
         char said[400] = "";
-        int ends[2], status;
-        assert_int_equal(pipe(ends), 0);
-        pid_t child = fork();
-        if (child == 0) {
-            dup2(ends[1], STDERR_FILENO);
-            ways[i]();
-        }
-        close(ends[1]);
-        for (size_t at = 0, got = 1; got > 0 && at < sizeof said - 1; at += got)
-            got = (size_t)read(ends[0], said + at, sizeof said - 1 - at);
-        close(ends[0]);
-        assert_int_equal(waitpid(child, &status, 0), child);
+        const int status = run_os_process(ways[i], said, sizeof said);
         assert_non_null(strstr(said, "one lives"));
         assert_non_null(strstr(said, "es_keep"));
         assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
@@ -450,19 +439,4 @@ CASE(a_debug_build_has_the_quarantine_unless_the_environment_says_otherwise, 1, 
     assert_true(esi_quarantine_is_wanted(NULL, true) && esi_quarantine_is_wanted("", true));
     assert_true(esi_quarantine_is_wanted("1", false));
     assert_false(esi_quarantine_is_wanted(NULL, false) || esi_quarantine_is_wanted("0", true));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_uses_a_literal_of_a_function_that_has_returned_ends_and_is_told_why),
-        cmocka_unit_test(a_freed_term_on_the_stack_is_told_as_a_literal_and_not_as_a_message),
-        cmocka_unit_test(a_thread_that_is_no_process_ends_the_program_and_says_why),
-        cmocka_unit_test(a_term_that_lives_may_be_sent_from_wherever_it_lies),
-        cmocka_unit_test(with_a_quarantine_a_process_that_uses_a_term_that_was_freed_ends_and_is_told_why),
-        cmocka_unit_test(with_a_quarantine_a_process_that_touches_what_it_gave_away_has_a_fault),
-        cmocka_unit_test(the_report_of_such_a_fault_names_the_use_and_the_gift),
-        cmocka_unit_test(a_debug_build_has_the_quarantine_unless_the_environment_says_otherwise),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

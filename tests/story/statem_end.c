@@ -281,28 +281,5 @@ SIMULATED_STORY(a_state_stays_when_the_data_beside_its_replacement_are_refused, 
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_action_that_makes_no_sense_ends_the_machine),
-        cmocka_unit_test(a_callback_that_returns_nonsense_ends_the_machine),
-        cmocka_unit_test(what_may_not_be_done_while_a_state_is_entered),
-        cmocka_unit_test(a_state_that_is_not_listed_is_named),
-        cmocka_unit_test(a_machine_stops_by_itself),
-        cmocka_unit_test(a_machine_that_stops_may_answer_before),
-        cmocka_unit_test(callers_of_postponed_calls_hear_of_the_end),
-        cmocka_unit_test(a_machine_that_hibernates_wakes_on_an_event),
-        cmocka_unit_test(init_may_not_want_to),
-        cmocka_unit_test(what_a_state_does_not_know),
-        cmocka_unit_test(an_answer_is_for_servers),
-        cmocka_unit_test(actions_are_for_machines),
-        cmocka_unit_test(the_first_time_below_an_update_is_no_time),
-        cmocka_unit_test(time_outs_may_be_inserted_as_events),
-        cmocka_unit_test(a_named_time_out_that_is_postponed_keeps_its_name),
-        cmocka_unit_test(a_machine_that_hibernates_keeps_its_postponed_events),
-        cmocka_unit_test(an_unknown_event_is_logged_by_its_type_and_an_entry_is_not),
-        cmocka_unit_test(an_equal_term_is_the_same_state_and_an_entry_may_be_repeated),
-        cmocka_unit_test(neither_an_entry_nor_a_named_time_out_can_be_inserted),
-        cmocka_unit_test(a_machine_has_either_functions_or_terms_as_states),
-        cmocka_unit_test(a_state_stays_when_the_data_beside_its_replacement_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

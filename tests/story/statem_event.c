@@ -144,22 +144,5 @@ MACHINE(a_call_is_answered_once, "GST-32")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_state_is_entered_from_itself),
-        cmocka_unit_test(going_where_it_is_changes_nothing),
-        cmocka_unit_test(repeating_a_state_enters_it_and_no_more),
-        cmocka_unit_test(keeping_a_state_does_neither),
-        cmocka_unit_test(a_change_enters_the_other_state),
-        cmocka_unit_test(inserted_events_come_in_their_order_before_all_others),
-        cmocka_unit_test(inserted_by_an_inserted_one_comes_before_the_rest),
-        cmocka_unit_test(postponed_events_come_after_the_change_in_their_order),
-        cmocka_unit_test(inserted_events_come_before_postponed_ones),
-        cmocka_unit_test(an_event_that_changes_the_state_may_be_postponed),
-        cmocka_unit_test(the_answer_to_a_postponed_call_whose_caller_is_gone_goes_nowhere),
-        cmocka_unit_test(a_postponed_call_is_answered_later),
-        cmocka_unit_test(an_inserted_call_is_answered),
-        cmocka_unit_test(each_event_has_its_type_and_its_content),
-        cmocka_unit_test(a_call_is_answered_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

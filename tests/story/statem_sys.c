@@ -168,12 +168,5 @@ MACHINE(what_waited_is_given_back, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_machines_state_can_be_seen_and_replaced),
-        cmocka_unit_test(a_state_may_be_any_term),
-        cmocka_unit_test(a_machine_that_waits_for_nothing_costs_what_a_server_does),
-        cmocka_unit_test(what_waited_is_given_back),
-        cmocka_unit_test(what_waits_in_a_machine_outlasts_its_being_traced),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

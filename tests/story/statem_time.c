@@ -165,22 +165,5 @@ MACHINE(init_and_the_first_state_may_set_timeouts, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_state_timeout_comes_once),
-        cmocka_unit_test(a_change_ends_the_state_timeout),
-        cmocka_unit_test(a_new_state_timeout_takes_the_place_of_the_old_one),
-        cmocka_unit_test(an_update_changes_the_content_and_not_the_time),
-        cmocka_unit_test(a_timeout_may_be_cancelled),
-        cmocka_unit_test(any_event_ends_the_event_timeout),
-        cmocka_unit_test(a_named_timeout_is_an_event_for_the_event_timeout),
-        cmocka_unit_test(a_named_timeout_that_comes_first_ends_the_event_timeout),
-        cmocka_unit_test(named_timeouts_outlive_a_change),
-        cmocka_unit_test(named_timeouts_are_cancelled_by_name),
-        cmocka_unit_test(a_timeout_of_0_comes_before_messages_and_after_inserted_events),
-        cmocka_unit_test(timeouts_of_0_come_in_their_order_and_can_be_replaced),
-        cmocka_unit_test(a_timeout_that_fired_unseen_is_cancelled_all_the_same),
-        cmocka_unit_test(a_cancelled_timeout_does_not_wake_the_machine),
-        cmocka_unit_test(init_and_the_first_state_may_set_timeouts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

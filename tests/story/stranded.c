@@ -9,6 +9,7 @@
 #include "platform/thread.h"
 #include "platform/thread_clock.h"
 #include "proc/fault/report.h"
+#include "real_node.h"
 #if ESI_ASAN
 #include <sanitizer/lsan_interface.h>
 #endif
@@ -29,13 +30,6 @@ static int stranded_before;
             es_sleep(1);                                               \
         EXPECT(condition);                                             \
     } while (0)
-
-static es_node_info node_info(void)
-{
-    es_node_info info;
-    es_node_info_get(&info);
-    return info;
-}
 
 static void release(void *unused)
 {
@@ -395,21 +389,4 @@ REAL_STORY(a_process_that_was_killed_in_its_call_registers_the_result_before_it_
     EXPECT(released == 1);
     strand(owns_afterwards, 1);
     let_return(1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_was_killed_in_its_call_registers_the_result_before_it_ends),
-        cmocka_unit_test(a_stranded_process_ends_at_its_next_call_and_gives_its_thread_back),
-        cmocka_unit_test(a_process_that_is_stranded_in_a_block_ends_there_and_frees_its_thread),
-        cmocka_unit_test(code_that_never_calls_the_runtime_is_interrupted_when_its_call_has_returned),
-        cmocka_unit_test(a_fault_after_the_call_ends_only_the_stranded_process),
-        cmocka_unit_test(a_process_that_was_stranded_in_a_destructor_finishes_it_and_the_others),
-        cmocka_unit_test(a_library_may_finish_its_work_and_release_its_lock),
-        cmocka_unit_test(a_call_of_the_runtime_in_a_callback_ends_it_on_the_thread_that_has_the_lock),
-        cmocka_unit_test(a_process_that_runs_its_destructors_late_is_not_alive_again),
-        cmocka_unit_test(a_process_of_a_node_that_has_stopped_runs_nothing_more),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

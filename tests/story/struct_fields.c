@@ -80,6 +80,35 @@ static basket *receive_basket(void)
 
 /* ---- messages ---- */
 
+static void exchanges_a_basket(void *has_failed)
+{
+    join();
+    if (es_simulated_machine() == 1 && es_register(basket_, es_self()) == ES_OK)
+        for (;;)
+            es_receive {
+                es_case(ES_TUPLE(&parent, &ticket))
+                    gives_a_basket();
+            }
+    es_sleep(1000); /* simulated */
+    begin();
+    es_send(ES_AT(basket_, node_of(1)), ES_TUPLE(parent, ticket));
+    es_sleep(1000);
+    basket *b = receive_basket();
+    *(bool *)has_failed = !b || !is_whole(b);
+}
+
+static bool has_not_failed(void *shared)
+{
+    return !*(bool *)shared;
+}
+
+TEST(test_a_struct_with_terms_is_given_to_another_node)
+{
+    assert_int_equal(es_simulate_cluster(2, exchanges_a_basket, sizeof(bool),
+                                         &(es_simulation){.seed = 1, .holds = has_not_failed}),
+                     0);
+}
+
 STORY(the_terms_of_a_given_struct_live_as_long_as_the_struct, "")
 {
     es_ref end;
@@ -119,36 +148,6 @@ STORY(an_object_from_the_wire_outlives_its_tuple, "")
     EXPECT(esi_wire_read_field(&field, tuple, &b, true) == ES_OK);
     es_drop(tuple);
     EXPECT(b && is_whole(b));
-}
-
-static void exchanges_a_basket(void *has_failed)
-{
-    join();
-    if (es_simulated_machine() == 1 && es_register(basket_, es_self()) == ES_OK)
-        for (;;)
-            es_receive {
-                es_case(ES_TUPLE(&parent, &ticket))
-                    gives_a_basket();
-            }
-    es_sleep(1000); /* simulated */
-    begin();
-    es_send(ES_AT(basket_, node_of(1)), ES_TUPLE(parent, ticket));
-    es_sleep(1000);
-    basket *b = receive_basket();
-    *(bool *)has_failed = !b || !is_whole(b);
-}
-
-static bool has_not_failed(void *shared)
-{
-    return !*(bool *)shared;
-}
-
-static void test_a_struct_with_terms_is_given_to_another_node(void **state)
-{
-    (void)state;
-    assert_int_equal(es_simulate_cluster(2, exchanges_a_basket, sizeof(bool),
-                                         &(es_simulation){.seed = 1, .holds = has_not_failed}),
-                     0);
 }
 
 static void gives_a_pattern(void)
@@ -224,9 +223,8 @@ static void offers_are_freed(void)
     }
 }
 
-static void test_what_an_alt_does_not_send_is_freed_also_by_a_kill(void **state)
+TEST(test_what_an_alt_does_not_send_is_freed_also_by_a_kill)
 {
-    (void)state;
     play_in_ten_worlds(offers_are_freed);
 }
 
@@ -283,29 +281,11 @@ STORY(nested_structs_are_converted_by_the_names_of_their_fields, "")
     EXPECT(!converts(&to, (basket){.more[1].count = 1}));
 }
 
-static void test_structs_that_differ_only_in_a_nested_one_are_not_the_same(void **state)
+TEST(test_structs_that_differ_only_in_a_nested_one_are_not_the_same)
 {
-    const struct es_struct_field a = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(item)},
-                                 b = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(new_item)};
+    const struct es_struct_field a = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(item), {0}},
+                                 b = {"x", 0, 16, ESI_FIELD_NESTED, ES_STATE(new_item), {0}};
     es_atom words[2] = {{0}};
     const struct es_struct_descriptor one = {"t", 16, 1, &a, &words[0]}, other = {"t", 16, 1, &b, &words[1]};
-    (void)state;
     assert_false(esi_struct_is_same(&one, &other));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_struct_with_terms_is_given_to_another_node),
-        cmocka_unit_test(the_terms_of_a_given_struct_live_as_long_as_the_struct),
-        cmocka_unit_test(a_struct_and_its_tuple_are_the_same_message),
-        cmocka_unit_test(an_object_from_the_wire_outlives_its_tuple),
-        cmocka_unit_test(a_term_that_cannot_be_sent_ends_the_sender),
-        cmocka_unit_test(the_receiver_of_a_value_owns_its_terms),
-        cmocka_unit_test(test_what_an_alt_does_not_send_is_freed_also_by_a_kill),
-        cmocka_unit_test(a_state_can_be_shown_and_replaced),
-        cmocka_unit_test(nested_structs_are_converted_by_the_names_of_their_fields),
-        cmocka_unit_test(test_structs_that_differ_only_in_a_nested_one_are_not_the_same),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

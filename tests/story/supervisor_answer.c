@@ -324,22 +324,5 @@ SIMULATED_STORY(a_child_behind_a_proxy_has_its_name_again_only_if_it_runs, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_counts_and_the_list_follow_each_request),
-        cmocka_unit_test(the_spec_of_a_child_shows_each_field_with_its_default),
-        cmocka_unit_test(one_of_many_that_does_not_start_or_ends_normally_leaves_no_entry),
-        cmocka_unit_test(a_brutal_kill_asks_none_of_many_children),
-        cmocka_unit_test(the_error_of_a_start_function_is_that_of_the_request),
-        cmocka_unit_test(a_request_to_the_wrong_process_is_an_error),
-        cmocka_unit_test(a_child_may_ask_any_supervisor_but_the_one_that_waits_for_it),
-        cmocka_unit_test(keys_of_each_kind_reach_all_partitions_whose_number_init_cannot_change),
-        cmocka_unit_test(the_log_counts_the_restarts_and_says_who_is_restarted_too),
-        cmocka_unit_test(the_log_tells_a_delay_and_why_a_child_is_not_restarted),
-        cmocka_unit_test(the_log_tells_each_start_that_fails),
-        cmocka_unit_test(the_log_names_only_the_child_that_did_not_end_as_it_was_asked),
-        cmocka_unit_test(a_crash_report_tells_how_long_the_restart_took),
-        cmocka_unit_test(a_function_that_is_not_ready_ends_in_order_with_its_supervisor),
-        cmocka_unit_test(a_child_behind_a_proxy_has_its_name_again_only_if_it_runs),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -364,21 +364,5 @@ REAL_STORY(a_thread_that_is_no_process_may_ask_a_supervisor_too, 1, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(of_two_processes_that_add_the_same_child_one_succeeds),
-        cmocka_unit_test(a_child_that_asks_its_supervisor_in_init_is_told_of_the_circle),
-        cmocka_unit_test(children_can_be_checked_without_starting_any),
-        cmocka_unit_test(what_is_said_of_a_child_can_be_asked),
-        cmocka_unit_test(another_version_holds_from_the_next_restart_on),
-        cmocka_unit_test(a_child_that_is_described_anew_is_counted_once),
-        cmocka_unit_test(what_is_asked_of_a_supervisor_leaves_nothing_behind),
-        cmocka_unit_test(restarts_that_fail_leave_nothing_behind),
-        cmocka_unit_test(what_comes_beside_a_pid_is_not_kept_at_each_restart),
-        cmocka_unit_test(a_child_that_is_added_needs_its_description_no_longer),
-        cmocka_unit_test(a_process_that_adds_a_child_and_is_killed_before_the_answer_disturbs_no_other),
-        cmocka_unit_test(bytes_are_no_description_of_a_child),
-        cmocka_unit_test(a_description_that_was_used_is_refused),
-        cmocka_unit_test(a_thread_that_is_no_process_may_ask_a_supervisor_too),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

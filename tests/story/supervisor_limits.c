@@ -149,12 +149,5 @@ LOGGED_STORY(a_spawn_that_fails_is_logged_once_a_second_with_its_line)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_child_has_its_limits_in_init_and_after_a_restart),
-        cmocka_unit_test(one_of_many_children_has_the_limit_and_its_policy),
-        cmocka_unit_test(the_limits_of_a_start_function_reach_its_child_and_no_other),
-        cmocka_unit_test(new_limits_hold_from_the_next_start),
-        cmocka_unit_test(a_spawn_that_fails_is_logged_once_a_second_with_its_line),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

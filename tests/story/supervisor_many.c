@@ -265,17 +265,5 @@ STORY(many_children_are_shared_among_supervisors_by_their_keys, "SUP-10")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_of_many_is_restarted_with_its_own_arguments),
-        cmocka_unit_test(a_crowd_that_is_killed_is_forgotten),
-        cmocka_unit_test(one_of_many_that_waits_to_come_back_is_ended_by_its_last_pid),
-        cmocka_unit_test(one_of_many_that_does_not_want_to_come_back_is_forgotten),
-        cmocka_unit_test(a_crowd_that_may_take_as_long_as_can_be_said_is_waited_for),
-        cmocka_unit_test(a_crowd_is_stopped_within_one_time),
-        cmocka_unit_test(each_of_a_crowd_has_its_whole_time_to_end),
-        cmocka_unit_test(a_child_costs_the_same_however_many_there_are),
-        cmocka_unit_test(a_negative_key_has_a_partition),
-        cmocka_unit_test(many_children_are_shared_among_supervisors_by_their_keys),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -361,25 +361,5 @@ SIMULATED_STORY(a_child_that_hangs_is_killed_and_restarted, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_permanent_child_is_always_restarted),
-        cmocka_unit_test(a_transient_child_is_restarted_when_it_fails),
-        cmocka_unit_test(a_temporary_child_is_never_restarted),
-        cmocka_unit_test(no_restart_is_admitted_with_intensity_0),
-        cmocka_unit_test(the_third_crash_in_the_period_ends_a_supervisor_of_intensity_2),
-        cmocka_unit_test(old_restarts_leave_the_window),
-        cmocka_unit_test(one_for_one_restarts_only_the_child_that_ended),
-        cmocka_unit_test(one_for_all_stops_the_others_and_starts_all_in_order),
-        cmocka_unit_test(rest_for_one_takes_along_those_that_came_later),
-        cmocka_unit_test(a_temporary_child_is_stopped_with_the_others_and_not_started_again),
-        cmocka_unit_test(a_restart_that_fails_is_tried_again_and_each_try_counts),
-        cmocka_unit_test(another_child_that_does_not_come_back_takes_the_round_back),
-        cmocka_unit_test(a_supervisor_answers_while_a_child_does_not_come_back),
-        cmocka_unit_test(a_supervisor_stops_while_a_child_does_not_come_back),
-        cmocka_unit_test(an_inner_supervisor_that_gives_up_is_restarted_by_the_outer_one),
-        cmocka_unit_test(a_restart_may_wait_longer_each_time),
-        cmocka_unit_test(a_transient_supervisor_that_gives_up_may_count_as_a_failure),
-        cmocka_unit_test(a_child_that_hangs_is_killed_and_restarted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -224,7 +224,8 @@ SIMULATED_STORY(the_delays_begin_again_only_after_a_run_of_the_time_for_that, ""
     } rows[] = {{1000, 999, 200}, {1000, 1000, 100}, {0, 60000, 200}, {ES_INFINITY, 60000, 200}};
     begin();
     for (int i = 0; i < 4; i++) {
-        es_pid sup = UP_AS(.intensity = 9, ES_CHILDREN(CHILD(a, .backoff = {100, 800, rows[i].reset_ms, 0})));
+        es_pid sup =
+            UP_AS(.intensity = 9, ES_CHILDREN(CHILD(a, .backoff = {100, 800, rows[i].reset_ms, 0, {0}})));
         EXPECT(next_is(up, a) && comes_back_in_ms(sup) == 100);
         es_sleep(rows[i].ran_ms);
         EXPECT(comes_back_in_ms(sup) == rows[i].delay_ms);
@@ -343,23 +344,5 @@ SIMULATED_STORY(a_new_description_holds_for_the_many_children_that_run, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_field_of_a_child_is_valid_up_to_its_limit_and_named_beyond_it),
-        cmocka_unit_test(each_flag_is_valid_up_to_its_limit_and_named_beyond_it),
-        cmocka_unit_test(a_restart_counts_for_the_period_which_is_five_seconds_by_default),
-        cmocka_unit_test(the_restarts_of_all_children_count_together_up_to_the_intensity),
-        cmocka_unit_test(by_default_a_worker_has_five_seconds_to_end_and_a_supervisor_has_no_limit),
-        cmocka_unit_test(a_child_has_its_time_to_start_and_gets_an_empty_list_by_default),
-        cmocka_unit_test(an_init_that_stops_gives_its_reason_and_starts_no_child),
-        cmocka_unit_test(a_child_that_ignores_at_a_start_or_restart_is_kept_unless_it_is_temporary),
-        cmocka_unit_test(only_a_significant_child_that_ends_by_itself_ends_the_supervisor),
-        cmocka_unit_test(the_delays_begin_again_only_after_a_run_of_the_time_for_that),
-        cmocka_unit_test(jitter_spreads_the_delays_over_its_whole_part),
-        cmocka_unit_test(a_delay_that_was_cut_short_by_hand_does_not_shorten_the_next_one),
-        cmocka_unit_test(each_run_of_a_child_has_one_interval_to_answer_a_heartbeat),
-        cmocka_unit_test(a_spec_that_is_refused_or_ignored_changes_nothing),
-        cmocka_unit_test(a_new_spec_brings_its_strategy_its_period_and_the_types_of_its_children),
-        cmocka_unit_test(a_new_description_holds_for_the_many_children_that_run),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

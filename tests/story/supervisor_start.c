@@ -352,22 +352,5 @@ CASE(a_child_without_an_id_is_named_by_its_pid, 1, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(init_may_ignore_or_give_nonsense),
-        cmocka_unit_test(flags_that_make_no_sense_start_no_process),
-        cmocka_unit_test(without_flags_one_restart_in_five_seconds_is_admitted),
-        cmocka_unit_test(children_that_make_no_sense_start_no_process),
-        cmocka_unit_test(children_start_in_order_and_stop_in_the_opposite_one),
-        cmocka_unit_test(a_child_that_does_not_start_takes_those_before_it_down),
-        cmocka_unit_test(what_a_start_function_gives_is_passed_on),
-        cmocka_unit_test(a_start_function_that_crashes_when_the_supervisor_comes_up_fails_to_start),
-        cmocka_unit_test(a_start_function_that_crashes_later_is_a_failed_start),
-        cmocka_unit_test(a_start_function_that_gives_a_child_that_is_there_already_is_refused),
-        cmocka_unit_test(a_child_that_ignores_is_kept_and_a_temporary_one_is_not),
-        cmocka_unit_test(an_id_is_had_by_one_child),
-        cmocka_unit_test(a_child_can_be_ended_restarted_and_deleted_by_hand),
-        cmocka_unit_test(children_are_listed_the_latest_first),
-        cmocka_unit_test(a_child_without_an_id_is_named_by_its_pid),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

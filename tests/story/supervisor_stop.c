@@ -222,18 +222,5 @@ CASE(when_the_node_stops_no_child_is_restarted_and_no_line_is_logged, 20, "SUP-1
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_child_that_does_not_stop_in_time_is_killed),
-        cmocka_unit_test(a_brutal_kill_does_not_ask_the_child),
-        cmocka_unit_test(a_child_without_a_limit_is_waited_for),
-        cmocka_unit_test(a_child_that_unlinked_itself_is_stopped_all_the_same),
-        cmocka_unit_test(a_child_that_ends_for_its_own_reason_while_it_is_stopped_stops_nothing),
-        cmocka_unit_test(a_supervisor_ends_with_its_parents_reason),
-        cmocka_unit_test(the_end_of_a_significant_child_is_the_supervisors),
-        cmocka_unit_test(the_end_of_all_significant_children_is_the_supervisors),
-        cmocka_unit_test(a_significant_child_that_waits_for_its_restart_keeps_the_supervisor),
-        cmocka_unit_test(a_child_that_spins_is_ended_when_the_time_is_over),
-        cmocka_unit_test(when_the_node_stops_no_child_is_restarted_and_no_line_is_logged),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

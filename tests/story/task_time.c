@@ -158,18 +158,5 @@ CASE(a_thread_that_is_no_process_gets_no_task, 1, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_task_is_killed_when_its_time_to_end_is_over_and_with_0_it_is_not_asked),
-        cmocka_unit_test(a_task_that_has_crashed_is_shut_down_with_its_own_reason_and_leaves_no_message),
-        cmocka_unit_test(a_failure_is_told_once_and_to_the_starter_alone),
-        cmocka_unit_test(each_task_has_five_seconds_by_default),
-        cmocka_unit_test(as_many_tasks_run_at_once_as_was_said_or_one_a_scheduler),
-        cmocka_unit_test(the_time_of_each_task_counts_from_its_own_start),
-        cmocka_unit_test(a_caller_that_exits_with_timeout_leaves_no_task),
-        cmocka_unit_test(a_task_that_exits_normally_has_no_result_and_other_messages_stay),
-        cmocka_unit_test(what_is_no_list_has_no_tasks),
-        cmocka_unit_test(a_task_that_cannot_be_started_has_the_result_system_limit),
-        cmocka_unit_test(a_thread_that_is_no_process_gets_no_task),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

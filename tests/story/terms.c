@@ -149,9 +149,8 @@ STORY(a_mistake_with_a_builder_ends_the_process, "")
     ends_by_badarg(converts_a_pattern, term_to_binary);
 }
 
-static void a_thread_that_is_no_process_has_the_same_functions(void **state)
+TEST(a_thread_that_is_no_process_has_the_same_functions)
 {
-    (void)state;
     es_builder *b = es_builder_new();
     es_build_list(b);
     es_build(b, "x");
@@ -164,14 +163,5 @@ static void a_thread_that_is_no_process_has_the_same_functions(void **state)
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_term_becomes_bytes_and_a_term_again),
-        cmocka_unit_test(bytes_behind_a_term_are_left_to_the_caller),
-        cmocka_unit_test(bytes_that_cannot_be_a_term_are_refused_with_the_cause),
-        cmocka_unit_test(a_list_of_tuples_is_built_in_a_loop),
-        cmocka_unit_test(the_last_value_of_a_key_stays_in_a_map),
-        cmocka_unit_test(a_mistake_with_a_builder_ends_the_process),
-        cmocka_unit_test(a_thread_that_is_no_process_has_the_same_functions),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -147,9 +147,8 @@ static void *ends_a_thread(void *unused)
     return unused;
 }
 
-static void test_a_thread_that_is_no_process_exits_as_usual(void **state)
+TEST(test_a_thread_that_is_no_process_exits_as_usual)
 {
-    (void)state;
     pthread_t thread;
     void *result;
     notes = 0;
@@ -165,9 +164,8 @@ static void first_exits_its_thread(void *unused)
     pthread_exit(NULL);
 }
 
-static void test_the_node_ends_in_order_with_its_first_process(void **state)
+TEST(test_the_node_ends_in_order_with_its_first_process)
 {
-    (void)state;
     assert_int_equal(es_run(first_exits_its_thread, NULL, &(es_options){.schedulers = 2}), 0);
 }
 
@@ -178,9 +176,8 @@ static void has_its_thread_ended(void)
     ends_thread(NULL);
 }
 
-static void test_a_library_that_exits_a_processs_thread_ends_the_node(void **state)
+TEST(test_a_library_that_exits_a_processs_thread_ends_the_node)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("the sanitizers do not know the stack behind the jump");
     end_by(has_its_thread_ended);
@@ -190,12 +187,5 @@ static void test_a_library_that_exits_a_processs_thread_ends_the_node(void **sta
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(links_and_monitors_are_told_of_pthread_exit),
-        cmocka_unit_test(handlers_run_at_pthread_exit_from_the_inside),
-        cmocka_unit_test(test_a_thread_that_is_no_process_exits_as_usual),
-        cmocka_unit_test(test_the_node_ends_in_order_with_its_first_process),
-        cmocka_unit_test(test_a_library_that_exits_a_processs_thread_ends_the_node),
-    };
-    return cmocka_run_group_tests(tests, make_folder, remove_folder);
+    return run_all_tests(make_folder, remove_folder);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include "story.h"
 #include "quiet.h"
+#include "real_node.h"
 
 enum { SCHEDULERS = 2, SPARES_DEFAULT = 256, CALLS_DEFAULT = 32, CALLERS_MAX = 400, BEYOND = 3 };
 
@@ -57,37 +58,44 @@ static void assert_at_once(int count, void (*function)(void), es_options options
     caller = function;
     inside_max = 0;
     sem_init(&gate, 0, 0);
-    story_begin(starts_more_than_may_block);
-    story_check(es_run(story_first, NULL, &options), "real node", 0);
+    play_with(starts_more_than_may_block, &options);
     sem_destroy(&gate);
     assert_int_equal(inside_max, count);
 }
 
-static void test_the_limit_of_spare_threads_can_be_lowered(void **state)
+static int unset_variables(void **state)
 {
     (void)state;
+    unsetenv("ES_SPARE_THREADS");
+    unsetenv("ES_BLOCKING_THREADS");
+    return 0;
+}
+
+FIXTURE(unset_variables, NULL)
+
+TEST(test_the_limit_of_spare_threads_can_be_lowered)
+{
     assert_at_once(SCHEDULERS + 3, blocks_its_thread, (es_options){.spare_thread_limit = 3});
 }
 
-static void test_the_limit_of_spare_threads_can_be_raised(void **state)
+FIXTURE(NULL, NULL)
+
+TEST(test_the_limit_of_spare_threads_can_be_raised)
 {
-    (void)state;
     const int limit = CALLERS_MAX - SCHEDULERS;
     assert_at_once(CALLERS_MAX, blocks_its_thread, (es_options){.spare_thread_limit = limit});
     assert_at_once(SCHEDULERS + SPARES_DEFAULT, blocks_its_thread, (es_options){0});
 }
 
-static void test_the_limit_of_es_blocking_can_be_lowered_and_raised(void **state)
+TEST(test_the_limit_of_es_blocking_can_be_lowered_and_raised)
 {
-    (void)state;
     assert_at_once(3, calls_es_blocking, (es_options){.blocking_thread_limit = 3});
     assert_at_once(100, calls_es_blocking, (es_options){.blocking_thread_limit = 100});
     assert_at_once(CALLS_DEFAULT, calls_es_blocking, (es_options){0});
 }
 
-static void test_a_variable_sets_a_limit_unless_the_option_does(void **state)
+TEST(test_a_variable_sets_a_limit_unless_the_option_does)
 {
-    (void)state;
     setenv("ES_SPARE_THREADS", "5", 1);
     setenv("ES_BLOCKING_THREADS", "6", 1);
     assert_at_once(SCHEDULERS + 5, blocks_its_thread, (es_options){0});
@@ -103,9 +111,10 @@ static void assert_refused(const es_options *options, const char *name)
     assert_non_null(strstr(es_last_detail(), "up to 10000"));
 }
 
-static void test_a_limit_out_of_range_is_refused_by_its_name(void **state)
+FIXTURE(unset_variables, NULL)
+
+TEST(test_a_limit_out_of_range_is_refused_by_its_name)
 {
-    (void)state;
     assert_refused(&(es_options){.spare_thread_limit = -1}, "spare_thread_limit");
     assert_refused(&(es_options){.blocking_thread_limit = 10001}, "blocking_thread_limit");
     setenv("ES_BLOCKING_THREADS", "many", 1);
@@ -114,23 +123,8 @@ static void test_a_limit_out_of_range_is_refused_by_its_name(void **state)
     assert_refused(NULL, "ES_SPARE_THREADS");
 }
 
-static int unset_variables(void **state)
-{
-    (void)state;
-    unsetenv("ES_SPARE_THREADS");
-    unsetenv("ES_BLOCKING_THREADS");
-    return 0;
-}
-
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_the_limit_of_spare_threads_can_be_lowered, unset_variables),
-        cmocka_unit_test(test_the_limit_of_spare_threads_can_be_raised),
-        cmocka_unit_test(test_the_limit_of_es_blocking_can_be_lowered_and_raised),
-        cmocka_unit_test(test_a_variable_sets_a_limit_unless_the_option_does),
-        cmocka_unit_test_setup(test_a_limit_out_of_range_is_refused_by_its_name, unset_variables),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -79,23 +79,12 @@ static void play_with_priorities(void (*body)(void))
     play_real(body);
 }
 
-static void test_a_thread_whose_priority_cannot_be_restored_ends(void **state)
+TEST(test_a_thread_whose_priority_cannot_be_restored_ends)
 {
-    (void)state;
     play_with_priorities(loses_the_right);
 }
 
-static void test_it_first_serves_the_process_that_is_pinned_to_it(void **state)
+TEST(test_it_first_serves_the_process_that_is_pinned_to_it)
 {
-    (void)state;
     play_with_priorities(loses_the_right_while_pinned);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_thread_whose_priority_cannot_be_restored_ends),
-        cmocka_unit_test(test_it_first_serves_the_process_that_is_pinned_to_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -214,9 +214,8 @@ static void is_busy_and_idle_after_bursts(void *unused)
             pthread_join(thread, NULL);
 }
 
-static void a_busy_node_and_an_idle_one_free_the_stacks_of_a_burst(void **state)
+TEST(a_busy_node_and_an_idle_one_free_the_stacks_of_a_burst)
 {
-    (void)state;
     struct rlimit data;
     need_address_space();
     need_processes(STACKS);
@@ -252,9 +251,8 @@ static void makes_bursts(void)
     }
 }
 
-static void trims_beside_bursts_lose_nothing(void **state)
+TEST(trims_beside_bursts_lose_nothing)
 {
-    (void)state;
     const uint64_t before_ns = esi_trim_every_ns;
     esi_trim_every_ns = ESI_NS_PER_MS / 10;
     play_real(makes_bursts);
@@ -281,18 +279,8 @@ REAL_STORY(an_idle_node_stops_trimming, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(memory_of_a_burst_is_given_back_when_the_node_is_quiet),
-        cmocka_unit_test(the_table_shrinks_around_survivors_and_stale_pids_stay_stale),
-        cmocka_unit_test(channels_shrink_and_stale_handles_stay_stale),
-        cmocka_unit_test(the_arenas_of_malloc_shrink_around_survivors),
-        cmocka_unit_test(all_schedulers_give_their_warm_stacks_back),
-        cmocka_unit_test(a_busy_node_and_an_idle_one_free_the_stacks_of_a_burst),
-        cmocka_unit_test(trims_beside_bursts_lose_nothing),
-        cmocka_unit_test(an_idle_node_stops_trimming),
-    };
     if (ESI_ASAN)
         return 77; /* the blocks are malloc's there */
     esi_trim_every_ns = 20 * ESI_NS_PER_MS;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "platform/clock.h"
 #include "proc/schedule/loop.h"
 #include "proc/schedule/schedule.h"
+#include "real_node.h"
 
 static void play_driven(void (*body)(void))
 {
@@ -23,10 +24,9 @@ static void play_driven(void (*body)(void))
     story_check(es_node_stop(STORY_PATIENCE_MS), "driven node", 0);
 }
 
-static void play_on_one_scheduler(void (*body)(void))
+static void play_threaded_and_driven(void (*body)(void))
 {
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "one scheduler", 0);
+    play_on_one_scheduler(body);
     play_driven(body);
 }
 
@@ -189,7 +189,7 @@ STORY_WITH(inspection_reaches_a_process_in_the_shared_slot, 1, "", play_driven)
 /* Several turns, and a small part of the reductions of one. */
 enum { TICKS_MAX = 20 };
 
-STORY_WITH(a_process_that_uses_few_reductions_gives_way, 1, "", play_on_one_scheduler)
+STORY_WITH(a_process_that_uses_few_reductions_gives_way, 1, "", play_threaded_and_driven)
 {
     has_run = false;
     es_spawn(runs);
@@ -347,21 +347,4 @@ STORY_WITH(events_do_not_starve_a_process_that_used_up_its_turn, 1, "", play_dri
         use_few_reductions();
     EXPECT(wake_ups_left > 0);
     wake_ups_left = 0;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_receiver_runs_while_its_sender_works_on),
-        cmocka_unit_test(a_reader_of_a_channel_runs_while_its_writer_works_on),
-        cmocka_unit_test(a_branch_runs_while_its_starter_works_on),
-        cmocka_unit_test(inspection_reaches_a_process_in_the_shared_slot),
-        cmocka_unit_test(a_process_that_uses_few_reductions_gives_way),
-        cmocka_unit_test(two_processes_that_wake_each_other_give_way),
-        cmocka_unit_test(they_also_give_way_if_one_is_pinned),
-        cmocka_unit_test(processes_that_timers_wake_run_before_those_that_used_up_a_turn),
-        cmocka_unit_test(processes_that_descriptors_wake_run_before_those_that_used_up_a_turn),
-        cmocka_unit_test(events_do_not_starve_a_process_that_used_up_its_turn),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,13 +15,3 @@ STORY(term, "")
 {
     EXPECT_EQUAL(go, go), EXPECT_EQUAL(ES_TUPLE(go, 1), ES_LIST(2));
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(number),
-        cmocka_unit_test(text),
-        cmocka_unit_test(term),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

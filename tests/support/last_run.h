@@ -10,9 +10,8 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <engset.h>
-#include "case.h"
+#include "os_process.h"
 
 static struct {
     int status;
@@ -22,35 +21,17 @@ static struct {
 } outcome;
 static char folder[] = "/tmp/engset-end-XXXXXX";
 
-static inline void read_all(int fd, char *bytes, size_t size)
-{
-    size_t length = 0;
-    for (ssize_t got; length < size - 1 && (got = read(fd, bytes + length, size - 1 - length)) > 0;)
-        length += (size_t)got;
-    bytes[length] = '\0';
-    close(fd);
-}
-
 /* Runs a node in an OS process of its own. SIGALRM ends that process if it hangs. */
 static inline void run_to_its_end(void (*first)(void *))
 {
-    int pipes[2];
-    assert_int_equal(pipe(pipes), 0);
-    pid_t pid = fork();
+    const pid_t pid = os_process_capture(outcome.said, sizeof outcome.said);
     if (pid == 0) {
-        static const int signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};
-        for (int i = 0; i < 5; i++) /* cmocka's handlers would take the fault for a failed test */
-            signal(signals[i], SIG_DFL);
         signal(SIGALRM, SIG_DFL);
         alarm(30);
-        dup2(pipes[1], STDERR_FILENO);
         dup2(open("/dev/null", O_WRONLY), STDOUT_FILENO);
-        close(pipes[0]);
         _exit(es_run(first, NULL, &(es_options){.schedulers = 2}));
     }
-    close(pipes[1]);
-    read_all(pipes[0], outcome.said, sizeof outcome.said);
-    assert_int_equal(waitpid(pid, &outcome.status, 0), pid);
+    outcome.status = os_process_wait(pid);
     char path[512];
     struct stat info;
     snprintf(path, sizeof path, "%s/engset-crash-%d.dump", folder, (int)pid);

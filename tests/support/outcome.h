@@ -4,6 +4,7 @@
 
 #include "story.h"
 #include "quiet.h"
+#include "substring.h"
 
 /* How many milliseconds of the virtual clock a statement takes. */
 #define took_ms(...)                         \
@@ -25,14 +26,6 @@
 static inline void let_all_come_to_rest(void)
 {
     es_sleep(1);
-}
-
-static inline bool text_has(const char *text, const char *part)
-{
-    if (strstr(text, part))
-        return true;
-    print_message("\"%s\" is missing in: %s\n", part, text);
-    return false;
 }
 
 static inline bool detail_has(const char *part)
@@ -99,11 +92,8 @@ static inline bool is_logged(const char *part)
 
 static inline int times_logged(const char *part)
 {
-    int count = 0;
     let_all_come_to_rest();
-    for (const char *at = log_text; (at = strstr(at, part)); at++)
-        count++;
-    return count;
+    return text_count(log_text, part);
 }
 
 #endif

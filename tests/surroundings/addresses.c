@@ -106,9 +106,8 @@ static void listens_everywhere(void *unused)
     EXPECT(is_reached("[::ffff:127.0.0.1]", &at));
 }
 
-static void test_every_address_is_that_of_ipv4_too_where_bindv6only_is_set(void **state)
+TEST(test_every_address_is_that_of_ipv4_too_where_bindv6only_is_set)
 {
-    (void)state;
     play_apart(only_v6_by_default, listens_everywhere);
 }
 
@@ -153,17 +152,7 @@ static void listens_without_ipv6(void *unused)
     EXPECT(es_listen(&one, NULL) == ES_EOS && *es_errno() == EAFNOSUPPORT);
 }
 
-static void test_every_address_is_that_of_ipv4_where_there_is_no_ipv6(void **state)
+TEST(test_every_address_is_that_of_ipv4_where_there_is_no_ipv6)
 {
-    (void)state;
     play_apart(forget_ipv6, listens_without_ipv6);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_every_address_is_that_of_ipv4_too_where_bindv6only_is_set),
-        cmocka_unit_test(test_every_address_is_that_of_ipv4_where_there_is_no_ipv6),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

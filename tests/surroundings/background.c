@@ -23,16 +23,7 @@ static void gets_signals(void *unused)
     waits();
 }
 
-static void test_sigint_stays_ignored_and_sigterm_stops_the_node(void **state)
+TEST(test_sigint_stays_ignored_and_sigterm_stops_the_node)
 {
-    (void)state;
     play_apart(ignore_as_a_shell_does, gets_signals);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sigint_stays_ignored_and_sigterm_stops_the_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,13 +17,13 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "apart.h"
 #include "platform/sanitize.h"
 #include "platform/valgrind.h"
 #include "port/child_server.h"
 #include "port/child_text.h"
+#include "procfs.h"
 
 #define OPTIONS(command, ...)                                                             \
     (&(const es_child_options){.program = "/bin/sh",                                      \
@@ -57,22 +57,14 @@ static bool says(const es_child_options *options, const char *expected)
 static int count_servers(pid_t *last)
 {
     int count = 0;
-    DIR *folder = opendir("/proc");
-    for (struct dirent *entry; (entry = readdir(folder));) {
-        char path[300], text[256] = "";
-        int parent = 0;
-        snprintf(path, sizeof path, "/proc/%s/stat", entry->d_name);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd < 0)
-            continue;
-        if (read(fd, text, sizeof text - 1) > 0 && strstr(text, "(engset-children)") &&
-            sscanf(strrchr(text, ')') + 1, " %*c %d", &parent) == 1 && parent == getpid()) {
+    DIR *all = opendir("/proc");
+    for (pid_t pid; (pid = procfs_next_id(all));) {
+        const struct procfs_stat about = procfs_stat_of(pid);
+        if (strcmp(about.name, "engset-children") == 0 && about.parent == getpid()) {
             count++;
-            *last = (pid_t)strtol(text, NULL, 10);
+            *last = pid;
         }
-        close(fd);
     }
-    closedir(folder);
     return count;
 }
 
@@ -98,9 +90,8 @@ static void outlives_its_servers(void *unused)
     EXPECT(says(OPTIONS("id -u"), "65534\n"));
 }
 
-static void test_a_server_begins_with_the_first_child_and_ends_when_the_node_gives_up_rights(void **state)
+TEST(test_a_server_begins_with_the_first_child_and_ends_when_the_node_gives_up_rights)
 {
-    (void)state;
     play_apart(NULL, outlives_its_servers);
 }
 
@@ -116,9 +107,8 @@ static void keeps_an_old_child(void *unused)
     EXPECT(servers_end());
 }
 
-static void test_a_server_with_old_rights_ends_after_its_last_child(void **state)
+TEST(test_a_server_with_old_rights_ends_after_its_last_child)
 {
-    (void)state;
     play_apart(NULL, keeps_an_old_child);
 }
 
@@ -137,9 +127,8 @@ static void changes_unseen(void *unused)
     EXPECT(servers_end());
 }
 
-static void test_a_server_ends_after_any_change_in_all_threads(void **state)
+TEST(test_a_server_ends_after_any_change_in_all_threads)
 {
-    (void)state;
     play_apart(NULL, changes_unseen);
 }
 
@@ -150,9 +139,8 @@ static void reads_its_server(void *unused)
     EXPECT(says(OPTIONS("cat /proc/$PPID/cmdline /proc/$PPID/environ | tr -d '\\0'"), "engset-children"));
 }
 
-static void test_a_server_shows_neither_arguments_nor_environment(void **state)
+TEST(test_a_server_shows_neither_arguments_nor_environment)
 {
-    (void)state;
     play_apart(NULL, reads_its_server);
 }
 
@@ -180,9 +168,8 @@ static void gives_up_its_user(void *unused)
     while (count_servers(&server) > 1);
 }
 
-static void test_a_child_has_the_user_groups_umask_limits_and_nice_value_that_the_node_has_now(void **state)
+TEST(test_a_child_has_the_user_groups_umask_limits_and_nice_value_that_the_node_has_now)
 {
-    (void)state;
     play_apart(NULL, gives_up_its_user);
 }
 
@@ -211,9 +198,8 @@ static void gives_up_rights(void *unused)
         says(OPTIONS("grep -E '^(NoNewPrivs|Seccomp):' /proc/self/status"), "NoNewPrivs:\t1\nSeccomp:\t2\n"));
 }
 
-static void test_a_child_has_the_capabilities_and_filters_that_the_node_has_now(void **state)
+TEST(test_a_child_has_the_capabilities_and_filters_that_the_node_has_now)
 {
-    (void)state;
     play_apart(NULL, gives_up_rights);
 }
 
@@ -242,18 +228,11 @@ static void changes_its_root(void *unused)
     EXPECT(says(OPTIONS("cat /proc/sys/kernel/hostname"), "elsewhere\n"));
 }
 
-static void test_a_child_has_the_root_and_the_namespaces_that_the_node_has_now(void **state)
+TEST(test_a_child_has_the_root_and_the_namespaces_that_the_node_has_now)
 {
-    (void)state;
     assert_non_null(mkdtemp(other_root));
     play_apart(make_other_root, changes_its_root);
     rmdir(other_root);
-}
-
-static bool hide_proc(void)
-{
-    return unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
-           mount("none", "/proc", "tmpfs", 0, NULL) == 0;
 }
 
 static void changes_without_proc(void *unused)
@@ -266,9 +245,8 @@ static void changes_without_proc(void *unused)
     EXPECT(says(OPTIONS("id -u; umask"), "65534\n0022\n"));
 }
 
-static void test_a_child_has_what_the_node_has_now_where_there_is_no_proc(void **state)
+TEST(test_a_child_has_what_the_node_has_now_where_there_is_no_proc)
 {
-    (void)state;
     play_apart(hide_proc, changes_without_proc);
 }
 
@@ -298,9 +276,8 @@ static void asks_for_others(void *unused)
     EXPECT(es_read(child.output, &byte, 1, ES_INFINITY) <= 0);
 }
 
-static void test_options_give_a_child_another_user_umask_nice_value_and_limits(void **state)
+TEST(test_options_give_a_child_another_user_umask_nice_value_and_limits)
 {
-    (void)state;
     play_apart(NULL, asks_for_others);
 }
 
@@ -334,9 +311,8 @@ static void asks_for_too_much(void *unused)
     EXPECT(fails(OPTIONS("true", .limits = &unknown, .limit_count = 1), ES_EINVAL, ".limits[0]"));
 }
 
-static void test_what_the_node_may_not_give_is_refused(void **state)
+TEST(test_what_the_node_may_not_give_is_refused)
 {
-    (void)state;
     play_apart(NULL, asks_for_too_much);
 }
 
@@ -386,9 +362,8 @@ static void has_too_many(void *unused)
     EXPECT(says(OPTIONS("true"), ""));
 }
 
-static void test_a_full_control_group_is_named(void **state)
+TEST(test_a_full_control_group_is_named)
 {
-    (void)state;
     if (!make_group())
         skip_since("there is no control group for the number of OS processes, or it cannot be changed");
     play_apart(enter_group, has_too_many);
@@ -416,21 +391,19 @@ static struct esi_child_answer ask_for_true(int server)
     return answer;
 }
 
-static void test_a_server_serves_only_its_own_user(void **state)
+TEST(test_a_server_serves_only_its_own_user)
 {
-    (void)state;
-    int socket, pid, status = -1;
+    int socket, pid;
     assert_int_equal(esi_child_server_begin(&socket, &pid), ES_OK);
     assert_int_equal(ask_for_true(socket).kind, ESI_CHILD_STARTED);
-    pid_t other = fork();
+    const pid_t other = os_process_fork();
     if (other == 0) {
         if (setresuid(NOBODY, NOBODY, NOBODY) != 0)
             _exit(1);
         struct esi_child_answer answer = ask_for_true(socket);
         _exit(answer.kind != ESI_CHILD_FAILED || answer.value != EPERM);
     }
-    assert_int_equal(waitpid(other, &status, 0), other);
-    assert_int_equal(status, 0);
+    assert_int_equal(os_process_wait(other), 0);
     close(socket);
     esi_child_server_wait(pid);
 }
@@ -450,13 +423,8 @@ static bool use_memory(void)
 static bool is_server_small(void)
 {
     pid_t server = 0;
-    char path[64], text[64] = "";
     EXPECT(count_servers(&server) == 1);
-    snprintf(path, sizeof path, "/proc/%d/statm", (int)server);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    EXPECT(read(fd, text, sizeof text - 1) > 0);
-    close(fd);
-    return strtol(text, NULL, 10) < MEMORY / PAGE / 2;
+    return procfs_bytes(server, "status", "VmSize:") < MEMORY / 2;
 }
 
 static void has_small_servers(void *unused)
@@ -472,9 +440,8 @@ static void has_small_servers(void *unused)
     EXPECT(is_server_small());
 }
 
-static void test_the_server_that_starts_children_does_not_keep_the_nodes_memory(void **state)
+TEST(test_the_server_that_starts_children_does_not_keep_the_nodes_memory)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN || esi_valgrind_is_running())
         skip_since("a checker's memory stays mapped");
     play_apart(use_memory, has_small_servers);
@@ -482,24 +449,9 @@ static void test_the_server_that_starts_children_does_not_keep_the_nodes_memory(
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_server_begins_with_the_first_child_and_ends_when_the_node_gives_up_rights),
-        cmocka_unit_test(test_a_server_with_old_rights_ends_after_its_last_child),
-        cmocka_unit_test(test_a_server_ends_after_any_change_in_all_threads),
-        cmocka_unit_test(test_a_server_shows_neither_arguments_nor_environment),
-        cmocka_unit_test(test_a_child_has_the_user_groups_umask_limits_and_nice_value_that_the_node_has_now),
-        cmocka_unit_test(test_a_child_has_the_capabilities_and_filters_that_the_node_has_now),
-        cmocka_unit_test(test_a_child_has_the_root_and_the_namespaces_that_the_node_has_now),
-        cmocka_unit_test(test_a_child_has_what_the_node_has_now_where_there_is_no_proc),
-        cmocka_unit_test(test_options_give_a_child_another_user_umask_nice_value_and_limits),
-        cmocka_unit_test(test_what_the_node_may_not_give_is_refused),
-        cmocka_unit_test(test_a_full_control_group_is_named),
-        cmocka_unit_test(test_a_server_serves_only_its_own_user),
-        cmocka_unit_test(test_the_server_that_starts_children_does_not_keep_the_nodes_memory),
-    };
     if (geteuid() != 0) {
         puts("skipped: only root can give up rights");
         return SKIPPED;
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

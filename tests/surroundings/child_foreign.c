@@ -50,9 +50,8 @@ static void signals_it(void *unused)
     EXPECT(es_child_wait(child, ES_INFINITY, &status) == ES_OK && status == ES_CHILD_SIGNALED(SIGTERM));
 }
 
-static void test_a_signal_that_the_kernel_refuses_is_an_error(void **state)
+TEST(test_a_signal_that_the_kernel_refuses_is_an_error)
 {
-    (void)state;
     play_apart(give_up_signalling, signals_it);
 }
 
@@ -78,9 +77,8 @@ static void leaves_it(void *unused)
                           &child) == ES_OK);
 }
 
-static void test_a_node_that_stops_does_not_wait_for_a_child_that_it_cannot_kill(void **state)
+TEST(test_a_node_that_stops_does_not_wait_for_a_child_that_it_cannot_kill)
 {
-    (void)state;
     char byte = 0;
     assert_int_equal(pipe(to_child), 0);
     assert_int_equal(pipe(from_child), 0);
@@ -97,13 +95,9 @@ static void test_a_node_that_stops_does_not_wait_for_a_child_that_it_cannot_kill
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_signal_that_the_kernel_refuses_is_an_error),
-        cmocka_unit_test(test_a_node_that_stops_does_not_wait_for_a_child_that_it_cannot_kill),
-    };
     if (geteuid() != 0) {
         puts("skipped: only root can give a child another user");
         return SKIPPED;
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -32,15 +32,7 @@ static void stays_idle(void *unused)
     EXPECT(server_of_a_child() > 0);
 }
 
-static void test_an_idle_server_ends_and_the_next_child_gets_another(void **state)
+TEST(test_an_idle_server_ends_and_the_next_child_gets_another)
 {
-    (void)state;
     play_apart(NULL, stays_idle);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_idle_server_ends_and_the_next_child_gets_another)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

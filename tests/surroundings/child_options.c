@@ -77,13 +77,3 @@ SIMULATED_STORY(a_simulated_child_is_left_alone_for_a_year, "")
         EXPECT(es_child_wait(child, ES_INFINITY, &status) == ES_OK && status == 7);
     }
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(of_a_variable_that_is_named_twice_the_last_word_holds),
-        cmocka_unit_test(a_grace_time_that_is_too_long_to_count_lasts_for_ever),
-        cmocka_unit_test(a_simulated_child_is_left_alone_for_a_year),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

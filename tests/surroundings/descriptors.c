@@ -38,9 +38,8 @@ static void looks_at_its_own(void *unused)
     EXPECT(es_child_wait(child, ES_INFINITY, &status) == ES_OK && status == 0);
 }
 
-static void test_a_closed_standard_descriptor_is_dev_null_and_nothing_of_the_nodes(void **state)
+TEST(test_a_closed_standard_descriptor_is_dev_null_and_nothing_of_the_nodes)
 {
-    (void)state;
     for (closed = 1; closed < 8; closed++)
         play_apart(close_some, looks_at_its_own);
 }
@@ -59,9 +58,8 @@ static void writes_to_stderr(void *unused)
     EXPECT(stat(path, &status) == 0 && status.st_size == 0);
 }
 
-static void test_a_log_that_is_opened_before_the_node_starts_is_not_stderr(void **state)
+TEST(test_a_log_that_is_opened_before_the_node_starts_is_not_stderr)
 {
-    (void)state;
     close(mkstemp(path));
     play_apart(log_to_file_without_stderr, writes_to_stderr);
     unlink(path);
@@ -72,27 +70,14 @@ static void looks_at_a_simulated_world(void)
     EXPECT(is_null(STDIN_FILENO));
 }
 
-static void test_so_it_is_in_a_simulated_world(void **state)
+TEST(test_so_it_is_in_a_simulated_world)
 {
-    (void)state;
-    int status = -1;
-    pid_t node = fork();
+    const pid_t node = os_process_fork();
     if (node == 0) {
         close(STDIN_FILENO);
         story_begin(looks_at_a_simulated_world);
-        status = es_run_simulated(1, story_first, NULL, NULL, NULL);
+        const int status = es_run_simulated(1, story_first, NULL, NULL, NULL);
         _exit(status != 0 || story_notes.failures > 0);
     }
-    assert_int_equal(waitpid(node, &status, 0), node);
-    assert_int_equal(status, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_closed_standard_descriptor_is_dev_null_and_nothing_of_the_nodes),
-        cmocka_unit_test(test_a_log_that_is_opened_before_the_node_starts_is_not_stderr),
-        cmocka_unit_test(test_so_it_is_in_a_simulated_world),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    assert_int_equal(os_process_wait(node), 0);
 }

@@ -63,9 +63,8 @@ static void links_through_another_process(void)
     waits();
 }
 
-static void test_the_log_says_that_the_status_is_0_when_a_supervisor_gives_up(void **state)
+TEST(test_the_log_says_that_the_status_is_0_when_a_supervisor_gives_up)
 {
-    (void)state;
     assert_true(log_names_the_way_out(links_to_hopeless));
     assert_true(log_names_the_way_out(links_to_a_tree));
     assert_true(log_names_the_way_out(links_through_another_process));
@@ -102,21 +101,11 @@ static void later_gets_sigterm(void)
     waits();
 }
 
-static void test_the_log_says_nothing_of_an_orderly_end(void **state)
+TEST(test_the_log_says_nothing_of_an_orderly_end)
 {
-    (void)state;
     assert_false(log_names_the_way_out(links_to_finishing));
     assert_false(log_names_the_way_out(outlives_hopeless));
     assert_false(log_names_the_way_out(later_exits));
     assert_false(log_names_the_way_out(later_ends_by_a_link));
     assert_false(log_names_the_way_out(later_gets_sigterm));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_log_says_that_the_status_is_0_when_a_supervisor_gives_up),
-        cmocka_unit_test(test_the_log_says_nothing_of_an_orderly_end),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

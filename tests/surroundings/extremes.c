@@ -40,12 +40,3 @@ STORY(for_a_size_that_nothing_has_there_is_no_memory, "")
     EXPECT(es_blocking(does_nothing, &byte, SIZE_MAX - 40, ES_INFINITY) == ES_ENOMEM);
     EXPECT(es_file_write_all("/tmp/engset-extremes", es_bytes(&byte, SIZE_MAX)) == ES_ENOMEM);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_time_that_is_too_long_to_count_lasts_for_ever),
-        cmocka_unit_test(for_a_size_that_nothing_has_there_is_no_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

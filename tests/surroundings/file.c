@@ -11,6 +11,7 @@
 #include <sys/un.h>
 #include <sys/xattr.h>
 #include "apart.h"
+#include "remove_all.h"
 
 static char folder[] = "/tmp/engset-files-XXXXXX";
 
@@ -48,6 +49,52 @@ static mode_t mode_of(const char *path)
 
 /* ---------------------------------------------------------------- links */
 
+static void need_root(void)
+{
+    if (geteuid() != 0)
+        skip_since("only root can make files of others, and devices");
+}
+
+static void play_as_root(void (*body)(void))
+{
+    need_root();
+    play_real(body);
+}
+
+/* The folder is writable for this user. */
+static void replaces_others_files(void *unused)
+{
+    (void)unused;
+    struct stat now;
+    EXPECT(become_nobody());
+    EXPECT(replace(at("everybodys/strange"), "new") == ES_OK && holds(at("everybodys/strange"), "new"));
+    EXPECT(stat(at("everybodys/strange"), &now) == 0);
+    /* The old group had the right to write and to run the file. The new group does not get it. */
+    EXPECT(now.st_uid == NOBODY && now.st_gid == NOBODY && (now.st_mode & 07777) == 0744);
+    EXPECT(replace(at("everybodys/groups"), "new") == ES_OK && stat(at("everybodys/groups"), &now) == 0);
+    EXPECT(now.st_uid == NOBODY && now.st_gid == 7 && (now.st_mode & 07777) == 0660);
+}
+
+/* This runs first, while there is one thread: a sanitizer's allocator may be locked in a copy of an OS
+ * process with more threads. */
+TEST(test_where_the_owner_cannot_be_kept_no_user_gets_more_rights)
+{
+    need_root();
+    int fd = -1;
+    assert_int_equal(chmod(folder, 0755), 0);
+    assert_int_equal(mkdir(at("everybodys"), 0700), 0);
+    assert_int_equal(chmod(at("everybodys"), 0777), 0);
+    fd = open(at("everybodys/strange"), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
+    assert_int_equal(fchown(fd, 1000, 1001), 0);
+    assert_int_equal(fchmod(fd, 06774), 0);
+    close(fd);
+    fd = open(at("everybodys/groups"), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
+    assert_int_equal(fchown(fd, 1000, 7), 0);
+    assert_int_equal(fchmod(fd, 0660), 0);
+    close(fd);
+    play_apart(NULL, replaces_others_files);
+}
+
 REAL_STORY(a_link_stays_and_what_it_leads_to_is_replaced, 1, "")
 {
     EXPECT(mkdir(at("below"), 0700) == 0);
@@ -64,7 +111,7 @@ REAL_STORY(a_link_stays_and_what_it_leads_to_is_replaced, 1, "")
 }
 
 /* As in /tmp: the owner of a link may want other users to write where he may not. */
-REAL_STORY(a_strangers_link_in_a_shared_folder_is_not_followed, 1, "")
+STORY_WITH(a_strangers_link_in_a_shared_folder_is_not_followed, 1, "", play_as_root)
 {
     EXPECT(mkdir(at("shared"), 0700) == 0 && chmod(at("shared"), 01777) == 0);
     EXPECT(symlink("../target", at("shared/trap")) == 0 && lchown(at("shared/trap"), NOBODY, NOBODY) == 0);
@@ -87,7 +134,7 @@ REAL_STORY(a_fifo_is_written_into_and_not_waited_for, 1, "")
     EXPECT(S_ISFIFO(mode_of(at("fifo"))));
 }
 
-REAL_STORY(a_device_stays_a_device, 1, "")
+STORY_WITH(a_device_stays_a_device, 1, "", play_as_root)
 {
     EXPECT(mknod(at("null"), S_IFCHR | 0666, makedev(1, 3)) == 0);
     int fd = open(at("null"), O_WRONLY | O_CLOEXEC); /* this fails where devices are disabled */
@@ -179,7 +226,7 @@ REAL_STORY(a_name_may_be_as_long_as_the_system_takes_it, 1, "")
     }
 }
 
-REAL_STORY(owner_group_permissions_and_attributes_stay, 1, "")
+STORY_WITH(owner_group_permissions_and_attributes_stay, 1, "", play_as_root)
 {
     struct stat now;
     char value[8] = "";
@@ -192,68 +239,10 @@ REAL_STORY(owner_group_permissions_and_attributes_stay, 1, "")
     EXPECT(!has_attributes || getxattr(at("config"), "user.engset", value, sizeof value) == 4);
 }
 
-/* The folder is writable for this user. */
-static void replaces_others_files(void *unused)
-{
-    (void)unused;
-    struct stat now;
-    EXPECT(become_nobody());
-    EXPECT(replace(at("everybodys/strange"), "new") == ES_OK && holds(at("everybodys/strange"), "new"));
-    EXPECT(stat(at("everybodys/strange"), &now) == 0);
-    /* The old group had the right to write and to run the file. The new group does not get it. */
-    EXPECT(now.st_uid == NOBODY && now.st_gid == NOBODY && (now.st_mode & 07777) == 0744);
-    EXPECT(replace(at("everybodys/groups"), "new") == ES_OK && stat(at("everybodys/groups"), &now) == 0);
-    EXPECT(now.st_uid == NOBODY && now.st_gid == 7 && (now.st_mode & 07777) == 0660);
-}
-
-static void test_where_the_owner_cannot_be_kept_no_user_gets_more_rights(void **state)
-{
-    (void)state;
-    int fd = -1;
-    assert_int_equal(chmod(folder, 0755), 0);
-    assert_int_equal(mkdir(at("everybodys"), 0700), 0);
-    assert_int_equal(chmod(at("everybodys"), 0777), 0);
-    fd = open(at("everybodys/strange"), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
-    assert_int_equal(fchown(fd, 1000, 1001), 0);
-    assert_int_equal(fchmod(fd, 06774), 0);
-    close(fd);
-    fd = open(at("everybodys/groups"), O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
-    assert_int_equal(fchown(fd, 1000, 7), 0);
-    assert_int_equal(fchmod(fd, 0660), 0);
-    close(fd);
-    play_apart(NULL, replaces_others_files);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_link_stays_and_what_it_leads_to_is_replaced),
-        cmocka_unit_test(a_fifo_is_written_into_and_not_waited_for),
-        cmocka_unit_test(a_socket_is_refused),
-        cmocka_unit_test(an_open_descriptor_is_written_into),
-        cmocka_unit_test(what_is_not_in_memory_is_not_the_end),
-        cmocka_unit_test(an_offset_is_refused_where_all_goes_to_the_end),
-        cmocka_unit_test(a_name_may_be_as_long_as_the_system_takes_it),
-    };
-    const struct CMUnitTest tests_of_root[] = {
-        cmocka_unit_test(a_strangers_link_in_a_shared_folder_is_not_followed),
-        cmocka_unit_test(a_device_stays_a_device),
-        cmocka_unit_test(owner_group_permissions_and_attributes_stay),
-    };
-    /* These run first, while there is one thread: a sanitizer's allocator may be locked in a copy of an OS
-     * process with more threads. */
-    const struct CMUnitTest tests_apart[] = {
-        cmocka_unit_test(test_where_the_owner_cannot_be_kept_no_user_gets_more_rights),
-    };
-    char command[64];
     if (!mkdtemp(folder))
         return 1;
-    int failed = geteuid() == 0 ? cmocka_run_group_tests(tests_apart, NULL, NULL) : 0;
-    failed += cmocka_run_group_tests(tests, NULL, NULL);
-    if (geteuid() == 0)
-        failed += cmocka_run_group_tests(tests_of_root, NULL, NULL);
-    else
-        puts("skipped: only root can make files of others, and devices");
-    snprintf(command, sizeof command, "rm -r %s", folder);
-    return system(command) != 0 || failed;
+    const int failed = run_all_tests(NULL, NULL);
+    return remove_all(folder) != 0 || failed;
 }

@@ -8,6 +8,7 @@
 #include "apart.h"
 #include "log/handler.h"
 #include "proc/fault/report.h"
+#include "remove_all.h"
 
 static char folder[] = "/tmp/engset-logs-XXXXXX";
 
@@ -46,6 +47,53 @@ static void close_log(void)
 }
 
 /* ---------------------------------------------------------------- files */
+
+/* The program changes its user after it has opened the log. */
+static void may_not_open_it_again(void *unused)
+{
+    (void)unused;
+    EXPECT(mkdir(at("roots"), 0755) == 0);
+    open_log(at("roots/app.log"));
+    EXPECT(es_log_add_file("other", ES_LOG_ERROR, ES_LOG_TEXT, at("other.log")) == ES_OK);
+    EXPECT(rename(at("roots/app.log"), at("roots/app.log.1")) == 0);
+    EXPECT(chmod(at("roots/app.log.1"), 0644) == 0 &&
+           chmod(at("other.log"), 0644) == 0); /* the test reads them below */
+    EXPECT(become_nobody());
+    es_log(ES_LOG_NOTICE, "one");
+    es_log(ES_LOG_NOTICE, "two");
+    EXPECT(ends_with(at("roots/app.log.1"), 2, "two"));
+    EXPECT(ends_with(at("other.log"), 1, "it goes on writing to the file that was there, and trying"));
+}
+
+/* This runs first, while there is one thread: see tests/surroundings/file.c. */
+TEST(test_a_log_that_cannot_be_opened_again_goes_on_and_says_so)
+{
+    if (geteuid() != 0)
+        skip_since("only root can give up its user");
+    assert_int_equal(chmod(folder, 0755), 0);
+    play_apart(NULL, may_not_open_it_again);
+}
+
+STORY(a_log_that_was_opened_again_reports_the_next_failure_too, "")
+{
+    open_log(at("app.log"));
+    EXPECT(es_log_add_file("errors", ES_LOG_ERROR, ES_LOG_TEXT, at("errors.log")) == ES_OK);
+    for (int failures = 1; failures <= 2; failures++) {
+        /* No user can open a folder for writing. */
+        EXPECT(rename(at("app.log"), at("app.log.1")) == 0 && mkdir(at("app.log"), 0700) == 0);
+        es_log(ES_LOG_NOTICE, "stuck");
+        EXPECT(ends_with(at("app.log.1"), failures, "stuck"));
+        EXPECT(ends_with(at("errors.log"), failures, "the file that was there, and trying"));
+        EXPECT(rmdir(at("app.log")) == 0);
+        es_log(ES_LOG_NOTICE, "free");
+        EXPECT(ends_with(at("app.log"), 1, "free"));
+    }
+    EXPECT(es_log_remove_handler("errors") == ES_OK);
+    close_log();
+    unlink(at("app.log"));
+    unlink(at("app.log.1"));
+    unlink(at("errors.log"));
+}
 
 STORY(after_a_rotation_lines_go_to_a_new_file, "")
 {
@@ -98,53 +146,6 @@ STORY(a_log_is_reopened_by_request, "")
     close_log();
     unlink(at("app.log"));
     unlink(at("app.log.1"));
-}
-
-/* The program changes its user after it has opened the log. */
-static void may_not_open_it_again(void *unused)
-{
-    (void)unused;
-    EXPECT(mkdir(at("roots"), 0755) == 0);
-    open_log(at("roots/app.log"));
-    EXPECT(es_log_add_file("other", ES_LOG_ERROR, ES_LOG_TEXT, at("other.log")) == ES_OK);
-    EXPECT(rename(at("roots/app.log"), at("roots/app.log.1")) == 0);
-    EXPECT(chmod(at("roots/app.log.1"), 0644) == 0 &&
-           chmod(at("other.log"), 0644) == 0); /* the test reads them below */
-    EXPECT(become_nobody());
-    es_log(ES_LOG_NOTICE, "one");
-    es_log(ES_LOG_NOTICE, "two");
-    EXPECT(ends_with(at("roots/app.log.1"), 2, "two"));
-    EXPECT(ends_with(at("other.log"), 1, "it goes on writing to the file that was there, and trying"));
-}
-
-static void test_a_log_that_cannot_be_opened_again_goes_on_and_says_so(void **state)
-{
-    (void)state;
-    if (geteuid() != 0)
-        skip_since("only root can give up its user");
-    assert_int_equal(chmod(folder, 0755), 0);
-    play_apart(NULL, may_not_open_it_again);
-}
-
-STORY(a_log_that_was_opened_again_reports_the_next_failure_too, "")
-{
-    open_log(at("app.log"));
-    EXPECT(es_log_add_file("errors", ES_LOG_ERROR, ES_LOG_TEXT, at("errors.log")) == ES_OK);
-    for (int failures = 1; failures <= 2; failures++) {
-        /* No user can open a folder for writing. */
-        EXPECT(rename(at("app.log"), at("app.log.1")) == 0 && mkdir(at("app.log"), 0700) == 0);
-        es_log(ES_LOG_NOTICE, "stuck");
-        EXPECT(ends_with(at("app.log.1"), failures, "stuck"));
-        EXPECT(ends_with(at("errors.log"), failures, "the file that was there, and trying"));
-        EXPECT(rmdir(at("app.log")) == 0);
-        es_log(ES_LOG_NOTICE, "free");
-        EXPECT(ends_with(at("app.log"), 1, "free"));
-    }
-    EXPECT(es_log_remove_handler("errors") == ES_OK);
-    close_log();
-    unlink(at("app.log"));
-    unlink(at("app.log.1"));
-    unlink(at("errors.log"));
 }
 
 /* ---------------------------------------------------------------- keys */
@@ -256,22 +257,9 @@ STORY(a_journal_that_was_restarted_gets_the_next_event, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        /* These run first, while there is one thread: see tests/surroundings/file.c. */
-        cmocka_unit_test(test_a_log_that_cannot_be_opened_again_goes_on_and_says_so),
-        cmocka_unit_test(a_log_that_was_opened_again_reports_the_next_failure_too),
-        cmocka_unit_test(after_a_rotation_lines_go_to_a_new_file),
-        cmocka_unit_test(a_relative_path_stays_where_it_was),
-        cmocka_unit_test(a_log_is_reopened_by_request),
-        cmocka_unit_test(a_programs_keys_are_never_taken_for_those_of_the_log),
-        cmocka_unit_test(reports_of_crashes_keep_to_the_level_of_the_log),
-        cmocka_unit_test(a_journal_that_was_restarted_gets_the_next_event),
-    };
-    char command[64];
     if (!mkdtemp(folder))
         return 1;
     es_log_remove_handler("default");
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    snprintf(command, sizeof command, "rm -r %s", folder);
-    return system(command) != 0 || failed;
+    int failed = run_all_tests(NULL, NULL);
+    return remove_all(folder) != 0 || failed;
 }

@@ -7,35 +7,16 @@
 #include "apart.h"
 #include "expect.h"
 #include "platform/sanitize.h"
+#include "real_node.h"
+#include "procfs.h"
 
 enum { MIB = 1 << 20, USUAL = 1 << 24 };
 #define SMALL_SPACE ((rlim_t)2000000 << 10) /* ulimit -v 2000000 */
-
-static int64_t limit_now(void)
-{
-    es_node_info info;
-    es_node_info_get(&info);
-    return info.process_limit;
-}
 
 /* The node works: a process runs and ends. */
 static void works(void)
 {
     wait_for_end(es_spawn(returns));
-}
-
-/* The value of `key` in /proc/self/status, in MiB. */
-static long status_mib(const char *key)
-{
-    char line[256];
-    long kib = -1;
-    FILE *file = fopen("/proc/self/status", "re");
-    while (file && fgets(line, sizeof line, file))
-        if (strncmp(line, key, strlen(key)) == 0)
-            sscanf(line + strlen(key), ": %ld", &kib);
-    if (file)
-        fclose(file);
-    return kib / 1024;
 }
 
 /* ---------------------------------------------------------------- memory that counts as used */
@@ -49,16 +30,15 @@ static bool limit_data(void)
 static void starts_with_little_data(void *unused)
 {
     (void)unused;
-    EXPECT(limit_now() == USUAL);
+    EXPECT(node_info().process_limit == USUAL);
     es_label("a label"); /* labels have a table of their own */
     es_info info;
     EXPECT(es_process_info(es_self(), &info) && strcmp(info.label, "a label") == 0);
     works();
 }
 
-static void test_memory_that_no_process_needs_does_not_count(void **state)
+TEST(test_memory_that_no_process_needs_does_not_count)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer needs more memory than is allowed here");
     play_apart(limit_data, starts_with_little_data);
@@ -94,9 +74,8 @@ static bool spawn_more_than_there_is_memory_for(void)
     return true;
 }
 
-static void test_without_memory_for_another_process_spawn_says_so_and_later_works_again(void **state)
+TEST(test_without_memory_for_another_process_spawn_says_so_and_later_works_again)
 {
-    (void)state;
     play_apart(spawn_more_than_there_is_memory_for, starts_with_little_data);
 }
 
@@ -114,7 +93,7 @@ static void has_little_in_memory(void *unused)
     (void)unused;
     es_label("a label");
     works();
-    EXPECT(status_mib("VmRSS") < 500);
+    EXPECT(resident_bytes() < 500 << 20);
 }
 
 static void locks_later(void *unused)
@@ -124,9 +103,8 @@ static void locks_later(void *unused)
         has_little_in_memory(NULL);
 }
 
-static void test_mlockall_locks_only_what_is_used(void **state)
+TEST(test_mlockall_locks_only_what_is_used)
 {
-    (void)state;
     play_apart(lock_memory, has_little_in_memory);
     play_apart(NULL, locks_later);
 }
@@ -157,7 +135,7 @@ static int count_lines(const char *part)
 static void has_a_smaller_limit(void *unused)
 {
     (void)unused;
-    EXPECT(limit_now() > 500000 && limit_now() < USUAL);
+    EXPECT(node_info().process_limit > 500000 && node_info().process_limit < USUAL);
     works();
 }
 
@@ -177,10 +155,8 @@ static bool start_some_nodes(void)
     return true;
 }
 
-static void
-test_in_a_small_address_space_the_node_takes_the_greatest_limit_that_fits_and_says_so_once(void **state)
+TEST(test_in_a_small_address_space_the_node_takes_the_greatest_limit_that_fits_and_says_so_once)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer needs a large address space");
     close(mkstemp(said));
@@ -197,13 +173,12 @@ static bool limit_space_and_processes(void)
 static void has_the_limit_that_was_set(void *unused)
 {
     (void)unused;
-    EXPECT(limit_now() == 10000);
+    EXPECT(node_info().process_limit == 10000);
     works();
 }
 
-static void test_a_limit_that_fits_there_is_kept_without_a_word(void **state)
+TEST(test_a_limit_that_fits_there_is_kept_without_a_word)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer needs a large address space");
     strcpy(said + strlen(said) - 6, "XXXXXX");
@@ -242,9 +217,8 @@ static void leaves_the_space_to_the_program(void *unused)
     EXPECT_INT(MIN(count, (int)space_mib - NODE_MIB_MAX), (int)space_mib - NODE_MIB_MAX);
 }
 
-static void test_the_table_takes_no_address_space_for_processes_that_do_not_exist(void **state)
+TEST(test_the_table_takes_no_address_space_for_processes_that_do_not_exist)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer needs a large address space");
     for (space_mib = 4096; space_mib <= 8192; space_mib *= 2)
@@ -258,7 +232,7 @@ static bool spawn_beside_other_mappings(void)
     enum { LIMIT_MIN = 600000 }; /* a quarter of the space */
     require(limit_space_quietly());
     require(es_node_start(&(es_options){.is_driven = true}) == ES_OK && spawn_some(100) == ES_OK);
-    require(limit_now() > LIMIT_MIN);
+    require(node_info().process_limit > LIMIT_MIN);
     const int count = map_all(pieces);
     require(spawn_some(LIMIT_MIN) == ES_ENOMEM);
     require(strstr(es_last_detail(), "ulimit -v"));
@@ -270,9 +244,8 @@ static bool spawn_beside_other_mappings(void)
     _exit(info.processes != info.process_limit);
 }
 
-static void test_the_table_grows_to_its_limit_beside_the_mappings_of_the_program(void **state)
+TEST(test_the_table_grows_to_its_limit_beside_the_mappings_of_the_program)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer needs a large address space");
     space_mib = 1024;
@@ -286,15 +259,5 @@ int main(void)
         puts("skipped: these tests set their own limit of the address space, and there is one");
         return SKIPPED;
     }
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_memory_that_no_process_needs_does_not_count),
-        cmocka_unit_test(test_without_memory_for_another_process_spawn_says_so_and_later_works_again),
-        cmocka_unit_test(test_mlockall_locks_only_what_is_used),
-        cmocka_unit_test(
-            test_in_a_small_address_space_the_node_takes_the_greatest_limit_that_fits_and_says_so_once),
-        cmocka_unit_test(test_a_limit_that_fits_there_is_kept_without_a_word),
-        cmocka_unit_test(test_the_table_takes_no_address_space_for_processes_that_do_not_exist),
-        cmocka_unit_test(test_the_table_grows_to_its_limit_beside_the_mappings_of_the_program),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -37,4 +37,4 @@ executable('old_kernel', 'old_kernel.c')
 # It waits for a minute.
 test('surroundings/child_idle', executable('test_surroundings_child_idle', 'child_idle.c',
     include_directories: [source_include, test_support_include], dependencies: [engset_dep, cmocka], override_options: unoptimized),
-  suite: ['surroundings', 'all'], env: test_env, timeout: test_timeout)
+  suite: ['surroundings', 'all'], env: test_env, priority: priority_long, timeout: test_timeout)

@@ -5,6 +5,7 @@
 #include "expect.h"
 #include "os_process.h"
 #include "platform/stack.h"
+#include "substring.h"
 
 ES_ATOMS(ready, root);
 
@@ -28,14 +29,6 @@ static void play_and_read_log(void (*body)(void))
     first = body;
     fflush(stdout);
     assert_int_equal(run_os_process(run_node, said, sizeof said), 0);
-}
-
-static int count_in_log(const char *part)
-{
-    int count = 0;
-    for (const char *at = said; (at = strstr(at, part)); at++)
-        count++;
-    return count;
 }
 
 static void holds_a_stack(es_term parent)
@@ -79,22 +72,20 @@ static void holds_all(void)
     EXPECT(hold_stacks(2 * GUARDS) <= GUARDS);
 }
 
-static void test_the_log_names_the_limit_once_before_a_process_ends(void **state)
+TEST(test_the_log_names_the_limit_once_before_a_process_ends)
 {
-    (void)state;
     play_and_read_log(holds_half);
     assert_string_equal(said, "");
     play_and_read_log(holds_most);
-    assert_int_equal(count_in_log("stack guards that vm.max_map_count allows"), 1);
-    assert_int_equal(count_in_log("E0101"), 0);
+    assert_int_equal(text_count(said, "stack guards that vm.max_map_count allows"), 1);
+    assert_int_equal(text_count(said, "E0101"), 0);
 }
 
-static void test_a_process_without_a_guard_has_a_report_with_cause_and_way_out(void **state)
+TEST(test_a_process_without_a_guard_has_a_report_with_cause_and_way_out)
 {
-    (void)state;
     play_and_read_log(holds_all);
-    assert_int_equal(count_in_log("(holds_a_stack) crashed: system_limit"), 1);
-    assert_int_equal(count_in_log("it got no stack: a guard needs memory mappings"), 1);
+    assert_int_equal(text_count(said, "(holds_a_stack) crashed: system_limit"), 1);
+    assert_int_equal(text_count(said, "it got no stack: a guard needs memory mappings"), 1);
     assert_non_null(strstr(strstr(said, "it got no stack"), "sysctl -w vm.max_map_count"));
 }
 
@@ -110,14 +101,13 @@ static void asks_for_more_than_the_address_space(void)
     EXPECT(setrlimit(RLIMIT_AS, &before) == 0);
 }
 
-static void test_a_process_without_address_space_has_a_report_with_that_cause(void **state)
+TEST(test_a_process_without_address_space_has_a_report_with_that_cause)
 {
-    (void)state;
     if (ESI_ASAN || ESI_TSAN)
         skip_since("a sanitizer needs a large address space");
     play_and_read_log(asks_for_more_than_the_address_space);
-    assert_int_equal(count_in_log("crashed: system_limit"), 1);
-    assert_int_equal(count_in_log("got no stack: there is no memory or address space"), 1);
+    assert_int_equal(text_count(said, "crashed: system_limit"), 1);
+    assert_int_equal(text_count(said, "got no stack: there is no memory or address space"), 1);
 }
 
 static es_answer idler_init(int *self, es_term args)
@@ -140,23 +130,11 @@ static void gives_the_supervisor_work(void)
     EXPECT(es_is_alive(supervisor));
 }
 
-static void test_a_supervisor_that_waits_for_a_stack_says_so(void **state)
+TEST(test_a_supervisor_that_waits_for_a_stack_says_so)
 {
-    (void)state;
     play_and_read_log(gives_the_supervisor_work);
     const char *const line = strstr(said, "this process waits for a stack");
     assert_non_null(line);
     assert_non_null(strstr(line, "vm.max_map_count"));
     assert_non_null(memmem(line - 30, 30, " root <", 7));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_log_names_the_limit_once_before_a_process_ends),
-        cmocka_unit_test(test_a_process_without_a_guard_has_a_report_with_cause_and_way_out),
-        cmocka_unit_test(test_a_process_without_address_space_has_a_report_with_that_cause),
-        cmocka_unit_test(test_a_supervisor_that_waits_for_a_stack_says_so),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

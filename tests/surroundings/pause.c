@@ -6,8 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 #include <engset.h>
-#include "case.h"
-#include "expect.h"
+#include "os_process.h"
 #include "platform/clock.h"
 #include "proc/fault/report.h"
 #include "proc/schedule/active_time.h"
@@ -26,18 +25,16 @@ static void report_count(const char *text, size_t length)
 static int run_with_a_pause(void (*first)(void *))
 {
     int status;
-    fflush(NULL);
-    const pid_t child = fork();
+    const pid_t child = os_process_fork();
     if (child == 0) {
         esi_report_set_sink(report_count);
         _exit(es_run(first, NULL, NULL));
     }
-    EXPECT_INT(waitpid(child, &status, WUNTRACED), child);
-    EXPECT_INT(WIFSTOPPED(status), true);
+    assert_int_equal(waitpid(child, &status, WUNTRACED), child);
+    assert_true(WIFSTOPPED(status));
     es_sleep(PAUSE_MS);
     kill(child, SIGCONT);
-    EXPECT_INT(waitpid(child, &status, 0), child);
-    return status;
+    return os_process_wait(child);
 }
 
 /* The watchdog writes the coarse clock at each check. */
@@ -59,7 +56,7 @@ static void computes_over_the_pause(void *unused)
 
 CASE(a_pause_is_no_long_run, 1, "")
 {
-    EXPECT_INT(run_with_a_pause(computes_over_the_pause), 0);
+    assert_int_equal(run_with_a_pause(computes_over_the_pause), 0);
 }
 
 static void *stops_when_the_node_is_idle(void *unused)
@@ -85,15 +82,11 @@ static void sleeps_over_the_pause(void *unused)
 
 CASE(the_active_time_leaves_out_the_pause_of_an_idle_node, 1, "")
 {
-    EXPECT_INT(run_with_a_pause(sleeps_over_the_pause), 0);
+    assert_int_equal(run_with_a_pause(sleeps_over_the_pause), 0);
 }
 
 int main(void)
 {
     setenv("ES_REPORTS", "1", 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pause_is_no_long_run),
-        cmocka_unit_test(the_active_time_leaves_out_the_pause_of_an_idle_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

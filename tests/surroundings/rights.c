@@ -15,6 +15,7 @@
 #include <sys/syscall.h>
 #include "apart.h"
 #include "platform/bare.h"
+#include "procfs.h"
 
 ES_ATOMS(logged);
 
@@ -55,38 +56,21 @@ static ESI_BARE int count_calls(void *count)
     return 0;
 }
 
-/* Returns the number in the line of the thread's status, or -1. */
-static long long status_of(const char *tid, const char *name)
-{
-    char path[300], line[256];
-    long long number = -1;
-    snprintf(path, sizeof path, "/proc/self/task/%s/status", tid);
-    FILE *file = fopen(path, "re");
-    if (!file)
-        return -1;
-    while (fgets(line, sizeof line, file))
-        if (strncmp(line, name, strlen(name)) == 0)
-            number = strtoll(line + strlen(name), NULL, 16);
-    fclose(file);
-    return number;
-}
-
 /* A thread that ends meanwhile does not count. */
 static int count_threads_without(const char *name, long long number)
 {
     int count = 0;
-    DIR *folder = opendir("/proc/self/task");
-    for (struct dirent *entry; (entry = readdir(folder));) {
-        const long long found = entry->d_name[0] == '.' ? -1 : status_of(entry->d_name, name);
+    DIR *threads = opendir("/proc/self/task");
+    for (pid_t tid; (tid = procfs_next_id(threads));) {
+        const long long found = procfs_number(tid, "status", name);
         count += found >= 0 && found != number;
     }
-    closedir(folder);
     return count;
 }
 
 static bool has_capabilities(void)
 {
-    return status_of("..", "CapEff:") > 0;
+    return procfs_number(0, "status", "CapEff:") > 0;
 }
 
 /* ---------------------------------------------------------------- all threads */
@@ -119,9 +103,8 @@ static bool get_capabilities(void)
     return has_capabilities() || unshare(CLONE_NEWUSER) == 0;
 }
 
-static void test_capabilities_stay_away_when_a_process_changes_threads(void **state)
+TEST(test_capabilities_stay_away_when_a_process_changes_threads)
 {
-    (void)state;
     play_apart(get_capabilities, gives_up_capabilities);
 }
 
@@ -144,13 +127,7 @@ static void *reader_main(void *unused)
 
 static bool reader_sleeps(void)
 {
-    char path[64], line[256] = "";
-    snprintf(path, sizeof path, "/proc/self/task/%d/stat", (int)reader.tid);
-    FILE *file = fopen(path, "re");
-    const bool sleeps = file && fgets(line, sizeof line, file) && strstr(line, ") S");
-    if (file)
-        fclose(file);
-    return sleeps;
+    return reader.tid && procfs_stat_of(reader.tid).state == 'S';
 }
 
 static void has_a_blocked_thread(void *unused)
@@ -166,9 +143,8 @@ static void has_a_blocked_thread(void *unused)
     EXPECT(reader.result == 1);
 }
 
-static void test_a_thread_that_blocks_all_signals_is_changed_and_its_read_continues(void **state)
+TEST(test_a_thread_that_blocks_all_signals_is_changed_and_its_read_continues)
 {
-    (void)state;
     play_apart(NULL, has_a_blocked_thread);
 }
 
@@ -194,13 +170,13 @@ static void has_threads_that_come_and_go(void *unused)
 {
     (void)unused;
     pthread_t thread;
-    const long long filters = status_of("..", "Seccomp_filters:");
+    const long long filters = procfs_number(0, "status", "Seccomp_filters:");
     EXPECT(sem_init(&chains.ended, 0, 0) == 0);
     for (int i = 0; i < CHAINS; i++)
         EXPECT(pthread_create(&thread, NULL, chain_main, NULL) == 0);
     for (int i = 1; i <= ROUNDS; i++) {
         EXPECT(es_in_all_threads(refuse_call, (void *)SYS_umask) == ES_OK);
-        const long long now = status_of("..", "Seccomp_filters:");
+        const long long now = procfs_number(0, "status", "Seccomp_filters:");
         EXPECT(now > filters && count_threads_without("Seccomp_filters:", now) == 0);
     }
     chains.is_over = true;
@@ -211,12 +187,11 @@ static void has_threads_that_come_and_go(void *unused)
 
 static bool shows_filters(void)
 {
-    return status_of("..", "Seccomp_filters:") >= 0;
+    return procfs_number(0, "status", "Seccomp_filters:") >= 0;
 }
 
-static void test_each_thread_is_changed_once_while_threads_start_and_end(void **state)
+TEST(test_each_thread_is_changed_once_while_threads_start_and_end)
 {
-    (void)state;
     play_apart(shows_filters, has_threads_that_come_and_go);
 }
 
@@ -245,15 +220,13 @@ static void has_several_callers(void *unused)
     EXPECT(pthread_join(threads[0], NULL) == 0 && pthread_join(threads[1], NULL) == 0);
 }
 
-static void test_two_calls_and_setuid_may_run_at_the_same_time(void **state)
+TEST(test_two_calls_and_setuid_may_run_at_the_same_time)
 {
-    (void)state;
     play_apart(NULL, has_several_callers);
 }
 
-static void test_it_runs_without_a_node(void **state)
+TEST(test_it_runs_without_a_node)
 {
-    (void)state;
     int count = 0;
     assert_int_equal(es_in_all_threads(count_calls, &count), ES_OK);
     assert_true(count >= 1);
@@ -277,9 +250,8 @@ static void has_a_failure(void *unused)
     EXPECT(count > 2 && strstr(es_last_detail(), expected));
 }
 
-static void test_a_failure_in_one_thread_is_reported(void **state)
+TEST(test_a_failure_in_one_thread_is_reported)
 {
-    (void)state;
     play_apart(NULL, has_a_failure);
 }
 
@@ -319,9 +291,8 @@ static void has_a_deaf_thread(void *unused)
     EXPECT(es_in_all_threads(forbid_new_rights, NULL) == ES_OK);
 }
 
-static void test_it_changes_nothing_if_a_thread_takes_no_signal(void **state)
+TEST(test_it_changes_nothing_if_a_thread_takes_no_signal)
 {
-    (void)state;
     play_apart(NULL, has_a_deaf_thread);
 }
 
@@ -332,16 +303,9 @@ static void has_no_signals(void *unused)
     EXPECT(is_refused(ES_ELIMIT, "rt_tgsigqueueinfo"));
 }
 
-static void test_it_changes_nothing_if_a_filter_refuses_its_signal(void **state)
+TEST(test_it_changes_nothing_if_a_filter_refuses_its_signal)
 {
-    (void)state;
     play_apart(NULL, has_no_signals);
-}
-
-static bool hide_proc(void)
-{
-    return unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) == 0 &&
-           mount("none", "/proc", "tmpfs", 0, NULL) == 0;
 }
 
 static void has_no_proc(void *unused)
@@ -350,9 +314,8 @@ static void has_no_proc(void *unused)
     EXPECT(is_refused(ES_ENOTFOUND, "mount /proc"));
 }
 
-static void test_it_changes_nothing_without_proc(void **state)
+TEST(test_it_changes_nothing_without_proc)
 {
-    (void)state;
     play_apart(hide_proc, has_no_proc);
 }
 
@@ -396,45 +359,23 @@ static bool may_get_new_rights(void)
     return prctl(PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0) == 0;
 }
 
-static void test_no_new_privs_in_one_thread_is_logged(void **state)
+TEST(test_no_new_privs_in_one_thread_is_logged)
 {
-    (void)state;
     mistake.change = forbid_new_rights;
     mistake.kind = "no_new_privs";
     play_apart(may_get_new_rights, changes_one_thread);
 }
 
-static void test_a_filter_in_one_thread_is_logged(void **state)
+TEST(test_a_filter_in_one_thread_is_logged)
 {
-    (void)state;
     mistake.change = refuse_call;
     mistake.kind = "seccomp";
     play_apart(shows_filters, changes_one_thread);
 }
 
-static void test_capabilities_in_one_thread_are_logged(void **state)
+TEST(test_capabilities_in_one_thread_are_logged)
 {
-    (void)state;
     mistake.change = drop_capabilities;
     mistake.kind = "capabilities";
     play_apart(get_capabilities, changes_one_thread);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_capabilities_stay_away_when_a_process_changes_threads),
-        cmocka_unit_test(test_a_thread_that_blocks_all_signals_is_changed_and_its_read_continues),
-        cmocka_unit_test(test_each_thread_is_changed_once_while_threads_start_and_end),
-        cmocka_unit_test(test_two_calls_and_setuid_may_run_at_the_same_time),
-        cmocka_unit_test(test_it_runs_without_a_node),
-        cmocka_unit_test(test_a_failure_in_one_thread_is_reported),
-        cmocka_unit_test(test_it_changes_nothing_if_a_thread_takes_no_signal),
-        cmocka_unit_test(test_it_changes_nothing_if_a_filter_refuses_its_signal),
-        cmocka_unit_test(test_it_changes_nothing_without_proc),
-        cmocka_unit_test(test_no_new_privs_in_one_thread_is_logged),
-        cmocka_unit_test(test_a_filter_in_one_thread_is_logged),
-        cmocka_unit_test(test_capabilities_in_one_thread_are_logged),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,8 +2,8 @@
  * the plain file, or a message names the line. */
 #include <engset/application.h>
 #include <engset/server.h>
-#include <sys/wait.h>
 #include "story.h"
+#include "os_process.h"
 
 ES_ATOMS(speaker, greeting);
 
@@ -28,27 +28,16 @@ ES_APPLICATION(speaker, .start = speaks);
 static void run_with(const char *text, size_t size, char *said, size_t room)
 {
     char path[] = "/tmp/engset-settings-XXXXXX";
-    int file = mkstemp(path), ends[2], status;
-    size_t length = 0;
+    int file = mkstemp(path);
     assert_int_equal(write(file, text, size), size);
     close(file);
-    assert_int_equal(pipe(ends), 0);
-    fflush(NULL);
-    pid_t program = fork();
+    const pid_t program = os_process_capture(said, room);
     if (program == 0) {
-        dup2(ends[1], STDERR_FILENO);
-        close(ends[0]);
-        close(ends[1]);
         setenv("ES_LOG_LEVEL", "none", 1);
         _exit(es_application_run(&speaker_application, (es_args){3, (char *[]){"speaker", "--config", path}},
                                  &(es_options){.schedulers = 1}));
     }
-    close(ends[1]);
-    for (ssize_t n; (n = read(ends[0], said + length, room - 1 - length)) > 0;)
-        length += (size_t)n;
-    said[length] = 0;
-    close(ends[0]);
-    assert_int_equal(waitpid(program, &status, 0), program);
+    os_process_wait(program);
     unlink(path);
     char *name = strstr(said, path);
     if (name)
@@ -58,9 +47,8 @@ static void run_with(const char *text, size_t size, char *said, size_t room)
 #define SETTINGS "#{speaker =>\n  #{greeting => \"gr\xc3\xbc\xc3\x9f dich\"}}\n"
 #define BOM      "\xef\xbb\xbf"
 
-static void test_settings_are_the_same_however_they_are_saved(void **state)
+TEST(test_settings_are_the_same_however_they_are_saved)
 {
-    (void)state;
     static const char *const files[] = {
         BOM SETTINGS,
         "#{speaker =>\r\n  #{greeting => \"gr\xc3\xbc\xc3\x9f dich\"}}\r\n",
@@ -78,9 +66,8 @@ static void test_settings_are_the_same_however_they_are_saved(void **state)
     }
 }
 
-static void test_settings_may_be_longer_than_a_megabyte(void **state)
+TEST(test_settings_may_be_longer_than_a_megabyte)
 {
-    (void)state;
     enum { COMMENT = 1 << 20 };
     char plain[500], said[500];
     char *text = malloc(COMMENT + sizeof SETTINGS);
@@ -94,9 +81,8 @@ static void test_settings_may_be_longer_than_a_megabyte(void **state)
     free(text);
 }
 
-static void test_settings_in_another_encoding_are_refused_with_the_line(void **state)
+TEST(test_settings_in_another_encoding_are_refused_with_the_line)
 {
-    (void)state;
     static const struct {
         const char *text, *message;
         size_t size;
@@ -116,14 +102,4 @@ static void test_settings_in_another_encoding_are_refused_with_the_line(void **s
         run_with(files[i].text, files[i].size, said, sizeof said);
         assert_string_equal(said, files[i].message);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_settings_are_the_same_however_they_are_saved),
-        cmocka_unit_test(test_settings_may_be_longer_than_a_megabyte),
-        cmocka_unit_test(test_settings_in_another_encoding_are_refused_with_the_line),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,8 +6,9 @@
 #include <sys/personality.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include "story.h"
+#include "os_process.h"
+#include "substring.h"
 
 static char *command; /* the path of engset */
 
@@ -34,26 +35,17 @@ enum { SKIPPED = 77 };
  * receives its stderr. Returns its status. */
 static int try_seeds(bool is_refused, char *said, size_t size)
 {
-    int ends[2], status = -1;
-    size_t length = 0;
-    assert_int_equal(pipe(ends), 0);
-    pid_t child = fork();
+    const pid_t child = os_process_capture(said, size);
     if (child == 0) {
         char self[4096] = {0};
         char *words[] = {command, "test", "--first", "50", "--seeds", "1", self, "plays", NULL};
         if (is_refused && !refuse_personality())
             _exit(SKIPPED);
-        dup2(ends[1], STDERR_FILENO);
         if (readlink("/proc/self/exe", self, sizeof self - 1) > 0)
             execv(command, words);
         _exit(127);
     }
-    close(ends[1]);
-    for (ssize_t got; (got = read(ends[0], said + length, size - 1 - length)) > 0;)
-        length += (size_t)got;
-    said[length] = 0;
-    close(ends[0]);
-    assert_int_equal(waitpid(child, &status, 0), child);
+    const int status = os_process_wait(child);
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
@@ -66,28 +58,18 @@ static bool has_random_addresses(void)
     return first != '0';
 }
 
-static int count(const char *text, const char *part)
+TEST(test_it_says_once_that_addresses_are_random_and_seeds_repeat_all_the_same)
 {
-    int found = 0;
-    for (; (text = strstr(text, part)); text++)
-        found++;
-    return found;
-}
-
-static void test_it_says_once_that_addresses_are_random_and_seeds_repeat_all_the_same(void **state)
-{
-    (void)state;
     char said[8192];
     int status = try_seeds(true, said, sizeof said);
     if (status == SKIPPED)
         skip_since("this system takes no seccomp filter");
     assert_int_equal(status, 0); /* both runs were the same */
-    assert_int_equal(count(said, "seccomp=unconfined"), has_random_addresses());
+    assert_int_equal(text_count(said, "seccomp=unconfined"), has_random_addresses());
 }
 
-static void test_where_it_is_allowed_nothing_is_said(void **state)
+TEST(test_where_it_is_allowed_nothing_is_said)
 {
-    (void)state;
     char said[8192];
     if (personality(personality(0xffffffff) | ADDR_NO_RANDOMIZE) == -1)
         skip_since("personality(2) is refused here");
@@ -130,9 +112,5 @@ int main(int argc, char **argv)
     while (null >= 0 && null <= STDERR_FILENO)
         null = open("/dev/null", O_RDWR);
     close(null);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_it_says_once_that_addresses_are_random_and_seeds_repeat_all_the_same),
-        cmocka_unit_test(test_where_it_is_allowed_nothing_is_said),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -11,6 +11,7 @@
 #include <semaphore.h>
 #include <sys/stat.h>
 #include "apart.h"
+#include "procfs.h"
 
 enum { CROWD = 40, THREADS = 32, MUCH = 100000 };
 
@@ -227,17 +228,9 @@ int pthread_cond_clockwait(pthread_cond_t *condition, pthread_mutex_t *lock, clo
 static int threads_of_the_pool(void)
 {
     int count = 0;
-    DIR *tasks = opendir("/proc/self/task");
-    for (struct dirent *task; (task = readdir(tasks));) {
-        char path[300], name[32] = "";
-        snprintf(path, sizeof path, "/proc/self/task/%s/comm", task->d_name);
-        FILE *comm = fopen(path, "re");
-        if (comm && fscanf(comm, "%31s", name) == 1)
-            count += is_of_the_pool(name);
-        if (comm)
-            fclose(comm);
-    }
-    closedir(tasks);
+    DIR *threads = opendir("/proc/self/task");
+    for (pid_t tid; (tid = procfs_next_id(threads));)
+        count += is_of_the_pool(procfs_stat_of(tid).name);
     return count;
 }
 
@@ -258,19 +251,12 @@ REAL_STORY(of_many_threads_few_stay_when_there_is_nothing_to_do, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_silent_name_server_delays_no_file_and_no_call),
-        cmocka_unit_test(calls_that_hang_delay_no_file),
-        cmocka_unit_test(a_fifo_that_is_full_holds_no_thread),
-        cmocka_unit_test(a_pipe_without_a_writer_delays_no_file),
-        cmocka_unit_test(of_many_threads_few_stay_when_there_is_nothing_to_do),
-    };
     sem_init(&gate, 0, 0);
     if (!mkdtemp(folder))
         return 1;
     snprintf(fifo, sizeof fifo, "%s/fifo", folder);
     snprintf(file, sizeof file, "%s/file", folder);
-    int failures = cmocka_run_group_tests(tests, NULL, NULL);
+    int failures = run_all_tests(NULL, NULL);
     unlink(fifo);
     rmdir(folder);
     return failures;

@@ -10,12 +10,16 @@ a seccomp filter, first with EPERM, as Docker and systemd do, then with ENOSYS, 
 import ctypes
 import errno
 import os
+import pathlib
 import re
 import struct
 import subprocess
 import sys
 import tempfile
 from collections.abc import Callable
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import os_process
 
 SKIPPED, PATIENCE_S = 77, 20
 LOAD, IS, RETURN = 0x20, 0x15, 0x06  # instructions of the filter: a word, jump if equal, the verdict
@@ -25,8 +29,7 @@ PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, SECCOMP_MODE_FILTER = 22, 38, 2
 
 def numbers() -> dict[str, int]:
     """name -> number of each system call of this machine."""
-    said = subprocess.run(['cc', '-E', '-dM', '-include', 'sys/syscall.h', '-x', 'c', '/dev/null'],
-                          check=True, capture_output=True, text=True).stdout
+    said = os_process.run('cc', '-E', '-dM', '-include', 'sys/syscall.h', '-x', 'c', '/dev/null').stdout
     return {name: int(number) for name, number in re.findall(r'^#define __NR_(\w+) (\d+)$', said, re.M)}
 
 
@@ -61,8 +64,8 @@ def play(program: str, code: bytes) -> tuple[int, list[str], str]:
     """(status, what failed, all that was said)."""
     with tempfile.TemporaryDirectory() as folder:
         try:
-            done = subprocess.run([program, folder], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE_S,
-                                  close_fds=False, preexec_fn=install(code))
+            done = os_process.run(program, folder, status=None, stderr=subprocess.STDOUT, timeout=PATIENCE_S, close_fds=False,
+                                  preexec_fn=install(code))
         except subprocess.TimeoutExpired as late:
             return 1, ['hangs'], (late.stdout or b'').decode()
         except OSError as error:

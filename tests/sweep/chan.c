@@ -280,9 +280,16 @@ static const struct es_contract_message telling_messages[] = {
 static const struct es_contract_step telling_steps[] = {{0, 0, false}};
 static const struct es_contract_state telling_states[] = {{"Open", telling_steps, 1, 0, 0}};
 static const struct es_contract_level telling_levels[] = {{"telling", 1, 1}};
-static const struct es_contract telling_contract = {
-    "telling", telling_messages, {telling_states, telling_states},  telling_levels, 1, {1, 1},
-    1,         {4, 4},           {sizeof(telling), sizeof(telling)}};
+static const struct es_contract telling_contract = {"telling",
+                                                    telling_messages,
+                                                    {telling_states, telling_states},
+                                                    telling_levels,
+                                                    1,
+                                                    {1, 1},
+                                                    1,
+                                                    {4, 4},
+                                                    {sizeof(telling), sizeof(telling)},
+                                                    {0}};
 static const struct es_contract_place teller = {&telling_contract, ESI_CLIENT, 0},
                                       listener = {&telling_contract, ESI_SERVER, 0};
 

@@ -203,7 +203,7 @@ SWEEP(esi_export_add, TAKES_NOTHING)
     struct esi_exported *next = &exported[count++ % 16];
     if (next->module)
         return;
-    *next = (struct esi_exported){"sweep", "more", 0, does_nothing, NULL};
+    *next = (struct esi_exported){"sweep", "more", 0, does_nothing, NULL, {0}};
     TRY_VOID(esi_export_add(next));
 }
 

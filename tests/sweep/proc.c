@@ -383,6 +383,25 @@ SWEEP(es_disown, TAKES_NOTHING)
     EXPECT(TRY(es_disown(&resource)) == ES_OK);
 }
 
+SWEEP(es_was_interrupted, TAKES_NOTHING)
+{
+    EXPECT(!TRY(es_was_interrupted()));
+}
+
+SWEEP(es_set_specific, 0)
+{
+    static int key;
+    const bool is_set = went_well(TRY(es_set_specific(&key, &key)));
+    EXPECT(es_get_specific(&key) == (is_set ? &key : NULL));
+}
+
+SWEEP(es_get_specific, TAKES_NOTHING)
+{
+    static int key;
+    EXPECT(es_set_specific(&key, &key) == ES_OK);
+    EXPECT(TRY(es_get_specific(&key)) == &key);
+}
+
 SWEEP(es_own_fd, 0)
 {
     int fd = dup(0);
@@ -622,6 +641,11 @@ SWEEP(es_node_info_get, TAKES_NOTHING)
 }
 
 static const char a_module;
+
+SWEEP(esi_needs_0_4, TAKES_NOTHING)
+{
+    TRY_VOID(esi_needs_0_4());
+}
 
 SWEEP(esi_module_mark, TAKES_NOTHING)
 {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include "sweep.h"
 #include "../tls/certificates.h"
+#include "mapper_port.h"
 
 static es_address any_port(void)
 {
@@ -212,9 +213,7 @@ SWEEP(es_tls_transport, TAKES_NOTHING)
 
 int main(int argc, char **argv)
 {
-    char port[8]; /* of the port mapper: this program may run twice at a time */
-    snprintf(port, sizeof port, "%d", 25000 + getpid() % 5000);
-    setenv("ERL_EPMD_PORT", port, 1);
+    choose_mapper_port();
     if (make_certificates(NULL) != 0)
         return 1;
     int failed = sweep_all(argc, argv);

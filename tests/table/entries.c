@@ -211,20 +211,3 @@ CASE(the_seed_of_a_world_decides_the_order_of_a_set, 1, "")
     story_trace(digests_the_order, 1);
     assert_int_equal(order_digest, first);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_literal_and_its_copy_are_one_key),
-        cmocka_unit_test(patterns_choose_among_entries_and_take_leaves_the_others),
-        cmocka_unit_test(a_field_changes_alone_and_its_former_memory_is_freed),
-        cmocka_unit_test(a_lent_term_outlives_its_entry_and_may_be_the_next_argument),
-        cmocka_unit_test(a_loop_that_is_left_early_keeps_no_memory),
-        cmocka_unit_test(a_loop_visits_each_lasting_entry_once_while_the_table_grows_and_shrinks),
-        cmocka_unit_test(keys_that_collide_in_one_table_spread_in_another),
-        cmocka_unit_test(a_set_grows_in_small_steps),
-        cmocka_unit_test(a_tree_stays_balanced),
-        cmocka_unit_test(the_seed_of_a_world_decides_the_order_of_a_set),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

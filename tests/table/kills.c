@@ -167,10 +167,5 @@ TABLE_STORY(no_update_is_lost_and_one_process_wins_each_key, play_real)
 int main(void)
 {
     setenv("ES_REPORTS", "0", 0);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tables_stay_whole_while_users_and_owners_are_killed),
-        cmocka_unit_test(a_table_that_ends_under_its_users_ends_them_with_badarg),
-        cmocka_unit_test(no_update_is_lost_and_one_process_wins_each_key),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -83,10 +83,5 @@ int main(void)
 {
     setenv("ES_LOG_LEVEL", "error", 0);
     setenv("ES_REPORTS", "0", 0);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_next_call_that_lends_frees_the_loan_whatever_it_finds),
-        cmocka_unit_test(values_of_each_size_around_the_short_buffer_are_lent_whole),
-        cmocka_unit_test(one_loan_counts_for_the_limit_if_all_memory_does),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -342,18 +342,5 @@ int main(void)
 {
     setenv("ES_LOG_LEVEL", "error", 0);
     setenv("ES_REPORTS", "0", 0);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(access_and_kind_decide_what_another_process_may_do),
-        cmocka_unit_test(wrong_options_are_refused_and_an_id_is_not_used_again),
-        cmocka_unit_test(the_heir_gets_the_table_before_it_hears_of_the_end_and_stays_the_heir),
-        cmocka_unit_test(an_heir_is_of_this_node_and_gets_no_table_that_was_freed),
-        cmocka_unit_test(the_parent_holds_a_surviving_table_without_a_message_and_its_kind_stays),
-        cmocka_unit_test(any_thread_lists_the_tables_also_the_private_ones),
-        cmocka_unit_test(tables_beyond_the_first_page_of_the_catalog_are_found),
-        cmocka_unit_test(a_table_survives_the_restart_of_its_server_and_ends_with_the_supervisor),
-        cmocka_unit_test(the_owner_is_killed_when_another_process_fills_its_table_above_the_limit),
-        cmocka_unit_test(an_invalid_pointer_ends_only_the_caller),
-        cmocka_unit_test(other_processes_run_while_a_large_table_is_freed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -262,15 +262,5 @@ int main(void)
 {
     setenv("ES_LOG_LEVEL", "error", 0);
     setenv("ES_REPORTS", "0", 0);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_pattern_finds_what_es_match_finds),
-        cmocka_unit_test(no_entry_is_lost_or_repeated_at_the_end_of_a_step),
-        cmocka_unit_test(a_bound_key_front_or_value_needs_no_scan),
-        cmocka_unit_test(only_what_is_returned_is_copied),
-        cmocka_unit_test(other_processes_write_between_the_steps_and_may_kill_the_caller),
-        cmocka_unit_test(a_select_counts_its_binaries_and_may_be_killed_after_any_turn),
-        cmocka_unit_test(a_loop_follows_a_pattern_that_its_body_changes),
-        cmocka_unit_test(next_skips_the_other_values_of_a_key_of_a_bag),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

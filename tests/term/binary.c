@@ -6,14 +6,13 @@
 
 #define BYTES(text) es_bytes(text, sizeof(text) - 1)
 
-static void test_a_packet_of_mqtt_is_written_and_matched(void **state)
+TEST(test_a_packet_of_mqtt_is_written_and_matched)
 {
     const es_bin packet = BYTES("\x3b\x09\0\3a/b\1\2hi");
     uint8_t buffer[16], qos = 0;
     uint16_t id = 0;
     bool is_duplicate = false;
     es_bin topic = {0}, payload = {0};
-    (void)state;
     es_literal body = ES_BINARY(ES_SIZED(16, "a/b"), ES_UINT(16, 258), "hi");
     assert_int_equal(es_pack(buffer, sizeof buffer, ES_UINT(4, 3), ES_UINT(1, true), ES_UINT(2, 1),
                              ES_UINT(1, 1), ES_SIZED(ES_VARINT, body)),
@@ -30,12 +29,11 @@ static void test_a_packet_of_mqtt_is_written_and_matched(void **state)
     assert_true(es_match_bytes(es_bytes(NULL, 0), ES_REST(&payload)) && payload.size == 0);
 }
 
-static void test_unpack_tells_a_short_input_from_a_wrong_one(void **state)
+TEST(test_unpack_tells_a_short_input_from_a_wrong_one)
 {
     const es_bin input = BYTES("ID\2\7abNEXT");
     int length = 0;
     es_bin body;
-    (void)state;
     for (size_t size = 0; size <= input.size; size++)
         assert_int_equal(es_unpack(es_bytes(input.data, size), "ID", ES_UINT(8, &length), ES_UINT(8, 7),
                                    ES_BYTES(&length, &body)),
@@ -48,10 +46,9 @@ static void test_unpack_tells_a_short_input_from_a_wrong_one(void **state)
     assert_int_equal(es_unpack(BYTES("\x20\0\0\0\0\0\0\0"), ES_SIZED(64, &body)), ES_ETRUNCATED);
 }
 
-static void test_a_varint_has_up_to_64_bits(void **state)
+TEST(test_a_varint_has_up_to_64_bits)
 {
     uint64_t n = 0;
-    (void)state;
     assert_true(es_match_bytes(BYTES("\0\x7f\x80\1\xff\xff\xff\x7f"), ES_UINT(ES_VARINT, 0),
                                ES_UINT(ES_VARINT, 127), ES_UINT(ES_VARINT, 128),
                                ES_UINT(ES_VARINT, 268435455)));
@@ -64,10 +61,9 @@ static void test_a_varint_has_up_to_64_bits(void **state)
     assert_int_equal(es_unpack(BYTES("\x81\0"), ES_UINT(ES_VARINT, 1)), ES_EPROTO);
 }
 
-static void test_pack_writes_nothing_that_does_not_fit(void **state)
+TEST(test_pack_writes_nothing_that_does_not_fit)
 {
     char buffer[8] = "before";
-    (void)state;
     assert_int_equal(es_pack(buffer, 8, "a", ES_UINT(8, 256)), ES_ERANGE);
     assert_int_equal(es_pack(buffer, 8, ES_UINT(64, -1)), ES_ERANGE);
     assert_int_equal(es_pack(buffer, 8, ES_INT(64, UINT64_MAX)), ES_ERANGE);
@@ -90,9 +86,8 @@ static void test_pack_writes_nothing_that_does_not_fit(void **state)
         assert_false(es_match_bytes(BYTES("\1\0\0"), ES_UINT(24, &x[0])));                            \
     } while (0)
 
-static void test_a_narrow_variable_binds_only_its_range(void **state)
+TEST(test_a_narrow_variable_binds_only_its_range)
 {
-    (void)state;
     BINDS_ONLY(int8_t, INT8_MIN, INT8_MAX);
     BINDS_ONLY(uint8_t, 0, UINT8_MAX);
     BINDS_ONLY(int16_t, INT16_MIN, INT16_MAX);
@@ -110,10 +105,9 @@ static size_t encode_in_steps(es_term term, uint8_t *to, size_t step)
     return size;
 }
 
-static void test_a_literal_is_compared_printed_and_encoded_as_its_bytes(void **state)
+TEST(test_a_literal_is_compared_printed_and_encoded_as_its_bytes)
 {
     static uint8_t bytes[600], a[8000], b[8000];
-    (void)state;
     for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (uint8_t)(i % 251);
     for (size_t size = 3; size < sizeof bytes; size++) {
@@ -129,17 +123,4 @@ static void test_a_literal_is_compared_printed_and_encoded_as_its_bytes(void **s
         assert_int_equal(encode_in_steps(term, a, size % 2 ? 7 : 4000), encoded);
         assert_memory_equal(a, b, encoded);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_packet_of_mqtt_is_written_and_matched),
-        cmocka_unit_test(test_unpack_tells_a_short_input_from_a_wrong_one),
-        cmocka_unit_test(test_a_varint_has_up_to_64_bits),
-        cmocka_unit_test(test_pack_writes_nothing_that_does_not_fit),
-        cmocka_unit_test(test_a_narrow_variable_binds_only_its_range),
-        cmocka_unit_test(test_a_literal_is_compared_printed_and_encoded_as_its_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

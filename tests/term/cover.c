@@ -1,19 +1,15 @@
 /* tests/term/cover.c - a covered reference can be given back, and says nothing of the next one. */
-#include <stdarg.h>
-#include <stddef.h>
-#include <setjmp.h>
 #include <stdint.h>
-#include <cmocka.h>
+#include "case.h"
 #include "term/cover.h"
 
-static void test_references_of_this_node_and_of_others_come_back(void **state)
+TEST(test_references_of_this_node_and_of_others_come_back)
 {
     const es_ref refs[] = {{.id = 7, .pid = 9},
                            {.id = 7},
                            {.id = UINT64_MAX, .pid = UINT64_MAX},
                            {.id = 1, .pid = 0, .node = 40, .creation = 3, .first = 0x3ffff, .word_count = 3},
                            {.id = 1, .pid = 2, .node = 40, .creation = 3, .first = 5, .word_count = 5}};
-    (void)state;
     for (size_t i = 0; i < sizeof refs / sizeof refs[0]; i++) {
         es_ref covered = esi_ref_cover(refs[i]);
         assert_int_equal(covered.word_count, 5);
@@ -25,11 +21,10 @@ static void test_references_of_this_node_and_of_others_come_back(void **state)
 }
 
 /* About half of the bits differ between two that follow each other. */
-static void test_neighbours_differ_everywhere(void **state)
+TEST(test_neighbours_differ_everywhere)
 {
     enum { PAIRS = 1000, BITS = 128 };
     int64_t differ = 0;
-    (void)state;
     for (uint64_t i = 0; i < PAIRS; i++) {
         es_ref a = esi_ref_cover((es_ref){.id = i, .pid = 9}),
                b = esi_ref_cover((es_ref){.id = i + 1, .pid = 9});
@@ -39,23 +34,12 @@ static void test_neighbours_differ_everywhere(void **state)
 }
 
 /* A child can send any bits where the number of words stands. */
-static void test_a_forged_reference_has_a_possible_number_of_words(void **state)
+TEST(test_a_forged_reference_has_a_possible_number_of_words)
 {
-    (void)state;
     for (uint32_t count = 0; count < 20; count++) {
         es_ref forged = {.id = 1, .node = 40, .first = count << 18, .word_count = 5};
         assert_in_range(esi_ref_uncover(forged).word_count, 1, 5);
         forged.node = 0;
         assert_in_range(esi_ref_uncover(forged).word_count, 0, 5);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_references_of_this_node_and_of_others_come_back),
-        cmocka_unit_test(test_neighbours_differ_everywhere),
-        cmocka_unit_test(test_a_forged_reference_has_a_possible_number_of_words),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -220,12 +220,11 @@ static void check_line(const char *kind, struct bytes bytes, const char *text)
     decoded_free(&decoded);
 }
 
-static void test_terms_and_bytes_belong_together_as_in_a_real_erlang(void **state)
+TEST(test_terms_and_bytes_belong_together_as_in_a_real_erlang)
 {
     static char line[LINE_MAX_BYTES];
     FILE *file = data_open("external.tsv");
     size_t count = 0;
-    (void)state;
     for (; data_line(file, line, sizeof line); count++) {
         char *hex = strchr(line, '\t') + 1, *text = strchr(hex, '\t') + 1;
         hex[-1] = '\0';
@@ -237,10 +236,9 @@ static void test_terms_and_bytes_belong_together_as_in_a_real_erlang(void **stat
     fclose(file);
 }
 
-static void test_random_terms_survive_both_directions(void **state)
+TEST(test_random_terms_survive_both_directions)
 {
     static struct random_text random;
-    (void)state;
     random.seed = 1234567;
     for (int i = 0; i < 3000; i++) {
         struct esi_parse_result term = parsed(random_text(&random));
@@ -279,11 +277,10 @@ static const char fun_hex[] = /* fun m:f of two free variables: 7 and a fun with
     "6105"
     "5877036e4068000000020000000000000005";
 
-static void test_a_fun_comes_back_with_its_size_and_the_funs_in_it(void **state)
+TEST(test_a_fun_comes_back_with_its_size_and_the_funs_in_it)
 {
     struct bytes bytes = from_hex(fun_hex, sizeof fun_hex - 1);
     struct decoded fun;
-    (void)state;
     assert_int_equal(decode(bytes.at, bytes.size, &fun), ES_OK);
     assert_int_equal(fun.length, bytes.size);
     assert_true(es_is_fun(fun.term));
@@ -297,7 +294,7 @@ static void test_a_fun_comes_back_with_its_size_and_the_funs_in_it(void **state)
     free(bytes.at);
 }
 
-static void test_a_native_record_is_kept_whole_and_printed_as_otp_29_does(void **state)
+TEST(test_a_native_record_is_kept_whole_and_printed_as_otp_29_does)
 {
     static const char hex[] = "430000000200"
                               "77016d"
@@ -308,7 +305,6 @@ static void test_a_native_record_is_kept_whole_and_printed_as_otp_29_does(void *
                               "6102";
     struct bytes bytes = from_hex(hex, sizeof hex - 1);
     struct decoded record;
-    (void)state;
     assert_int_equal(decode(bytes.at, bytes.size, &record), ES_OK);
     assert_prints(record.term, "#m:r{a = 1,b = 2}");
     struct bytes again = encoded(record.term);
@@ -322,14 +318,13 @@ static void test_a_native_record_is_kept_whole_and_printed_as_otp_29_does(void *
     free(bytes.at);
 }
 
-static void test_pids_and_references_of_this_node_come_back_as_its_own(void **state)
+TEST(test_pids_and_references_of_this_node_come_back_as_its_own)
 {
     const es_pid pid = {(UINT64_C(1) << 60) + (UINT64_C(77) << 28) + 5, 0, 0};
     const es_ref plain = {.id = UINT64_MAX - 3}, with_pid = {.id = 9, .pid = pid.id};
     es_term term = es_lend(ES_TUPLE(pid, plain, with_pid));
     es_atom name;
     struct decoded again;
-    (void)state;
     struct bytes bytes = encoded(term);
     assert_int_equal(decode(bytes.at, bytes.size, &again), ES_OK);
     assert_same(again.term, term, "own pids");
@@ -347,10 +342,9 @@ static void test_pids_and_references_of_this_node_come_back_as_its_own(void **st
 }
 
 /* A program can fill an es_ref by hand. */
-static void test_a_reference_with_an_impossible_number_of_words_has_valid_bytes(void **state)
+TEST(test_a_reference_with_an_impossible_number_of_words_has_valid_bytes)
 {
     const uint32_t counts[] = {0, 6, 7};
-    (void)state;
     for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
         const es_ref ref = {.id = 1, .node = esi_atom_index(es_am_ok), .word_count = counts[i]};
         struct decoded again;
@@ -395,10 +389,9 @@ static char *repeated(const char *before, size_t count, const char *item, const 
     return text;
 }
 
-static void test_the_length_decides_the_form_of_lists_tuples_and_binaries(void **state)
+TEST(test_the_length_decides_the_form_of_lists_tuples_and_binaries)
 {
     char *text = repeated("[7", 65534, ",7", "]");
-    (void)state;
     assert_repeats(text, "6bffff", 65535, "07", "");
     free(text);
     text = repeated("[7", 65535, ",7", "]");
@@ -439,9 +432,8 @@ static void check_deep(const char *open, size_t open_bytes, size_t levels, const
     free(bytes.at);
 }
 
-static void test_a_million_levels_need_no_stack(void **state)
+TEST(test_a_million_levels_need_no_stack)
 {
-    (void)state;
     check_deep("6801", 2, 1000000, "");
     check_deep("6c00000001", 5, 1000000, "6a");
 }
@@ -459,9 +451,8 @@ static void assert_is_tail(const char *tail, const char *text)
     free(hex);
 }
 
-static void test_a_chain_of_empty_lists_is_its_tail(void **state)
+TEST(test_a_chain_of_empty_lists_is_its_tail)
 {
-    (void)state;
     assert_is_tail("6105", "5");
     assert_is_tail("68016105", "{5}");
     assert_is_tail("6c0000000161056a", "[5]");
@@ -469,7 +460,7 @@ static void test_a_chain_of_empty_lists_is_its_tail(void **state)
 
 /* ---- limits and errors ---- */
 
-static void test_a_new_atom_is_made_only_when_that_is_allowed(void **state)
+TEST(test_a_new_atom_is_made_only_when_that_is_allowed)
 {
     static const char hex[] = "6802"
                               "770a"
@@ -485,7 +476,6 @@ static void test_a_new_atom_is_made_only_when_that_is_allowed(void **state)
     struct decoded term;
     es_atom atom;
     es_term out;
-    (void)state;
     assert_int_equal(decode_with((struct esi_decoder){0}, bytes.at, bytes.size, &term), ES_ENOTFOUND);
     decoded_free(&term);
     assert_int_equal(es_atom_find("brand_new1", 10, &atom), ES_ENOTFOUND);
@@ -496,12 +486,11 @@ static void test_a_new_atom_is_made_only_when_that_is_allowed(void **state)
     free(bytes.at);
 }
 
-static void test_an_atom_of_the_frame_is_found_by_its_number(void **state)
+TEST(test_an_atom_of_the_frame_is_found_by_its_number)
 {
     static const uint8_t bytes[] = {ESI_EXT_SMALL_TUPLE, 2, ESI_EXT_ATOM_REF, 1, ESI_EXT_ATOM_REF, 0};
     const es_atom atoms[] = {es_am_ok, es_am_error};
     struct decoded term;
-    (void)state;
     assert_int_equal(
         decode_with((struct esi_decoder){.atoms = atoms, .atom_count = 2}, bytes, sizeof bytes, &term),
         ES_OK);
@@ -512,16 +501,15 @@ static void test_an_atom_of_the_frame_is_found_by_its_number(void **state)
         ES_EINVAL);
 }
 
-static void test_a_pattern_or_an_infinite_number_has_no_bytes(void **state)
+TEST(test_a_pattern_or_an_infinite_number_has_no_bytes)
 {
     uint64_t size;
-    (void)state;
     assert_int_equal(esi_encode_measure(es_lend(ES_TUPLE(1, ES_ANY)), NULL, &size), ES_EINVAL);
     assert_int_equal(esi_encode_measure(es_lend(ES_TUPLE(1, __builtin_inf())), NULL, &size), ES_EINVAL);
     assert_int_equal(esi_encode_measure(es_none(), NULL, &size), ES_EINVAL);
 }
 
-static void test_each_lack_of_memory_is_reported_and_leaves_nothing_behind(void **state)
+TEST(test_each_lack_of_memory_is_reported_and_leaves_nothing_behind)
 {
     struct esi_parse_result term =
         parsed("{<<0:800>>,#{a=>[[[[[[[[[[[[[[[[[[[[b,1],1],1],1],1],1],1],1],1],1],"
@@ -529,7 +517,6 @@ static void test_each_lack_of_memory_is_reported_and_leaves_nothing_behind(void 
     struct bytes bytes = encoded(term.term);
     int64_t before = esi_shared_live();
     int failures = 0;
-    (void)state;
     for (unsigned n = 1;; n++) {
         struct decoded again;
         esi_fail_after(n);
@@ -553,24 +540,4 @@ static void test_each_lack_of_memory_is_reported_and_leaves_nothing_behind(void 
     }
     free(bytes.at);
     esi_parse_free(&term);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_terms_and_bytes_belong_together_as_in_a_real_erlang),
-        cmocka_unit_test(test_random_terms_survive_both_directions),
-        cmocka_unit_test(test_a_fun_comes_back_with_its_size_and_the_funs_in_it),
-        cmocka_unit_test(test_a_native_record_is_kept_whole_and_printed_as_otp_29_does),
-        cmocka_unit_test(test_pids_and_references_of_this_node_come_back_as_its_own),
-        cmocka_unit_test(test_a_reference_with_an_impossible_number_of_words_has_valid_bytes),
-        cmocka_unit_test(test_the_length_decides_the_form_of_lists_tuples_and_binaries),
-        cmocka_unit_test(test_a_million_levels_need_no_stack),
-        cmocka_unit_test(test_a_chain_of_empty_lists_is_its_tail),
-        cmocka_unit_test(test_a_new_atom_is_made_only_when_that_is_allowed),
-        cmocka_unit_test(test_an_atom_of_the_frame_is_found_by_its_number),
-        cmocka_unit_test(test_a_pattern_or_an_infinite_number_has_no_bytes),
-        cmocka_unit_test(test_each_lack_of_memory_is_reported_and_leaves_nothing_behind),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

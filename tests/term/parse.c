@@ -17,9 +17,8 @@ static void assert_read(const struct pair *pairs)
     }
 }
 
-static void test_each_escape_is_its_character(void **state)
+TEST(test_each_escape_is_its_character)
 {
-    (void)state;
     assert_all_read({"\"\\b\\d\\e\\f\\n\\r\\s\\t\\v\"", "[8,127,27,12,10,13,32,9,11]"},
                     {"\"\\\\\\\"\\'\\q\"", "[92,34,39,113]"},
                     {"\"\\0\\7\\18\\101\\1011\\777\\8\"", "[0,7,1,56,65,65,49,511,56]"},
@@ -30,9 +29,8 @@ static void test_each_escape_is_its_character(void **state)
                     {"{'long one','b',\"\",''}", "{'long one',b,[],''}"});
 }
 
-static void test_each_form_of_an_integer_is_read(void **state)
+TEST(test_each_form_of_an_integer_is_read)
 {
-    (void)state;
     assert_all_read({"[+1,-0,007,1_000_000]", "[1,0,7,1000000]"},
                     {"[2#101,-8#17,10#99,16#fF,36#z,36#Z,16#f_f]", "[5,-15,99,255,35,35,255]"},
                     {"[$a,-$a,+$a,$ ,$\\n,$\xe2\x82\xac,$%]", "[97,-97,97,32,10,8364,37]"},
@@ -40,9 +38,8 @@ static void test_each_form_of_an_integer_is_read(void **state)
                     {"-16#10000000000000000", "-18446744073709551616"});
 }
 
-static void test_each_form_of_a_float_is_read(void **state)
+TEST(test_each_form_of_a_float_is_read)
 {
-    (void)state;
     assert_all_read(
         {"[1.5e1,1.5E1,1.5e+1,1.5e-1,-9.09,+0.9,-0.0]", "[15.0,15.0,15.0,0.15,-9.09,0.9,-0.0]"},
         {"[1.0e09,1.0e90,1.0e-999]", "[1.0e9,1.0e90,0.0]"}, {"1.", "1"}, {"1.5.", "1.5"},
@@ -50,9 +47,8 @@ static void test_each_form_of_a_float_is_read(void **state)
          "{[97,32,108,111,110,103,32,115,116,114,105,110,103,32,98,101,102,111,114,101,32,105,116],2.5}"});
 }
 
-static void test_each_form_of_a_segment_is_read(void **state)
+TEST(test_each_form_of_a_segment_is_read)
 {
-    (void)state;
     assert_all_read({"<< >>", "<<>>"}, {"<<257,-1,$\\0,9>>", "<<1,255,0,9>>"}, {"<<1:0>>", "<<>>"},
                     {"<< 258 : 16 / big , 1 >>", "<<1,2,1>>"}, {"<<258:16/little,258:16>>", "<<2,1,1,2>>"},
                     {"<<-2:16/integer-signed-little,1/unsigned>>", "<<254,255,1>>"},
@@ -62,9 +58,8 @@ static void test_each_form_of_a_segment_is_read(void **state)
                     {"<<0/utf8,16#10ffff/utf8>>", "<<0,244,143,191,191>>"});
 }
 
-static void test_a_segment_has_the_twos_complement_of_any_integer(void **state)
+TEST(test_a_segment_has_the_twos_complement_of_any_integer)
 {
-    (void)state;
     assert_all_read({"<<-2:72>>", "<<255,255,255,255,255,255,255,255,254>>"},
                     {"<<2:72>>", "<<0,0,0,0,0,0,0,0,2>>"},
                     {"<<16#10000000000000002:80>>", "<<0,1,0,0,0,0,0,0,0,2>>"},
@@ -74,9 +69,8 @@ static void test_a_segment_has_the_twos_complement_of_any_integer(void **state)
                     {"<<16#10000000000000001:65>>", "<<128,0,0,0,0,0,0,0,1:1>>"});
 }
 
-static void test_blanks_comments_and_funs_are_read(void **state)
+TEST(test_blanks_comments_and_funs_are_read)
 {
-    (void)state;
     assert_all_read({"\t{\r\n1 ,\xc2\x80\xc2\xa0[ ] , #{ } }\f", "{1,[],#{}}"}, {"%\n1%", "1"},
                     {"[1 | [2 | []]]", "[1,2]"}, {"#{b => 1 , a => 2}", "#{a => 2,b => 1}"},
                     {"fun\n'M' : f / 10", "fun 'M':f/10"}, {"[funny,fun_,a@b]", "[funny,fun_,a@b]"},
@@ -104,9 +98,8 @@ static void assert_refused(const struct mistake *it)
     }
 }
 
-static void test_a_mistake_between_terms_names_what_came_before_it(void **state)
+TEST(test_a_mistake_between_terms_names_what_came_before_it)
 {
-    (void)state;
     assert_all_refused(
         {"", 1, "expected a term"}, {"[1,]", 4, "expected a term after ','"},
         {"a b", 3, "expected the end after atom"}, {"1.5e", 4, "expected the end after number"},
@@ -122,9 +115,8 @@ static void test_a_mistake_between_terms_names_what_came_before_it(void **state)
         {"[_]", 2, "expected a term, but this is a variable"});
 }
 
-static void test_a_mistake_in_a_token_says_what_was_expected(void **state)
+TEST(test_a_mistake_in_a_token_says_what_was_expected)
 {
-    (void)state;
     assert_all_refused(
         {"'ab", 4, "expected ' at the end of an atom"}, {"\"ab", 4, "expected \" at the end of a string"},
         {"\"a\xff\"", 3, "expected UTF-8"}, {"$", 2, "expected a character before the end"},
@@ -144,9 +136,8 @@ static void test_a_mistake_in_a_token_says_what_was_expected(void **state)
         {"fun a:b", 8, "expected '/' in fun Module:Function/Arity"});
 }
 
-static void test_a_mistake_in_a_binary_says_what_was_expected(void **state)
+TEST(test_a_mistake_in_a_binary_says_what_was_expected)
 {
-    (void)state;
     assert_all_refused({"<<a>>", 3, "expected an integer, a string or >> in a binary"},
                        {"<<1 2>>", 5, "expected ',' or >> in a binary"},
                        {"<<1/float>>", 5, "expected utf8, integer, big, little, signed or unsigned"},
@@ -157,20 +148,18 @@ static void test_a_mistake_in_a_binary_says_what_was_expected(void **state)
                        {"<<16#d800/utf8>>", 3, "expected a character that exists"});
 }
 
-static void test_a_float_in_a_binary_is_a_mistake(void **state)
+TEST(test_a_float_in_a_binary_is_a_mistake)
 {
-    (void)state;
     assert_all_refused({"<<1,2.5>>", 5, "expected an integer, a string or >> in a binary"},
                        {"<<-1.0:64>>", 3, "expected an integer, a string or >> in a binary"});
 }
 
-static void test_a_mistake_shows_its_line_alone_and_no_control_character(void **state)
+TEST(test_a_mistake_shows_its_line_alone_and_no_control_character)
 {
     static const char source[] = "{a,\nb,\n\t'\xc3\xa9'\177c,\nd}";
     struct esi_parse_result result;
     struct esi_text text;
     char bytes[256];
-    (void)state;
     assert_int_equal(esi_parse(source, sizeof source - 1, &result), ES_ESYNTAX);
     assert_int_equal(result.offset, 12);
     esi_text_init(&text, bytes, sizeof bytes);
@@ -182,11 +171,10 @@ static void test_a_mistake_shows_its_line_alone_and_no_control_character(void **
 
 /* ---------------------------------------------------------------- limits */
 
-static void test_the_text_ends_at_its_length(void **state)
+TEST(test_the_text_ends_at_its_length)
 {
     static const char whole[] = "{'a b',\"c\\x{41}\",<<1:8/big>>,#{1.5e3=>16#ff},[$a|fun m:f/1],% c\nz}";
     struct esi_parse_result result;
-    (void)state;
     for (size_t length = 0; length < sizeof whole - 1; length++) {
         assert_int_equal(esi_parse(whole, length, &result), ES_ESYNTAX);
         assert_true(result.offset <= length);
@@ -197,17 +185,16 @@ static void test_the_text_ends_at_its_length(void **state)
     assert_prints(result.term, "ab");
 }
 
-static void test_as_many_brackets_as_the_limit_are_read(void **state)
+TEST(test_as_many_brackets_as_the_limit_are_read)
 {
     static char text[2 * ESI_PARSE_DEPTH_MAX + 1];
-    (void)state;
     memset(text, '{', ESI_PARSE_DEPTH_MAX);
     memset(text + ESI_PARSE_DEPTH_MAX, '}', ESI_PARSE_DEPTH_MAX);
     struct esi_parse_result term = parsed(text);
     esi_parse_free(&term);
 }
 
-static void test_each_token_without_memory_is_an_error(void **state)
+TEST(test_each_token_without_memory_is_an_error)
 {
     static const char *const texts[] = {
         "1",
@@ -221,7 +208,6 @@ static void test_each_token_without_memory_is_an_error(void **state)
         "{}",
         "<<0:1600>>",
         "[[[[[[[[[[[[[[[[[[[[1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1],1]"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         bool is_short = true;
         for (uint64_t n = 1; is_short; n++) {
@@ -233,25 +219,4 @@ static void test_each_token_without_memory_is_an_error(void **state)
             esi_parse_free(&result);
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_escape_is_its_character),
-        cmocka_unit_test(test_each_form_of_an_integer_is_read),
-        cmocka_unit_test(test_each_form_of_a_float_is_read),
-        cmocka_unit_test(test_each_form_of_a_segment_is_read),
-        cmocka_unit_test(test_a_segment_has_the_twos_complement_of_any_integer),
-        cmocka_unit_test(test_blanks_comments_and_funs_are_read),
-        cmocka_unit_test(test_a_mistake_between_terms_names_what_came_before_it),
-        cmocka_unit_test(test_a_mistake_in_a_token_says_what_was_expected),
-        cmocka_unit_test(test_a_mistake_in_a_binary_says_what_was_expected),
-        cmocka_unit_test(test_a_float_in_a_binary_is_a_mistake),
-        cmocka_unit_test(test_a_mistake_shows_its_line_alone_and_no_control_character),
-        cmocka_unit_test(test_the_text_ends_at_its_length),
-        cmocka_unit_test(test_as_many_brackets_as_the_limit_are_read),
-        cmocka_unit_test(test_each_token_without_memory_is_an_error),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

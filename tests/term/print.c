@@ -39,14 +39,13 @@ static const char *nested(size_t depth)
 
 /* ---------------------------------------------------------------- atoms */
 
-static void test_each_reserved_word_has_quotes_and_a_longer_word_has_none(void **state)
+TEST(test_each_reserved_word_has_quotes_and_a_longer_word_has_none)
 {
     static const char *const words[] = {"after",  "and",     "andalso", "band", "begin", "bnot", "bor",
                                         "bsl",    "bsr",     "bxor",    "case", "catch", "cond", "div",
                                         "end",    "fun",     "if",      "let",  "not",   "of",   "or",
                                         "orelse", "receive", "rem",     "try",  "when",  "xor"};
     char text[16];
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(words); i++) {
         snprintf(text, sizeof text, "'%s'", words[i]);
         assert_prints(atom_of(words[i], strlen(words[i])), text);
@@ -68,9 +67,8 @@ static bool has_quotes(const char *text, size_t length)
     return printed[0] == '\'';
 }
 
-static void test_an_atom_has_no_quotes_if_it_is_a_name_of_latin_1(void **state)
+TEST(test_an_atom_has_no_quotes_if_it_is_a_name_of_latin_1)
 {
-    (void)state;
     for (uint32_t c = 0; c <= 0x101; c++) {
         char text[8] = "x";
         size_t length = esi_utf8_encode(c, text + 1);
@@ -81,7 +79,7 @@ static void test_an_atom_has_no_quotes_if_it_is_a_name_of_latin_1(void **state)
     }
 }
 
-static void test_a_character_that_cannot_be_seen_is_escaped_in_an_atom(void **state)
+TEST(test_a_character_that_cannot_be_seen_is_escaped_in_an_atom)
 {
     static const struct {
         uint32_t c;
@@ -92,7 +90,6 @@ static void test_a_character_that_cannot_be_seen_is_escaped_in_an_atom(void **st
                       {'"', "'\"'"},          {'\'', "'\\''"},  {'\\', "'\\\\'"}, {'~', "'~'"},
                       {127, "'\\d'"},         {128, "'\\200'"}, {159, "'\\237'"}, {160, "'\xc2\xa0'"},
                       {0xfffe, "'\\x{FFFE}'"}};
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(characters); i++) {
         char text[4];
         assert_prints(atom_of(text, esi_utf8_encode(characters[i].c, text)), characters[i].text);
@@ -101,12 +98,11 @@ static void test_a_character_that_cannot_be_seen_is_escaped_in_an_atom(void **st
 
 /* ---------------------------------------------------------------- binaries and integers */
 
-static void test_a_binary_is_text_only_if_each_character_is_printable(void **state)
+TEST(test_a_binary_is_text_only_if_each_character_is_printable)
 {
     static const uint32_t printable[] = {8, 13, 27, 32, 126, 0xa0, 0xd7ff, 0xe000, 0xfffd, 0x10000, 0x10ffff},
                           others[] = {0, 7, 14, 26, 28, 31, 127, 0x80, 0x9f, 0xfffe, 0xffff};
     char text[8] = "a", printed[64];
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(printable); i++) {
         size_t size = 1 + esi_utf8_encode(printable[i], text + 1);
         es_print(printed, sizeof printed, es_lend(es_bytes(text, size)));
@@ -120,7 +116,7 @@ static void test_a_binary_is_text_only_if_each_character_is_printable(void **sta
     }
 }
 
-static void test_these_texts_are_printed_as_they_are_written(void **state)
+TEST(test_these_texts_are_printed_as_they_are_written)
 {
     static const char *const texts[] = {"<<\"\xc3\xa9z\"/utf8>>",
                                         "<<\"'\\\"\\\\\">>",
@@ -139,7 +135,6 @@ static void test_these_texts_are_printed_as_they_are_written(void **state)
                                         "100000000000000000000000000000000000001",
                                         "-18446744073709551616",
                                         "-1152921504606846976"};
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(texts); i++) {
         struct esi_parse_result term = parsed(texts[i]);
         assert_prints(term.term, texts[i]);
@@ -147,10 +142,9 @@ static void test_these_texts_are_printed_as_they_are_written(void **state)
     }
 }
 
-static void test_an_integer_of_any_length_is_printed_in_base_10(void **state)
+TEST(test_an_integer_of_any_length_is_printed_in_base_10)
 {
     char text[402] = "-";
-    (void)state;
     for (size_t length = 1; length <= 400; length++) {
         text[length] = (char)('9' - length * length % 10);
         struct esi_parse_result term = parsed(text);
@@ -159,11 +153,10 @@ static void test_an_integer_of_any_length_is_printed_in_base_10(void **state)
     }
 }
 
-static void test_without_memory_an_integer_of_more_than_1024_bits_is_in_base_16(void **state)
+TEST(test_without_memory_an_integer_of_more_than_1024_bits_is_in_base_16)
 {
     const struct esi_print_limits limits = {1, 1, 1};
     char text[300] = "-16#1", printed[sizeof text];
-    (void)state;
     for (size_t i = 0; i < 256; i++)
         text[5 + i] = "0123456789ABCDEF"[(i + i / 16) % 16];
     assert_string_equal(bounded(text, limits), text);
@@ -181,11 +174,10 @@ static void test_without_memory_an_integer_of_more_than_1024_bits_is_in_base_16(
 
 /* ---------------------------------------------------------------- buffers and files */
 
-static void test_a_buffer_of_each_size_gets_what_fits_and_a_nul(void **state)
+TEST(test_a_buffer_of_each_size_gets_what_fits_and_a_nul)
 {
     static const char whole[] = "{error,[12345,<<\"abc\">>]}";
     struct esi_parse_result term = parsed(whole);
-    (void)state;
     for (size_t size = 1; size <= sizeof whole + 1; size++) {
         char buffer[sizeof whole + 2];
         size_t kept = (size < sizeof whole ? size : sizeof whole) - 1;
@@ -198,21 +190,19 @@ static void test_a_buffer_of_each_size_gets_what_fits_and_a_nul(void **state)
     esi_parse_free(&term);
 }
 
-static void test_a_file_that_takes_nothing_is_an_error(void **state)
+TEST(test_a_file_that_takes_nothing_is_an_error)
 {
     FILE *file = fopen("/dev/null", "re");
-    (void)state;
     assert_non_null(file);
     assert_int_equal(es_fprint(file, es_lend(es_am_ok)), ES_EOS);
     assert_int_equal(fclose(file), 0);
 }
 
-static void test_a_deep_term_without_memory_is_an_error(void **state)
+TEST(test_a_deep_term_without_memory_is_an_error)
 {
     char printed[64];
     struct esi_parse_result term = parsed(nested(30));
     FILE *file = fopen("/dev/null", "we");
-    (void)state;
     assert_non_null(file);
     esi_fail_after(1);
     assert_int_equal(es_print(printed, sizeof printed, term.term), ES_ENOMEM);
@@ -227,7 +217,7 @@ static void test_a_deep_term_without_memory_is_an_error(void **state)
 
 /* ---------------------------------------------------------------- limits */
 
-static void test_what_is_at_a_limit_is_whole_and_what_is_beyond_it_is_cut(void **state)
+TEST(test_what_is_at_a_limit_is_whole_and_what_is_beyond_it_is_cut)
 {
     static const struct {
         const char *source, *printed;
@@ -246,16 +236,14 @@ static void test_what_is_at_a_limit_is_whole_and_what_is_beyond_it_is_cut(void *
                  {"<<\"abc\xc3\xa9\"/utf8>>", "<<\"abc\",...>>"},
                  {"<<\"a\xf0\x9f\x98\x80\"/utf8>>", "<<\"a\",...>>"},
                  {"<<255,\"abcd\">>", "<<255,97,98,99,...>>"}};
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(texts); i++)
         assert_string_equal(bounded(texts[i].source, (struct esi_print_limits){2, 2, 4}), texts[i].printed);
     assert_string_equal(bounded("{1}", (struct esi_print_limits){2, 0, 0}), "{...}");
     assert_string_equal(bounded("<<1>>", (struct esi_print_limits){2, 0, 0}), "<<...>>");
 }
 
-static void test_a_bounded_text_of_any_depth_closes_its_brackets(void **state)
+TEST(test_a_bounded_text_of_any_depth_closes_its_brackets)
 {
-    (void)state;
     const char *text = bounded(nested(30), (struct esi_print_limits){100, 2, 2});
     size_t depth = strspn(text, "[");
     assert_in_range(depth, 8, 16);
@@ -272,10 +260,9 @@ static bool is_cut_for_the_log(es_term term)
     return strstr(bytes, "...") != NULL;
 }
 
-static void test_the_log_gets_8_levels_32_elements_and_128_bytes(void **state)
+TEST(test_the_log_gets_8_levels_32_elements_and_128_bytes)
 {
     char letters[129], text[64];
-    (void)state;
     memset(letters, 'x', sizeof letters);
     for (int more = 0; more <= 1; more++) {
         snprintf(text, sizeof text, "\"%.*s\"", 32 + more, letters);
@@ -286,24 +273,4 @@ static void test_the_log_gets_8_levels_32_elements_and_128_bytes(void **state)
         esi_parse_free(&deep);
         esi_parse_free(&wide);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_reserved_word_has_quotes_and_a_longer_word_has_none),
-        cmocka_unit_test(test_an_atom_has_no_quotes_if_it_is_a_name_of_latin_1),
-        cmocka_unit_test(test_a_character_that_cannot_be_seen_is_escaped_in_an_atom),
-        cmocka_unit_test(test_a_binary_is_text_only_if_each_character_is_printable),
-        cmocka_unit_test(test_these_texts_are_printed_as_they_are_written),
-        cmocka_unit_test(test_an_integer_of_any_length_is_printed_in_base_10),
-        cmocka_unit_test(test_without_memory_an_integer_of_more_than_1024_bits_is_in_base_16),
-        cmocka_unit_test(test_a_buffer_of_each_size_gets_what_fits_and_a_nul),
-        cmocka_unit_test(test_a_file_that_takes_nothing_is_an_error),
-        cmocka_unit_test(test_a_deep_term_without_memory_is_an_error),
-        cmocka_unit_test(test_what_is_at_a_limit_is_whole_and_what_is_beyond_it_is_cut),
-        cmocka_unit_test(test_a_bounded_text_of_any_depth_closes_its_brackets),
-        cmocka_unit_test(test_the_log_gets_8_levels_32_elements_and_128_bytes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

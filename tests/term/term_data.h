@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
+#include "case.h"
 #include "term/copy.h"
 #include "term/parse.h"
 

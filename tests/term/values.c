@@ -38,9 +38,8 @@ static void assert_in_order(const char *const *texts)
 }
 
 /* The floats are 2^53, 2^63, 2^64, 2^127 and 2^128. */
-static void test_an_integer_is_compared_with_a_float_to_its_last_bit(void **state)
+TEST(test_an_integer_is_compared_with_a_float_to_its_last_bit)
 {
-    (void)state;
     assert_ascending("-16#100000000000000000000000000000001", "-3.402823669209385e38",
                      "-16#10000000000000001", "-1.8446744073709552e19", "-16#ffffffffffffffff", "-1", "-0.5",
                      "0", "5.0e-324", "1", "1.5", "16#1fffffffffffff", "9007199254740992.0",
@@ -59,27 +58,24 @@ static void test_an_integer_is_compared_with_a_float_to_its_last_bit(void **stat
     assert_int_equal(compared("#{0.0 => a, -0.0 => b}", "#{0.0 => b}"), 1);
 }
 
-static void test_bitstrings_atoms_and_funs_are_ordered_by_their_parts(void **state)
+TEST(test_bitstrings_atoms_and_funs_are_ordered_by_their_parts)
 {
-    (void)state;
     assert_ascending("<<>>", "<<0:1>>", "<<0:7>>", "<<0>>", "<<0,0:1>>", "<<0,1:2>>", "<<0,1:1>>",
                      "<<0,255>>", "<<1>>", "<<1:1>>", "<<128>>", "<<3:2>>");
     assert_ascending("''", "'\\0'", "'B'", "a", "'a\\0'", "aa", "b", "\xc3\xa9");
     assert_ascending("fun a:b/2", "fun a:b/3", "fun a:c/1", "fun b:a/0");
 }
 
-static void test_maps_are_ordered_by_size_then_by_keys_then_by_values(void **state)
+TEST(test_maps_are_ordered_by_size_then_by_keys_then_by_values)
 {
-    (void)state;
     assert_ascending("#{}", "#{2=>z}", "#{1.0=>a}", "#{z=>1}", "#{z=>1.5}", "#{a=>1,b=>9}", "#{a=>2,b=>0}",
                      "#{a=>2,b=>1}", "#{a=>0,c=>0}");
     assert_int_equal(compared("#{a=>1}", "#{a=>1.0}"), 0);
 }
 
-static void test_this_node_stands_among_the_others_by_its_name_and_creation(void **state)
+TEST(test_this_node_stands_among_the_others_by_its_name_and_creation)
 {
     es_atom names[3];
-    (void)state;
     assert_int_equal(es_atom_make("a@h", 3, &names[0]), ES_OK);
     assert_int_equal(es_atom_make("b@h", 3, &names[1]), ES_OK);
     assert_int_equal(es_atom_make("c@h", 3, &names[2]), ES_OK);
@@ -95,11 +91,10 @@ static void test_this_node_stands_among_the_others_by_its_name_and_creation(void
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
-static void test_identifiers_that_differ_in_one_field_are_not_equal(void **state)
+TEST(test_identifiers_that_differ_in_one_field_are_not_equal)
 {
     const es_ref refs[] = {{1, 2, 3, 4, 5, 5}, {9, 2, 3, 4, 5, 5}, {1, 9, 3, 4, 5, 5},
                            {1, 2, 9, 4, 5, 5}, {1, 2, 3, 9, 5, 5}, {1, 2, 3, 4, 9, 5}};
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(refs); i++) {
         assert_int_equal(es_equal(es_lend(refs[0]), es_lend(refs[i])), i == 0);
         assert_int_equal(es_ref_equal(refs[0], refs[i]), i == 0);
@@ -114,11 +109,10 @@ static void test_identifiers_that_differ_in_one_field_are_not_equal(void **state
 
 /* ---------------------------------------------------------------- reading terms */
 
-static void test_an_integer_has_one_form_wherever_it_comes_from(void **state)
+TEST(test_an_integer_has_one_form_wherever_it_comes_from)
 {
     static const int64_t values[] = {INT64_MIN,     ESI_SMALL_MIN - 1, ESI_SMALL_MIN, 0,
                                      ESI_SMALL_MAX, ESI_SMALL_MAX + 1, INT64_MAX};
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(values); i++) {
         char text[32];
         uint64_t words[4], *at = words;
@@ -134,7 +128,7 @@ static void test_an_integer_has_one_form_wherever_it_comes_from(void **state)
     }
 }
 
-static void test_an_integer_is_read_only_into_a_type_that_it_fits(void **state)
+TEST(test_an_integer_is_read_only_into_a_type_that_it_fits)
 {
     static const struct {
         const char *text;
@@ -147,7 +141,6 @@ static void test_an_integer_is_read_only_into_a_type_that_it_fits(void **state)
     unsigned u32;
     int64_t i64;
     uint64_t u64;
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(integers); i++) {
         struct esi_parse_result term = parsed(integers[i].text);
         assert_true(es_is_integer(term.term));
@@ -160,11 +153,10 @@ static void test_an_integer_is_read_only_into_a_type_that_it_fits(void **state)
     }
 }
 
-static void test_what_a_term_does_not_have_is_not_read(void **state)
+TEST(test_what_a_term_does_not_have_is_not_read)
 {
     es_term key, value;
     bool flag = true;
-    (void)state;
     assert_int_equal(es_list_length(es_nil()), 0);
     assert_int_equal(es_list_length(es_lend(ES_CONS(1, 2))), -1);
     assert_int_equal(es_list_length(es_lend(ES_TUPLE())), -1);
@@ -176,9 +168,8 @@ static void test_what_a_term_does_not_have_is_not_read(void **state)
     assert_true(es_get_bool(es_lend(es_am_false), &flag) && !flag);
 }
 
-static void test_a_literal_map_keeps_the_last_value_of_each_key(void **state)
+TEST(test_a_literal_map_keeps_the_last_value_of_each_key)
 {
-    (void)state;
     assert_prints(es_lend(ES_MAP(2, 1, 3, 2, 1, 3, 2, 4, 1, 5, 3, 6)), "#{1 => 5,2 => 4,3 => 6}");
     assert_prints(es_lend(ES_MAP(2, 1, 1, 2)), "#{1 => 2,2 => 1}");
 }
@@ -204,9 +195,8 @@ static void assert_map_is_built(int count, int step, int times)
     esi_builder_fini(&builder);
 }
 
-static void test_a_map_of_any_size_and_order_has_the_last_value_of_each_key(void **state)
+TEST(test_a_map_of_any_size_and_order_has_the_last_value_of_each_key)
 {
-    (void)state;
     for (int count = 1; count <= 40; count++) {
         assert_map_is_built(count, 1, 1);
         assert_map_is_built(count, 41, 1);
@@ -216,10 +206,9 @@ static void test_a_map_of_any_size_and_order_has_the_last_value_of_each_key(void
 
 /* ---------------------------------------------------------------- atoms */
 
-static void test_atoms_that_differ_in_one_byte_are_not_mixed_up(void **state)
+TEST(test_atoms_that_differ_in_one_byte_are_not_mixed_up)
 {
     char text[24];
-    (void)state;
     for (size_t length = 1; length <= sizeof text; length++)
         for (size_t at = 0; at < length; at++) {
             es_atom atom, found;
@@ -233,11 +222,10 @@ static void test_atoms_that_differ_in_one_byte_are_not_mixed_up(void **state)
         }
 }
 
-static void test_the_empty_atom_and_the_longest_are_found(void **state)
+TEST(test_the_empty_atom_and_the_longest_are_found)
 {
     char text[4 * 255];
     es_atom atom, found;
-    (void)state;
     for (size_t i = 0; i < sizeof text; i++)
         text[i] = "\xf0\x9f\x98\x80"[i % 4];
     for (size_t length = 0; length <= sizeof text; length += 4) {
@@ -248,17 +236,15 @@ static void test_the_empty_atom_and_the_longest_are_found(void **state)
     }
 }
 
-static void test_a_declared_name_loses_one_underscore_and_a_text_none(void **state)
+TEST(test_a_declared_name_loses_one_underscore_and_a_text_none)
 {
-    (void)state;
     assert_string_equal(es_atom_text(two__), "two_");
     assert_string_equal(es_atom_text(with_line), "line_");
 }
 
-static void test_the_table_takes_atoms_up_to_a_limit_that_has_a_maximum(void **state)
+TEST(test_the_table_takes_atoms_up_to_a_limit_that_has_a_maximum)
 {
     es_atom atom;
-    (void)state;
     assert_int_equal(esi_atom_limit(), 1048576);
     esi_atom_set_limit(esi_atom_count() + 1);
     assert_int_equal(es_atom_make("the last one", 12, &atom), ES_OK);
@@ -270,10 +256,9 @@ static void test_the_table_takes_atoms_up_to_a_limit_that_has_a_maximum(void **s
 
 /* ---------------------------------------------------------------- bytes */
 
-static void test_a_bitstring_of_each_length_is_copied_and_a_long_one_shared(void **state)
+TEST(test_a_bitstring_of_each_length_is_copied_and_a_long_one_shared)
 {
     uint8_t bytes[ESI_BIN_INLINE_MAX + 2];
-    (void)state;
     memset(bytes, 0xff, sizeof bytes);
     for (uint64_t bits = 0; bits <= 8 * sizeof bytes; bits++) {
         uint64_t words[16], *at = words, copied[16], back_bits = 0;
@@ -293,11 +278,10 @@ static void test_a_bitstring_of_each_length_is_copied_and_a_long_one_shared(void
     }
 }
 
-static void test_shared_bytes_may_be_none_and_need_memory(void **state)
+TEST(test_shared_bytes_may_be_none_and_need_memory)
 {
     es_shared_bin bin;
     int64_t live = esi_shared_live();
-    (void)state;
     assert_int_equal(es_shared_bin_make(NULL, 0, &bin), ES_OK);
     assert_prints(es_lend(bin), "<<>>");
     es_shared_bin_release(bin);
@@ -311,11 +295,10 @@ static void test_shared_bytes_may_be_none_and_need_memory(void **state)
     assert_int_equal(esi_shared_live(), live);
 }
 
-static void test_spare_memory_is_given_once_and_only_for_a_size_that_suits_it(void **state)
+TEST(test_spare_memory_is_given_once_and_only_for_a_size_that_suits_it)
 {
     enum { ROOM = 1 << 20 };
     size_t room = 0;
-    (void)state;
     if (ESI_ASAN) /* no memory is kept there */
         return;
     esi_shared_unref(esi_shared_new(ROOM));
@@ -380,7 +363,7 @@ static void assert_field(const kinds *object, const char *name, const char *text
     assert_int_equal(at - words, esi_field_measure(field_of(name), object));
 }
 
-static void test_each_kind_of_field_takes_its_least_and_its_greatest_value(void **state)
+TEST(test_each_kind_of_field_takes_its_least_and_its_greatest_value)
 {
     static const char *const fields[][2] = {{"i8", "[-128,127]"},
                                             {"i16", "[-32768,32767]"},
@@ -397,7 +380,6 @@ static void test_each_kind_of_field_takes_its_least_and_its_greatest_value(void 
                                             {"text", "<<\"abc\">>"},
                                             {"bytes", "<<1,0,3,4>>"}};
     kinds object;
-    (void)state;
     memset(&object, 0x55, sizeof object);
     for (size_t i = COUNT_OF(fields); i-- > 0;) /* a write that is too long changes the field behind it */
         assert_int_equal(set_field(&object, fields[i][0], fields[i][1]), ES_OK);
@@ -405,7 +387,7 @@ static void test_each_kind_of_field_takes_its_least_and_its_greatest_value(void 
         assert_field(&object, fields[i][0], fields[i][1]);
 }
 
-static void test_a_field_refuses_a_value_beyond_its_range_or_of_another_type(void **state)
+TEST(test_a_field_refuses_a_value_beyond_its_range_or_of_another_type)
 {
     static const char *const beyond[][2] = {{"i8", "[0,-129]"},
                                             {"i16", "[0,-32769]"},
@@ -430,17 +412,15 @@ static void test_a_field_refuses_a_value_beyond_its_range_or_of_another_type(voi
                                                    {"text", "<<0>>"},
                                                    {"text", "<<1,0>>"}};
     kinds object;
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(beyond); i++)
         assert_int_equal(set_field(&object, beyond[i][0], beyond[i][1]), ES_ERANGE);
     for (size_t i = 0; i < COUNT_OF(others); i++)
         assert_int_equal(set_field(&object, others[i][0], others[i][1]), ES_EINVAL);
 }
 
-static void test_short_bytes_clear_the_rest_and_a_full_text_ends_with_its_field(void **state)
+TEST(test_short_bytes_clear_the_rest_and_a_full_text_ends_with_its_field)
 {
     kinds object;
-    (void)state;
     memset(&object, 'x', sizeof object);
     assert_field(&object, "text", "<<\"xxxx\">>");
     assert_int_equal(set_field(&object, "text", "<<\"a\">>"), ES_OK);
@@ -449,14 +429,13 @@ static void test_short_bytes_clear_the_rest_and_a_full_text_ends_with_its_field(
     assert_field(&object, "bytes", "<<1,0,0,0>>");
 }
 
-static void test_a_struct_without_memory_for_its_bytes_keeps_none_of_them(void **state)
+TEST(test_a_struct_without_memory_for_its_bytes_keeps_none_of_them)
 {
     static const halves object;
     uint64_t words[32];
     struct esi_offheap *chain = NULL;
     int64_t live = esi_shared_live();
     bool is_short = true;
-    (void)state;
     assert_int_equal(esi_struct_atom(&halves_has_no_ES_STRUCT, &(es_atom){0}), ES_OK); /* its first use */
     for (uint64_t n = 1; is_short; n++) {
         esi_fail_after(n);
@@ -468,48 +447,18 @@ static void test_a_struct_without_memory_for_its_bytes_keeps_none_of_them(void *
     esi_offheap_release(chain);
 }
 
-static void test_structs_that_differ_in_one_property_are_not_the_same(void **state)
+TEST(test_structs_that_differ_in_one_property_are_not_the_same)
 {
-    static const struct es_struct_field fields[] = {{"a", 0, 4, ESI_FIELD_I32, NULL},
-                                                    {"b", 0, 4, ESI_FIELD_I32, NULL},
-                                                    {"a", 4, 4, ESI_FIELD_I32, NULL},
-                                                    {"a", 0, 4, ESI_FIELD_U32, NULL}};
+    static const struct es_struct_field fields[] = {{"a", 0, 4, ESI_FIELD_I32, NULL, {0}},
+                                                    {"b", 0, 4, ESI_FIELD_I32, NULL, {0}},
+                                                    {"a", 4, 4, ESI_FIELD_I32, NULL, {0}},
+                                                    {"a", 0, 4, ESI_FIELD_U32, NULL, {0}}};
     es_atom words[7] = {{0}};
     const struct es_struct_descriptor types[] = {
         {"t", 8, 1, fields, &words[0]},     {"u", 8, 1, fields, &words[1]},
         {"t", 4, 1, fields, &words[2]},     {"t", 8, 2, fields, &words[3]},
         {"t", 8, 1, fields + 1, &words[4]}, {"t", 8, 1, fields + 2, &words[5]},
         {"t", 8, 1, fields + 3, &words[6]}};
-    (void)state;
     for (size_t i = 0; i < COUNT_OF(types); i++)
         assert_int_equal(esi_struct_is_same(&types[0], &types[i]), i == 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_integer_is_compared_with_a_float_to_its_last_bit),
-        cmocka_unit_test(test_bitstrings_atoms_and_funs_are_ordered_by_their_parts),
-        cmocka_unit_test(test_maps_are_ordered_by_size_then_by_keys_then_by_values),
-        cmocka_unit_test(test_this_node_stands_among_the_others_by_its_name_and_creation),
-        cmocka_unit_test(test_identifiers_that_differ_in_one_field_are_not_equal),
-        cmocka_unit_test(test_an_integer_has_one_form_wherever_it_comes_from),
-        cmocka_unit_test(test_an_integer_is_read_only_into_a_type_that_it_fits),
-        cmocka_unit_test(test_what_a_term_does_not_have_is_not_read),
-        cmocka_unit_test(test_a_literal_map_keeps_the_last_value_of_each_key),
-        cmocka_unit_test(test_a_map_of_any_size_and_order_has_the_last_value_of_each_key),
-        cmocka_unit_test(test_atoms_that_differ_in_one_byte_are_not_mixed_up),
-        cmocka_unit_test(test_the_empty_atom_and_the_longest_are_found),
-        cmocka_unit_test(test_a_declared_name_loses_one_underscore_and_a_text_none),
-        cmocka_unit_test(test_the_table_takes_atoms_up_to_a_limit_that_has_a_maximum),
-        cmocka_unit_test(test_a_bitstring_of_each_length_is_copied_and_a_long_one_shared),
-        cmocka_unit_test(test_shared_bytes_may_be_none_and_need_memory),
-        cmocka_unit_test(test_spare_memory_is_given_once_and_only_for_a_size_that_suits_it),
-        cmocka_unit_test(test_each_kind_of_field_takes_its_least_and_its_greatest_value),
-        cmocka_unit_test(test_a_field_refuses_a_value_beyond_its_range_or_of_another_type),
-        cmocka_unit_test(test_short_bytes_clear_the_rest_and_a_full_text_ends_with_its_field),
-        cmocka_unit_test(test_a_struct_without_memory_for_its_bytes_keeps_none_of_them),
-        cmocka_unit_test(test_structs_that_differ_in_one_property_are_not_the_same),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -93,9 +93,8 @@ static void assert_ascending(const char *const *hex)
     }
 }
 
-static void test_funs_are_ordered_by_module_index_checksum_and_free_variables(void **state)
+TEST(test_funs_are_ordered_by_module_index_checksum_and_free_variables)
 {
-    (void)state;
     assert_ascending((const char *const[]){
         FUN("61", "01", "02", "00"), FUN("61", "01", "02", "01") "6107", FUN("61", "01", "02", "01") "6108",
         FUN("61", "01", "02", "02") "6101 6101", FUN("61", "01", "02", "02") "6101 6102",
@@ -103,26 +102,23 @@ static void test_funs_are_ordered_by_module_index_checksum_and_free_variables(vo
         "71 770161 770161 6100", NULL});
 }
 
-static void test_records_are_ordered_by_module_name_and_fields(void **state)
+TEST(test_records_are_ordered_by_module_name_and_fields)
 {
-    (void)state;
     assert_ascending((const char *const[]){
         RECORD("61", "62", "00"), RECORD("61", "62", "01") "770178 6101",
         RECORD("61", "62", "01") "770178 6102", RECORD("61", "62", "01") "770179 6100",
         "43 00000000 01 770161 770162", RECORD("61", "63", "00"), RECORD("62", "61", "00"), NULL});
 }
 
-static void test_a_fun_and_an_empty_record_have_a_text(void **state)
+TEST(test_a_fun_and_an_empty_record_have_a_text)
 {
-    (void)state;
     assert_prints(decoded(NULL, from_hex(FUN("6d", "03", "04", "00"))), "#Fun<m.3.4>");
     assert_prints(decoded(NULL, from_hex(RECORD("6d", "72", "00"))), "#m:r{}");
 }
 
-static void test_each_of_many_funs_in_one_another_has_its_size(void **state)
+TEST(test_each_of_many_funs_in_one_another_has_its_size)
 {
     enum { FUNS = 40 };
-    (void)state;
     size_t one = from_hex(FUN("6d", "03", "04", "01")), size = FUNS * one + 1;
     for (size_t i = 1; i < FUNS; i++)
         memcpy(wire + i * one, wire, one);
@@ -146,7 +142,7 @@ static void test_each_of_many_funs_in_one_another_has_its_size(void **state)
 
 /* ---------------------------------------------------------------- bytes that are no term */
 
-static void test_a_term_of_each_kind_without_its_end_is_refused(void **state)
+TEST(test_a_term_of_each_kind_without_its_end_is_refused)
 {
     static const char *const terms[] = {"62 00000001",
                                         "46 3ff0000000000000",
@@ -174,7 +170,6 @@ static void test_a_term_of_each_kind_without_its_end_is_refused(void **state)
                                         FUN("61", "01", "02", "01") "6107",
                                         RECORD("61", "62", "01") "770178 6101"};
     es_term term;
-    (void)state;
     for (size_t i = 0; i < sizeof terms / sizeof *terms; i++) {
         size_t size = from_hex(terms[i]);
         for (size_t cut = 0; cut < size; cut++)
@@ -184,7 +179,7 @@ static void test_a_term_of_each_kind_without_its_end_is_refused(void **state)
     }
 }
 
-static void test_a_wrong_part_is_refused_also_if_more_bytes_follow(void **state)
+TEST(test_a_wrong_part_is_refused_also_if_more_bytes_follow)
 {
     static const char *const terms[] = {
         "46 7ff0000000000000",
@@ -203,7 +198,6 @@ static void test_a_wrong_part_is_refused_also_if_more_bytes_follow(void **state)
         "74 00000002 6800 6a 6800 6a",
         RECORD("61", "62", "01") "6101 6101"};
     es_term term;
-    (void)state;
     for (size_t i = 0; i < sizeof terms / sizeof *terms; i++) {
         size_t size = from_hex(terms[i]);
         assert_int_equal(decode(NULL, size, &term), ES_EINVAL);
@@ -219,22 +213,20 @@ static es_err decode_old_float(const char *text, es_term *out)
     return decode(NULL, 32, out);
 }
 
-static void test_a_float_in_the_old_form_must_be_a_number(void **state)
+TEST(test_a_float_in_the_old_form_must_be_a_number)
 {
     static const char *const wrong[] = {"", "inf", "1.0e999", "1.0e", ".5", "0x10", "1 1"};
     es_term term = es_none();
-    (void)state;
     assert_int_equal(decode_old_float("-1.50000000000000000000e+01", &term), ES_OK);
     assert_prints(term, "-15.0");
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(decode_old_float(wrong[i], &term), ES_EINVAL);
 }
 
-static void test_an_atom_has_255_characters_in_each_form(void **state)
+TEST(test_an_atom_has_255_characters_in_each_form)
 {
     static const uint8_t tags[] = {ESI_EXT_ATOM, ESI_EXT_ATOM_UTF8};
     es_term term = es_none();
-    (void)state;
     for (size_t i = 0; i < sizeof tags; i++) {
         memset(wire, tags[i] == ESI_EXT_ATOM ? 0xe9 : 'e', 300);
         memcpy(wire, (uint8_t[]){tags[i], 1, 0}, 3);
@@ -247,10 +239,9 @@ static void test_an_atom_has_255_characters_in_each_form(void **state)
 
 /* ---------------------------------------------------------------- short binaries and atoms */
 
-static void test_short_binaries_and_atoms_of_each_length_come_back(void **state)
+TEST(test_short_binaries_and_atoms_of_each_length_come_back)
 {
     char text[ESI_BIN_INLINE_MAX];
-    (void)state;
     for (size_t i = 0; i < sizeof text; i++)
         text[i] = (char)('0' + i);
     for (size_t length = 0; length <= sizeof text; length++) {
@@ -263,29 +254,26 @@ static void test_short_binaries_and_atoms_of_each_length_come_back(void **state)
 }
 
 /* The bytes of these atoms fill a word alike. */
-static void test_atoms_of_one_letter_and_several_lengths_stay_apart(void **state)
+TEST(test_atoms_of_one_letter_and_several_lengths_stay_apart)
 {
-    (void)state;
     es_term term =
         es_lend(ES_TUPLE(atom_of("a"), atom_of("aa"), atom_of("aaa"), atom_of("aaaa"), atom_of("aaaaa"),
                          atom_of("aaaaaaaa"), atom_of("aaaaaaaaa"), atom_of("aaaabaaaa")));
     assert_true(es_equal(decoded(NULL, encode(NULL, term)), term));
 }
 
-static void test_a_full_table_of_atoms_is_an_error_of_its_own(void **state)
+TEST(test_a_full_table_of_atoms_is_an_error_of_its_own)
 {
     es_term term;
-    (void)state;
     esi_atom_set_limit(esi_atom_count());
     es_err error = decode(NULL, from_hex("77 03 3f3f3f"), &term);
     esi_atom_set_limit(ESI_ATOM_LIMIT_DEFAULT);
     assert_int_equal(error, ES_ELIMIT);
 }
 
-static void test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot(void **state)
+TEST(test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot)
 {
     static struct esi_atom_cache cache;
-    (void)state;
     esi_atom_cache_next(&cache);
     for (uint32_t i = 0; i < ESI_ATOM_REFS; i++) {
         assert_int_equal(esi_atom_cache_place(&cache, i), i);
@@ -296,10 +284,9 @@ static void test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot(void
     assert_int_equal(cache.new_count, ESI_ATOM_REFS);
 }
 
-static void test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sent(void **state)
+TEST(test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sent)
 {
     static struct esi_atom_cache cache;
-    (void)state;
     esi_atom_cache_next(&cache);
     assert_int_equal(esi_atom_cache_place(&cache, 1), 0);
     for (int is_sent = 0; is_sent <= 1; is_sent++) {
@@ -314,9 +301,8 @@ static void test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sen
 
 /* ---------------------------------------------------------------- identifiers */
 
-static void test_a_port_has_the_short_form_up_to_28_bits(void **state)
+TEST(test_a_port_has_the_short_form_up_to_28_bits)
 {
-    (void)state;
     for (uint64_t id = (1 << 28) - 1; id <= 1 << 28; id++) {
         es_term port = es_lend(((es_port){id, esi_atom_index(atom_of("a@h")), 7}));
         size_t size = encode(NULL, port);
@@ -325,11 +311,10 @@ static void test_a_port_has_the_short_form_up_to_28_bits(void **state)
     }
 }
 
-static void test_identifiers_of_an_earlier_life_of_this_node_are_not_its_own(void **state)
+TEST(test_identifiers_of_an_earlier_life_of_this_node_are_not_its_own)
 {
     es_pid pid = ES_NO_PID;
     es_ref ref = {0};
-    (void)state;
     esi_node_set(atom_of("here@h"), 7);
     size_t size = encode(NULL, es_lend(ES_TUPLE(((es_pid){5, 0, 0}), ((es_ref){.id = 6}))));
     assert_true(es_match(decoded(NULL, size), ES_TUPLE(&pid, &ref)));
@@ -340,12 +325,11 @@ static void test_identifiers_of_an_earlier_life_of_this_node_are_not_its_own(voi
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
-static void test_under_an_alias_own_pids_have_its_name_and_one_stands_for_another(void **state)
+TEST(test_under_an_alias_own_pids_have_its_name_and_one_stands_for_another)
 {
     const struct esi_alias alias = {
         .node = atom_of("alias@h"), .here = 9, .there = {4, esi_atom_index(atom_of("there@h")), 3}};
     const es_pid far = {9, alias.there.node, 3};
-    (void)state;
     esi_node_set(atom_of("here@h"), 7);
     es_term term = es_lend(ES_TUPLE(((es_pid){5, 0, 0}), ((es_pid){9, 0, 0}), far, ((es_ref){.id = 6})));
     size_t size = encode(&alias, term);
@@ -355,13 +339,12 @@ static void test_under_an_alias_own_pids_have_its_name_and_one_stands_for_anothe
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
-static void test_only_references_that_the_peer_did_not_make_are_covered(void **state)
+TEST(test_only_references_that_the_peer_did_not_make_are_covered)
 {
     const struct esi_alias alias = {.node = atom_of("alias@h"), .maker = esi_atom_index(atom_of("there@h"))};
     const es_ref refs[] = {{1, 0, alias.maker, 3, 4, 3},
                            {1, 0, esi_atom_index(atom_of("third@h")), 3, 4, 3},
                            {.id = 1, .pid = 2}};
-    (void)state;
     for (size_t i = 0; i < sizeof refs / sizeof *refs; i++) {
         es_ref seen = {0}, back = {0};
         size_t size = encode(&alias, es_lend(refs[i]));
@@ -373,12 +356,11 @@ static void test_only_references_that_the_peer_did_not_make_are_covered(void **s
 
 /* ---------------------------------------------------------------- long binaries */
 
-static void test_the_encoder_lends_a_long_binary_and_goes_on_behind_it(void **state)
+TEST(test_the_encoder_lends_a_long_binary_and_goes_on_behind_it)
 {
     static const uint8_t bytes[20000];
     struct esi_encoder encoder;
     size_t count = 0;
-    (void)state;
     esi_encode_start(&encoder, es_lend(ES_TUPLE(es_bytes(bytes, sizeof bytes), 7)));
     assert_int_equal(esi_encode_some(&encoder, wire, 4), 4);
     assert_null(esi_encode_lend(&encoder, 8000, &count)); /* the length is not written yet */
@@ -415,18 +397,16 @@ static bool refers_to_its_home(uint32_t size, size_t home_size)
     return refers;
 }
 
-static void test_only_a_long_binary_that_is_most_of_its_buffer_keeps_the_buffer(void **state)
+TEST(test_only_a_long_binary_that_is_most_of_its_buffer_keeps_the_buffer)
 {
-    (void)state;
     assert_true(refers_to_its_home(70000, 100000));
     assert_false(refers_to_its_home(70000, 150000));
     assert_false(refers_to_its_home(1000, 1005));
 }
 
-static void test_a_binary_that_is_longer_than_the_format_allows_has_no_bytes(void **state)
+TEST(test_a_binary_that_is_longer_than_the_format_allows_has_no_bytes)
 {
     uint64_t size = 0;
-    (void)state;
     /* Measuring reads none of the bytes. */
     assert_int_equal(esi_encode_measure(es_lend(es_bytes(wire, UINT32_MAX)), NULL, &size), ES_OK);
     assert_int_equal(size, UINT64_C(5) + UINT32_MAX);
@@ -435,12 +415,11 @@ static void test_a_binary_that_is_longer_than_the_format_allows_has_no_bytes(voi
 
 /* ---------------------------------------------------------------- compression */
 
-static void test_a_stream_is_uncompressed_to_its_size_and_to_no_other(void **state)
+TEST(test_a_stream_is_uncompressed_to_its_size_and_to_no_other)
 {
     enum { SIZE = 100000 };
     static uint8_t plain[SIZE + 1];
     size_t size = sizeof wire, taken = sizeof wire;
-    (void)state;
     memset(plain, 'x', sizeof plain);
     assert_false(esi_compress(plain, SIZE, wire, &(size_t){10}));
     if (!esi_compress(plain, SIZE, wire, &size))
@@ -452,32 +431,4 @@ static void test_a_stream_is_uncompressed_to_its_size_and_to_no_other(void **sta
     assert_int_equal(esi_uncompress(wire, &(size_t){size}, plain, SIZE + 1), ES_EINVAL);
     assert_int_equal(esi_uncompress(wire, &(size_t){size}, plain, SIZE - 1), ES_EINVAL);
     assert_int_equal(esi_uncompress(wire, &(size_t){size - 1}, plain, SIZE), ES_EINVAL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_funs_are_ordered_by_module_index_checksum_and_free_variables),
-        cmocka_unit_test(test_records_are_ordered_by_module_name_and_fields),
-        cmocka_unit_test(test_a_fun_and_an_empty_record_have_a_text),
-        cmocka_unit_test(test_each_of_many_funs_in_one_another_has_its_size),
-        cmocka_unit_test(test_a_term_of_each_kind_without_its_end_is_refused),
-        cmocka_unit_test(test_a_wrong_part_is_refused_also_if_more_bytes_follow),
-        cmocka_unit_test(test_a_float_in_the_old_form_must_be_a_number),
-        cmocka_unit_test(test_an_atom_has_255_characters_in_each_form),
-        cmocka_unit_test(test_short_binaries_and_atoms_of_each_length_come_back),
-        cmocka_unit_test(test_atoms_of_one_letter_and_several_lengths_stay_apart),
-        cmocka_unit_test(test_a_full_table_of_atoms_is_an_error_of_its_own),
-        cmocka_unit_test(test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot),
-        cmocka_unit_test(test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sent),
-        cmocka_unit_test(test_a_port_has_the_short_form_up_to_28_bits),
-        cmocka_unit_test(test_identifiers_of_an_earlier_life_of_this_node_are_not_its_own),
-        cmocka_unit_test(test_under_an_alias_own_pids_have_its_name_and_one_stands_for_another),
-        cmocka_unit_test(test_only_references_that_the_peer_did_not_make_are_covered),
-        cmocka_unit_test(test_the_encoder_lends_a_long_binary_and_goes_on_behind_it),
-        cmocka_unit_test(test_only_a_long_binary_that_is_most_of_its_buffer_keeps_the_buffer),
-        cmocka_unit_test(test_a_binary_that_is_longer_than_the_format_allows_has_no_bytes),
-        cmocka_unit_test(test_a_stream_is_uncompressed_to_its_size_and_to_no_other),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

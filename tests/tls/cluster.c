@@ -4,10 +4,11 @@
 #include <engset/tls.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include "case.h"
 #include "certificates.h"
+#include "os_process.h"
+#include "mapper_port.h"
 
 ES_ATOMS(sink, hello);
 ES_ATOM(node_a, "a@localhost");
@@ -69,26 +70,19 @@ static void exchanges(void *is_a)
     es_node_leave(PATIENCE_MS); /* what waits is written first */
 }
 
-static void test_two_nodes_that_send_at_the_same_time_go_on(void **state)
+TEST(test_two_nodes_that_send_at_the_same_time_go_on)
 {
-    char port[8];
-    int status = 1;
-    (void)state;
-    snprintf(port, sizeof port, "%d", 25000 + getpid() % 5000);
-    setenv("ERL_EPMD_PORT", port, 1);
-    pid_t child = fork();
+    choose_mapper_port();
+    const pid_t child = os_process_fork();
     if (child == 0)
         _exit(es_run(exchanges, NULL, NULL));
     int own = es_run(exchanges, state, NULL);
-    assert_int_equal(waitpid(child, &status, 0), child);
+    const int status = os_process_wait(child);
     assert_int_equal(own, 0);
     assert_int_equal(status, 0);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_two_nodes_that_send_at_the_same_time_go_on),
-    };
-    return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
+    return run_all_tests(make_certificates, remove_certificates);
 }

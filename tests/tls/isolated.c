@@ -5,6 +5,8 @@
 #include <openssl/core_names.h>
 #include "certificates.h"
 #include "story.h"
+#include "mapper_port.h"
+#include "procfs.h"
 
 ES_ATOMS(worker_);
 
@@ -60,14 +62,13 @@ static int64_t times_in_memory(const struct forms *forms)
 {
     static uint8_t copy[1 << 16];
     const size_t page = (size_t)sysconf(_SC_PAGESIZE);
-    char line[512], *rest;
     int64_t count = 0;
     const int memory = open("/proc/self/mem", O_RDONLY), pages = open("/proc/self/pagemap", O_RDONLY);
-    FILE *maps = fopen("/proc/self/maps", "r");
-    while (fgets(line, sizeof line, maps)) {
-        const uintptr_t from = strtoul(line, &rest, 16), to = strtoul(rest + 1, &rest, 16);
-        for (uintptr_t at = from; strncmp(rest, " rw", 3) == 0 && to - from <= REGION_MOST && at < to;
-             at += page) {
+    FILE *maps = procfs_open(0, "maps");
+    for (struct procfs_mapping m; procfs_next_mapping(maps, &m);) {
+        if (!m.is_writable || m.to - m.from > REGION_MOST)
+            continue;
+        for (uintptr_t at = m.from; at < m.to; at += page) {
             uint64_t entry = 0;
             if (pread(pages, &entry, sizeof entry, (off_t)(at / page * sizeof entry)) != sizeof entry ||
                 !(entry >> 62) || pread(memory, copy, page, (off_t)at) != (ssize_t)page)
@@ -76,7 +77,6 @@ static int64_t times_in_memory(const struct forms *forms)
                 count += times_in(copy, page, forms->of[form]);
         }
     }
-    (void)fclose(maps);
     close(memory);
     close(pages);
     return count;
@@ -111,11 +111,6 @@ REAL_STORY(an_isolated_child_of_an_encrypting_node_has_no_key, 1, "")
 
 int main(void)
 {
-    char port[8]; /* of a port mapper of this program's own */
-    snprintf(port, sizeof port, "%d", 25000 + getpid() % 5000);
-    setenv("ERL_EPMD_PORT", port, 1);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_isolated_child_of_an_encrypting_node_has_no_key),
-    };
-    return cmocka_run_group_tests(tests, make_certificates, remove_certificates);
+    choose_mapper_port();
+    return run_all_tests(make_certificates, remove_certificates);
 }

@@ -159,13 +159,5 @@ static int enter_folder(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(packets_of_any_size_come_back_and_both_sides_announce_the_end),
-        cmocka_unit_test(a_client_that_does_not_read_holds_up_no_server),
-        cmocka_unit_test(neither_side_takes_a_cut_stream_for_a_whole_one),
-        cmocka_unit_test(the_setting_names_the_files_and_a_handshake_has_a_time_limit),
-        cmocka_unit_test(a_certificate_is_renewed_under_load_and_no_connection_fails),
-        cmocka_unit_test(a_reload_with_a_wrong_key_names_it_and_keeps_the_old_certificate),
-    };
-    return cmocka_run_group_tests(tests, enter_folder, remove_certificates);
+    return run_all_tests(enter_folder, remove_certificates);
 }

@@ -75,6 +75,57 @@ static bool is_refused(es_tls_options tls, es_err error, const char *text)
     return join_with(tls) == error && strstr(es_last_detail(), text);
 }
 
+/* Calls the node as `name`, with the certificate of `identity`, and returns whether it is admitted. */
+static bool is_admitted(const char *name, const char *identity, const char *node_host)
+{
+    struct esi_handshake h = {.local_name = name,
+                              .cookie = "secret",
+                              .local_flags = ESI_NODE_OURS,
+                              .local_creation = 77,
+                              .wanted = "node@127.0.0.1"};
+    const es_tls_options options =
+        identity ? files_of(identity) : (es_tls_options){.ca_file = in_folder("ca.pem")};
+    const int64_t context = es_tls_client_context(&options), deadline_ns = in_ms(STORY_PATIENCE_MS);
+    uint8_t head[4], message[ESI_HANDSHAKE_MAX];
+    es_tls *tls;
+    if (!EXPECT(es_tls_connect((int)call_node(), node_host, context, deadline_ns, &tls) == ES_OK))
+        return false;
+    esi_handshake_begin(&h);
+    while (h.state < ESI_HANDSHAKE_DONE) {
+        if (h.out_size) { /* its length has 4 bytes here */
+            (void)es_tls_write(tls, "\0\0", 2, deadline_ns);
+            (void)es_tls_write(tls, h.out, h.out_size, deadline_ns);
+        }
+        if (es_tls_read_exactly(tls, head, 4, deadline_ns) != 4 ||
+            es_tls_read_exactly(tls, message, head[3], deadline_ns) != head[3])
+            break;
+        esi_handshake_take(&h, message, head[3]);
+    }
+    (void)es_tls_close(&tls, 0);
+    return h.state == ESI_HANDSHAKE_DONE;
+}
+
+static void crash_the_node(void)
+{
+    es_tls_options tls = files_of("server");
+    tls.key_password = "b5a69788796a5b4c";
+    if (es_tls_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}, &tls) == ES_OK &&
+        is_admitted("a@127.0.0.1", "server", "localhost"))
+        es_send(es_self(), ES_TUPLE(es_self(), (es_term){0x1230})); /* no term */
+}
+
+CASE(a_dump_has_no_private_key, 1, "")
+{
+    char line[80];
+    end_by(crash_the_node);
+    assert_node_ended_by(SIGSEGV, "rule: rule 2");
+    assert_false(strstr(outcome.dump, "b5a69788") || strstr(outcome.said, "b5a69788"));
+    FILE *key = fopen(in_folder("server.key"), "r");
+    while (fscanf(key, "%20s", line) == 1)
+        assert_false(strlen(line) == 20 && (strstr(outcome.dump, line) || strstr(outcome.said, line)));
+    assert_int_equal(fclose(key), 0);
+}
+
 REAL_STORY(a_file_that_cannot_be_used_ends_the_join, 1, "")
 {
     es_tls_options tls = files_of("server");
@@ -177,36 +228,6 @@ REAL_STORY(the_log_warns_of_a_certificate_that_others_will_refuse_and_of_unused_
 
 /* ---- other nodes ---- */
 
-/* Calls the node as `name`, with the certificate of `identity`, and returns whether it is admitted. */
-static bool is_admitted(const char *name, const char *identity, const char *node_host)
-{
-    struct esi_handshake h = {.local_name = name,
-                              .cookie = "secret",
-                              .local_flags = ESI_NODE_OURS,
-                              .local_creation = 77,
-                              .wanted = "node@127.0.0.1"};
-    const es_tls_options options =
-        identity ? files_of(identity) : (es_tls_options){.ca_file = in_folder("ca.pem")};
-    const int64_t context = es_tls_client_context(&options), deadline_ns = in_ms(STORY_PATIENCE_MS);
-    uint8_t head[4], message[ESI_HANDSHAKE_MAX];
-    es_tls *tls;
-    if (!EXPECT(es_tls_connect((int)call_node(), node_host, context, deadline_ns, &tls) == ES_OK))
-        return false;
-    esi_handshake_begin(&h);
-    while (h.state < ESI_HANDSHAKE_DONE) {
-        if (h.out_size) { /* its length has 4 bytes here */
-            (void)es_tls_write(tls, "\0\0", 2, deadline_ns);
-            (void)es_tls_write(tls, h.out, h.out_size, deadline_ns);
-        }
-        if (es_tls_read_exactly(tls, head, 4, deadline_ns) != 4 ||
-            es_tls_read_exactly(tls, message, head[3], deadline_ns) != head[3])
-            break;
-        esi_handshake_take(&h, message, head[3]);
-    }
-    (void)es_tls_close(&tls, 0);
-    return h.state == ESI_HANDSHAKE_DONE;
-}
-
 /* The node looks up none of these hosts: it only compares them. */
 REAL_STORY(a_caller_needs_a_certificate_for_the_host_in_its_name, 1, "")
 {
@@ -295,29 +316,6 @@ REAL_STORY(the_state_of_tls_ends_with_the_process_that_waits_for_it, 1, "")
     leave();
 }
 
-/* ---- reports ---- */
-
-static void crash_the_node(void)
-{
-    es_tls_options tls = files_of("server");
-    tls.key_password = "b5a69788796a5b4c";
-    if (es_tls_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}, &tls) == ES_OK &&
-        is_admitted("a@127.0.0.1", "server", "localhost"))
-        es_send(es_self(), ES_TUPLE(es_self(), (es_term){0x1230})); /* no term */
-}
-
-CASE(a_dump_has_no_private_key, 1, "")
-{
-    char line[80];
-    end_by(crash_the_node);
-    assert_node_ended_by(SIGSEGV, "rule: rule 2");
-    assert_false(strstr(outcome.dump, "b5a69788") || strstr(outcome.said, "b5a69788"));
-    FILE *key = fopen(in_folder("server.key"), "r");
-    while (fscanf(key, "%20s", line) == 1)
-        assert_false(strlen(line) == 20 && (strstr(outcome.dump, line) || strstr(outcome.said, line)));
-    assert_int_equal(fclose(key), 0);
-}
-
 static int make_folders(void **state)
 {
     if (make_certificates(state) != 0)
@@ -337,18 +335,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_dump_has_no_private_key),
-        cmocka_unit_test(a_file_that_cannot_be_used_ends_the_join),
-        cmocka_unit_test(a_node_that_has_joined_by_its_environment_encrypts_or_leaves),
-        cmocka_unit_test(a_key_that_others_can_read_is_refused_for_a_node_and_logged_for_a_context),
-        cmocka_unit_test(the_log_warns_30_days_before_a_certificate_expires),
-        cmocka_unit_test(the_log_warns_of_a_certificate_that_others_will_refuse_and_of_unused_options),
-        cmocka_unit_test(a_caller_needs_a_certificate_for_the_host_in_its_name),
-        cmocka_unit_test(an_urgent_connection_is_encrypted_as_any_other),
-        cmocka_unit_test(a_called_node_needs_a_certificate_for_the_host_in_its_name),
-        cmocka_unit_test(a_node_uses_its_key_password_also_after_a_second_join_has_failed),
-        cmocka_unit_test(the_state_of_tls_ends_with_the_process_that_waits_for_it),
-    };
-    return cmocka_run_group_tests(tests, make_folders, remove_folders);
+    return run_all_tests(make_folders, remove_folders);
 }

@@ -370,11 +370,10 @@ REAL_STORY(another_process_can_neither_write_nor_ask_about_a_connection, 1, "")
 
 /* ---------------------------------------------------------------- the buffer */
 
-static void test_a_buffer_keeps_its_bytes_when_it_moves_or_grows(void **state)
+TEST(test_a_buffer_keeps_its_bytes_when_it_moves_or_grows)
 {
     struct esi_tls_buffer buffer = {0};
     size_t put = 0, taken = 0;
-    (void)state;
     for (size_t more = 1000; more < 10000; more += 777) {
         assert_true(esi_tls_buffer_room(&buffer, more));
         assert_true(buffer.size - buffer.end >= more);
@@ -392,27 +391,6 @@ static void test_a_buffer_keeps_its_bytes_when_it_moves_or_grows(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_certificate_out_of_its_time_is_refused_with_that_time),
-        cmocka_unit_test(an_address_is_checked_and_not_sent_as_a_name),
-        cmocka_unit_test(a_part_of_a_name_is_no_wildcard_and_a_certificate_cannot_vouch_for_itself),
-        cmocka_unit_test(a_certificate_that_its_authority_did_not_sign_is_refused),
-        cmocka_unit_test(one_file_may_hold_the_certificate_its_chain_and_its_key),
-        cmocka_unit_test(a_directory_of_authorities_counts_alone_and_beside_a_file),
-        cmocka_unit_test(a_server_that_checks_its_clients_needs_an_authority_and_learns_their_names),
-        cmocka_unit_test(what_a_connection_does_not_have_is_empty_in_its_information),
-        cmocka_unit_test(version_1_2_is_taken_unless_the_options_ask_for_more),
-        cmocka_unit_test(with_version_1_2_a_client_without_a_certificate_is_refused_in_the_handshake),
-        cmocka_unit_test(a_server_without_protocols_chooses_none_and_a_long_name_is_cut),
-        cmocka_unit_test(an_option_just_beyond_its_range_is_refused),
-        cmocka_unit_test(a_context_that_is_closed_leaves_the_older_and_the_newer_one),
-        cmocka_unit_test(a_datagram_socket_is_no_stream),
-        cmocka_unit_test(a_read_that_wants_more_than_comes_tells_how_much_there_was),
-        cmocka_unit_test(data_before_an_end_that_was_not_said_is_read_also_after_the_deadline),
-        cmocka_unit_test(a_close_that_does_not_wait_still_says_the_end),
-        cmocka_unit_test(another_process_can_neither_write_nor_ask_about_a_connection),
-        cmocka_unit_test(test_a_buffer_keeps_its_bytes_when_it_moves_or_grows),
-    };
     setenv("TZ", "EST5", 1); /* the times of certificates do not depend on it */
-    return cmocka_run_group_tests(tests, make_identities, remove_certificates);
+    return run_all_tests(make_identities, remove_certificates);
 }

@@ -174,9 +174,5 @@ REAL_STORY(what_is_no_pem_is_refused_by_its_form, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(certificates_and_keys_are_read_however_they_are_saved),
-        cmocka_unit_test(what_is_no_pem_is_refused_by_its_form),
-    };
-    return cmocka_run_group_tests(tests, make_forms, remove_certificates);
+    return run_all_tests(make_forms, remove_certificates);
 }

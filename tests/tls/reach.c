@@ -156,15 +156,3 @@ REAL_STORY(the_caller_goes_on_whichever_allocation_fails, 1, "")
     } while (esi_fail_stop());
     EXPECT(fails_at > 4); /* at least the messages of the attempts */
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_silent_address_does_not_keep_the_next_one_from_answering),
-        cmocka_unit_test(when_no_address_answers_the_last_error_comes_back),
-        cmocka_unit_test(the_deadline_ends_all_attempts),
-        cmocka_unit_test(a_process_that_is_killed_while_it_connects_takes_its_attempts_along),
-        cmocka_unit_test(the_caller_goes_on_whichever_allocation_fails),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -93,4 +93,4 @@ def test_a_section_changes_only_if_all_its_rows_ran(root, temp):
 
 
 if __name__ == '__main__':
-    user_build.main(globals())
+    user_build.main()

@@ -8,12 +8,12 @@ import os
 import pathlib
 import platform
 import shutil
-import socket
 import sys
 import tempfile
 
 import source_tree
 import user_build
+from ports import reserve_port
 
 CET = ' -fcf-protection' if platform.machine() == 'x86_64' else ' -mbranch-protection=standard'
 HARDENING = '-O2 -g -fstack-protector-strong -fstack-clash-protection -Wformat -Werror=format-security' + CET
@@ -83,16 +83,14 @@ def try_example(root: pathlib.Path, build: pathlib.Path, cc: str, flags: list[st
     if libraries is None or (source.stem == 'embed_libuv' and not can_link(cc, 'uv.h', '-luv')):
         print(f'left out with {cc}: {source.name}, which needs {PACKAGES[source.stem][0]}')
         return ''
-    with tempfile.TemporaryDirectory() as temp, socket.socket() as free:
+    with tempfile.TemporaryDirectory() as temp:
         sources = [source]
         if source.stem in CONTRACTS:
             source_tree.run(build / 'src/cli/engset', 'contract', '-o', temp, root / f'examples/{CONTRACTS[source.stem]}.contract')
             sources += pathlib.Path(temp).glob('*.c')
         status, said = build_program(cc, ['-Wall', '-Wextra', *flags, f'-I{temp}'], sources, libraries, temp)
         if status == 0 and not said and '/* Prints' in source.read_text():
-            free.bind(('127.0.0.1', 0))
-            env = user_build.environment_for(build, HOME=temp, ERL_EPMD_PORT=str(free.getsockname()[1]))
-            free.close()
+            env = user_build.environment_for(build, HOME=temp, ERL_EPMD_PORT=str(reserve_port()))
             status, said = source_tree.run('timeout', '300', root / 'examples/check.sh', f'{temp}/program', source, env=env)
             said = said if status else ''
         return f'{source.name}: status {status}\n{said}' if status or said else ''

@@ -44,4 +44,4 @@ def test_the_library_calls_no_function_that_glibc_2_34_lacks(root: pathlib.Path,
 
 
 if __name__ == '__main__':
-    user_build.main(globals())
+    user_build.main()

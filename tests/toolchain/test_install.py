@@ -113,4 +113,4 @@ def test_root_leaves_no_file_of_its_own_in_a_tree_of_a_user(root: pathlib.Path, 
 
 
 if __name__ == '__main__':
-    user_build.main(globals())
+    user_build.main()

@@ -39,4 +39,4 @@ def test_the_message_of_a_failed_installation_is_shown(root: pathlib.Path, temp:
 
 
 if __name__ == '__main__':
-    user_build.main(globals())
+    user_build.main()

@@ -76,4 +76,4 @@ def test_the_library_needs_no_header_of_valgrind(root: pathlib.Path, temp: pathl
 
 if __name__ == '__main__':
     source_tree.have('valgrind')
-    user_build.main(globals())
+    user_build.main()

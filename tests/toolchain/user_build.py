@@ -3,9 +3,13 @@ import os
 import pathlib
 import re
 import shutil
+import sys
 import tempfile
 
 import source_tree
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
+import runner
 
 
 def environment(**more: str) -> dict[str, str]:
@@ -43,13 +47,13 @@ def path_with(folder: pathlib.Path, programs: list[str]) -> str:
     return str(folder)
 
 
-def main(names: dict[str, object]) -> None:
+def main() -> None:
     """Calls each function test_*(root, temporary folder). It returns what is wrong, or ''."""
     root, _ = source_tree.arguments()
-    tests = {name: test for name, test in names.items() if name.startswith('test_') and callable(test)}
+    tests = runner.chosen(runner.functions().values(), lambda test: test.__name__)
     faults = []
-    for name, test in tests.items():
+    for test in tests:
         with tempfile.TemporaryDirectory() as temp:
             fault = test(root, pathlib.Path(temp))
-        faults += [f'{name}:\n{fault}'] if fault else []
+        faults += [f'{test.__name__}:\n{fault}'] if fault else []
     source_tree.verdict(faults, len(tests))

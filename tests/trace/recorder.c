@@ -63,9 +63,8 @@ static void *traces_repeatedly(void *chosen)
     return NULL;
 }
 
-static void test_traces_start_and_stop_under_load(void **state)
+TEST(test_traces_start_and_stop_under_load)
 {
-    (void)state;
     pthread_t threads[ESI_RECORDERS_MAX];
     for (int i = 0; i < ESI_RECORDERS_MAX; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, traces_repeatedly, i % 2 ? &callers[i] : NULL), 0);
@@ -75,9 +74,8 @@ static void test_traces_start_and_stop_under_load(void **state)
     assert_true(esi_tap == NULL);
 }
 
-static void test_a_full_trace_counts_what_it_drops(void **state)
+TEST(test_a_full_trace_counts_what_it_drops)
 {
-    (void)state;
     static struct esi_trace_record one, many[CAPACITY];
     struct esi_recorder small = {.kinds = ~0U, .duration_ns = UINT64_MAX, .records = &one, .capacity = 1};
     struct esi_recorder large = {
@@ -94,14 +92,10 @@ static void test_a_full_trace_counts_what_it_drops(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_traces_start_and_stop_under_load),
-        cmocka_unit_test(test_a_full_trace_counts_what_it_drops),
-    };
     if (es_node_start(NULL) != ES_OK)
         return 1;
     for (size_t i = 0; i < sizeof callers / sizeof *callers; i++)
         callers[i] = es_spawn_opt(ES_WITH(.stack_size_bytes = STACK_BYTES), calls_for_ever);
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = run_all_tests(NULL, NULL);
     return es_node_stop(60000) != ES_OK || failed;
 }

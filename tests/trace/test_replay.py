@@ -10,15 +10,17 @@ import unittest
 from pathlib import Path
 from xml.etree import ElementTree
 
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'support'))
+import os_process
+import runner
+
 ENGSET, WORLD = sys.argv[1:3]
 SEEDS = max(8, 1200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '100')))
-PATIENCE_S = 120
 LABEL = '<b>&"x";#\\n\\u001b\\ufffd'
 
 
 def replay(*arguments):
-    return subprocess.run([ENGSET, 'test', '--timeout', '100000', '--replay', '1', *arguments], capture_output=True, text=True,
-                          timeout=PATIENCE_S)
+    return os_process.run(ENGSET, 'test', '--timeout', '100000', '--replay', '1', *arguments, status=None)
 
 
 def chart(world, ending):
@@ -40,8 +42,7 @@ def report(world, seed, faults, level, has_chart):
         file.truncate(1 << 20)
         env = dict(os.environ, ES_SIM=str(seed), ES_SIM_FAULTS=faults, ES_SIM_TRACE=str(level),
                    ES_SIM_REPORT=str(file.fileno()), ES_SIM_EVENTS='1' if has_chart else '')
-        subprocess.run([WORLD, world], env=env, pass_fds=[file.fileno()], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                       timeout=PATIENCE_S)
+        os_process.run(WORLD, world, status=None, env=env, pass_fds=[file.fileno()], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         file.seek(0)
         return file.read().rstrip(b'\0').decode()
 
@@ -98,4 +99,4 @@ class Replay(unittest.TestCase):
             self.assertIn(text, run.stderr)
 
 
-unittest.main(argv=sys.argv[:1])
+runner.main([])

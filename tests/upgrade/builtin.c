@@ -36,9 +36,8 @@ static void starts_in_the_executable(void)
     EXPECT(es_try_start(NULL, &porter_server, 0, &fresh, NULL) == ES_OK && ANSWERS(fresh, edition, 2));
 }
 
-static void a_version_in_the_executable_is_replaced_but_not_unloaded(void **state)
+TEST(a_version_in_the_executable_is_replaced_but_not_unloaded)
 {
-    (void)state;
     folder_make();
     play_real(starts_in_the_executable);
     remove_all(folder);
@@ -54,9 +53,8 @@ static void upgrades_to_an_isolated_child(void)
     EXPECT(es_check_children(&(es_supervisor_spec){.children = &own, .child_count = 1}) == ES_OK);
 }
 
-static void an_isolated_child_in_a_module_is_refused_with_the_cause(void **state)
+TEST(an_isolated_child_in_a_module_is_refused_with_the_cause)
 {
-    (void)state;
     folder_make();
     play_real(upgrades_to_an_isolated_child);
     remove_all(folder);
@@ -64,10 +62,6 @@ static void an_isolated_child_in_a_module_is_refused_with_the_cause(void **state
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_version_in_the_executable_is_replaced_but_not_unloaded),
-        cmocka_unit_test(an_isolated_child_in_a_module_is_refused_with_the_cause),
-    };
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -276,11 +276,10 @@ typedef struct {
 } real;
 ES_STRUCT(real, number);
 
-static void a_field_keeps_its_value_or_is_refused(void **state)
+TEST(a_field_keeps_its_value_or_is_refused)
 {
     wide w;
     narrow n;
-    (void)state;
     assert_true(CONVERT(wide, &w, narrow, &((narrow){-7, "abc"})) && w.number == -7 &&
                 strcmp(w.text, "abc") == 0);
     assert_true(CONVERT(narrow, &n, wide, &w) && n.number == -7 && strcmp(n.text, "abc") == 0);
@@ -302,30 +301,8 @@ SIMULATED_RELEASE_STORY(a_command_that_its_client_does_not_confirm_is_not_carrie
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_loop_keeps_its_version_until_it_asks_for_the_current_one),
-        cmocka_unit_test(a_server_is_converted_and_keeps_its_name_links_monitors_and_mailbox),
-        cmocka_unit_test(machines_handlers_pools_exports_and_settings_are_those_of_the_new_version),
-        cmocka_unit_test(all_go_on_with_the_old_state_when_one_conversion_fails_or_crashes),
-        cmocka_unit_test(a_conversion_that_does_not_return_costs_only_its_own_process),
-        cmocka_unit_test(a_dry_run_converts_copies_and_changes_nothing),
-        cmocka_unit_test(no_call_fails_and_none_is_answered_twice_while_versions_change),
-        cmocka_unit_test(members_are_released_when_a_late_one_waits_for_them_in_another_way_than_a_call),
-        cmocka_unit_test(a_process_without_a_conversion_is_not_waited_for),
-        cmocka_unit_test(a_process_that_has_not_begun_yet_takes_the_new_version),
-        cmocka_unit_test(the_way_back_converts_the_state_and_has_the_down_mark),
-        cmocka_unit_test(conversions_are_chained_over_a_version_that_is_skipped),
-        cmocka_unit_test(a_supervisor_takes_the_new_children_and_intensity_and_keeps_those_that_run),
-        cmocka_unit_test(a_second_upgrade_is_refused_while_one_runs),
-        cmocka_unit_test(the_upgrade_fails_cleanly_when_the_parent_of_a_held_process_ends),
-        cmocka_unit_test(a_suspended_process_is_named_when_the_time_is_over),
-        cmocka_unit_test(a_struct_of_another_layout_is_converted_by_its_fields_or_refused),
-        cmocka_unit_test(a_server_takes_the_option_blocks_from_its_current_version),
-        cmocka_unit_test(a_field_keeps_its_value_or_is_refused),
-        cmocka_unit_test(a_command_that_its_client_does_not_confirm_is_not_carried_out),
-    };
     be_quiet();
     if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+        setenv("ES_TEST_ONLY", argv[1], 1);
+    return run_all_tests(NULL, NULL);
 }

@@ -44,9 +44,8 @@ static void end_a_till(es_term reason)
 
 /* ---- opening ---- */
 
-static void test_outside_of_a_process_nothing_is_opened_or_asked(void **state)
+TEST(test_outside_of_a_process_nothing_is_opened_or_asked)
 {
-    (void)state;
     assert_int_equal(es_release_open(&release), ES_ENOPROC);
     assert_int_equal(es_release_do(&(es_release_command){0}), ES_ENOPROC);
 }
@@ -415,35 +414,6 @@ FILES_STORY(a_version_is_not_known_good_if_the_record_cannot_be_written)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_outside_of_a_process_nothing_is_opened_or_asked),
-        cmocka_unit_test(a_release_is_opened_once_and_may_be_tried_again_after_an_error),
-        cmocka_unit_test(the_status_lists_the_versions_in_their_order_with_their_roles),
-        cmocka_unit_test(the_status_orders_versions_by_their_numbers_and_not_by_their_characters),
-        cmocka_unit_test(an_upgrade_lists_what_it_does_with_each_kind_of_process),
-        cmocka_unit_test(a_command_that_does_not_fit_the_node_is_refused_with_the_cause),
-        cmocka_unit_test(a_version_needs_its_applications_and_settings_that_are_a_term),
-        cmocka_unit_test(only_a_rollback_that_takes_place_refuses_the_version),
-        cmocka_unit_test(an_upgrade_that_fails_begins_no_trial_and_ends_none),
-        cmocka_unit_test(an_upgrade_waits_five_seconds_or_as_long_as_it_is_told),
-        cmocka_unit_test(a_purge_lists_twenty_holders_and_goes_on_with_the_next_version),
-        cmocka_unit_test(the_node_unloads_by_itself_only_what_it_no_longer_needs),
-        cmocka_unit_test(a_new_handler_takes_over_the_trial_of_one_that_was_killed),
-        cmocka_unit_test(a_command_is_carried_out_only_if_it_is_confirmed_within_five_seconds),
-        cmocka_unit_test(a_client_gets_an_error_if_its_session_ends_for_lack_of_a_stack),
-        cmocka_unit_test(without_a_list_the_nodes_of_this_host_are_operators),
-        cmocka_unit_test(with_a_list_each_node_on_it_is_an_operator_and_no_other),
-        cmocka_unit_test(an_orderly_end_is_no_crash_and_a_good_version_stays_whatever_crashes),
-        cmocka_unit_test(a_second_version_on_trial_is_compared_with_the_known_good_one),
-        cmocka_unit_test(the_node_goes_back_without_waiting_for_a_long_callback),
-        cmocka_unit_test(a_trial_takes_ten_minutes_unless_the_node_is_told_otherwise),
-        cmocka_unit_test(the_work_of_processes_that_have_ended_counts_for_a_trial),
-        cmocka_unit_test(the_node_starts_in_the_last_good_version_that_can_be_loaded),
-        cmocka_unit_test(only_whole_lines_of_the_last_8192_bytes_of_crashes_count),
-        cmocka_unit_test(each_command_is_in_the_record_and_a_new_beginning_empties_the_crashes),
-        cmocka_unit_test(a_crash_of_the_node_is_a_line_with_its_version_and_the_time),
-        cmocka_unit_test(a_version_is_not_known_good_if_the_record_cannot_be_written),
-    };
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -135,14 +135,6 @@ ONE_STORY(a_module_that_is_refused_does_not_stay_loaded)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_destructor_for_its_data_holds_a_version),
-        cmocka_unit_test(the_state_of_a_reacting_process_holds_a_version),
-        cmocka_unit_test(the_last_word_of_a_block_holds_a_version),
-        cmocka_unit_test(a_conversation_by_its_contract_holds_a_version),
-        cmocka_unit_test(versions_share_a_library_only_if_it_has_the_same_contents),
-        cmocka_unit_test(a_module_that_is_refused_does_not_stay_loaded),
-    };
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

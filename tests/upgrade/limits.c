@@ -36,17 +36,16 @@ static _Alignas(8) char converted[16];
 static bool converts(uint32_t to_kind, uint32_t to_size, uint32_t from_kind, uint32_t from_size,
                      const void *from)
 {
-    const struct es_struct_field a = {"x", 0, to_size, to_kind, NULL},
-                                 b = {"x", 0, from_size, from_kind, NULL};
+    const struct es_struct_field a = {"x", 0, to_size, to_kind, NULL, {0}},
+                                 b = {"x", 0, from_size, from_kind, NULL, {0}};
     const struct es_struct_descriptor to_type = {"s", to_size, 1, &a, NULL},
                                       from_type = {"s", from_size, 1, &b, NULL};
     memset(converted, 0, sizeof converted);
     return esi_struct_message_convert(&to_type, converted, &from_type, from);
 }
 
-static void test_an_integer_is_converted_exactly_if_it_fits(void **state)
+TEST(test_an_integer_is_converted_exactly_if_it_fits)
 {
-    (void)state;
     static const struct {
         uint32_t kind, size;
         __int128 least, most;
@@ -71,9 +70,8 @@ static void test_an_integer_is_converted_exactly_if_it_fits(void **state)
         }
 }
 
-static void test_a_text_that_gets_a_shorter_array_keeps_its_zero(void **state)
+TEST(test_a_text_that_gets_a_shorter_array_keeps_its_zero)
 {
-    (void)state;
     const uint32_t kind = ESI_FIELD_CHAR + ESI_FIELD_ARRAY;
     assert_true(converts(kind, 4, kind, 8, (char[8]){"abc"}));
     assert_string_equal(converted, "abc");
@@ -82,9 +80,8 @@ static void test_a_text_that_gets_a_shorter_array_keeps_its_zero(void **state)
     assert_string_equal(converted, "abcd");
 }
 
-static void test_only_zeros_are_cut_off_an_array_and_no_field_changes_its_kind(void **state)
+TEST(test_only_zeros_are_cut_off_an_array_and_no_field_changes_its_kind)
 {
-    (void)state;
     const uint32_t kind = ESI_FIELD_U8 + ESI_FIELD_ARRAY;
     assert_true(converts(kind, 2, kind, 4, "ab\0"));
     assert_string_equal(converted, "ab");
@@ -93,11 +90,10 @@ static void test_only_zeros_are_cut_off_an_array_and_no_field_changes_its_kind(v
     assert_false(converts(ESI_FIELD_U8, 1, ESI_FIELD_BOOL, 1, &(bool){false}));
 }
 
-static void test_a_struct_that_does_not_match_is_logged_once(void **state)
+TEST(test_a_struct_that_does_not_match_is_logged_once)
 {
-    (void)state;
-    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL},
-                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL};
+    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL, {0}},
+                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL, {0}};
     static const struct es_struct_descriptor one = {"s", 4, 1, &a, NULL}, other = {"s", 4, 1, &b, NULL};
     esi_log_set_sink(count_line);
     for (int i = 0; i < 3; i++)
@@ -117,9 +113,8 @@ static es_err parse_sums(const char *sums)
     return esi_files_parse(sums, strlen(sums), &files);
 }
 
-static void test_the_digest_is_right_at_the_ends_of_a_block(void **state)
+TEST(test_the_digest_is_right_at_the_ends_of_a_block)
 {
-    (void)state;
     char hash[ESI_HASH_DIGITS + 1];
     memset(text, 'a', 64);
     esi_sha256(text, 1, hash);
@@ -132,18 +127,16 @@ static void test_the_digest_is_right_at_the_ends_of_a_block(void **state)
     assert_string_equal(hash, "ffe054fe7ae0cb6dc65c3af9b61d5209f439851db43d0ba5997337df154668eb");
 }
 
-static void test_a_version_has_47_letters_digits_and_four_signs(void **state)
+TEST(test_a_version_has_47_letters_digits_and_four_signs)
 {
-    (void)state;
     const char *const wrong[] = {"", ".a", "-a", "_a", "+a", "a/b", "a b", "a@b", name_of_length(48)};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_false(esi_version_name_is_valid(wrong[i]));
     assert_true(esi_version_name_is_valid("Zz09._+-") && esi_version_name_is_valid(name_of_length(47)));
 }
 
-static void test_a_version_has_16_files_with_names_of_95_bytes(void **state)
+TEST(test_a_version_has_16_files_with_names_of_95_bytes)
 {
-    (void)state;
     text[0] = '\0';
     for (int i = 0; i < 16; i++)
         ADD(HASH "  %s\n", name_of_length(80 + i));
@@ -157,9 +150,8 @@ static void test_a_version_has_16_files_with_names_of_95_bytes(void **state)
     assert_int_equal(parse_sums(text), ES_ESYNTAX);
 }
 
-static void test_a_wrong_line_of_the_list_is_reported_by_its_number(void **state)
+TEST(test_a_wrong_line_of_the_list_is_reported_by_its_number)
 {
-    (void)state;
     static const char *const lines[] = {
         HASH,
         HASH " *",
@@ -179,9 +171,8 @@ static void test_a_wrong_line_of_the_list_is_reported_by_its_number(void **state
     assert_int_equal(parse_sums(HASH "  ./a"), ES_OK);
 }
 
-static void test_the_hash_of_a_version_depends_on_each_of_its_files(void **state)
+TEST(test_the_hash_of_a_version_depends_on_each_of_its_files)
 {
-    (void)state;
     char first[ESI_HASH_DIGITS + 1];
     snprintf(text, sizeof text, HASH "  a\n" HASH "  b\n");
     assert_int_equal(parse_sums(text), ES_OK);
@@ -240,9 +231,8 @@ static es_err open_and_close(void)
 
 #define SUMS_OF_ABC "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad  a\n"
 
-static void test_the_highest_version_is_a_folder_with_a_list_in_the_order_of_numbers(void **state)
+TEST(test_the_highest_version_is_a_folder_with_a_list_in_the_order_of_numbers)
 {
-    (void)state;
     static const char *const falling[] = {"1.10", "1.9", "1.2"};
     char name[ESI_VERSION_BYTES];
     for (int i = 0; i < 3; i++)
@@ -259,9 +249,8 @@ static void test_the_highest_version_is_a_folder_with_a_list_in_the_order_of_num
     assert_int_equal(esi_folder_highest(path_in("1.11", "other"), NULL, name), ES_ENOTFOUND);
 }
 
-static void test_a_copy_cannot_be_changed_and_no_program_gets_it(void **state)
+TEST(test_a_copy_cannot_be_changed_and_no_program_gets_it)
 {
-    (void)state;
     write_file("v", "a", "abc");
     write_file("v", "SHA256SUMS", SUMS_OF_ABC);
     assert_int_equal(chmod(path_in("v", "a"), 0664), 0); /* its group may write it */
@@ -273,9 +262,8 @@ static void test_a_copy_cannot_be_changed_and_no_program_gets_it(void **state)
     assert_int_equal(files.all[0].fd, -1);
 }
 
-static void test_a_file_that_is_refused_leaves_no_descriptor_open(void **state)
+TEST(test_a_file_that_is_refused_leaves_no_descriptor_open)
 {
-    (void)state;
     write_file("v", "a", "abc");
     write_file("v", "SHA256SUMS", SUMS_OF_ABC HASH "  b\n");
     assert_int_equal(open_and_close(), ES_ENOTFOUND);
@@ -294,9 +282,8 @@ static void test_a_file_that_is_refused_leaves_no_descriptor_open(void **state)
     assert_int_equal(open_and_close(), ES_EOS);
 }
 
-static void test_the_list_has_8192_bytes(void **state)
+TEST(test_the_list_has_8192_bytes)
 {
-    (void)state;
     write_file("v", "a", "abc");
     for (int size = 8192; size <= 8193; size++) {
         snprintf(text, sizeof text, "%-*s", size, SUMS_OF_ABC);
@@ -323,9 +310,8 @@ static const char *printed(void)
     return strchr(text, '\n') + 1;
 }
 
-static void test_a_later_line_about_a_version_replaces_an_earlier_one(void **state)
+TEST(test_a_later_line_about_a_version_replaces_an_earlier_one)
 {
-    (void)state;
     assert_int_equal(
         parse("good 1\ngood 2\ngood 3\ngood 1\nrefused 2 a\nrefused 4 b\nrefused 5 c\nrefused 2 d\ngood 4"),
         ES_OK);
@@ -336,9 +322,8 @@ static void test_a_later_line_about_a_version_replaces_an_earlier_one(void **sta
     assert_string_equal(printed(), "good 1\ngood 4\ngood 3\nrefused 2 d\n");
 }
 
-static void test_the_record_keeps_8_good_and_64_refused_versions_of_any_length(void **state)
+TEST(test_the_record_keeps_8_good_and_64_refused_versions_of_any_length)
 {
-    (void)state;
     char reason[300];
     snprintf(reason, sizeof reason, "%s", name_of_length(299));
     assert_int_equal(parse(""), ES_OK);
@@ -356,9 +341,8 @@ static void test_the_record_keeps_8_good_and_64_refused_versions_of_any_length(v
     assert_int_equal(strlen(record.refused[63].reason), ESI_REFUSAL_BYTES - 1);
 }
 
-static void test_a_line_of_another_form_damages_the_record(void **state)
+TEST(test_a_line_of_another_form_damages_the_record)
 {
-    (void)state;
     static const char *const lines[] = {"good",  "good 1 2", "refused",
                                         "bad 1", "Good 1",   "good\t1 2\r\ngood \x7f"};
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
@@ -380,9 +364,8 @@ static bool check_crashes(const char *lines, const char *crashes)
     return esi_record_check_crashes(&record, crashes, strlen(crashes), 1000);
 }
 
-static void test_crashes_refuse_no_earlier_good_version_and_change_no_cause(void **state)
+TEST(test_crashes_refuse_no_earlier_good_version_and_change_no_cause)
 {
-    (void)state;
     assert_false(check_crashes("good 1\ngood 2\nrefused 3 why", "1 999\n1 999\n1 999\n3 999\n../4 999\n"));
     assert_string_equal(printed(), "good 1\ngood 2\nrefused 3 why\n");
     assert_false(check_crashes("", "1 999\n"));
@@ -392,9 +375,8 @@ static void test_crashes_refuse_no_earlier_good_version_and_change_no_cause(void
 
 /* ---- the trial ---- */
 
-static void test_ten_times_the_rate_of_crashes_is_too_often(void **state)
+TEST(test_ten_times_the_rate_of_crashes_is_too_often)
 {
-    (void)state;
     const int64_t s = 1000000000;
     assert_true(
         esi_verdict_crashes_too_often((struct esi_crashes){5, s}, (struct esi_crashes){1, 2 * s + 1}));
@@ -406,9 +388,8 @@ static void test_ten_times_the_rate_of_crashes_is_too_often(void **state)
 
 /* ---- what outlives a version or an OS process ---- */
 
-static void test_each_name_has_its_own_persistent_memory(void **state)
+TEST(test_each_name_has_its_own_persistent_memory)
 {
-    (void)state;
     char *a = es_persistent("a", 3), *ab = es_persistent("ab", 3);
     assert_true(a && ab && a != ab && (uintptr_t)a % 16 == 0 && es_persistent("empty", 0));
     assert_memory_equal(a, "\0\0", 3);
@@ -428,9 +409,8 @@ static const char *passed_on(void)
     return text + strlen("ES_SUCCESSOR=2 9 n");
 }
 
-static void test_a_descriptor_to_pass_on_is_replaced_and_taken_back_by_its_name(void **state)
+TEST(test_a_descriptor_to_pass_on_is_replaced_and_taken_back_by_its_name)
 {
-    (void)state;
     assert_true(es_release_pass_fd("a", 3) == ES_OK && es_release_pass_fd("Z_9", 4) == ES_OK);
     assert_true(es_release_pass_fd("Z_9", 0) == ES_OK && es_release_pass_fd("a", -1) == ES_OK);
     assert_string_equal(passed_on(), " Z_9=0");
@@ -438,9 +418,8 @@ static void test_a_descriptor_to_pass_on_is_replaced_and_taken_back_by_its_name(
     assert_string_equal(passed_on(), "");
 }
 
-static void test_sixteen_descriptors_with_names_of_31_bytes_are_passed_on(void **state)
+TEST(test_sixteen_descriptors_with_names_of_31_bytes_are_passed_on)
 {
-    (void)state;
     const char *const wrong[] = {"", "a=b", "a b", name_of_length(32)};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(es_release_pass_fd(wrong[i], 3), ES_EINVAL);
@@ -461,9 +440,8 @@ static es_err note_join(const char *node, const es_join_options *options)
     return ES_OK;
 }
 
-static void test_a_node_that_drains_is_hidden_and_leaves_its_port_to_the_new_one(void **state)
+TEST(test_a_node_that_drains_is_hidden_and_leaves_its_port_to_the_new_one)
 {
-    (void)state;
     const es_release_options options = {.join = &(es_join_options){.port = 9, .cookie_file = "f"},
                                         .join_by = note_join};
     assert_true(esi_release_join(&options, "n", false) == ES_OK && !joined.hidden && joined.port == 9);
@@ -473,29 +451,5 @@ static void test_a_node_that_drains_is_hidden_and_leaves_its_port_to_the_new_one
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_integer_is_converted_exactly_if_it_fits),
-        cmocka_unit_test(test_a_text_that_gets_a_shorter_array_keeps_its_zero),
-        cmocka_unit_test(test_only_zeros_are_cut_off_an_array_and_no_field_changes_its_kind),
-        cmocka_unit_test(test_a_struct_that_does_not_match_is_logged_once),
-        cmocka_unit_test(test_the_digest_is_right_at_the_ends_of_a_block),
-        cmocka_unit_test(test_a_version_has_47_letters_digits_and_four_signs),
-        cmocka_unit_test(test_a_version_has_16_files_with_names_of_95_bytes),
-        cmocka_unit_test(test_a_wrong_line_of_the_list_is_reported_by_its_number),
-        cmocka_unit_test(test_the_hash_of_a_version_depends_on_each_of_its_files),
-        cmocka_unit_test(test_the_highest_version_is_a_folder_with_a_list_in_the_order_of_numbers),
-        cmocka_unit_test(test_a_copy_cannot_be_changed_and_no_program_gets_it),
-        cmocka_unit_test(test_a_file_that_is_refused_leaves_no_descriptor_open),
-        cmocka_unit_test(test_the_list_has_8192_bytes),
-        cmocka_unit_test(test_a_later_line_about_a_version_replaces_an_earlier_one),
-        cmocka_unit_test(test_the_record_keeps_8_good_and_64_refused_versions_of_any_length),
-        cmocka_unit_test(test_a_line_of_another_form_damages_the_record),
-        cmocka_unit_test(test_crashes_refuse_no_earlier_good_version_and_change_no_cause),
-        cmocka_unit_test(test_ten_times_the_rate_of_crashes_is_too_often),
-        cmocka_unit_test(test_each_name_has_its_own_persistent_memory),
-        cmocka_unit_test(test_a_descriptor_to_pass_on_is_replaced_and_taken_back_by_its_name),
-        cmocka_unit_test(test_sixteen_descriptors_with_names_of_31_bytes_are_passed_on),
-        cmocka_unit_test(test_a_node_that_drains_is_hidden_and_leaves_its_port_to_the_new_one),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return run_all_tests(set_up, tear_down);
 }

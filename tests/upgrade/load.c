@@ -5,6 +5,7 @@
 #include "proc/schedule/worker.h"
 #include "release.h"
 #include "upgrade/release/state.h"
+#include "procfs.h"
 
 static bool is_untouched(void)
 {
@@ -109,9 +110,8 @@ static void starts_without_its_good_version(void)
     EXPECT(truncate(path_in("3", "shop.so"), 1000) == 0 && opens() && RUNS("2"));
 }
 
-static void the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded(void **state)
+TEST(the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded)
 {
-    (void)state;
     folder_make();
     play_real(starts_without_its_good_version);
     remove_all(folder);
@@ -247,10 +247,9 @@ static void finds_a_library_beside_the_module(void)
     story_expect(PRINTS("9/libodd.so, which is not checked"), command_output, __FILE__, __LINE__);
 }
 
-static void a_library_of_the_folder_that_is_not_in_the_list_is_refused(void **state)
+TEST(a_library_of_the_folder_that_is_not_in_the_list_is_refused)
 {
     char before[4096];
-    (void)state;
     snprintf(before, sizeof before, "%s", getenv("LD_LIBRARY_PATH") ? getenv("LD_LIBRARY_PATH") : "");
     folder_make();
     assert_int_equal(setenv("LD_LIBRARY_PATH", path_in("9", ""), 1), 0);
@@ -392,17 +391,6 @@ RELEASE_STORY(an_event_handler_that_the_new_version_lacks_holds_the_old_one, "RE
     EXPECT(SOON(es_event_sync_notify(news, note) == ES_OK));
 }
 
-static int count_mappings(void)
-{
-    char line[512];
-    int count = 0;
-    FILE *maps = fopen("/proc/self/maps", "r");
-    while (maps && fgets(line, sizeof line, maps))
-        count += strstr(line, "memfd:") != NULL;
-    EXPECT(maps && fclose(maps) == 0);
-    return count;
-}
-
 static int count_descriptors(void)
 {
     int count = 0;
@@ -435,12 +423,12 @@ static void changes_back_and_forth(long times)
 SIMULATED_RELEASE_STORY(upgrades_back_and_forth_leave_no_memory_mapping_or_process, "")
 {
     changes_back_and_forth(10);
-    const int mappings = count_mappings(), descriptors = count_descriptors();
+    const int mappings = procfs_count_mappings("memfd:"), descriptors = count_descriptors();
     const int64_t processes = es_processes(NULL, 0);
     const size_t bytes = malloc_bytes();
     const long times = rounds(1000) + 10;
     changes_back_and_forth(times);
-    EXPECT(count_mappings() == mappings && es_processes(NULL, 0) <= processes + 1);
+    EXPECT(procfs_count_mappings("memfd:") == mappings && es_processes(NULL, 0) <= processes + 1);
     /* A block may come with 16 bytes to spare. The smallest block for each upgrade would be 1,280 bytes. */
     EXPECT(malloc_bytes() <= bytes + 512 && count_descriptors() == descriptors);
 }
@@ -464,34 +452,8 @@ REAL_RELEASE_STORY(a_module_that_the_loader_keeps_is_reported_with_the_cause, ""
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_missing_version_or_file_is_found_before_anything_changes),
-        cmocka_unit_test(files_that_others_may_write_are_refused_and_the_hash_is_logged),
-        cmocka_unit_test(such_files_are_taken_if_the_node_is_told_so),
-        cmocka_unit_test(the_node_runs_a_copy_and_refuses_the_same_version_with_other_contents),
-        cmocka_unit_test(a_module_without_its_end_is_refused),
-        cmocka_unit_test(the_node_starts_in_the_good_version_before_one_that_cannot_be_loaded),
-        cmocka_unit_test(the_next_node_starts_in_a_version_only_after_its_promotion),
-        cmocka_unit_test(a_promotion_or_rollback_that_fails_changes_no_verdict),
-        cmocka_unit_test(a_module_that_cannot_be_loaded_is_refused_with_the_cause),
-        cmocka_unit_test(a_machine_in_a_state_that_the_new_version_lacks_stops_the_upgrade),
-        cmocka_unit_test(a_constructor_that_crashes_exits_or_loops_harms_only_the_probe),
-        cmocka_unit_test(a_library_that_a_module_brings_along_is_checked_and_loaded_from_its_copy),
-        cmocka_unit_test(a_library_of_the_folder_that_is_not_in_the_list_is_refused),
-        cmocka_unit_test(the_soft_purge_refuses_and_the_hard_one_ends_exactly_the_holders),
-        cmocka_unit_test(a_return_address_on_a_stack_holds_the_version),
-        cmocka_unit_test(a_destructor_a_log_handler_and_a_pointer_hold_the_version),
-        cmocka_unit_test(a_state_a_contract_and_a_child_specification_hold_the_version),
-        cmocka_unit_test(a_version_on_the_way_back_stays_until_the_trial_is_over),
-        cmocka_unit_test(a_thread_that_still_runs_its_function_holds_the_version),
-        cmocka_unit_test(timers_messages_handlers_and_restarts_do_not_use_what_was_unloaded),
-        cmocka_unit_test(a_descriptor_in_a_mailbox_outlives_the_version_that_has_opened_it),
-        cmocka_unit_test(an_event_handler_that_the_new_version_lacks_holds_the_old_one),
-        cmocka_unit_test(upgrades_back_and_forth_leave_no_memory_mapping_or_process),
-        cmocka_unit_test(a_module_that_the_loader_keeps_is_reported_with_the_cause),
-    };
     be_quiet();
     if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+        setenv("ES_TEST_ONLY", argv[1], 1);
+    return run_all_tests(NULL, NULL);
 }

@@ -10,11 +10,10 @@ static es_err parse(const char *text)
     return esi_record_parse(text, strlen(text), &record);
 }
 
-static void the_digest_is_that_of_the_standard(void **state)
+TEST(the_digest_is_that_of_the_standard)
 {
     static char million[1000000];
     char hash[ESI_HASH_DIGITS + 1];
-    (void)state;
     esi_sha256("", 0, hash);
     assert_string_equal(hash, "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
     esi_sha256("abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq", 56, hash);
@@ -24,11 +23,10 @@ static void the_digest_is_that_of_the_standard(void **state)
 }
 
 /* The sample never changes: each later version of Engset must read it. */
-static void the_record_of_format_1_is_read_and_written(void **state)
+TEST(the_record_of_format_1_is_read_and_written)
 {
     static char text[ESI_RECORD_BYTES], again[ESI_RECORD_BYTES];
     FILE *file = fopen(SAMPLES "/record-1.txt", "r");
-    (void)state;
     assert_non_null(file);
     assert_int_equal(esi_record_parse(text, fread(text, 1, sizeof text, file), &record), ES_OK);
     assert_int_equal(fclose(file), 0);
@@ -39,9 +37,8 @@ static void the_record_of_format_1_is_read_and_written(void **state)
     assert_string_equal(again, text);
 }
 
-static void a_record_may_come_from_an_editor_but_not_be_damaged(void **state)
+TEST(a_record_may_come_from_an_editor_but_not_be_damaged)
 {
-    (void)state;
     assert_int_equal(parse("\xef\xbb\xbf"
                            "engset-release 1\r\n\r\ngood 1 \r\nrefused 2"),
                      ES_OK);
@@ -62,10 +59,9 @@ static void a_record_may_come_from_an_editor_but_not_be_damaged(void **state)
     assert_non_null(strstr(es_last_detail(), "line 3"));
 }
 
-static void a_cause_stays_one_line_and_the_lists_drop_their_oldest(void **state)
+TEST(a_cause_stays_one_line_and_the_lists_drop_their_oldest)
 {
     static char text[ESI_RECORD_BYTES];
-    (void)state;
     assert_int_equal(parse("engset-release 1\n"), ES_OK);
     for (int i = 0; i < 100; i++) {
         snprintf(text, sizeof text, "%d", i);
@@ -85,9 +81,8 @@ static bool check_crashes(const char *crashes)
     return esi_record_check_crashes(&record, crashes, strlen(crashes), 1000);
 }
 
-static void one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version(void **state)
+TEST(one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version)
 {
-    (void)state;
     assert_true(check_crashes("\n3 5\n") && esi_record_refusal(&record, "3"));
     assert_false(check_crashes("2 399\n2 900\n2 950\n1 990\n3"));
     assert_false(check_crashes("2 1001\n2 50000\n2 90000\n")); /* the clock is behind */
@@ -104,10 +99,9 @@ static es_err parse_sums(const char *text, struct esi_files *files)
     return esi_files_parse(text, strlen(text), files);
 }
 
-static void the_list_of_files_is_that_of_sha256sum_and_names_no_path(void **state)
+TEST(the_list_of_files_is_that_of_sha256sum_and_names_no_path)
 {
     struct esi_files files;
-    (void)state;
     assert_int_equal(parse_sums("\xef\xbb\xbf" HASH " *liba.so.1\r\n\n" HASH "  ./app.so", &files), ES_OK);
     assert_int_equal(files.count, 2);
     assert_string_equal(files.all[1].name, "app.so");
@@ -126,11 +120,10 @@ static bool is_worse(struct esi_figures new, struct esi_figures old)
     return esi_verdict_is_worse(&new, &old, reason, sizeof reason);
 }
 
-static void a_version_is_worse_only_by_a_clear_margin(void **state)
+TEST(a_version_is_worse_only_by_a_clear_margin)
 {
     const int64_t s = 1000000000, ms = 1000000;
     const struct esi_figures old = {.calls = 1000, .errors = 50, .latency_ns = ms};
-    (void)state;
     assert_false(esi_verdict_crashes_too_often((struct esi_crashes){4, s}, (struct esi_crashes){0, s}));
     assert_true(esi_verdict_crashes_too_often((struct esi_crashes){5, 100 * s}, (struct esi_crashes){0, s}));
     assert_false(
@@ -157,18 +150,4 @@ static void a_version_is_worse_only_by_a_clear_margin(void **state)
     assert_in_range(esi_verdict_latency_of(times), ms * 4 / 5, ms);
     times[esi_verdict_class_of(9 * ms)]++;
     assert_in_range(esi_verdict_latency_of(times), 7 * ms, 9 * ms);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_digest_is_that_of_the_standard),
-        cmocka_unit_test(the_record_of_format_1_is_read_and_written),
-        cmocka_unit_test(a_record_may_come_from_an_editor_but_not_be_damaged),
-        cmocka_unit_test(a_cause_stays_one_line_and_the_lists_drop_their_oldest),
-        cmocka_unit_test(one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version),
-        cmocka_unit_test(the_list_of_files_is_that_of_sha256sum_and_names_no_path),
-        cmocka_unit_test(a_version_is_worse_only_by_a_clear_margin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,12 +7,13 @@
 #ifndef TESTS_UPGRADE_RELEASE_H
 #define TESTS_UPGRADE_RELEASE_H
 
-#include <ftw.h>
 #include <sys/stat.h>
 #include "quiet.h"
 #include "fixtures/shop.h"
 #include "story.h"
 #include "upgrade/load/sha256.h"
+#include "remove_all.h"
+#include "procfs.h"
 
 static char folder[64];
 static es_release_options release;
@@ -65,17 +66,6 @@ static inline void put_longer(const char *version, const char *name, const char 
 static inline void put(const char *version, const char *name, const char *built)
 {
     put_longer(version, name, built, 0);
-}
-
-static inline int remove_entry(const char *path, const struct stat *about, int kind, struct FTW *position)
-{
-    (void)about, (void)kind, (void)position;
-    return remove(path);
-}
-
-static inline void remove_all(const char *path)
-{
-    (void)nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
 static inline void folder_make(void)
@@ -137,16 +127,14 @@ static inline es_atom named(const char *text)
 /* Is that version of the shop in memory? */
 static inline bool is_mapped(const char *version)
 {
-    char line[512], name[64];
+    char name[64];
     bool is_there = false;
-    FILE *maps = fopen("/proc/self/maps", "r");
     snprintf(name, sizeof name, "shop.so@%s", version);
-    while (maps && fgets(line, sizeof line, maps)) {
-        const char *found = strstr(line, name);
+    FILE *maps = procfs_open(0, "maps");
+    for (struct procfs_mapping m; procfs_next_mapping(maps, &m);) {
+        const char *found = strstr(m.line, name);
         is_there |= found && strchr(" \n", found[strlen(name)]);
     }
-    if (maps)
-        (void)fclose(maps);
     return is_there;
 }
 

@@ -1,8 +1,8 @@
 """release_cluster.py - three real nodes of fixtures/member.c, each in a folder of its own."""
 import shutil
-import subprocess
 
-from release_node import ENGSET, Node
+from release_node import Node
+from os_process import Child
 
 LISTED = '--set', "app.nodes=['a@127.0.0.1','b@127.0.0.1','c@127.0.0.1']"
 
@@ -13,7 +13,7 @@ class Cluster(Node):
     def begin(self, *options: str, names: str = 'abc') -> None:
         """The first node is the port mapper."""
         self.options = options
-        self.nodes: dict[str, subprocess.Popen[bytes]] = {}
+        self.nodes: dict[str, Child] = {}
         for name in names:
             self.launch(name)
 
@@ -21,21 +21,7 @@ class Cluster(Node):
         folder = self.home / name
         if not (folder / 'app').exists():
             shutil.copytree(self.home / 'app', folder / 'app')
-        started = self.log().count('takes commands')
-        with open(self.home / 'log', 'a') as log:
-            node = subprocess.Popen([ENGSET, 'run', 'app', '--version', '1', '--name', name, '--set', f'app.lease_ms={self.lease_ms}', *self.options],
-                                    cwd=folder, env=self.env, stderr=log)
-        self.nodes[name] = node
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
-        self.soon(lambda: self.log().count('takes commands') > started and (folder / 'app/record').exists())
+        self.nodes[name] = self.run_release('app', '--name', name, '--set', f'app.lease_ms={self.lease_ms}', *self.options, cwd=folder)
 
     def end(self, name: str) -> None:
-        self.nodes[name].kill()
-        self.nodes[name].wait()
-
-    def background(self, *arguments: str) -> subprocess.Popen[str]:
-        command = subprocess.Popen([ENGSET, *arguments], env=self.env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        self.enterContext(command)
-        self.addCleanup(command.kill)
-        return command
+        self.nodes[name].stop()

@@ -45,7 +45,7 @@ static bool has_all_values(void)
 ONE_STORY(each_value_of_a_command_arrives_under_its_documented_key)
 {
     EXPECT(TRAVELS(.verb = ES_RELEASE_UPGRADE, .version = "v", .extra = "7", .timeout_ms = 1,
-                   .proxy = {"s", (const int[]){1, 0}, 2, 3, 4, false, 5}) == ES_OK &&
+                   .proxy = {"s", (const int[]){1, 0}, 2, 3, 4, false, 5, {0}}) == ES_OK &&
            has_all_values());
     EXPECT(reads("#{verb => upgrade, version => <<\"v\">>, extra => 7, timeout_ms => 1, service => "
                  "<<\"s\">>, steps => <<1>>, "
@@ -213,8 +213,8 @@ ONE_STORY(a_route_has_its_steps_in_order_and_takes_the_longest_that_does_not_pas
 
 ONE_STORY(a_state_of_another_name_size_or_layout_needs_a_conversion)
 {
-    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL},
-                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL};
+    static const struct es_struct_field a = {"x", 0, 4, ESI_FIELD_FLOAT, NULL, {0}},
+                                        b = {"x", 0, 4, ESI_FIELD_I32, NULL, {0}};
     static es_atom atoms[2];
     static const struct es_struct_descriptor types[] = {{"T", 4, 1, &a, atoms}, {"T", 4, 1, &b, atoms + 1}},
                                              *const layouts[] = {types, types + 1};
@@ -274,22 +274,4 @@ ONE_STORY(eight_versions_are_loaded_at_a_time)
     EXPECT(esi_version_load(&options, "9", false, &version) == ES_OK && version == &esi_versions[7]);
     EXPECT(esi_version_unload(version, &(const char *){NULL}) == ES_OK && !esi_version_named("9"));
     forget_versions();
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_value_of_a_command_arrives_under_its_documented_key),
-        cmocka_unit_test(each_switch_and_each_verb_arrives_alone),
-        cmocka_unit_test(what_a_command_leaves_out_has_its_default),
-        cmocka_unit_test(no_limit_is_a_time_of_years_that_fits_in_nanoseconds),
-        cmocka_unit_test(there_are_at_most_16_steps_that_rise_to_100),
-        cmocka_unit_test(a_map_with_a_wrong_value_is_refused),
-        cmocka_unit_test(a_route_has_its_steps_in_order_and_takes_the_longest_that_does_not_pass_its_goal),
-        cmocka_unit_test(a_state_of_another_name_size_or_layout_needs_a_conversion),
-        cmocka_unit_test(only_the_code_change_of_the_newer_version_runs),
-        cmocka_unit_test(a_state_machine_is_checked_if_it_loses_a_state_and_keeps_its_kind_of_callback),
-        cmocka_unit_test(eight_versions_are_loaded_at_a_time),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -127,14 +127,6 @@ RETIRING_STORY(hundreds_of_retired_versions_fill_no_table)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_exports_and_the_application_of_a_retired_version_are_forgotten),
-        cmocka_unit_test(retired_code_finds_the_current_version_after_the_next_one_was_purged),
-        cmocka_unit_test(a_purge_finds_the_holders_that_a_retired_version_has_got_since),
-        cmocka_unit_test(a_refused_module_is_retired_if_its_constructors_have_run),
-        cmocka_unit_test(a_refusal_for_the_library_of_a_retired_version_names_purge),
-        cmocka_unit_test(hundreds_of_retired_versions_fill_no_table),
-    };
     be_quiet();
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

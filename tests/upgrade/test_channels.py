@@ -2,10 +2,10 @@
 """test_channels.py BUILD - values of channels and conversations that pass from one version of a module to another."""
 import functools
 import pathlib
-import subprocess
 import tempfile
 
 import release_node
+import os_process
 
 OLD, NEW = '250 for 7, fee 0', '250 for 7, fee 3'
 ARGUMENTS = 'u32 shop, u32 desk'
@@ -22,7 +22,7 @@ def till(arguments: str) -> tuple[str, ...]:
             forever state Open {{ Pay? -> Asked; }}
             forever state Asked {{ Paid! -> Open; }}
         }}''')
-    subprocess.run([release_node.ENGSET, 'contract', 'till.contract'], cwd=folder, check=True)
+    os_process.run(release_node.ENGSET, 'contract', 'till.contract', cwd=folder)
     return '-DTILL', f'-I{folder}', f'-I{release_node.FIXTURES}', str(folder / 'till.c')
 
 

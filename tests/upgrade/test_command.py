@@ -12,15 +12,13 @@ import time
 import unittest
 
 from release_node import ENGSET, PATIENCE_S, Node, main
+import os_process
+import procfs
+from os_process import Child
+from ports import reserve_port
 
 MODULES = [str(pathlib.Path(a).resolve()) for a in sys.argv[2:7]]
 COUNTERS, RELAYS = MODULES[:3], MODULES[3:]
-
-
-def free_udp_port() -> int:
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as s:
-        s.bind(('127.0.0.1', 0))
-        return int(s.getsockname()[1])
 
 
 def proves(case: str, test: unittest.TestCase) -> None:
@@ -57,7 +55,7 @@ class Commands(Node):
         self.assertRegex(self.engset('status', 'app'), r'runs version 1 since \d+ s')
         screen, terminal = os.openpty()
         self.addCleanup(os.close, screen)
-        subprocess.run([ENGSET, 'status', 'app'], cwd=self.home, env=self.env, stdout=terminal, timeout=PATIENCE_S, check=True)
+        os_process.run(ENGSET, 'status', 'app', cwd=self.home, env=self.env, stdout=terminal)
         os.close(terminal)
         self.assertRegex(os.read(screen, 4096).decode(), r'has been running version 1 for \d+ s')
 
@@ -90,8 +88,8 @@ class Commands(Node):
         self.start_in(good)
         for _ in range(max(200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '1')), 8)):
             other = '2' if good == '1' else '1'
-            with subprocess.Popen(['sh', '-c', f'"$0" upgrade app {other} && "$0" promote app', ENGSET], cwd=self.home, env=self.env,
-                                  stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as commands:
+            with Child('sh', '-c', f'"$0" upgrade app {other} && "$0" promote app', ENGSET, cwd=self.home, env=self.env, stdout=subprocess.PIPE,
+                       stderr=subprocess.DEVNULL) as commands:
                 wanted = chance.choice(('asks for: upgrade', 'is loaded, sha256 ', 'asks for: promote'))
                 self.soon(lambda: self.log().count(wanted) > wanted.startswith('is'))
                 time.sleep(chance.random() * 0.003)
@@ -116,7 +114,7 @@ class Commands(Node):
         user = ('--user', '--map-root-user') if os.geteuid() else ()
         namespace = ('--pid', '--fork', '--kill-child')
         container = ('unshare', *user, *namespace, '--mount-proc', 'unshare', *namespace)  # /proc/1 is not the node
-        if not shutil.which('unshare') or subprocess.run([*container, 'true'], stderr=subprocess.DEVNULL, check=False).returncode:
+        if not shutil.which('unshare') or os_process.run(*container, 'true', status=None).returncode:
             self.skipTest('this user may not make a PID namespace')
         self.start(within=container)
         self.assertRegex(self.engset('upgrade', 'app', '2', '--restart', status=1), 'is PID 1: .*Start a new container')
@@ -140,7 +138,7 @@ class Restarts(Node):
 
     def setUp(self) -> None:
         super().setUp()
-        self.port = free_udp_port()
+        self.port = reserve_port()
         self.phone = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         self.addCleanup(self.phone.close)
         self.phone.settimeout(PATIENCE_S)
@@ -153,7 +151,7 @@ class Restarts(Node):
 
     def run_relay(self) -> None:
         self.start('--set', f'relay.port={self.port}')
-        self.soon(lambda: f':{self.port:04X} ' in pathlib.Path('/proc/net/udp').read_text())
+        self.soon(lambda: self.port in [each.local[1] for each in procfs.sockets('self', 'udp')])
 
     def say(self, text: str) -> int:
         self.phone.sendto(text.encode(), ('127.0.0.1', self.port))
@@ -194,7 +192,7 @@ class Restarts(Node):
     def test_the_old_one_ends_only_when_a_slow_command_has_the_result(self) -> None:
         assert self.node
         (self.home / 'waits').touch()
-        with subprocess.Popen([ENGSET, 'upgrade', 'app', '2', '--restart'], cwd=self.home, env=self.env, stdout=subprocess.PIPE, text=True) as command:
+        with Child(ENGSET, 'upgrade', 'app', '2', '--restart', cwd=self.home, env=self.env, stdout=subprocess.PIPE) as command:
             self.soon(lambda: 'asks for: upgrade' in self.log())
             command.send_signal(signal.SIGSTOP)
             try:

@@ -3,37 +3,26 @@
 import contextlib
 import ctypes
 import fcntl
-import glob
 import os
-import pathlib
 import re
 import shutil
-import signal
 import socket
 import struct
-import subprocess
-import sys
 
 from release_node import BUILD, PATIENCE_S, Node, compiled, main
+import os_process
+import procfs
+import runner
 
-USER, SKIPPED = 54321, 77
+USER = 54321
 CLONE_NEWNET, SIOCSIFFLAGS, IFF_UP = 0x40000000, 0x8914, 1
 NONE = '0' * 16
-
-
-def status_of(folder):
-    """{} if the thread has ended."""
-    try:
-        lines = pathlib.Path(folder, 'status').read_text().splitlines()
-    except (FileNotFoundError, ProcessLookupError):
-        return {}
-    return {name: ' '.join(value.split()) for name, _, value in (line.partition(':') for line in lines)}
 
 
 def rights_without_root():
     rights = {'Uid': ' '.join(4 * [str(USER)]), 'Gid': ' '.join(4 * [str(USER)]), 'Groups': '', 'CapPrm': NONE, 'CapEff': NONE, 'CapBnd': NONE,
               'NoNewPrivs': '1', 'Seccomp': '2'}
-    own = status_of('/proc/self')
+    own = procfs.status('self')
     if 'Seccomp_filters' in own:
         rights['Seccomp_filters'] = str(int(own['Seccomp_filters']) + 1)
     return rights
@@ -46,7 +35,7 @@ class Daemon(Node):
         self.build(2, 'daemon.c')
         # The ordinary user may not be able to read the build folder.
         (self.home / 'lib/engset').mkdir(parents=True)
-        shutil.copy(BUILD / 'src/libengset.so.3', self.home / 'lib')
+        shutil.copy(BUILD / 'src/libengset.so.4', self.home / 'lib')
         if (BUILD / 'src/cli/engset-types').exists():
             shutil.copy(BUILD / 'src/cli/engset-types', self.home / 'lib/engset')
         shutil.copy(compiled('daemon_main.c', package='engset'), self.home / 'daemon')
@@ -56,13 +45,7 @@ class Daemon(Node):
             folder.chmod(0o775)
 
     def launch(self, *command):
-        with open(self.home / 'log', 'w') as log:
-            self.node = subprocess.Popen(command, cwd=self.home, env=self.env, stderr=log, start_new_session=True)
-        self.addCleanup(self.end_group)
-
-    def end_group(self):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.node.pid, signal.SIGKILL)
+        self.node = self.spawn(*command, start_new_session=True)
 
     def await_ready(self, pid):
         self.soon(lambda: f'the daemon {pid} is ready' in self.log() or 'has failed' in self.log())
@@ -83,9 +66,7 @@ class Daemon(Node):
 
     def threads(self):
         """The status of each thread of the daemon and of all that it has started."""
-        found = (status_of(task) for process in glob.glob('/proc/[0-9]*')
-                 if status_of(process).get('NSsid', '').split()[:1] == [str(self.node.pid)] for task in glob.glob(f'{process}/task/*'))
-        return [status for status in found if status]
+        return [status for pid in procfs.having('NSsid', self.node.pid) for status in procfs.threads(pid)]
 
     def threads_with_other_rights(self):
         wanted = rights_without_root()
@@ -144,7 +125,7 @@ class Daemon(Node):
 
 def enter_namespace():
     """Returns why that is not possible, or None."""
-    if os.geteuid() != 0 or subprocess.run(['true'], preexec_fn=lambda: os._exit(ctypes.CDLL(None).setuid(USER) != 0), check=False).returncode:
+    if os.geteuid() != 0 or os_process.run('true', status=None, preexec_fn=lambda: os._exit(ctypes.CDLL(None).setuid(USER) != 0)).returncode:
         return 'only root can become another user'
     if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
         return 'this system allows no network namespace'
@@ -155,6 +136,5 @@ def enter_namespace():
 
 if __name__ == '__main__':
     if reason := enter_namespace():
-        print(f'skipped: {reason}')
-        sys.exit(SKIPPED)
+        runner.skip(reason)
     main()

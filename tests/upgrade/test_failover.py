@@ -1,17 +1,16 @@
 #!/usr/bin/env python3
 """test_failover.py BUILD - a service on three real nodes that are killed, paused, upgraded and stopped."""
-import os
 import pathlib
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import time
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'support'))
 import lease
-from release_node import ENGSET, PATIENCE_S, Node, compiled, main
+from release_cluster import LISTED
+from release_node import Node, compiled, main
 
 
 class Failover(Node):
@@ -24,30 +23,20 @@ class Failover(Node):
         for name in 'cba':  # c is the port mapper
             shutil.copytree(self.home / 'app', self.home / name)
             self.launch(name)
-            self.soon((self.home / name / 'record').exists)
         self.await_new_copy('a')
 
     def launch(self, name):
-        with open(self.home / 'log', 'a') as log:
-            node = self.nodes[name] = subprocess.Popen(
-                [ENGSET, 'run', name, '--version', '1', '--name', f'{name}@127.0.0.1', '--set', f'app.number_folder=<<"{name}">>',
-                 '--set', f'app.lease_ms={self.lease_ms}',
-                 '--set', "app.nodes=['a@127.0.0.1','b@127.0.0.1','c@127.0.0.1']"], cwd=self.home, env=self.env, stderr=log)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
+        self.nodes[name] = self.run_release(name, '--name', f'{name}@127.0.0.1', '--set', f'app.number_folder=<<"{name}">>',
+                                            '--set', f'app.lease_ms={self.lease_ms}', *LISTED)
 
     def counter(self, name, request='get'):
         """Returns [version, count, number], or None if no copy with a lease answers."""
-        text = subprocess.run([compiled('ask.c', package='engset'), f'{name}@127.0.0.1', 'counter', request, '60000'], env=self.env,
-                              capture_output=True, text=True, timeout=2 * PATIENCE_S, check=True).stdout
-        found = re.match(r'\{(\d+), ?(\d+), ?(\d+)\}', text)
+        found = re.match(r'\{(\d+), ?(\d+), ?(\d+)\}', self.ask('counter', request, node=name))
         return found and [int(field) for field in found.groups()]
 
     def await_new_copy(self, name):
         """Returns its version and count."""
-        answer = []
-        self.soon(lambda: answer.extend(self.counter(name) or []) or answer or time.sleep(0.1))
-        version, count, number = answer
+        version, count, number = self.soon(lambda: self.counter(name))
         if number <= self.number:
             raise lease.Unsafe(f'the number {number} follows {self.number}\n{self.log()}')
         self.number = number
@@ -66,8 +55,7 @@ class Failover(Node):
         self.launch('a')
         self.assertEqual(self.await_new_copy('a'), (1, 2), self.log())
         self.assertIsNone(self.counter('b'))
-        self.nodes['a'].terminate()
-        self.assertEqual(self.nodes['a'].wait(PATIENCE_S), 0, self.log())
+        self.assertEqual(self.nodes['a'].stop(signal.SIGTERM), 0, self.log())
         self.await_new_copy('b')
         self.assertNotIn('is killed', self.log())
 
@@ -84,21 +72,18 @@ class Failover(Node):
         self.await_new_copy('b')
         self.nodes['a'].send_signal(signal.SIGCONT)
         self.assertEqual(self.await_new_copy('a'), (2, 0))  # the paused copy never gets its number again
-        successor = re.search(r'runs in the OS process (\d+)', self.engset('upgrade', 'a@127.0.0.1', '1', '--restart'))
-        self.addCleanup(os.kill, int(successor[1]), signal.SIGKILL)
+        self.upgrade_by_restart('a@127.0.0.1', '1')
         self.assertEqual(self.await_new_copy('a'), (1, 0))
 
     @lease.must_last
     def test_the_state_survives_sigterm_and_a_restart_on_request(self):
         self.begin('-DHAND_OVER_AT_STOP')
         self.counter('a', 'add')
-        self.nodes['a'].terminate()
-        self.assertEqual(self.nodes['a'].wait(PATIENCE_S), 0, self.log())
+        self.assertEqual(self.nodes['a'].stop(signal.SIGTERM), 0, self.log())
         self.assertEqual(self.await_new_copy('b'), (1, 1), self.log())
         self.launch('a')
         self.assertEqual(self.await_new_copy('a'), (1, 1), self.log())
-        successor = re.search(r'runs in the OS process (\d+)', self.engset('upgrade', 'a@127.0.0.1', '2', '--restart'))
-        self.addCleanup(os.kill, int(successor[1]), signal.SIGKILL)
+        self.upgrade_by_restart('a@127.0.0.1', '2')
         self.assertEqual(self.await_new_copy('a'), (2, 1), self.log())
 
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """test_faulty.py BUILD [TEST...] - versions that are bad without a crash, and the ways back from them."""
-import os
 import re
 import shutil
 import signal
@@ -35,10 +34,6 @@ class Faulty(Node):
         self.start(*options)
         self.engset('upgrade', 'app', '2')
 
-    def restart(self, version: str) -> None:
-        successor = re.findall(r'runs in the OS process (\d+)', self.engset('upgrade', 'app', version, '--restart'))[0]
-        self.addCleanup(os.kill, int(successor), signal.SIGKILL)
-
     def begin(self, server: str, what: str = 'work') -> None:
         """Returns when the server is in a callback that has no caller."""
         before = self.log().count('the work begins')
@@ -72,7 +67,7 @@ class Hangs(Faulty):
 
     def test_after_a_restart_there_is_no_rate_to_compare_the_timeouts_of_calls_with(self) -> None:
         self.start()
-        self.restart('2')
+        self.upgrade_by_restart('app', '2')
         self.ask('b', '{time_out, 100}')
         self.engset('promote', 'app', '2')
 
@@ -301,7 +296,7 @@ class Commands(Faulty):
         self.engset('upgrade', 'app', '2')
         self.engset('promote', 'app')
         self.assertEqual(self.record(), 'good 1\ngood 2\n')
-        self.restart('3')
+        self.upgrade_by_restart('app', '3')
         self.assertEqual(self.ask('a', 'work'), '3')
 
 

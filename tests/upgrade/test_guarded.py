@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """test_guarded.py BUILD - `engset run` with versions that are guarded builds."""
 import os
-import pathlib
 import re
-import signal
 import subprocess
 
-from release_node import ENGSET, FIXTURES, PATIENCE_S, Node, compiled, flags_of, main
+from release_node import ENGSET, FIXTURES, Node, compiled, flags_of, main
+import os_process
+import procfs
+from os_process import Child
 
 
 def line_of(comment: str) -> str:
@@ -23,11 +24,10 @@ class Guarded(Node):
 
     def is_guarded(self, pid: int = 0) -> bool:
         assert self.node
-        return 'libengset-guarded' in pathlib.Path(f'/proc/{pid or self.node.pid}/maps').read_text()
+        return 'libengset-guarded' in procfs.read(pid or self.node.pid, 'maps')
 
     def restart(self, version: int) -> int:
-        [pid] = map(int, re.findall(r'runs in the OS process (\d+)', self.engset('upgrade', 'app', str(version), '--restart')))
-        self.addCleanup(os.kill, pid, signal.SIGKILL)
+        pid = self.upgrade_by_restart('app', version)
         self.soon(lambda: 'drains' not in self.engset('status', 'app'))
         return pid
 
@@ -75,7 +75,7 @@ class Guarded(Node):
         self.start()
         command = [ENGSET, 'upgrade', 'app', '2', '--proxy', 'a', '--steps', '100', '--step-seconds', '0.01', '--step-calls', '1',
                    '--idle-seconds', '0.01']
-        with subprocess.Popen(command, env=self.env, stdout=subprocess.DEVNULL) as upgrade:
+        with Child(*command, env=self.env, stdout=subprocess.DEVNULL) as upgrade:
             self.soon(lambda: self.ask('a', 'count') and upgrade.poll() is not None)
         self.assertEqual(upgrade.returncode, 0, self.log())
         self.engset('promote', 'app')
@@ -101,7 +101,7 @@ class Guarded(Node):
         self.start()
         self.plain(2)
         library = compiled('../../guarded/module.c', '-Wl,-soname,libown.so', *flags_of('engset-guarded'))
-        subprocess.run(f'cp {library} libown.so && sha256sum --binary libown.so app.so > SHA256SUMS', shell=True, cwd=self.home / 'app/2', check=True)
+        os_process.run(f'cp {library} libown.so && sha256sum --binary libown.so app.so > SHA256SUMS', shell=True, cwd=self.home / 'app/2')
         self.assertRegex(self.engset('upgrade', 'app', '2', status=1), r'libown\.so is a guarded build.*--restart')
         self.assertTrue(self.is_guarded(self.restart(2)))
 
@@ -119,8 +119,7 @@ class Guarded(Node):
 
     def test_a_start_under_a_limit_of_the_address_space_names_the_limit(self) -> None:
         self.guarded(1)
-        done = subprocess.run(['sh', '-c', 'ulimit -v 4000000 && exec "$0" run app', ENGSET], cwd=self.home, env=self.env, stderr=subprocess.PIPE,
-                              text=True, timeout=PATIENCE_S, check=False)
+        done = os_process.run('sh', '-c', 'ulimit -v 4000000 && exec "$0" run app', ENGSET, status=None, cwd=self.home, env=self.env)
         self.assertNotEqual(done.returncode, 0)
         self.assertRegex(done.stderr, r'\A.*`ulimit -v`.*\n\Z')
 

@@ -1,9 +1,7 @@
 #!/usr/bin/env python3
 """test_layout.py BUILD - an upgrade converts a state, keeps it, or is refused; and it says what stays old."""
-import os
 import re
 import shutil
-import signal
 
 from release_node import BUILD, Node, main
 
@@ -106,8 +104,7 @@ class Layouts(Account):
     def test_a_fall_back_after_a_restart_starts_a_process_again_whose_state_does_not_fit(self):
         self.begin()
         self.version('2', SWAPPED)
-        successor = int(re.search(r'runs in the OS process (\d+)', self.engset('upgrade', 'app', '2', '--restart'))[1])
-        self.addCleanup(os.kill, successor, signal.SIGKILL)
+        self.upgrade_by_restart('app', '2')
         self.assertEqual(self.ask('account', 'put'), AS_PUT)
         self.assertIn('balance moves', self.engset('rollback', 'app', status=1))
         self.falls_back()

@@ -28,15 +28,10 @@ class Listener(Node):
         super().setUp()
         self.build(1, 'door.c')
         self.build(2, 'door.c', '-DSECOND')
-        self.start(within=('setsid',))
-        self.addCleanup(self.end_group)
+        self.start(start_new_session=True)
         self.soon(lambda: 'serves' in self.log())
         self.port = int(re.findall(r'serves 127.0.0.1:(\d+)', self.log())[0])
         self.old = self.node.pid
-
-    def end_group(self):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.node.pid, signal.SIGKILL)
 
     def connect(self, family=socket.AF_INET):
         with socket.socket(family) as client:

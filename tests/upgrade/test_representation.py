@@ -2,9 +2,9 @@
 """test_representation.py BUILD - the layout check sees changes that keep each offset and each size."""
 import platform
 import shutil
-import subprocess
 
 from release_node import BUILD, Node, main
+import os_process
 
 BIG = '__attribute__((scalar_storage_order("big-endian")))'
 HEADER = '#include <stdint.h>\ntypedef int wide_int __attribute__((aligned(32)));\ntypedef float four __attribute__((vector_size(16)));\n'
@@ -35,8 +35,8 @@ class Representation(Node):
         for side in 0, 1:
             source = HEADER + ''.join(f'struct {{ {case[side]} }} *esi_type_state_#, *esi_type_persistent_#;\n'.replace('#', str(number))
                                       for number, case in enumerate(cases))
-            subprocess.run([compiler, '-g', '-w', '-shared', '-o', self.home / str(side), '-xc', '-'], input=source, text=True, check=True)
-        printed = subprocess.check_output([BUILD / 'src/cli/engset-types', '0', '1'], cwd=self.home, text=True)
+            os_process.run(compiler, '-g', '-w', '-shared', '-o', self.home / str(side), '-xc', '-', input=source)
+        printed = os_process.run(BUILD / 'src/cli/engset-types', '0', '1', cwd=self.home).stdout
         results = {(key, kind): text for key, kind, text in (line.split(' ', 2) for line in printed.splitlines())}
         for number, (old, new, refusal) in enumerate(cases):
             with self.subTest(old=old, new=new):

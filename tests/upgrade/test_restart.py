@@ -2,7 +2,6 @@
 """test_restart.py BUILD - `engset upgrade --restart` with moved links, other ways to join, and a new OS process that ends."""
 import contextlib
 import os
-import pathlib
 import re
 import shutil
 import signal
@@ -10,6 +9,9 @@ import socket
 import subprocess
 
 from release_node import BUILD, ENGSET, PATIENCE_S, Node, compiled, main
+import procfs
+from os_process import Child
+from ports import reserve_port
 
 
 def program() -> str:
@@ -25,31 +27,16 @@ class Restart(Node):
         self.addCleanup(self.phone.close)
         self.phone.settimeout(PATIENCE_S)
 
-    def launch(self, *command: str) -> subprocess.Popen[bytes]:
+    def launch(self, *command: str) -> Child:
         """Starts the node in a process group of its own, and connects the phone to its datagram socket."""
-        with open(self.home / 'log', 'w') as log:
-            self.node = subprocess.Popen([*command, '--set', 'relay.port=0'], cwd=self.home, env=self.env, stderr=log, start_new_session=True)
-        self.addCleanup(self.end_group, self.node.pid)
+        self.node = self.spawn(*command, '--set', 'relay.port=0', start_new_session=True)
         self.soon((self.home / 'app/record').exists)
-        self.soon(self.connect)
+        self.phone.connect(('127.0.0.1', self.node.soon(self.udp_ports)[0]))
         return self.node
 
-    def connect(self) -> bool:
-        assert self.node
-        with contextlib.suppress(FileNotFoundError):  # a descriptor was closed meanwhile
-            files = {os.readlink(fd) for fd in pathlib.Path(f'/proc/{self.node.pid}/fd').iterdir()}
-            for row in map(str.split, pathlib.Path('/proc/net/udp').read_text().splitlines()):
-                if f'socket:[{row[9]}]' in files:
-                    self.phone.connect(('127.0.0.1', int(row[1][-4:], 16)))
-                    return True
-        return False
-
-    def end_group(self, group: int) -> None:
-        with contextlib.suppress(ProcessLookupError, ChildProcessError):
-            os.killpg(group, signal.SIGKILL)
-            self.kill()
-            while True:
-                os.waitpid(-group, 0)
+    def udp_ports(self) -> list[int]:
+        files = procfs.open_files(self.node.pid)
+        return [each.local[1] for each in procfs.sockets('self', 'udp') if each.name in files]
 
     def send(self, text: str) -> int:
         self.phone.send(text.encode())
@@ -69,7 +56,7 @@ class Restart(Node):
             shutil.copy(file, self.home / folder)
 
     def folder_of(self, pid: int) -> str:
-        return pathlib.Path(f'/proc/{pid}/exe').resolve().parent.name
+        return procfs.path(pid, 'exe').resolve().parent.name
 
     def test_each_restart_follows_a_moved_link(self) -> None:
         for build in 'ab':
@@ -96,7 +83,7 @@ class Restart(Node):
     def test_the_arguments_are_those_of_the_start(self) -> None:
         old = self.launch(program(), 'colour=red', '')
         self.send('1 begin')
-        lines = [pathlib.Path(f'/proc/{pid}/cmdline').read_bytes() for pid in (old.pid, self.restart())]
+        lines = [procfs.path(pid, 'cmdline').read_bytes() for pid in (old.pid, self.restart())]
         self.assertEqual(lines[0], lines[1])
         self.assertIn(b'\0\0--set\0relay.port=0\0', lines[1])
 
@@ -128,12 +115,13 @@ class Restart(Node):
         cookie = self.home / '.erlang.cookie'
         cookie.touch(0o600)
         cookie.write_text('a-cookie-for-this-test')
-        with subprocess.Popen([program(), '--set', 'relay.port=0'], cwd=self.home, env={**self.env, 'ENGSET_NODE': 'stdin'},
-                              stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0) as node:
+        with Child(program(), '--set', 'relay.port=0', cwd=self.home, env={**self.env, 'ENGSET_NODE': 'stdin'}, stdin=subprocess.PIPE,
+                   stderr=subprocess.DEVNULL, bufsize=0, text=False) as node:
             assert node.stdin
             node.stdin.write(b'app@127.0.0.1 ' + cookie.read_bytes() + b'\n')
             self.soon((self.home / 'app/record').exists)
             self.assertIn('ENGSET_NODE=stdin', self.engset('upgrade', 'app', '2', '--restart', status=1))
+            node.communicate(timeout=PATIENCE_S)  # it ends with its input
 
     def test_a_wrong_setting_is_shown_and_is_no_crash_of_the_version(self) -> None:
         (self.home / 'settings').write_text('#{}')
@@ -143,16 +131,13 @@ class Restart(Node):
         self.assertEqual((self.home / 'app/crashes').read_text(), '')
 
     def test_listeners_are_passed_on_and_their_processes_may_restart(self) -> None:
-        holder = socket.socket()
-        self.addCleanup(holder.close)
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
+        port = reserve_port()
         path = str(self.home / 'socket')
-        self.env.update(TCP_ADDRESS=f'127.0.0.1:{holder.getsockname()[1]}', UNIX_ADDRESS=f'unix:{path}')
+        self.env.update(TCP_ADDRESS=f'127.0.0.1:{port}', UNIX_ADDRESS=f'unix:{path}')
 
         def answers(request: bytes) -> bytes:
             result = b''
-            for family, address in (socket.AF_INET, holder.getsockname()), (socket.AF_UNIX, path):
+            for family, address in (socket.AF_INET, ('127.0.0.1', port)), (socket.AF_UNIX, path):
                 with socket.socket(family) as client, contextlib.suppress(ConnectionError, FileNotFoundError):
                     client.settimeout(PATIENCE_S)
                     client.connect(address)
@@ -162,9 +147,7 @@ class Restart(Node):
 
         for version in 1, 2:
             self.build(version, 'listener.c')
-        self.start(within=('setsid',))
-        assert self.node
-        self.addCleanup(self.end_group, self.node.pid)
+        self.start(start_new_session=True)
         (self.home / 'rests-1').touch()
         self.soon(lambda: self.log().count('a listener rests') == 2)
         self.restart()
@@ -176,7 +159,7 @@ class Restart(Node):
         self.assertEqual(answers(b'x'), b'22')
         self.soon(lambda: answers(b'?') == b'22')
 
-    def draining(self) -> tuple[subprocess.Popen[bytes], int]:
+    def draining(self) -> tuple[Child, int]:
         """Returns the old OS process, which has the call 1, and the new one."""
         old = self.launch(ENGSET, 'run', 'app', '--version', '1')
         self.send('1 begin')

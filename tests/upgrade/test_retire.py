@@ -8,6 +8,8 @@ import signal
 import subprocess
 
 from release_node import FIXTURES, PATIENCE_S, SCRATCH, Node, compiled, main
+import os_process
+import procfs
 
 DIVISOR = int(os.environ.get('ES_ROUNDS_DIVISOR', '1'))
 PLACEHOLDER = 'v####'
@@ -15,8 +17,8 @@ GDB = ('gdb', '-q', '-nx', '-batch', '-iex', 'set debuginfod enabled off')
 
 
 def can_build(header: str, flag: str) -> bool:
-    return subprocess.run(['cc', '-xc', '-', '-o', f'{SCRATCH.name}/a.out', flag], input=f'#include <{header}>\nint main(void) {{}}', text=True,
-                          stderr=subprocess.DEVNULL, check=False).returncode == 0
+    return os_process.run('cc', '-xc', '-', '-o', f'{SCRATCH.name}/a.out', flag, status=None,
+                          input=f'#include <{header}>\nint main(void) {{}}').returncode == 0
 
 
 class Ordinary(Node):
@@ -28,11 +30,6 @@ class Ordinary(Node):
         self.tmp.mkdir()
         self.env['TMPDIR'] = str(self.tmp)
         self.flags: list[str] = []
-
-    @property
-    def process(self) -> 'subprocess.Popen[bytes]':
-        assert self.node
-        return self.node
 
     def make(self, number: int) -> str:
         """Writes the name into a module that is compiled once."""
@@ -47,8 +44,8 @@ class Ordinary(Node):
         self.engset('promote', 'app')
 
     def logs(self, text: str) -> None:
-        self.soon(lambda: text in self.log() or self.process.poll() is not None)
-        self.assertIsNone(self.process.poll(), self.log())
+        self.soon(lambda: text in self.log() or self.node.poll() is not None)
+        self.assertIsNone(self.node.poll(), self.log())
 
     def retire_first(self, request: str) -> None:
         self.start(version=self.make(1))
@@ -57,13 +54,12 @@ class Ordinary(Node):
         self.logs('version v0001 is retired')
 
     def maps(self) -> str:
-        return pathlib.Path(f'/proc/{self.process.pid}/maps').read_text()
+        return procfs.read(self.node.pid, 'maps')
 
     def tool(self, *command: str) -> str:
         if not shutil.which(command[0]):
             self.skipTest(f'{command[0]} is not installed')
-        return subprocess.run(command, cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              text=True, errors='replace', timeout=PATIENCE_S, check=False).stdout
+        return os_process.output(*command, status=None, cwd=self.home, env=self.env, stdin=subprocess.DEVNULL, errors='replace')
 
 
 class Retiring(Ordinary):
@@ -85,13 +81,13 @@ class Retiring(Ordinary):
         self.engset('rollback', 'app')
         self.logs('version v0002 is retired')
         with self.assertRaises(subprocess.TimeoutExpired):
-            self.process.wait(30 / DIVISOR)
-        self.process.send_signal(signal.SIGUSR2)
+            self.node.wait(30 / DIVISOR)
+        self.node.send_signal(signal.SIGUSR2)
         self.logs('a signal\n')
         self.assertEqual(self.ask('keeper', 'use'), 'v0002: v0002 v0001')
         self.assertNotIn('the destructor', self.log())
-        self.process.terminate()
-        self.assertEqual(self.process.wait(PATIENCE_S), 0, self.log())
+        self.node.terminate()
+        self.assertEqual(self.node.wait(PATIENCE_S), 0, self.log())
 
     def test_a_version_that_is_loaded_again_has_fresh_variables_and_a_purge_unloads_the_retired_one(self) -> None:
         self.retire_first('count')
@@ -134,7 +130,7 @@ class Retiring(Ordinary):
         for number in range(2, last + 1):
             self.change_to(number)
         self.soon(lambda: self.log().count(f' is {fate}') == last - 1)
-        self.assertEqual(self.tool('ls', '-l', f'/proc/{self.process.pid}/fd').count('app.so'), 1)
+        self.assertEqual(' '.join(procfs.open_files(self.node.pid)).count('app.so'), 1)
         mapped = {line.split('app.so@')[1] for line in self.maps().splitlines() if 'app.so@' in line}
         self.assertEqual(len(mapped), last if fate == 'retired' else 1)
         self.ask('keeper', 'crash')
@@ -155,7 +151,7 @@ class Tools(Ordinary):
         self.retire_first('leave')
         self.ask('keeper', 'leave')
         self.assertIn('memfd:app.so@v0001', self.maps())
-        printed = self.tool(*GDB, '-p', str(self.process.pid), '-ex', 'thread apply all bt')
+        printed = self.tool(*GDB, '-p', str(self.node.pid), '-ex', 'thread apply all bt')
         if 'ptrace: ' in printed:
             self.skipTest('this user may not attach to an OS process')
         self.assertEqual(printed.count('ordinary_tick (argument='), 2, printed)
@@ -163,14 +159,14 @@ class Tools(Ordinary):
 
     def test_gdb_finds_each_version_in_a_core_file(self) -> None:
         limit = resource.getrlimit(resource.RLIMIT_CORE)[1]
-        if pathlib.Path('/proc/sys/kernel/core_pattern').read_text() != 'core\n' or limit != resource.RLIM_INFINITY:
+        if procfs.read('sys', 'kernel/core_pattern') != 'core\n' or limit != resource.RLIM_INFINITY:
             self.skipTest('core files do not go to the working directory')
         self.retire_first('leave')
         self.ask('keeper', 'leave')
-        program = os.readlink(f'/proc/{self.process.pid}/exe')
-        resource.prlimit(self.process.pid, resource.RLIMIT_CORE, (limit, limit))
-        self.process.send_signal(signal.SIGXCPU)
-        self.process.wait(PATIENCE_S)
+        program = os.readlink(procfs.path(self.node.pid, 'exe'))
+        resource.prlimit(self.node.pid, resource.RLIMIT_CORE, (limit, limit))
+        self.node.send_signal(signal.SIGXCPU)
+        self.node.wait(PATIENCE_S)
         shutil.rmtree(self.tmp)
         [core] = self.home.glob('core*')
         printed = self.tool(*GDB, program, str(core), '-ex', 'thread apply all bt')
@@ -193,7 +189,7 @@ class Tools(Ordinary):
         self.retire_first('spin')
 
         def profile() -> str:
-            self.tool(*record, '-p', str(self.process.pid), 'sleep', '0.2')
+            self.tool(*record, '-p', str(self.node.pid), 'sleep', '0.2')
             return self.tool('perf', 'report', '--stdio')
         self.soon(lambda: 'ordinary_spin' in profile())
 

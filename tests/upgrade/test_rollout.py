@@ -27,7 +27,7 @@ class Rollout(Cluster):
     def upgrade_until(self, name):
         """Returns the command, which waits for the change of that node."""
         (self.home / name / 'change_hangs').touch()
-        command = self.background(*UPGRADE, '--timeout', str(PATIENCE_S))
+        command = self.background(self.ENGSET, *UPGRADE, '--timeout', str(PATIENCE_S))
         self.soon((self.home / name / 'changing').exists)
         return command
 

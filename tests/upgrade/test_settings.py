@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """test_settings.py BUILD - --set and --config, as users type and save them."""
 import pathlib
-import subprocess
 import unittest
 
-from release_node import PATIENCE_S, SCRATCH, compiled, main
+from release_node import SCRATCH, compiled, main
+import os_process
 
 FILE_BYTES_MAX = 16 << 20
 
@@ -17,7 +17,7 @@ def saved(text: str) -> str:
 
 class Settings(unittest.TestCase):
     def read(self, *arguments: str, status: int = 0) -> bytes:
-        done = subprocess.run([compiled('setting.c', package='engset'), *arguments], input=b'', capture_output=True, timeout=PATIENCE_S, check=False)
+        done = os_process.run(compiled('setting.c', package='engset'), *arguments, status=None, input=b'', text=False)
         self.assertEqual(done.returncode, status, done.stderr)
         self.stderr = done.stderr
         return done.stderr if status else done.stdout

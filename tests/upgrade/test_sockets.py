@@ -1,12 +1,8 @@
 #!/usr/bin/env python3
 """test_sockets.py BUILD - the sockets of systemd, and one that a listener keeps, under engset run and in upgrades."""
-import contextlib
-import os
 import re
 import shutil
-import signal
 import socket
-import subprocess
 import unittest
 
 from release_node import ENGSET, PATIENCE_S, Node, main
@@ -18,15 +14,9 @@ class Sockets(Node):
         """The first client starts the node. It waits at the second of three sockets."""
         self.build(1, 'stored.c', *flags)
         paths = [f'--listen={self.home}/{name}' for name in ('first', 'web', 'second')]
-        with open(self.home / 'log', 'w') as log:
-            self.node = subprocess.Popen(['systemd-socket-activate', *paths, '--fdname=twice:web.socket:twice', '-E', 'ERL_EPMD_PORT',
-                                          ENGSET, 'run', 'app', '--version', '1'], cwd=self.home, env=self.env, stderr=log, start_new_session=True)
-        self.addCleanup(self.end_group)
+        self.node = self.spawn('systemd-socket-activate', *paths, '--fdname=twice:web.socket:twice', '-E', 'ERL_EPMD_PORT',
+                               ENGSET, 'run', 'app', '--version', '1', start_new_session=True)
         self.soon(lambda: self.log().count('Listening on') == 3)
-
-    def end_group(self):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.node.pid, signal.SIGKILL)
 
     def visit(self, where, request=b'\n'):
         """Returns the version and the OS process that answer."""

@@ -116,9 +116,8 @@ static void is_promoted_by_itself(void)
     EXPECT(DO(STATUS) == ES_OK && PRINTS("on trial"));
 }
 
-static void a_version_is_known_good_after_its_time_and_its_load(void **state)
+TEST(a_version_is_known_good_after_its_time_and_its_load)
 {
-    (void)state;
     folder_make();
     (void)story_trace(is_promoted_by_itself, 1);
     remove_all(folder);
@@ -589,11 +588,10 @@ static void upgrades_under_faults(void *unused)
     story_notes.is_told = true;
 }
 
-static void under_faults_all_processes_end_up_in_one_version(void **state)
+TEST(under_faults_all_processes_end_up_in_one_version)
 {
     const uint64_t seeds = ESI_TSAN ? 2 : (uint64_t)rounds(2000) * (rounds(2000) < 2000 && !ESI_ASAN ? 5 : 1);
     uint64_t whole = 0;
-    (void)state;
     folder_make();
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or(seeds); seed++) {
         const es_simulation how = {.seed = seed,
@@ -632,38 +630,10 @@ static int run_node(void)
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_node_goes_back_at_the_fifth_crash_also_of_temporary_children),
-        cmocka_unit_test(the_node_goes_back_before_a_supervisor_gives_up),
-        cmocka_unit_test(a_fault_in_an_event_handler_or_an_exported_function_counts_for_its_version),
-        cmocka_unit_test(a_state_that_cannot_go_back_costs_only_its_process),
-        cmocka_unit_test(kills_do_not_count_and_crashes_are_compared_with_those_of_the_old_version),
-        cmocka_unit_test(orderly_ends_and_kills_refuse_no_version_even_if_a_supervisor_gives_up),
-        cmocka_unit_test(a_version_is_known_good_after_its_time_and_its_load),
-        cmocka_unit_test(old_conversations_finish_on_the_old_version_and_new_ones_start_on_the_new),
-        cmocka_unit_test(the_proxy_ends_with_its_last_client),
-        cmocka_unit_test(a_monitor_holds_the_old_process_and_a_link_or_a_call_holds_the_proxy),
-        cmocka_unit_test(the_proxy_goes_back_for_crashes),
-        cmocka_unit_test(the_proxy_goes_back_for_errors),
-        cmocka_unit_test(the_proxy_goes_back_for_slow_answers),
-        cmocka_unit_test(the_proxy_goes_back_for_one_violation_of_a_contract),
-        cmocka_unit_test(the_proxy_of_an_earlier_trial_is_no_old_conversation),
-        cmocka_unit_test(a_rollback_that_names_a_version_ends_only_the_proxy_of_that_one),
-        cmocka_unit_test(a_key_keeps_its_version_whoever_calls),
-        cmocka_unit_test(the_service_has_its_name_again_when_it_or_its_proxy_has_ended),
-        cmocka_unit_test(a_call_goes_past_the_proxy_unless_that_has_a_message_of_the_caller),
-        cmocka_unit_test(errors_and_late_answers_count_in_a_long_conversation),
-        cmocka_unit_test(an_answer_counts_with_its_whole_time_when_its_caller_does_not_wait),
-        cmocka_unit_test(the_old_version_takes_the_calls_of_a_new_process_that_has_crashed),
-        cmocka_unit_test(a_conversation_ends_when_it_is_silent_and_no_earlier),
-        cmocka_unit_test(going_back_waits_for_the_calls_of_callers_that_live),
-        cmocka_unit_test(callers_and_the_proxy_may_end_at_any_moment),
-        cmocka_unit_test(under_faults_all_processes_end_up_in_one_version),
-    };
     be_quiet();
     if (argc > 1 && strcmp(argv[1], "--node") == 0)
         return run_node();
     if (argc > 1)
-        cmocka_set_test_filter(argv[1]);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+        setenv("ES_TEST_ONLY", argv[1], 1);
+    return run_all_tests(NULL, NULL);
 }

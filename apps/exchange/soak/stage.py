@@ -1,6 +1,7 @@
 """stage.py - starts and ends the programs of a soak: exchanges, SIPp, an Erlang node. All are on 127.0.0.1."""
 from __future__ import annotations
 
+import atexit
 import hashlib
 import os
 import re
@@ -27,9 +28,11 @@ class Broken(Exception):
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports below those that the kernel gives away, so that they stay free while a node is down."""
+    """Ports below those that the kernel gives away, so that they stay free while a node is down.
+
+    A socket that does not listen keeps each from other runs. A server with SO_REUSEADDR can still take it."""
     ports: list[int] = []
-    port = 10000 + os.getpid() * 19 % 20000
+    port = 10000 + os.getpid() * 19 % 10000
     while len(ports) < count:
         port += 1
         with socket.socket(type=socket.SOCK_DGRAM) as udp, socket.socket() as tcp:
@@ -38,6 +41,8 @@ def free_ports(count: int) -> list[int]:
                 tcp.bind(('127.0.0.1', port))
             except OSError:
                 continue
+            tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            atexit.register(tcp.dup().close)
         ports.append(port)
     return ports
 

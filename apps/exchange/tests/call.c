@@ -84,15 +84,3 @@ SIMULATED_STORY(a_caller_may_try_again_with_its_call_id_while_a_telephone_is_sil
     EXPECT(hears(&b, "INVITE ") && es_members(exchange_calls, NULL, 0) == 1);
     close_exchange();
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_that_one_telephone_has_forgotten_ends_for_the_other),
-        cmocka_unit_test(a_request_waits_during_a_transfer_and_the_call_goes_on_if_that_is_refused),
-        cmocka_unit_test(a_call_ends_if_the_offer_of_a_cancelled_transfer_is_accepted),
-        cmocka_unit_test(an_invite_that_waits_at_the_end_of_its_call_gets_its_answer),
-        cmocka_unit_test(a_caller_may_try_again_with_its_call_id_while_a_telephone_is_silent),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

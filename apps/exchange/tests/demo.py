@@ -9,10 +9,13 @@ import pty
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / 'tests/support'))
+import runner
+from os_process import Child
 
 DEMO = pathlib.Path(__file__).resolve().parents[1] / 'soak/demo.py'
 BUILD = os.path.abspath(sys.argv.pop(1))
@@ -26,8 +29,8 @@ class Demo(unittest.TestCase):
         self.folder = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
         reader, writer = channel()
-        self.demo = subprocess.Popen([sys.executable, DEMO, '--build', BUILD, *options], cwd=self.folder, stdout=writer, stderr=writer,
-                                     env=os.environ | {'TERM': 'xterm'})
+        self.demo = Child(sys.executable, DEMO, '--build', BUILD, *options, cwd=self.folder, stdout=writer, stderr=writer,
+                          env=os.environ | {'TERM': 'xterm'})
         os.close(writer)
         self.output = ''
         with open(reader, 'rb') as lines, contextlib.suppress(OSError):  # a terminal ends with EIO
@@ -74,4 +77,4 @@ class Demo(unittest.TestCase):
         self.assertNotIn('Scene 2', screen)
 
 
-unittest.main()
+runner.main()

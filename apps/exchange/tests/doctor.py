@@ -9,24 +9,20 @@ import itertools
 import json
 import os
 import pathlib
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / 'tests/support'))
+import os_process
+from os_process import Child
+from ports import reserve_port
+
 EXCHANGE, ENGSET = map(os.path.abspath, sys.argv[1:3])
 RUNS = int(sys.argv[3]) if sys.argv[3:] else 5
 PATIENCE_S = 200
 SCENARIOS = pathlib.Path(__file__).resolve().parents[1] / 'scenarios'
-
-
-def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        probes = [stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(count)]
-        for probe in probes:
-            probe.bind(('127.0.0.1', 0))
-        return [probe.getsockname()[1] for probe in probes]
 
 
 def is_overload(finding):
@@ -37,13 +33,11 @@ def is_overload(finding):
 
 def carries(stack, rate):
     folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-    port, callee, *ports = free_ports(7)
+    port, callee, *ports = (reserve_port() for _ in range(7))
 
     def start(program, arguments):
-        process = stack.enter_context(subprocess.Popen([*program, *arguments.split()], cwd=folder, stdin=subprocess.DEVNULL,
-                                                       stdout=subprocess.DEVNULL, env={**os.environ, 'TERM': 'dumb'}))
-        stack.callback(process.kill)
-        return process
+        return stack.enter_context(Child(*program, *arguments.split(), cwd=folder, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                                         env={**os.environ, 'TERM': 'dumb'}))
 
     def sipp(scenario, own_port, arguments):
         return start(['sipp', f'127.0.0.1:{port}', '-sf', SCENARIOS / f'{scenario}.xml'],
@@ -56,7 +50,7 @@ def carries(stack, rate):
     records, runs = folder / 'kept/calls.log', 0
     while runs < RUNS or not records.exists() or records.read_text().count('hung-up') < rate:
         assert caller.poll() is None
-        done = subprocess.run([ENGSET, 'doctor', str(exchange.pid), '--json', '--timeout', '60s'], stdout=subprocess.PIPE, text=True, check=False)
+        done = os_process.run(ENGSET, 'doctor', str(exchange.pid), '--json', '--timeout', '60s', status=None, stderr=None)
         print(f'{rate} calls a second: {done.stdout}', end='', flush=True)
         if any(map(is_overload, json.loads(done.stdout)['findings'])):
             return False

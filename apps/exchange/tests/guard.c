@@ -1,15 +1,12 @@
 /* exchange/tests/guard.c - which telephones may register and call: digests, nonces, guesses, and the file
  * of passwords. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include "guard.h"
 #include "sip.h"
@@ -22,14 +19,13 @@ static struct passwords passwords;
 /* ---- digests ---- */
 
 /* The example of RFC 7616, section 3.9.1. */
-static void a_digest_is_that_of_the_standard(void **state)
+TEST(a_digest_is_that_of_the_standard)
 {
     struct digest_answer a = {.nonce = "7ypf/xlj9XXwfDPEoM4URrv/xwf94BcCAzFZH4GiTo0v",
                               .uri = "/dir/index.html",
                               .cnonce = "f2/wE4q74E6zIJEtWaHKaf5wv/H5QzzpXusqGemxURZJ",
                               .count = "00000001",
                               .qop = "auth"};
-    (void)state;
     a.algorithm = DIGEST_MD5;
     strcpy(a.response, "8ca523f5e9506fed4657c9700eebdbec");
     assert_true(digest_is_right(&a, "GET", "3d78807defe7de2157e2b0b6573a855f"));
@@ -72,6 +68,26 @@ static const char *answer(enum digest_algorithm algorithm, const char *user, con
     return header;
 }
 
+static int make_file(void **state)
+{
+    static char folder[] = "/tmp/exchange-guard-XXXXXX";
+    (void)state;
+    if (!path[0] && !mkdtemp(folder))
+        return 1;
+    snprintf(path, sizeof path, "%s/passwords", folder);
+    return passwords_set(path, "anna", "secret") || passwords_set(path, "bob", "other") ||
+           passwords_read(path, &passwords);
+}
+
+static int remove_file(void **state)
+{
+    (void)state;
+    passwords_free(&passwords);
+    return unlink(path);
+}
+
+FIXTURE(make_file, remove_file)
+
 REAL_STORY(a_telephone_that_knows_the_password_is_admitted_with_either_digest, 1, "")
 {
     char lines[600];
@@ -90,11 +106,12 @@ REAL_STORY(a_telephone_that_knows_the_password_is_admitted_with_either_digest, 1
     }
 }
 
-static void a_telephone_that_gives_up_at_sha256_is_not_offered_it(void **state)
+FIXTURE(NULL, NULL)
+
+TEST(a_telephone_that_gives_up_at_sha256_is_not_offered_it)
 {
     char lines[600];
     const struct guard_decision d = {.nonce = "1"};
-    (void)state;
     assert_false(guard_may_offer_sha256("baresip v1.0.0 (x86_64/linux)"));
     assert_false(guard_may_offer_sha256("baresip v3.11.0 (x86_64/Linux)"));
     assert_true(guard_may_offer_sha256("baresip v3.12.0 (x86_64/Linux)"));
@@ -104,6 +121,8 @@ static void a_telephone_that_gives_up_at_sha256_is_not_offered_it(void **state)
     assert_true(guard_challenge(&d, false, lines, sizeof lines) > 0);
     assert_true(strstr(lines, "MD5") && !strstr(lines, "SHA"));
 }
+
+FIXTURE(make_file, remove_file)
 
 REAL_STORY(a_nonce_is_good_for_some_minutes_at_one_address, 1, "")
 {
@@ -220,29 +239,10 @@ REAL_STORY(a_new_file_replaces_all_users_and_a_refused_one_none, 1, "")
 
 /* ---- the file ---- */
 
-static int make_file(void **state)
-{
-    static char folder[] = "/tmp/exchange-guard-XXXXXX";
-    (void)state;
-    if (!path[0] && !mkdtemp(folder))
-        return 1;
-    snprintf(path, sizeof path, "%s/passwords", folder);
-    return passwords_set(path, "anna", "secret") || passwords_set(path, "bob", "other") ||
-           passwords_read(path, &passwords);
-}
-
-static int remove_file(void **state)
-{
-    (void)state;
-    passwords_free(&passwords);
-    return unlink(path);
-}
-
-static void the_file_holds_no_password_and_only_its_owner_can_read_it(void **state)
+TEST(the_file_holds_no_password_and_only_its_owner_can_read_it)
 {
     struct stat is;
     char bytes[4096] = "";
-    (void)state;
     FILE *file = fopen(path, "r");
     assert_true(fread(bytes, 1, sizeof bytes - 1, file) > 0);
     fclose(file);
@@ -253,10 +253,9 @@ static void the_file_holds_no_password_and_only_its_owner_can_read_it(void **sta
     assert_int_equal(is.st_mode & 0777, 0600);
 }
 
-static void a_file_that_others_can_read_is_refused_and_what_to_do_is_said(void **state)
+TEST(a_file_that_others_can_read_is_refused_and_what_to_do_is_said)
 {
     struct passwords read;
-    (void)state;
     for (int mode = 0601; mode <= 0677; mode++) {
         assert_int_equal(chmod(path, (mode_t)mode), 0);
         const char *what = passwords_read(path, &read);
@@ -264,10 +263,9 @@ static void a_file_that_others_can_read_is_refused_and_what_to_do_is_said(void *
     }
 }
 
-static void a_new_password_takes_the_old_ones_place_and_a_damaged_line_is_named(void **state)
+TEST(a_new_password_takes_the_old_ones_place_and_a_damaged_line_is_named)
 {
     struct passwords read;
-    (void)state;
     assert_null(passwords_set(path, "anna", "new"));
     assert_null(passwords_set(path, "a b:%", "x"));
     assert_null(passwords_read(path, &read));
@@ -297,7 +295,7 @@ static void write_file(const char *bytes)
 }
 
 /* Every later version reads these files, too. */
-static void a_file_of_version_1_is_read_whatever_editor_saved_it(void **state)
+TEST(a_file_of_version_1_is_read_whatever_editor_saved_it)
 {
     static const char *const files[] = {
         "exchange-passwords 1\n" ANNA "\n",
@@ -306,7 +304,6 @@ static void a_file_of_version_1_is_read_whatever_editor_saved_it(void **state)
         "exchange-passwords 1\r\n\r\n" ANNA,
     };
     struct passwords read;
-    (void)state;
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         write_file(files[i]);
         assert_null(passwords_read(path, &read));
@@ -318,11 +315,10 @@ static void a_file_of_version_1_is_read_whatever_editor_saved_it(void **state)
     assert_non_null(passwords_read(path, &read));
 }
 
-static void comments_and_the_owner_stay_when_a_user_is_added(void **state)
+TEST(comments_and_the_owner_stay_when_a_user_is_added)
 {
     char bytes[4096] = "";
     struct stat is;
-    (void)state;
     write_file("exchange-passwords 1\n# reception\n" ANNA "\n\n# the workshop");
     const uid_t owner = chown(path, 65534, (gid_t)-1) == 0 ? 65534 : geteuid(); /* root may */
     assert_null(passwords_set(path, "bob", "other"));
@@ -339,34 +335,7 @@ static void comments_and_the_owner_stay_when_a_user_is_added(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_digest_is_that_of_the_standard),
-        cmocka_unit_test_setup_teardown(a_telephone_that_knows_the_password_is_admitted_with_either_digest,
-                                        make_file, remove_file),
-        cmocka_unit_test(a_telephone_that_gives_up_at_sha256_is_not_offered_it),
-        cmocka_unit_test_setup_teardown(a_nonce_is_good_for_some_minutes_at_one_address, make_file,
-                                        remove_file),
-        cmocka_unit_test_setup_teardown(an_address_that_guesses_waits_longer_and_longer_and_no_other_does,
-                                        make_file, remove_file),
-        cmocka_unit_test_setup_teardown(a_header_that_is_no_answer_is_asked_again, make_file, remove_file),
-        cmocka_unit_test_setup_teardown(a_hidden_number_may_call_with_a_right_password_but_not_register,
-                                        make_file, remove_file),
-        cmocka_unit_test_setup_teardown(guessers_are_bounded_and_new_ones_do_not_end_a_long_wait, make_file,
-                                        remove_file),
-        cmocka_unit_test_setup_teardown(a_new_file_replaces_all_users_and_a_refused_one_none, make_file,
-                                        remove_file),
-        cmocka_unit_test_setup_teardown(the_file_holds_no_password_and_only_its_owner_can_read_it, make_file,
-                                        remove_file),
-        cmocka_unit_test_setup_teardown(a_file_that_others_can_read_is_refused_and_what_to_do_is_said,
-                                        make_file, remove_file),
-        cmocka_unit_test_setup_teardown(a_new_password_takes_the_old_ones_place_and_a_damaged_line_is_named,
-                                        make_file, remove_file),
-        cmocka_unit_test_setup_teardown(a_file_of_version_1_is_read_whatever_editor_saved_it, make_file,
-                                        remove_file),
-        cmocka_unit_test_setup_teardown(comments_and_the_owner_stay_when_a_user_is_added, make_file,
-                                        remove_file),
-    };
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = run_all_tests(NULL, NULL);
     if (path[0]) {
         *strrchr(path, '/') = '\0';
         rmdir(path);

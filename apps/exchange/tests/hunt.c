@@ -1,19 +1,15 @@
 /* exchange/tests/hunt.c - which telephones a call tries, and what its caller is told. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include "hunt.h"
 
 static const struct sip_address here = {0x7f000001, 5070}, there = {0x7f000001, 5071};
 
-static void each_address_is_tried_once(void **state)
+TEST(each_address_is_tried_once)
 {
     struct hunt h = {0};
-    (void)state;
     assert_int_equal(hunt_try(&h, "sip:a@h", here), 0);
     assert_int_equal(hunt_try(&h, "sip:b@h", here), 1);
     assert_int_equal(hunt_try(&h, "sip:a@h", there), 2);
@@ -21,12 +17,11 @@ static void each_address_is_tried_once(void **state)
 }
 
 /* Each telephone forwards the call to a new address. */
-static void a_search_comes_to_its_end(void **state)
+TEST(a_search_comes_to_its_end)
 {
     struct hunt h = {0};
     char uri[20];
     int tried = 0;
-    (void)state;
     do
         snprintf(uri, sizeof uri, "sip:%d@h", tried);
     while (hunt_try(&h, uri, here) >= 0 && ++tried);
@@ -37,11 +32,10 @@ static void a_search_comes_to_its_end(void **state)
     assert_int_equal(hunt_status(&h), 480);
 }
 
-static void the_caller_is_told_what_says_most(void **state)
+TEST(the_caller_is_told_what_says_most)
 {
     static const uint16_t table[][4] = {
         {408, 486, 404, 486}, {486, 408, 603, 603}, {302, 500, 408, 500}, {408, 404, 302, 404}};
-    (void)state;
     for (size_t i = 0; i < sizeof table / sizeof table[0]; i++) {
         struct hunt h = {.count = 3};
         for (int k = 0; k < 3; k++)
@@ -50,21 +44,9 @@ static void the_caller_is_told_what_says_most(void **state)
     }
 }
 
-static void a_6xx_ends_the_search(void **state)
+TEST(a_6xx_ends_the_search)
 {
     struct hunt h = {.count = 3};
-    (void)state;
     assert_true(hunt_fail(&h, 603));
     assert_int_equal(hunt_status(&h), 603);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_address_is_tried_once),
-        cmocka_unit_test(a_search_comes_to_its_end),
-        cmocka_unit_test(the_caller_is_told_what_says_most),
-        cmocka_unit_test(a_6xx_ends_the_search),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -24,7 +24,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include "dialog.h"
 #include "registrar.h"

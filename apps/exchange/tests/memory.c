@@ -13,6 +13,7 @@
 #include "exchange.h"
 #include "platform/sanitize.h"
 #include "story.h"
+#include "procfs.h"
 
 ES_ATOMS(port, uas_port, quiet, folder, is_ready, begin, are_up);
 ES_ATOM(log_, "log");
@@ -235,20 +236,6 @@ static void add_up(struct part *parts, int sign)
     es_free(pids);
 }
 
-/* The memory of this OS process. */
-static int64_t resident_bytes(void)
-{
-    char line[200];
-    long long kilobytes = 0;
-    FILE *file = fopen("/proc/self/status", "r");
-    while (file && fgets(line, sizeof line, file))
-        if (sscanf(line, "VmRSS: %lld", &kilobytes) == 1)
-            break;
-    if (file)
-        fclose(file);
-    return kilobytes * 1024;
-}
-
 static void call_and_wait(es_pid who, int count)
 {
     es_send(who, ES_TUPLE(begin, count));
@@ -303,13 +290,12 @@ REAL_STORY(a_call_that_is_up_takes_at_most_6_kilobytes, 1, "")
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_call_that_is_up_takes_at_most_6_kilobytes)};
     char path[64];
     if (argc > 1)
         calls = atoi(argv[1]);
     if (calls <= 0 || !mkdtemp(office))
         return 2;
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = run_all_tests(NULL, NULL);
     for (const char *const *name = (const char *const[]){"store", "calls.log", NULL}; *name; name++) {
         snprintf(path, sizeof path, "%s/%s", office, *name);
         unlink(path);

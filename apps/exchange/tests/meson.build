@@ -54,8 +54,8 @@ endif
 # Simulated telephones with many seeds, without and with faults. With a sanitizer a tenth of them, as of the scenarios in
 # tests/simulate.
 exchange_telephones = executable('exchange_telephones', 'telephones.c', objects: exchange_objects,
-  link_with: [exchange_protocol_lib, exchange_talks_lib], include_directories: exchange_include, dependencies: [engset_dep, engset_tls_dep, osip, openssl],
-  override_options: cold_options)
+  link_with: [exchange_protocol_lib, exchange_talks_lib], include_directories: [exchange_include, test_support_include],
+  dependencies: [engset_dep, engset_tls_dep, osip, openssl], override_options: cold_options)
 foreach name, seeds : {'calm': 50, 'faults': 500}
   count = seeds * (get_option('rounds') == 1 ? 40 : 1) / (get_option('b_sanitize') == 'none' ? 1 : 10)
   test('exchange/seeds/' + name, engset_command,

@@ -1,17 +1,14 @@
 /* exchange/tests/record.c - the line that records a call stays one line, whatever texts the telephones
  * send. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include "record.h"
 #include "word.h"
 
-static void a_call_is_a_line_of_six_words(void **state)
+TEST(a_call_is_a_line_of_six_words)
 {
     char line[RECORD_LINE_MAX];
     struct record r = {.begun_ms = 1766188732000,
@@ -20,7 +17,6 @@ static void a_call_is_a_line_of_six_words(void **state)
                        .who = "anna",
                        .whom = "bob",
                        .call_id = "17-4711@10.0.0.7"};
-    (void)state;
     record_end_text(LEG_HUNG_UP, 0, r.end);
     const size_t length = record_write(&r, line);
     assert_int_equal(length, strlen(line));
@@ -38,11 +34,10 @@ static void a_call_is_a_line_of_six_words(void **state)
 }
 
 /* Every byte that a telephone can send, in every place, and empty texts. */
-static void a_line_stays_a_line_whatever_the_names_are(void **state)
+TEST(a_line_stays_a_line_whatever_the_names_are)
 {
     char line[RECORD_LINE_MAX], word[SIP_CALL_ID_MAX];
     struct record r = {.end = "hung-up"};
-    (void)state;
     for (int byte = 1; byte < 256; byte++) {
         memset(r.who, byte, sizeof r.who - 1);
         memset(r.call_id, byte, sizeof r.call_id - 1);
@@ -59,12 +54,11 @@ static void a_line_stays_a_line_whatever_the_names_are(void **state)
     }
 }
 
-static void a_word_that_is_malformed_is_not_read(void **state)
+TEST(a_word_that_is_malformed_is_not_read)
 {
     static const char *const bad[] = {"", "  ", "%1", "%zz", "%00", "a%", "12345678"};
     char word[8];
     long long number;
-    (void)state;
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         const char *at = bad[i];
         assert_false(word_read(&at, word, sizeof word));
@@ -73,14 +67,4 @@ static void a_word_that_is_malformed_is_not_read(void **state)
     assert_true(word_read(&at, word, sizeof word) && word[0] == '\0');
     assert_true(word_read_number(&at, &number) && number == 12);
     assert_false(word_read_number(&at, &number));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_is_a_line_of_six_words),
-        cmocka_unit_test(a_line_stays_a_line_whatever_the_names_are),
-        cmocka_unit_test(a_word_that_is_malformed_is_not_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

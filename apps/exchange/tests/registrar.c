@@ -37,9 +37,10 @@ static int empty(void **state)
     return 0;
 }
 
-static void all_telephones_of_a_number_are_found_and_one_that_renews_is_there_once(void **state)
+FIXTURE(empty, NULL)
+
+TEST(all_telephones_of_a_number_are_found_and_one_that_renews_is_there_once)
 {
-    (void)state;
     say("sip:bob@10.0.0.1", "10.0.0.1", 5070, 60, 0);
     say("sip:bob@10.0.0.2", "10.0.0.2", 0, 90, 0);
     const struct registrar_answer a = say("sip:other-name@10.0.0.1", "10.0.0.1", 5070, 10, 30000);
@@ -51,9 +52,8 @@ static void all_telephones_of_a_number_are_found_and_one_that_renews_is_there_on
     assert_int_equal(say("", "", 0, -1, 30000).expires_s, 60); /* a query only */
 }
 
-static void a_telephone_that_leaves_takes_no_other_along_but_a_star_does(void **state)
+TEST(a_telephone_that_leaves_takes_no_other_along_but_a_star_does)
 {
-    (void)state;
     for (uint16_t port = 1; port <= 3; port++)
         say("sip:bob", "10.0.0.1", port, 60, 0);
     assert_int_equal(say("sip:bob", "10.0.0.1", 4, 0, 1).status, 200);
@@ -64,9 +64,8 @@ static void a_telephone_that_leaves_takes_no_other_along_but_a_star_does(void **
     assert_int_equal(number.count, 0);
 }
 
-static void of_a_thousand_addresses_those_stay_that_end_last(void **state)
+TEST(of_a_thousand_addresses_those_stay_that_end_last)
 {
-    (void)state;
     say("sip:bob", "10.0.0.2", 5060, 3600, 0);
     for (uint16_t port = 1; port <= 1000; port++)
         assert_int_equal(say("sip:bob", "10.0.0.2", port, port, 0).status, 200);
@@ -75,25 +74,22 @@ static void of_a_thousand_addresses_those_stay_that_end_last(void **state)
         assert_in_range(number.all[i].address.port, 994, 1000);
 }
 
-static void one_behind_a_nat_or_with_a_name_is_reached_where_it_sends_from(void **state)
+TEST(one_behind_a_nat_or_with_a_name_is_reached_where_it_sends_from)
 {
-    (void)state;
     assert_int_equal(say("sip:bob@desk.office", "desk.office", 5070, 60, 0).expires_s, 60);
     assert_int_equal(say("sip:bob@192.168.1.2", "192.168.1.2", 5070, 60, 0).expires_s, 60);
     assert_true(number.count == 1 && number.all[0].address.ip == 0x0a0000ff &&
                 number.all[0].address.port == 4000);
 }
 
-static void what_is_asked_for_is_bounded(void **state)
+TEST(what_is_asked_for_is_bounded)
 {
-    (void)state;
     assert_int_equal(say("sip:a", "10.0.0.1", 0, -1, 1).expires_s, REGISTRAR_EXPIRES_DEFAULT_S);
     assert_int_equal(say("sip:a", "10.0.0.1", 0, INT32_MAX, 1).expires_s, REGISTRAR_EXPIRES_MAX_S);
 }
 
-static void of_two_bindings_of_a_telephone_the_later_stays_unless_one_is_over(void **state)
+TEST(of_two_bindings_of_a_telephone_the_later_stays_unless_one_is_over)
 {
-    (void)state;
     registrar_restore(&number, &(struct registrar_binding){60000, {1, 5060}, "sip:a"}, 0);
     registrar_restore(&number, &(struct registrar_binding){90000, {1, 5060}, "sip:b"}, 0);
     registrar_restore(&number, &(struct registrar_binding){70000, {1, 5060}, "sip:c"}, 0);
@@ -141,6 +137,8 @@ static void kill_front(void)
     EXPECT(es_process_info(pid, &info) && es_send_exit(info.parent, es_am_kill) == ES_OK);
     wait_for_end(pid);
 }
+
+FIXTURE(NULL, NULL)
 
 SIMULATED_STORY(a_user_is_found_until_the_binding_expires, "")
 {
@@ -194,21 +192,4 @@ SIMULATED_STORY(expired_and_malformed_entries_are_removed_although_the_registrar
     EXPECT(
         saved_user_read("dora", exchange_now_ms() + REGISTRAR_EXPIRES_MAX_S * INT64_C(1000) + 1000, &number));
     EXPECT(number.count == 0 && count_of("dora") == 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(all_telephones_of_a_number_are_found_and_one_that_renews_is_there_once, empty),
-        cmocka_unit_test_setup(a_telephone_that_leaves_takes_no_other_along_but_a_star_does, empty),
-        cmocka_unit_test_setup(of_a_thousand_addresses_those_stay_that_end_last, empty),
-        cmocka_unit_test_setup(one_behind_a_nat_or_with_a_name_is_reached_where_it_sends_from, empty),
-        cmocka_unit_test_setup(what_is_asked_for_is_bounded, empty),
-        cmocka_unit_test_setup(of_two_bindings_of_a_telephone_the_later_stays_unless_one_is_over, empty),
-        cmocka_unit_test(a_user_is_found_until_the_binding_expires),
-        cmocka_unit_test(the_longest_names_and_contacts_fit_into_the_store),
-        cmocka_unit_test(local_and_remote_telephones_are_found_while_there_is_no_registrar),
-        cmocka_unit_test(expired_and_malformed_entries_are_removed_although_the_registrar_is_restarted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

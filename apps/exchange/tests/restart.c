@@ -425,24 +425,9 @@ REAL_STORY(a_hidden_caller_is_named_only_in_the_record_and_the_first_403s_are_lo
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_registration_outlives_a_restart),
-        cmocka_unit_test(a_full_disk_stops_no_telephone_and_what_was_not_written_is_written_later),
-        cmocka_unit_test(a_call_goes_on_after_a_restart_while_it_rings_and_while_it_is_up),
-        cmocka_unit_test(a_call_sends_nothing_before_it_is_written_unless_the_disk_hangs),
-        cmocka_unit_test(a_line_of_calls_log_is_not_lost_with_its_writer),
-        cmocka_unit_test(the_file_is_replaced_when_it_is_long_and_loses_no_change),
-        cmocka_unit_test(an_exchange_whose_root_has_ended_does_not_wait_for_its_router),
-        cmocka_unit_test(a_call_of_format_1_goes_on_unless_it_is_older_than_a_call_may_be),
-        cmocka_unit_test(a_dialog_of_format_1_without_its_partner_gets_a_bye),
-        cmocka_unit_test(the_neighbours_of_a_node_that_has_joined_start_without_a_file),
-        cmocka_unit_test(a_change_of_the_old_os_process_waits_until_the_new_one_is_up),
-        cmocka_unit_test(registrations_and_calls_are_asked_for_a_password),
-        cmocka_unit_test(a_hidden_caller_is_named_only_in_the_record_and_the_first_403s_are_logged),
-    };
     signal(SIGXFSZ, SIG_IGN);
     choose_mapper_port();
-    int failed = mkdtemp(office) ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
+    int failed = mkdtemp(office) ? run_all_tests(NULL, NULL) : 1;
     for (const char *const *name = (const char *const[]){"store", "store.new", "calls.log", "passwords",
                                                          "journal", ".erlang.cookie", "", NULL};
          *name; name++)

@@ -1,11 +1,8 @@
 /* exchange/tests/sip.c - reading and writing SIP messages. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <cmocka.h>
+#include "case.h"
 
 #include "sip.h"
 
@@ -38,9 +35,8 @@ static const char *part(enum sip_part part)
     return sip_text(&m, part);
 }
 
-static void a_request_is_taken_apart(void **state)
+TEST(a_request_is_taken_apart)
 {
-    (void)state;
     assert_int_equal(parse("INVITE sip:b%20b@10.0.0.2:5080 SIP/2.0\r\n" VIA PARTIES
                            "CSeq: 7 INVITE\r\nContact: <sip:al@10.0.0.1:5071>\r\n" SDP),
                      SIP_GOOD);
@@ -63,18 +59,16 @@ static void a_request_is_taken_apart(void **state)
     assert_memory_equal(part(SIP_CONTENT), "v=0\r\n", 5);
 }
 
-static void a_response_is_taken_apart(void **state)
+TEST(a_response_is_taken_apart)
 {
-    (void)state;
     assert_int_equal(parse("SIP/2.0 487 Gone\r\n" VIA PARTIES "CSeq: 7 INVITE\r\n\r\n"), SIP_GOOD);
     assert_int_equal(m.status, 487);
     assert_int_equal(m.method, SIP_INVITE);
     assert_int_equal(m.body_length, 0);
 }
 
-static void short_names_and_folded_lines_are_read(void **state)
+TEST(short_names_and_folded_lines_are_read)
 {
-    (void)state;
     assert_int_equal(
         parse("BYE sip:bob@10.0.0.2 SIP/2.0\r\nv: SIP/2.0/UDP 10.0.0.1;branch=b\r\nf: <sip:a@h>;tag=1\r\n"
               "t: <sip:b@h>\r\n ;tag=2\r\ni: x\r\nCSeq: 1 BYE\r\nc: text/\r\n plain\r\nl:\r\n 2\r\n\r\nhi"),
@@ -83,9 +77,8 @@ static void short_names_and_folded_lines_are_read(void **state)
     assert_int_equal(m.body_length, 2);
 }
 
-static void what_is_no_message_is_refused(void **state)
+TEST(what_is_no_message_is_refused)
 {
-    (void)state;
     static const char *const texts[] = {
         "",
         "\r\n\r\n",
@@ -108,9 +101,8 @@ static void what_is_no_message_is_refused(void **state)
     assert_int_equal(parse_bytes(INVITE VIA "\0\r\n\r\n", sizeof INVITE VIA "\0\r\n\r\n"), SIP_EGARBAGE);
 }
 
-static void a_request_that_is_wrong_can_still_be_answered(void **state)
+TEST(a_request_that_is_wrong_can_still_be_answered)
 {
-    (void)state;
     static const struct {
         uint16_t fault;
         const char *text;
@@ -147,10 +139,9 @@ static void a_request_that_is_wrong_can_still_be_answered(void **state)
 }
 
 /* Valid values of these headers, and the longest ones. */
-static void numbers_and_addresses_are_taken_as_they_are_meant(void **state)
+TEST(numbers_and_addresses_are_taken_as_they_are_meant)
 {
     struct sip_contact contact;
-    (void)state;
     assert_int_equal(
         parse("INVITE tel:+49-30-(12).34;phone-context=x SIP/2.0\r\n" VIA PARTIES "CSeq: 7 INVITE\r\n\r\n"),
         SIP_GOOD);
@@ -181,10 +172,9 @@ static void numbers_and_addresses_are_taken_as_they_are_meant(void **state)
     assert_int_equal(m.expires_s, -1);
 }
 
-static void other_headers_are_found_by_name(void **state)
+TEST(other_headers_are_found_by_name)
 {
     size_t length;
-    (void)state;
     assert_int_equal(parse(INVITE VIA PARTIES
                            "CSeq: 7 INVITE\r\nauthorization: Digest a=\"b\",\r\n c=d\r\no: refer\r\n"
                            "Authorization: Basic x\r\n\r\n"),
@@ -197,9 +187,8 @@ static void other_headers_are_found_by_name(void **state)
     assert_memory_equal(sip_header(&m, "Event", 0, &length), "refer", 5);
 }
 
-static void no_beginning_of_a_message_is_taken_for_one(void **state)
+TEST(no_beginning_of_a_message_is_taken_for_one)
 {
-    (void)state;
     static const char text[] = INVITE VIA PARTIES "CSeq: 7 INVITE\r\n" SDP;
     for (size_t length = 0; length < sizeof text - 1; length++)
         assert_true(parse_bytes(text, length) != SIP_GOOD || m.fault == 400);
@@ -208,9 +197,8 @@ static void no_beginning_of_a_message_is_taken_for_one(void **state)
 }
 
 /* The exchange can answer each of these messages. sip.h has the limits of each part. */
-static void what_is_too_long_is_refused_and_not_cut(void **state)
+TEST(what_is_too_long_is_refused_and_not_cut)
 {
-    (void)state;
     static char text[SIP_DATAGRAM_MAX + 1], filler[SIP_DATAGRAM_MAX];
     const struct {
         uint16_t fault;
@@ -241,9 +229,8 @@ static void what_is_too_long_is_refused_and_not_cut(void **state)
     assert_int_equal(parse_bytes(filler, SIP_DATAGRAM_MAX + 1), SIP_ETOOBIG);
 }
 
-static void a_response_goes_where_the_via_and_the_datagram_say(void **state)
+TEST(a_response_goes_where_the_via_and_the_datagram_say)
 {
-    (void)state;
     static const struct {
         const char *via;
         uint16_t port;
@@ -265,9 +252,8 @@ static void a_response_goes_where_the_via_and_the_datagram_say(void **state)
     }
 }
 
-static void a_response_takes_over_what_it_must(void **state)
+TEST(a_response_takes_over_what_it_must)
 {
-    (void)state;
     static char out[SIP_DATAGRAM_MAX];
     assert_int_equal(parse(INVITE VIA
                            "Via: SIP/2.0/UDP 9.9.9.9;branch=c\r\nRecord-Route: <sip:p;lr>\r\n" PARTIES
@@ -292,9 +278,8 @@ static void a_response_takes_over_what_it_must(void **state)
         assert_int_equal(sip_write_response(&r, out, room), 0);
 }
 
-static void a_request_that_is_written_can_be_read(void **state)
+TEST(a_request_that_is_written_can_be_read)
 {
-    (void)state;
     static char out[SIP_DATAGRAM_MAX], user[SIP_ESCAPED_MAX];
     struct sip_request r = {.method = SIP_INVITE,
                             .cseq = 3,
@@ -319,7 +304,7 @@ static void a_request_that_is_written_can_be_read(void **state)
     assert_string_equal(sip_escape("a>\r\"%b", user), "a%3E%0D%22%25b");
 }
 
-static void only_the_id_of_a_transfer_is_shifted(void **state)
+TEST(only_the_id_of_a_transfer_is_shifted)
 {
     static const char *const cases[][2] = {{"Event: refer;id=107", "Event: refer;id=7\r\n"},
                                            {"o: Refer ; id=107", "Event: refer;id=7\r\n"},
@@ -335,7 +320,6 @@ static void only_the_id_of_a_transfer_is_shifted(void **state)
                                   .passed = &m,
                                   .refer_shift = 100};
     char text[1000];
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         snprintf(text, sizeof text, "NOTIFY sip:h SIP/2.0\r\n" VIA PARTIES "CSeq: 1 NOTIFY\r\n%s\r\n\r\n",
                  cases[i][0]);
@@ -348,9 +332,8 @@ static void only_the_id_of_a_transfer_is_shifted(void **state)
 #define IS_KEEP_ALIVE(literal) sip_is_keep_alive(literal, sizeof(literal) - 1)
 #define STUN_ID                "\x21\x12\xa4\x42twelve bytes"
 
-static void a_keep_alive_is_told_from_a_message_and_from_garbage(void **state)
+TEST(a_keep_alive_is_told_from_a_message_and_from_garbage)
 {
-    (void)state;
     assert_true(IS_KEEP_ALIVE(""));
     assert_true(IS_KEEP_ALIVE("\r\n"));
     assert_true(IS_KEEP_ALIVE("\r\n\r\n"));
@@ -367,23 +350,7 @@ static void a_keep_alive_is_told_from_a_message_and_from_garbage(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_is_taken_apart),
-        cmocka_unit_test(a_response_is_taken_apart),
-        cmocka_unit_test(short_names_and_folded_lines_are_read),
-        cmocka_unit_test(what_is_no_message_is_refused),
-        cmocka_unit_test(a_request_that_is_wrong_can_still_be_answered),
-        cmocka_unit_test(numbers_and_addresses_are_taken_as_they_are_meant),
-        cmocka_unit_test(other_headers_are_found_by_name),
-        cmocka_unit_test(no_beginning_of_a_message_is_taken_for_one),
-        cmocka_unit_test(what_is_too_long_is_refused_and_not_cut),
-        cmocka_unit_test(a_response_goes_where_the_via_and_the_datagram_say),
-        cmocka_unit_test(a_response_takes_over_what_it_must),
-        cmocka_unit_test(a_request_that_is_written_can_be_read),
-        cmocka_unit_test(only_the_id_of_a_transfer_is_shifted),
-        cmocka_unit_test(a_keep_alive_is_told_from_a_message_and_from_garbage),
-    };
     if (sip_prepare() != SIP_GOOD)
         return 2;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -159,14 +159,6 @@ SIMULATED_STORY(a_name_may_look_like_the_separator, "")
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_file_of_version_1_is_understood),
-        cmocka_unit_test(a_file_of_version_2_is_understood_and_written_the_same),
-        cmocka_unit_test(a_call_with_random_changes_is_read_or_refused),
-        cmocka_unit_test(a_torn_last_line_is_left_out_wherever_it_was_torn),
-        cmocka_unit_test(a_damaged_line_is_named_and_the_others_hold),
-        cmocka_unit_test(a_name_may_look_like_the_separator),
-    };
     sample_paths = argv;
-    return argc != 3 ? 2 : cmocka_run_group_tests(tests, NULL, NULL);
+    return argc != 3 ? 2 : run_all_tests(NULL, NULL);
 }

@@ -179,18 +179,3 @@ REAL_STORY(a_full_socket_drops_new_calls_and_not_the_requests_of_others, 1, "")
     EXPECT(hears(&b, "INVITE ") && strstr(b.heard, "CSeq: 2 ") && es_pid_is_none(call_of(&late)));
     close_exchange();
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_outlives_each_fault_in_each_phase),
-        cmocka_unit_test(faults_that_are_not_its_own_do_not_end_a_call_however_often_they_come),
-        cmocka_unit_test(the_third_crash_ends_a_call_for_both_telephones_within_a_second_and_no_other_call),
-        cmocka_unit_test(a_crash_that_repeats_while_it_rings_refuses_the_caller_and_cancels_the_callee),
-        cmocka_unit_test(a_call_that_cannot_be_loaded_is_deleted_with_its_alias),
-        cmocka_unit_test(a_rejection_waits_two_seconds_for_a_silent_telephone_also_after_a_crash),
-        cmocka_unit_test(an_invite_that_is_repeated_after_a_long_pause_can_be_answered),
-        cmocka_unit_test(a_full_socket_drops_new_calls_and_not_the_requests_of_others),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -12,11 +12,11 @@
  * itself. When all have hung up, the exchange has no call, process or descriptor more than at the
  * beginning, and it closes in order. */
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <malloc.h>
 #include <netinet/in.h>
 #include <stdlib.h>
 #include "exchange.h"
+#include "descriptors.h"
 
 ES_ATOMS(callee_is_idle, port, uas_port, quiet);
 ES_ATOM(log_, "log");
@@ -420,17 +420,6 @@ static int64_t processes(void)
     return node.processes;
 }
 
-static int descriptors(void)
-{
-    int count = 0;
-    DIR *folder = opendir("/proc/self/fd");
-    while (folder && readdir(folder))
-        count++;
-    if (folder)
-        closedir(folder);
-    return count;
-}
-
 static bool has_saved_calls(void)
 {
     es_bin name;
@@ -462,9 +451,9 @@ static void expect_nothing_left(int64_t processes_before, int descriptors_before
     int64_t give_up_ns = in_ms(100000);
     while (es_now_ns() < give_up_ns && !is_idle(processes_before))
         es_sleep(1000);
-    if (!is_idle(processes_before) || descriptors() > descriptors_before) {
+    if (!is_idle(processes_before) || descriptors_open() > descriptors_before) {
         fprintf(stderr, "%lld processes are left, and %d descriptors\n",
-                (long long)(processes() - processes_before), descriptors() - descriptors_before);
+                (long long)(processes() - processes_before), descriptors_open() - descriptors_before);
         print_processes_that_are_left();
         es_exit(es_am_error);
     }
@@ -493,7 +482,7 @@ static void first(void *unused)
     open_office();
     es_sleep(PEACE_MS / 2); /* while all telephones exist */
     int64_t processes_before = processes();
-    int descriptors_before = descriptors();
+    int descriptors_before = descriptors_open();
     es_sleep(PEACE_MS - PEACE_MS / 2);
     call_all(is_calm ? CALM_CALLS : CALLS);
     expect_nothing_left(processes_before, descriptors_before);

@@ -341,17 +341,7 @@ REAL_STORY(an_exchange_that_is_behind_drops_new_calls_and_nothing_else, 1, "")
 int main(void)
 {
     int fd = mkstemp(journal_path);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_crash_is_noted_once_and_other_calls_do_not_notice),
-        cmocka_unit_test(only_the_calls_of_a_killed_partition_get_new_processes),
-        cmocka_unit_test(the_registrars_table_outlives_the_registrar_and_the_keeper),
-        cmocka_unit_test(no_line_is_lost_with_the_journal),
-        cmocka_unit_test(a_process_that_is_killed_comes_back_and_calls_go_on),
-        cmocka_unit_test(the_front_and_the_board_start_while_the_keeper_does_not_answer),
-        cmocka_unit_test(the_root_outlasts_a_child_that_cannot_start_for_a_moment),
-        cmocka_unit_test(an_exchange_that_is_behind_drops_new_calls_and_nothing_else),
-    };
-    int failed = fd < 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = fd < 0 ? 1 : run_all_tests(NULL, NULL);
     close(fd);
     unlink(journal_path);
     return failed;

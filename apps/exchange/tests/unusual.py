@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
-"""unusual.py EXCHANGE [-v] [NAME]... - sends requests that are unusual or faulty, and checks each answer.
+"""unusual.py EXCHANGE [-v] - sends requests that are unusual or faulty, and checks each answer.
 
 Each row of REQUESTS has a socket of its own, so that an answer is known by where it arrives. All are sent at
 once. An answer must also repeat Via, From, Call-ID and CSeq as the request had them. The kinds of messages are
-those of RFC 4475, the texts are our own. With -v the answers are printed. A NAME chooses the rows that contain it.
+those of RFC 4475, the texts are our own. With -v the answers are printed.
 """
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import select
 import socket
@@ -19,6 +18,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from office.exchange import Exchange
+
+sys.path.append(str(Path(__file__).resolve().parents[3] / 'tests/support'))
+import runner
+from ports import reserve_port
 
 PATIENCE_S = 20     # for all answers together; they take some milliseconds
 REPEAT_S = 0.5      # a telephone repeats what got no answer, as SIP's timer A says
@@ -231,25 +234,12 @@ def fault_of(row: Row) -> str:
     return '' if re.search(row.has, answer) else f'the answer has no {row.has}'
 
 
-def free_port() -> int:
-    """Below those that the kernel gives away: a socket that asks there could get the same port, and answer itself."""
-    port = 10000 + os.getpid() * 23 % 20000
-    while True:
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-            try:
-                probe.bind(('127.0.0.1', port))
-                return port
-            except OSError:
-                port += 1
-
-
 async def main() -> int:
     """Registers anna, so that a query has an answer, and sends the query."""
     program, words = sys.argv[1], sys.argv[2:]
-    names = [word for word in words if word != '-v']
-    rows = [row for row in REQUESTS if any(name in row.name for name in names) or not names]
+    rows = runner.chosen(REQUESTS, lambda row: row.name)
     with tempfile.TemporaryDirectory() as folder:
-        exchange = Exchange(program, Path(folder, 'exchange'), free_port())
+        exchange = Exchange(program, Path(folder, 'exchange'), reserve_port())
         await exchange.start()
         try:
             ask_all([Row('anna', OK, request('REGISTER', 'sip:{host}', 'Contact: <sip:anna@{me}>'))], exchange.port)
@@ -264,7 +254,7 @@ async def main() -> int:
         if fault or '-v' in words:
             print(row.sent, *row.answers, sep='\n')
     print(f'{len(rows)} requests, {bad} with a wrong answer; the exchange ended with {status}')
-    return 1 if bad or status != 0 or not rows else 0
+    return 1 if bad or status != 0 else 0
 
 
 if __name__ == '__main__':

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""unusual_answers.py EXCHANGE [NAME]... - calls telephones that answer in unusual ways, and checks what the caller hears.
+"""unusual_answers.py EXCHANGE - calls telephones that answer in unusual ways, and checks what the caller hears.
 
 Each row of CALLS has two telephones, a caller and a callee. What the caller must hear is a final answer
-with one of the statuses of the row. The kinds of messages are those of RFC 4475, the texts are our own. A NAME
-chooses the rows that contain it.
+with one of the statuses of the row. The kinds of messages are those of RFC 4475, the texts are our own.
 """
 from __future__ import annotations
 
@@ -16,7 +15,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from office.exchange import Exchange
-from unusual import SDP, acknowledgement, free_port, invite, request
+from unusual import SDP, acknowledgement, invite, request
+import runner
+from ports import reserve_port
 
 # What a response repeats of its request.
 REPEATED = re.compile(r'(?im)^(?:via|v|from|f|to|t|call-id|i|cseq)\s*:.*\r\n')
@@ -89,11 +90,11 @@ def status_heard(call: Call, user: str, port: int) -> int:
 
 
 async def main() -> int:
-    program, names = sys.argv[1], sys.argv[2:]
-    chosen = [call for call in CALLS if any(name in call.name for name in names) or not names]
+    program = sys.argv[1]
+    chosen = runner.chosen(CALLS, lambda call: call.name)
     bad = 0
     with tempfile.TemporaryDirectory() as folder:
-        exchange = Exchange(program, Path(folder, 'exchange'), free_port())
+        exchange = Exchange(program, Path(folder, 'exchange'), reserve_port())
         await exchange.start()
         try:
             for number, call in enumerate(chosen):
@@ -110,7 +111,7 @@ async def main() -> int:
         finally:
             await exchange.kill()
     print(f'{len(chosen)} calls, {bad} faults')
-    return 1 if bad or not chosen else 0
+    return 1 if bad else 0
 
 
 if __name__ == '__main__':

@@ -1,21 +1,21 @@
 #!/usr/bin/env python3
 """test_steps.py PROGRAM - runs one step of the proxy between clients and a target, and checks what its page promises."""
-import os
 import pathlib
 import random
 import re
 import resource
 import socket
-import subprocess
 import sys
-import tempfile
 import threading
-import time
-import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / 'tests/support'))
+import procfs
+import runner
+from nodes import NodeCase
+from waiting import PATIENCE_S
 
 PROGRAM = pathlib.Path(sys.argv[1]).resolve()
 STEP = int(PROGRAM.name[0])
-PATIENCE_S = 60
 IDLE_COUNT = 300  # more than the node has spare threads
 
 
@@ -23,17 +23,16 @@ def read_to_end(connection):
     return b''.join(iter(lambda: connection.recv(1 << 16), b''))
 
 
-class Proxy(unittest.TestCase):
+def from_step(first):
+    """An earlier step does not promise this, so it does not have the test."""
+    return lambda test: test if STEP >= first else None
+
+
+class Proxy(NodeCase):
     def setUp(self):
+        super().setUp()
         self.target = self.keep(socket.create_server(('127.0.0.1', 0)))
-        folder = tempfile.TemporaryDirectory()
-        self.addCleanup(folder.cleanup)
-        self.log = pathlib.Path(folder.name) / 'log'
-        with open(self.log, 'w') as log:
-            self.proxy = subprocess.Popen([PROGRAM, '0', str(self.target.getsockname()[1])], stderr=log, cwd=folder.name,
-                                          env={**os.environ, 'ES_SCHEDULERS': '2'})
-        self.addCleanup(self.proxy.wait)
-        self.addCleanup(self.proxy.kill)
+        self.proxy = self.spawn(PROGRAM, 0, self.target.getsockname()[1], env={**self.env, 'ES_SCHEDULERS': '2'})
         self.port = int(self.logged(r'listening on port (\d+)\n')[1])
 
     def keep(self, connection):
@@ -41,16 +40,8 @@ class Proxy(unittest.TestCase):
         self.addCleanup(connection.close)
         return connection
 
-    def soon(self, condition):
-        deadline = time.monotonic() + PATIENCE_S
-        while not (result := condition()):
-            self.assertIsNone(self.proxy.poll(), self.log.read_text())
-            self.assertLess(time.monotonic(), deadline, self.log.read_text())
-            time.sleep(0.01)
-        return result
-
     def logged(self, pattern):
-        return self.soon(lambda: re.search(pattern, self.log.read_text()))
+        return self.proxy.soon(lambda: re.search(pattern, self.log()))
 
     def dial(self):
         return self.keep(socket.create_connection(('127.0.0.1', self.port)))
@@ -65,7 +56,7 @@ class Proxy(unittest.TestCase):
             self.assertEqual(receiver.recv(1), b'x')
 
     def count(self, folder):
-        return len(os.listdir(f'/proc/{self.proxy.pid}/{folder}'))
+        return len(procfs.numbers(self.proxy.pid, folder))
 
     def test_an_answer_comes_after_a_half_close_and_is_counted(self):
         for total in 14, 28:
@@ -94,20 +85,23 @@ class Proxy(unittest.TestCase):
         self.assertTrue(read_to_end(client) == sent + block)
         rest.join()
 
-    def idle_connections_need_few_threads(self):
+    @from_step(1)
+    def test_idle_connections_need_few_threads(self):
         pairs = [self.connect() for _ in range(IDLE_COUNT)]
         for pair in pairs:
             self.check_relays(*pair)
-        self.soon(lambda: self.count('task') <= 12)  # a loaded machine adds spare threads for a while
+        self.proxy.soon(lambda: self.count('task') <= 12)  # a loaded machine adds spare threads for a while
 
-    def a_crash_leaves_the_other_connections(self):
+    @from_step(1)
+    def test_a_crash_leaves_the_other_connections(self):
         other = self.connect()
         self.connect()[0].sendall(b'crash')
         self.logged('sigsegv')
         self.check_relays(*other)
         self.check_relays(*self.connect())
 
-    def a_crash_loses_no_descriptor_and_hangs_no_client(self):
+    @from_step(2)
+    def test_a_crash_loses_no_descriptor_and_hangs_no_client(self):
         self.check_relays(*self.connect())
         before = self.count('fd')
         for _ in range(50):
@@ -115,9 +109,10 @@ class Proxy(unittest.TestCase):
             client.sendall(b'crash')
             self.assertEqual(read_to_end(client), b'')
             self.assertEqual(read_to_end(server), b'')
-        self.soon(lambda: self.count('fd') <= before)
+        self.proxy.soon(lambda: self.count('fd') <= before)
 
-    def it_serves_again_after_a_lack_of_descriptors(self):
+    @from_step(3)
+    def test_it_serves_again_after_a_lack_of_descriptors(self):
         other = self.connect()
         self.check_relays(*other)
         limits = resource.prlimit(self.proxy.pid, resource.RLIMIT_NOFILE)
@@ -131,14 +126,6 @@ class Proxy(unittest.TestCase):
         while self.keep(self.target.accept()[0]).recv(5) != b'later':
             pass  # the connection of `waiting`
 
-    if STEP >= 1:
-        test_idle_connections_need_few_threads = idle_connections_need_few_threads
-        test_a_crash_leaves_the_other_connections = a_crash_leaves_the_other_connections
-    if STEP >= 2:
-        test_a_crash_loses_no_descriptor_and_hangs_no_client = a_crash_loses_no_descriptor_and_hangs_no_client
-    if STEP >= 3:
-        test_it_serves_again_after_a_lack_of_descriptors = it_serves_again_after_a_lack_of_descriptors
-
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:])
+    runner.main(sys.argv[2:])

@@ -7,15 +7,15 @@ import concurrent.futures
 import contextlib
 import multiprocessing
 import os
-import pathlib
 import select
 import socket
 import struct
-import sys
 import time
-import unittest
 
 from test_redis import PATIENCE_S, Case, request
+import procfs
+import runner
+from ports import reserve_port
 
 MIB = 1 << 20
 DURATION_S = 60 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 0
@@ -101,7 +101,7 @@ def crowd(port):
 
 class Crowd(Case):
     def test_200_clients_misbehave(self):
-        port = self.reserve_port()
+        port = reserve_port()
         self.start('a', 'single', '--set', f'kv.store_bytes={STORE_BYTES}',
                    '--set', f'kv.listen=#{{address => {port}, max_connections => {MAX_CONNECTIONS}}}')
         self.ports['a'] = port
@@ -122,8 +122,7 @@ class Crowd(Case):
             others.join(0.01)
         self.assertEqual(others.exitcode, 0, self.log()[-4000:])
 
-        status = pathlib.Path(f'/proc/{self.nodes["a"].pid}/status').read_text()
-        peak_bytes = 1024 * int(status.split('VmHWM:')[1].split()[0])
+        peak_bytes = 1024 * int(procfs.status(self.nodes['a'].pid)['VmHWM'].split()[0])
         times_ms.sort()
         print(f'resident: at most {peak_bytes // MIB} MiB of {BOUND_BYTES // MIB}; {len(times_ms)} requests of the good client: '
               f'median {times_ms[len(times_ms) // 2]:.1f} ms, 99th percentile {times_ms[len(times_ms) * 99 // 100]:.1f} ms')
@@ -132,4 +131,4 @@ class Crowd(Case):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1])
+    runner.main([])

@@ -1,21 +1,20 @@
 #!/usr/bin/env python3
 """test_redis.py BUILD [TEST]... - drives real nodes of kv with redis-cli and redis-benchmark. BUILD is Engset's build folder."""
-import os
 import pathlib
 import random
 import re
-import shutil
 import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import time
-import unittest
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / 'tests/support'))
 import lease
+import runner
+from nodes import NodeCase, put_version
+from ports import reserve_port
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 ENGSET = BUILD / 'src/cli/engset'
@@ -28,55 +27,24 @@ def request(*words):
     return b'*%d\r\n' % len(words) + b''.join(b'$%d\r\n%s\r\n' % (len(word), word) for word in words)
 
 
-class Case(unittest.TestCase):
+class Case(NodeCase):
+    ENGSET, patience_s = ENGSET, PATIENCE_S
+
     def setUp(self):
-        os.umask(0o022)
-        self.home = pathlib.Path(tempfile.mkdtemp())
-        self.addCleanup(shutil.rmtree, self.home)
-        self.env = {**os.environ, 'HOME': str(self.home), 'ERL_EPMD_PORT': self.reserve_port()}
+        super().setUp()
         self.ports, self.nodes = {}, {}
-
-    def reserve_port(self):
-        holder = socket.socket()  # it does not listen, so a server can
-        self.addCleanup(holder.close)
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(('127.0.0.1', 0))
-        return str(holder.getsockname()[1])
-
-    def spawn(self, *command, **options):
-        options = {'stdout': subprocess.PIPE, 'stderr': subprocess.STDOUT, **options}
-        process = subprocess.Popen(command, cwd=self.home, env=self.env, text=True, **options)
-        self.addCleanup(process.__exit__, None, None, None)
-        self.addCleanup(process.kill)
-        return process
-
-    def log(self):
-        return ''.join(f'\n{path.name}:\n{path.read_text()}' for path in self.home.glob('*.log'))
 
     def finish(self, process):
         output = process.communicate(timeout=PATIENCE_S)[0] or ''
         self.assertEqual(process.returncode, 0, output + self.log())
         return output.strip()
 
-    def soon(self, condition):
-        deadline = time.monotonic() + PATIENCE_S
-        while not (result := condition()):
-            self.assertLess(time.monotonic(), deadline, self.log())
-            time.sleep(0.05)
-        return result
-
     def start(self, name, module, *options):
         if name not in self.ports:
-            self.ports[name] = self.reserve_port()
+            self.ports[name] = reserve_port()
             for version in '12':
-                folder = self.home / name / version
-                folder.mkdir(parents=True)
-                shutil.copyfile(BUILD / f'examples/kv/{module}_{version}.so', folder / 'kv.so')
-                subprocess.run('sha256sum kv.so > SHA256SUMS', shell=True, cwd=folder, check=True)
-        path = self.home / f'{name}.log'
-        with open(path, 'w') as log:
-            self.nodes[name] = self.spawn(ENGSET, 'run', name, '--version', '1', '--set', f'kv.listen={self.ports[name]}', *options, stdout=log)
-        self.soon(lambda: 'takes commands' in path.read_text())
+                put_version(self.home / name / version, BUILD / f'examples/kv/{module}_{version}.so', 'kv.so')
+        self.nodes[name] = self.run_release(name, '--set', f'kv.listen={self.ports[name]}', *options)
 
     def connect(self):
         """Returns a socket to the node a, and its replies as a file."""
@@ -87,11 +55,8 @@ class Case(unittest.TestCase):
         self.addCleanup(replies.close)
         return client, replies
 
-    def engset(self, *arguments):
-        return self.finish(self.spawn(ENGSET, *arguments))
-
     def redis(self, tool, name, *arguments, **options):
-        return self.spawn(f'redis-{tool}', '-h', '127.0.0.1', '-p', self.ports[name], *arguments, **options)
+        return self.background(f'redis-{tool}', '-h', '127.0.0.1', '-p', self.ports[name], *arguments, **options)
 
     def cli(self, name, *arguments, text=''):
         return self.redis('cli', name, *arguments, stdin=subprocess.PIPE).communicate(text, PATIENCE_S)[0].strip()
@@ -126,8 +91,8 @@ class OneNode(Case):
         self.assertLessEqual(sum(path.read_text().count('\n') for path in (KV / 'src').iterdir()), 700)
 
     def test_generated_commands_have_the_answers_of_redis_server(self):
-        self.ports['redis'] = self.reserve_port()
-        self.spawn('redis-server', '--bind', '127.0.0.1', '--port', self.ports['redis'], '--save', '')
+        self.ports['redis'] = reserve_port()
+        self.background('redis-server', '--bind', '127.0.0.1', '--port', self.ports['redis'], '--save', '')
         self.await_answer(['redis'])
         choose = random.Random(1).choice
         words = {'K': ['a', 'b', 'c', '""', r'"\x00\r\n"', 'k' * 300], 'T': ['0', '-1', '9999', '9999', 'x', str(2**63 - 1)],
@@ -284,8 +249,5 @@ class ThreeNodes(Case):
 
 
 if __name__ == '__main__':
-    for program in 'redis-cli', 'redis-benchmark', 'redis-server':
-        if not shutil.which(program):
-            print(f'{program} is missing: install redis-server and redis-tools')
-            sys.exit(77)
-    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
+    runner.need('redis-cli', 'redis-benchmark', 'redis-server')
+    runner.main(sys.argv[2:])

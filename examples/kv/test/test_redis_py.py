@@ -2,9 +2,9 @@
 """test_redis_py.py BUILD - drives kv with redis-py."""
 import os
 import sys
-import unittest
 
 from test_redis import PATIENCE_S, Case
+import runner
 
 SYSTEM_PYTHON = '/usr/bin/python3'
 try:
@@ -12,8 +12,7 @@ try:
 except ImportError:
     if sys.executable != SYSTEM_PYTHON and os.path.exists(SYSTEM_PYTHON):
         os.execv(SYSTEM_PYTHON, [SYSTEM_PYTHON, *sys.argv])
-    print('redis-py is missing: install python3-redis')
-    sys.exit(77)
+    runner.skip('redis-py is missing: install python3-redis')
 
 
 class RedisPy(Case):
@@ -73,4 +72,4 @@ class RedisPy(Case):
 
 
 if __name__ == '__main__':
-    unittest.main(argv=sys.argv[:1])
+    runner.main([])

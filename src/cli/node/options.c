@@ -105,7 +105,7 @@ static const struct esi_option options[] = {
     {"--port", "N", ~OF(run), int_read, AT(join.peer_port),
      .help = "where NODE listens, if it has no port mapper"},
     {"--version", "VERSION", OF(run), esi_read_text, AT(release.version),
-     .help = "the version for the very first start, if there are several"},
+     .help = "the version for the first start, or if the known good one cannot be loaded"},
     {"--operator", "NODE", OF(run), operator_read,
      .help = "a node that may give commands; may be repeated (nodes with this host in their name)"},
     {"--trial-seconds", "N|never", OF(run), seconds_read, AT(release.trial_ms),

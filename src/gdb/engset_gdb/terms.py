@@ -20,7 +20,7 @@ INDEX_BITS = 28
 FIELD_U8, FIELD_CHAR, FIELD_ARRAY = 5, 9, 32
 FIELD_BOOL, FIELD_FLOAT, FIELD_DOUBLE, FIELD_ATOM, FIELD_PID, FIELD_REF, FIELD_TERM = range(10, 17)
 FIELD_FORMATS = dict(enumerate('b h i q B H I Q b ? f d Q QII QQIIII Q'.split(), 1))
-DESCRIPTOR_FORMAT, FIELD_FORMAT = 'QQI4xQ', 'QIII4xQ'
+DESCRIPTOR_FORMAT, FIELD_FORMAT = 'QQI4xQ', 'QIII4xQ32x'
 
 # An uninitialised variable may look like an endless term, so these hold also where gdb's limits are off.
 ELEMENTS_MAX, DEPTH_MAX, BIG_WORDS_MAX = 100_000, 100, 200

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "observe/doctor/held_thread.h"
 #include "proc/fault/place.h"
 
 enum { COUNT_MIN = 10, A_SECOND_MIN = 10, ADVICE_BYTES = 240 };
@@ -50,7 +51,8 @@ static void place_report(struct esi_finding *finding, const struct esi_blocked_c
     esi_finding_print(finding, ". Processes lose their scheduler there %" PRId64 " times a second.",
                       a_second);
     advice_print(call, advice);
-    esi_finding_end(finding, 1, advice, "top", "");
+    const char *for_library = esi_finding_print_cause(finding, call);
+    esi_finding_end(finding, 1, for_library ? for_library : advice, "top", "");
 }
 
 /* The most frequent place stands first. */

@@ -5,6 +5,7 @@
 #include "observe/doctor/blocks_often.h"
 #include "observe/doctor/crash_loops.h"
 #include "observe/doctor/growth/growth.h"
+#include "observe/doctor/held_thread.h"
 #include "observe/doctor/kinds.h"
 #include "observe/doctor/lock_waits.h"
 #include "observe/doctor/node_limits.h"
@@ -187,7 +188,14 @@ static void suspect_report(struct esi_finding *finding, const struct esi_samplin
     esi_finding_print(finding, "%s.", count > finding->culprit_count ? " and others" : "");
     if (count == 1)
         esi_finding_print_waiters(finding, first->waiters);
-    esi_finding_end(finding, count, diagnoses[first->diagnosis].advice, "inspect", culprits->number);
+    const char *advice = NULL;
+    if (first->diagnosis == ESI_DIAGNOSIS_BLOCKED)
+        advice = esi_finding_print_cause_of(finding, first->id);
+    for (size_t i = 0, shown = 0;
+         esi_diagnosis_holds_thread(first->diagnosis) && i < count && shown < UNFOLDED_MAX; i++)
+        shown += esi_finding_print_bound(finding, first[i].id);
+    esi_finding_end(finding, count, advice ? advice : diagnoses[first->diagnosis].advice, "inspect",
+                    culprits->number);
 }
 
 static int suspect_compare_groups(const struct esi_suspect *a, const struct esi_suspect *b)

@@ -2,6 +2,7 @@
 #include "observe/doctor/stranded.h"
 
 #include "inspect/hold.h"
+#include "observe/doctor/held_thread.h"
 
 /* Its registered name is free again, but its label stays. */
 static void stranded_print(struct esi_finding *finding, uint64_t id)
@@ -14,6 +15,7 @@ static void stranded_print(struct esi_finding *finding, uint64_t id)
     esi_finding_print(finding, " %s is", culprit->title);
     esi_finding_print_location(finding, culprit);
     esi_finding_print(finding, ".");
+    esi_finding_print_bound(finding, id);
 }
 
 void esi_doctor_report_stranded(struct esi_finding *finding)

@@ -1,83 +1,121 @@
 /* connection.c - connect(2) and accept(2) of code that cooperates. */
 #include <fcntl.h>
-#include <sys/param.h>
 #include <sys/socket.h>
+#include "base/uninterrupted.h"
 #include "port/cooperate/wait.h"
 
-/* The socket has O_NONBLOCK. A later call gives the result of the first, and leaves the socket as a blocking call
- * would. Returns 0 or errno. */
+/* ---- connect; the functions return 0 or the error ---- */
+
+/* connect(2) has no flag against blocking. No kill comes between the two changes of the descriptor. If it has
+ * the flag, another such call has set it, and clears it. */
 static int connect_try(int fd, const struct sockaddr *address, socklen_t size)
 {
-    return esi_libc.connect(fd, address, size) == 0 ? 0 : *es_errno();
+    const uint32_t before = esi_uninterrupted_begin();
+    const int flags = fcntl(fd, F_GETFL);
+    const bool is_blocking = !(flags & O_NONBLOCK);
+    if (is_blocking)
+        (void)fcntl(fd, F_SETFL, flags | O_NONBLOCK); /* connect() reports a bad descriptor */
+    const int error = esi_cooperate_error(esi_libc.connect(fd, address, size));
+    if (is_blocking)
+        (void)fcntl(fd, F_SETFL, flags); /* fails only if the descriptor is closed */
+    esi_uninterrupted_end(before);
+    return error;
 }
 
-static int connect_until_done(int fd, const struct sockaddr *address, socklen_t size)
+/* A second call leaves the socket as the blocking one would. But after shutdown(2) it would connect anew. */
+static int connect_finish(int fd, const struct sockaddr *address, socklen_t size)
 {
-    int code = connect_try(fd, address, size);
-    if (code == EINPROGRESS) /* on loopback it is done by now */
-        code = connect_try(fd, address, size);
-    const bool is_queue_full = code == EAGAIN && address->sa_family == AF_UNIX;
-    if (code != EALREADY && !is_queue_full)
-        return code;
-    const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_SNDTIMEO);
-    for (const int pending = code; code == pending; code = connect_try(fd, address, size)) {
-        if (esi_clock_now_ns() >= until_ns)
-            return is_queue_full ? EAGAIN : EINPROGRESS;
-        /* No event tells when the queue of a Unix socket has space again. */
-        code = is_queue_full ? esi_cooperate_wait(NULL, 0, MIN(until_ns, esi_clock_now_ns() + ESI_NS_PER_MS))
-                             : esi_cooperate_wait_one(fd, POLLOUT, until_ns);
-        if (code == ECONNRESET || code == EBADF)
-            break;
-    }
-    return code;
+    const int events = esi_cooperate_events(fd, POLLOUT);
+    if (!events)
+        return EINPROGRESS;
+    const int error = events & POLLERR ? esi_cooperate_option(fd, SO_ERROR) : 0;
+    if (error <= 0)
+        return connect_try(fd, address, size);
+    esi_libc.connect(fd, &(const struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr));
+    return error;
 }
 
-/* connect(2) has no flag against blocking. */
+static int connect_until_done(struct esi_waiting *waiting, const struct sockaddr *address, socklen_t size)
+{
+    const int first = connect_try(waiting->one.fd, address, size);
+    /* No event tells when the queue of a Unix socket has space again. */
+    waiting->is_rare = first == EAGAIN && address->sa_family == AF_UNIX;
+    if (first != EINPROGRESS && first != EALREADY && !waiting->is_rare)
+        return first;
+    waiting->until_ns = esi_cooperate_socket_until(waiting->one.fd, SO_SNDTIMEO);
+    for (;;) {
+        const int fd = waiting->one.fd;
+        const int error =
+            waiting->is_rare ? connect_try(fd, address, size) : connect_finish(fd, address, size);
+        if (error != EINPROGRESS && error != EALREADY && error != EAGAIN)
+            return error;
+        switch (esi_cooperate_wait(waiting)) {
+        case ESI_WAITED_RETRY:
+            break;
+        case ESI_WAITED_TIMEOUT:
+            return first;
+        case ESI_WAITED_KILLED:
+            return waiting->is_rare ? EINTR : ECONNRESET;
+        case ESI_WAITED_BLOCK: {
+            const int last = esi_cooperate_error(esi_libc.connect(waiting->one.fd, address, size));
+            return last == EALREADY ? first : last;
+        }
+        }
+    }
+}
+
 static int connection_connect(int fd, const struct sockaddr *address, socklen_t size)
 {
+    const int errno_before = esi_errno_get();
     const enum esi_library_mode mode = esi_library_mode();
-    if (mode == ESI_LIBRARY_FAILS)
-        return esi_cooperate_fail(ECONNRESET);
-    const int saved_errno = *es_errno();
-    const int flags = mode == ESI_LIBRARY_WAITS ? fcntl(fd, F_GETFL) : -1;
-    if (flags < 0 || (flags & O_NONBLOCK) || fcntl(fd, F_SETFL, flags | O_NONBLOCK) != 0)
+    if (mode == ESI_LIBRARY_FAILS && esi_cooperate_is_connection(fd)) {
+        esi_library_count_failure();
+        return esi_cooperate_fail(ECONNREFUSED);
+    }
+    if (mode == ESI_LIBRARY_BLOCKS || !esi_cooperate_is_blocking(fd) || !esi_cooperate_is_connection(fd))
         return esi_libc.connect(fd, address, size);
-    const int code = connect_until_done(fd, address, size);
-    if (code != EBADF)
-        (void)fcntl(fd, F_SETFL, flags); /* it fails only if `fd` was closed */
-    *es_errno() = code ? code : saved_errno;
-    return code ? -1 : 0;
+    struct esi_waiting waiting = {.one = {.fd = fd, .events = POLLOUT}};
+    const int error = connect_until_done(&waiting, address, size);
+    return (int)esi_cooperate_end(&waiting, 0, error, errno_before);
 }
 
-static bool is_listening(int fd)
+/* ---- accept ---- */
+
+/* Others may share the socket, so its flags stay. If another OS process takes the connection first, the thread
+ * blocks until the next one. */
+static int accept_until_done(struct esi_waiting *waiting, struct sockaddr *address, socklen_t *size,
+                             int flags)
 {
-    int value = 0;
-    socklen_t size = sizeof value;
-    return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &value, &size) == 0 && value;
+    while (!esi_cooperate_claim(waiting)) {
+        if (!waiting->until_ns && esi_cooperate_option(waiting->one.fd, SO_ACCEPTCONN) != 1)
+            return esi_libc.accept4(waiting->one.fd, address, size, flags);
+        if (!waiting->until_ns)
+            waiting->until_ns = esi_cooperate_socket_until(waiting->one.fd, SO_RCVTIMEO);
+        const enum esi_waited waited = esi_cooperate_wait(waiting);
+        if (waited == ESI_WAITED_BLOCK)
+            return esi_libc.accept4(waiting->one.fd, address, size, flags);
+        if (waited != ESI_WAITED_RETRY)
+            return esi_cooperate_fail(waited == ESI_WAITED_TIMEOUT ? EAGAIN : EINTR);
+    }
+    const int result = esi_libc.accept4(waiting->one.fd, address, size, flags);
+    esi_cooperate_unclaim(waiting);
+    return result;
 }
 
-/* Returns 0 when accept(2) will not block, or errno. */
-static int accept_wait(int fd)
-{
-    struct pollfd one = {.fd = fd, .events = POLLIN};
-    int code = esi_cooperate_charge(fd);
-    if (code != 0 || esi_libc.poll(&one, 1, 0) > 0 || !esi_cooperate_is_blocking(fd) || !is_listening(fd))
-        return code;
-    const uint64_t until_ns = esi_cooperate_socket_until(fd, SO_RCVTIMEO);
-    do
-        code = esi_cooperate_wait_one(fd, POLLIN, until_ns);
-    while (code == 0 && esi_libc.poll(&one, 1, 0) <= 0);
-    return code;
-}
-
-/* Others may share the socket, so its flags stay. If one of them takes the connection first, the thread blocks. */
 static int connection_accept4(int fd, struct sockaddr *address, socklen_t *size, int flags)
 {
-    const enum esi_library_mode mode = esi_library_mode();
-    if (mode == ESI_LIBRARY_FAILS)
-        return esi_cooperate_fail(ECONNRESET);
-    const int code = mode == ESI_LIBRARY_WAITS ? accept_wait(fd) : 0;
-    return code ? esi_cooperate_fail(code) : esi_libc.accept4(fd, address, size, flags);
+    const int errno_before = esi_errno_get();
+    const enum esi_library_mode mode = esi_cooperate_begin(fd);
+    const bool is_valid = !(flags & ~(SOCK_CLOEXEC | SOCK_NONBLOCK));
+    if (mode == ESI_LIBRARY_BLOCKS || !is_valid || !esi_cooperate_is_blocking(fd))
+        return esi_libc.accept4(fd, address, size, flags);
+    if (mode == ESI_LIBRARY_FAILS) { /* another acceptor gets the connection */
+        esi_library_count_failure();
+        return esi_cooperate_fail(EINTR);
+    }
+    struct esi_waiting waiting = {.one = {.fd = fd, .events = POLLIN}, .is_exclusive = true};
+    const int result = accept_until_done(&waiting, address, size, flags);
+    return (int)esi_cooperate_end(&waiting, result, esi_cooperate_error(result), errno_before);
 }
 
 static int connection_accept(int fd, struct sockaddr *address, socklen_t *size)
@@ -90,15 +128,21 @@ static int connection_getsockopt(int fd, int level, int option, void *value, soc
 {
     const int result = esi_libc.getsockopt(fd, level, option, value, size);
     const bool is_error = result == 0 && level == SOL_SOCKET && option == SO_ERROR && *size == sizeof(int);
-    if (is_error && esi_library_mode() == ESI_LIBRARY_FAILS)
+    if (is_error && esi_library_mode() == ESI_LIBRARY_FAILS && esi_cooperate_is_connection(fd))
         *(int *)value = ECONNRESET;
     return result;
 }
 
-const struct esi_import esi_connection_imports[] = {
+static const struct esi_import connection_rows[] = {
     ESI_COOPERATE_ROW(getsockopt, connection_getsockopt),
     ESI_COOPERATE_ROW(connect, connection_connect),
     ESI_COOPERATE_ROW(accept, connection_accept),
     ESI_COOPERATE_ROW(accept4, connection_accept4),
     {.name = NULL},
+};
+
+const struct esi_layer esi_connection_layer = {
+    .purpose = "makes only the process wait",
+    .scope = ESI_SCOPE_COOPERATING,
+    .rows = connection_rows,
 };

@@ -17,7 +17,7 @@ static void lookup_run(void *block)
     struct lookup *lookup = block;
     lookup->error = esi_libc.getaddrinfo(lookup->name, lookup->has_service ? lookup->service : NULL,
                                          lookup->has_hints ? &lookup->hints : NULL, &lookup->answer);
-    lookup->code = *es_errno();
+    lookup->code = esi_errno_get();
 }
 
 static void lookup_release(void *block)
@@ -29,21 +29,24 @@ static void lookup_release(void *block)
 
 static void lookup_wait(struct lookup *lookup)
 {
-    struct esi_library_wait wait;
-    esi_library_wait_begin(&wait);
-    struct lookup *copy = esi_job_new(wait.self, sizeof *copy, lookup_run, lookup_release);
+    struct esi_process *self = esi_library_wait_begin();
+    if (!self) {
+        lookup_run(lookup);
+        return;
+    }
+    struct lookup *copy = esi_job_new(self, sizeof *copy, lookup_run, lookup_release);
     if (copy)
         *copy = *lookup;
     lookup->error = copy ? EAI_SYSTEM : EAI_MEMORY;
-    lookup->code = ECONNRESET;
-    if (copy && esi_job_do(wait.self, ESI_JOB_NAME, copy, ES_INFINITY) == ES_OK) {
-        if (!wait.self->is_doomed) {
+    lookup->code = EINTR;
+    if (copy && esi_job_do(self, ESI_JOB_NAME, copy, ES_INFINITY) == ES_OK) {
+        if (!self->is_doomed) {
             *lookup = *copy;
             copy->answer = NULL;
         }
-        esi_job_free(wait.self, copy);
+        esi_job_free(self, copy);
     }
-    esi_library_wait_end(&wait);
+    esi_library_wait_end(self);
 }
 
 static int lookup_getaddrinfo(const char *name, const char *service, const struct addrinfo *hints,
@@ -51,7 +54,8 @@ static int lookup_getaddrinfo(const char *name, const char *service, const struc
 {
     const enum esi_library_mode mode = esi_library_mode();
     if (mode == ESI_LIBRARY_FAILS) {
-        *es_errno() = ECONNRESET;
+        esi_library_count_failure();
+        esi_errno_set(EINTR);
         return EAI_SYSTEM;
     }
     const bool fits = name && strlen(name) < NI_MAXHOST && (!service || strlen(service) < NI_MAXSERV);
@@ -74,9 +78,15 @@ static int lookup_getaddrinfo(const char *name, const char *service, const struc
     lookup_wait(&lookup);
     if (lookup.error == 0)
         *out = lookup.answer;
-    *es_errno() = lookup.code;
+    esi_errno_set(lookup.code);
     return lookup.error;
 }
 
-const struct esi_import esi_lookup_call_imports[] = {ESI_COOPERATE_ROW(getaddrinfo, lookup_getaddrinfo),
-                                                     {.name = NULL}};
+static const struct esi_import resolver_rows[] = {ESI_COOPERATE_ROW(getaddrinfo, lookup_getaddrinfo),
+                                                  {.name = NULL}};
+
+const struct esi_layer esi_resolver_layer = {
+    .purpose = "makes only the process wait",
+    .scope = ESI_SCOPE_COOPERATING,
+    .rows = resolver_rows,
+};

@@ -1,14 +1,12 @@
 /* poll.c - poll(2), select(2) and epoll_wait(2) of code that cooperates.
  *
- * A call that sets a signal mask blocks the thread: the library waits for a signal of that thread. So does one with
- * a descriptor that is watched only for POLLPRI or POLLRDHUP: the node's poller has no such events. */
+ * A call that sets a signal mask is rare: its caller waits for a signal of the thread. */
 #include <alloca.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
 #include <sys/select.h>
 #include "port/cooperate/wait.h"
-#include "port/fd.h"
 
 ES_NORETURN void __chk_fail(void);
 
@@ -18,45 +16,82 @@ static const struct timespec *duration_of_ms(int time_ms, struct timespec *out)
     return time_ms < 0 ? NULL : out;
 }
 
-/* A poll without time to wait is no wait for the library. Returns 0 or ECONNRESET. */
-static int poll_charge(const struct timespec *limit)
+/* One of the three calls. */
+struct poll_call {
+    struct esi_waiting waiting;
+    const sigset_t *mask;
+    int (*run)(struct poll_call *call, const struct timespec *limit); /* the real call */
+    /* For a killed process, after `run`: reports each connection as reset, and returns the new count. The library
+     * then reads or writes, and that call fails. May be NULL. */
+    int (*reset)(struct poll_call *call, int ready);
+};
+
+static const struct timespec no_time;
+
+/* A poll without time to wait is no wait for its caller. */
+static enum esi_library_mode poll_begin(const struct timespec *limit)
 {
-    return limit && !limit->tv_sec && !limit->tv_nsec ? 0 : esi_cooperate_charge(-1);
+    if (limit && !esi_duration_is_valid(limit))
+        return ESI_LIBRARY_BLOCKS;
+    return limit && !limit->tv_sec && !limit->tv_nsec ? esi_library_mode() : esi_cooperate_begin(-1);
+}
+
+static int poll_try(struct poll_call *call, bool is_killed)
+{
+    const int ready = call->run(call, &no_time);
+    if (ready < 0 || !is_killed || !call->reset)
+        return ready;
+    esi_library_count_failure();
+    return call->reset(call, ready);
+}
+
+static int poll_until_done(struct poll_call *call, enum esi_library_mode mode, const struct timespec *limit)
+{
+    const int errno_before = esi_errno_get();
+    call->waiting.until_ns = esi_cooperate_until(limit);
+    call->waiting.is_rare = call->mask != NULL;
+    int ready = poll_try(call, mode == ESI_LIBRARY_FAILS);
+    enum esi_waited waited = ESI_WAITED_RETRY;
+    while (ready == 0 && waited == ESI_WAITED_RETRY) {
+        waited = esi_cooperate_wait(&call->waiting);
+        if (waited == ESI_WAITED_RETRY || waited == ESI_WAITED_KILLED)
+            ready = poll_try(call, waited == ESI_WAITED_KILLED);
+    }
+    if (waited == ESI_WAITED_BLOCK) {
+        const struct timespec left = esi_cooperate_left(call->waiting.until_ns);
+        ready = call->run(call, limit ? &left : NULL);
+    }
+    const int error = ready == 0 && waited == ESI_WAITED_KILLED ? EINTR : esi_cooperate_error(ready);
+    return (int)esi_cooperate_end(&call->waiting, ready, error, errno_before);
 }
 
 /* ---- poll ---- */
 
-/* The library then reads or writes, and that call fails. */
-static int poll_hang_up(struct pollfd *fds, nfds_t count)
+static int poll_run(struct poll_call *call, const struct timespec *limit)
 {
-    int ready = 0;
-    for (nfds_t i = 0; i < count; i++) {
-        fds[i].revents =
-            (short)(fds[i].fd < 0 ? 0 : POLLERR | POLLHUP | (fds[i].events & (POLLIN | POLLOUT)));
-        ready += fds[i].fd >= 0;
+    return esi_libc.ppoll(call->waiting.fds, call->waiting.count, limit, call->mask);
+}
+
+static int poll_reset(struct poll_call *call, int ready)
+{
+    for (size_t i = 0; i < call->waiting.count; i++) {
+        struct pollfd *one = &call->waiting.fds[i];
+        if (!esi_cooperate_is_connection(one->fd))
+            continue;
+        if (!one->revents)
+            ready++;
+        one->revents = (short)(POLLERR | POLLHUP | (one->events & (POLLIN | POLLOUT | POLLRDHUP)));
     }
-    return ready ? ready : esi_cooperate_fail(EINTR);
+    return ready;
 }
 
 static int poll_ppoll(struct pollfd *fds, nfds_t count, const struct timespec *limit, const sigset_t *mask)
 {
-    const enum esi_library_mode mode = esi_library_mode();
-    if (mode == ESI_LIBRARY_BLOCKS || mask || (limit && !esi_duration_is_valid(limit)))
+    const enum esi_library_mode mode = poll_begin(limit);
+    if (mode == ESI_LIBRARY_BLOCKS)
         return esi_libc.ppoll(fds, count, limit, mask);
-    const uint64_t until_ns = esi_cooperate_until(limit);
-    const bool is_killed = mode == ESI_LIBRARY_FAILS || poll_charge(limit) != 0;
-    for (;;) {
-        const int ready = esi_libc.poll(fds, count, 0);
-        if (ready >= 0 && is_killed)
-            return poll_hang_up(fds, count);
-        if (ready != 0)
-            return ready;
-        if (!esi_fds_are_watchable(fds, count))
-            return esi_libc.ppoll(fds, count, limit, NULL);
-        const int code = esi_cooperate_wait(fds, count, until_ns);
-        if (code != 0)
-            return code == EAGAIN ? 0 : poll_hang_up(fds, count);
-    }
+    struct poll_call call = {{.fds = fds, .count = count}, mask, poll_run, poll_reset};
+    return poll_until_done(&call, mode, limit);
 }
 
 static int poll_poll(struct pollfd *fds, nfds_t count, int limit_ms)
@@ -83,65 +118,112 @@ static int poll_ppoll_chk(struct pollfd *fds, nfds_t count, const struct timespe
 /* ---- select ---- */
 
 enum { SETS = 3 };
+static const short events_of_set[SETS] = {POLLIN, POLLOUT, POLLPRI};
+
+/* A set may be shorter or longer than an fd_set. The entries of `waiting` keep what the sets asked for. */
+struct select_call {
+    struct poll_call call;
+    int count;
+    fd_set *sets[SETS];
+};
+
+static unsigned long *set_word(fd_set *set, int fd)
+{
+    return (unsigned long *)set + fd / NFDBITS;
+}
+
+static bool set_has(fd_set *set, int fd)
+{
+    return set && (*set_word(set, fd) >> fd % NFDBITS & 1);
+}
 
 /* Writes the entries of poll(2) for the sets, and returns their number. `out` may be NULL. */
-static size_t select_convert(int count, const fd_set sets[SETS], struct pollfd *out)
+static size_t select_convert(const struct select_call *select, struct pollfd *out)
 {
-    static const short events_of_set[SETS] = {POLLIN, POLLOUT, POLLPRI};
     size_t used = 0;
-    for (int fd = 0; fd < count; fd++) {
-        short events = 0;
+    for (int fd = 0; fd < select->count; fd++) {
+        int events = 0;
         for (int i = 0; i < SETS; i++)
-            events = (short)(events | (FD_ISSET(fd, &sets[i]) ? events_of_set[i] : 0));
+            events |= set_has(select->sets[i], fd) ? events_of_set[i] : 0;
         if (events && out)
-            out[used] = (struct pollfd){.fd = fd, .events = events};
-        used += events != 0;
+            out[used] = (struct pollfd){.fd = fd, .events = (short)events};
+        if (events)
+            used++;
     }
     return used;
 }
 
-/* A set may be only as long as its `count` bits need. */
-static void select_copy(fd_set *to, const fd_set *from, int count)
+/* Puts `fd` into the sets of `events`, and returns how many did not have it. */
+static int select_add(const struct select_call *select, int fd, int events)
 {
-    if (to && from)
-        memcpy(to, from, howmany((size_t)count, NFDBITS) * sizeof(fd_mask));
+    int added = 0;
+    for (int i = 0; i < SETS; i++) {
+        if (!(events & events_of_set[i]) || !select->sets[i] || set_has(select->sets[i], fd))
+            continue;
+        *set_word(select->sets[i], fd) |= 1ul << fd % NFDBITS;
+        added++;
+    }
+    return added;
 }
 
-static int select_select_sets(int count, fd_set *sets[SETS], const struct timespec *limit)
+/* An earlier try has emptied the sets. */
+static void select_refill(const struct select_call *select)
 {
-    const uint64_t until_ns = esi_cooperate_until(limit);
-    fd_set wanted[SETS] = {0};
-    for (int i = 0; i < SETS; i++)
-        select_copy(&wanted[i], sets[i], count);
-    const size_t fd_count = select_convert(count, wanted, NULL);
-    struct pollfd *fds = alloca(fd_count * sizeof *fds); /* not malloc(): the process may end in the wait */
-    select_convert(count, wanted, fds);
-    const bool may_wait = esi_fds_are_watchable(fds, fd_count);
+    const struct esi_waiting *waiting = &select->call.waiting;
+    for (size_t i = 0; i < waiting->count; i++)
+        select_add(select, waiting->fds[i].fd, waiting->fds[i].events);
+}
 
-    int ready, code = 0;
-    do {
-        for (int i = 0; i < SETS; i++)
-            select_copy(sets[i], &wanted[i], count);
-        ready = esi_libc.pselect(count, sets[0], sets[1], sets[2], may_wait ? &(struct timespec){0} : limit,
-                                 NULL);
-        if (ready == 0 && may_wait)
-            code = esi_cooperate_wait(fds, fd_count, until_ns);
-    } while (ready == 0 && may_wait && code == 0);
-    return code == ECONNRESET ? esi_cooperate_fail(code) : ready;
+static int select_run(struct poll_call *call, const struct timespec *limit)
+{
+    const struct select_call *select = ESI_CONTAINER_OF(call, struct select_call, call);
+    select_refill(select);
+    return esi_libc.pselect(select->count, select->sets[0], select->sets[1], select->sets[2], limit,
+                            call->mask);
+}
+
+static int select_reset(struct poll_call *call, int ready)
+{
+    const struct select_call *select = ESI_CONTAINER_OF(call, struct select_call, call);
+    for (size_t i = 0; i < call->waiting.count; i++) {
+        const struct pollfd *one = &call->waiting.fds[i];
+        if (esi_cooperate_is_connection(one->fd))
+            ready += select_add(select, one->fd, one->events & (POLLIN | POLLOUT));
+    }
+    return ready;
+}
+
+/* The kernel reads the sets only as far as descriptors are open, so a large `count` may exceed their size. -1: it
+ * is not known how far they may be read. */
+static int select_readable_count(int count)
+{
+    return count <= FD_SETSIZE || !(esi_cooperate_events(count - 1, 0) & POLLNVAL) ? count : -1;
 }
 
 static int select_pselect(int count, fd_set *in, fd_set *out, fd_set *urgent, const struct timespec *limit,
                           const sigset_t *mask)
 {
-    const enum esi_library_mode mode = esi_library_mode();
-    if (mode == ESI_LIBRARY_FAILS)
-        return esi_cooperate_fail(ECONNRESET);
-    if (mode == ESI_LIBRARY_BLOCKS || mask || count < 0 || count > FD_SETSIZE ||
-        (limit && !esi_duration_is_valid(limit)))
+    const enum esi_library_mode mode = poll_begin(limit);
+    if (mode == ESI_LIBRARY_BLOCKS || count < 0)
         return esi_libc.pselect(count, in, out, urgent, limit, mask);
-    if (poll_charge(limit) != 0)
-        return esi_cooperate_fail(ECONNRESET);
-    return select_select_sets(count, (fd_set *[SETS]){in, out, urgent}, limit);
+    struct select_call select = {
+        .call = {.mask = mask, .run = select_run, .reset = select_reset},
+        .count = select_readable_count(count),
+        .sets = {in, out, urgent},
+    };
+    struct esi_waiting *waiting = &select.call.waiting;
+    waiting->count = select_convert(&select, NULL);
+    if (select.count < 0 || waiting->count > FD_SETSIZE) {
+        esi_cooperate_take_thread();
+        return esi_libc.pselect(count, in, out, urgent, limit, mask);
+    }
+    waiting->fds =
+        alloca(waiting->count * sizeof *waiting->fds); /* not malloc(): the process may end in the wait */
+    select_convert(&select, waiting->fds);
+    const int ready = poll_until_done(&select.call, mode, limit);
+    if (ready < 0)
+        select_refill(&select);
+    return ready;
 }
 
 /* Linux writes the time that is left to `*limit`, and takes any number of microseconds. */
@@ -162,26 +244,34 @@ static int select_select(int count, fd_set *in, fd_set *out, fd_set *urgent, str
 
 /* ---- epoll ---- */
 
+struct epoll_call {
+    struct poll_call call;
+    struct epoll_event *events;
+    int count;
+};
+
+static int epoll_run(struct poll_call *call, const struct timespec *limit)
+{
+    const struct epoll_call *epoll = ESI_CONTAINER_OF(call, struct epoll_call, call);
+    const int limit_ms =
+        limit ? (int)(limit->tv_sec * 1000 + howmany(limit->tv_nsec, (long)ESI_NS_PER_MS)) : -1;
+    return esi_libc.epoll_pwait(call->waiting.one.fd, epoll->events, epoll->count, limit_ms, call->mask);
+}
+
 static int epoll_epoll_pwait(int fd, struct epoll_event *events, int count, int limit_ms,
                              const sigset_t *mask)
 {
-    const enum esi_library_mode mode = esi_library_mode();
-    if (mode == ESI_LIBRARY_FAILS)
-        return esi_cooperate_fail(ECONNRESET);
-    if (mode == ESI_LIBRARY_BLOCKS || mask)
+    struct timespec duration;
+    const struct timespec *limit = duration_of_ms(limit_ms, &duration);
+    const enum esi_library_mode mode = poll_begin(limit);
+    if (mode == ESI_LIBRARY_BLOCKS)
         return esi_libc.epoll_pwait(fd, events, count, limit_ms, mask);
-    struct timespec limit;
-    const uint64_t until_ns = esi_cooperate_until(duration_of_ms(limit_ms, &limit));
-    if (limit_ms != 0 && esi_cooperate_charge(-1) != 0)
-        return esi_cooperate_fail(ECONNRESET);
-    for (;;) {
-        const int ready = esi_libc.epoll_wait(fd, events, count, 0);
-        if (ready != 0)
-            return ready;
-        const int code = esi_cooperate_wait(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, until_ns);
-        if (code != 0)
-            return code == EAGAIN ? 0 : esi_cooperate_fail(code);
-    }
+    struct epoll_call epoll = {
+        .call = {{.one = {.fd = fd, .events = POLLIN}, .is_exclusive = true}, mask, epoll_run, NULL},
+        .events = events,
+        .count = count,
+    };
+    return poll_until_done(&epoll.call, mode, limit);
 }
 
 static int epoll_epoll_wait(int fd, struct epoll_event *events, int count, int limit_ms)
@@ -189,7 +279,7 @@ static int epoll_epoll_wait(int fd, struct epoll_event *events, int count, int l
     return epoll_epoll_pwait(fd, events, count, limit_ms, NULL);
 }
 
-const struct esi_import esi_poll_imports[] = {
+static const struct esi_import poll_rows[] = {
     ESI_COOPERATE_ROW(poll, poll_poll),
     ESI_COOPERATE_ROW(ppoll, poll_ppoll),
     ESI_COOPERATE_ROW(__poll_chk, poll_poll_chk),
@@ -199,4 +289,10 @@ const struct esi_import esi_poll_imports[] = {
     ESI_COOPERATE_ROW(epoll_wait, epoll_epoll_wait),
     ESI_COOPERATE_ROW(epoll_pwait, epoll_epoll_pwait),
     {.name = NULL},
+};
+
+const struct esi_layer esi_poll_layer = {
+    .purpose = "makes only the process wait",
+    .scope = ESI_SCOPE_COOPERATING,
+    .rows = poll_rows,
 };

@@ -54,6 +54,7 @@ static __attribute__((noinline)) void end_below_library(struct esi_process *p, s
                                                         uintptr_t fault, uintptr_t library, es_term reason)
 {
     struct esi_process_extra *extra = esi_process_extra(p);
+    p->was_interrupted = true;
     if (extra && extra->library_pc == library) /* this end is noted already */
         return;
     end_keep(p, w, fault, library);
@@ -79,8 +80,7 @@ void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t 
 
 void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, es_term reason)
 {
-    const uintptr_t library =
-        self->may_change_thread ? 0 : esi_library_frame_find(at, esi_span_on(&self->fiber));
+    const uintptr_t library = self->holds_no_lock ? 0 : esi_library_frame_find(at, esi_span_on(&self->fiber));
     if (library)
         end_below_library(self, esi_worker_here(), 0, library, reason);
     else if (!es_is(reason, es_am_normal))
@@ -92,8 +92,8 @@ void esi_abrupt_end_stopped(struct esi_process *p, const struct esi_fiber *fiber
     struct esi_frame at = {.is_call = true};
     if (!last || !esi_context_place(fiber->sp, &at.pc, &at.sp, &at.fp))
         return;
-    const uintptr_t library = p->may_change_thread ? 0 : esi_library_frame_find(&at, esi_span_on(fiber));
-    p->may_change_thread = false;
+    const uintptr_t library = p->holds_no_lock ? 0 : esi_library_frame_find(&at, esi_span_on(fiber));
+    p->holds_no_lock = false;
     if (library)
         end_below_library(p, last, 0, library, p->reason);
     else if (fiber == &p->fiber && !p->ends_itself) /* else this end is noted already */

@@ -8,7 +8,4 @@
  * the caller of the running function whose __builtin_frame_address(0) is `record`. Any thread; allocates nothing. */
 void esi_call_site_find(const void *record, struct esi_call_site *out);
 
-/* Call it when modules have changed. Any thread. */
-void esi_call_sites_forget(void);
-
 #endif

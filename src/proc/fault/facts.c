@@ -135,6 +135,27 @@ uintptr_t esi_tail_call_of(const struct esi_process *p, const struct esi_frame *
                               callee);
 }
 
+/* With libengset.a the checks lie in the program's module. */
+static bool frame_is_of_runtime(struct esi_frame frame)
+{
+    return esi_module_kind_of(frame_place(frame)) == ESI_MODULE_RUNTIME ||
+           esi_checks_hold(frame_place(frame));
+}
+
+/* A library without the mark calls replacements of libc, and may hold a lock meanwhile. In a guarded build
+ * any library, also libc, comes there by malloc(), which counts as libc's. */
+static bool frame_serves_library(struct esi_frame frame, struct esi_stack_span span)
+{
+    if (!frame_is_of_runtime(frame))
+        return false;
+    while (frame_is_of_runtime(frame)) {
+        if (!esi_unwind_step(&frame, span))
+            return false;
+    }
+    const enum esi_module_kind caller = esi_module_kind_of(frame_place(frame));
+    return caller == ESI_MODULE_FOREIGN || caller == ESI_MODULE_LIBC;
+}
+
 struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, struct esi_worker *w,
                                         bool is_nested)
 {
@@ -168,30 +189,11 @@ struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, st
         facts_find_refusal(&found, p);
     facts_leave_checks(&found, span);
     f->caller = found.caller.pc ? esi_module_kind_of(frame_place(found.caller)) : ESI_MODULE_NONE;
+    if (f->is_overflow && frame_serves_library(found.caller.pc ? found.caller : found.at, span))
+        f->at = f->caller = ESI_MODULE_FOREIGN; /* the library must finish its call */
     f->is_stack_shared = p->frame_refs != 0;
     f->is_for_loader = esi_loader_calls(found.caller.pc ? found.caller : found.at, span);
     return found;
-}
-
-/* With libengset.a the checks lie in the program's module. */
-static bool frame_is_of_runtime(struct esi_frame frame)
-{
-    return esi_module_kind_of(frame_place(frame)) == ESI_MODULE_RUNTIME ||
-           esi_checks_hold(frame_place(frame));
-}
-
-/* A library without the mark calls the runtime's strtok(), and may hold a lock meanwhile. In a guarded build
- * any library, also libc, comes there by malloc(), which counts as libc's. */
-static bool frame_serves_library(struct esi_frame frame, struct esi_stack_span span)
-{
-    if (!frame_is_of_runtime(frame))
-        return false;
-    while (frame_is_of_runtime(frame)) {
-        if (!esi_unwind_step(&frame, span))
-            return false;
-    }
-    const enum esi_module_kind caller = esi_module_kind_of(frame_place(frame));
-    return caller == ESI_MODULE_FOREIGN || caller == ESI_MODULE_LIBC;
 }
 
 bool esi_kill_may_leave(const struct esi_process *p, const void *context)

@@ -24,6 +24,7 @@
 #include "base/uninterrupted.h"
 #include "platform/barrier.h"
 #include "platform/fiber.h"
+#include "proc/process/defer.h"
 #include "proc/process/end.h"
 #include "proc/node/attach.h"
 #include "proc/node/hooks.h"
@@ -48,6 +49,7 @@
 #include "proc/fault/unlocked.h"
 #include "proc/fault/wrong_free.h"
 #include "proc/process/memory.h"
+#include "proc/process/stack_quarantine.h"
 #include "proc/schedule/schedule.h"
 
 static const int fault_signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
@@ -211,6 +213,9 @@ static void on_fault(int signo, siginfo_t *info, void *context)
         return;
     }
     struct esi_worker *w = esi_worker_self();
+    const struct esi_process *p = esi_fault_process_of(w);
+    if (signo == SIGTRAP && p && p->fiber.stack && esi_overflow_step(p->fiber.stack, info, context))
+        return;
     struct esi_fault *fault = w ? w->fault : NULL;
     bool is_nested = fault && fault->is_handling;
     if (fault)
@@ -374,6 +379,9 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
     esi_assert(atomic_load_explicit(&w->in_runtime, memory_order_relaxed));
     esi_fiber_was_left(&p->fiber);
     esi_cxx_discard();
+    esi_defers_drop_after(p, 0); /* or an es_exit() in its terminate hook would run them */
+    w->use.has_lock_or_address = 0;
+    p->was_interrupted = true;
     if (fault->signo == 0) {
         landed_from_kill(p);
         esi_abrupt_end_by_signal(p, 0, fault->library);
@@ -463,7 +471,8 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     size_t length = strnlen(text, sizeof fault->text - 1);
     memcpy(fault->text, text, length);
     fault->text[length] = '\0';
-    if (is_near_the_top(at, esi_span_of(p)) && !p->frame_refs && kind != ESI_FAULT_STACK_OVERFLOW)
+    if (is_near_the_top(at, esi_span_of(p)) && !p->frame_refs && kind != ESI_FAULT_STACK_OVERFLOW &&
+        !esi_stack_may_be_lent(p))
         esi_fiber_again(&p->fiber, ends_by_abort, p);
     fault_leave(w);
 }

@@ -13,7 +13,6 @@
 #include "proc/fault/panic.h"
 #include "proc/libc/closes.h"
 #include "proc/libc/format_checks.h"
-#include "proc/libc/locks.h"
 #include "proc/libc/stdio_checks.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/node/fork.h"
@@ -88,11 +87,10 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .find_site = esi_call_site_find,
         .process = guarded_process,
         .is_alive = guarded_is_alive,
-        .lock_released = esi_lock_count_release,
         .closing = esi_closes_note,
-        .replaced = esi_closes_note_replaced,
         .stack = guarded_stack,
         .fail = guarded_fail,
+        .add_layer = esi_libc_register,
         .redirect = esi_mark_redirect,
         .check_printf = esi_check_printf,
         .check_stream = esi_check_stream,

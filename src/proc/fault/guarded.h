@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include "backtrace/unwind.h"
 #include "base/shadow.h"
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
 /* Any thread may call these. */
 struct esi_guarded_runtime {
@@ -14,15 +14,14 @@ struct esi_guarded_runtime {
     /* The id of the calling process; 0 outside the runtime, and in a child of fork(). Async-signal-safe. */
     uint64_t (*process)(void);
     bool (*is_alive)(uint64_t process); /* call from: a process */
-    void (*lock_released)(void);        /* libc/locks.h */
     void (*closing)(int fd);            /* libc/closes.h */
-    void (*replaced)(int fd);           /* likewise */
     /* The stack of the calling process; {0, 0}: there is none. Async-signal-safe. */
     struct esi_stack_span (*stack)(void);
     /* Ends the calling process, for the code that has called the checks. Where a fault in that code would end the
      * node, this does. */
     __attribute__((noreturn)) void (*fail)(const struct esi_violation *violation);
-    void (*redirect)(const void *address, const struct esi_import *const *tables); /* mark.h */
+    void (*add_layer)(const struct esi_layer *layer);       /* libc/registry.h */
+    void (*redirect)(const void *address, unsigned scopes); /* mark.h */
     /* The checks of proc/libc. */
     void (*check_printf)(const void *format, size_t unit, va_list *arguments);
     void (*check_stream)(const void *stream);

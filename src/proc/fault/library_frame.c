@@ -165,6 +165,11 @@ uintptr_t esi_library_frame_find(const struct esi_frame *frame, struct esi_stack
     return frame_is_known(frame, stack) ? 0 : frame_find_by_tables(*frame, stack);
 }
 
+bool esi_libc_frame_is_lock_free(uintptr_t pc)
+{
+    return esi_libc_set_holds(&lock_free, pc);
+}
+
 void esi_library_frames_start(void)
 {
     static const char *const names[] = {"qsort",    "qsort_r",   "bsearch",   "lfind",       "lsearch",

@@ -17,6 +17,9 @@ void esi_library_frames_start(void);
  * Async-signal-safe. */
 uintptr_t esi_library_frame_find(const struct esi_frame *frame, struct esi_stack_span stack);
 
+/* Is `pc` in one of those functions of libc that hold no lock? */
+bool esi_libc_frame_is_lock_free(uintptr_t pc);
+
 /* Appends "sqlite3_exec+0x1c in libsqlite3.so.0" for such a place. Reads files. */
 void esi_library_frame_text(uintptr_t pc, struct esi_text *text);
 

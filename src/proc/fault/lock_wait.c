@@ -17,10 +17,21 @@ enum { LOCK_UNKNOWN = 1 }; /* in place of an address */
 /* The other functions of libc that wait for a lock. Their locks do not tell the holder. */
 static struct esi_libc_set lock_functions;
 
+/* The second word of a lock. */
+union holder {
+    struct {
+        pid_t tid;
+        uint32_t users;
+    } mutex;
+    pthread_t thread; /* of a stream */
+};
+
 /* By the index of the worker. Only the watchdog adds entries. No other lock is taken under `lock`. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct wait_entry {
     struct esi_lock_wait wait;
+    uintptr_t address;
+    union holder holder;
     uint32_t slice;
     bool is_new;
 } * waits;
@@ -64,15 +75,6 @@ static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_spa
 
 /* ---- its holder ---- */
 
-/* The second word of a lock. */
-union holder {
-    struct {
-        pid_t tid;
-        uint32_t users;
-    } mutex;
-    pthread_t thread; /* of a stream */
-};
-
 /* Reads through a pipe: the wait may be over and the lock unmapped. All zero: unknown. */
 static union holder holder_read(uintptr_t address)
 {
@@ -105,10 +107,20 @@ static bool holder_has_run(const struct esi_abrupt_end *end, const void *holder)
     return holder_is_thread(holder, end->tid, end->thread);
 }
 
-enum holder_state { HOLDER_UNKNOWN, HOLDER_BUSY, HOLDER_ABSENT };
+/* Reads a count of another thread. An old value only delays a report until the next check. */
+static __attribute__((noinline, no_sanitize("thread"))) bool
+worker_holds_lock(const volatile struct esi_worker *w)
+{
+    return w->use.lock_count > 0;
+}
 
-/* BUSY: a thread of the program, or one whose process has not come back since the wait began. ABSENT: the thread
- * has ended, has run other processes since, or waits for the lock at `address` itself. */
+enum holder_state {
+    HOLDER_UNKNOWN,
+    HOLDER_ALIVE,  /* the thread runs a process that holds a lock */
+    HOLDER_BUSY,   /* a thread of the program, or one whose process has not come back since the wait began */
+    HOLDER_ABSENT, /* the thread has ended, has run other processes since, or waits for this lock itself */
+};
+
 static enum holder_state holder_state(const union holder *holder, uintptr_t address,
                                       const struct esi_worker *waiter)
 {
@@ -116,9 +128,11 @@ static enum holder_state holder_state(const union holder *holder, uintptr_t addr
         const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
         if (!w || !holder_is_thread(holder, w->tid, w->self))
             continue;
-        const bool is_busy = w != waiter && w->current && w->seen_since_ns <= waiter->seen_since_ns &&
-                             lock_of_thread(w, (struct esi_stack_span){0, 0}) != address;
-        return is_busy ? HOLDER_BUSY : HOLDER_ABSENT;
+        if (w == waiter || !w->current || lock_of_thread(w, (struct esi_stack_span){0, 0}) == address)
+            return HOLDER_ABSENT;
+        if (worker_holds_lock(w))
+            return HOLDER_ALIVE;
+        return w->seen_since_ns <= waiter->seen_since_ns ? HOLDER_BUSY : HOLDER_ABSENT;
     }
     if (!holder_is_tid(holder))
         return HOLDER_UNKNOWN;
@@ -131,9 +145,11 @@ static enum esi_lock_evidence holder_find_end(const union holder *holder, uintpt
 {
     if (esi_abrupt_end_find(true, holder_has_run, holder, out))
         return ESI_EVIDENCE_LIBRARY;
+    const enum holder_state state = holder_state(holder, address, waiter);
+    if (state == HOLDER_ALIVE)
+        return ESI_EVIDENCE_NONE;
     if (esi_abrupt_end_find(false, holder_has_run, holder, out))
         return ESI_EVIDENCE_THREAD;
-    const enum holder_state state = holder_state(holder, address, waiter);
     if ((state == HOLDER_ABSENT && esi_abrupt_end_find(false, NULL, NULL, out)) ||
         (state != HOLDER_BUSY && esi_abrupt_end_find(true, NULL, NULL, out)))
         return ESI_EVIDENCE_EARLIER;
@@ -176,8 +192,9 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
     if (!has_ends)
         return false;
     const uintptr_t address = lock_of_thread(w, runner->span);
+    union holder holder = {0};
     if (address) {
-        const union holder holder = holder_read(address);
+        holder = holder_read(address);
         wait.evidence = holder_find_end(&holder, address, w, &wait.end);
     }
     struct esi_text place;
@@ -198,6 +215,8 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
         waits[w->index].slice = w->seen_slice;
         waits[w->index].is_new = true;
     }
+    waits[w->index].address = address;
+    waits[w->index].holder = holder;
     pthread_mutex_unlock(&lock);
     return wait.evidence != ESI_EVIDENCE_NONE;
 }
@@ -210,8 +229,11 @@ static int wait_compare(const void *left, const void *right)
     return (a->end.id > b->end.id) - (a->end.id < b->end.id);
 }
 
+/* A lock that has passed to another holder is only contended. */
 static bool wait_goes_on(int index)
 {
+    if (holder_read(waits[index].address).thread != waits[index].holder.thread)
+        return false;
     const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[index], memory_order_acquire);
     const struct esi_process *p = w ? w->current : NULL;
     return p && p->id == waits[index].wait.id && w->slice == waits[index].slice &&

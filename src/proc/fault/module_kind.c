@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/shadow.h"
 #include "base/uninterrupted.h"
+#include "platform/imports.h"
 #include "platform/sanitize.h"
 #include "proc/fault/cxx_runtime.h"
 
@@ -35,7 +36,7 @@ static struct {
 static int mark_count;
 static struct names {
     char list[PROMISES_MAX][ESI_PROMISE_BYTES];
-    int count;
+    _Atomic(int) count; /* a name is complete before it is counted */
 } promises, cooperating;
 static bool is_started;
 
@@ -65,20 +66,10 @@ static bool is_promised(const char *name)
     return false;
 }
 
-static bool is_cooperating(const char *name)
+bool esi_library_cooperates(const char *name)
 {
     for (int i = 0; i < cooperating.count; i++) {
         if (esi_library_has_name(name, cooperating.list[i]))
-            return true;
-    }
-    return false;
-}
-
-static bool has_thread_locals(const struct esi_module *module)
-{
-    const ElfW(Phdr) *phdrs = module->phdrs;
-    for (int i = 0; i < module->phdr_count; i++) {
-        if (phdrs[i].p_type == PT_TLS)
             return true;
     }
     return false;
@@ -144,15 +135,37 @@ static void note_foreign(const struct esi_module *module)
     }
 }
 
+/* Has it thread-local variables, or does it ask which thread it is in? */
+static bool module_has_thread_state(const struct esi_module *module)
+{
+    static const char *const names[] = {"pthread_getspecific", "pthread_self", "tss_get", "thrd_current",
+                                        "__tls_get_addr"};
+    const struct esi_dso dso = {
+        .base = module->base, .segments = module->phdrs, .segment_count = module->phdr_count};
+    for (int i = 0; i < dso.segment_count; i++)
+        if (dso.segments[i].p_type == PT_TLS)
+            return true;
+    struct esi_import_slot slot;
+    struct esi_imports imports;
+    esi_imports_begin(&dso, &imports);
+    while (esi_imports_next(&imports, &slot))
+        for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+            if (strcmp(slot.name, names[i]) == 0)
+                return true;
+    return false;
+}
+
 static void module_kind_describe(struct esi_module *module)
 {
     enum esi_module_kind kind = decide_kind(module);
     module->kind = (uint8_t)kind;
-    module->may_change_thread = is_cooperating(module->name) && !has_thread_locals(module);
+    module->cooperates = esi_library_cooperates(module->name);
     /* The table is built again when a marked module is unloaded. libc and the runtime stay. */
     module->is_lasting |= esi_module_is_ours(kind) || kind == ESI_MODULE_LIBC;
-    if (kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED)
+    if (kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED) {
         note_foreign(module);
+        module->has_thread_state = module_has_thread_state(module);
+    }
     if (strcmp(module->name, LIBSTDCXX) == 0)
         atomic_store_explicit(&has_libstdcxx, true, memory_order_relaxed);
 }
@@ -280,6 +293,14 @@ es_err esi_module_kinds_start(void)
     return err;
 }
 
+void esi_module_kinds_update(void)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    if (is_started)
+        module_kind_build();
+    esi_uninterrupted_unlock(&lock, before);
+}
+
 void esi_module_kinds_stop(void)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
@@ -296,10 +317,12 @@ static es_err names_add(struct names *names, bool (*has)(const char *name), cons
     uint32_t before = esi_uninterrupted_lock(&lock);
     bool is_new = !has(name);
     if (is_new) {
-        if (names->count == PROMISES_MAX)
+        if (names->count == PROMISES_MAX) {
             err = ES_ELIMIT;
-        else
-            strcpy(names->list[names->count++], name); /* its length was checked */
+        } else {
+            strcpy(names->list[names->count], name); /* its length was checked */
+            names->count++;
+        }
     }
     if (err == ES_OK && is_started && !module_kind_build()) {
         names->count -= is_new;
@@ -317,7 +340,7 @@ es_err esi_module_kinds_add_promise(const char *soname)
 
 es_err esi_module_kinds_add_cooperating(const char *name)
 {
-    return names_add(&cooperating, is_cooperating, name);
+    return names_add(&cooperating, esi_library_cooperates, name);
 }
 
 bool esi_library_has_name(const char *file, const char *name)
@@ -328,24 +351,6 @@ bool esi_library_has_name(const char *file, const char *name)
     const char *rest = file + length;
     const bool is_version = rest[0] == '-' && rest[1] >= '0' && rest[1] <= '9'; /* "libldap-2.5.so.0" */
     return !rest[0] || rest[0] == '.' || rest[0] == '@' || is_version;
-}
-
-bool esi_library_cooperates(const char *file)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    const bool cooperates = is_cooperating(file);
-    esi_uninterrupted_unlock(&lock, before);
-    return cooperates;
-}
-
-bool esi_module_has_mark(uintptr_t base)
-{
-    bool has_mark = false;
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    for (int i = 0; i < mark_count; i++)
-        has_mark |= marks[i].base == base;
-    esi_uninterrupted_unlock(&lock, before);
-    return has_mark;
 }
 
 void esi_modules_foreign(uintptr_t *low, uintptr_t *high)

@@ -31,6 +31,9 @@ enum esi_module_kind {
  * thread that is no process. */
 ES_CHECKED es_err esi_module_kinds_start(void);
 
+/* Builds the table again, if there is one and memory suffices. Any thread. */
+void esi_module_kinds_update(void);
+
 /* Frees the table. Call it when no other thread runs processes any more. */
 void esi_module_kinds_stop(void);
 
@@ -53,9 +56,8 @@ bool esi_library_is_sanitizer(const char *name);
 /* Does es_cooperate(name) mean the library with the file name `file`? */
 bool esi_library_has_name(const char *file, const char *name);
 
-/* Has es_cooperate() named it? Any thread, but not in a callback of dl_iterate_phdr(); as the next one. */
+/* Has es_cooperate() named it? Takes no lock. */
 bool esi_library_cooperates(const char *file);
-bool esi_module_has_mark(uintptr_t base);
 
 /* Returns the kind of the module whose code contains `address`. Async-signal-safe. */
 enum esi_module_kind esi_module_kind_of(uintptr_t address);

@@ -8,6 +8,7 @@
 #ifndef PROC_FAULT_OVERFLOW_H
 #define PROC_FAULT_OVERFLOW_H
 
+#include <signal.h>
 #include "backtrace/unwind.h"
 #include "platform/stack.h"
 
@@ -28,6 +29,9 @@ struct esi_frame esi_overflow_return(const struct esi_stack *stack, void *contex
 /* Sets the trap for the return of that caller. If its return address is not found, the process goes on with the
  * reserve as a part of its stack. */
 void esi_overflow_go_on(struct esi_stack *stack, void *context);
+
+/* True: this SIGTRAP is a single step towards a place at which the trap can be set, and the code goes on. */
+bool esi_overflow_step(struct esi_stack *stack, const siginfo_t *info, void *context);
 
 /* Puts the return address back for the unwinder, after another fault. The code must not go on afterwards. */
 void esi_overflow_remove_trap(const struct esi_stack *stack, void *context);

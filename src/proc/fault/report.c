@@ -18,6 +18,7 @@
 #include "proc/libc/check.h"
 #include "proc/node/hooks.h"
 #include "proc/process/label.h"
+#include "proc/process/stack_quarantine.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/no_thread.h"
@@ -523,10 +524,20 @@ static void add_fault_hint(struct esi_report_text *r, struct esi_process *p, con
         esi_report_text_say(r, "hint", hint);
 }
 
+static void add_ended_owner_hint(struct esi_report_text *r, uint64_t owner)
+{
+    struct esi_text *text = esi_report_text_field(r);
+    esi_text_str(text, "the address is a local variable of ");
+    esi_print_short(text, esi_from_local_pid(owner));
+    esi_text_str(text, ", which has crashed or was killed. Link the two processes, or pass a copy");
+    esi_report_text_finish(r, "hint");
+}
+
 void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_term reason)
 {
     /* First, since that process may wake while the symbols are read. */
     const uint64_t hibernated = fault->kind == ESI_FAULT_SEGV ? esi_hibernate_owner_of(fault->address) : 0;
+    const uint64_t ended = fault->kind == ESI_FAULT_SEGV ? esi_stack_quarantine_owner_of(fault->address) : 0;
     if (fault->suppressed)
         esi_report_text_tell_suppressed(fault->suppressed);
     bool is_overflow = fault->kind == ESI_FAULT_STACK_OVERFLOW;
@@ -556,6 +567,8 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     if (hibernated) {
         esi_hibernate_hint_append(esi_report_text_field(r), hibernated);
         esi_report_text_finish(r, "hint");
+    } else if (ended) {
+        add_ended_owner_hint(r, ended);
     } else {
         add_fault_hint(r, p, fault);
     }
@@ -757,6 +770,8 @@ static const char *long_run_hint(const struct esi_long_run *run)
     if (shortage == ESI_NO_THREAD_REFUSED)
         return "no thread is left for other processes; use ES_COOPERATE or es_cooperate(), or raise "
                "RLIMIT_NPROC or pids.max";
+    if (run->delays_others)
+        return "processes that are bound to its thread wait for it; put ES_BLOCKING { } around this code";
     if (run->place && run->place[0])
         return "nothing is broken; es_wait_fd() and its like wait without a thread";
     if (run->pc)

@@ -55,10 +55,11 @@ struct esi_long_run {
     uint64_t name;     /* atom, or 0 */
     const char *label; /* or "" */
     int64_t ran_ms;
-    uintptr_t pc;      /* where the process was interrupted, or 0 */
-    const char *place; /* from esi_place_of() when it is blocked, or NULL */
-    int moved_count;   /* processes that moved to a spare thread with its scheduler */
-    int spare_count;   /* spare threads in use */
+    uintptr_t pc;       /* where the process was interrupted, or 0 */
+    const char *place;  /* from esi_place_of() when it is blocked, or NULL */
+    int moved_count;    /* processes that moved to a spare thread with its scheduler */
+    int spare_count;    /* spare threads in use */
+    bool delays_others; /* a process is ready that can run only in its thread */
 };
 
 /* Reports E0120, a warning. Call from: the watchdog's thread. */

@@ -26,13 +26,25 @@ static __attribute__((noinline)) void esi_stack_smashed(void)
     original_stack_chk_fail();
 }
 
-const struct esi_import esi_assert_imports[] = {
+static const struct esi_import assert_rows[] = {
     {.name = "__assert_fail", .replacement = (esi_function *)esi_assert_failed},
     {.name = "__stack_chk_fail", .replacement = esi_stack_smashed, .original = &original_stack_chk_fail},
     {.name = NULL},
 };
 
-const struct esi_import esi_abort_imports[] = {
+static const struct esi_import abort_rows[] = {
     {.name = "abort", .replacement = es_abort},
     {.name = NULL},
+};
+
+const struct esi_layer esi_assert_layer = {
+    .purpose = "ends only the process",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = assert_rows,
+};
+
+const struct esi_layer esi_abort_layer = {
+    .purpose = "ends only the process",
+    .scope = ESI_SCOPE_CONTAINED,
+    .rows = abort_rows,
 };

@@ -3,13 +3,13 @@
 #ifndef PROC_LIBC_ABORTS_H
 #define PROC_LIBC_ABORTS_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
 /* A failed assert(), and a frame that the stack protector finds overwritten. */
-extern const struct esi_import esi_assert_imports[];
+extern const struct esi_layer esi_assert_layer;
 
 /* abort(). Not for a module with the mark: it may hold the runtime, whose abort() must end the node, and its
  * files that include engset.h call es_abort() anyway. */
-extern const struct esi_import esi_abort_imports[];
+extern const struct esi_layer esi_abort_layer;
 
 #endif

@@ -1,15 +1,17 @@
 /* proc/libc/closes.c - see closes.h. A signal handler or a child of fork() may call the replacements, so they take
- * no lock and leave the poller alone. */
+ * no lock. */
 #include "proc/libc/closes.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <unistd.h>
 #include "base/uninterrupted.h"
-#include "platform/imports.h"
 #include "platform/thread.h"
 #include "proc/libc/check.h"
+#include "proc/node/fork.h"
 #include "proc/process/fd_claim.h"
 
 static esi_function *original_close, *original_fclose, *original_closedir, *original_dup2, *original_dup3;
@@ -20,10 +22,6 @@ static esi_function *original_vfork, *original_clone;
 /* A child of vfork() closes its own descriptors, not ours. Only its pid tells it from us, and that costs a system
  * call. 0: no module can start such a child. */
 static _Atomic(pid_t) own_pid;
-
-static const struct esi_import fork_imports[] = {{.name = "vfork", .original = &original_vfork},
-                                                 {.name = "clone", .original = &original_clone},
-                                                 {.name = NULL}};
 
 static void closes_read_pid(void)
 {
@@ -40,15 +38,27 @@ static bool closes_concern_owner(int fd)
     return esi_fd_is_claimed(fd) && closes_are_ours();
 }
 
+static bool closes_concern_waiters(int fd)
+{
+    return esi_claim_hooks.is_awaited && esi_claim_hooks.is_awaited(fd) && closes_are_ours() &&
+           !esi_fork_is_copy();
+}
+
 void esi_closes_note(int fd)
 {
     if (closes_concern_owner(fd))
         esi_fd_void_claim(fd);
-    else if (esi_claim_hooks.is_awaited && esi_claim_hooks.is_awaited(fd) && closes_are_ours())
-        esi_claim_hooks.closing(fd);
+    if (closes_concern_waiters(fd))
+        esi_claim_hooks.closing_awaited(fd);
 }
 
-void esi_closes_note_replaced(int fd)
+static void closes_note_replacing(int from, int to)
+{
+    if (from != to && closes_concern_waiters(to) && fcntl(from, F_GETFD) >= 0)
+        esi_claim_hooks.closing_awaited(to);
+}
+
+static void closes_note_replaced(int fd)
 {
     if (closes_concern_owner(fd))
         esi_fd_renew_claim(fd);
@@ -62,8 +72,9 @@ static ESI_CHECK_CODE int closes_close(int fd)
     return ((__typeof__(close) *)original_close)(fd);
 }
 
-/* Only other libraries call this one (stdio_checks.c). They may hold a lock, so a bad pointer must end the node. */
-ESI_CHECK_CODE int esi_closes_fclose(FILE *file)
+/* Marked code has checked the stream (stdio_checks.c). Other libraries may hold a lock, so a bad pointer must end
+ * the node. */
+static ESI_CHECK_CODE int closes_fclose(FILE *file)
 {
     const uint32_t before = esi_uninterrupted_begin();
     const int fd = file->_fileno;
@@ -81,38 +92,42 @@ static ESI_CHECK_CODE int closes_closedir(DIR *directory)
 
 static ESI_CHECK_CODE int closes_dup2(int from, int to)
 {
+    closes_note_replacing(from, to);
     const int result = ((__typeof__(dup2) *)original_dup2)(from, to);
-    esi_closes_note_replaced(result);
+    closes_note_replaced(result);
     return result;
 }
 
 static ESI_CHECK_CODE int closes_dup3(int from, int to, int flags)
 {
+    closes_note_replacing(from, to);
     const int result = ((__typeof__(dup3) *)original_dup3)(from, to, flags);
-    esi_closes_note_replaced(result);
+    closes_note_replaced(result);
     return result;
 }
 
-static const struct esi_import close_imports[] = {
+static const struct esi_import close_rows[] = {
     {.name = "close", .replacement = (esi_function *)closes_close, .original = &original_close},
-    {.name = "fclose", .replacement = (esi_function *)esi_closes_fclose, .original = &original_fclose},
+    {.name = "fclose", .replacement = (esi_function *)closes_fclose, .original = &original_fclose},
     {.name = "closedir", .replacement = (esi_function *)closes_closedir, .original = &original_closedir},
     {.name = "dup2", .replacement = (esi_function *)closes_dup2, .original = &original_dup2},
     {.name = "dup3", .replacement = (esi_function *)closes_dup3, .original = &original_dup3},
+    {.name = "vfork", .original = &original_vfork},
+    {.name = "clone", .original = &original_clone},
     {.name = NULL},
 };
 
-void esi_closes_redirect(void)
+const struct esi_layer esi_close_layer = {
+    .purpose = "tells the owner of a descriptor, and those that wait for it",
+    .scope = ESI_SCOPE_ALL,
+    .rows = close_rows,
+};
+
+void esi_closes_note_modules(void)
 {
-    const uint32_t before = esi_uninterrupted_begin();
-    if (own_pid == 0)
-        esi_imports_redirect_everywhere(fork_imports);
-    if (own_pid == 0 && (original_vfork || original_clone)) {
-        closes_read_pid();
-        /* Without it a program that forks before its node starts notices no close. */
-        (void)pthread_atfork(NULL, NULL, closes_read_pid);
-    }
-    if (!esi_shadow_is_on())
-        esi_imports_redirect_everywhere(close_imports);
-    esi_uninterrupted_end(before);
+    if (own_pid != 0 || (!original_vfork && !original_clone))
+        return;
+    closes_read_pid();
+    /* Without it a program that forks before its node starts notices no close. */
+    (void)pthread_atfork(NULL, NULL, closes_read_pid);
 }

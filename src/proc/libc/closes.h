@@ -3,17 +3,14 @@
 #ifndef PROC_LIBC_CLOSES_H
 #define PROC_LIBC_CLOSES_H
 
-#include <stdio.h>
+#include "proc/libc/registry.h"
 
-/* Redirects close(), fclose(), closedir(), dup2() and dup3() of all loaded modules. In a guarded build its library
- * notices these calls instead. Call from: a constructor. */
-void esi_closes_redirect(void);
+extern const struct esi_layer esi_close_layer;
 
-/* The caller is about to close `fd`; dup2() has put another file in its place. Any thread; async-signal-safe. */
+/* Call it after modules have got the layer. */
+void esi_closes_note_modules(void);
+
+/* The caller is about to close `fd`. Any thread; async-signal-safe. */
 void esi_closes_note(int fd);
-void esi_closes_note_replaced(int fd);
-
-/* The replacement of fclose(), for a table that takes its place. */
-int esi_closes_fclose(FILE *file);
 
 #endif

@@ -228,10 +228,16 @@ static struct hostent *lookup_gethostbyaddr(const void *address, socklen_t size_
     {                                                                                           \
         .name = #f, .replacement = (esi_function *)lookup_##f, .original = &originals[function] \
     }
-const struct esi_import esi_lookup_imports[] = {
+static const struct esi_import lookup_rows[] = {
     ROW(getpwnam, ESI_GETPWNAM),           ROW(getpwuid, ESI_GETPWUID),
     ROW(getpwent, ESI_GETPWENT),           ROW(getgrnam, ESI_GETGRNAM),
     ROW(getgrgid, ESI_GETGRGID),           ROW(getgrent, ESI_GETGRENT),
     ROW(gethostbyname, ESI_GETHOSTBYNAME), ROW(gethostbyname2, ESI_GETHOSTBYNAME2),
     ROW(gethostbyaddr, ESI_GETHOSTBYADDR), {.name = NULL},
+};
+
+const struct esi_layer esi_lookup_layer = {
+    .purpose = "gives each process its own result",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = lookup_rows,
 };

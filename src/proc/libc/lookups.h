@@ -3,8 +3,8 @@
 #ifndef PROC_LIBC_LOOKUPS_H
 #define PROC_LIBC_LOOKUPS_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_lookup_imports[];
+extern const struct esi_layer esi_lookup_layer;
 
 #endif

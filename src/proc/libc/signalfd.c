@@ -42,7 +42,14 @@ static int signalfd_checked(int fd, const sigset_t *mask, int flags)
     return result;
 }
 
-const struct esi_import esi_signalfd_imports[] = {
+static const struct esi_import signalfd_rows[] = {
     {.name = "signalfd", .replacement = (esi_function *)signalfd_checked, .original = &original},
     {.name = NULL},
+};
+
+const struct esi_layer esi_signalfd_layer = {
+    .purpose = "warns of signals that will not come",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = signalfd_rows,
+    .only_checks = true,
 };

@@ -2,8 +2,8 @@
 #ifndef PROC_LIBC_SIGNALFD_H
 #define PROC_LIBC_SIGNALFD_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_signalfd_imports[];
+extern const struct esi_layer esi_signalfd_layer;
 
 #endif

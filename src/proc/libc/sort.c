@@ -70,8 +70,15 @@ static ESI_CHECK_CODE __attribute__((noinline)) void checked_qsort(void *items, 
     qsort_r(items, count, size, sort_compare, &sort);
 }
 
-const struct esi_import esi_sort_imports[] = {
+static const struct esi_import sort_rows[] = {
     {.name = "qsort", .replacement = (esi_function *)checked_qsort, .original = &original_qsort},
     {.name = "qsort_r", .replacement = (esi_function *)checked_qsort_r, .original = &original_qsort_r},
     {.name = NULL},
+};
+
+const struct esi_layer esi_sort_layer = {
+    .purpose = "ends the process at a stack overflow",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = sort_rows,
+    .only_checks = true,
 };

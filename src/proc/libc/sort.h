@@ -5,8 +5,8 @@
 #ifndef PROC_LIBC_SORT_H
 #define PROC_LIBC_SORT_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_sort_imports[];
+extern const struct esi_layer esi_sort_layer;
 
 #endif

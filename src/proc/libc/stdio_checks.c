@@ -15,19 +15,19 @@
 #include "proc/libc/check.h"
 #include "proc/libc/closes.h"
 #include "proc/libc/format_checks.h"
-#include "proc/libc/locks.h"
 
 /* clang-format off */
 /* The arguments are a, b, c, d and e. */
 #define PLAIN_FUNCTIONS(X) \
-    X(pclose, stream(a); closes(a)) X(fflush, if (a) stream(a)) X(fflush_unlocked, if (a) stream(a)) \
+    X(fclose, stream(a)) X(pclose, stream(a); closes(a)) \
+    X(fflush, if (a) stream(a)) X(fflush_unlocked, if (a) stream(a)) \
     X(fopen, text(b)) X(fopen64, text(b)) X(fdopen, text(b)) X(popen, text(b)) X(fmemopen, text(c)) \
     X(freopen, text(b); stream(c); note_reopening()) X(freopen64, text(b); stream(c); note_reopening()) \
     X(setvbuf, stream(a)) X(setbuf, stream(a)) X(setbuffer, stream(a)) X(setlinebuf, stream(a)) \
     X(fileno, stream(a)) X(fileno_unlocked, stream(a)) X(fwide, stream(a)) \
     X(feof, stream(a)) X(ferror, stream(a)) X(clearerr, stream(a)) \
     X(feof_unlocked, stream(a)) X(ferror_unlocked, stream(a)) X(clearerr_unlocked, stream(a)) \
-    X(flockfile, stream(a); esi_lock_count_take()) X(funlockfile, stream(a); esi_lock_count_release()) \
+    X(flockfile, stream(a)) X(ftrylockfile, stream(a)) X(funlockfile, stream(a)) \
     X(fseek, stream(a)) X(fseeko, stream(a)) X(fseeko64, stream(a)) X(rewind, stream(a)) \
     X(ftell, stream(a)) X(ftello, stream(a)) X(ftello64, stream(a)) \
     X(fgetpos, stream(a); esi_check_writable(b, sizeof(fpos_t))) X(fgetpos64, stream(a); esi_check_writable(b, sizeof(fpos_t))) \
@@ -188,17 +188,6 @@ ESI_CHECK_INLINE bool is_logged(word priority)
         return ((word(*)(word, word, word, word, word))original_##name)(a, b, c, d, e); \
     }
 PLAIN_FUNCTIONS(PLAIN_REPLACEMENT)
-PLAIN_REPLACEMENT(fclose, stream(a); closes(a))
-
-static esi_function *original_ftrylockfile;
-static ESI_CHECK_CODE int checked_ftrylockfile(word file)
-{
-    stream(file);
-    const int result = ((int (*)(word))original_ftrylockfile)(file);
-    if (result == 0)
-        esi_lock_count_take();
-    return result;
-}
 
 #define PARAMETERS_1 word a
 #define PARAMETERS_2 word a, word b
@@ -228,14 +217,18 @@ static ESI_CHECK_CODE int checked_ftrylockfile(word file)
     }
 FORMAT_FUNCTIONS(FORMAT_REPLACEMENTS)
 
-#define PLAIN_ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL, NULL},
-#define FORMAT_ROWS(name, list_name, count, checks)                                   \
-    {#name, (esi_function *)checked_##name, &original_##list_name, #list_name, NULL}, \
-        {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL, NULL},
+#define PLAIN_ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL},
+#define FORMAT_ROWS(name, list_name, count, checks)                             \
+    {#name, (esi_function *)checked_##name, &original_##list_name, #list_name}, \
+        {#list_name, (esi_function *)checked_##list_name, &original_##list_name, NULL},
 
-/* A module that is marked late has got another fclose() before. */
-#define FCLOSE_ROW \
-    {"fclose", (esi_function *)checked_fclose, &original_fclose, NULL, (esi_function *)esi_closes_fclose},
-
-const struct esi_import esi_stdio_imports[] = {FCLOSE_ROW PLAIN_ROW(ftrylockfile, ) PLAIN_FUNCTIONS(PLAIN_ROW)
+static const struct esi_import stdio_rows[] = {PLAIN_FUNCTIONS(PLAIN_ROW)
                                                    FORMAT_FUNCTIONS(FORMAT_ROWS){.name = NULL}};
+
+const struct esi_layer esi_stdio_layer = {
+    .purpose = "touches the arguments before a stream is locked",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = stdio_rows,
+    .only_checks = true,
+    .compared = "fread fwrite", /* libcurl rewinds a stream only if its callback is fread() */
+};

@@ -3,9 +3,9 @@
 #ifndef PROC_LIBC_STDIO_CHECKS_H
 #define PROC_LIBC_STDIO_CHECKS_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_stdio_imports[];
+extern const struct esi_layer esi_stdio_layer;
 
 /* Returns only if `file` is an open stream. */
 void esi_check_stream(const void *file);

@@ -45,4 +45,10 @@ static char *text_strsignal(int number)
     {                                                                                \
         .name = #f, .replacement = (esi_function *)text_##f, .original = &original.f \
     }
-const struct esi_import esi_text_imports[] = {ROW(inet_ntoa), ROW(strerror), ROW(strsignal), {.name = NULL}};
+static const struct esi_import text_rows[] = {ROW(inet_ntoa), ROW(strerror), ROW(strsignal), {.name = NULL}};
+
+const struct esi_layer esi_text_layer = {
+    .purpose = "gives each process its own result",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = text_rows,
+};

@@ -3,8 +3,8 @@
 #ifndef PROC_LIBC_TEXTS_H
 #define PROC_LIBC_TEXTS_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_text_imports[];
+extern const struct esi_layer esi_text_layer;
 
 #endif

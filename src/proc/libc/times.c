@@ -105,6 +105,12 @@ static struct tm *time_gmtime_r(const time_t *seconds, struct tm *result)
     {                                                                                \
         .name = #f, .replacement = (esi_function *)time_##f, .original = &original.f \
     }
-const struct esi_import esi_time_imports[] = {
+static const struct esi_import time_rows[] = {
     ROW(localtime), ROW(gmtime), ROW(asctime), ROW(ctime), ROW(localtime_r), ROW(gmtime_r), {.name = NULL},
+};
+
+const struct esi_layer esi_time_layer = {
+    .purpose = "gives each process its own result",
+    .scope = ESI_SCOPE_MARKED,
+    .rows = time_rows,
 };

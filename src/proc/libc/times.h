@@ -4,8 +4,8 @@
 #ifndef PROC_LIBC_TIMES_H
 #define PROC_LIBC_TIMES_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_time_imports[];
+extern const struct esi_layer esi_time_layer;
 
 #endif

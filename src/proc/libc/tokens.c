@@ -74,16 +74,13 @@ static char *token_strtok(char *text, const char *delimiters)
     return token;
 }
 
-const struct esi_import esi_token_imports[] = {
+static const struct esi_import token_rows[] = {
     {.name = "strtok", .replacement = (esi_function *)token_strtok, .original = &original},
     {.name = NULL},
 };
 
-void esi_tokens_redirect_others(void)
-{
-    if (!original)
-        return;
-    const uint32_t before = esi_uninterrupted_begin();
-    esi_imports_redirect_everywhere(esi_token_imports);
-    esi_uninterrupted_end(before);
-}
+const struct esi_layer esi_token_layer = {
+    .purpose = "gives each process its own position",
+    .scope = ESI_SCOPE_ALL,
+    .rows = token_rows,
+};

@@ -2,12 +2,9 @@
 #ifndef PROC_LIBC_TOKENS_H
 #define PROC_LIBC_TOKENS_H
 
-#include "platform/imports.h"
+#include "proc/libc/registry.h"
 
-extern const struct esi_import esi_token_imports[];
-
-/* One module may begin a string and another one continue it. So if a module has got the replacement, this gives
- * it to all that are loaded, with or without the mark. Call from: a constructor. */
-void esi_tokens_redirect_others(void);
+/* One module may begin a string and another one continue it. So all modules get the replacement. */
+extern const struct esi_layer esi_token_layer;
 
 #endif

@@ -9,7 +9,7 @@ static inline void esi_message_hold(struct esi_process *self, struct esi_message
 {
     esi_check(!message->is_counted); /* it has left the mailbox */
     esi_block_become(message, ESI_BLOCK_HELD);
-    esi_list_push_back(&self->memory, &message->in_list);
+    esi_list_push_front(&self->memory, &message->in_list); /* for esi_receives_abandon() */
 }
 
 static inline void esi_message_take_off(struct esi_process *self, struct esi_message *message)
@@ -31,5 +31,9 @@ static inline struct esi_message *esi_hand_take_tuple(struct esi_message *messag
     message->kind = NULL;
     return tuple;
 }
+
+/* A jump leaves the blocks of the receives that `self` began after `receive_count` others (receive.c). Their frames
+ * lie above `sp`. The process itself, in the runtime. */
+void esi_receives_abandon(struct esi_process *self, uint32_t receive_count, uintptr_t sp);
 
 #endif

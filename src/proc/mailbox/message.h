@@ -56,6 +56,7 @@ struct esi_message {
         uint64_t timer;                     /* of a timer, until it fires: the id of its reference */
         /* of a typed message that a react handler has in hand: its tuple form, or NULL */
         struct esi_message *tuple;
+        struct esi_rx *receive; /* that shows or holds it; valid only while that one names the message */
     };
     es_term term; /* the message; es_none() in a signal, a typed message, or raw memory */
     union {

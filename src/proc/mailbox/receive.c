@@ -139,13 +139,31 @@ static void put_back(struct esi_process *self, struct esi_rx *rx)
     rx->is_out = false;
 }
 
+static inline void receive_uncount_shown(struct esi_process *self)
+{
+    if (self->extra && self->extra->shown_count > 0)
+        self->extra->shown_count--;
+}
+
 /* No clause took the message that was shown. */
 static inline void show_no_more(struct esi_process *self, struct esi_rx *rx)
 {
-    if (rx->is_out)
+    rx->message->receive = NULL;
+    if (rx->is_out) {
         put_back(self, rx);
-    else
+    } else {
         esi_block_become(rx->message, ESI_BLOCK_SENT);
+        receive_uncount_shown(self);
+    }
+}
+
+/* It stays in the mailbox. A receive in a guard does not see it, and the message limit does not drop it. A process
+ * that can jump has its extra part. */
+static inline void receive_show_in_mailbox(struct esi_process *self, struct esi_message *message)
+{
+    esi_block_become(message, ESI_BLOCK_SHOWN);
+    if (self->extra)
+        self->extra->shown_count++;
 }
 
 static inline __attribute__((always_inline)) bool receive_show(struct esi_process *self, struct esi_rx *rx,
@@ -154,9 +172,8 @@ static inline __attribute__((always_inline)) bool receive_show(struct esi_proces
     if (__builtin_expect(may_be_out(self, message), 1))
         receive_take_out(self, rx, message);
     else
-        /* It stays in the mailbox. A receive in a guard does not see it, and the message limit does not drop
-         * it. */
-        esi_block_become(message, ESI_BLOCK_SHOWN);
+        receive_show_in_mailbox(self, message);
+    message->receive = rx;
     rx->message = message;
     rx->cur = message->is_typed ? (es_term){ESI_RX_TYPED} : message->term;
     rx->pass = ESI_RX_SHOW;
@@ -274,7 +291,7 @@ static struct esi_message *receive_look(struct esi_process *self, struct esi_rx 
         if (self->is_doomed)
             esi_end_now(self);
         if (self->budget <= 0)
-            esi_yield(self);
+            esi_end_turn(self);
     }
 }
 
@@ -469,6 +486,7 @@ void esi_rx_take_shown(struct esi_rx *rx)
 {
     struct esi_process *self = esi_enter();
     esi_mailbox_remove(&self->mailbox, rx->message, rx->slot - 1);
+    receive_uncount_shown(self);
     esi_message_uncount(self, rx->message);
     esi_message_hold(self, rx->message);
     esi_leave();
@@ -508,6 +526,48 @@ void esi_rx_end(struct esi_rx *rx)
         end_in_runtime(rx);
 }
 
+/* Ends the block of the receive that has `message`, if the jump leaves it. Without sanitizers: after a jump that was
+ * not noticed, the frame is gone. */
+static __attribute__((no_sanitize("address"))) void
+receive_abandon(struct esi_process *self, struct esi_message *message, uint32_t receive_count, uintptr_t sp)
+{
+    struct esi_rx *rx = message->receive;
+    if (message == self->spent || (uintptr_t)rx < sp || (char *)(rx + 1) > self->fiber.stack->high)
+        return;
+    if (rx->message != message || (int32_t)(rx->number - receive_count) <= 0)
+        return;
+    if (rx->pass != ESI_RX_DONE)
+        show_no_more(self, rx);
+    else if (!self->spent && !esi_quarantine_is_on)
+        self->spent = message;
+    else
+        esi_message_release(self, message);
+    rx->message = NULL;
+}
+
+/* The messages of the innermost receives stand first on the memory list. */
+void esi_receives_abandon(struct esi_process *self, uint32_t receive_count, uintptr_t sp)
+{
+    enum { OTHER_BLOCKS_MAX = 64 };
+    int other_count = 0;
+    ESI_LIST_EACH_SAFE(it, &self->memory)
+    {
+        struct esi_message *message = ESI_CONTAINER_OF(it, struct esi_message, in_list);
+        if (message->state == ESI_BLOCK_HELD)
+            receive_abandon(self, message, receive_count, sp);
+        else if (++other_count == OTHER_BLOCKS_MAX)
+            break;
+    }
+    ESI_LIST_EACH(it, &self->mailbox.messages)
+    {
+        struct esi_message *message = ESI_CONTAINER_OF(it, struct esi_message, in_list);
+        if (self->extra->shown_count == 0)
+            break;
+        if (message->state == ESI_BLOCK_SHOWN)
+            receive_abandon(self, message, receive_count, sp);
+    }
+}
+
 void esi_rx_as_tuple(struct esi_rx *rx)
 {
     struct esi_process *self = esi_enter();
@@ -516,6 +576,7 @@ void esi_rx_as_tuple(struct esi_rx *rx)
     if (!tuple)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     tuple->to = self->id;
+    tuple->receive = rx;
     if (rx->is_out) {
         esi_list_remove(&rx->message->in_list);
         esi_message_hold(self, tuple);

@@ -13,11 +13,13 @@ enum { MISUSED = 70 };
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
 static sigset_t mask;
+static bool is_child;
 bool esi_is_forked_copy;
 
 static void in_the_copy(void)
 {
     struct esi_worker *w = esi_worker_self();
+    is_child = true;
     if (!w)
         return;
     esi_is_forked_copy = true;
@@ -26,14 +28,42 @@ static void in_the_copy(void)
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
 }
 
+static esi_function *original_fork;
+
+static pid_t fork_without_handlers(void)
+{
+    const pid_t pid = ((pid_t(*)(void))original_fork)();
+    if (pid == 0)
+        in_the_copy();
+    return pid;
+}
+
+static const struct esi_import fork_rows[] = {
+    {.name = "_Fork", .replacement = (esi_function *)fork_without_handlers, .original = &original_fork},
+    {.name = NULL},
+};
+
+const struct esi_layer esi_fork_layer = {
+    .purpose = "notes that the child is no node, as a handler of fork() does",
+    .scope = ESI_SCOPE_ALL,
+    .rows = fork_rows,
+};
+
 static void fork_install(void)
 {
     /* Without memory for this, a copy that calls the runtime gets no error message. */
     (void)pthread_atfork(NULL, NULL, in_the_copy);
 }
 
+bool esi_fork_is_child(void)
+{
+    return is_child;
+}
+
 void esi_fork_start(void)
 {
+    if (is_child)
+        is_child = false;
     pthread_sigmask(SIG_SETMASK, NULL, &mask);
     pthread_once(&once, fork_install);
 }

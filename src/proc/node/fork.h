@@ -7,6 +7,9 @@
 #define PROC_NODE_FORK_H
 
 #include <stdbool.h>
+#include "proc/libc/registry.h"
+
+extern const struct esi_layer esi_fork_layer;
 
 /* Is this OS process a copy that a process's code has made by fork()? Async-signal-safe. */
 extern bool esi_is_forked_copy __attribute__((visibility("hidden")));
@@ -14,6 +17,9 @@ static inline bool esi_fork_is_copy(void)
 {
     return esi_is_forked_copy;
 }
+
+/* The same for a fork() in any thread, until the child starts a node of its own. */
+bool esi_fork_is_child(void);
 
 /* The node starts: saves the signal mask of the calling thread for such a copy. The thread of es_run(). */
 void esi_fork_start(void);

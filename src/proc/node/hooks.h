@@ -90,6 +90,7 @@ static inline int64_t esi_owned_table_bytes(uint64_t id)
 struct esi_descriptor_hooks {
     /* The descriptor registered with `tag` is ready (ESI_POLL_*). Any worker thread; must be short. */
     void (*ready)(void *tag, uint32_t ready);
+    void (*polled)(void); /* likewise, after each wait in the poller */
     /* `fd` is about to be closed: the processes that wait for it are told, and it is no longer watched. In
      * the runtime; any process. */
     void (*closing)(int fd);
@@ -101,6 +102,9 @@ extern struct esi_descriptor_hooks esi_descriptor_hooks;
 /* Ends the processes that use the stack of `starter`, the branches of es_par. True: none of them runs any
  * more, and frame_refs is 0. Otherwise the last of them wakes `starter`. On behalf of `starter`. */
 extern bool (*esi_branches_end_hook)(struct esi_process *starter);
+
+/* A jump leaves the innermost es_par of `self`: kills its branches, and waits for them. The process itself. */
+extern void (*esi_par_abandon_hook)(struct esi_process *self);
 
 /* `self`, which uses channels, ends, perhaps while it waited at one: it waits there no longer. Its destructors
  * run after that, and may use channels themselves. */

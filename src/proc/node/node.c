@@ -23,6 +23,7 @@
 #include "platform/poller.h"
 #include "platform/random.h"
 #include "platform/sim.h"
+#include "proc/libc/layers.h"
 #include "proc/process/end.h"
 #include "proc/node/ends.h"
 #include "proc/fault/decide.h"
@@ -31,6 +32,7 @@
 #include "proc/node/hooks.h"
 #include "proc/node/main_thread.h"
 #include "proc/mailbox/quarantine.h"
+#include "proc/process/stack_quarantine.h"
 #include "proc/schedule/default_stack.h"
 #include "proc/schedule/loop.h"
 #include "proc/node/options.h"
@@ -254,6 +256,7 @@ static es_err node_start(const es_options *options, uint64_t seed)
     error = esi_poller_open(&esi_node.poller);
     if (error != ES_OK)
         goto free_schedulers;
+    esi_layers_update();
     error = esi_fault_start();
     if (error != ES_OK)
         goto close_poller;
@@ -324,6 +327,25 @@ static bool wait_until_nobody(int64_t time_ms)
     return esi_table_count() <= stranded;
 }
 
+/* Waits until the killed processes have ended. In a simulated world, time counts only while the worker thread
+ * makes progress. That thread is joined in any case. If it got no core or was blocked, giving up would leave
+ * processes in the table, and the next world would find them with their memory freed. */
+static bool node_wait_for_killed(void)
+{
+    enum { STEP_MS = 50 };
+    if (!esi_node.is_sim)
+        return wait_until_nobody(STOP_KILL_MS);
+    const struct esi_scheduler *scheduler = &esi_node.schedulers[0];
+    for (int64_t waited_ms = 0; waited_ms < STOP_KILL_MS;) {
+        const uint32_t picks = scheduler->picks; /* it also grows while the world is idle */
+        if (wait_until_nobody(STEP_MS))
+            return true;
+        if (scheduler->picks != picks)
+            waited_ms += STEP_MS;
+    }
+    return false;
+}
+
 static void stop_workers(void)
 {
     static bool is_over[ESI_WORKERS_MAX]; /* one node stops at a time */
@@ -385,7 +407,8 @@ static bool node_stop(int64_t polite_ms)
     if (!was_enough) {
         atomic_fetch_add_explicit(&esi_node.forced_stops, 1, memory_order_relaxed); /* a figure to be shown */
         end_everybody(es_am_kill);
-        if (!wait_until_nobody(is_alone ? STOP_ALONE_MS : STOP_KILL_MS))
+        const bool have_ended = is_alone ? wait_until_nobody(STOP_ALONE_MS) : node_wait_for_killed();
+        if (!have_ended)
             esi_log(ESI_LOG_WARNING, "%lld processes did not end when the node stopped",
                     (long long)esi_table_count());
     }
@@ -404,7 +427,9 @@ static bool node_stop(int64_t polite_ms)
     }
     esi_free(esi_node.schedulers);
     esi_node.schedulers = NULL;
-    esi_node.scheduler_count = 0; /* a reader of figures between two nodes finds no scheduler */
+    esi_node.scheduler_count = 0;          /* a reader of figures between two nodes finds no scheduler */
+    while (esi_stack_quarantine_release()) /* those of stranded children */
+        continue;
     esi_stack_pool_trim();
     esi_pool_fini(&esi_node.pool);
     node_after_threads();

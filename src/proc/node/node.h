@@ -62,8 +62,12 @@ bool esi_worker_run_until(struct esi_worker *worker, uint64_t until_ns);
 /* Frees what the worker thread caches for its processes. The worker thread, at its end. */
 void esi_worker_give_back(struct esi_worker *worker);
 
-/* Sleeps until the worker thread gets a scheduler, or the node stops. The worker thread. */
-void esi_worker_wait_among_spares(struct esi_worker *worker);
+/* Sleeps until the worker thread gets a scheduler, or the node stops. The worker thread.
+ * True: it was not needed for a second, and there are spares enough. */
+bool esi_worker_wait_among_spares(struct esi_worker *worker);
+
+/* Retires such a worker, unless it has got work since. */
+void esi_worker_retire_surplus(struct esi_worker *worker);
 
 /* As esi_worker_wait_among_spares(), for a worker that retires. Unless it `is_needed`, it is retired at once.
  * Otherwise it sleeps at most until `deadline_ns`. */

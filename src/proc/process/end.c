@@ -23,7 +23,10 @@
 #include "proc/libc/results.h"
 #include "proc/mailbox/block.h"
 #include "proc/call/call.h"
+#include "proc/process/defer.h"
 #include "proc/process/misuse.h"
+#include "proc/process/specific.h"
+#include "proc/process/stack_quarantine.h"
 #include "proc/schedule/blocking_section.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/thread_settings.h"
@@ -66,7 +69,9 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
         end_end(self);
         esi_leave_for_good(self, ESI_REQUEST_ENDED);
     }
-    esi_fiber_again(&self->fiber, esi_end_main, self);
+    esi_worker_now()->use.has_lock_or_address = 0; /* they were those of its frames */
+    if (!esi_stack_may_be_lent(self))
+        esi_fiber_again(&self->fiber, esi_end_main, self);
     for (;;) /* the worker thread starts the end at the top of the stack and does not return here */
         esi_switch_out(self, ESI_REQUEST_YIELD);
 }
@@ -85,6 +90,7 @@ static void end_go_on(struct esi_process *self)
 {
     self->has_terminate_hook = true;
     self->is_faulted = false;
+    self->was_interrupted = false;
     esi_abrupt_end_revoke(self);
     if (self->is_in_section)
         esi_section_leave(self);
@@ -357,6 +363,12 @@ static void release_rest(struct esi_process *self)
             esi_thread_settings_end(self);
         esi_error_trace_free(self);
         esi_explanation_free(self);
+        if (self->extra->defers)
+            esi_defers_drop_after(self, 0);
+        if (self->extra->jump_targets)
+            free(self->extra->jump_targets);
+        if (self->extra->specifics.root)
+            esi_specifics_free(&self->extra->specifics);
         if (self->extra->results)
             esi_results_give(self->extra->results);
         if (self->extra->detail)
@@ -434,7 +446,7 @@ void esi_end_without_stack(struct esi_process *p)
 }
 
 /* No process monitors the first one: without this log line a program could end without any message. */
-static void say_first_ended(const struct esi_process *p)
+static __attribute__((noinline)) void say_first_ended(const struct esi_process *p)
 {
     char text[200];
     const char *explanation = p->extra ? p->extra->explanation : NULL;
@@ -447,11 +459,12 @@ void esi_process_gone(struct esi_process *p)
 {
     esi_assert(!p->fiber.stack);
     esi_assert(!p->attachments.root);
-    bool was_first = esi_node_is_first(p);
-    int status = es_is(p->reason, es_am_normal) || es_is(p->reason, es_am_shutdown) ? 0 : 1;
-    if (was_first && status != 0)
+    bool was_first = p->parent == 0 && esi_node_is_first(p); /* most ends need no call */
+    int status = was_first && !es_is(p->reason, es_am_normal) && !es_is(p->reason, es_am_shutdown);
+    if (status != 0)
         say_first_ended(p);
     release_rest(p);
+    esi_child_gone(p);
     esi_table_give(p);
     esi_node_process_gone(was_first, status);
 }

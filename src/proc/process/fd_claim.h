@@ -17,7 +17,8 @@ typedef uint64_t esi_claim;
 struct esi_claim_hooks {
     /* The program closes `fd`, or puts another file in its place. Async-signal-safe. */
     void (*closing)(int fd);
-    bool (*is_awaited)(int fd); /* does a process wait for it? Async-signal-safe */
+    bool (*is_awaited)(int fd);      /* does a process wait for it? Async-signal-safe */
+    void (*closing_awaited)(int fd); /* as `closing`, for such a one that is still open */
     /* The others are called in the runtime. */
     void (*owned)(int fd, uint64_t process); /* by es_own_fd() */
     /* Takes `fd` out of the poller. True: the poller had this very file, so it has not been closed. */

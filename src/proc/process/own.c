@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "platform/os.h"
 #include "proc/process/charge.h"
+#include "proc/process/defer.h"
 #include "proc/process/end.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
@@ -69,8 +70,10 @@ void esi_owned_run(struct esi_process *self)
 {
     if (!self->extra)
         return;
-    /* After a fault or a kill these records lie on a part of the stack that is used again. */
-    self->extra->defers = NULL;
+    /* After a kill their blocks are gone. */
+    if (self->extra->defers)
+        esi_defers_drop_after(self, 0);
+    self->extra->earlier_callers = 0;
     for (struct esi_list *first; (first = esi_list_first(&self->extra->owned));) {
         struct esi_owned copy = *ESI_CONTAINER_OF(first, struct esi_owned, in_owned);
         /* Removed before the call: after a fault in the destructor the end goes on with the next one. */
@@ -89,13 +92,9 @@ void esi_owned_run(struct esi_process *self)
 void esi_defers_run(struct esi_process *self)
 {
     self->is_deferring = true;
-    while (self->extra && self->extra->defers) {
-        struct esi_defer *defer = self->extra->defers;
-        void (*function)(void *) = defer->function;
-        self->extra->defers = defer->outer;
-        defer->function = NULL;
+    for (struct esi_defer defer; esi_defers_take(self, &defer);) {
         esi_leave();
-        function(defer->argument);
+        defer.function(defer.argument);
         esi_enter();
     }
     self->is_deferring = false;

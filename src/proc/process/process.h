@@ -81,10 +81,9 @@ enum esi_request {
     ESI_REQUEST_HIBERNATE,
     /* As YIELD, for es_yield(): all other processes go first, also where a simulated order has priorities. */
     ESI_REQUEST_GIVE_WAY,
-    ESI_REQUEST_BEGIN /* its function runs again, on a new stack: es_become() */
+    ESI_REQUEST_BEGIN,      /* its function runs again, on a new stack: es_become() */
+    ESI_REQUEST_FREE_THREAD /* free_thread.h */
 };
-
-enum { ESI_LOCK_COUNT_MAX = 31 };
 
 /* A resource with its destructor: es_own(). */
 struct esi_owned {
@@ -111,11 +110,13 @@ struct esi_process {
     uint8_t request;
     /* Its locale and signal mask move with it from thread to thread: thread_settings.h. */
     bool has_thread_settings;
-    uint8_t lock_count : 5;        /* libc/locks.h */
-    uint8_t is_in_section : 1;     /* of ES_BLOCKING, which holds one of its pins: blocking_section.h */
-    uint8_t waits_in_library : 1;  /* if it is killed, it goes on: library_wait.h */
-    uint8_t may_change_thread : 1; /* in that wait, whatever is on its stack */
-    int errno_value;               /* errno, while the process does not run */
+    uint8_t is_in_section : 1;    /* of ES_BLOCKING, which holds one of its pins: blocking_section.h */
+    uint8_t waits_in_library : 1; /* if it is killed, it goes on: library_wait.h */
+    uint8_t holds_no_lock : 1;    /* in that wait, whatever is on its stack */
+    uint8_t is_bound : 1;         /* binding.h; then it also has `is_pinned` */
+    uint8_t was_interrupted : 1;  /* es_was_interrupted() */
+    uint8_t has_spawned : 1, is_counted_child : 1, has_lent_stack : 1; /* stack_quarantine.h */
+    int errno_value; /* errno, while the process does not run */
     /* while the process is in a queue; guarded by the queue's lock */
     struct esi_list in_queue;
     /* the worker thread that ran it last; NULL: none, or it does not matter */
@@ -228,13 +229,13 @@ struct esi_spawn_limits {
 
 /* The fields that few processes need. */
 struct esi_process_extra {
-    struct esi_list owned;    /* struct esi_owned, newest first */
-    struct esi_defer *defers; /* on the process's stack, innermost first */
-    es_limit_policy limit_policy;
+    struct esi_list owned;       /* struct esi_owned, newest first */
+    struct esi_deferred *defers; /* defer.h */
+    uint64_t defer_count;        /* that were ever added */
     es_err last_error;
+    uint32_t stack_size_bytes;
     size_t memory_limit_bytes;
-    int64_t builder_bytes; /* the part of memory_bytes that is in unfinished builders */
-    size_t stack_size_bytes;
+    int64_t builder_bytes;         /* the part of memory_bytes that is in unfinished builders */
     struct esi_error_trace *trace; /* the backtrace of the error that ends it, or NULL: there was none */
     int64_t over_limit_bytes;      /* its memory when it exceeded the limit; 0: it never did */
     char *detail;                  /* es_last_detail(): a block of ESI_DETAIL_BYTES, or NULL */
@@ -243,8 +244,13 @@ struct esi_process_extra {
     struct esi_results *results;                 /* of libc/results.h; NULL: none */
     /* Its metadata for the log: a block of ESI_METADATA_BYTES, or NULL. Written by log/. */
     char *metadata;
-    uint32_t metadata_size;
-    bool is_on_big_stack;                /* in es_on_big_stack() or es_uninterrupted() */
+    uint16_t metadata_size;
+    uint16_t shown_count;                /* messages in its mailbox that are ESI_BLOCK_SHOWN */
+    uint8_t limit_policy;                /* es_limit_policy */
+    uint8_t is_on_big_stack : 1;         /* in es_on_big_stack() or es_uninterrupted() */
+    uint8_t earlier_callers : 7;         /* esi_callers_find() of the stacks that it has left for a big one */
+    uint8_t library_failure_count;       /* calls of a library that have failed since it was killed */
+    bool is_pinned_for_end;              /* for `library_pc` */
     struct esi_chan_waiter *chan_waiter; /* of chan/; NULL: it uses no channels */
     struct esi_par *pars;                /* of chan/: those that run, innermost first */
     /* Not NULL: it had a fault, and this runs at the top of its stack when its branches have ended. */
@@ -253,8 +259,9 @@ struct esi_process_extra {
     struct esi_spawn_limits *spawn_limits; /* of a supervisor, while a start function runs; or NULL */
     /* It ends below this frame of a library, and stays on its thread for that: abrupt_end.h. 0: it does not. */
     uintptr_t library_pc;
-    bool is_pinned_for_end;
-    uint8_t library_failure_count; /* calls of a library that have failed since it was killed */
+    struct esi_jump_targets *jump_targets; /* libc/jumps.h; of malloc(), or NULL */
+    struct esi_map specifics;              /* specific.h */
+    struct esi_stack *lent_stacks;         /* stack_quarantine.h; a chain through `next` */
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

@@ -9,9 +9,12 @@
 #include <stdint.h>
 #include <string.h>
 #include "platform/os.h"
+#include "proc/node/fork.h"
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
+#include "proc/process/defer.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
 
 /* ---- destructors ---- */
 
@@ -42,6 +45,14 @@ es_err es_disown(void *resource)
         esi_disown(self, resource, NULL) ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
     esi_leave_unscheduled();
     return error;
+}
+
+/* relaxed: this thread has written `current`. */
+bool es_was_interrupted(void)
+{
+    const struct esi_worker *w = esi_worker_self();
+    const struct esi_process *self = w ? atomic_load_explicit(&w->current, memory_order_relaxed) : NULL;
+    return self && self->was_interrupted;
 }
 
 /* ---- descriptors ---- */
@@ -177,32 +188,24 @@ es_err es_close(int fd)
 
 void esi_defer_push(struct esi_defer *defer)
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_fork_is_copy() ? NULL : esi_enter();
     if (!self)
         return; /* it runs only at the end of the block */
-    struct esi_process_extra *extra = esi_process_extra(self);
-    if (!extra) {
-        esi_leave();
-        defer->function(defer->argument);
-        esi_end_with(esi_enter(), es_from_atom(es_am_system_limit));
-    }
-    defer->outer = extra->defers;
-    extra->defers = defer;
+    const bool is_added = esi_defers_add(self, defer);
     esi_leave();
+    if (is_added)
+        return;
+    defer->function(defer->argument);
+    esi_end_with(esi_enter(), es_from_atom(es_am_system_limit));
 }
 
 void esi_defer_run(struct esi_defer *defer)
 {
-    void (*function)(void *) = defer->function;
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_fork_is_copy() ? NULL : esi_enter();
     if (self) {
-        /* Blocks are left from the innermost one outwards. Records that a longjmp skipped come before this
-         * one and are skipped here too. */
-        if (function)
-            self->extra->defers = defer->outer;
-        defer->function = NULL;
+        esi_defers_remove(self, defer);
         esi_leave();
     }
-    if (function)
-        function(defer->argument);
+    if (defer->function)
+        defer->function(defer->argument);
 }

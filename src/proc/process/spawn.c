@@ -10,6 +10,7 @@
 #include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/process/misuse.h"
+#include "proc/process/stack_quarantine.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate_time.h"
 #include "proc/schedule/quiet.h"
@@ -88,9 +89,9 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
     struct esi_process_extra *extra = esi_process_extra(p);
     if (!extra)
         return ES_ENOMEM;
-    extra->stack_size_bytes = o->stack_size_bytes;
+    extra->stack_size_bytes = (uint32_t)o->stack_size_bytes;
     extra->memory_limit_bytes = o->memory_limit_bytes;
-    extra->limit_policy = o->message_limit_policy;
+    extra->limit_policy = (uint8_t)o->message_limit_policy;
     if (o->counts_all_memory)
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_COUNTS_ALL, memory_order_relaxed);
     esi_memory_check(p); /* its argument counts already */
@@ -357,6 +358,8 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
     }
     esi_probe(SPAWN, pid.id, p->parent, 0);
     count_spawned();
+    if (self)
+        esi_child_born(self, p);
     if (is_urgent && with && with->serving) /* relaxed: as below */
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_RESERVE, memory_order_relaxed);
     if (with && with->attachment) {

@@ -8,6 +8,8 @@
 #include "proc/fault/abrupt_end.h"
 #include "proc/process/own.h"
 #include "proc/process/process.h"
+#include "proc/process/stack_quarantine.h"
+#include "proc/schedule/callers.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -37,7 +39,10 @@ static void home_lost(void *resource)
     struct esi_stack *stack = visit->home.stack;
     esi_abrupt_end_stopped(self, &visit->home, esi_worker_self());
     esi_fiber_abandon(&visit->home);
-    esi_stack_close(own_cache(), &stack);
+    if (self->has_lent_stack)
+        esi_stack_set_aside(self, stack);
+    else
+        esi_stack_close(own_cache(), &stack);
     esi_block_free(visit, sizeof *visit);
     esi_leave();
 }
@@ -74,6 +79,9 @@ free_visit:
 static void go_and_return(struct esi_process *self, struct visit *visit, struct esi_stack *stack)
 {
     const bool was_on_big_stack = self->extra->is_on_big_stack; /* esi_own() has made `extra` */
+    const uint8_t earlier_callers = self->extra->earlier_callers;
+    if (visit->is_interrupted)
+        self->extra->earlier_callers = (uint8_t)esi_callers_find(self);
     self->extra->is_on_big_stack = true;
     visit->home = self->fiber;
     esi_fiber_make(&self->fiber, stack, visit_main, visit);
@@ -82,6 +90,7 @@ static void go_and_return(struct esi_process *self, struct visit *visit, struct 
     stack = self->fiber.stack;
     self->fiber = visit->home;
     self->extra->is_on_big_stack = was_on_big_stack;
+    self->extra->earlier_callers = earlier_callers;
     esi_stack_close(own_cache(), &stack);
 }
 

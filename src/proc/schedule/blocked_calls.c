@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include "backtrace/module.h"
 #include "backtrace/search.h"
 #include "proc/fault/module_kind.h"
@@ -41,19 +42,62 @@ static bool call_waits_for_socket(long number, int fd)
     return name && name_is_among(name, on_sockets);
 }
 
-/* Returns the name of the shared library that has called libc at `frame`; "": none that may cooperate. */
+static bool frame_find_caller(struct esi_frame *frame, struct esi_stack_span stack)
+{
+    return esi_unwind_step(frame, stack) || esi_frame_search_caller(frame, stack);
+}
+
+/* Returns the shared library that has called libc at `frame`, unless it cooperates; or "". */
 static const char *call_find_library(struct esi_frame frame, struct esi_stack_span stack)
 {
-    static const char *const refused[] = {"libssl.", "libcrypto.", NULL};
     for (int i = 0; i < WRAPPER_FRAMES_MAX && esi_module_kind_of(frame.pc - 1) == ESI_MODULE_LIBC; i++)
-        if (!esi_unwind_step(&frame, stack) && !esi_frame_search_caller(&frame, stack))
+        if (!frame_find_caller(&frame, stack))
             return "";
     const struct esi_module *module = esi_module_of(frame.pc - 1);
     const enum esi_module_kind kind = esi_module_kind_of(frame.pc - 1);
-    if (!module || (kind != ESI_MODULE_FOREIGN && kind != ESI_MODULE_CONTAINED))
+    if (!module || module->cooperates || (kind != ESI_MODULE_FOREIGN && kind != ESI_MODULE_CONTAINED))
         return "";
-    const bool is_program = strcmp(module->path, ESI_MODULE_EXECUTABLE) == 0;
-    return is_program || name_is_among(module->name, refused) ? "" : module->name;
+    return strcmp(module->path, ESI_MODULE_EXECUTABLE) == 0 ? "" : module->name;
+}
+
+static const char *call_find_named_library(struct esi_frame frame, struct esi_stack_span stack)
+{
+    enum { FRAMES_MAX = 64 };
+    for (int i = 0; i < FRAMES_MAX && frame_find_caller(&frame, stack); i++) {
+        const struct esi_module *module = esi_module_of(frame.pc - 1);
+        if (module && module->cooperates)
+            return module->name;
+    }
+    return "";
+}
+
+/* Without ThreadSanitizer: the kernel has told that the thread is blocked. If it wakes, the hint is out of date. */
+static __attribute__((noinline, no_sanitize("thread"))) enum esi_blocked_cause
+call_find_cause(const struct esi_worker *w, const struct esi_blocked_call *call, bool is_in_openssl)
+{
+    if (call->system_call == SYS_futex)
+        return ESI_BLOCKED_FOR_LOCK;
+    if (w->use.lock_count)
+        return ESI_BLOCKED_WITH_LOCK;
+    if (w->use.is_rare_call)
+        return ESI_BLOCKED_RARE;
+    if (is_in_openssl)
+        return ESI_BLOCKED_IN_OPENSSL;
+    if (call->socket_library[0])
+        return ESI_BLOCKED_IN_OTHER;
+    return w->current->is_in_section ? ESI_BLOCKED_IN_SECTION : ESI_BLOCKED_NOT_REDIRECTED;
+}
+
+static void call_read_libraries(struct esi_blocked_call *call, const struct esi_worker *w, int fd,
+                                struct esi_frame frame, struct esi_stack_span stack)
+{
+    static const char *const openssl[] = {"libssl.", "libcrypto.", NULL};
+    const char *library = call_waits_for_socket(call->system_call, fd) ? call_find_library(frame, stack) : "";
+    const bool is_in_openssl = name_is_among(library, openssl);
+    if (!is_in_openssl)
+        snprintf(call->socket_library, sizeof call->socket_library, "%s", library);
+    snprintf(call->named_library, sizeof call->named_library, "%s", call_find_named_library(frame, stack));
+    call->cause = call_find_cause(w, call, is_in_openssl);
 }
 
 /* The thread cannot enter the runtime meanwhile, so its process and its stack stay. */
@@ -74,20 +118,22 @@ static void call_read(struct esi_worker *w, void *argument)
     if (call->system_call < 0)
         return;
     call->place = esi_place_of_blocked(frame, stack, p->function);
-    if (call_waits_for_socket(call->system_call, (int)arguments[0]))
-        snprintf(call->socket_library, sizeof call->socket_library, "%s", call_find_library(frame, stack));
+    call_read_libraries(call, w, (int)arguments[0], frame, stack);
 }
 
-bool esi_blocked_call_find(struct esi_worker *w, struct esi_blocked_call *out)
+bool esi_blocked_call_read(struct esi_worker *w, struct esi_blocked_call *out)
 {
-    if (!atomic_load_explicit(&open_count, memory_order_relaxed))
-        return false;
     *out =
         (struct esi_blocked_call){.is_in_section = esi_worker_is_reserved(w) && !esi_spares_are_at_limit()};
     if (!esi_worker_look_at(w, call_read, out) || !out->place)
         return false;
     esi_label_get(out->id, out->label);
     return true;
+}
+
+bool esi_blocked_call_find(struct esi_worker *w, struct esi_blocked_call *out)
+{
+    return atomic_load_explicit(&open_count, memory_order_relaxed) && esi_blocked_call_read(w, out);
 }
 
 /* ---- tallies ---- */
@@ -119,7 +165,8 @@ static void tally_add(struct esi_blocked_tally *tally, const struct esi_blocked_
         return;
     if (i == tally->place_count)
         tally->places[tally->place_count++] = (struct esi_blocked_place){.call = *call};
-    else if (call->socket_library[0]) /* the thread of an earlier call may have woken while it was read */
+    else if (call->socket_library[0] ||
+             call->named_library[0]) /* an earlier thread may have woken meanwhile */
         tally->places[i].call = *call;
     tally->places[i].count++;
 }

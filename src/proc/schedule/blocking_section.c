@@ -4,6 +4,7 @@
 #include <engset/blocking.h>
 #include "proc/node/node.h"
 #include "proc/schedule/enter.h"
+#include "proc/schedule/free_thread.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
@@ -82,7 +83,7 @@ bool esi_section_give_scheduler(struct esi_worker *w)
 /* The caller is in the runtime, so the watchdog has not caught it, and it needs no barrier. */
 static void section_go_on_alone(struct esi_worker *w)
 {
-    if (!esi_section_give_scheduler(w))
+    if (!w->scheduler || !esi_section_give_scheduler(w))
         return;
     pthread_mutex_lock(&w->handover);
     atomic_store_explicit(&w->lost, ESI_LOST_SCHEDULER, memory_order_relaxed);
@@ -101,8 +102,10 @@ static bool section_is_alone_already(void)
 static void section_enter(struct esi_process *self)
 {
     /* A process that goes from section to section would keep its thread from those that wait for one. */
-    if (esi_spares_are_at_limit() && scheduler_has_work(esi_worker_now()->scheduler))
-        esi_yield(self);
+    struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
+    if (scheduler && esi_spares_are_at_limit() && scheduler_has_work(scheduler))
+        esi_end_turn(self);
+    esi_free_thread_take(self);
     esi_pin_begin(self);
     self->is_in_section = true;
     atomic_fetch_add_explicit(&self->last_worker->section_count, 1, memory_order_relaxed);

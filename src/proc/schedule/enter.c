@@ -1,7 +1,6 @@
 /* enter.c - enters and leaves the runtime. */
+#include "proc/schedule/callers.h"
 #include "proc/schedule/enter.h"
-#include "proc/fault/library_frame.h"
-#include "proc/fault/panic.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
 #include "proc/schedule/rules.h"
@@ -36,13 +35,15 @@ static void enter_end_turn(struct esi_worker *w, struct esi_process *self)
     self->budget = 0;
 }
 
-/* A process in a callback of libc must go on in its thread, which owns the stream's lock. The check of
- * foreign.h does not see libc. */
-static __attribute__((noinline)) void enter_keep_thread(struct esi_process *self)
+/* The holder of a lock keeps its thread to itself, and waits for no scheduler: those may all be with threads that
+ * wait for the lock. Its next call comes here again. */
+static void enter_without_scheduler(struct esi_worker *w, struct esi_process *self)
 {
-    const struct esi_frame at = ESI_FRAME_OF_CALLER();
-    if (!self->pin_count && esi_library_frame_find(&at, esi_span_of(self)))
-        self->is_pinned = true;
+    /* inspect/ sees from this figure that the process may have taken messages. */
+    atomic_store_explicit(&self->reductions, self->reductions + 1, memory_order_relaxed);
+    pthread_mutex_lock(&w->handover);
+    atomic_store_explicit(&w->lost, ESI_LOST_SCHEDULER, memory_order_relaxed);
+    pthread_mutex_unlock(&w->handover);
 }
 
 struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *self)
@@ -61,17 +62,29 @@ struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *sel
     enum esi_lost lost = esi_lost_recover(w);
     if (lost == ESI_LOST_SIMULATED && !self->is_ending && !self->is_deferring && !self->is_doomed)
         esi_rules->at_call(self);
-    if (lost == ESI_LOST_SCHEDULER) {
-        enter_end_turn(w, self);
-        enter_keep_thread(self);
-        esi_switch_out(self, ESI_REQUEST_YIELD); /* goes on in a thread that holds a scheduler */
+    if (lost != ESI_LOST_SCHEDULER)
+        return self;
+    const bool has_ended = esi_process_was_stranded(self) && !self->is_ending;
+    if (!has_ended && esi_may_hold_lock(w, self)) {
+        enter_without_scheduler(w, self);
+        return self;
     }
+    enter_end_turn(w, self);
+    esi_switch_out(self, ESI_REQUEST_YIELD); /* goes on in a thread that holds a scheduler */
     return self;
 }
 
 struct esi_process *esi_enter(void)
 {
     return esi_enter_here();
+}
+
+static bool enter_is_stranded(struct esi_worker *w)
+{
+    pthread_mutex_lock(&w->handover); /* waits for the watchdog's decision */
+    const bool is_stranded = atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED;
+    pthread_mutex_unlock(&w->handover);
+    return is_stranded;
 }
 
 struct esi_process *esi_enter_unscheduled(void)
@@ -86,12 +99,24 @@ struct esi_process *esi_enter_unscheduled(void)
     if (atomic_load_explicit(&w->lost, memory_order_acquire) == ESI_LOST_NOT)
         return self;
     esi_fork_check();
-    pthread_mutex_lock(&w->handover); /* waits for the watchdog's decision */
-    const bool is_stranded = atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED;
-    pthread_mutex_unlock(&w->handover);
-    if (is_stranded)
+    if (enter_is_stranded(w))
         esi_stranded_come_back(w);
     return self;
+}
+
+struct esi_process *esi_enter_in_place(void)
+{
+    struct esi_worker *w = esi_worker_now();
+    if (!w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) || esi_fork_is_copy())
+        return NULL;
+    /* As in esi_enter_here(). */
+    atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
+    esi_asymmetric_light();
+    if (atomic_load_explicit(&w->lost, memory_order_acquire) != ESI_LOST_NOT && enter_is_stranded(w)) {
+        esi_leave_here();
+        return NULL;
+    }
+    return atomic_load_explicit(&w->current, memory_order_relaxed);
 }
 
 void esi_leave_unscheduled(void)

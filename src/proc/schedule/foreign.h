@@ -15,11 +15,7 @@
  * mistake. Always false where all code is one module. On behalf of `p`. */
 bool esi_stands_in_foreign_code(const struct esi_process *p);
 
-/* The same for a process that begins to wait in a library at `frame`: library_wait.h. Libraries that es_cooperate()
- * has named do not count, unless they have thread-local variables. */
-bool esi_frames_need_thread(struct esi_frame frame, struct esi_stack_span stack);
-
-/* The same, and all libraries count. */
+/* The same for the running process, from `frame` on. */
 bool esi_frames_are_foreign(struct esi_frame frame, struct esi_stack_span stack);
 
 #endif

@@ -181,14 +181,19 @@ void esi_hibernate_hold_off(const struct esi_stack *stack)
     held_off = stack;
 }
 
+void esi_hibernate_await_watchdog(const struct esi_stack *stack)
+{
+    while (held_off == stack)
+        sched_yield();
+}
+
 void esi_hibernate_stack(struct esi_process *p)
 {
     if (p->frame_refs || p->pin_count || how(p) != ESI_AWAKE)
         return;
     struct esi_stack *stack = p->fiber.stack;
     const void *sp = p->fiber.sp;
-    while (held_off == stack)
-        sched_yield();
+    esi_hibernate_await_watchdog(stack);
     esi_stack_release_below(stack, sp);
     search_include(stack);
     /* release, here and below: pairs with search_examine(), which then reads the stack's descriptor. */

@@ -21,6 +21,9 @@ void esi_hibernate_restore(struct esi_process *p);
  * that runs on the stack, and reads the stack after it has let that thread go on. */
 void esi_hibernate_hold_off(const struct esi_stack *stack);
 
+/* That wait, for other code that makes a stack fault. */
+void esi_hibernate_await_watchdog(const struct esi_stack *stack);
+
 /* Returns the id of the hibernated process in whose stack `address` lies, or 0. May go over all processes.
  * Async-signal-safe. Any thread. */
 uint64_t esi_hibernate_owner_of(uintptr_t address);

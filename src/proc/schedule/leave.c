@@ -1,6 +1,7 @@
 /* leave.c - a process has left its stack: does what it asked for, and keeps the stack, or gives it back. */
 #include "base/assert.h"
 #include "base/probe.h"
+#include "proc/process/stack_quarantine.h"
 #include "proc/schedule/default_stack.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate.h"
@@ -46,7 +47,9 @@ static __attribute__((noinline)) bool give_new_stack(struct esi_worker *w, struc
     close_if_outgrown(w->scheduler, &w->scheduler->second_hot_stack);
     struct esi_stack *stack;
     const size_t size = is_of_default_size(p) ? esi_default_stack_bytes() : p->extra->stack_size_bytes;
-    const es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
+    es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
+    while (error != ES_OK && esi_stack_quarantine_release())
+        error = esi_stack_open(&w->scheduler->stacks, size, &stack);
     if (error != ES_OK) {
         esi_no_stack_note(p, error);
         return false;
@@ -187,8 +190,15 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
     case ESI_REQUEST_ENDED:
         if (w->scheduler)
             w->scheduler->placement.reductions += REDUCTIONS_AN_END;
-        give_stack_back(w, p);
+        if (__builtin_expect(p->has_lent_stack, 0))
+            esi_stack_quarantine_enter(p);
+        if (p->fiber.stack)
+            give_stack_back(w, p);
         esi_life.gone(p);
+        break;
+    case ESI_REQUEST_FREE_THREAD:
+        esi_show(p, ES_STATE_RUNNABLE);
+        esi_life.needs_thread(p);
         break;
     default:
         esi_assert(p->request == ESI_REQUEST_NONE);

@@ -1,17 +1,12 @@
-/* library_wait.c - see library_wait.h.
- *
- * libc declares the functions that return the addresses of errno, h_errno and the tables of ctype.h as `const`. So
- * compiled code keeps such an address in a register or on the stack over a call. After a change of thread, each
- * such word is replaced by the address in the new thread. Other thread-local addresses are not known: a process
- * below a module that may have one stays in its thread. */
+/* library_wait.c - decides whether a redirected call may wait, binds its process, and lets a killed one go on. */
 #include "proc/schedule/library_wait.h"
 
-#include <ctype.h>
-#include <netdb.h>
 #include "base/uninterrupted.h"
 #include "proc/fault/panic.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
+#include "proc/schedule/binding.h"
+#include "proc/schedule/callers.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/foreign.h"
 #include "proc/schedule/schedule.h"
@@ -26,21 +21,6 @@ enum { REDUCTIONS_A_CALL = 10 };
 static void library_note_kill(struct esi_process *self)
 {
     atomic_fetch_or_explicit(&self->flags, ESI_FLAG_EXIT_SENT, memory_order_relaxed);
-}
-
-static void library_count_failure(struct esi_process *self)
-{
-    struct esi_library_wait wait;
-    esi_library_wait_begin(&wait);
-    struct esi_process_extra *extra = esi_process_extra(self);
-    if (!extra || ++extra->library_failure_count > FAILURES_MAX) {
-        if (wait.is_pinned && --self->pin_count == 0)
-            esi_pin_end(self);
-        self->waits_in_library = false;
-        self->may_change_thread = !wait.is_pinned; /* its frames hold nothing of the thread: abrupt_end.h */
-        esi_end_now(self);
-    }
-    esi_library_wait_end(&wait);
 }
 
 /* The watchdog sets `is_ending` for a moment while it strands the process, under `handover`. relaxed: the lock
@@ -64,7 +44,7 @@ enum esi_library_mode esi_library_mode(void)
     struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!self || esi_node.is_sim || esi_fork_is_copy())
         return ESI_LIBRARY_BLOCKS;
-    if (self->lock_count || self->is_in_section || self->is_deferring || library_is_ending(w, self))
+    if (w->use.lock_count || self->is_in_section || self->is_deferring || library_is_ending(w, self))
         return ESI_LIBRARY_BLOCKS;
 
     /* The library may run coroutines of its own. */
@@ -72,10 +52,7 @@ enum esi_library_mode esi_library_mode(void)
     const uintptr_t here = (uintptr_t)__builtin_frame_address(0);
     if (here < stack.low || here >= stack.high)
         return ESI_LIBRARY_BLOCKS;
-    if (!self->is_doomed)
-        return ESI_LIBRARY_WAITS;
-    library_count_failure(self);
-    return ESI_LIBRARY_FAILS;
+    return self->is_doomed ? ESI_LIBRARY_FAILS : ESI_LIBRARY_WAITS;
 }
 
 /* relaxed: `lost` and `flags` are hints here. */
@@ -89,48 +66,18 @@ bool esi_library_charge(void)
            !(atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT);
 }
 
-__attribute__((noinline)) void esi_library_wait_begin(struct esi_library_wait *wait)
+struct esi_process *esi_library_wait_begin(void)
 {
-    const struct esi_frame at = ESI_FRAME_OF_CALLER();
-    struct esi_worker *w = esi_worker_now();
-    struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
-    *wait = (struct esi_library_wait){.self = self, .errno_address = (uintptr_t)w->errno_address};
-    self->waits_in_library = true; /* before it enters: it may have to wait for a scheduler there */
-    esi_enter();
-    wait->is_pinned = esi_frames_need_thread(at, esi_span_of(self));
-    if (wait->is_pinned)
-        esi_pin_begin(self);
-    self->may_change_thread = true;
-}
-
-/* Rewrites the frames of all callers. The thread-local variables of libc have the same distances in each thread.
- * Without sanitizers: the words may lie in red zones. */
-static __attribute__((noinline, no_sanitize("address", "thread"))) void
-library_move_addresses(const struct esi_library_wait *wait)
-{
-    const struct esi_frame caller = ESI_FRAME_OF_CALLER();
-    const uintptr_t errno_address = (uintptr_t)es_errno(), distance = errno_address - wait->errno_address;
-    const uintptr_t addresses[] = {errno_address, (uintptr_t)__h_errno_location(), (uintptr_t)__ctype_b_loc(),
-                                   (uintptr_t)__ctype_tolower_loc(), (uintptr_t)__ctype_toupper_loc()};
-    enum { NEAR_BYTES = 4096 }; /* they all lie so near to errno */
-    uintptr_t *high = (uintptr_t *)wait->self->fiber.stack->high;
-    for (uintptr_t *word = (uintptr_t *)caller.sp; word < high; word++) {
-        const uintptr_t moved = *word + distance;
-        if (moved - errno_address + NEAR_BYTES >= 2 * (uintptr_t)NEAR_BYTES)
-            continue;
-        for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
-            if (moved == addresses[i])
-                *word = moved;
-        }
+    struct esi_process *self = esi_enter_unscheduled();
+    const unsigned callers = esi_callers_find(self);
+    if (callers & ESI_CALLER_LOCKING) {
+        esi_leave();
+        return NULL;
     }
-}
-
-/* Stores all registers that its callers keep in its own frame, and loads them from there when it returns. */
-static __attribute__((noinline)) void library_move_registers(const struct esi_library_wait *wait)
-{
-    __builtin_unwind_init();
-    library_move_addresses(wait);
-    __asm__ volatile("" ::: "memory"); /* no tail call */
+    esi_binding_note_libc_wait(esi_worker_now(), callers != 0);
+    self->waits_in_library = !esi_process_was_stranded(self);
+    self->holds_no_lock = true;
+    return esi_enter(); /* it may have to wait for a scheduler */
 }
 
 /* The program's own code needs no failed call: it can end at any wait. */
@@ -140,15 +87,11 @@ static __attribute__((noinline)) void library_end_unless_called(struct esi_proce
         esi_end_now(self);
 }
 
-bool esi_library_wait_end(struct esi_library_wait *wait)
+bool esi_library_wait_end(struct esi_process *self)
 {
-    struct esi_process *self = wait->self;
-    if (wait->errno_address != (uintptr_t)esi_worker_now()->errno_address)
-        library_move_registers(wait);
-    if (wait->is_pinned && --self->pin_count == 0)
-        esi_pin_end(self);
+    esi_worker_now()->use.address &= (uint8_t)~ESI_ADDRESS_KEPT;
     self->waits_in_library = false;
-    self->may_change_thread = false;
+    self->holds_no_lock = false;
     const bool is_killed = self->is_doomed;
     if (is_killed) {
         library_end_unless_called(self);
@@ -156,4 +99,21 @@ bool esi_library_wait_end(struct esi_library_wait *wait)
     }
     esi_leave();
     return !is_killed;
+}
+
+void esi_library_count_failure(void)
+{
+    struct esi_process *self = esi_library_wait_begin();
+    if (!self) /* the watchdog ends it, if it does not come back */
+        return;
+    struct esi_process_extra *extra = esi_process_extra(self);
+    if (extra && extra->library_failure_count < FAILURES_MAX) {
+        extra->library_failure_count++;
+        esi_library_wait_end(self);
+        return;
+    }
+    self->waits_in_library = false;
+    self->was_interrupted = true;
+    self->holds_no_lock = !(esi_callers_find(self) & ESI_CALLER_UNNAMED);
+    esi_end_now(self);
 }

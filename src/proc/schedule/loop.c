@@ -7,6 +7,7 @@
  * need no other path here. */
 #include "proc/schedule/loop.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
@@ -114,7 +115,7 @@ static es_err become_driver(void)
     pthread_sigmask(SIG_UNBLOCK, &kill, &loop.mask_before);
     w->self = pthread_self();
     w->tid = esi_thread_id();
-    w->errno_address = es_errno();
+    w->errno_address = __errno_location();
     esi_fiber_init_thread(&w->fiber);
     drives = ++loop.last;
     atomic_store_explicit(&loop.driven, drives, memory_order_release);

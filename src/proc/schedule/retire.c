@@ -5,6 +5,7 @@
 #include "platform/clock.h"
 #include "proc/fault/module_kind.h"
 #include "proc/node/node.h"
+#include "proc/schedule/binding.h"
 #include "proc/schedule/foreign.h"
 #include "proc/schedule/scheduler.h"
 
@@ -78,7 +79,7 @@ static bool process_needs(struct esi_process *p, const struct esi_worker *w)
 static bool retire_is_needed(const struct esi_worker *w)
 {
     uintptr_t low, high;
-    if (atomic_load_explicit(&w->pin_holders, memory_order_seq_cst))
+    if (atomic_load_explicit(&w->pin_holders, memory_order_seq_cst) || esi_worker_has_bound(w))
         return true;
     esi_modules_foreign(&low, &high);
     uint64_t index = 0;
@@ -86,6 +87,12 @@ static bool retire_is_needed(const struct esi_worker *w)
         if (process_needs(p, w))
             return true;
     return false;
+}
+
+void esi_retire_unless_needed(struct esi_worker *w)
+{
+    if (!retire_is_needed(w))
+        esi_worker_retire_surplus(w);
 }
 
 void esi_retire_wait(struct esi_worker *w)

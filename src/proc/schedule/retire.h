@@ -22,6 +22,9 @@ void esi_retire_begin(struct esi_worker *worker);
  * keeps it. Call from: any worker that holds a scheduler, in the runtime. */
 void esi_worker_await_successor(struct esi_worker *worker);
 
+/* A spare that is left over ends, unless a process must go on in its thread. Call from: that worker. */
+void esi_retire_unless_needed(struct esi_worker *worker);
+
 /* The following are for the retiring worker itself. */
 
 /* Takes a process that must run on this thread; NULL: none waits. The worker holds a scheduler. */

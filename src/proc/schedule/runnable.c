@@ -123,27 +123,39 @@ static void unpin_lost(struct esi_process *p)
     esi_make_runnable(p, false);
 }
 
+/* Must `p` do without the thread of `w`? A stranded thread may come back, so a process that only its frames keep
+ * there waits for it. Under pinned_lock. */
+static bool thread_is_lost_for(const struct esi_worker *w, const struct esi_process *p)
+{
+    esi_assert(!(w->is_retired && p->is_bound)); /* I2 of binding.h */
+    return w->is_retired || (w->is_stranded && p->pin_count);
+}
+
 /* `*why` is the worker's is_retired or is_stranded. */
 void esi_worker_orphan_pinned(struct esi_worker *w, bool *why)
 {
-    for (;;) {
-        pthread_spin_lock(&w->pinned_lock);
-        *why = true; /* from now on esi_make_runnable_pinned() does the same */
-        struct esi_list *node = esi_list_pop_front(&w->pinned);
-        if (node)
-            atomic_fetch_sub_explicit(&w->pinned_count, 1, memory_order_relaxed);
-        pthread_spin_unlock(&w->pinned_lock);
-        if (!node)
-            return;
-        unpin_lost(ESI_CONTAINER_OF(node, struct esi_process, in_queue));
+    struct esi_list orphans;
+    esi_list_init(&orphans);
+    pthread_spin_lock(&w->pinned_lock);
+    *why = true; /* from now on esi_make_runnable_pinned() does the same */
+    ESI_LIST_EACH_SAFE(node, &w->pinned)
+    {
+        if (!thread_is_lost_for(w, ESI_CONTAINER_OF(node, struct esi_process, in_queue)))
+            continue;
+        esi_list_remove(node);
+        esi_list_push_back(&orphans, node);
+        atomic_fetch_sub_explicit(&w->pinned_count, 1, memory_order_relaxed);
     }
+    pthread_spin_unlock(&w->pinned_lock);
+    while (!esi_list_is_empty(&orphans))
+        unpin_lost(ESI_CONTAINER_OF(esi_list_pop_front(&orphans), struct esi_process, in_queue));
 }
 
 void esi_make_runnable_pinned(struct esi_process *p)
 {
     struct esi_worker *w = p->last_worker;
     pthread_spin_lock(&w->pinned_lock);
-    if (w->is_retired || w->is_stranded) {
+    if (thread_is_lost_for(w, p)) {
         pthread_spin_unlock(&w->pinned_lock);
         unpin_lost(p);
         return;

@@ -7,7 +7,8 @@
 
 /* Enters the runtime and returns the calling process; NULL in a thread that is not a process. Every public
  * function calls enter() once at its start and leave() before it returns. enter() may return on another
- * thread, if the scheduler was handed over meanwhile. Between the two calls a fault ends the node, and no
+ * thread, if the scheduler was handed over meanwhile; the holder of a lock stays, and has no scheduler
+ * then. Between the two calls a fault ends the node, and no
  * kill interrupts the process. */
 struct esi_process *esi_enter(void);
 void esi_leave(void);
@@ -16,6 +17,11 @@ void esi_leave(void);
  * gets a scheduler, or ends, only when it leaves. In between it must not wait. */
 struct esi_process *esi_enter_unscheduled(void);
 void esi_leave_unscheduled(void);
+
+/* For a replacement of libc, whose caller expects neither a wait nor another thread. The process may have no
+ * scheduler. NULL, and no esi_leave() is due: the caller is not a process, is in the runtime already, is stranded,
+ * or runs in the child of a fork(). */
+struct esi_process *esi_enter_in_place(void);
 
 /* Waits until a message, a signal, esi_wake(), or the clock at `deadline_ns` (UINT64_MAX: never) wakes the
  * process. The wake-up may be spurious: the caller checks its condition. Takes the signals from the inbox
@@ -29,13 +35,16 @@ void esi_alarm_rings(struct esi_timer *timer);
 /* The process goes to the end of the run queue. Otherwise as esi_wait(). */
 void esi_yield(struct esi_process *self);
 
+/* As esi_yield(), in a call that need not wait. A process that may hold a lock of its thread goes on. */
+void esi_end_turn(struct esi_process *self);
+
 /* Charges `reductions` to the process; yields when its budget is used up. The process itself, in the
  * runtime. */
 static inline void esi_charge(struct esi_process *self, int reductions)
 {
     self->budget -= reductions;
     if (__builtin_expect(self->budget <= 0, 0))
-        esi_yield(self);
+        esi_end_turn(self);
 }
 
 /* Wakes the process in the slot `p` if it sleeps. That may be a later process than the caller means: it

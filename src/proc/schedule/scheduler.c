@@ -277,6 +277,8 @@ static int poll_until(struct esi_scheduler *s, uint64_t deadline_ns)
     esi_events_gather(&gathering);
     for (int i = 0; i < count; i++)
         esi_descriptor_hooks.ready(events[i].tag, events[i].ready);
+    if (esi_descriptor_hooks.polled)
+        esi_descriptor_hooks.polled();
     esi_events_queue(&gathering);
     return count;
 }

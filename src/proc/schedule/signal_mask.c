@@ -28,14 +28,15 @@ int es_pthread_sigmask(int how, const sigset_t *set, sigset_t *old)
     sigset_t wanted, before;
     if (set) /* outside the runtime, as `old` is written: a bad pointer is the caller's fault alone */
         wanted = *set;
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_in_place();
     if (self && set && how != SIG_UNBLOCK) {
         sigdelset(&wanted, esi_fault_kill_signal());
         esi_thread_spare_faults(&wanted);
     }
     bool has_memory = !self || !set || thread_settings_of(self);
     int error = has_memory ? pthread_sigmask(how, set ? &wanted : NULL, &before) : ENOMEM;
-    esi_leave();
+    if (self)
+        esi_leave();
     if (old && !error)
         *old = before;
     return error;
@@ -52,10 +53,11 @@ int es_sigprocmask(int how, const sigset_t *set, sigset_t *old)
 
 locale_t es_uselocale(locale_t locale)
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_in_place();
     bool has_memory = !self || locale == (locale_t)0 || thread_settings_of(self);
     locale_t before = has_memory ? uselocale(locale) : (locale_t)0;
-    esi_leave();
+    if (self)
+        esi_leave();
     if (!has_memory)
         *es_errno() = ENOMEM;
     return before;

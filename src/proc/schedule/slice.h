@@ -22,7 +22,8 @@ static inline void esi_slice_begin(struct esi_worker *w, struct esi_process *p)
     atomic_store_explicit(&w->slice, w->slice + 1, memory_order_relaxed);
     p->last_worker = w;
     if (__builtin_expect(p->is_pinned && !p->pin_count, 0))
-        p->is_pinned = false;
+        p->is_pinned = p->is_bound;
+    __builtin_memset(&w->use, 0, sizeof w->use);
     esi_show(p, ES_STATE_RUNNING);
     /* From now on the process checks what it waits for. An earlier wake-up is used up; a later one keeps the
      * process from its next sleep. seq_cst: the process sees what the waking thread wrote before it set the

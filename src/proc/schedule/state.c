@@ -21,10 +21,26 @@ __attribute__((noinline)) struct esi_worker *esi_worker_self(void)
     return worker;
 }
 
+/* With libengset.a, a call of __errno_location() would count as the program's. */
+#define ERRNO_ADDRESS(worker) ((worker) ? (worker)->errno_address : &errno)
+
+__attribute__((noinline)) int esi_errno_get(void)
+{
+    return *ERRNO_ADDRESS(esi_this_worker);
+}
+
+__attribute__((noinline)) void esi_errno_set(int value)
+{
+    *ERRNO_ADDRESS(esi_this_worker) = value;
+}
+
 /* Returns the address of errno through a call that no compiler can see through. */
 __attribute__((noinline)) int *es_errno(void)
 {
-    int *address = &errno;
+    struct esi_worker *worker = esi_this_worker;
+    if (worker && !atomic_load_explicit(&worker->in_runtime, memory_order_relaxed))
+        worker->use.has_used_errno = true;
+    int *address = ERRNO_ADDRESS(worker);
     __asm__ volatile("" : "+r"(address));
     return address;
 }

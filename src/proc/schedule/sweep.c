@@ -90,11 +90,11 @@ static bool sweep_sees_local_mutex(struct esi_process *p)
     return false;
 }
 
-/* This thread holds `p`. */
+/* This thread holds `p`. Its stack stays during a wait in a function of libc: threads may use it. */
 static bool may_hibernate(struct esi_process *p)
 {
     return p->fiber.stack && !p->frame_refs && !p->pin_count && !p->call && !p->is_ending && !p->is_doomed &&
-           !p->taken && !p->turning && !p->waits_in_library && !sweep_sees_job(p) &&
+           !p->taken && !p->turning && !p->waits_in_library && !p->holds_no_lock && !sweep_sees_job(p) &&
            !sweep_sees_local_mutex(p) && !esi_stands_in_foreign_code(p);
 }
 

@@ -6,8 +6,6 @@
  * its own. Here each buffer is an es_defer(), whose record is in the words of the buffer that glibc
  * reserves for the owner of the list. */
 
-/* A fortified longjmp() checks the stack, which it does not know here. */
-#undef _FORTIFY_SOURCE
 /* With -fexceptions <pthread.h> does not declare the functions that a program without that flag calls. */
 #undef __EXCEPTIONS
 
@@ -17,6 +15,8 @@
 #include <threads.h>
 #define ES_NO_MARK /* this file calls the real functions */
 #include <engset/thread.h>
+#include "proc/libc/jumps.h"
+#include "proc/process/defer.h"
 #include "proc/process/end.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -76,7 +76,7 @@ static void go_to_handler(struct esi_process *self, void *given)
     memcpy(place, buffer->__cancel_jmp_buf, sizeof buffer->__cancel_jmp_buf);
     esi_fiber_forget_libc_records();
     esi_leave();
-    longjmp(place, 1);
+    esi_jump_unnoticed(place);
 }
 
 /* Leaves all blocks. Returns when no record is left. After a handler, which does not return here, this is
@@ -84,17 +84,13 @@ static void go_to_handler(struct esi_process *self, void *given)
 static void leave_blocks(struct esi_process *self)
 {
     self->is_deferring = true;
-    while (self->extra && self->extra->defers) {
-        struct esi_defer *defer = self->extra->defers;
-        void (*function)(void *) = defer->function;
-        self->extra->defers = defer->outer;
-        defer->function = NULL;
-        if (function == leaves_handler_alone) {
-            go_to_handler(self, defer->argument);
+    for (struct esi_defer defer; esi_defers_take(self, &defer);) {
+        if (defer.function == leaves_handler_alone) {
+            go_to_handler(self, defer.argument);
             continue;
         }
         esi_leave();
-        function(defer->argument);
+        defer.function(defer.argument);
         esi_enter();
     }
     self->is_deferring = false;

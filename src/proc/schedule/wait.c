@@ -7,9 +7,12 @@
 #include "platform/stack_announce.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
+#include "proc/schedule/binding.h"
 #include "proc/schedule/blocking_section.h"
+#include "proc/schedule/callers.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/foreign.h"
+#include "proc/schedule/locked_wait.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/slice.h"
@@ -37,8 +40,10 @@ static inline __attribute__((always_inline)) struct esi_fiber *wait_leave_for(st
     struct esi_process *q = w->scheduler ? esi_scheduler_take_next(w) : NULL;
     if (!q)
         return &w->fiber;
-    if (__builtin_expect(!is_plainly_ready(w, q) || (!q->fiber.stack && !esi_has_stack(w, q, esi_life.main)),
-                         0)) {
+    if (__builtin_expect(
+            !is_plainly_ready(w, q) ||
+                (!q->fiber.stack && (esi_worker_has_bound(w) || !esi_has_stack(w, q, esi_life.main))),
+            0)) {
         w->scheduler->next = q;
         return &w->fiber;
     }
@@ -69,9 +74,30 @@ static __attribute__((noinline)) void wait_switch_out_in_cxx(struct esi_process 
     esi_cxx_put(&exceptions);
 }
 
+/* For a process that holds a lock, or may have the address of a thread's variable. */
+static __attribute__((noinline)) void wait_switch_out_with_use(struct esi_process *self,
+                                                               enum esi_request request)
+{
+    struct esi_worker *w = esi_worker_now();
+    struct esi_thread_use use = w->use;
+    if (use.lock_count && request == ESI_REQUEST_PARK && !self->is_in_section && !self->is_doomed)
+        esi_locked_wait_report(self);
+    if (use.address == ESI_ADDRESS_ASKED && !esi_binding_finds_address(w, self))
+        use.address = 0;
+    if (use.address)
+        esi_binding_begin(self);
+    if (esi_cxx_is_used())
+        wait_switch_out_in_cxx(self, request);
+    else
+        wait_switch_out(self, request);
+    esi_worker_now()->use = use;
+}
+
 __attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi_request request)
 {
-    if (esi_cxx_is_used())
+    if (__builtin_expect(esi_worker_now()->use.has_lock_or_address, 0))
+        wait_switch_out_with_use(self, request);
+    else if (esi_cxx_is_used())
         wait_switch_out_in_cxx(self, request);
     else
         wait_switch_out(self, request);
@@ -133,12 +159,12 @@ struct esi_fiber *esi_wait_begin(struct esi_process *self, uint64_t deadline_ns)
     }
     if (deadline_ns != ESI_NO_DEADLINE)
         set_alarm(self, deadline_ns);
-    if (esi_cxx_is_used() && esi_cxx_has_exceptions()) {
+    struct esi_worker *w = esi_worker_now();
+    if (w->use.has_lock_or_address || (esi_cxx_is_used() && esi_cxx_has_exceptions())) {
         esi_show(self, ES_STATE_WAITING);
-        wait_switch_out_in_cxx(self, ESI_REQUEST_PARK);
+        esi_switch_out(self, ESI_REQUEST_PARK);
         return NULL;
     }
-    struct esi_worker *w = esi_worker_now();
     self->request = ESI_REQUEST_PARK;
     self->errno_value = *w->errno_address;
     return wait_leave_for(w, self);
@@ -157,6 +183,19 @@ void esi_wait_since(struct esi_process *self, uint64_t deadline_ns, uint32_t sin
 void esi_yield(struct esi_process *self)
 {
     esi_switch_out(self, ESI_REQUEST_YIELD);
+}
+
+void esi_end_turn(struct esi_process *self)
+{
+    struct esi_worker *w = esi_worker_now();
+    if (!esi_may_hold_lock(w, self)) {
+        esi_yield(self);
+        return;
+    }
+    /* Its next reduction asks again. The sum of those that it has used stays right, until it would overflow. */
+    if (w->budget_given < INT32_MAX / 2)
+        w->budget_given += 1 - self->budget;
+    self->budget = 1;
 }
 
 ES_NORETURN void esi_react_from_here(struct esi_process *self)

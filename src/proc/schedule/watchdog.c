@@ -2,8 +2,8 @@
  * come back.
  *
  * The watchdog is a thread of its own. It ticks every millisecond while a worker runs a process, then a few times
- * every 2 ms, and sleeps while none does. Its ticks end turns. What it does about a worker whose process has not
- * come back:
+ * every 2 ms, and sleeps while none does. If all schedulers sleep beside processes that have long had none, it
+ * ticks every 16 ms. Its ticks end turns. What it does about a worker whose process has not come back:
  *
  *   blocked in the kernel after 2 ms, or a tick after its turn while a timer is due, or for 4 ms while others wait
  *   in its queue, or for 10 ms:
@@ -61,7 +61,10 @@
 #include "proc/fault/place.h"
 #include "proc/fault/report.h"
 #include "proc/schedule/active_time.h"
+#include "proc/schedule/address_wait.h"
+#include "proc/schedule/binding.h"
 #include "proc/schedule/blocked_calls.h"
+#include "proc/schedule/free_thread.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/placement.h"
@@ -72,6 +75,8 @@
  * from a blocked thread, QUICK_CHECKS quick checks follow. The kernel adds its timer slack of 50 us to QUICK_NS. */
 enum {
     TICK_NS = 2000000,
+    SLOW_TICK_NS = 16000000,
+    SLOW_AFTER_NS = 50000000,
     QUICK_NS = 10000,
     QUICK_CHECKS = 32,
     EAGER_CHECKS = 16, /* the first of them, which need to see a blocked thread only once */
@@ -106,6 +111,7 @@ static struct {
     _Atomic(pid_t) tid;
     bool is_started;
     bool has_short_slices;
+    bool needs_slow_ticks;
     int quick_checks; /* that are left */
     bool is_tick;     /* this check counts for turns */
     uint64_t tick_ns; /* of the last one that did */
@@ -225,6 +231,7 @@ static bool watchdog_describe(struct esi_worker *w, uint64_t ran_ns, struct esi_
         .ran_ms = (int64_t)(ran_ns / ESI_NS_PER_MS),
         .pc = atomic_load_explicit(&w->interrupted_at, memory_order_relaxed),
         .place = is_blocked ? place->bytes : NULL,
+        .delays_others = esi_worker_has_bound(w) && w->pinned_count > 0,
         .spare_count =
             atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) - esi_node.scheduler_count,
     };
@@ -474,12 +481,14 @@ static void watchdog_count_tick(struct esi_worker *w, struct esi_scheduler *sche
         esi_worker_end_turn(w);
 }
 
-/* Checks one worker. True: it runs a process. */
+/* Checks one worker. True: it runs a process, and slow ticks are not enough for that. */
 static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
 {
     if (atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED &&
-        esi_worker_is_stranded(w))
-        return false;
+        esi_worker_is_stranded(w)) {
+        esi_worker_free_killed(w, true);
+        return atomic_load_explicit(&w->pinned_count, memory_order_relaxed) > 0; /* these may be killed yet */
+    }
     if (atomic_load_explicit(&w->wants_successor, memory_order_seq_cst))
         esi_worker_replace(w);
     uint64_t ran_ns = running_for(w);
@@ -509,7 +518,8 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
     watchdog_check_lock(w, ran_ns, now);
     if (ran_ns >= report_after_ns() && !w->is_reported)
         report_long_run(w, ran_ns);
-    return true;
+    dog.needs_slow_ticks = true;
+    return scheduler || ran_ns < SLOW_AFTER_NS || w->kill_since_ns;
 }
 
 /* The code of a stranded process may never call the runtime again. So its thread gets the kill signal each time
@@ -584,8 +594,10 @@ static bool look_at_all(void)
     if (dog.is_tick)
         dog.tick_ns = now;
     atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
+    dog.needs_slow_ticks = false;
     bool is_busy = spread_work();
     see_to_the_poller();
+    esi_free_threads_start();
     for (int i = 0; i < esi_worker_slots(); i++) {
         struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
         if (w && watchdog_look_at(w, now))
@@ -679,6 +691,7 @@ static void watchdog_main(void *argument)
         if ((atomic_exchange(&dog.wants_update, false) || esi_main_thread_is_lent()) && dog.attach)
             dog.attach->update(atomic_exchange(&dog.is_signalled, false));
         esi_os_signals_deliver();
+        esi_address_wake_pending();
         const bool is_busy = look_at_all();
         if (is_busy || somebody_is_awake() || esi_main_thread_is_lent())
             quiet = 0;
@@ -696,10 +709,14 @@ static void watchdog_main(void *argument)
          * wakes up and then reads is_asleep. The stacks that a sleeping worker has closed are counted by
          * then. */
         atomic_store_explicit(&dog.is_asleep, 1, memory_order_seq_cst);
-        if (!somebody_is_awake() && !esi_surplus_count())
+        const bool may_sleep = !somebody_is_awake() && !esi_surplus_count();
+        bool is_woken = true;
+        if (may_sleep && dog.needs_slow_ticks)
+            is_woken = esi_park_wait(&dog.park, esi_active_promise(dog.looked_at_ns + SLOW_TICK_NS));
+        else if (may_sleep)
             watchdog_sleep(check_ns);
         atomic_store_explicit(&dog.is_asleep, 0, memory_order_seq_cst);
-        quiet = 0;
+        quiet = is_woken ? 0 : QUIET_TICKS;
     }
     esi_surplus_stop();
     esi_active_suspend();

@@ -7,11 +7,14 @@
 #include "base/probe.h"
 #include "platform/clock.h"
 #include "proc/process/end.h"
+#include "proc/process/stack_quarantine.h"
+#include "proc/schedule/binding.h"
 #include "proc/schedule/blocking_section.h"
 #include "proc/schedule/enter.h"
 #include "proc/fault/abrupt_end.h"
 #include "proc/fault/fault.h"
 #include "proc/schedule/foreign.h"
+#include "proc/schedule/free_thread.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/no_stack.h"
@@ -121,7 +124,7 @@ static bool make_ready_for_hook(struct esi_process *p)
 {
     if (!may_leave_frames(p))
         return false;
-    esi_fiber_restart(&p->fiber, p->extra->then, p);
+    esi_stack_restart(p, p->extra->then);
     p->extra->then = NULL;
     p->suspend_count--;
     return true;
@@ -133,7 +136,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
 {
     if (esi_has_lost_its_thread(p)) {
         p->pin_count = 0; /* also for a process that ends already: its destructors may call es_unpin() */
-        p->waits_in_library = p->may_change_thread = false;
+        p->waits_in_library = p->holds_no_lock = false;
         esi_process_doom(p, es_from_atom(es_am_killed));
     }
     if (p->is_ending) {
@@ -148,12 +151,18 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
     if (p->is_doomed && !p->is_deferring) {
         if (p->waits_in_library) /* the library's call fails, and returns */
             return esi_has_stack(w, p, process_main);
-        const bool has_frames = p->fiber.stack && p->fiber.sp;
+        const bool had_stack = p->fiber.stack != NULL;
+        const bool has_frames = had_stack && p->fiber.sp;
+        if (p->is_bound)
+            esi_binding_end(p);
         if (!may_leave_frames(p) || !esi_has_stack(w, p, esi_end_main))
             return false;
         if (has_frames)
             esi_abrupt_end_stopped(p, &p->fiber, last);
-        esi_fiber_restart(&p->fiber, esi_end_main, p);
+        if (had_stack)
+            esi_stack_restart(p, esi_end_main);
+        else
+            esi_fiber_restart(&p->fiber, esi_end_main, p);
         return p->last_worker == w;
     }
     if (p->suspend_count)
@@ -210,7 +219,7 @@ static void cannot_run(struct esi_process *p)
  * back there. */
 static bool goes_back(struct esi_worker *w, struct esi_process *p)
 {
-    if (p->last_worker == w || !p->last_worker || !p->fiber.stack || (p->extra && p->extra->then))
+    if (p->last_worker == w || !p->fiber.stack || (p->extra && p->extra->then))
         return false;
     if (p->is_doomed && !p->is_deferring && !p->waits_in_library)
         return false;
@@ -222,13 +231,38 @@ static bool goes_back(struct esi_worker *w, struct esi_process *p)
     return true;
 }
 
+/* No scheduler can steal a bound process. So a thread that has some deals new processes out in turn, to those
+ * that have fewer. True: `p` has gone to another scheduler. */
+static __attribute__((noinline)) bool worker_deal_out(struct esi_worker *w, struct esi_process *p)
+{
+    struct esi_scheduler *other =
+        &esi_node.schedulers[w->scheduler->dealt_count++ % (uint32_t)esi_node.scheduler_count];
+    const struct esi_worker *holder = atomic_load_explicit(&other->holder, memory_order_acquire);
+    if (!holder || holder == w || holder->bound_count >= w->bound_count)
+        return false;
+    p->last_worker = w; /* it is dealt only once */
+    esi_runq_push(other, p);
+    esi_scheduler_rouse(other);
+    return true;
+}
+
+/* True: `p` runs in another thread. */
+static inline bool worker_pass_on(struct esi_worker *w, struct esi_process *p)
+{
+    if (p->last_worker)
+        return goes_back(w, p);
+    return esi_worker_has_bound(w) && !p->fiber.stack && worker_deal_out(w, p);
+}
+
 static void worker_run(struct esi_worker *w, struct esi_process *p)
 {
-    if (goes_back(w, p))
+    if (worker_pass_on(w, p))
         return;
     struct esi_worker *last = p->last_worker;
     esi_slice_begin(w, p);
     if (make_ready(w, p, last)) {
+        if (__builtin_expect(p->is_bound, 0))
+            esi_binding_end(p);
         if (__builtin_expect(p->has_thread_settings, 0))
             esi_thread_settings_on(p);
         esi_check(!atomic_load_explicit(&p->is_hibernated, memory_order_relaxed));
@@ -261,10 +295,23 @@ static void landed(struct esi_worker *w)
         p->extra->then = esi_terminate_hook_main;
         p->suspend_count++; /* until its branches have ended */
     } else if (!p->is_doomed && !p->is_ending) {
-        esi_fiber_restart(&p->fiber, esi_terminate_hook_main, p);
+        esi_stack_restart(p, esi_terminate_hook_main);
     }
     atomic_store_explicit(&w->current, NULL, memory_order_relaxed);
     esi_make_runnable(p, w->scheduler != NULL);
+}
+
+/* The process is about to block, and needs no scheduler for that. */
+static __attribute__((noinline)) void worker_run_taken(struct esi_worker *w)
+{
+    struct esi_process *p = w->taken;
+    w->taken = NULL;
+    pthread_mutex_lock(&w->handover);
+    atomic_store_explicit(&w->lost, ESI_LOST_SCHEDULER, memory_order_relaxed);
+    w->may_be_lowered = true;
+    pthread_mutex_unlock(&w->handover);
+    esi_watchdog_rouse();
+    worker_run(w, p);
 }
 
 /* One step of a worker that retires. False: it must serve its scheduler for now. */
@@ -272,6 +319,8 @@ static __attribute__((noinline)) bool worker_retire_step(struct esi_worker *w)
 {
     if (!w->scheduler) {
         esi_retire_wait(w);
+        if (w->taken)
+            worker_run_taken(w);
         return true;
     }
     struct esi_process *p = esi_retire_pick(w);
@@ -292,6 +341,12 @@ static __attribute__((noinline)) void worker_serve_section(struct esi_worker *w)
         esi_section_give_scheduler(w); /* if no thread takes it, the worker serves it as any other does */
 }
 
+static void worker_needs_thread(struct esi_process *p)
+{
+    if (!esi_free_thread_find(p))
+        esi_watchdog_wake();
+}
+
 static void worker_loop(struct esi_worker *w)
 {
     int looks = 0;
@@ -305,7 +360,11 @@ static void worker_loop(struct esi_worker *w)
             __builtin_expect(atomic_load_explicit(&esi_node.wanted, memory_order_relaxed) != 0, 0))
             esi_worker_lend_to_wanting(w);
         if (!w->scheduler) {
-            esi_worker_wait_among_spares(w);
+            const bool is_surplus = esi_worker_wait_among_spares(w);
+            if (is_surplus)
+                esi_retire_unless_needed(w);
+            if (w->taken)
+                worker_run_taken(w);
             if (w->scheduler && esi_worker_is_reserved(w))
                 worker_serve_section(w);
             continue;
@@ -357,10 +416,10 @@ void esi_worker_main(void *argument)
     pthread_mutex_unlock(&esi_node.lock);
     if (atomic_load_explicit(&esi_node.handovers, memory_order_relaxed))
         esi_thread_set_short_slices(false); /* it has inherited the watchdog's */
+    w->errno_address = es_errno();
     esi_worker_become(w);
     w->self = pthread_self();
     w->tid = esi_thread_id();
-    w->errno_address = es_errno();
     atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
     if (esi_node.is_sim && esi_rules)
         atomic_store_explicit(&w->lost, ESI_LOST_SIMULATED, memory_order_relaxed);
@@ -380,4 +439,5 @@ __attribute__((constructor(150))) static void worker_register(void)
 {
     esi_life.main = process_main;
     esi_life.worker = esi_worker_main;
+    esi_life.needs_thread = worker_needs_thread;
 }

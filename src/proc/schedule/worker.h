@@ -25,6 +25,9 @@
 
 enum { ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
 
+/* In place of an index, for the holder of a lock whose thread has lost its scheduler. */
+enum { ESI_NO_SCHEDULER = -1 };
+
 /* For static arrays, whose unused pages cost nothing. Loops and other arrays take esi_worker_slots(). */
 enum { ESI_WORKERS_MAX = ESI_SCHEDULERS_MAX + ESI_THREAD_LIMIT_MAX };
 
@@ -101,6 +104,7 @@ struct esi_scheduler {
     _Atomic(uint32_t) seen_picks;        /* `picks` at its last tick; only the watchdog writes it */
     _Atomic(uint32_t) is_idle;           /* its holder sleeps */
     _Atomic(bool) has_slept;             /* since the last tick; relaxed, for the watchdog */
+    uint32_t dealt_count;                /* new processes that it has dealt out: binding.h */
     uint32_t kept_until_picks;           /* the holder does not lend it before this next pick */
     char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
@@ -128,6 +132,26 @@ enum esi_lost {
     ESI_LOST_TURN,
 };
 
+/* The bits of `address`, below. */
+enum {
+    ESI_ADDRESS_ASKED = 1, /* it has asked libc for the address of a thread's variable: binding.h */
+    ESI_ADDRESS_KEPT = 2,  /* it is bound in this wait, without a search */
+};
+
+/* What the running process has of its thread. Only that thread writes it. It is zero when a turn begins; a
+ * process with a lock or an address keeps it on its stack while it waits. */
+struct esi_thread_use {
+    union {
+        struct {
+            uint32_t lock_count : 24; /* libc/locks.h */
+            uint32_t address : 8;
+        };
+        uint32_t has_lock_or_address;
+    };
+    bool has_used_errno; /* es_errno() has returned the address */
+    bool is_rare_call;   /* it is in a redirected call that needs the thread; for `engset doctor` */
+};
+
 struct esi_worker {
     int *errno_address;     /* of this thread */
     struct esi_fiber fiber; /* its own stack */
@@ -136,6 +160,7 @@ struct esi_worker {
     _Atomic(struct esi_process *) current; /* the process that it runs; written by the worker */
     /* the process that left its stack; the next one to arrive does what it asked for */
     struct esi_process *leaving;
+    struct esi_thread_use use;
     int32_t budget_given;         /* the current process's budget at the beginning of its slice */
     _Atomic(uint32_t) in_runtime; /* 0 only while user code runs. Pairs with `lost`: platform/barrier.h */
     _Atomic(uint32_t) lost;       /* enum esi_lost */
@@ -147,6 +172,8 @@ struct esi_worker {
     pthread_mutex_t handover;
     /* the scheduler that a spare worker holds from now on; guarded by the node's lock */
     struct esi_scheduler *lent;
+    /* the process that it runs next, without a scheduler (free_thread.h): as `lent`, and once it has taken it */
+    struct esi_process *given, *taken;
     uint32_t lent_at_slice; /* only the worker uses it: `slice` when it was lent its scheduler */
     sigjmp_buf jump;        /* to its loop, from a fault or a kill */
     bool jump_is_set;
@@ -193,6 +220,7 @@ struct esi_worker {
     _Atomic(int32_t) pinned_count;
     _Atomic(int32_t) pin_holders;   /* living processes that es_pin() ties to it */
     _Atomic(int32_t) section_count; /* those of them that are in ES_BLOCKING */
+    _Atomic(int32_t) bound_count;   /* binding.h */
     /* Only fields under pinned_lock share a word with the next one: GCC reads the word to test two of them. */
     /* its thread ends, or it has none; guarded by both the node's lock and pinned_lock */
     bool is_retired;
@@ -216,6 +244,10 @@ static inline struct esi_worker *esi_worker_here(void)
 {
     return esi_this_worker;
 }
+
+/* Read and write errno, and leave no copy of its address on the stack: binding.h. Any thread. */
+int esi_errno_get(void);
+void esi_errno_set(int value);
 
 /* From now on the calling thread is this worker; NULL: none. */
 void esi_worker_become(struct esi_worker *worker);
@@ -249,6 +281,7 @@ struct esi_life {
     esi_fiber_entry *main;               /* runs a process from its beginning: its function, then its end */
     void (*gone)(struct esi_process *p); /* its stack was given back: the last step of its end */
     void (*worker)(void *worker);        /* the main function of a worker thread */
+    void (*needs_thread)(struct esi_process *p); /* free_thread.h */
 };
 extern struct esi_life esi_life;
 

@@ -26,6 +26,7 @@
 #include "proc/call/alive.h"
 #include "proc/process/end.h"
 #include "proc/fault/fault.h"
+#include "proc/schedule/binding.h"
 #include "proc/schedule/blocking_section.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/retire.h"
@@ -184,11 +185,14 @@ void esi_worker_lend(struct esi_worker *w, struct esi_worker *spare)
     atomic_store_explicit(&scheduler->holder, spare, memory_order_release);
 }
 
+enum { BOUND_SLICES = 32 };
+
 void esi_worker_lend_to_wanting(struct esi_worker *w)
 {
     /* Two workers that both want a scheduler would otherwise hand it back and forth for ever. So a worker
-     * that has received one first runs one of its own processes. */
-    if (w->slice == w->lent_at_slice && wants_a_scheduler(w))
+     * that has received one first runs some of its own processes. */
+    const uint32_t own_slices = esi_worker_has_bound(w) ? BOUND_SLICES : 1;
+    if (w->slice - w->lent_at_slice < own_slices && wants_a_scheduler(w))
         return;
     if (w->scheduler->picks + 1 == w->scheduler->kept_until_picks)
         return;
@@ -218,6 +222,8 @@ static bool restore_priority(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
     w->may_be_lowered = false;
+    /* A process that went on without a scheduler has left this set. */
+    atomic_store_explicit(&w->lost, ESI_LOST_NOT, memory_order_relaxed);
     const bool is_restored = esi_thread_restore_priority(w->tid, &w->priority_before);
     w->priority_before.is_lowered = false;
     pthread_mutex_unlock(&w->handover);
@@ -254,7 +260,7 @@ static void join_spares(struct esi_worker *w)
     pthread_mutex_lock(&esi_node.lock);
     /* After a spurious wake-up the worker comes here again and may have been lent a scheduler since. If it
      * joined the list then, it would be lent a second one. */
-    if (!w->lent && !esi_list_is_linked(&w->in_spares)) {
+    if (!w->lent && !w->given && !esi_list_is_linked(&w->in_spares)) {
         esi_list_push_back(&esi_node.spares, &w->in_spares);
         atomic_fetch_add_explicit(&esi_node.spare_count, 1, memory_order_relaxed);
     }
@@ -268,19 +274,27 @@ static void take_lent(struct esi_worker *w)
     pthread_mutex_lock(&esi_node.lock);
     hold(w, w->lent);
     w->lent = NULL;
+    w->taken = w->given;
+    w->given = NULL;
     w->lent_at_slice = w->slice;
     w->was_pinned = false; /* it received the scheduler for a pinned process */
     pthread_mutex_unlock(&esi_node.lock);
 }
 
-void esi_worker_wait_among_spares(struct esi_worker *w)
+bool esi_worker_wait_among_spares(struct esi_worker *w)
 {
     join_spares(w);
     if (w->is_retiring) /* it goes on in esi_worker_wait_to_retire() */
-        return;
-    if (!esi_park_wait(&w->park, esi_clock_now_ns() + SPARE_LINGERS_NS) && retire(w, SPARES_KEPT))
-        return;
+        return false;
+    const bool is_woken = esi_park_wait(&w->park, esi_clock_now_ns() + SPARE_LINGERS_NS);
     take_lent(w);
+    return !is_woken && !w->scheduler && !w->taken &&
+           atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) > SPARES_KEPT;
+}
+
+void esi_worker_retire_surplus(struct esi_worker *w)
+{
+    retire(w, SPARES_KEPT);
 }
 
 void esi_worker_wait_to_retire(struct esi_worker *w, bool is_needed, uint64_t deadline_ns)
@@ -417,7 +431,7 @@ void esi_worker_replace(struct esi_worker *w)
 void esi_worker_lower_priority(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
-    if (w->may_be_lowered && !w->priority_before.is_lowered)
+    if (w->may_be_lowered && !w->priority_before.is_lowered && !esi_worker_has_bound(w))
         esi_thread_lower_priority(w->tid, &w->priority_before);
     pthread_mutex_unlock(&w->handover);
 }
@@ -521,8 +535,13 @@ static struct esi_process *take_killed(struct esi_worker *w, bool is_stuck)
         struct esi_process *p = ESI_CONTAINER_OF(it, struct esi_process, in_queue);
         bool is_asked = atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
         const bool is_pinned_for_end = p->pin_count == 1 && p->extra && p->extra->is_pinned_for_end;
-        if (!found && (is_pinned_for_end ? is_stuck : is_asked && !p->pin_count && must_end(p)))
+        /* The first has frames that must go on. The second would rather let its library's call fail. */
+        if ((p->is_bound && p->is_ending) || (p->waits_in_library && !is_stuck))
+            continue;
+        if (is_pinned_for_end ? is_stuck : is_asked && !p->pin_count && must_end(p)) {
             found = p;
+            break;
+        }
     }
     if (found) {
         esi_list_remove(&found->in_queue);
@@ -539,6 +558,12 @@ void esi_worker_free_killed(struct esi_worker *w, bool is_stuck)
         if (ends_already)
             esi_unpin_for_end(p);
         while (!ends_already && !p->is_doomed && !esi_signals_take(p, ESI_BUDGET)) {
+        }
+        if (p->is_bound) { /* none of its frames may run in another thread */
+            esi_process_doom(p, es_from_atom(es_am_killed));
+            esi_binding_end(p);
+            p->was_interrupted |= p->waits_in_library;
+            p->waits_in_library = p->is_deferring = false;
         }
         p->is_pinned = false;
         if (ends_already || p->is_deferring) /* it would go back to that thread */

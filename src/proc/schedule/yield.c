@@ -8,15 +8,24 @@
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 
+/* The holder of a lock keeps its thread. The others go on when the watchdog gives them another one. */
+static inline void yield_give_way(struct esi_process *self)
+{
+    if (esi_worker_now()->use.lock_count && !esi_node.is_sim && !esi_node.is_driven)
+        sched_yield();
+    else
+        esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
+}
+
 void es_yield(void)
 {
-    struct esi_process *self = esi_enter();
+    struct esi_process *self = esi_enter_here();
     if (!self) {
         sched_yield();
         return;
     }
-    esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
-    esi_leave();
+    yield_give_way(self);
+    esi_leave_here();
 }
 
 /* About the cost of a thousand edges of the control flow, in received messages: a turn is a quarter of a
@@ -31,7 +40,7 @@ void esi_preempt_point(void)
     /* relaxed: written by this thread alone. */
     if (!w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
         return;
-    struct esi_process *self = esi_enter_here();
+    struct esi_process *self = esi_enter_unscheduled();
     if (!self)
         return;
     /* its destructors or es_defer() functions run: they must not wait here */
@@ -39,9 +48,14 @@ void esi_preempt_point(void)
         esi_leave_here();
         return;
     }
+    const bool was_interrupted = self->was_interrupted;
+    self->was_interrupted = true; /* if it ends here */
+    if (!esi_node.is_sim)
+        esi_enter_here();
     esi_charge(self, REDUCTIONS_A_LOOK);
     if (self->is_doomed)
         esi_end_now(self);
+    self->was_interrupted = was_interrupted;
     esi_leave_here();
 }
 
@@ -64,7 +78,7 @@ void es_sleep(int64_t time_ms)
     if (time_ms < 0 && time_ms != ES_INFINITY)
         esi_badarg(self, "sleep");
     if (time_ms == 0)
-        esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
+        yield_give_way(self);
     uint64_t deadline_ns = esi_deadline_in_ms(time_ms);
     const uint32_t since = esi_since_now();
     while (deadline_ns == ESI_NO_DEADLINE || esi_clock_now_ns() < deadline_ns)

@@ -7,29 +7,33 @@
 #include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
-#include "base/uninterrupted.h"
 #include "behaviour/move.h"
+#include "proc/fault/mark.h"
+#include "proc/libc/check.h"
 #include "proc/libc/free_checks.h"
 
 /* A strong reference would pull glibc's allocator into a static program that has its own. Only there can it be
  * NULL, and a module of such a program does not use the program's allocator. */
 #pragma weak malloc_usable_size
 
+static esi_function *original_free, *original_realloc;
+
 /* Each ends with a jump, so that a fault in libc has the module as its caller. */
 static ESI_CHECK_CODE void deferred_free(void *memory)
 {
-    esi_check_block(memory);
-    if (memory && esi_move_is_preparing())
-        esi_move_free_at_commit(memory);
-    else
-        free(memory);
+    if (!memory || !esi_move_is_preparing()) {
+        ((void (*)(void *))original_free)(memory);
+        return;
+    }
+    esi_check_not_on_stack(memory);
+    esi_move_free_at_commit(memory);
 }
 
 static ESI_CHECK_CODE void *deferred_realloc(void *memory, size_t size)
 {
-    esi_check_block(memory);
     if (!memory || !esi_move_is_preparing())
-        return realloc(memory, size);
+        return ((void *(*)(void *, size_t))original_realloc)(memory, size);
+    esi_check_not_on_stack(memory);
     const size_t old_size = malloc_usable_size(memory);
     void *copy = malloc(size);
     if (copy) {
@@ -39,21 +43,24 @@ static ESI_CHECK_CODE void *deferred_realloc(void *memory, size_t size)
     return copy;
 }
 
-void esi_deferred_free_install(void *handle)
+__attribute__((constructor(101))) static void deferred_free_register(void)
 {
-    static const struct esi_import imports[] = {
-        {.name = "free",
-         .replacement = (esi_function *)deferred_free,
-         .instead_of = (esi_function *)esi_checked_free},
-        {.name = "realloc",
-         .replacement = (esi_function *)deferred_realloc,
-         .instead_of = (esi_function *)esi_checked_realloc},
+    static const struct esi_import rows[] = {
+        {.name = "free", .replacement = (esi_function *)deferred_free, .original = &original_free},
+        {.name = "realloc", .replacement = (esi_function *)deferred_realloc, .original = &original_realloc},
         {.name = NULL},
     };
+    static const struct esi_layer layer = {
+        .purpose = "in a conversion, keeps the old memory until the commit",
+        .scope = ESI_SCOPE_VERSION,
+        .rows = rows,
+    };
+    esi_libc_register(&layer);
+}
+
+void esi_deferred_free_install(void *handle)
+{
     struct link_map *map;
-    if (!malloc_usable_size || dlinfo(handle, RTLD_DI_LINKMAP, (void *)&map) != 0)
-        return;
-    const uint32_t before = esi_uninterrupted_begin();
-    (void)esi_imports_redirect(map, imports); /* the module's mark has logged that already */
-    esi_uninterrupted_end(before);
+    if (malloc_usable_size && dlinfo(handle, RTLD_DI_LINKMAP, (void *)&map) == 0)
+        esi_mark_redirect(map->l_ld, ESI_SCOPE_BIT(ESI_SCOPE_VERSION));
 }

@@ -12,38 +12,23 @@
 #include "backtrace/origin.h"
 #include "base/assert.h"
 #include "base/shadow.h"
+#include "platform/dso.h"
+#include "platform/needed.h"
 
 enum { LIBRARIES_MAX = 128 };
 
-struct search {
-    const struct esi_origin *origin; /* NULL: the first object */
-    struct esi_span span;
-};
-
-static int module_match(struct dl_phdr_info *info, size_t size, void *argument)
+static bool module_has_origin(const struct esi_dso *dso, void *context)
 {
-    struct search *search = argument;
-    (void)size;
-    if (search->origin && info->dlpi_name != search->origin->file &&
-        strcmp(info->dlpi_name, search->origin->load_path) != 0)
-        return 0;
-    search->span.start = UINTPTR_MAX;
-    for (int i = 0; i < info->dlpi_phnum; i++) {
-        uintptr_t start = info->dlpi_addr + info->dlpi_phdr[i].p_vaddr,
-                  end = start + info->dlpi_phdr[i].p_memsz;
-        if (info->dlpi_phdr[i].p_type != PT_LOAD)
-            continue;
-        search->span.start = start < search->span.start ? start : search->span.start;
-        search->span.end = end > search->span.end ? end : search->span.end;
-    }
-    return 1;
+    const struct esi_origin *origin = *(const struct esi_origin **)context;
+    return !origin || dso->path == origin->file || strcmp(dso->path, origin->load_path) == 0;
 }
 
+/* NULL stands for the executable. */
 static struct esi_span module_span_of(const struct esi_origin *origin)
 {
-    struct search search = {.origin = origin};
-    dl_iterate_phdr(module_match, &search);
-    return search.span;
+    struct esi_dso dso = {0};
+    esi_dso_find(module_has_origin, &origin, &dso);
+    return (struct esi_span){dso.start, dso.end};
 }
 
 struct esi_span esi_module_span(const struct esi_loaded *loaded)
@@ -128,6 +113,7 @@ static void libraries_keep_system(void *handle)
 static es_err module_explain(const char *name, const char *path)
 {
     static const char guarded_library[] = "libengset-guarded.so"; /* dlopen() refuses it */
+    static const char symbol_version[] = "version `ENGSET_";
     const char *cause = dlerror();
     if (strncmp(cause, path, strlen(path)) == 0)
         cause += strlen(path) + strspn(cause + strlen(path), ": ");
@@ -137,6 +123,14 @@ static es_err module_explain(const char *name, const char *path)
             "%s is a guarded build, and this node is not: upgrade with --restart, after you have linked "
             "any main() of your own with engset-guarded",
             name);
+    const char *needed = strstr(cause, symbol_version);
+    if (needed) {
+        needed += strlen(symbol_version);
+        return es_fail(ES_EINVAL,
+                       "%s needs Engset %.*s, and this node has %d.%d: install that one (then upgrade with "
+                       "--restart), or compile it again",
+                       name, (int)strspn(needed, "0123456789."), needed, ES_VERSION_MAJOR, ES_VERSION_MINOR);
+    }
     /* The loader takes back the space for static thread-locals only from the object that it has loaded
      * last. */
     const char *advice =
@@ -145,6 +139,18 @@ static es_err module_explain(const char *name, const char *path)
         : strstr(cause, " map ") || strstr(cause, " memory") ? "; purge old versions"
                                                              : "";
     return es_fail(ES_EINVAL, "%s cannot be loaded: %s%s", name, cause, advice);
+}
+
+/* The loader would add the other library, and yet bind the file to this one, whose structs differ. */
+static es_err module_check_soname(const struct esi_copy *copy)
+{
+    static const char prefix[] = "libengset.so.";
+    char own[ESI_SONAME_BYTES], needed[ESI_SONAME_BYTES];
+    snprintf(own, sizeof own, "%s%d", prefix, ESI_SOVERSION);
+    if (!esi_needed_find(copy->fd, prefix, needed) || strcmp(needed, own) == 0)
+        return ES_OK;
+    return es_fail(ES_EINVAL, "%s was compiled for %s, and this node has %s: compile it again", copy->name,
+                   needed, own);
 }
 
 struct source {
@@ -233,6 +239,8 @@ es_err esi_module_load(struct esi_loaded *loaded, const char *folder, const char
     es_err error = ES_OK;
     loaded->objects = (struct esi_objects){0};
     libraries_forget_unloaded();
+    for (int i = 0; i <= last && error == ES_OK; i++)
+        error = module_check_soname(&loaded->files.all[i]);
     for (int i = 0; i < last && error == ES_OK; i++) {
         error = library_load(loaded, &source);
         if (error != ES_OK)

@@ -1,12 +1,12 @@
 /* try_in_child.c - test-loads a version in a child OS process. The variable ES_PROBE, "HASH/VERSION/FOLDER",
  * names the version. The child writes the cause of a failure to its standard output, after a marker. */
+#include "platform/dso.h"
 #include "upgrade/load/try_in_child.h"
 #include "platform/clock.h"
 
 #include <engset/child.h>
 #include <engset/stream.h>
 #include <limits.h>
-#include <link.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,33 +49,33 @@ es_err esi_probe_application(const struct esi_loaded *loaded, const char *versio
 struct objects {
     const char *folder; /* of the release, without links */
     int known;          /* how many objects at the head of the loader's list belong to the program */
+    es_err error;
 };
 
-static int objects_count(struct dl_phdr_info *info, size_t size, void *argument)
+static bool objects_count(const struct esi_dso *dso, void *argument)
 {
-    (void)info, (void)size;
+    (void)dso;
     ((struct objects *)argument)->known++;
-    return 0;
+    return false;
 }
 
 /* A RUNPATH or LD_LIBRARY_PATH may lead the loader to a file of a version, in place of a checked copy. */
-static int objects_find_unchecked(struct dl_phdr_info *info, size_t size, void *argument)
+static bool objects_find_unchecked(const struct esi_dso *dso, void *argument)
 {
     struct objects *objects = argument;
     char path[PATH_MAX], sums[PATH_MAX + 16];
     const size_t length = strlen(objects->folder);
-    (void)size;
-    if (objects->known-- > 0 || esi_origin_find(info->dlpi_addr, info->dlpi_name) ||
-        !realpath(info->dlpi_name, path) || strncmp(path, objects->folder, length) != 0 ||
-        path[length] != '/')
-        return ES_OK;
+    if (objects->known-- > 0 || esi_origin_find(dso->base, dso->path) || !realpath(dso->path, path) ||
+        strncmp(path, objects->folder, length) != 0 || path[length] != '/')
+        return false;
     snprintf(sums, sizeof sums, "%.*s/SHA256SUMS", (int)(strrchr(path, '/') - path), path);
     if (access(sums, F_OK) != 0)
-        return ES_OK;
-    return es_fail(
+        return false;
+    objects->error = es_fail(
         ES_EINVAL,
         "it uses %s, which is not checked: put that into its folder and its SHA256SUMS, before the module",
         path + length + 1);
+    return true;
 }
 
 /* Returns a number that grows with the number of threads. 0: it is not known. */
@@ -99,14 +99,14 @@ static es_err probe_try(const char *variable)
         return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
     struct objects objects = {.folder = variable + folder_at};
     const nlink_t tasks = probe_count_tasks();
-    dl_iterate_phdr(objects_count, &objects);
+    esi_dso_find(objects_count, &objects, NULL);
     es_err error = esi_files_open(objects.folder, version, true, &loaded.files);
     if (error == ES_OK && strcmp(loaded.files.hash, hash) != 0)
         error = es_fail(ES_EINVAL, "its files have changed while they were read");
     if (error == ES_OK)
         error = esi_module_load(&loaded, objects.folder, version, false);
-    if (error == ES_OK)
-        error = (es_err)dl_iterate_phdr(objects_find_unchecked, &objects);
+    if (error == ES_OK && esi_dso_find(objects_find_unchecked, &objects, NULL))
+        error = objects.error;
     if (error == ES_OK)
         error = esi_probe_application(&loaded, version, &application);
     if (error == ES_OK && tasks && probe_count_tasks() == tasks) { /* a new thread would lose its code */

@@ -65,18 +65,81 @@ static es_err open_choose_first(char name[static ESI_VERSION_BYTES])
     return error;
 }
 
-/* Takes an earlier good version if the last one cannot be loaded. */
-static es_err open_load_good(struct esi_version **out)
+/* Lists the versions that the node may start in, the best first. Returns their number.
+ *
+ * A script may pass the same --version at each start, long after later versions have replaced it. So the
+ * named version comes before the earlier good ones only if it is new, and higher than the known good one. */
+static int open_list_candidates(const char *out[static ESI_GOOD_MAX + 1])
+{
+    const struct esi_record *record = &esi_release_record;
+    const char *named = esi_release_options.version;
+    const bool adds_named = named && !esi_record_was_good(record, named) && !esi_starts_have_failed();
+    const bool is_new =
+        adds_named && !esi_record_refusal(record, named) && strverscmp(named, esi_release_good()) > 0;
+    int count = 0;
+    out[count++] = esi_release_good();
+    if (is_new)
+        out[count++] = named;
+    for (int back = 1; back < record->good_count; back++)
+        out[count++] = esi_record_good(record, back);
+    if (esi_release_crashed_good()) /* it has left the good ones, so `out` has a slot for it */
+        out[count++] = esi_release_crashed_good();
+    if (adds_named && !is_new)
+        out[count++] = named;
+    return count;
+}
+
+static es_err open_load_candidate(struct esi_version **out)
 {
     char reason[ESI_DETAIL_BYTES];
-    for (;;) {
-        const es_err error = esi_version_load(&esi_release_options, esi_release_good(), false, out);
-        if (error == ES_OK || error == ES_ENOMEM || esi_release_record.good_count <= 1)
+    const char *names[ESI_GOOD_MAX + 1];
+    const int count = open_list_candidates(names);
+    for (int i = 0;; i++) {
+        const es_err error = esi_version_load(&esi_release_options, names[i], false, out);
+        if (error == ES_OK || error == ES_ENOMEM)
             return error;
         snprintf(reason, sizeof reason, "%s", es_last_detail());
-        es_log(ES_LOG_ERROR, "release: %s; the node starts in the good version before it", reason);
-        esi_record_forget(&esi_release_record, esi_release_good());
+        if (i + 1 == count)
+            return es_fail(error, "%s; --version can name another version", reason);
+        es_log(ES_LOG_ERROR, "release: %s; the node tries version %s", reason, names[i + 1]);
     }
+}
+
+/* Makes `name` the known good version. The handler writes a new one down when its application has started.
+ * noinline: test_thread_pointer.py takes a popped argument of es_log() for one of the caller's next call. */
+static __attribute__((noinline)) void open_make_good(const char *name)
+{
+    struct esi_record *record = &esi_release_record;
+    if (esi_record_was_good(record, name)) {
+        while (strcmp(esi_release_good(), name) != 0)
+            esi_record_forget(record, esi_release_good());
+        return;
+    }
+    const char *refusal = esi_record_refusal(record, name);
+    if (refusal)
+        es_log(ES_LOG_WARNING,
+               "release: no good version can be loaded, so version %s starts although it was refused: %s",
+               name, refusal);
+    esi_record_promote(record, name);
+    esi_release_mark_unrecorded();
+    /* Take back that refusal at once. If this start fails, the next one would find no version to load. */
+    const char *crashed = esi_release_crashed_good();
+    if (!crashed || strcmp(name, crashed) != 0)
+        return;
+    if (esi_release_save() != ES_OK)
+        es_log(ES_LOG_WARNING, "release: %s", es_last_detail());
+}
+
+static void open_log_unused_option(const char *started)
+{
+    const char *named = esi_release_options.version;
+    if (!named || strcmp(named, started) == 0)
+        return;
+    const es_log_level level =
+        esi_record_was_good(&esi_release_record, named) ? ES_LOG_NOTICE : ES_LOG_WARNING;
+    const char *source = esi_successor_version() ? "the restart" : "the record";
+    es_log(level, "release: --version %s is not used: %s names version %s, and `engset upgrade` changes that",
+           named, source, started);
 }
 
 static es_err open_load_first(void)
@@ -95,10 +158,17 @@ static es_err open_load_first(void)
     esi_starts_refuse_failed();
     error = esi_successor_version()
                 ? esi_version_load(&esi_release_options, esi_successor_version(), false, &version)
-                : open_load_good(&version);
+                : open_load_candidate(&version);
     if (error != ES_OK)
         return error;
-    esi_starts_begin(version, !esi_successor_version() && esi_release_record.good_count > 1);
+    bool has_older = false;
+    if (!esi_successor_version()) {
+        const bool was_good = esi_record_was_good(&esi_release_record, version->name);
+        open_make_good(version->name);
+        has_older = was_good && esi_release_record.good_count > 1;
+    }
+    open_log_unused_option(version->name);
+    esi_starts_begin(version, has_older);
     esi_release_begin_rates(version);
     esi_release_set_on_trial(strcmp(version->name, esi_release_good()) != 0);
     esi_version_make_current(version);

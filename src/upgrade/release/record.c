@@ -180,7 +180,7 @@ es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t 
 
 /* ---- crashes of the node ---- */
 
-static bool record_was_good(const struct esi_record *record, const char *version)
+bool esi_record_was_good(const struct esi_record *record, const char *version)
 {
     for (int i = 0; i < record->good_count; i++)
         if (strcmp(record->good[i], version) == 0)
@@ -202,7 +202,7 @@ bool esi_record_check_crashes(struct esi_record *record, const char *text, size_
         if (strcmp(line, esi_record_good(record, 0)) == 0) {
             const int64_t time_s = strtoll(seconds, NULL, 10);
             recent += time_s >= now_s - LOOP_S && time_s <= now_s; /* the clock may be behind */
-        } else if (!record_was_good(record, line)) {
+        } else if (!esi_record_was_good(record, line)) {
             esi_record_refuse(record, line, "the node has crashed during its trial");
             has_refused = true;
         }

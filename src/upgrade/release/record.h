@@ -33,6 +33,7 @@ es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t 
 
 /* Returns the known good version for `back` 0, the one before it for 1; NULL: there is none. */
 const char *esi_record_good(const struct esi_record *record, int back);
+bool esi_record_was_good(const struct esi_record *record, const char *version);
 /* Returns the reason for which `version` is refused; NULL: it is not. */
 const char *esi_record_refusal(const struct esi_record *record, const char *version);
 

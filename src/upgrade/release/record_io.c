@@ -15,6 +15,7 @@
 
 enum { CRASHES_READ_BYTES = 8192 };
 
+static char crashed_good[ESI_VERSION_BYTES];
 static bool is_recorded;
 static _Atomic int crashes_fd = -1; /* -1: crashes of the node are not recorded */
 
@@ -115,12 +116,15 @@ static void record_io_read_crashes(void)
     const ssize_t got = pread(fd, text, sizeof text, from);
     if (got <= 0)
         return;
+    const int good_count = esi_release_record.good_count;
     const char *first = from > 0 ? memchr(text, '\n', (size_t)got) : text; /* skips a partial line */
     if (!first ||
         !esi_record_check_crashes(&esi_release_record, first, (size_t)(text + got - first), time(NULL)))
         return;
     const struct esi_refusal *refusal = &esi_release_record.refused[esi_release_record.refused_count - 1];
     es_log(ES_LOG_ERROR, "release: version %s is refused: %s", refusal->version, refusal->reason);
+    if (esi_release_record.good_count < good_count)
+        memcpy(crashed_good, refusal->version, sizeof crashed_good);
     if (esi_release_save() == ES_OK)
         esi_release_forget_crashes();
 }
@@ -131,6 +135,7 @@ es_err esi_release_read(void)
     es_term text = es_none();
     es_bin bytes = {0};
     esi_release_record.good_count = esi_release_record.refused_count = 0;
+    crashed_good[0] = '\0';
     if (esi_node.is_sim)
         return ES_OK;
     es_err error = es_file_read_all(record_io_path("record", path), &text);
@@ -146,6 +151,11 @@ es_err esi_release_read(void)
     is_recorded = esi_release_record.good_count > 0;
     record_io_read_crashes();
     return ES_OK;
+}
+
+const char *esi_release_crashed_good(void)
+{
+    return crashed_good[0] ? crashed_good : NULL;
 }
 
 void esi_release_close_files(void)

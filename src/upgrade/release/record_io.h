@@ -8,6 +8,9 @@
 /* Reads the record and the crashes of the node, and refuses versions for these. ES_ESYNTAX, ES_EOS. */
 es_err esi_release_read(void);
 
+/* Returns the known good version that the last esi_release_read() has refused for its crashes, or NULL. */
+const char *esi_release_crashed_good(void);
+
 /* Resolves the path of the folder again. If a symbolic link leads to another folder now, the node uses that
  * one, and keeps its record. */
 void esi_release_follow_link(void);

@@ -181,15 +181,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nodes_without_a_name_get_different_ones_and_a_free_one_is_used_again),
-        cmocka_unit_test(a_host_that_makes_no_name_is_refused),
-        cmocka_unit_test(a_node_with_the_least_flags_gets_the_older_signals),
-        cmocka_unit_test(the_log_names_a_flag_that_is_missing),
-        cmocka_unit_test(a_node_says_once_that_it_is_the_port_mapper),
-        cmocka_unit_test(a_node_without_a_port_mapper_listens_and_calls_at_its_ports),
-        cmocka_unit_test(another_node_admits_a_refused_one_but_no_node_itself),
-        cmocka_unit_test(the_log_warns_before_the_quota_of_all_is_spent_and_an_operator_gets_in_afterwards),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -322,24 +322,5 @@ SHORT_STORY(a_frame_is_the_same_whether_its_control_message_is_repeated_or_writt
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_registers_with_its_port_and_says_whether_it_is_hidden),
-        cmocka_unit_test(a_port_mapper_tells_what_a_node_has_registered),
-        cmocka_unit_test(an_old_node_gets_a_creation_from_1_to_3),
-        cmocka_unit_test(a_port_mapper_takes_names_of_1_to_255_bytes),
-        cmocka_unit_test(the_answers_of_a_port_mapper_are_told_apart),
-        cmocka_unit_test(the_port_of_port_mappers_is_a_number_from_1_to_65535),
-        cmocka_unit_test(loopback_addresses_are_known_in_each_of_their_forms),
-        cmocka_unit_test(a_host_is_the_same_at_each_port_and_in_each_form),
-        cmocka_unit_test(a_list_of_atoms_is_read_as_it_was_written_also_with_long_ones),
-        cmocka_unit_test(only_atoms_that_the_node_did_not_have_count_as_new),
-        cmocka_unit_test(a_message_has_as_many_fragments_as_its_bytes_need),
-        cmocka_unit_test(a_node_without_fragments_gets_a_long_message_in_one_frame),
-        cmocka_unit_test(long_messages_take_turns_and_others_pass_them),
-        cmocka_unit_test(each_kind_of_signal_waits_for_a_long_message_of_its_sender),
-        cmocka_unit_test(an_unlink_of_another_process_passes_a_long_message),
-        cmocka_unit_test(a_signal_of_an_unknown_sender_waits_for_all_long_messages),
-        cmocka_unit_test(a_frame_is_the_same_whether_its_control_message_is_repeated_or_written_anew),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -339,21 +339,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_sent_during_a_call_waits_for_its_end),
-        cmocka_unit_test(a_call_that_fails_is_told_with_its_cause),
-        cmocka_unit_test(of_two_calls_at_once_that_of_the_greater_name_goes_on),
-        cmocka_unit_test(a_node_that_is_calling_is_called_only_if_its_call_fails),
-        cmocka_unit_test(a_call_that_began_before_the_node_left_makes_no_connection),
-        cmocka_unit_test(the_pause_between_calls_doubles_up_to_its_limit),
-        cmocka_unit_test(the_pause_is_short_again_after_a_connection_that_has_lasted),
-        cmocka_unit_test(each_of_many_nodes_is_called),
-        cmocka_unit_test(a_search_ends_with_the_next_one_with_null_and_with_the_membership),
-        cmocka_unit_test(a_node_is_called_until_a_file_that_can_be_read_no_longer_names_it),
-        cmocka_unit_test(a_name_is_registered_as_long_as_its_connection_lasts),
-        cmocka_unit_test(a_port_mapper_lists_its_port_and_all_nodes),
-        cmocka_unit_test(a_node_waits_two_seconds_for_its_name),
-        cmocka_unit_test(a_node_whose_port_mapper_ends_becomes_one_and_keeps_its_creation),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -490,28 +490,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_with_another_cookie_is_refused),
-        cmocka_unit_test(a_handshake_that_stalls_is_ended),
-        cmocka_unit_test(a_long_message_before_the_proof_is_refused),
-        cmocka_unit_test(a_proof_is_good_for_one_connection),
-        cmocka_unit_test(bad_frames_end_only_their_connection),
-        cmocka_unit_test(a_peer_that_links_for_others_is_refused),
-        cmocka_unit_test(a_peer_that_makes_too_many_atoms_is_refused),
-        cmocka_unit_test(a_silent_peer_is_down_in_time),
-        cmocka_unit_test(an_idle_connection_stays),
-        cmocka_unit_test(a_call_to_a_peer_that_does_not_read_ends_in_time),
-        cmocka_unit_test(a_pid_of_an_earlier_life_reaches_nobody),
-        cmocka_unit_test(a_link_to_a_pid_of_an_earlier_life_is_answered_by_that_pid),
-        cmocka_unit_test(signals_with_priority_come_from_other_nodes),
-        cmocka_unit_test(an_alias_of_a_new_release_gets_its_messages_by_the_new_signal),
-        cmocka_unit_test(an_alias_of_an_old_release_gets_its_messages_by_the_old_signal),
-        cmocka_unit_test(a_message_to_a_node_that_cannot_be_reached_is_no_error),
-        cmocka_unit_test(a_node_whose_supervisor_was_killed_says_so_and_can_join_again),
-        cmocka_unit_test(a_name_that_another_node_has_is_refused),
-        cmocka_unit_test(the_end_of_a_monitored_process_is_told_in_the_old_form),
-        cmocka_unit_test(a_node_that_starts_no_process_is_an_error),
-        cmocka_unit_test(a_node_starts_its_own_processes_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -382,19 +382,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_sender_goes_on_when_its_busy_connection_ends),
-        cmocka_unit_test(a_sender_of_short_messages_to_a_pid_waits_for_a_busy_connection),
-        cmocka_unit_test(only_long_messages_count_as_bytes_that_wait),
-        cmocka_unit_test(a_waiting_sender_is_killed_and_the_stream_stays_whole),
-        cmocka_unit_test(the_first_fragment_may_have_no_bytes_of_the_message),
-        cmocka_unit_test(fragments_of_two_messages_may_alternate),
-        cmocka_unit_test(long_fragments_may_alternate_and_stand_between_others),
-        cmocka_unit_test(a_connection_forgets_messages_that_came_in_fragments),
-        cmocka_unit_test(the_log_says_that_a_peer_has_sent_too_many_atoms),
-        cmocka_unit_test(a_message_of_which_no_bytes_have_come_counts_as_unfinished),
-        cmocka_unit_test(an_unfinished_message_goes_with_its_connection),
-        cmocka_unit_test(bad_fragments_end_only_their_connection),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -48,11 +48,10 @@ static void expect_out(const struct esi_handshake *h, size_t *at, const uint8_t 
 #define EXPECT_OUT(h, at, message) expect_out((h), (at), (message), sizeof(message) - 1)
 #define TAKE(h, message)           esi_handshake_take((h), (message), sizeof(message) - 1)
 
-static void test_the_calling_node_sends_what_erlang_sends(void **state)
+TEST(test_the_calling_node_sends_what_erlang_sends)
 {
     struct esi_handshake h = node_a();
     size_t at = 0;
-    (void)state;
     EXPECT_OUT(&h, &at, name_of_a);
     TAKE(&h, status_ok);
     assert_int_equal(h.out_size, 0);
@@ -64,11 +63,10 @@ static void test_the_calling_node_sends_what_erlang_sends(void **state)
     assert_int_equal(h.peer_creation, 0x5f000101);
 }
 
-static void test_the_called_node_sends_what_erlang_sends(void **state)
+TEST(test_the_called_node_sends_what_erlang_sends)
 {
     struct esi_handshake h = node_b();
     size_t at = 0;
-    (void)state;
     TAKE(&h, name_of_a);
     assert_int_equal(h.state, ESI_HANDSHAKE_ASKS);
     esi_handshake_admit(&h, ESI_HANDSHAKE_OK);
@@ -81,11 +79,10 @@ static void test_the_called_node_sends_what_erlang_sends(void **state)
     assert_int_equal(h.peer_creation, 0x5f000202);
 }
 
-static void test_a_node_that_is_alive_is_called_again(void **state)
+TEST(test_a_node_that_is_alive_is_called_again)
 {
     struct esi_handshake b = node_b(), a = node_a();
     size_t at = 0;
-    (void)state;
     TAKE(&b, name_of_a);
     esi_handshake_admit(&b, ESI_HANDSHAKE_IS_ALIVE);
     EXPECT_OUT(&b, &at, (const uint8_t[]){"salive"});
@@ -96,11 +93,10 @@ static void test_a_node_that_is_alive_is_called_again(void **state)
 }
 
 /* Both have called at once, and the call of b was faster. */
-static void test_a_call_that_is_given_up_leaves_the_other_connection(void **state)
+TEST(test_a_call_that_is_given_up_leaves_the_other_connection)
 {
     struct esi_handshake b = node_b(), a = node_a();
     size_t at = 0;
-    (void)state;
     TAKE(&b, name_of_a);
     esi_handshake_admit(&b, ESI_HANDSHAKE_IS_ALIVE);
     a.is_given_up = true;
@@ -111,10 +107,9 @@ static void test_a_call_that_is_given_up_leaves_the_other_connection(void **stat
     assert_int_equal(b.state, ESI_HANDSHAKE_FAILED);
 }
 
-static void test_each_status_has_its_text_and_its_effect_at_both_nodes(void **state)
+TEST(test_each_status_has_its_text_and_its_effect_at_both_nodes)
 {
     static const char *const texts[] = {"sok", "sok_simultaneous", "snok", "snot_allowed"};
-    (void)state;
     for (int status = ESI_HANDSHAKE_OK; status <= ESI_HANDSHAKE_NOT_ALLOWED; status++) {
         struct esi_handshake a = node_a(), b = node_b();
         size_t at = 0;
@@ -130,11 +125,10 @@ static void test_each_status_has_its_text_and_its_effect_at_both_nodes(void **st
     }
 }
 
-static void test_a_called_node_that_is_too_old_gets_no_proof(void **state)
+TEST(test_a_called_node_that_is_too_old_gets_no_proof)
 {
     struct esi_handshake h = node_a();
     uint8_t challenge[sizeof challenge_of_b];
-    (void)state;
     memcpy(challenge, challenge_of_b, sizeof challenge);
     memset(challenge + 1, 0, 8);
     TAKE(&h, status_ok);
@@ -143,10 +137,9 @@ static void test_a_called_node_that_is_too_old_gets_no_proof(void **state)
     assert_int_equal(h.out_size, 0);
 }
 
-static void test_a_name_has_at_most_255_bytes(void **state)
+TEST(test_a_name_has_at_most_255_bytes)
 {
     char name[256];
-    (void)state;
     memset(name, 'n', sizeof name);
     name[1] = '@';
     assert_true(esi_node_name_is_valid(name, 255));
@@ -154,12 +147,11 @@ static void test_a_name_has_at_most_255_bytes(void **state)
 }
 
 /* All of a long cookie counts, and a challenge has no sign. */
-static void test_the_proof_is_the_digest_of_the_cookie_and_the_challenge(void **state)
+TEST(test_the_proof_is_the_digest_of_the_cookie_and_the_challenge)
 {
     char cookie[256] = "", text[300];
     uint8_t challenge[sizeof challenge_of_b], digest[ESI_MD5_BYTES];
     struct esi_handshake h = node_a();
-    (void)state;
     h.cookie = memset(cookie, 'c', 255);
     memcpy(challenge, challenge_of_b, sizeof challenge);
     memset(challenge + 9, 0xff, 4);
@@ -197,9 +189,8 @@ CASE(a_wrong_proof_is_refused, 1, "DST-02 SEC-03")
 }
 
 /* A node needs each ability that OTP 25 demands, or the flag that stands for all. */
-static void test_a_missing_ability_is_refused(void **state)
+TEST(test_a_missing_ability_is_refused)
 {
-    (void)state;
     for (int bit = 0; bit < 40; bit++) {
         uint64_t flag = UINT64_C(1) << bit, flags = ESI_NODE_DEMANDED & ~flag;
         uint8_t message[sizeof name_of_a];
@@ -230,9 +221,8 @@ CASE(a_name_of_another_form_is_refused, 1, "DST-35")
 }
 
 /* Every message that is cut short, or comes at another point, ends the handshake. */
-static void test_cut_messages_are_refused(void **state)
+TEST(test_cut_messages_are_refused)
 {
-    (void)state;
     for (size_t size = 0; size < sizeof name_of_a - 1; size++) {
         struct esi_handshake h = node_b();
         esi_handshake_take(&h, name_of_a, size);
@@ -255,7 +245,7 @@ static void test_cut_messages_are_refused(void **state)
 }
 
 /* RFC 1321, and lengths around the end of a block. */
-static void test_the_digest_is_md5(void **state)
+TEST(test_the_digest_is_md5)
 {
     static const struct {
         const char *text, *digest;
@@ -275,7 +265,6 @@ static void test_the_digest_is_md5(void **state)
         {"xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx",
          "1bc932052302d074bdec39795fe00cf6"},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         uint8_t digest[ESI_MD5_BYTES];
         char text[2 * ESI_MD5_BYTES + 1];
@@ -284,24 +273,4 @@ static void test_the_digest_is_md5(void **state)
             snprintf(text + 2 * j, 3, "%02x", digest[j]);
         assert_string_equal(text, known[i].digest);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_calling_node_sends_what_erlang_sends),
-        cmocka_unit_test(test_the_called_node_sends_what_erlang_sends),
-        cmocka_unit_test(test_a_node_that_is_alive_is_called_again),
-        cmocka_unit_test(test_a_call_that_is_given_up_leaves_the_other_connection),
-        cmocka_unit_test(test_each_status_has_its_text_and_its_effect_at_both_nodes),
-        cmocka_unit_test(test_a_called_node_that_is_too_old_gets_no_proof),
-        cmocka_unit_test(test_a_name_has_at_most_255_bytes),
-        cmocka_unit_test(test_the_proof_is_the_digest_of_the_cookie_and_the_challenge),
-        cmocka_unit_test(a_wrong_proof_is_refused),
-        cmocka_unit_test(test_a_missing_ability_is_refused),
-        cmocka_unit_test(a_name_of_another_form_is_refused),
-        cmocka_unit_test(test_cut_messages_are_refused),
-        cmocka_unit_test(test_the_digest_is_md5),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -86,10 +86,5 @@ SIMULATED_STORY(a_connection_ends_when_a_million_signals_wait, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_log_names_a_connection_for_which_many_bytes_wait),
-        cmocka_unit_test(the_log_names_a_connection_for_which_many_messages_wait),
-        cmocka_unit_test(a_connection_ends_when_a_million_signals_wait),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -1,10 +1,7 @@
 /* read_coalescing.c - when the reader of a connection pauses, and for how long. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
 #include <stdint.h>
 
-#include <cmocka.h>
+#include "case.h"
 #include "cluster/conn/read_coalescing.h"
 
 enum { US = 1000, MUCH = 100000 };
@@ -32,17 +29,17 @@ static int begins_flood(void **state)
     return 0;
 }
 
-static void test_the_pause_doubles_up_to_a_limit(void **state)
+FIXTURE(begins_flood, NULL)
+
+TEST(test_the_pause_doubles_up_to_a_limit)
 {
-    (void)state;
     assert_int_equal(after_reads(1, MUCH, US, 0), 400 * US);
     assert_int_equal(after_reads(1, MUCH, US, 0), 800 * US);
     assert_int_equal(after_reads(9, MUCH, US, 0), 1600 * US);
 }
 
-static void test_the_pause_is_longer_only_while_the_other_node_is_behind(void **state)
+TEST(test_the_pause_is_longer_only_while_the_other_node_is_behind)
 {
-    (void)state;
     is_behind = true;
     for (int64_t pause_us = 400; pause_us < 100000; pause_us *= 2) {
         assert_int_equal(after_reads(3, MUCH, US, 0), 0); /* what was kept back is read at once */
@@ -55,56 +52,37 @@ static void test_the_pause_is_longer_only_while_the_other_node_is_behind(void **
     assert_false(esi_coalescing_wants_small_buffer(&flood));
 }
 
-static void test_few_messages_of_a_node_that_is_behind_are_not_delayed(void **state)
+TEST(test_few_messages_of_a_node_that_is_behind_are_not_delayed)
 {
-    (void)state;
     is_behind = true;
     assert_int_equal(after_reads(1, 99, US, 0), 0);
     for (int i = 0; i < 100; i++)
         assert_int_equal(after_reads(1, 100, 50 * (int64_t)US, 0), 0);
 }
 
-static void test_a_pause_that_gathers_little_is_the_last(void **state)
+TEST(test_a_pause_that_gathers_little_is_the_last)
 {
-    (void)state;
     assert_int_equal(after_reads(1, 1000, US, 0), 400 * US);
     assert_int_equal(after_reads(1, 1999, US, 0), 0);
     assert_int_equal(after_reads(32, 100, US, 0), 0);
 }
 
-static void test_calls_and_answers_are_never_delayed(void **state)
+TEST(test_calls_and_answers_are_never_delayed)
 {
-    (void)state;
     assert_int_equal(after_reads(1, MUCH, US, 255), 0);
     assert_int_equal(after_reads(1000, 100, US, 1), 0);
 }
 
-static void test_a_flood_goes_on_while_this_node_sends_much(void **state)
+TEST(test_a_flood_goes_on_while_this_node_sends_much)
 {
-    (void)state;
     assert_int_equal(after_reads(1, MUCH, US, 256), 400 * US);
 }
 
-static void test_slow_or_long_reads_begin_no_flood(void **state)
+TEST(test_slow_or_long_reads_begin_no_flood)
 {
-    (void)state;
     assert_int_equal(after_reads(1, 1, US, 0), 0);
     for (int i = 0; i < 100; i++)
         assert_int_equal(after_reads(1, 100, 50 * (int64_t)US, 0), 0);
     for (int i = 0; i < 100; i++)
         assert_int_equal(after_reads(1, 1024, US, 0), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_the_pause_doubles_up_to_a_limit, begins_flood),
-        cmocka_unit_test_setup(test_the_pause_is_longer_only_while_the_other_node_is_behind, begins_flood),
-        cmocka_unit_test_setup(test_few_messages_of_a_node_that_is_behind_are_not_delayed, begins_flood),
-        cmocka_unit_test_setup(test_a_pause_that_gathers_little_is_the_last, begins_flood),
-        cmocka_unit_test_setup(test_calls_and_answers_are_never_delayed, begins_flood),
-        cmocka_unit_test_setup(test_a_flood_goes_on_while_this_node_sends_much, begins_flood),
-        cmocka_unit_test_setup(test_slow_or_long_reads_begin_no_flood, begins_flood),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

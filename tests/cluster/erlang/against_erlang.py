@@ -13,60 +13,33 @@ mapper of the test's own. Exit status 77: there is no Erlang."""
 import fcntl
 import os
 import re
-import secrets
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
-import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+import os_process
+from nodes import write_cookie
+from os_process import Child
+from ports import is_listening, reserve_port
+from waiting import soon
 
 LIMIT_S = 600
-POLLS = 3000  # 20 ms apart
-
-
-port_holders: list[socket.socket] = []
-
-
-def free_port() -> int:
-    """A socket holds the port, so the system gives it to no other program. The socket does not listen, so a mapper can."""
-    holder = socket.socket()
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
-    port_holders.append(holder)
-    return int(holder.getsockname()[1])
+# Erlang would load this code during its first handshake, for which both nodes allow 7 s.
+LOAD_TLS = """[begin application:load(A), {ok, Modules} = application:get_key(A, modules), code:ensure_modules_loaded(Modules) end
+               || A <- [crypto, public_key, ssl]]"""
 
 
 def with_own_pids() -> list[str]:
     """Returns a command prefix that gives epmd a PID namespace of its own. Where the system refuses that, it is ended by its pid."""
     command = ["unshare", *(["--user", "--map-current-user"] if os.getuid() else []), "--pid", "--fork", "--kill-child"]
-    works = shutil.which("unshare") and subprocess.run([*command, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0
+    works = shutil.which("unshare") and os_process.run(*command, "true", status=None).returncode == 0
     return command if works else []
-
-
-def wait_for_listener(port: int) -> None:
-    """epmd does not report when it is ready."""
-    for _ in range(POLLS):
-        with socket.socket() as s:
-            if s.connect_ex(("127.0.0.1", port)) == 0:
-                return
-        time.sleep(0.02)
-    sys.exit("epmd does not listen")
-
-
-def is_registered_again(epmd: list[str], env: dict[str, str]) -> bool:
-    """DST-32"""
-    for _ in range(POLLS):
-        names = subprocess.run([*epmd, "-names"], env=env, capture_output=True, text=True, check=False).stdout
-        if "name c1 at port" in names:
-            return True
-        time.sleep(0.02)
-    return False
 
 
 def other_release(suite: str, root: str) -> None:
@@ -74,7 +47,8 @@ def other_release(suite: str, root: str) -> None:
     Path(root).parent.mkdir(exist_ok=True)
     with open(f"{root}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        status = subprocess.run([Path(__file__).resolve().with_name("erlang-release"), suite, root], check=False).returncode
+        status = os_process.run(Path(__file__).resolve().with_name("erlang-release"), suite, root, status=None, stdout=None, stderr=None,
+                                timeout=None).returncode
     if status:
         sys.exit(status)
 
@@ -97,14 +71,12 @@ def pass_on(lines: Iterable[str], to: Path) -> None:
 
 def test(mapper: str, tests: str, sources: list[Path], program: list[str], root: Path, tool: Callable[[str], list[str]]) -> int:
     """`root` is where the Erlang node's files are; `tool` gives the command for one of Erlang's programs."""
-    started: list[subprocess.Popen[Any]] = []
+    started: list[Child] = []
     readers: list[threading.Thread] = []
     with tempfile.TemporaryDirectory(dir=root / "tmp") as folder:
         inside = "/" + str(Path(folder).relative_to(root))
-        cookie = Path(folder, ".erlang.cookie")
-        cookie.write_text(secrets.token_hex(16))
-        cookie.chmod(0o400)
-        port = free_port()
+        write_cookie(folder)
+        port = reserve_port()
         cases = Path(folder, "cases")
         cases.mkdir()
         env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(port), "ES_CASES_DIR": f"{inside}/cases", "NODE_OUTPUT": f"{inside}/output"}
@@ -119,53 +91,44 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
         encrypted: list[str] = []
         if mapper.startswith("tls:"):
             for name in ("certs", "others"):
-                subprocess.run([mapper[4:], "certs", "--folder", f"{folder}/{name}", "c1@127.0.0.1", "e1@127.0.0.1", "e2@127.0.0.2"],
-                               check=True)
+                os_process.run(mapper[4:], "certs", "--folder", f"{folder}/{name}", "c1@127.0.0.1", "e1@127.0.0.1", "e2@127.0.0.2")
                 for options in Path(folder, name).glob("*.conf"):
                     options.write_text(options.read_text().replace(folder, inside))
-            encrypted = ["-proto_dist", "inet_tls", "-ssl_dist_optfile", f"{inside}/certs/e1@127.0.0.1.ssl_dist.conf"]
+            encrypted = ["-proto_dist", "inet_tls", "-ssl_dist_optfile", f"{inside}/certs/e1@127.0.0.1.ssl_dist.conf", "-eval", LOAD_TLS]
             env |= {"OTHER_OPTIONS": f"{inside}/others/e1@127.0.0.1.ssl_dist.conf",
                     "OTHER_HOST_OPTIONS": f"{inside}/certs/e2@127.0.0.2.ssl_dist.conf"}
             program = [*program, f"{folder}/certs"]
             mapper = "epmd"
         try:
-            subprocess.run([*tool("erlc"), "-o", inside, *(f"{inside}/{s.name}" for s in modules)], check=True, env=env)
+            os_process.run(*tool("erlc"), "-o", inside, *(f"{inside}/{s.name}" for s in modules), env=env, timeout=None)
             elixir = root / "usr/lib/elixir/lib/elixir/ebin"
             paths = [inside, f"/{elixir.relative_to(root)}"] if elixir.exists() else [inside]
             for source in [source for place in sources for source in place.glob("*.ex") if uses_elixir and elixir.exists()]:
                 shutil.copy(source, folder)
-                subprocess.run([*tool("elixirc"), "-o", inside, f"{inside}/{source.name}"], check=True, env=env | {"LC_ALL": "C.UTF-8"})
+                os_process.run(*tool("elixirc"), "-o", inside, f"{inside}/{source.name}", env=env | {"LC_ALL": "C.UTF-8"}, timeout=None)
             if mapper == "epmd":
-                started.append(subprocess.Popen(epmd, env=env))
-                wait_for_listener(port)
-            with output.open("a") as log:
-                node = subprocess.Popen(program, env=env | {"HOME": folder}, stdout=subprocess.PIPE, stderr=log, encoding="utf-8", errors="replace")
+                started.append(Child(*epmd, env=env))
+                started[0].soon(lambda: is_listening(port))
+            node = Child(*program, env=env | {"HOME": folder}, stdout=subprocess.PIPE, log=output, encoding="utf-8", errors="replace")
             started.append(node)
-            if not node.stdout or node.stdout.readline() != "c1@127.0.0.1 is ready\n":
-                print("the node did not start")
-                return 1
+            assert node.await_line("c1@127.0.0.1 is ready") == ""
             readers.append(threading.Thread(target=pass_on, args=(node.stdout, output), daemon=True))
             readers[0].start()
             erl = [*tool("erl"), "-noinput", "-name", "e1@127.0.0.1", "-pa", *paths, *encrypted]
-            status = subprocess.run([*erl, "-run", "node_test", "main", "c1@127.0.0.1", tests], env=env, timeout=LIMIT_S).returncode
+            status = os_process.run(*erl, "-run", "node_test", "main", "c1@127.0.0.1", tests, status=None, env=env, timeout=LIMIT_S, stdout=None,
+                                    stderr=None).returncode
             if mapper == "epmd":
-                started[0].kill()
-                started[0].wait()
-                started[0] = subprocess.Popen(epmd, env=env)
-                if is_registered_again(tool("epmd"), env):
-                    (cases / "epmd.tsv").write_text("DST-32\tregistered at a new epmd\t1\tpassed\n")
-                else:
-                    print("FAILED: the node is not registered at a new epmd")
-                    status = 1
-            node.send_signal(signal.SIGTERM)
-            return status or abs(node.wait(timeout=60))
+                started[0].stop()
+                started[0] = Child(*epmd, env=env)
+                soon(lambda: "name c1 at port" in os_process.output(*tool("epmd"), "-names", status=None, env=env), "c1 is not at the new epmd")
+                (cases / "epmd.tsv").write_text("DST-32\tregistered at a new epmd\t1\tpassed\n")
+            return status or abs(node.stop(signal.SIGTERM))
         finally:
             if "ES_CASES_DIR" in os.environ:
                 for rows in cases.iterdir():
                     shutil.copy(rows, Path(os.environ["ES_CASES_DIR"], f"erlang-{os.getpid()}-{rows.name}"))
             for process in reversed(started):
-                process.kill()
-                process.wait()
+                process.stop()
             for reader in readers:
                 reader.join(LIMIT_S)
             sys.stderr.buffer.write(output.read_bytes())

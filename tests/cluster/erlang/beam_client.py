@@ -4,35 +4,23 @@
 
 PROGRAM is examples/erlang_node, linked statically. ERL is `erl`, or SUITE:FOLDER as in against_erlang.py; then the Elixir
 project examples/elixir runs there, too."""
-import os
-import secrets
 import shutil
-import signal
-import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
-from against_erlang import LIMIT_S, POLLS, free_port, other_release, wait_for_listener, with_own_pids
-
-
-def is_gone(pid: int) -> bool:
-    """Has the program ended, within a minute?"""
-    for _ in range(POLLS):
-        try:
-            if Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "Z":
-                return True
-        except (FileNotFoundError, ProcessLookupError):
-            return True
-        time.sleep(0.02)
-    return False
+from against_erlang import LIMIT_S, other_release, with_own_pids
+import os_process
+import procfs
+from nodes import environment_of, write_cookie
+from os_process import Child
+from ports import is_listening
+from waiting import soon
 
 
 def refuses_a_line_without_cookie(program: str, env: dict[str, str]) -> bool:
     """The program gets its name and the cookie in one line."""
-    said = subprocess.run([program], env=env | {"ENGSET_NODE": "stdin"}, input="c1@127.0.0.1\n", stderr=subprocess.PIPE, text=True, timeout=LIMIT_S,
-                          check=False).stderr
+    said = os_process.run(program, status=None, env=env | {"ENGSET_NODE": "stdin"}, input="c1@127.0.0.1\n", timeout=LIMIT_S).stderr
     return 'is not "name@host cookie"' in said
 
 
@@ -48,44 +36,31 @@ def main() -> int:
         return 77
     with tempfile.TemporaryDirectory(dir=root / "tmp") as name:
         inside = "/" + str(Path(name).relative_to(root))
-        cookie = Path(name, ".erlang.cookie")
-        cookie.write_text(secrets.token_hex(16))
-        cookie.chmod(0o400)
+        write_cookie(name)
         shutil.copy(program, f"{name}/erlang_node")
         for source in (project / "clients/beam/src/engset_program.erl", project / "tests/cluster/erlang/beam_test.erl"):
             shutil.copy(source, name)
-        env = os.environ | {"HOME": inside, "ERL_EPMD_PORT": str(free_port()), "LC_ALL": "C.UTF-8"}
-        epmd = subprocess.Popen([*with_own_pids(), *enter, "epmd", "-address", "127.0.0.1"], env=env)
-        try:
-            wait_for_listener(int(env["ERL_EPMD_PORT"]))
+        env = environment_of(inside) | {"LC_ALL": "C.UTF-8"}
+        with Child(*with_own_pids(), *enter, "epmd", "-address", "127.0.0.1", env=env) as epmd:
+            epmd.soon(lambda: is_listening(env["ERL_EPMD_PORT"]))
             if not refuses_a_line_without_cookie(f"{name}/erlang_node", env):
                 sys.exit("the program does not say what is wrong with the line that it got")
-            subprocess.run([*enter, "erlc", "-o", inside, f"{inside}/engset_program.erl", f"{inside}/beam_test.erl"], check=True, env=env)
+            os_process.run(*enter, "erlc", "-o", inside, f"{inside}/engset_program.erl", f"{inside}/beam_test.erl", env=env, timeout=None)
             erl = [*enter, "erl", "-noinput", "-name", "e1@127.0.0.1", "-pa", inside, "-run", "beam_test"]
-            subprocess.run([*erl, "main", f"{inside}/erlang_node"], check=True, env=env, timeout=LIMIT_S)
+            os_process.run(*erl, "main", f"{inside}/erlang_node", env=env, timeout=LIMIT_S, stdout=None, stderr=None)
             for _ in range(2):  # the second start finds the name free
                 note = Path(name, "pid")
-                vm = subprocess.Popen([*erl, "hold", f"{inside}/erlang_node", f"{inside}/pid"], env=env)
-                while not note.exists() or not note.read_text():
-                    if vm.poll() is not None:
-                        sys.exit("the VM has ended")
-                    time.sleep(0.02)
-                pid = int(note.read_text())
+                with Child(*erl, "hold", f"{inside}/erlang_node", f"{inside}/pid", env=env) as vm:
+                    pid = int(vm.soon(lambda: note.exists() and note.read_text()))
                 note.unlink()
-                os.kill(vm.pid, signal.SIGKILL)
-                vm.wait()
-                if not is_gone(pid):
-                    sys.exit("the program has outlived the VM")
+                soon(lambda: procfs.has_ended(pid), "the program has outlived the VM")
             if folder:
                 shutil.copytree(project / "examples/elixir", f"{name}/elixir")
                 shutil.copytree(project / "clients/beam", f"{name}/beam")
                 settings = env | {"ENGSET_BEAM": f"{inside}/beam", "ENGSET_PROGRAM": f"{inside}/erlang_node",
                                   "ELIXIR_ERL_OPTIONS": "-name x1@127.0.0.1"}
-                subprocess.run([*enter, "sh", "-c", f"cd {inside}/elixir && mix test"], check=True, env=settings, timeout=LIMIT_S)
+                os_process.run(*enter, "sh", "-c", f"cd {inside}/elixir && mix test", env=settings, timeout=LIMIT_S)
             return 0
-        finally:
-            epmd.kill()
-            epmd.wait()
 
 
 if __name__ == "__main__":

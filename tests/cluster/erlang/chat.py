@@ -3,16 +3,18 @@
     chat.py CLUSTER_CHAT ERL
 
 ERL is `erl`, or SUITE:FOLDER as in against_erlang.py. Exit status 77: there is no Erlang."""
-import os
+import contextlib
 import shutil
 import subprocess
 import sys
 import tempfile
 import threading
 from pathlib import Path
-from typing import IO, Any, Optional
+from typing import IO, Optional
 
-from against_erlang import free_port, other_release
+from against_erlang import other_release
+from nodes import environment_of
+from os_process import Child
 
 LIMIT_S = 60
 ERLANG = """
@@ -26,14 +28,6 @@ end,
 Say(),
 halt().
 """
-
-
-def lines_until(stream: Optional[IO[str]], wanted: str) -> None:
-    """Reads lines until one is `wanted`."""
-    for line in stream or ():
-        if line == wanted + "\n":
-            return
-    sys.exit(f"nobody said: {wanted}")
 
 
 def repeat(stream: Optional[IO[str]], line: str, is_heard: threading.Event) -> None:
@@ -53,38 +47,31 @@ def main() -> int:
     elif not shutil.which(erlang):
         print("there is no erl: install erlang-base")
         return 77
-    started: list[subprocess.Popen[Any]] = []
-    with tempfile.TemporaryDirectory(dir=root / "tmp") as folder:
-        env = os.environ | {"HOME": folder, "ERL_EPMD_PORT": str(free_port())}
+    with tempfile.TemporaryDirectory(dir=root / "tmp") as folder, contextlib.ExitStack() as stack:
+        env = environment_of(folder)
 
-        def start(*command: str) -> subprocess.Popen[Any]:
-            started.append(subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
-            return started[-1]
+        def start(*command: str) -> Child:
+            return stack.enter_context(Child(*command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
 
-        try:
-            anna = start(program, "anna")
-            lines_until(anna.stdout, "anna is here")
-            bob = start(program, "bob", "anna")
-            lines_until(bob.stdout, "bob is here")
-            carl = start("env", f"HOME=/{Path(folder).relative_to(root)}", *erl, "-noinput", "-name", "carl@127.0.0.1", "-eval", ERLANG)
-            lines_until(anna.stdout, "carl: hello")
-            lines_until(bob.stdout, "carl: hello")
-            is_heard = threading.Event()
-            speaker = threading.Thread(target=repeat, args=(bob.stdin, "hello, Erlang", is_heard), daemon=True)
-            speaker.start()
-            lines_until(carl.stdout, "heard hello, Erlang")
-            lines_until(anna.stdout, "bob: hello, Erlang")
-            is_heard.set()
-            speaker.join()
-            for chatter in (anna, bob):
-                if chatter.stdin:
-                    chatter.stdin.close()
-                if chatter.wait(LIMIT_S):
-                    sys.exit("a program did not end in order")
-        finally:
-            for process in started:
-                process.kill()
-                process.wait()
+        anna = start(program, "anna")
+        anna.await_line("anna is here")
+        bob = start(program, "bob", "anna")
+        bob.await_line("bob is here")
+        carl = start("env", f"HOME=/{Path(folder).relative_to(root)}", *erl, "-noinput", "-name", "carl@127.0.0.1", "-eval", ERLANG)
+        anna.await_line("carl: hello")
+        bob.await_line("carl: hello")
+        is_heard = threading.Event()
+        speaker = threading.Thread(target=repeat, args=(bob.stdin, "hello, Erlang", is_heard), daemon=True)
+        speaker.start()
+        carl.await_line("heard hello, Erlang")
+        anna.await_line("bob: hello, Erlang")
+        is_heard.set()
+        speaker.join()
+        for chatter in (anna, bob):
+            if chatter.stdin:
+                chatter.stdin.close()
+            if chatter.wait(LIMIT_S):
+                sys.exit("a program did not end in order")
     return 0
 
 

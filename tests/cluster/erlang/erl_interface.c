@@ -87,8 +87,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_is_called_by_pid_and_by_name_and_no_monitor_is_left),
-    };
-    return ei_init() == 0 ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
+    return ei_init() == 0 ? run_all_tests(NULL, NULL) : 1;
 }

@@ -5,7 +5,6 @@
 PROGRAM is fixed_node.c, ENGSET the command engset, and ERL as for against_erlang.py. The nodes listen at one port of
 127.0.0.1 and 127.0.0.2. Exit status 77: there is no Erlang."""
 import os
-import secrets
 import shutil
 import socket
 import subprocess
@@ -14,14 +13,10 @@ import tempfile
 from pathlib import Path
 
 from against_erlang import LIMIT_S, other_release
-
-
-def reserve_port() -> socket.socket:
-    """While the socket is open, the system gives its port to no other program. It does not listen, so a node can."""
-    holder = socket.socket()
-    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
-    return holder
+import os_process
+from nodes import environment_of, write_cookie
+from os_process import Child
+from ports import is_listening, reserve_port
 
 
 def knows_own_host(root: Path) -> bool:
@@ -31,37 +26,28 @@ def knows_own_host(root: Path) -> bool:
 
 
 def says(command: list[str], env: dict[str, str], status: int, text: str) -> None:
-    done = subprocess.run(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=LIMIT_S, check=False)
-    if done.returncode != status or text not in done.stdout:
-        sys.exit(f"FAILED: {command}: status {done.returncode}\n{done.stdout}")
+    printed = os_process.output(*command, status=status, env=env, timeout=LIMIT_S)
+    assert text in printed, f"{command}: {printed}"
 
 
 def test(program: str, engset: str, root: Path, start: list[str]) -> None:
     """`root` is where the Erlang node's files are; `start` is the command prefix for Erlang's programs."""
-    with tempfile.TemporaryDirectory(dir=root / "tmp") as folder, reserve_port() as fixed, reserve_port() as mapper:
+    with tempfile.TemporaryDirectory(dir=root / "tmp") as folder:
         inside = "/" + str(Path(folder).relative_to(root))
-        cookie = Path(folder, ".erlang.cookie")
-        cookie.write_text(secrets.token_hex(16))
-        cookie.chmod(0o400)
+        write_cookie(folder)
         shutil.copy(Path(__file__).with_suffix(".escript"), folder)
-        port = str(fixed.getsockname()[1])
-        ours = os.environ | {"HOME": folder, "ERL_EPMD_PORT": str(mapper.getsockname()[1])}
+        port = str(reserve_port())
+        ours = environment_of(folder)
         theirs = ours | {"HOME": inside, "ERL_FLAGS": f"+S 1 -start_epmd false -erl_epmd_port {port} -kernel inet_dist_use_interface {{127,0,0,2}}"}
-        with subprocess.Popen([program, port], env=ours, stdout=subprocess.PIPE, text=True) as node:
-            try:
-                if not node.stdout or node.stdout.readline() != "ready\n":
-                    sys.exit("FAILED: the node did not start")
-                with socket.socket() as probe:
-                    if probe.connect_ex(("127.0.0.1", mapper.getsockname()[1])) == 0:
-                        sys.exit("FAILED: the node has started a port mapper")
-                if knows_own_host(root):
-                    says([*start, "erl_call", "-address", f"127.0.0.1:{port}", "-R", "-a", "erlang nodes [hidden]"], theirs, 0, "dyn_")
-                says([*start, "escript", f"{inside}/fixed_port.escript"], theirs, 0, "")
-                admit = [engset, "admit", "c1", "e1@127.0.0.2", "--port", port]
-                says(admit, ours, 0, "e1@127.0.0.2 is admitted again")
-                says(admit, ours | {"ENGSET_NODE": "c1@127.0.0.1"}, 1, "c1@127.0.0.1 does not refuse e1@127.0.0.2")
-            finally:
-                node.kill()
+        with Child(program, port, env=ours, stdout=subprocess.PIPE) as node:
+            assert node.await_line() == ""
+            assert not is_listening(ours["ERL_EPMD_PORT"]), "the node has started a port mapper"
+            if knows_own_host(root):
+                says([*start, "erl_call", "-address", f"127.0.0.1:{port}", "-R", "-a", "erlang nodes [hidden]"], theirs, 0, "dyn_")
+            says([*start, "escript", f"{inside}/fixed_port.escript"], theirs, 0, "")
+            admit = [engset, "admit", "c1", "e1@127.0.0.2", "--port", port]
+            says(admit, ours, 0, "e1@127.0.0.2 is admitted again")
+            says(admit, ours | {"ENGSET_NODE": "c1@127.0.0.1"}, 1, "c1@127.0.0.1 does not refuse e1@127.0.0.2")
 
 
 def main() -> int:

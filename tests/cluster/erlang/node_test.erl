@@ -66,6 +66,7 @@ main([Name, Module]) ->
     Node = list_to_atom(Name),
     Only = ["^", [case C of $* -> ".*"; $? -> "."; _ -> C end || C <- os:getenv("ES_TEST_ONLY", "*")], "$"],
     Tests = [T || T <- (list_to_atom(Module)):tests(), re:run(atom_to_list(element(1, T)), Only) =/= nomatch],
+    Tests =:= [] andalso begin io:format("ES_TEST_ONLY=~s matches no test.~n", [os:getenv("ES_TEST_ONLY", "*")]), halt(1) end,
     Failed = [Test || {Test, Cases, F} <- Tests, not passes(Test, Cases, F, Node)],
     io:format("~b passed, ~b failed~n", [length(Tests) - length(Failed), length(Failed)]),
     halt(case Failed of [] -> 0; _ -> 1 end).

@@ -3,7 +3,6 @@
     options.py PROGRAM"""
 import contextlib
 import hashlib
-import os
 import socket
 import struct
 import subprocess
@@ -13,7 +12,11 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from against_erlang import free_port
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+import os_process
+import procfs
+from nodes import environment_of
+from os_process import Child
 
 LIMIT_S = 40  # less than three quarters of the default tick time
 FLAGS = 0x1403070F94  # those that every release demands
@@ -50,35 +53,26 @@ def connection(mapper: int, alive: bytes, cookie: str) -> Iterator[tuple[socket.
 
 
 @contextlib.contextmanager
-def node(command: list[str], home: str) -> Iterator[tuple[int, int, str]]:
+def node(command: list[str], home: str, name: str = "c1") -> Iterator[tuple[int, int, str]]:
     """The OS pid of the program, the port of its mapper, and what it has printed until it was ready."""
-    mapper = free_port()
-    with subprocess.Popen(command, env=os.environ | {"HOME": home, "ERL_EPMD_PORT": str(mapper)}, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True) as program:
-        try:
-            said = ""
-            for line in program.stdout or ():
-                said += line
-                if line.endswith(" is ready\n"):
-                    break
-            yield program.pid, mapper, said
-        finally:
-            program.kill()
+    env = environment_of(home)
+    with Child(*command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as program:
+        yield program.pid, int(env["ERL_EPMD_PORT"]), program.await_line(f"{name}@127.0.0.1 is ready")
 
 
 def main(program: str, home: str) -> None:
     file = Path(home, "cookie")
     file.write_text("from_the_file")
     file.chmod(0o400)
-    with node([program, "--name", "other@127.0.0.1", "--cookie-file", str(file), "--hidden"], home) as (_, mapper, said):
-        assert said.endswith("other@127.0.0.1 is ready\n") and "--cookie shows" not in said, said
+    with node([program, "--name", "other@127.0.0.1", "--cookie-file", str(file), "--hidden"], home, "other") as (_, mapper, said):
+        assert "--cookie shows" not in said, said
         with connection(mapper, b"other", "from_the_file") as (_, flags, is_accepted):
             assert is_accepted and not flags & PUBLISHED
         with connection(mapper, b"other", "wrong") as (_, _, is_accepted):
             assert not is_accepted
     with node([program, "--cookie", "from_the_line", "--ticktime", "1"], home) as (pid, mapper, said):
         assert "--cookie shows the cookie to all users: use --cookie-file" in said and "from_the_line" not in said, said
-        arguments = Path(f"/proc/{pid}/cmdline").read_bytes()
+        arguments = procfs.path(pid, "cmdline").read_bytes()
         assert b"--cookie\0" in arguments and b"from_the_line" not in arguments, arguments
         with connection(mapper, b"c1", "from_the_line") as (peer, flags, is_accepted):
             assert is_accepted and flags & PUBLISHED
@@ -86,8 +80,7 @@ def main(program: str, home: str) -> None:
             while peer.recv(4096):  # until the node gives up a peer that is silent
                 assert time.monotonic() < deadline
     for options, status in ((["--no-such-option"], 2), (["--cookie-file", f"{home}/missing/cookie"], 1)):
-        ended = subprocess.run([program, *options], env=os.environ | {"HOME": home, "ERL_EPMD_PORT": str(free_port())},
-                               capture_output=True, text=True, timeout=LIMIT_S, check=False)
+        ended = os_process.run(program, *options, status=None, env=environment_of(home), timeout=LIMIT_S)
         assert ended.returncode == status and ended.stderr, ended
 
 

@@ -5,10 +5,12 @@
 Exit status 77: there is no micromamba."""
 import fcntl
 import os
-import shutil
-import subprocess
 import sys
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+import os_process
+import runner
 
 
 def main(release: str, folder: str, *script: str) -> int:
@@ -16,12 +18,10 @@ def main(release: str, folder: str, *script: str) -> int:
     with open(f"{folder}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not Path(folder, "bin/erl").exists():
-            if not shutil.which("micromamba"):
-                print(f"skipped: micromamba would install OTP {release}")
-                return 77
-            subprocess.run(["micromamba", "create", "-q", "-y", "-p", folder, "-c", "conda-forge", f"erlang={release}"], check=True)
+            runner.need("micromamba")
+            os_process.run("micromamba", "create", "-q", "-y", "-p", folder, "-c", "conda-forge", f"erlang={release}", timeout=None)
     path = f"{folder}/bin:{os.environ['PATH']}"
-    return subprocess.run([sys.executable, *script], env=os.environ | {"PATH": path}, check=False).returncode
+    return os_process.run(sys.executable, *script, status=None, env=os.environ | {"PATH": path}, stdout=None, stderr=None, timeout=None).returncode
 
 
 if __name__ == "__main__":

@@ -631,33 +631,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_has_one_name_and_a_name_has_one_process),
-        cmocka_unit_test(names_change_only_for_a_caller_that_holds_the_lock),
-        cmocka_unit_test(a_registration_waits_until_the_holder_of_the_lock_has_ended),
-        cmocka_unit_test(a_registration_ends_at_its_time_limit_and_is_not_made_later),
-        cmocka_unit_test(a_timeout_does_not_take_back_the_registration_of_another_caller),
-        cmocka_unit_test(a_sync_waits_for_a_visible_node_until_it_is_gone),
-        cmocka_unit_test(a_new_server_of_names_meets_the_visible_nodes_again),
-        cmocka_unit_test(the_node_with_the_greatest_name_is_locked_first_and_released_last),
-        cmocka_unit_test(a_lock_that_one_node_refuses_is_set_at_none),
-        cmocka_unit_test(a_method_keeps_one_process_or_the_other_or_none),
-        cmocka_unit_test(erlangs_own_methods_tell_or_end_the_process_that_loses_the_name),
-        cmocka_unit_test(an_exchange_ends_the_same_whichever_node_is_faster),
-        cmocka_unit_test(a_resolver_that_is_killed_is_logged_and_runs_again),
-        cmocka_unit_test(a_resolver_that_got_no_stack_runs_again_after_a_pause),
-        cmocka_unit_test(an_exchange_begins_again_if_the_two_nodes_mean_different_ones),
-        cmocka_unit_test(a_node_that_is_too_old_shares_no_names),
-        cmocka_unit_test(the_lock_of_an_exchange_that_is_over_is_released),
-        cmocka_unit_test(news_of_other_nodes_count_only_under_their_lock),
-        cmocka_unit_test(each_loss_is_told_with_a_new_number_to_the_nodes_that_know_this_one),
-        cmocka_unit_test(a_loss_that_another_node_tells_is_passed_on_once),
-        cmocka_unit_test(a_node_that_another_one_has_lost_is_removed_and_nobody_is_told_again),
-        cmocka_unit_test(a_known_node_that_asks_for_it_is_disconnected),
-        cmocka_unit_test(a_locker_refuses_an_old_exchange_and_one_for_which_it_cannot_lock),
-        cmocka_unit_test(a_locker_that_is_refused_releases_its_lock_and_tries_again_later),
-        cmocka_unit_test(another_node_gets_the_method_with_which_a_name_was_registered),
-        cmocka_unit_test(a_lock_is_released_also_where_its_call_has_failed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -120,10 +120,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(messages_of_an_earlier_exchange_of_names_do_nothing),
-        cmocka_unit_test(another_node_may_ask_who_has_a_name),
-        cmocka_unit_test(a_peer_whose_announcement_is_lost_is_disconnected),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

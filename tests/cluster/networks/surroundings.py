@@ -7,24 +7,26 @@ nodes take the place of Engset's in the rows. Each run has namespaces of its own
 status 77: a tool is missing, or the system refuses the namespaces."""
 import itertools
 import os
-import secrets
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
 import surroundings_dns
-from surroundings_world import PATIENCE_S, Host, Node, await_true, bridge_open, erlang_command, expect, publish
+from surroundings_world import PATIENCE_S, UNSHARE, Host, Node, bridge_open, erlang_command, expect, need_namespaces, publish
+import os_process
+import runner
+from nodes import write_cookie
+from os_process import Child
+from waiting import soon
 
 PROGRAM, ENGSET = (os.path.abspath(path) for path in sys.argv[1:3])
 ONLY_ERLANG = os.environ.get("ONLY_ERLANG") == "1"
-UNSHARE = ["unshare", "--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
 
 LOCALHOST = "127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n"
 DEBIAN = LOCALHOST + "127.0.1.1 box\n"
@@ -118,7 +120,7 @@ def play(row: Row, is_reversed: bool) -> None:
         if not ONLY_ERLANG:
             remote_nodes.append(engset_node(remote, "c9@remote", {}))
     if row.is_behind_nat:
-        subprocess.run(["sh", "-ec", "ip address add 192.0.2.1/24 dev bridge0; ip address add 198.51.100.1/24 dev bridge0"], check=True)
+        os_process.run("sh", "-ec", "ip address add 192.0.2.1/24 dev bridge0; ip address add 198.51.100.1/24 dev bridge0")
         for port in range(4369, 4370 + len(names)):
             publish("192.0.2.1", "198.51.100.2", port)
 
@@ -159,31 +161,31 @@ def two_hosts(hosts: str = DOCKER, remote_hosts: str = DOCKER) -> tuple[Host, No
     return box, engset_node(Host("remote", remote_hosts + "192.0.2.3 remote\n", ("192.0.2.3/24",)), "c9@remote", NO_EPMD)
 
 
-def a_name_at_127_0_1_1_is_warned_of() -> None:
+def test_a_name_at_127_0_1_1_is_warned_of() -> None:
     box = Host("box", DEBIAN)
     for name, arguments, is_warned in (("c1@box", "0 network", True), ("c2@box", "0", False), ("c3@localhost", "0 network", False),
                                        ("c4@box", "0 network 127.0.1.1", False)):
-        log = engset_node(box, name, {}, *arguments.split()).log.read_text()
+        log = engset_node(box, name, {}, *arguments.split()).log()
         expect(("other hosts cannot reach this node: it listens at 127.0.1.1:" in log) == is_warned, f"{name} logs: {log}")
 
 
-def a_name_with_outside_addresses_opens_no_port_in_cleartext() -> None:
+def test_a_name_with_outside_addresses_opens_no_port_in_cleartext() -> None:
     box, remote = two_hosts(DEBIAN + "192.0.2.2 box\n")
     node = engset_node(box, "c1@box", {}, "4370")
-    expect(box.listening(4370) == {"127.0.1.1"} and "only at the loopback" in node.log.read_text(), "c1 listens outside, or is silent")
+    expect(box.listening(4370) == {"127.0.1.1"} and "only at the loopback" in node.log(), "c1 listens outside, or is silent")
     box.expect_mapper_at(LOOPBACK)
     remote.expect_to_reach(engset_node(box, "c2@box", {}, "4371", "network"))
     expect(box.listening(4371) == {"127.0.1.1", "192.0.2.2"}, "c2 does not listen at both addresses")
 
 
-def a_silent_address_does_not_hide_the_next() -> None:
+def test_a_silent_address_does_not_hide_the_next() -> None:
     box = Host("box", DOCKER.replace("192.0.2.2", "2001:db8::2"), ("2001:db8::2/64",))
     remote = Host("remote", DOCKER + "2001:db8::2 box\n192.0.2.3 remote\n", ("192.0.2.3/24", "2001:db8::3/64"),
                   "ip neighbour add 192.0.2.2 lladdr 02:00:00:00:00:01 dev eth0")
     engset_node(remote, "c9@remote", {}).expect_to_reach(engset_node(box, "c1@box", {}))
 
 
-def a_variable_forbids_epmd() -> None:
+def test_a_variable_forbids_epmd() -> None:
     box, remote = two_hosts()
     node = engset_node(box, "c1@box", {"ES_START_EPMD": "0"})
     remote.expect_to_reach(node)
@@ -191,7 +193,7 @@ def a_variable_forbids_epmd() -> None:
     box.expect_mapper_at(set())
 
 
-def an_address_is_served_as_long_as_a_node_listens_there() -> None:
+def test_an_address_is_served_as_long_as_a_node_listens_there() -> None:
     box, _ = two_hosts()
     for first, at_first in (("c1@box", {"192.0.2.2"}), ("c1@localhost", set[str]())):
         mapper = engset_node(box, first, NO_EPMD)
@@ -202,7 +204,7 @@ def an_address_is_served_as_long_as_a_node_listens_there() -> None:
         mapper.end()
 
 
-def erl_epmd_address_limits_both_port_mappers() -> None:
+def test_erl_epmd_address_limits_both_port_mappers() -> None:
     box, remote = two_hosts()
     limit = {"ERL_EPMD_ADDRESS": "127.0.0.1, 192.0.2.2"}
     for env, wanted in ((limit | NO_EPMD, LOOPBACK | {"192.0.2.2"}), (limit, {"127.0.0.1", "::1", "192.0.2.2"})):
@@ -214,62 +216,61 @@ def erl_epmd_address_limits_both_port_mappers() -> None:
     box.expect_mapper_at(wanted)
 
 
-def an_epmd_that_fails_is_logged_and_replaced() -> None:
+def test_an_epmd_that_fails_is_logged_and_replaced() -> None:
     box, remote = two_hosts()
     node = engset_node(box, "c1@box", {"ERL_EPMD_ADDRESS": "192.0.2.2,192.0.2.77"})  # box lacks the second
-    expect("epmd does not start" in node.log.read_text(), "c1 logs nothing")
+    expect("epmd does not start" in node.log(), "c1 logs nothing")
     remote.expect_to_reach(node)
 
 
-def an_epmd_that_listens_and_ends_is_logged_and_replaced() -> None:
+def test_an_epmd_that_listens_and_ends_is_logged_and_replaced() -> None:
     box, remote = two_hosts()
     Path("epmd").write_text(f"#!{sys.executable}\nimport os, socket\n"
                             "listener = socket.create_server(('127.0.0.1', 4369))\nos.fork() or listener.accept()\n")
     Path("epmd").chmod(0o755)
     node = engset_node(box, "c1@box", {"PATH": f"{Path.cwd()}:{os.environ['PATH']}"})
-    expect("epmd does not start" in node.log.read_text(), "c1 logs nothing")
+    expect("epmd does not start" in node.log(), "c1 logs nothing")
     remote.expect_to_reach(node)
 
 
-def a_node_that_leaves_passes_the_port_mapper_on() -> None:
+def test_a_node_that_leaves_passes_the_port_mapper_on() -> None:
     box, remote = two_hosts()
     first, second = engset_node(box, "c1@box", NO_EPMD), engset_node(box, "c2@box", NO_EPMD)
     expect(first.does("leave"), "c1 does not leave")
     remote.expect_to_reach(second)
 
 
-def another_host_lists_the_nodes_and_registers_none() -> None:
+def test_another_host_lists_the_nodes_and_registers_none() -> None:
     box, remote = Host("box", DOCKER, ONE), Host("remote", LOCALHOST, ("192.0.2.3/24",))
     ask = "import socket, sys; s = socket.create_connection(('192.0.2.2', 4369)); s.sendall(bytes.fromhex(sys.argv[1])); print(s.recv(999))"
     for first in ("c1@box", "c1@localhost"):  # the port mapper itself, and a proxy
         nodes = [engset_node(box, name, NO_EPMD) for name in (first, "c2@box")]
-        names, registered = (subprocess.check_output([*remote.enter, sys.executable, "-c", ask, request], text=True)
+        names, registered = (os_process.run(*remote.enter, sys.executable, "-c", ask, request).stdout
                              for request in ("00016e", "000e78" "1112" "4d00" "00060006" "000178" "0000"))
         expect("name c2 at port" in names and registered == "b''\n", f"the answers are {names} and {registered}")
         for node in reversed(nodes):
             node.end()
 
 
-def a_command_is_no_port_mapper() -> None:
+def test_a_command_is_no_port_mapper() -> None:
     """The command waits for the port mapper of another host, which is stopped."""
     box, remote = two_hosts()
-    remote.process.send_signal(signal.SIGSTOP)
+    remote.send_signal(signal.SIGSTOP)
     for name in ("op@127.0.0.1", "op@box"):
-        with subprocess.Popen([*box.enter, ENGSET, "status", "c9@192.0.2.3", "--name", name, "--insecure-cleartext"]) as command:
-            await_true(lambda: "192.0.2.3" in box.peers(), "the command does not call")
+        with Child(*box.enter, ENGSET, "status", "c9@192.0.2.3", "--name", name, "--insecure-cleartext"):
+            soon(lambda: "192.0.2.3" in box.peers(), "the command does not call")
             expect(box.listening() == set(), f"a port mapper listens at {box.listening()}")
-            command.kill()
-        await_true(lambda: not box.peers(), "the connection stays")
+        soon(lambda: not box.peers(), "the connection stays")
 
 
-def a_node_listens_at_16_addresses_of_its_name() -> None:
+def test_a_node_listens_at_16_addresses_of_its_name() -> None:
     box = Host("box", LOCALHOST + "".join(f"127.0.2.{i} box\n" for i in range(1, 21)))
     Path("host.conf").write_text("multi on\n")
     engset_node(box, "c1@box", {"RESOLV_HOST_CONF": "host.conf"}, "4370")
     expect(len(box.listening(4370)) == 16, f"c1 listens at {box.listening(4370)}")
 
 
-def discovery_reads_the_name_server() -> None:
+def test_discovery_reads_the_name_server() -> None:
     """No route leads to the thousand addresses before the last. c3 has no port mapper: only its record gives its port."""
     surroundings_dns.serve({"many": [f"198.18.{i // 250}.{i % 250 + 1}" for i in range(1000)] + ["192.0.2.3"],
                             "six": ["2001:db8::3"], "_erl._tcp.nodes": ["4371 p3"], "p3": ["192.0.2.3"]})
@@ -280,40 +281,23 @@ def discovery_reads_the_name_server() -> None:
                              ("c4@six", "c4@2001:db8::3", "0")):
         found = engset_node(remote, name, {"PEER_PORT": port}, port, "network")
         expect(node.does(f"discover {what}"), f"{what} is refused")
-        await_true(partial(node.does, f"has {found.name}"), f"{found.name} is not found")
+        soon(partial(node.does, f"has {found.name}"), f"{found.name} is not found")
 
 
-CASES: dict[str, Callable[[], None]] = {case.__name__: case for case in (
-    a_name_at_127_0_1_1_is_warned_of, a_name_with_outside_addresses_opens_no_port_in_cleartext, a_silent_address_does_not_hide_the_next,
-    a_variable_forbids_epmd, an_address_is_served_as_long_as_a_node_listens_there, erl_epmd_address_limits_both_port_mappers,
-    an_epmd_that_fails_is_logged_and_replaced, a_node_that_leaves_passes_the_port_mapper_on,
-    another_host_lists_the_nodes_and_registers_none, a_command_is_no_port_mapper, discovery_reads_the_name_server,
-    a_node_listens_at_16_addresses_of_its_name, an_epmd_that_listens_and_ends_is_logged_and_replaced)}
+CASES = runner.functions()
 
 
 # ---- outside the namespaces ----
 
 def passes(run: tuple[str, str]) -> bool:
     with tempfile.TemporaryDirectory() as folder:
-        cookie = Path(folder, ".erlang.cookie")
-        cookie.write_text(secrets.token_hex(16))
-        cookie.chmod(0o400)
+        write_cookie(folder)
         env = {name: value for name, value in os.environ.items() if not name.startswith(("ERL_", "ES_START_EPMD", "ENGSET_NODE"))}
-        done = subprocess.run([*UNSHARE, sys.executable, os.path.abspath(__file__), PROGRAM, ENGSET, "--inside", *run], cwd=folder,
-                              env=env | {"HOME": folder}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
-                              timeout=10 * PATIENCE_S)
+        done = os_process.run(*UNSHARE, sys.executable, os.path.abspath(__file__), PROGRAM, ENGSET, "--inside", *run, status=None, cwd=folder,
+                              env=env | {"HOME": folder}, stderr=subprocess.STDOUT, timeout=10 * PATIENCE_S)
         logs = "".join(f"{log.name}:\n{log.read_text()[-1000:]}" for log in sorted(Path(folder).glob("*.log")))
     print(*run, "passed" if done.returncode == 0 else f"\n{logs}{done.stdout[-3000:]}", flush=True)
     return done.returncode == 0
-
-
-def reason_to_skip() -> str:
-    for tool in ("unshare", "nsenter", "mount", "hostname", "ip", "erl", "epmd"):
-        if not shutil.which(tool):
-            return f"{tool} is not installed"
-    trial = subprocess.run([*UNSHARE, "sh", "-ec", "ip link add type bridge; ip link add type veth; ip address add 2001:db8::1 dev lo"],
-                           capture_output=True, text=True, check=False)
-    return f"this system refuses the namespaces, or their network: {trial.stderr.strip()}" if trial.returncode else ""
 
 
 def main(wanted: list[str]) -> int:
@@ -324,12 +308,9 @@ def main(wanted: list[str]) -> int:
         else:
             CASES[wanted[1]]()
         return 0
-    os.environ["PATH"] += ":/usr/sbin:/sbin"
-    if reason := reason_to_skip():
-        print(f"skipped: {reason}")
-        return 77
+    need_namespaces("epmd")
     names = {"quick": list(QUICK), "rest": [name for name in [*ROWS, *CASES] if name not in QUICK]}.get(wanted[0], wanted)
-    runs = [(name, order) for name in names for order in (("in order", "reversed") if name in ROWS else ("",))]
+    runs = [(name, order) for name in runner.chosen(names) for order in (("in order", "reversed") if name in ROWS else ("",))]
     with ThreadPoolExecutor(3) as pool:  # the runs mostly wait
         return 0 if all(list(pool.map(passes, runs))) else 1
 

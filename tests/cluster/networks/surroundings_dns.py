@@ -2,9 +2,10 @@
 import ipaddress
 import socketserver
 import struct
-import subprocess
 import threading
 from pathlib import Path
+
+from surroundings_world import os_process
 
 ADDRESS, DOMAIN = "192.0.2.53", "shop.svc.test"
 A, AAAA, SRV = 1, 28, 33
@@ -46,7 +47,7 @@ def serve(zone: dict[str, list[str]]) -> None:
                 whole = answer(zone, self.rfile.read(int.from_bytes(length, "big")))
                 self.wfile.write(len(whole).to_bytes(2, "big") + whole)
 
-    subprocess.run(["ip", "address", "add", f"{ADDRESS}/24", "dev", "bridge0"], check=True)
+    os_process.run("ip", "address", "add", f"{ADDRESS}/24", "dev", "bridge0")
     Path("resolv.conf").write_text(f"nameserver {ADDRESS}\nsearch other.test {DOMAIN}\noptions ndots:5\n")
     socketserver.ThreadingTCPServer.daemon_threads = True
     for server in (socketserver.UDPServer((ADDRESS, 53), Datagram), socketserver.ThreadingTCPServer((ADDRESS, 53), Stream)):

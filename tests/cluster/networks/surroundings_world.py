@@ -2,19 +2,24 @@
 
 That network is a bridge between the hosts. Each host has its own network, name and hosts file."""
 import contextlib
-import ipaddress
 import os
 import shutil
 import socket
 import subprocess
 import sys
 import threading
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+import os_process
+import procfs
+import runner
+from os_process import Child
+from waiting import PATIENCE_S, soon
+
+UNSHARE = ["unshare", "--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child"]
 MAPPER_PORT = 4369
-PATIENCE_S = 40
 ERLANG_LOOP = """io:format("ready~n"),
     (fun Loop() ->
          Peer = case io:get_line("") of eof -> halt(); Line -> list_to_atom(string:trim(Line)) end,
@@ -30,23 +35,16 @@ def expect(is_true: bool, what: str) -> None:
         sys.exit(f"FAILED: {what}")
 
 
-def await_true(condition: Callable[[], bool], what: str) -> None:
-    """A node does not report when it has registered again."""
-    deadline = time.monotonic() + PATIENCE_S
-    while not condition():
-        expect(time.monotonic() < deadline, what)
-        time.sleep(0.1)
+def need_namespaces(*tools: str) -> None:
+    os.environ["PATH"] += ":/usr/sbin:/sbin"
+    runner.need("unshare", "nsenter", "mount", "hostname", "ip", "erl", *tools)
+    trial = os_process.run(*UNSHARE, "sh", "-ec", "ip link add type bridge; ip link add type veth; ip address add 2001:db8::1 dev lo", status=None)
+    if trial.returncode:
+        runner.skip(f"this system refuses the namespaces, or their network: {trial.stderr.strip()}")
 
 
 def bridge_open() -> None:
-    subprocess.run(["sh", "-ec", "ip link set lo up; ip link add bridge0 type bridge; ip link set bridge0 up"], check=True)
-
-
-def address_of(text: str) -> tuple[str, int]:
-    """Reads the form of /proc/net/tcp."""
-    digits, _, port = text.partition(":")
-    packed = b"".join(int(digits[i:i + 8], 16).to_bytes(4, sys.byteorder) for i in range(0, len(digits), 8))
-    return str(ipaddress.ip_address(packed)), int(port, 16)
+    os_process.run("sh", "-ec", "ip link set lo up; ip link add bridge0 type bridge; ip link set bridge0 up")
 
 
 class Host:
@@ -56,76 +54,65 @@ class Host:
         Path(f"{name}.hosts").write_text(hosts)
         Path(f"{name}.nsswitch").write_text("passwd: files\ngroup: files\nhosts: files\n" if not has_dns else
                                              "passwd: files\ngroup: files\nhosts: files dns\n")
-        self.holder = subprocess.Popen(["unshare", "--net", "--mount", "--uts", "sh", "-ec", f"""
+        self.holder = Child("unshare", "--net", "--mount", "--uts", "sh", "-ec", f"""
             hostname {name}
             mount --bind {name}.hosts /etc/hosts
             mount --bind {name}.nsswitch /etc/nsswitch.conf
             {"mount --bind resolv.conf /etc/resolv.conf" if has_dns else ""}
             ip link set lo up
             echo
-            exec sleep infinity"""], stdout=subprocess.PIPE)
-        expect(self.holder.stdout is not None and self.holder.stdout.readline() == b"\n", f"the host {name} cannot be made")
+            exec sleep infinity""", stdout=subprocess.PIPE)
+        self.holder.await_line("")
         self.enter = [shutil.which("nsenter") or "nsenter", f"--target={self.holder.pid}", "--net", "--mount", "--uts", f"--wd={os.getcwd()}"]
         for i, address in enumerate(addresses):
-            subprocess.run(["ip", "link", "add", f"{name}{i}", "up", "master", "bridge0", "type", "veth",
-                            "peer", "name", f"eth{i}", "netns", str(self.holder.pid)], check=True)
+            os_process.run("ip", "link", "add", f"{name}{i}", "up", "master", "bridge0", "type", "veth", "peer", "name", f"eth{i}", "netns",
+                           str(self.holder.pid))
             self.run(f"ip address add {address} dev eth{i} {'nodad' if ':' in address else ''}; ip link set eth{i} up")
         self.run(setup)
 
     def run(self, script: str) -> None:
-        subprocess.run([*self.enter, "sh", "-ec", script], check=True)
+        os_process.run(*self.enter, "sh", "-ec", script)
 
-    def sockets(self, state: str) -> Iterator[tuple[tuple[str, int], tuple[str, int]]]:
-        """The local and the remote end of each TCP socket in that state of the kernel."""
-        for file in ("tcp", "tcp6"):
-            for line in Path(f"/proc/{self.holder.pid}/net/{file}").read_text().splitlines()[1:]:
-                words = line.split()
-                if words[3] == state:
-                    yield address_of(words[1]), address_of(words[2])
+    def sockets(self, state: str) -> list[procfs.Socket]:
+        return [each for each in procfs.sockets(self.holder.pid, "tcp", "tcp6") if each.state == state]
 
     def listening(self, port: int = MAPPER_PORT) -> set[str]:
-        return {address for (address, at), _ in self.sockets("0A") if at == port}
+        return {each.local[0] for each in self.sockets(procfs.LISTEN) if each.local[1] == port}
 
     def peers(self) -> set[str]:
-        return {address for _, (address, _) in self.sockets("01")}
+        return {each.remote[0] for each in self.sockets(procfs.ESTABLISHED)}
 
     def expect_mapper_at(self, wanted: set[str]) -> None:
         """epmd opens its listeners one after the other."""
-        deadline = time.monotonic() + PATIENCE_S
-        while (found := self.listening()) != wanted:
-            expect(time.monotonic() < deadline, f"the port mapper listens at {sorted(found)}, not at {sorted(wanted)}")
-            time.sleep(0.1)
+        soon(self.listening, f"the port mapper does not listen at {sorted(wanted)}", holds=lambda found: found == wanted)
 
 
-class Node:
+class Node(Child):
     """surroundings_node.c, or an Erlang node that does the same. Its log is in a file with its name."""
 
     def __init__(self, host: Host, name: str, command: Sequence[str], env: dict[str, str]) -> None:
         self.name = name
-        self.log = Path(f"{name}.log")
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen([*host.enter, *command], env=os.environ | env, text=True,
-                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
-        expect(self.answer() == "ready", f"{name} does not start")
+        super().__init__(*host.enter, *command, log=f"{name}.log", env=os.environ | env, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        print(self.await_line(), end="")
 
     def answer(self) -> str:
         """Erlang logs to its standard output."""
-        for line in self.process.stdout or ():
-            if line.strip() in ("ready", "pong", "pang"):
+        for line in self.stdout or ():
+            if line.strip() in ("pong", "pang"):
                 return line.strip()
             print(f"{self.name}: {line}", end="")
         return "ended"
 
     def does(self, line: str) -> bool:
-        print(line, file=self.process.stdin, flush=True)
+        print(line, file=self.stdin, flush=True)
         return self.answer() == "pong"
 
     def expect_to_reach(self, other: "Node") -> None:
-        await_true(lambda: self.does(other.name), f"{self.name} does not reach {other.name}")
+        soon(lambda: self.does(other.name), f"{self.name} does not reach {other.name}")
 
     def end(self) -> None:
-        self.process.communicate(timeout=PATIENCE_S)
-        expect(self.process.returncode == 0, f"{self.name} ends with status {self.process.returncode}")
+        self.communicate(timeout=PATIENCE_S)
+        expect(self.returncode == 0, f"{self.name} ends with status {self.returncode}")
 
 
 def erlang_command(name: str, port: int = 0, protocol: str = "inet_tcp") -> list[str]:

@@ -121,14 +121,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_listens_at_each_address_of_its_name_and_at_no_other),
-        cmocka_unit_test(a_node_does_not_join_if_its_port_is_in_use_at_one_of_its_addresses),
-        cmocka_unit_test(a_node_calls_each_address_of_a_name),
-        cmocka_unit_test(listen_address_takes_the_place_of_the_name),
-        cmocka_unit_test(listen_address_does_not_open_a_node_to_the_network_in_cleartext),
-        cmocka_unit_test(a_node_that_is_never_the_port_mapper_registers_when_one_comes),
-        cmocka_unit_test(a_node_joins_while_the_port_mapper_ends),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

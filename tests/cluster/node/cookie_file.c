@@ -7,6 +7,7 @@
 #include "base/secret_file.h"
 #include "../signal_capture.h"
 #include "cluster/node/cookie.h"
+#include "remove_all.h"
 
 static char home[] = "/tmp/engset-home-XXXXXX", cookie[ESI_COOKIE_MAX + 1];
 
@@ -118,10 +119,8 @@ static int enter_home(void **state)
 
 static int remove_home(void **state)
 {
-    char command[64];
     (void)state;
-    (void)snprintf(command, sizeof command, "rm -rf %s", home);
-    return chdir("/") || system(command);
+    return chdir("/") || remove_all(home);
 }
 
 static void checks_groups(void *unused)
@@ -141,14 +140,5 @@ CASE(a_process_checks_a_supplementary_group_on_its_small_stack, 1, "")
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_file_is_found_in_the_order_of_erlang),
-        cmocka_unit_test(a_link_is_followed),
-        cmocka_unit_test(the_owner_does_not_count),
-        cmocka_unit_test(a_secret_of_kubernetes_is_read),
-        cmocka_unit_test(a_group_may_read_only_a_file_of_root_and_only_if_it_is_ours),
-        cmocka_unit_test(the_log_warns_where_erlang_reads_another_cookie_or_none),
-        cmocka_unit_test(a_process_checks_a_supplementary_group_on_its_small_stack),
-    };
-    return cmocka_run_group_tests(tests, enter_home, remove_home);
+    return run_all_tests(enter_home, remove_home);
 }

@@ -1,9 +1,9 @@
 /* embedded.c - proves that a node of es_node_start() joins a cluster: by a call of the program's thread, or
  * by its environment alone. */
 #include <fcntl.h>
-#include <sys/wait.h>
 #include "cluster/node/identity.h"
 #include "../peer.h"
+#include "os_process.h"
 
 ES_ATOMS(greet);
 
@@ -44,22 +44,53 @@ static void join_and_leave(const es_options *options)
     assert_int_equal(es_node_stop(STORY_PATIENCE_MS), ES_OK);
 }
 
-static void test_a_thread_of_the_program_lets_its_node_join(void **state)
+static int has_own_mapper(void **state)
 {
     (void)state;
+    choose_mapper_port();
+    return 0;
+}
+
+/* Runs a program that is its own port mapper, and returns its creation. */
+static uint32_t creation_of_a_program(void)
+{
+    uint32_t creation = 0;
+    int ends[2];
+    choose_mapper_port();
+    assert_int_equal(pipe(ends), 0);
+    const pid_t program = os_process_fork();
+    if (program == 0)
+        _exit(es_node_start(&(es_options){.schedulers = 1}) != ES_OK ||
+              es_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}) != ES_OK ||
+              write(ends[1], &esi_self()->creation, sizeof creation) != sizeof creation);
+    assert_int_equal(os_process_wait(program), 0);
+    assert_int_equal(read(ends[0], &creation, sizeof creation), sizeof creation);
+    assert_int_equal(close(ends[0]) + close(ends[1]), 0);
+    return creation;
+}
+
+/* This one is the first: a fork would inherit the counter of an earlier mapper. */
+TEST(test_a_program_that_starts_again_at_once_has_a_new_creation)
+{
+    const uint32_t first = creation_of_a_program();
+    assert_int_not_equal(creation_of_a_program(), first);
+}
+
+FIXTURE(has_own_mapper, NULL)
+
+TEST(test_a_thread_of_the_program_lets_its_node_join)
+{
     join_and_leave(&(es_options){.schedulers = 2});
 }
 
-static void test_the_thread_that_drives_a_node_lets_it_join(void **state)
+TEST(test_the_thread_that_drives_a_node_lets_it_join)
 {
-    (void)state;
     join_and_leave(&(es_options){.is_driven = true});
 }
 
-static void test_a_node_joins_by_its_environment_without_a_call(void **state)
+TEST(test_a_node_joins_by_its_environment_without_a_call)
 {
     char home[] = "/tmp/engset-home-XXXXXX", path[64];
-    (void)state;
     assert_non_null(mkdtemp(home));
     snprintf(path, sizeof path, "%s/.erlang.cookie", home);
     const int fd = open(path, O_WRONLY | O_CREAT, 0400);
@@ -75,47 +106,8 @@ static void test_a_node_joins_by_its_environment_without_a_call(void **state)
     assert_int_equal(unsetenv("ENGSET_NODE"), 0);
 }
 
-/* Runs a program that is its own port mapper, and returns its creation. */
-static uint32_t creation_of_a_program(void)
-{
-    uint32_t creation = 0;
-    int ends[2], status = 1;
-    choose_mapper_port();
-    assert_int_equal(pipe(ends), 0);
-    const pid_t program = fork();
-    if (program == 0)
-        _exit(es_node_start(&(es_options){.schedulers = 1}) != ES_OK ||
-              es_node_join("node@127.0.0.1", &(es_join_options){.cookie = "secret"}) != ES_OK ||
-              write(ends[1], &esi_self()->creation, sizeof creation) != sizeof creation);
-    assert_true(waitpid(program, &status, 0) == program && status == 0);
-    assert_int_equal(read(ends[0], &creation, sizeof creation), sizeof creation);
-    assert_int_equal(close(ends[0]) + close(ends[1]), 0);
-    return creation;
-}
-
-/* This one is the first: a fork would inherit the counter of an earlier mapper. */
-static void test_a_program_that_starts_again_at_once_has_a_new_creation(void **state)
-{
-    (void)state;
-    const uint32_t first = creation_of_a_program();
-    assert_int_not_equal(creation_of_a_program(), first);
-}
-
-static int has_own_mapper(void **state)
-{
-    (void)state;
-    choose_mapper_port();
-    return 0;
-}
-
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_program_that_starts_again_at_once_has_a_new_creation),
-        cmocka_unit_test_setup(test_a_thread_of_the_program_lets_its_node_join, has_own_mapper),
-        cmocka_unit_test_setup(test_the_thread_that_drives_a_node_lets_it_join, has_own_mapper),
-        cmocka_unit_test_setup(test_a_node_joins_by_its_environment_without_a_call, has_own_mapper),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

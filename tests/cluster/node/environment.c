@@ -104,15 +104,3 @@ CASE(a_private_child_has_no_tls_and_stays_hidden_at_loopback, 1, "")
     play_with_line(line, refuses_tls_and_leaves);
     assert_int_equal(unsetenv("ENGSET_CHILD"), 0);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(messages_only_is_applied_and_other_options_are_logged),
-        cmocka_unit_test(a_hidden_node_joins_anew_with_the_name_and_the_cookie_of_the_environment),
-        cmocka_unit_test(a_join_that_fails_leaves_and_a_join_after_a_leave_joins),
-        cmocka_unit_test(a_line_without_a_cookie_fails_each_join),
-        cmocka_unit_test(a_private_child_has_no_tls_and_stays_hidden_at_loopback),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

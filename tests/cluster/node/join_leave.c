@@ -281,25 +281,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_joins_once_under_a_name_of_letters_digits_and_dashes),
-        cmocka_unit_test(a_node_that_others_would_reach_in_cleartext_does_not_join),
-        cmocka_unit_test(a_node_that_joins_again_has_only_its_new_options),
-        cmocka_unit_test(another_node_cannot_make_this_one_leave),
-        cmocka_unit_test(a_node_that_leaves_cuts_a_connection_when_its_time_is_over),
-        cmocka_unit_test(a_node_that_leaves_without_a_limit_waits_until_all_is_written),
-        cmocka_unit_test(a_disconnect_comes_after_what_was_sent),
-        cmocka_unit_test(a_node_is_visible_if_neither_side_is_hidden),
-        cmocka_unit_test(a_monitor_of_a_node_counts_its_calls),
-        cmocka_unit_test(a_node_that_stays_down_is_logged_once_until_it_was_connected),
-        cmocka_unit_test(a_monitor_of_all_nodes_hears_once_of_each_visible_one),
-        cmocka_unit_test(a_monitor_of_all_nodes_that_is_switched_off_leaves_the_others_on),
-        cmocka_unit_test(a_node_that_connects_again_takes_the_place_of_its_old_connection),
-        cmocka_unit_test(a_node_ticks_four_times_in_the_minute_after_which_a_silent_one_is_down),
-        cmocka_unit_test(a_tick_is_answered_if_nothing_was_written_since_the_one_before),
-        cmocka_unit_test(a_peer_that_only_sets_and_removes_monitors_gets_ticks),
-        cmocka_unit_test(each_process_of_the_cluster_is_logged_and_started_again),
-        cmocka_unit_test(messages_in_fragments_that_are_sent_just_before_a_leave_arrive),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -316,20 +316,5 @@ int main(void)
     unsetenv("XDG_CONFIG_HOME");
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_right_of_others_makes_a_cookie_file_unsafe),
-        cmocka_unit_test(a_cookie_has_1_to_255_characters_without_the_white_space_at_its_end),
-        cmocka_unit_test(a_new_cookie_has_256_random_bits),
-        cmocka_unit_test(without_a_home_there_is_no_cookie),
-        cmocka_unit_test(a_cookie_is_weak_if_it_is_short_or_as_erlang_makes_it),
-        cmocka_unit_test(a_name_in_the_environment_takes_the_place_of_that_of_the_program),
-        cmocka_unit_test(output_is_written_at_once_and_a_list_of_requests_ends_at_its_first_error),
-        cmocka_unit_test(a_node_has_no_input_and_no_terminal_for_other_nodes),
-        cmocka_unit_test(each_process_writes_to_its_own_leader_and_gets_its_answer),
-        cmocka_unit_test(systemd_is_told_at_a_path_or_an_abstract_name),
-        cmocka_unit_test(the_file_for_a_probe_exists_while_the_program_is_ready),
-        cmocka_unit_test(a_way_that_fails_is_an_error_and_the_other_one_is_still_used),
-        cmocka_unit_test(a_program_that_has_handed_over_says_nothing_more),
-    };
-    return cmocka_run_group_tests(tests, make_home, remove_home);
+    return run_all_tests(make_home, remove_home);
 }

@@ -148,15 +148,5 @@ int main(void)
     esi_builtin_is_wanted();
     esi_dashboard_is_wanted();
     esi_appmon_is_wanted();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_processes_are_listed),
-        cmocka_unit_test(a_name_is_told_of_a_process_that_has_one),
-        cmocka_unit_test(a_function_has_the_arity_with_which_it_is_exported),
-        cmocka_unit_test(the_memory_of_the_node_is_what_it_uses),
-        cmocka_unit_test(appmon_is_told_what_it_has_not_switched_off),
-        cmocka_unit_test(the_dashboard_gets_the_limits_of_the_node),
-        cmocka_unit_test(the_dashboard_gets_processes_in_the_order_that_it_wants),
-        cmocka_unit_test(the_dashboard_asks_for_what_does_not_exist),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

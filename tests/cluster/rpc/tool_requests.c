@@ -286,16 +286,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_exit_signal_with_a_token_has_its_reason),
-        cmocka_unit_test(another_node_sets_the_group_leader_of_a_process),
-        cmocka_unit_test(a_node_for_messages_keeps_its_leaders_and_runs_no_function),
-        cmocka_unit_test(a_node_for_messages_drops_what_pretends_to_come_from_itself),
-        cmocka_unit_test(rex_passes_messages_on_and_prints_to_its_caller),
-        cmocka_unit_test(nodes_clocks_and_modules_are_told),
-        cmocka_unit_test(servers_and_supervisors_are_read_but_not_changed),
-        cmocka_unit_test(a_sensitive_server_shows_its_state_to_no_other_node),
-        cmocka_unit_test(a_sensitive_process_shows_its_messages_to_no_other_node),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

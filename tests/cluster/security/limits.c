@@ -172,16 +172,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_oldest_of_too_many_callers_is_closed_and_no_connected_node),
-        cmocka_unit_test(the_name_of_a_caller_without_the_cookie_makes_no_atom),
-        cmocka_unit_test(the_cookie_is_never_sent),
-        cmocka_unit_test(a_caller_gets_no_state_of_tls_before_its_first_byte),
-        cmocka_unit_test(the_files_are_checked_each_day_until_the_node_leaves),
-        cmocka_unit_test(the_log_names_a_node_that_sends_malformed_data),
-        cmocka_unit_test(memory_for_a_message_is_taken_as_its_bytes_arrive),
-        cmocka_unit_test(no_peer_is_admitted_by_a_call_to_a_node_for_messages),
-        cmocka_unit_test(the_port_for_etop_takes_one_connection_within_ten_seconds),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -2,10 +2,10 @@
 #include <glob.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/wait.h>
 #include "cluster/node/cookie.h"
 #include "last_run.h"
 #include "../peer.h"
+#include "procfs.h"
 
 static char home[] = "/tmp/engset-home-XXXXXX", cookie_path[64];
 
@@ -39,17 +39,17 @@ CASE(a_cookie_is_made_that_only_the_user_can_read, 1, "SEC-02")
 CASE(no_node_reads_a_cookie_that_is_not_written_yet, 1, "")
 {
     char cookie[ESI_COOKIE_MAX + 1], drafts[80];
-    int status;
     glob_t left;
     unlink(cookie_path);
-    pid_t maker = fork();
+    const pid_t maker = os_process_fork();
     if (maker == 0) {
         setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
         setrlimit(RLIMIT_FSIZE, &(struct rlimit){0, 0});
         signal(SIGXFSZ, SIG_DFL);
         _exit(esi_cookie_read(NULL, cookie) != ES_OK);
     }
-    assert_true(waitpid(maker, &status, 0) == maker && WIFSIGNALED(status));
+    const int status = os_process_wait(maker);
+    assert_true(WIFSIGNALED(status));
     assert_int_equal(esi_cookie_read(NULL, cookie), ES_OK);
     snprintf(drafts, sizeof drafts, "%s.*", cookie_path);
     assert_int_equal(glob(drafts, 0, NULL, &left), 0);
@@ -192,7 +192,7 @@ static int copies(int *hidden)
     char line[400], flags[8];
     unsigned long begin = 0, end = 0;
     int found = 0, pagemap = open("/proc/self/pagemap", O_RDONLY);
-    FILE *maps = fopen("/proc/self/smaps", "r");
+    FILE *maps = procfs_open(0, "smaps");
     bool is_ours = false;
     *hidden = 0;
     while (maps && fgets(line, sizeof line, maps)) {
@@ -261,15 +261,6 @@ static int remove_folders(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_cookie_is_made_that_only_the_user_can_read),
-        cmocka_unit_test(no_node_reads_a_cookie_that_is_not_written_yet),
-        cmocka_unit_test(a_cookie_that_others_can_read_is_refused),
-        cmocka_unit_test(a_weak_cookie_is_refused_in_strict_mode),
-        cmocka_unit_test(a_node_listens_only_where_it_is_told),
-        cmocka_unit_test(a_core_file_has_no_cookie),
-        cmocka_unit_test(a_dump_has_no_cookie),
-    };
     choose_mapper_port();
-    return cmocka_run_group_tests(tests, make_folders, remove_folders);
+    return run_all_tests(make_folders, remove_folders);
 }

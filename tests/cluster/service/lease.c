@@ -191,9 +191,8 @@ static bool has_holder_or_moves(void)
 }
 
 /* The other cuts stay, most of them in one direction. */
-static void test_never_two_copies_and_one_when_a_majority_is_connected(void **state)
+TEST(test_never_two_copies_and_one_when_a_majority_is_connected)
 {
-    (void)state;
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(20000)); seed++) {
         begin(seed, 1 + (int)(seed % NODES_MAX));
         w.has_faults = true;
@@ -215,9 +214,8 @@ static void test_never_two_copies_and_one_when_a_majority_is_connected(void **st
     }
 }
 
-static void test_the_next_node_follows_within_two_leases_and_hands_back(void **state)
+TEST(test_the_next_node_follows_within_two_leases_and_hands_back)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 50; seed++) {
         begin(seed, 3 + (int)(seed % 3));
         run(2 * LEASE_MS + below(LEASE_MS));
@@ -231,9 +229,8 @@ static void test_the_next_node_follows_within_two_leases_and_hands_back(void **s
     }
 }
 
-static void test_the_holder_keeps_a_state_that_its_successor_does_not_confirm(void **state)
+TEST(test_the_holder_keeps_a_state_that_its_successor_does_not_confirm)
 {
-    (void)state;
     begin(1, 3);
     set_cut(0, true);
     run(3 * LEASE_MS);
@@ -246,9 +243,8 @@ static void test_the_holder_keeps_a_state_that_its_successor_does_not_confirm(vo
 }
 
 /* Node 0 is in contact with a majority, but one of them never gets as far as a vote. */
-static void test_a_node_that_restarts_all_the_time_holds_up_no_other(void **state)
+TEST(test_a_node_that_restarts_all_the_time_holds_up_no_other)
 {
-    (void)state;
     begin(1, 5);
     for (int k = 3; k < 5; k++)
         w.nodes[0].is_cut_from[k] = w.nodes[k].is_cut_from[0] = true;
@@ -259,11 +255,10 @@ static void test_a_node_that_restarts_all_the_time_holds_up_no_other(void **stat
     CHECK(holder() == 2 && w.starts <= 2);
 }
 
-static void test_a_new_claim_needs_a_number_above_the_stored_one(void **state)
+TEST(test_a_new_claim_needs_a_number_above_the_stored_one)
 {
     const int64_t now_ns = 10 * MS * LEASE_MS;
     struct esi_lease l = {.count = 3, .lease_ns = LEASE_MS * MS, .incarnation = 1, .highest = 7};
-    (void)state;
     esi_lease_init(&l, false, 0);
     for (int64_t claim = 6; claim <= 8; claim++) {
         const struct esi_lease_status status = {
@@ -322,7 +317,7 @@ static void one_offers(void)
     assert_int_equal(one.phase, ESI_LEASE_OFFERING);
 }
 
-static void test_a_copy_gets_only_a_state_that_is_released_fresh_and_the_latest(void **state)
+TEST(test_a_copy_gets_only_a_state_that_is_released_fresh_and_the_latest)
 {
     const struct {
         int64_t released, delay_ms, latest, expected;
@@ -330,7 +325,6 @@ static void test_a_copy_gets_only_a_state_that_is_released_fresh_and_the_latest(
         {NUMBER, 0, NUMBER, NUMBER},       {0, 0, NUMBER, 0},          {NUMBER - 1, 0, NUMBER, 0},
         {NUMBER, LEASE_MS / 2, NUMBER, 0}, {NUMBER, 0, NUMBER + 1, 0},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         one_begins();
         assert_true(esi_lease_on_state(&one, NUMBER, one_ns));
@@ -342,9 +336,8 @@ static void test_a_copy_gets_only_a_state_that_is_released_fresh_and_the_latest(
     }
 }
 
-static void test_a_state_that_arrives_too_late_is_refused(void **state)
+TEST(test_a_state_that_arrives_too_late_is_refused)
 {
-    (void)state;
     one_begins();
     HEARS(.flags = READY, .state = NUMBER); /* its sender keeps it */
     assert_false(esi_lease_on_state(&one, NUMBER, one_ns));
@@ -354,17 +347,15 @@ static void test_a_state_that_arrives_too_late_is_refused(void **state)
     assert_false(esi_lease_on_state(&one, one.claim + 1, one_ns));
 }
 
-static void test_a_node_without_the_release_yields_to_one_that_keeps_the_state(void **state)
+TEST(test_a_node_without_the_release_yields_to_one_that_keeps_the_state)
 {
-    (void)state;
     one_begins();
     assert_true(esi_lease_on_state(&one, NUMBER, one_ns));
     assert_int_equal(HEARS(.flags = READY, .state = NUMBER).claim, 0);
 }
 
-static void test_a_claim_gets_no_vote_while_another_node_has_the_state(void **state)
+TEST(test_a_claim_gets_no_vote_while_another_node_has_the_state)
 {
-    (void)state;
     one_begins();
     const struct esi_lease_status keeper = {
         .flags = READY, .incarnation = 3, .echo_incarnation = 1, .echo_ns = one_ns, .state = NUMBER};
@@ -374,9 +365,8 @@ static void test_a_claim_gets_no_vote_while_another_node_has_the_state(void **st
     assert_int_equal(HEARS(.claim = NUMBER + 1).vote, NUMBER + 1);
 }
 
-static void test_a_release_is_repeated_with_its_first_echo(void **state)
+TEST(test_a_release_is_repeated_with_its_first_echo)
 {
-    (void)state;
     one_offers();
     const int64_t number = one.claim;
     const struct esi_lease_status first = HEARS(.flags = READY, .state = number);
@@ -385,18 +375,16 @@ static void test_a_release_is_repeated_with_its_first_echo(void **state)
     assert_int_equal(second.echo_ns, first.echo_ns);
 }
 
-static void test_a_state_is_neither_released_nor_kept_after_the_lease(void **state)
+TEST(test_a_state_is_neither_released_nor_kept_after_the_lease)
 {
-    (void)state;
     one_offers();
     one_ns = one.expires_ns;
     assert_int_equal(HEARS(.flags = READY).released, 0);
     assert_int_equal(one.state, 0);
 }
 
-static void test_a_drained_node_saves_its_state_and_waits_with_the_next_move(void **state)
+TEST(test_a_drained_node_saves_its_state_and_waits_with_the_next_move)
 {
-    (void)state;
     one_offers();
     const int64_t number = one.claim;
     one_ns += one.hand_over_ns;
@@ -405,9 +393,8 @@ static void test_a_drained_node_saves_its_state_and_waits_with_the_next_move(voi
     assert_int_equal(one.failed_moves, 1);
 }
 
-static void test_a_lease_is_not_renewed_after_its_end(void **state)
+TEST(test_a_lease_is_not_renewed_after_its_end)
 {
-    (void)state;
     one_begins();
     one_wins();
     one_ns = one.expires_ns;
@@ -415,18 +402,16 @@ static void test_a_lease_is_not_renewed_after_its_end(void **state)
     assert_true(one.expires_ns < one_ns);
 }
 
-static void test_a_lease_ends_when_a_later_copy_is_known(void **state)
+TEST(test_a_lease_ends_when_a_later_copy_is_known)
 {
-    (void)state;
     one_begins();
     one_wins();
     HEARS(.latest = one.claim + 1);
     assert_int_equal(one.expires_ns, one_ns);
 }
 
-static void test_a_vote_counts_only_for_its_claim_and_incarnation_and_in_time(void **state)
+TEST(test_a_vote_counts_only_for_its_claim_and_incarnation_and_in_time)
 {
-    (void)state;
     one_begins();
     HEARS(.flags = READY);
     HEARS(.vote = one.claim - 1, .vote_ns = one_ns);
@@ -437,45 +422,19 @@ static void test_a_vote_counts_only_for_its_claim_and_incarnation_and_in_time(vo
     assert_int_equal(one.phase, ESI_LEASE_IDLE);
 }
 
-static void test_an_old_status_frees_no_vote(void **state)
+TEST(test_an_old_status_frees_no_vote)
 {
-    (void)state;
     one_begins();
     assert_int_equal(HEARS(.stamp_ns = 1).vote, NUMBER);
     assert_int_equal(esi_lease_holder(&one, one_ns), 1);
 }
 
-static void test_a_number_that_is_not_stored_is_neither_claimed_nor_voted_for(void **state)
+TEST(test_a_number_that_is_not_stored_is_neither_claimed_nor_voted_for)
 {
-    (void)state;
     one_begins();
     one.stored = NUMBER;
     assert_int_equal(HEARS(.flags = READY).claim, 0);
     assert_int_equal(HEARS(.claim = NUMBER + 1).vote, 0);
     one.stored = one.seen;
     assert_int_equal(HEARS(.claim = NUMBER + 1).vote, NUMBER + 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_never_two_copies_and_one_when_a_majority_is_connected),
-        cmocka_unit_test(test_the_next_node_follows_within_two_leases_and_hands_back),
-        cmocka_unit_test(test_the_holder_keeps_a_state_that_its_successor_does_not_confirm),
-        cmocka_unit_test(test_a_node_that_restarts_all_the_time_holds_up_no_other),
-        cmocka_unit_test(test_a_new_claim_needs_a_number_above_the_stored_one),
-        cmocka_unit_test(test_a_copy_gets_only_a_state_that_is_released_fresh_and_the_latest),
-        cmocka_unit_test(test_a_state_that_arrives_too_late_is_refused),
-        cmocka_unit_test(test_a_node_without_the_release_yields_to_one_that_keeps_the_state),
-        cmocka_unit_test(test_a_claim_gets_no_vote_while_another_node_has_the_state),
-        cmocka_unit_test(test_a_release_is_repeated_with_its_first_echo),
-        cmocka_unit_test(test_a_state_is_neither_released_nor_kept_after_the_lease),
-        cmocka_unit_test(test_a_drained_node_saves_its_state_and_waits_with_the_next_move),
-        cmocka_unit_test(test_a_lease_is_not_renewed_after_its_end),
-        cmocka_unit_test(test_a_lease_ends_when_a_later_copy_is_known),
-        cmocka_unit_test(test_a_vote_counts_only_for_its_claim_and_incarnation_and_in_time),
-        cmocka_unit_test(test_an_old_status_frees_no_vote),
-        cmocka_unit_test(test_a_number_that_is_not_stored_is_neither_claimed_nor_voted_for),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

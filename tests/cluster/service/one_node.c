@@ -371,23 +371,5 @@ SIMULATED_STORY(a_slow_disk_delays_the_start_and_is_named, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(without_nodes_the_copy_starts_and_stops_with_the_service),
-        cmocka_unit_test(a_copy_that_ends_is_restarted_in_its_application_with_a_higher_number),
-        cmocka_unit_test(a_copy_that_cannot_start_gives_its_reason),
-        cmocka_unit_test(no_copy_outlives_a_process_of_the_service),
-        cmocka_unit_test(a_copy_that_does_not_stop_is_killed),
-        cmocka_unit_test(the_lease_ends_also_while_the_service_is_suspended),
-        cmocka_unit_test(a_service_waits_until_its_node_has_a_listed_name),
-        cmocka_unit_test(an_application_that_was_stopped_stays_stopped),
-        cmocka_unit_test(numbers_go_on_from_the_file),
-        cmocka_unit_test(a_wrong_setting_is_refused_with_the_cause),
-        cmocka_unit_test(a_new_service_waits_for_a_copy_that_is_slow_to_die),
-        cmocka_unit_test(the_parent_kills_the_copy_if_the_guard_ends_and_the_service_cannot),
-        cmocka_unit_test(the_heartbeat_checks_the_published_process),
-        cmocka_unit_test(a_node_with_a_name_warns_once_if_the_list_is_not_set),
-        cmocka_unit_test(a_listed_node_has_each_number_in_its_file_before_it_uses_it),
-        cmocka_unit_test(a_slow_disk_delays_the_start_and_is_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -80,9 +80,5 @@ int main(void)
     be_quiet();
     choose_mapper_port();
     setenv("ES_POOL", "malloc", 1); /* so each block is counted */
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_connection_forgets_watchers_that_have_ended),
-        cmocka_unit_test(a_connection_forgets_links_that_were_undone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

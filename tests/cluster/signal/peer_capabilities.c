@@ -78,11 +78,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_monitor_at_erl_interface_watches_only_the_connection),
-        cmocka_unit_test(a_peer_without_monitors_aliases_and_spawns_gets_none),
-        cmocka_unit_test(the_old_unlink_works_in_both_directions),
-        cmocka_unit_test(an_unlink_without_an_answer_is_forgotten_after_some_tick_times),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

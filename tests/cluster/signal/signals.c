@@ -459,30 +459,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_message_names_its_sender_and_its_receiver),
-        cmocka_unit_test(a_thread_sends_without_a_sender_and_can_neither_link_nor_monitor),
-        cmocka_unit_test(no_signal_overtakes_a_message),
-        cmocka_unit_test(a_traced_signal_is_the_same_signal),
-        cmocka_unit_test(signals_for_nobody_leave_the_connection_up),
-        cmocka_unit_test(a_signal_with_a_wrong_element_ends_its_connection),
-        cmocka_unit_test(an_exit_signal_needs_a_link_only_if_it_is_that_of_a_link),
-        cmocka_unit_test(a_node_for_messages_only_heeds_no_exit_signal_but_that_of_a_link),
-        cmocka_unit_test(a_link_that_is_made_again_outlasts_the_answer_to_its_unlink),
-        cmocka_unit_test(a_lost_connection_is_told_to_each_link_that_is_left),
-        cmocka_unit_test(a_link_to_a_node_that_cannot_be_reached_ends_with_noconnection),
-        cmocka_unit_test(a_connection_ends_if_a_signal_for_it_was_lost),
-        cmocka_unit_test(a_monitor_and_its_end_name_the_same_object),
-        cmocka_unit_test(only_the_monitors_that_are_left_tell_of_an_end),
-        cmocka_unit_test(a_call_waits_for_its_time_and_drops_a_late_answer),
-        cmocka_unit_test(a_spawned_process_has_the_link_the_monitor_and_the_leader_that_were_asked_for),
-        cmocka_unit_test(options_of_erlangs_processes_are_ignored_and_others_are_refused),
-        cmocka_unit_test(a_cast_of_erpc_runs_its_function),
-        cmocka_unit_test(a_node_that_starts_no_linked_process_says_why),
-        cmocka_unit_test(a_node_starts_processes_at_itself),
-        cmocka_unit_test(rex_gives_each_caller_the_result_of_its_own_function),
-        cmocka_unit_test(an_rpc_has_a_result_or_a_reason_or_takes_too_long),
-        cmocka_unit_test(senders_wait_when_more_than_busy_bytes_wait_and_go_on_when_they_are_written),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

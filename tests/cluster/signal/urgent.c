@@ -79,9 +79,8 @@ SHORT_STORY(a_peer_that_accepts_no_connection_gets_each_vote_over_the_main_one)
 }
 
 /* An older version may have taken the peer's name since the main connection was made. */
-static void test_an_urgent_handshake_with_an_older_node_replaces_no_connection(void **state)
+TEST(test_an_urgent_handshake_with_an_older_node_replaces_no_connection)
 {
-    (void)state;
     for (int is_connected = 0; is_connected < 2; is_connected++) {
         struct esi_handshake caller = {.local_name = "a@host",
                                        .cookie = "secret",
@@ -155,9 +154,8 @@ static void counts_limited_sockets(void *unused)
     assert_int_equal(count, back_off_max_ms(own_fd) ? 2 : 0);
 }
 
-static void test_real_sockets_have_a_limit_for_their_back_off(void **state)
+TEST(test_real_sockets_have_a_limit_for_their_back_off)
 {
-    (void)state;
     assert_int_equal(es_run(counts_limited_sockets, NULL, NULL), 0);
 }
 
@@ -165,14 +163,5 @@ int main(void)
 {
     be_quiet();
     choose_mapper_port();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_urgent_connection_delivers_beside_the_main_one),
-        cmocka_unit_test(an_urgent_connection_needs_the_cookie_and_keeps_the_restrictions),
-        cmocka_unit_test(an_invalid_frame_ends_an_urgent_connection),
-        cmocka_unit_test(a_peer_that_accepts_no_connection_gets_each_vote_over_the_main_one),
-        cmocka_unit_test(test_an_urgent_handshake_with_an_older_node_replaces_no_connection),
-        cmocka_unit_test(a_service_starts_by_the_vote_of_an_older_node),
-        cmocka_unit_test(test_real_sockets_have_a_limit_for_their_back_off),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -16,10 +16,9 @@ static struct esi_file *compile_quietly(struct esi_compiler *compiler, const cha
     return file;
 }
 
-static void test_the_sides_of_each_example_agree(void **state)
+TEST(test_the_sides_of_each_example_agree)
 {
     glob_t found;
-    (void)state;
     assert_int_equal(glob(EXAMPLES "/*.contract", 0, NULL, &found), 0);
     assert_true(found.gl_pathc >= 12);
     for (size_t i = 0; i < found.gl_pathc; i++) {
@@ -48,11 +47,10 @@ static uint64_t hash_of(const char *text)
     return hash;
 }
 
-static void test_another_length_in_a_struct_makes_another_contract(void **state)
+TEST(test_another_length_in_a_struct_makes_another_contract)
 {
     const char *four = "struct s { string[4] name; } contract t { in X(s x); state A { X? -> end; } }";
     const char *five = "struct s { string[5] name; } contract t { in X(s x); state A { X? -> end; } }";
-    (void)state;
     assert_int_equal(hash_of(four), hash_of(four));
     assert_int_not_equal(hash_of(four), hash_of(five));
 }
@@ -120,11 +118,10 @@ static void random_contract(char *text, size_t size, unsigned seed)
 
 /* The rules of projection.c refuse all contracts whose exploration would find a fault, so their reason is
  * shown. */
-static void test_the_rules_for_races_are_enough(void **state)
+TEST(test_the_rules_for_races_are_enough)
 {
     char text[2048];
     unsigned accepted = 0;
-    (void)state;
     for (unsigned seed = 0; seed < SEEDS; seed++) {
         struct esi_compiler compiler = {0};
         random_contract(text, sizeof text, seed);
@@ -139,13 +136,12 @@ static void test_the_rules_for_races_are_enough(void **state)
 }
 
 /* Without the steps that a race adds, the exploration finds the fault. */
-static void test_a_race_without_its_steps_is_found(void **state)
+TEST(test_a_race_without_its_steps_is_found)
 {
     const char *text =
         "contract t { in A(); in C(); out X(); out Y(); state S0 { A? -> S1; X! -> S2; "
         "race A? | X! : A wins -> drain X; } state S1 { Y! -> end; } state S2 { C? -> end; } }";
     struct esi_compiler compiler = {0};
-    (void)state;
     for (int side = 0; side < 2; side++) {
         struct esi_file *file = compile_quietly(&compiler, text);
         assert_non_null(file);
@@ -155,15 +151,4 @@ static void test_a_race_without_its_steps_is_found(void **state)
         assert_int_equal(exploration.side, side);
     }
     esi_compiler_fini(&compiler);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_sides_of_each_example_agree),
-        cmocka_unit_test(test_another_length_in_a_struct_makes_another_contract),
-        cmocka_unit_test(test_the_rules_for_races_are_enough),
-        cmocka_unit_test(test_a_race_without_its_steps_is_found),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

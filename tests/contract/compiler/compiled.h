@@ -2,13 +2,10 @@
 #ifndef COMPILED_H
 #define COMPILED_H
 
-#include <stdarg.h>
-#include <setjmp.h>
-#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <cmocka.h>
+#include "case.h"
 #include "contract/compiler/compile.h"
 
 /* Compiles `text` as the file t.contract. Returns all errors, without the lines that they show; free() them.

@@ -21,9 +21,8 @@ static void expect_all(const struct mistake *mistakes, size_t count)
 
 /* ------------------------ syntax */
 
-static void test_a_declaration_that_lacks_a_part_says_which(void **state)
+TEST(test_a_declaration_that_lacks_a_part_says_which)
 {
-    (void)state;
     EXPECT_ALL(
         {"import ^x;", "expected the file in quotes, but found 'x'"},
         {"import \"x\" ^" ONE, "expected ';' after the file"}, {"import \"^x;", "this string has no end"},
@@ -47,9 +46,8 @@ static void test_a_declaration_that_lacks_a_part_says_which(void **state)
         {"interface t { cast a();^", "the file ends here, but '}' at the end of the interface"});
 }
 
-static void test_a_message_that_lacks_a_part_says_which(void **state)
+TEST(test_a_message_that_lacks_a_part_says_which)
 {
-    (void)state;
     EXPECT_ALL({"contract t { optional ^X(); }", "expected 'in' or 'out'"},
                {"contract t { in ^(); }", "expected the name of the message"},
                {"contract t { in X^; }", "expected '(' after the name of the message"},
@@ -67,9 +65,8 @@ static void test_a_message_that_lacks_a_part_says_which(void **state)
                {"interface t { call a() ^}", "expected ';' after the request"});
 }
 
-static void test_a_step_that_lacks_a_part_says_which(void **state)
+TEST(test_a_step_that_lacks_a_part_says_which)
 {
-    (void)state;
     EXPECT_ALL({"contract t { state ^{ } }", "expected the name of the state"},
                {"contract t { state A ^; }", "expected '{' after the name of the state"},
                {STEP("X? ^end;"), "expected '->' and the next state"},
@@ -95,9 +92,8 @@ static void expect_suggestion(const char *text, const char *meant)
     free(printed);
 }
 
-static void test_each_misspelt_keyword_brings_a_suggestion(void **state)
+TEST(test_each_misspelt_keyword_brings_a_suggestion)
 {
-    (void)state;
     static const char *const words[][2] = {{"contarct t {}", "contract"},
                                            {"interfase t {}", "interface"},
                                            {"strukt p {}", "struct"},
@@ -125,9 +121,8 @@ static void test_each_misspelt_keyword_brings_a_suggestion(void **state)
         expect_suggestion(words[i][0], words[i][1]);
 }
 
-static void test_a_word_is_near_with_one_mistake_and_from_four_letters_with_two(void **state)
+TEST(test_a_word_is_near_with_one_mistake_and_from_four_letters_with_two)
 {
-    (void)state;
     static const struct {
         const char *written, *known;
         int distance;
@@ -147,17 +142,15 @@ static void test_a_word_is_near_with_one_mistake_and_from_four_letters_with_two(
                 esi_spelling_distance(repeated("n", 64), "n") > 2);
 }
 
-static void test_what_editors_and_c_programmers_add_is_no_error(void **state)
+TEST(test_what_editors_and_c_programmers_add_is_no_error)
 {
-    (void)state;
     expect_right(
         "struct p { u8 x; };\r\n\tcontract t { in X(p azAZ_09); /***/ /*/ */ state A { X?->end; } }//");
     expect_right("contract t { in rice(); in timeouts(); state A { rice? -> end; timeouts? -> end; } }");
 }
 
-static void test_one_mistake_is_one_error(void **state)
+TEST(test_one_mistake_is_one_error)
 {
-    (void)state;
     expect_errors(
         "contract t verson 2 { in X(); state A { X? -> end; } }",
         "1:12: expected '{', 'extends' or 'version', but found 'verson': did you mean 'version'?\n");
@@ -186,27 +179,24 @@ static void expect_shown(const char *text, const char *shown)
     esi_compiler_fini(&compiler);
 }
 
-static void test_the_mark_stands_under_the_word_and_no_byte_steers_the_terminal(void **state)
+TEST(test_the_mark_stands_under_the_word_and_no_byte_steers_the_terminal)
 {
-    (void)state;
     expect_shown("/*\xc3\xa4*/ word", "  /*\xc3\xa4*/ word\n        ^~~~\n");
     expect_shown("/*\x1b\x7f\x1f*/ word\n", "  /*?"
                                             "?"
                                             "?*/ word\n          ^~~~\n");
 }
 
-static void test_of_a_long_line_the_part_around_the_word_is_shown(void **state)
+TEST(test_of_a_long_line_the_part_around_the_word_is_shown)
 {
-    (void)state;
     const char *text = text_of("/*%s*/%100sword%56s/**/", repeated("x", 300), "", "");
     expect_shown(text, text_of("  %100sword%56s\n  %100s^~~~\n", "", "", ""));
 }
 
 /* ------------------------ names */
 
-static void test_a_type_of_c_brings_that_of_a_contract(void **state)
+TEST(test_a_type_of_c_brings_that_of_a_contract)
 {
-    (void)state;
     static const char *const types[][2] = {
         {"int", "i32"},      {"long", "i64"},     {"char", "i8"},      {"short", "i16"},
         {"unsigned", "u32"}, {"float", "f32"},    {"double", "f64"},   {"size_t", "u64"},
@@ -219,9 +209,8 @@ static void test_a_type_of_c_brings_that_of_a_contract(void **state)
         expect_suggestion(text_of(WITH("%s a"), types[i][0]), types[i][1]);
 }
 
-static void test_an_unknown_name_says_how_to_declare_it(void **state)
+TEST(test_an_unknown_name_says_how_to_declare_it)
 {
-    (void)state;
     EXPECT_ALL({WITH("^picture a"), "unknown type 'picture': declare it with struct"},
                {WITH("move object ^frame a"), "unknown object 'frame': declare it with object"},
                {"object frame from \"f.h\"; " WITH("move object ^fame a"),
@@ -240,9 +229,8 @@ static void test_an_unknown_name_says_how_to_declare_it(void **state)
                 "'t' is extended before it is declared"});
 }
 
-static void test_no_word_of_c_is_a_name(void **state)
+TEST(test_no_word_of_c_is_a_name)
 {
-    (void)state;
     char words[] =
         "auto break case char const continue default do double else enum extern float for goto if inline "
         "int long register restrict return short signed sizeof static struct switch typedef union unsigned "
@@ -256,9 +244,8 @@ static void test_no_word_of_c_is_a_name(void **state)
     expect_right(WITH("u8 sign, u8 aut, u8 ile, u8 es, u8 esi, u8 essay"));
 }
 
-static void test_no_handler_of_a_receive_is_a_message(void **state)
+TEST(test_no_handler_of_a_receive_is_a_message)
 {
-    (void)state;
     static const char *const words[] = {"PEER_GONE",     "TIMEOUT", "NOTHING", "SENT",
                                         "NOT_SUPPORTED", "UNKNOWN", "timeout", "race"};
     for (size_t i = 0; i < COUNT(words); i++)
@@ -266,9 +253,8 @@ static void test_no_handler_of_a_receive_is_a_message(void **state)
                            text_of("'%s' has a meaning of its own", words[i]));
 }
 
-static void test_no_request_is_a_function_of_the_system(void **state)
+TEST(test_no_request_is_a_function_of_the_system)
 {
-    (void)state;
     static const char *const functions[][2] = {
         {"clock", "getres gettime settime nanosleep"},
         {"sched", "yield"},
@@ -284,9 +270,8 @@ static void test_no_request_is_a_function_of_the_system(void **state)
     }
 }
 
-static void test_the_names_of_all_declarations_are_checked(void **state)
+TEST(test_the_names_of_all_declarations_are_checked)
 {
-    (void)state;
     EXPECT_ALL({"interface ^es { cast a(); }", "'es': names of Engset"},
                {"interface ^esi { cast a(); }", "'esi': names of Engset"},
                {"interface ^esi_x { cast a(); }", "'esi_x': names of Engset"},
@@ -306,9 +291,8 @@ static void test_the_names_of_all_declarations_are_checked(void **state)
     expect_right(OBJECT WITH("move object o x, u8 o"));
 }
 
-static void test_no_name_is_one_that_the_c_files_compose(void **state)
+TEST(test_no_name_is_one_that_the_c_files_compose)
 {
-    (void)state;
     static const char *const of_contract[] = {"new", "connect", "accept", "to_client", "to_server"};
     static const char *const of_state[] = {"close",        "RECV",   "RECV_WAIT", "dispatch", "on_TIMEOUT",
                                            "on_PEER_GONE", "send_X", "on_X",      "SEND_X",   "knows_H"};
@@ -334,9 +318,8 @@ static void test_no_name_is_one_that_the_c_files_compose(void **state)
 
 /* ------------------------ rules */
 
-static void test_the_server_alone_cannot_send_for_ever_from_any_state(void **state)
+TEST(test_the_server_alone_cannot_send_for_ever_from_any_state)
 {
-    (void)state;
     EXPECT_ALL(
         {"forever contract t { out Y(); state A { ^Y! -> A; } }", "the server can send 'Y' again and again"},
         {"forever contract t { in X(); out Y(); state A { Y! -> B; } state B { ^X? -> B; } }",
@@ -344,9 +327,8 @@ static void test_the_server_alone_cannot_send_for_ever_from_any_state(void **sta
     expect_right("contract t { in X(); in Y(); state A { X? -> B; Y? -> B; } state B { X? -> end; } }");
 }
 
-static void test_each_state_must_have_a_way_to_an_end(void **state)
+TEST(test_each_state_must_have_a_way_to_an_end)
 {
-    (void)state;
     EXPECT_ALL({"contract t { in X(); in Z(); out Y(); state A { Z? -> end; X? -> B; } state ^B { Y! -> C; } "
                 "state C { X? -> B; } }",
                 "no way leads from state 'B'"},
@@ -356,9 +338,8 @@ static void test_each_state_must_have_a_way_to_an_end(void **state)
                  "state C { X? -> D; } state D { Y! -> A; } }");
 }
 
-static void test_each_pair_of_messages_that_can_cross_needs_its_rule(void **state)
+TEST(test_each_pair_of_messages_that_can_cross_needs_its_rule)
 {
-    (void)state;
     EXPECT_ALL(
         {STEP("Y! -> end; ^X? -> end;"), "both sides may send in state 'A', so X? and Y! can cross"},
         {"contract t { in X(); out Y(); out Z(); state A { X? -> end; Y! -> end; ^Z! -> end; race X? | Y! : "
@@ -374,17 +355,15 @@ static void test_each_pair_of_messages_that_can_cross_needs_its_rule(void **stat
     expect_right(STEP("X? -> end; Y! -> end; race Y! | X? : Y wins -> drain X;"));
 }
 
-static void test_an_optional_message_is_checked_in_each_state_for_all_that_follows(void **state)
+TEST(test_an_optional_message_is_checked_in_each_state_for_all_that_follows)
 {
-    (void)state;
     expect_first_error("contract t { in X(); in Y(); optional in H(); state A { X? -> B; } state B { X? -> "
                        "end; H? -> ^C; } state C { X? -> end; Y? -> end; } }",
                        "a peer that does not know the optional message 'H' stays in 'B', where 'Y'");
 }
 
-static void test_no_endpoint_gets_into_its_queue_by_a_later_message_or_argument(void **state)
+TEST(test_no_endpoint_gets_into_its_queue_by_a_later_message_or_argument)
 {
-    (void)state;
     EXPECT_ALL(
         {"contract t { in X(); in Y(u8 n, move t.server@^A s); state A { X? -> B; } state B { Y? -> end; } }",
          "an endpoint that waits in 'A'"},
@@ -396,9 +375,8 @@ static void test_no_endpoint_gets_into_its_queue_by_a_later_message_or_argument(
                  "A { X? -> end; } }");
 }
 
-static void test_the_rules_of_an_interface_hold_for_results_too(void **state)
+TEST(test_the_rules_of_an_interface_hold_for_results_too)
 {
-    (void)state;
     EXPECT_ALL(
         {"interface t { cast a(u8 ^from); }", "'from' is a parameter"},
         {"interface t { call a() -> (u8 ^timeout_ms); }", "'timeout_ms' is a parameter"},
@@ -409,33 +387,4 @@ static void test_the_rules_of_an_interface_hold_for_results_too(void **state)
         {OBJECT
          "interface t { cast a(move object o x); } interface u extends t { cast ^b(move object o x); }",
          "'b' and 'a' move the same object"});
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_declaration_that_lacks_a_part_says_which),
-        cmocka_unit_test(test_a_message_that_lacks_a_part_says_which),
-        cmocka_unit_test(test_a_step_that_lacks_a_part_says_which),
-        cmocka_unit_test(test_each_misspelt_keyword_brings_a_suggestion),
-        cmocka_unit_test(test_a_word_is_near_with_one_mistake_and_from_four_letters_with_two),
-        cmocka_unit_test(test_what_editors_and_c_programmers_add_is_no_error),
-        cmocka_unit_test(test_one_mistake_is_one_error),
-        cmocka_unit_test(test_the_mark_stands_under_the_word_and_no_byte_steers_the_terminal),
-        cmocka_unit_test(test_of_a_long_line_the_part_around_the_word_is_shown),
-        cmocka_unit_test(test_a_type_of_c_brings_that_of_a_contract),
-        cmocka_unit_test(test_an_unknown_name_says_how_to_declare_it),
-        cmocka_unit_test(test_no_word_of_c_is_a_name),
-        cmocka_unit_test(test_no_handler_of_a_receive_is_a_message),
-        cmocka_unit_test(test_no_request_is_a_function_of_the_system),
-        cmocka_unit_test(test_the_names_of_all_declarations_are_checked),
-        cmocka_unit_test(test_no_name_is_one_that_the_c_files_compose),
-        cmocka_unit_test(test_the_server_alone_cannot_send_for_ever_from_any_state),
-        cmocka_unit_test(test_each_state_must_have_a_way_to_an_end),
-        cmocka_unit_test(test_each_pair_of_messages_that_can_cross_needs_its_rule),
-        cmocka_unit_test(test_an_optional_message_is_checked_in_each_state_for_all_that_follows),
-        cmocka_unit_test(test_no_endpoint_gets_into_its_queue_by_a_later_message_or_argument),
-        cmocka_unit_test(test_the_rules_of_an_interface_hold_for_results_too),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
 #include "compiled.h"
 #include "contract/compiler/emit/c_text.h"
 #include "contract/compiler/emit/emit.h"
+#include "substring.h"
 
 enum { HEADER, SOURCE, DOT, ERLANG, ELIXIR };
 
@@ -43,9 +44,7 @@ static void write_as(int what, const char *text)
 
 static void expect_times(int times, const char *part)
 {
-    int found = 0;
-    for (const char *at = output; (at = strstr(at, part)); at++)
-        found++;
+    const int found = text_count(output, part);
     if (found != times)
         fail_msg("%d times instead of %d: %s", found, times, part);
 }
@@ -116,18 +115,16 @@ static const char *contract_with(const char *type)
 
 /* ------------------------ C */
 
-static void test_each_type_has_its_type_in_c(void **state)
+TEST(test_each_type_has_its_type_in_c)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(types); i++) {
         write_as(HEADER, contract_with(types[i].type));
         has(text_of("typedef struct { %s } t_X;", types[i].field));
     }
 }
 
-static void test_the_tables_tell_the_library_each_type_and_whether_it_owns_memory(void **state)
+TEST(test_the_tables_tell_the_library_each_type_and_whether_it_owns_memory)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(types); i++) {
         const bool is_moved = strcmp(types[i].type, "term") == 0 || strstr(types[i].type, "move");
         write_as(SOURCE, contract_with(types[i].type));
@@ -142,9 +139,8 @@ static void test_the_tables_tell_the_library_each_type_and_whether_it_owns_memor
     has("\"p\", sizeof(t_p), 2, t_p_fields_,");
 }
 
-static void test_the_tables_have_times_levels_and_capacities(void **state)
+TEST(test_the_tables_have_times_levels_and_capacities)
 {
-    (void)state;
     write_as(SOURCE, RELEASES);
     has("u_server_A_steps_, .step_count = 4, .timeout_ms = 2000, .timeout_next = ESI_CONTRACT_END}");
     has("u_client_B_steps_, .step_count = 1, .timeout_ms = 3000, .timeout_next = 1}");
@@ -159,9 +155,8 @@ static void test_the_tables_have_times_levels_and_capacities(void **state)
         "}");
 }
 
-static void test_a_timeout_that_stays_gives_its_handler_the_state(void **state)
+TEST(test_a_timeout_that_stays_gives_its_handler_the_state)
 {
-    (void)state;
     write_as(HEADER, CONTRACT);
     has("typedef void t_client_B_on_TIMEOUT(void *self, t_client_B *next, int64_t timeout_ms);");
     has("typedef void t_server_A_on_TIMEOUT(void *self, int64_t timeout_ms);");
@@ -175,9 +170,8 @@ static void test_a_timeout_that_stays_gives_its_handler_the_state(void **state)
     has("case 1: on_Bye(self, &m.Bye); break;");
 }
 
-static void test_the_header_has_the_handlers_of_each_state_ready_to_be_copied(void **state)
+TEST(test_the_header_has_the_handlers_of_each_state_ready_to_be_copied)
 {
-    (void)state;
     write_as(HEADER, RELEASES);
     has("contract u, version 9 */");
     has("The server in A, for at most 2000 ms: * * t_server_A_RECV(s, m) * ES_ON(Ask, next) t_server_B *next "
@@ -194,9 +188,8 @@ static void test_the_header_has_the_handlers_of_each_state_ready_to_be_copied(vo
     has("t_CAST(message, m) * ES_ON(b) * ES_ON(UNKNOWN) return es_unknown(message);");
 }
 
-static void test_an_optional_message_is_sent_as_any_other(void **state)
+TEST(test_an_optional_message_is_sent_as_any_other)
 {
-    (void)state;
     write_as(HEADER, RELEASES);
     has("u_client_C *u_client_A_send_Hint(u_client_A *s) ESI_STEP;");
     has("bool u_client_A_knows_Hint(const u_client_A *s);");
@@ -205,9 +198,8 @@ static void test_an_optional_message_is_sent_as_any_other(void **state)
     lacks("u_server_A_knows");
 }
 
-static void test_the_compiler_is_told_what_each_function_takes(void **state)
+TEST(test_the_compiler_is_told_what_each_function_takes)
 {
-    (void)state;
     write_as(HEADER, contract_with("move t.server@B"));
     has("t_client_A_send_X(t_client_A *s, t_server_B *a) ESI_STEP ESI_TAKES(2);");
     has("t_server_B_send_Y(t_server_B *s, t_p b, o *c) ESI_TAKES(1) ESI_TAKES(3);");
@@ -223,17 +215,15 @@ static void test_the_compiler_is_told_what_each_function_takes(void **state)
     has("t_accept t_server_A_ENDS_;");
 }
 
-static void test_an_argument_may_have_the_name_of_the_state(void **state)
+TEST(test_an_argument_may_have_the_name_of_the_state)
 {
-    (void)state;
     write_as(SOURCE, "contract t { in X(u8 a, u8 s); state A { X? -> end; } }");
     has("(t_client_A *es_s, uint8_t a, uint8_t s) { t_to_server es_m = {.X = {.a = a, .s = s}}; "
         "(void)esi_talk_send(es_s,");
 }
 
-static void test_a_header_includes_each_file_once_and_has_its_own_guard(void **state)
+TEST(test_a_header_includes_each_file_once_and_has_its_own_guard)
 {
-    (void)state;
     write_as(HEADER, "import \"../contracts/tcp.contract\"; object o from \"o.h\"; object q from \"q.h\"; "
                      "object r from \"o.h\"; "
                      "contract my2 extends tcp { } interface a { cast x(move object o v); cast y(move object "
@@ -246,18 +236,16 @@ static void test_a_header_includes_each_file_once_and_has_its_own_guard(void **s
     lacks("a_CALL");
 }
 
-static void test_each_written_file_says_so_and_can_be_written_again(void **state)
+TEST(test_each_written_file_says_so_and_can_be_written_again)
 {
-    (void)state;
     for (int what = HEADER; what <= ELIXIR; what++) {
         write_as(what, "interface t { cast a(); }");
         has("Written by: engset contract");
     }
 }
 
-static void test_a_request_sends_whole_arrays_and_no_string_that_is_too_long(void **state)
+TEST(test_a_request_sends_whole_arrays_and_no_string_that_is_too_long)
 {
-    (void)state;
     write_as(SOURCE, "struct p { string[4] s; u16[2] w; } interface t { call a(u8[3] b, i8[2] c, p d) -> "
                      "(string[5] e, u32[2] f); }");
     has("ES_TUPLE(t_a_name_, es_bytes(b, 3), ES_LIST(c[0], c[1]), ES_TUPLE(t_p_name_, es_bytes(d.s, "
@@ -271,9 +259,8 @@ static void test_a_request_sends_whole_arrays_and_no_string_that_is_too_long(voi
 }
 
 /* Nodes of different releases compare the tag, so it must never change. */
-static void test_the_tag_of_a_cast_stays_when_the_interface_grows(void **state)
+TEST(test_the_tag_of_a_cast_stays_when_the_interface_grows)
 {
-    (void)state;
     write_as(HEADER, "object o from \"o.h\" tag what; interface t { cast a(move object o v); } interface u "
                      "extends t { cast b(move object o v); } interface w extends u { }");
     expect_times(3, "_a_tag_ = 0x38453867 }");
@@ -281,18 +268,16 @@ static void test_the_tag_of_a_cast_stays_when_the_interface_grows(void **state)
     has("#define w_GIVEN_o(object)");
 }
 
-static void test_an_object_with_an_unknown_tag_is_freed(void **state)
+TEST(test_an_object_with_an_unknown_tag_is_freed)
 {
-    (void)state;
     write_as(SOURCE, "object o from \"o.h\" tag what; interface t { cast a(move object o v); }");
     has("es_o->what == t_a_tag_) { m->a.v = es_o; return 0; } es_free(es_o);");
 }
 
 /* ------------------------ Erlang and Elixir */
 
-static void test_the_atom_of_a_message_has_small_letters_and_parts_its_words(void **state)
+TEST(test_the_atom_of_a_message_has_small_letters_and_parts_its_words)
 {
-    (void)state;
     static const char *const names[][2] = {
         {"OK", "ok"},          {"moveTo", "move_to"},     {"Move_To", "move_to"}, {"HTTPGet", "http_get"},
         {"getURL", "get_url"}, {"Ipv4Only", "ipv4_only"}, {"aB", "a_b"}};
@@ -300,9 +285,8 @@ static void test_the_atom_of_a_message_has_small_letters_and_parts_its_words(voi
         assert_string_equal(esi_term_name(names[i][0]).text, names[i][1]);
 }
 
-static void test_each_type_has_its_spec_and_its_guard_in_erlang(void **state)
+TEST(test_each_type_has_its_spec_and_its_guard_in_erlang)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(types); i++) {
         write_as(ERLANG, contract_with(types[i].type));
         has(text_of("-spec send_x(conversation(), A :: %s) -> conversation() | over.", types[i].spec));
@@ -315,9 +299,8 @@ static void test_each_type_has_its_spec_and_its_guard_in_erlang(void **state)
         "true;");
 }
 
-static void test_a_module_of_erlang_has_times_and_releases(void **state)
+TEST(test_a_module_of_erlang_has_times_and_releases)
 {
-    (void)state;
     write_as(ERLANG, RELEASES);
     has("limit(client, 'B') -> {3000, 'B'}; limit(server, 'A') -> {2000, over}; limit(_, _) -> none.");
     has("age(more) -> {2, not_supported}; age(hint) -> {2, dropped}; age(_) -> {1, not_supported}.");
@@ -330,18 +313,16 @@ static void test_a_module_of_erlang_has_times_and_releases(void **state)
     has("The server sends it. -spec send_tell(");
 }
 
-static void test_a_module_of_erlang_drops_the_loser_of_a_race(void **state)
+TEST(test_a_module_of_erlang_drops_the_loser_of_a_race)
 {
-    (void)state;
     write_as(ERLANG, RACE);
     has("steps(client, 'Stopping') -> [{stopped, 'Stopped', gets, over}, {done, 'Done', ignores, "
         "'Stopping'}];");
     has("steps(server, 'Ready') -> [{run, 'Run', gets, 'Running'}, {cancel, 'Cancel', gets, 'Stopping'}];");
 }
 
-static void test_a_call_of_erlang_waits_five_seconds_or_as_long_as_it_is_told(void **state)
+TEST(test_a_call_of_erlang_waits_five_seconds_or_as_long_as_it_is_told)
 {
-    (void)state;
     write_as(ERLANG, "interface t { call a(u8 n) -> (bool x, pid y); call b() -> (atom z); cast c(); }");
     has("-export([a/2, a/3, b/1, b/2, c/1]).");
     has("-> {X :: boolean(), Y :: pid() | none}. a(To, N) -> gen_server:call(To, {a, N}, 5000).");
@@ -349,9 +330,8 @@ static void test_a_call_of_erlang_waits_five_seconds_or_as_long_as_it_is_told(vo
     has("-> ok. c(To) -> gen_server:cast(To, c).");
 }
 
-static void test_a_word_of_erlang_is_quoted(void **state)
+TEST(test_a_word_of_erlang_is_quoted)
 {
-    (void)state;
     char words[] = "After And Andalso Band Begin Bnot Bor Bsl Bsr Bxor Case Catch Cond Div Else End Fun If "
                    "Let Maybe Not Of Or Orelse Receive Rem Try When Xor";
     for (char *rest = words, *word; (word = strtok_r(rest, " ", &rest));) {
@@ -362,9 +342,8 @@ static void test_a_word_of_erlang_is_quoted(void **state)
     has("-module('Large'). -export([an/1, els/1]).");
 }
 
-static void test_no_two_variables_of_erlang_or_elixir_have_one_name(void **state)
+TEST(test_no_two_variables_of_erlang_or_elixir_have_one_name)
 {
-    (void)state;
     const char *text = "interface t { cast a(u8 s, u8 To, u8 n, u8 N, u8 end, u8 Timeout_ms); }";
     write_as(ERLANG, text);
     has("a(To, S_1, To_2, N_3, N_4, End, Timeout_ms_6) ->");
@@ -372,9 +351,8 @@ static void test_no_two_variables_of_erlang_or_elixir_have_one_name(void **state
     has("def a(to, s, to_2, n_3, n_4, end_5, timeout_ms_6),");
 }
 
-static void test_a_module_of_elixir_has_a_function_for_each_request(void **state)
+TEST(test_a_module_of_elixir_has_a_function_for_each_request)
 {
-    (void)state;
     write_as(ELIXIR, "struct p { u8 x; } interface large_screen { call moveTo(p place) -> (bool x, pid y); "
                      "call b() -> (atom z); cast c(u8 n); }");
     has("defmodule LargeScreen do");
@@ -385,9 +363,8 @@ static void test_a_module_of_elixir_has_a_function_for_each_request(void **state
     has("@spec c(GenServer.server(), 0..255) :: :ok def c(to, n), do: GenServer.cast(to, {:c, n}) end");
 }
 
-static void test_a_word_of_elixir_is_unquoted(void **state)
+TEST(test_a_word_of_elixir_is_unquoted)
 {
-    (void)state;
     char words[] = "After And Catch Do Else End False Fn In Nil Not Or Rescue True When";
     for (char *rest = words, *word; (word = strtok_r(rest, " ", &rest));) {
         write_as(ELIXIR, text_of("interface t { cast %s(); }", word));
@@ -397,9 +374,8 @@ static void test_a_word_of_elixir_is_unquoted(void **state)
 
 /* ------------------------ Graphviz */
 
-static void test_the_picture_has_each_state_and_step_of_each_contract(void **state)
+TEST(test_the_picture_has_each_state_and_step_of_each_contract)
 {
-    (void)state;
     write_as(DOT, "interface i { cast a(); } " RELEASES);
     has("\"t end\" [label=\"end\" shape=doublecircle]; \"t A\" [label=\"A\" style=bold]; \"t B\" "
         "[label=\"B\"]; "
@@ -414,30 +390,5 @@ static void test_the_picture_has_each_state_and_step_of_each_contract(void **sta
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_type_has_its_type_in_c),
-        cmocka_unit_test(test_the_tables_tell_the_library_each_type_and_whether_it_owns_memory),
-        cmocka_unit_test(test_the_tables_have_times_levels_and_capacities),
-        cmocka_unit_test(test_a_timeout_that_stays_gives_its_handler_the_state),
-        cmocka_unit_test(test_the_header_has_the_handlers_of_each_state_ready_to_be_copied),
-        cmocka_unit_test(test_an_optional_message_is_sent_as_any_other),
-        cmocka_unit_test(test_the_compiler_is_told_what_each_function_takes),
-        cmocka_unit_test(test_an_argument_may_have_the_name_of_the_state),
-        cmocka_unit_test(test_a_header_includes_each_file_once_and_has_its_own_guard),
-        cmocka_unit_test(test_each_written_file_says_so_and_can_be_written_again),
-        cmocka_unit_test(test_a_request_sends_whole_arrays_and_no_string_that_is_too_long),
-        cmocka_unit_test(test_the_tag_of_a_cast_stays_when_the_interface_grows),
-        cmocka_unit_test(test_an_object_with_an_unknown_tag_is_freed),
-        cmocka_unit_test(test_the_atom_of_a_message_has_small_letters_and_parts_its_words),
-        cmocka_unit_test(test_each_type_has_its_spec_and_its_guard_in_erlang),
-        cmocka_unit_test(test_a_module_of_erlang_has_times_and_releases),
-        cmocka_unit_test(test_a_module_of_erlang_drops_the_loser_of_a_race),
-        cmocka_unit_test(test_a_call_of_erlang_waits_five_seconds_or_as_long_as_it_is_told),
-        cmocka_unit_test(test_a_word_of_erlang_is_quoted),
-        cmocka_unit_test(test_no_two_variables_of_erlang_or_elixir_have_one_name),
-        cmocka_unit_test(test_a_module_of_elixir_has_a_function_for_each_request),
-        cmocka_unit_test(test_a_word_of_elixir_is_unquoted),
-        cmocka_unit_test(test_the_picture_has_each_state_and_step_of_each_contract),
-    };
-    return cmocka_run_group_tests(tests, NULL, tear_down);
+    return run_all_tests(NULL, tear_down);
 }

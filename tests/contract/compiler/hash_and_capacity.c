@@ -40,43 +40,38 @@ static void expect_other_hashes(const char *text, const char *words)
     }
 }
 
-static void test_the_hash_tells_names_and_versions_apart(void **state)
+TEST(test_the_hash_tells_names_and_versions_apart)
 {
-    (void)state;
     expect_other_hashes("contract $ { in X(); state A { X? -> end; } }", "t|u|t version 2|t version 65538");
     expect_other_hashes("contract t { in $(); state A { $? -> end; } }", "X|Y");
     expect_other_hashes("contract t { in X(); state $ { X? -> end; } }", "A|B");
 }
 
-static void test_the_hash_tells_arguments_apart(void **state)
+TEST(test_the_hash_tells_arguments_apart)
 {
-    (void)state;
     expect_other_hashes("contract t { in X($); state A { X? -> end; } }",
                         "|u8 a|i8 a|u8[1] a|u8[2] a|u8 a, u8 b|u8 a, i8 b|i8 a, u8 b|bytes[2] a|string[2] "
                         "a|term a|move bytes a");
     expect_other_hashes("contract t { in X(); in Y($ a); state A { X? -> end; Y? -> end; } }", "u8|u16");
 }
 
-static void test_the_hash_tells_the_fields_of_structs_apart(void **state)
+TEST(test_the_hash_tells_the_fields_of_structs_apart)
 {
-    (void)state;
     expect_other_hashes(
         "struct p { $ } contract t { in X(p a); state A { X? -> end; } }",
         "u8 x;|i8 x;|u8[2] x;|u8[3] x;|u8 x; u8 y;|u8 x; u16 y;|u8 x; u16[2] y;|string[2] x;|string[3] x;");
     expect_other_hashes("struct p { u8 x; } contract t { in X($ a); state A { X? -> end; } }", "p|p[2]|p[3]");
 }
 
-static void test_the_hash_tells_endpoints_apart(void **state)
+TEST(test_the_hash_tells_endpoints_apart)
 {
-    (void)state;
     expect_other_hashes("contract u { in X(); state A { X? -> B; } state B { X? -> end; } } "
                         "contract t { in X(move u.$ a); state A { X? -> end; } }",
                         "client@A|server@A|client@B");
 }
 
-static void test_the_hash_tells_directions_steps_and_races_apart(void **state)
+TEST(test_the_hash_tells_directions_steps_and_races_apart)
 {
-    (void)state;
     expect_other_hashes("contract t { $ -> end; } }", "in X(); state A { X?|out X(); state A { X!");
     expect_other_hashes(
         "contract t { in X(); $ in H(); state A { X? -> end; H? -> B; } state B { X? -> end; } }",
@@ -90,17 +85,15 @@ static void test_the_hash_tells_directions_steps_and_races_apart(void **state)
                         "X wins -> drain Y|Y wins -> drain X");
 }
 
-static void test_the_hash_of_an_extension_depends_on_its_base(void **state)
+TEST(test_the_hash_of_an_extension_depends_on_its_base)
 {
-    (void)state;
     expect_other_hashes(
         "contract old version $ { in X(); state A { X? -> end; } } contract t extends old { }", "1|2");
 }
 
 /* Nodes of different releases compare the hash, so it must never change. */
-static void test_the_hash_does_not_depend_on_layout_names_of_arguments_or_the_release(void **state)
+TEST(test_the_hash_does_not_depend_on_layout_names_of_arguments_or_the_release)
 {
-    (void)state;
     const uint64_t hash = compiled("contract t { in X(u8 a); state A { X? -> end; } }")->hash;
     assert_int_equal(compiled("// again\ncontract t version 1{in X(u8 b);state A{X?->end;}}")->hash, hash);
     assert_int_equal(hash, UINT64_C(0x549f84409896e2f9));
@@ -108,9 +101,8 @@ static void test_the_hash_does_not_depend_on_layout_names_of_arguments_or_the_re
 
 /* ------------------------ states */
 
-static void test_a_time_has_its_unit(void **state)
+TEST(test_a_time_has_its_unit)
 {
-    (void)state;
     static const struct {
         const char *text;
         int64_t ms;
@@ -123,9 +115,8 @@ static void test_a_time_has_its_unit(void **state)
     }
 }
 
-static void test_the_side_that_waits_sees_a_timeout_and_the_server_if_both_wait(void **state)
+TEST(test_the_side_that_waits_sees_a_timeout_and_the_server_if_both_wait)
 {
-    (void)state;
     const struct esi_contract *t =
         compiled("contract t { in X(); out Y(); state A { X? -> B; timeout 1s -> end; } "
                  "state B { Y! -> C; timeout 1s -> B; } state C { X? -> end; Y! -> end; race X? | Y! : X "
@@ -137,9 +128,8 @@ static void test_the_side_that_waits_sees_a_timeout_and_the_server_if_both_wait(
     assert_int_equal(t->states[1]->timeout_next, 1);
 }
 
-static void test_an_extension_adds_a_timeout_and_leaves_its_base_as_it_is(void **state)
+TEST(test_an_extension_adds_a_timeout_and_leaves_its_base_as_it_is)
 {
-    (void)state;
     const struct esi_contract *t =
         compiled("contract old { in X(); state A { X? -> end; } } "
                  "contract t extends old { in Y(); state A { Y? -> end; timeout 2s -> A; } }");
@@ -151,9 +141,8 @@ static void test_an_extension_adds_a_timeout_and_leaves_its_base_as_it_is(void *
     assert_false(t->base->sides[ESI_SIDE_SERVER][0].has_timeout);
 }
 
-static void test_an_extension_keeps_and_adds_races_and_the_mark_forever(void **state)
+TEST(test_an_extension_keeps_and_adds_races_and_the_mark_forever)
 {
-    (void)state;
     const struct esi_contract *t = compiled(
         "contract a { in X(); state A { X? -> end; } } "
         "contract b extends a { out Y(); state A { Y! -> end; race X? | Y! : X wins -> drain Y; } } "
@@ -168,9 +157,8 @@ static void test_an_extension_keeps_and_adds_races_and_the_mark_forever(void **s
                  "contract b extends a { forever state A { } }");
 }
 
-static void test_the_capacity_is_that_of_the_longest_branch_wherever_it_begins(void **state)
+TEST(test_the_capacity_is_that_of_the_longest_branch_wherever_it_begins)
 {
-    (void)state;
     const struct esi_contract *t =
         compiled("contract t { in X(); in Y(); in Z(); out R(); state A { R! -> B; } "
                  "state B { X? -> D; Y? -> C; Z? -> end; } state C { X? -> D; } state D { X? -> end; } }");
@@ -187,9 +175,8 @@ static const char *race_after(int count)
                    repeated("state S# { X? -> S+; } ", count), count);
 }
 
-static void test_with_a_race_30_messages_can_wait(void **state)
+TEST(test_with_a_race_30_messages_can_wait)
 {
-    (void)state;
     char *text = text_of("%s", race_after(29));
     *strchr(text, '^') = ' ';
     const struct esi_contract *t = compiled(text);
@@ -199,9 +186,8 @@ static void test_with_a_race_30_messages_can_wait(void **state)
                        "the races of this contract make too many orders of messages possible");
 }
 
-static void test_the_loser_is_ignored_until_the_winner_has_received_something(void **state)
+TEST(test_the_loser_is_ignored_until_the_winner_has_received_something)
 {
-    (void)state;
     enum { CANCEL, MORE, RUN, DONE, STOPPED };
     enum { RUNNING, SAYING, WAITING, READY };
     const struct esi_contract *t =
@@ -220,21 +206,5 @@ static void test_the_loser_is_ignored_until_the_winner_has_received_something(vo
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_hash_tells_names_and_versions_apart),
-        cmocka_unit_test(test_the_hash_tells_arguments_apart),
-        cmocka_unit_test(test_the_hash_tells_the_fields_of_structs_apart),
-        cmocka_unit_test(test_the_hash_tells_endpoints_apart),
-        cmocka_unit_test(test_the_hash_tells_directions_steps_and_races_apart),
-        cmocka_unit_test(test_the_hash_of_an_extension_depends_on_its_base),
-        cmocka_unit_test(test_the_hash_does_not_depend_on_layout_names_of_arguments_or_the_release),
-        cmocka_unit_test(test_a_time_has_its_unit),
-        cmocka_unit_test(test_the_side_that_waits_sees_a_timeout_and_the_server_if_both_wait),
-        cmocka_unit_test(test_an_extension_adds_a_timeout_and_leaves_its_base_as_it_is),
-        cmocka_unit_test(test_an_extension_keeps_and_adds_races_and_the_mark_forever),
-        cmocka_unit_test(test_the_capacity_is_that_of_the_longest_branch_wherever_it_begins),
-        cmocka_unit_test(test_with_a_race_30_messages_can_wait),
-        cmocka_unit_test(test_the_loser_is_ignored_until_the_winner_has_received_something),
-    };
-    return cmocka_run_group_tests(tests, NULL, tear_down);
+    return run_all_tests(NULL, tear_down);
 }

@@ -1,9 +1,8 @@
 /* interfaces.c - proves what the contract compiler reports about the calls and casts of an interface. */
 #include "compiled.h"
 
-static void test_an_interface_has_calls_and_casts(void **state)
+TEST(test_an_interface_has_calls_and_casts)
 {
-    (void)state;
     expect_right("interface t { call a(); call b(u8 x, term y) -> (i64 z); cast c(string[4] s); }");
     expect_errors("interface t { }", "1:11: interface 't' has no call and no cast\n");
     expect_errors("interface t { in X(); cast a() -> (u8 x); state S { } call b(); }",
@@ -12,9 +11,8 @@ static void test_an_interface_has_calls_and_casts(void **state)
                   "1:43: expected 'call' or 'cast', but found 'state'\n");
 }
 
-static void test_an_interface_extends_an_interface(void **state)
+TEST(test_an_interface_extends_an_interface)
 {
-    (void)state;
     expect_right("interface old { call a(); } interface young extends old { cast b(); }");
     expect_errors("interface old { call a(); } interface young extends old { cast a(); }",
                   "1:64: 'a' is declared twice, first in line 1\n");
@@ -24,9 +22,8 @@ static void test_an_interface_extends_an_interface(void **state)
                   "1:52: 'old' is an interface\n");
 }
 
-static void test_each_argument_and_result_has_its_own_name(void **state)
+TEST(test_each_argument_and_result_has_its_own_name)
 {
-    (void)state;
     expect_errors("interface t { call a(u8 x, pid to) -> (u8 x, u8 y, u8 y); }",
                   "1:55: 'y' is declared twice, first in line 1\n");
     expect_errors("interface t { call a(u8 x, pid to) -> (u8 x); }",
@@ -34,9 +31,8 @@ static void test_each_argument_and_result_has_its_own_name(void **state)
                   "1:43: 'x' is an argument and a result: choose another name\n");
 }
 
-static void test_an_object_moves_alone_and_by_a_cast(void **state)
+TEST(test_an_object_moves_alone_and_by_a_cast)
 {
-    (void)state;
     expect_right("object o from \"o.h\"; interface t { cast a(move object o x); }");
     expect_errors(
         "object o from \"o.h\"; interface t { cast a(move object o x, u8 y); call b(move object o x); "
@@ -47,11 +43,10 @@ static void test_an_object_moves_alone_and_by_a_cast(void **state)
         "conversations\n");
 }
 
-static void test_two_casts_with_one_object_need_a_tag(void **state)
+TEST(test_two_casts_with_one_object_need_a_tag)
 {
     const char *casts = "interface t { cast a(move object o x); cast b(move object o x); }";
     char text[200];
-    (void)state;
     snprintf(text, sizeof text, "object o from \"o.h\" tag what; %s", casts);
     expect_right(text);
     snprintf(text, sizeof text, "object o from \"o.h\"; %s", casts);
@@ -60,17 +55,15 @@ static void test_two_casts_with_one_object_need_a_tag(void **state)
                   "uint32_t of the struct for that, with object o from \"o.h\" tag FIELD;\n");
 }
 
-static void test_an_array_is_a_list_of_limited_length(void **state)
+TEST(test_an_array_is_a_list_of_limited_length)
 {
-    (void)state;
     expect_right("interface t { cast a(u32[32] x, bytes[1000] y, u8[1000] z); }");
     expect_errors("interface t { cast a(u32[33] x); }",
                   "1:22: an array of an interface has at most 32 values: use 'bytes' or 'term'\n");
 }
 
-static void test_a_request_has_a_limited_size(void **state)
+TEST(test_a_request_has_a_limited_size)
 {
-    (void)state;
     expect_right("struct p { u32[31] x; } interface t { cast a(p[8] x); }");
     expect_errors(
         "struct p { u32[32] x; } interface t { cast a(p[9] x); }",
@@ -80,28 +73,12 @@ static void test_a_request_has_a_limited_size(void **state)
                   "1:20: message 'a' has 16385 bytes: 16384 are allowed. Use 'term'\n");
 }
 
-static void test_two_names_that_are_one_in_c_are_refused(void **state)
+TEST(test_two_names_that_are_one_in_c_are_refused)
 {
-    (void)state;
     expect_errors("interface t { call a(); cast a_reply(); }",
                   "1:30: 'a_reply' and 'a' would both be 't_a_reply' in C: rename one of them\n");
     expect_errors("interface t { call moveTo(); call move_to(); }",
                   "1:35: 'move_to' and 'moveTo' would both be 't:move_to' in Erlang: rename one of them\n");
     expect_errors("interface timer { call create(); }",
                   "1:24: 'create' would be 'timer_create' in C, a function of the system: rename it\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_interface_has_calls_and_casts),
-        cmocka_unit_test(test_an_interface_extends_an_interface),
-        cmocka_unit_test(test_each_argument_and_result_has_its_own_name),
-        cmocka_unit_test(test_an_object_moves_alone_and_by_a_cast),
-        cmocka_unit_test(test_two_casts_with_one_object_need_a_tag),
-        cmocka_unit_test(test_an_array_is_a_list_of_limited_length),
-        cmocka_unit_test(test_a_request_has_a_limited_size),
-        cmocka_unit_test(test_two_names_that_are_one_in_c_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

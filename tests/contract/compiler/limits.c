@@ -53,9 +53,8 @@ static void expect_of_file(const char *path, const char *error)
 
 /* ------------------------ limits */
 
-static void test_a_number_is_in_its_range(void **state)
+TEST(test_a_number_is_in_its_range)
 {
-    (void)state;
     expect_right("contract t version 4294967295 { in X(u8[1] a); state A { X? -> end; timeout 1000000000h -> "
                  "end; } }");
     expect_first_error("contract t version ^4294967296 {",
@@ -69,18 +68,16 @@ static void test_a_number_is_in_its_range(void **state)
     expect_first_error("contract t { state A { timeout ^1m -> end; } }", "this is not a time");
 }
 
-static void test_a_message_and_a_struct_have_32_values(void **state)
+TEST(test_a_message_and_a_struct_have_32_values)
 {
-    (void)state;
     expect_right(text_of(WITH("%s u8 z"), repeated("u8 a#,", 31)));
     expect_first_error(text_of(WITH("%s u8 ^z"), repeated("u8 a#,", 32)), "33 values: 32 are allowed");
     expect_right(text_of("struct p { %s } " WITH("p a"), repeated("u8 a#;", 32)));
     expect_first_error(text_of("struct p { %s u8 ^z; } " WITH("p a"), repeated("u8 a#;", 32)), "33 values");
 }
 
-static void test_a_request_has_31_arguments_and_31_results_of_31_fields(void **state)
+TEST(test_a_request_has_31_arguments_and_31_results_of_31_fields)
 {
-    (void)state;
     expect_right(text_of("interface t { call a(%s u8 y) -> (%s u8 z); }", repeated("u8 a#,", 30),
                          repeated("u8 r#,", 30)));
     expect_first_error(text_of("interface t { call ^a(%s u8 y); }", repeated("u8 a#,", 31)),
@@ -92,9 +89,8 @@ static void test_a_request_has_31_arguments_and_31_results_of_31_fields(void **s
                        "a struct of an interface has at most 31");
 }
 
-static void test_a_request_has_256_values_in_lists_of_32(void **state)
+TEST(test_a_request_has_256_values_in_lists_of_32)
 {
-    (void)state;
     expect_right("struct p { u16[32] x; } interface t { call a(p[8] x) -> (p[8] y); }");
     expect_right("struct p { u8[99] x; string[99] y; bytes[99] z; } interface t { cast a(p[32] x); }");
     expect_first_error("struct p { u16[32] x; } interface t { call ^a(p[8] x, u8 y); }",
@@ -106,9 +102,8 @@ static void test_a_request_has_256_values_in_lists_of_32(void **state)
                        "an array of an interface");
 }
 
-static void test_each_type_counts_with_its_size(void **state)
+TEST(test_each_type_counts_with_its_size)
 {
-    (void)state;
     static const struct {
         const char *type;
         int size;
@@ -129,9 +124,8 @@ static const char *chain_of(int states)
                    states - 1);
 }
 
-static void test_a_contract_has_1000_states_with_those_of_its_base(void **state)
+TEST(test_a_contract_has_1000_states_with_those_of_its_base)
 {
-    (void)state;
     expect_right(text_of("contract %s", chain_of(1000)));
     expect_first_error(text_of("contract ^%s", chain_of(1001)),
                        "1001 states and 1 messages: 1000 of each are allowed");
@@ -140,9 +134,8 @@ static void test_a_contract_has_1000_states_with_those_of_its_base(void **state)
         "1001 states");
 }
 
-static void test_a_contract_has_1000_messages_with_those_of_its_base(void **state)
+TEST(test_a_contract_has_1000_messages_with_those_of_its_base)
 {
-    (void)state;
     expect_right(text_of("interface t { %s }", repeated("cast a#();", 1000)));
     expect_first_error(text_of("interface ^t { %s }", repeated("cast a#();", 1001)),
                        "0 states and 1001 messages");
@@ -151,9 +144,8 @@ static void test_a_contract_has_1000_messages_with_those_of_its_base(void **stat
         "0 states and 1001 messages");
 }
 
-static void test_a_file_has_1000_declarations_of_a_kind(void **state)
+TEST(test_a_file_has_1000_declarations_of_a_kind)
 {
-    (void)state;
     static const char *const kinds[] = {"struct p#{u8 x;}", "object o# from \"o.h\";",
                                         "interface t#{cast a();}"};
     for (size_t i = 0; i < COUNT(kinds); i++) {
@@ -164,9 +156,8 @@ static void test_a_file_has_1000_declarations_of_a_kind(void **state)
     }
 }
 
-static void test_twenty_errors_are_all_shown(void **state)
+TEST(test_twenty_errors_are_all_shown)
 {
-    (void)state;
     for (int count = 20; count <= 21; count++) {
         char *printed = errors_of(repeated("word;\n", count));
         assert_non_null(strstr(printed, "t.contract:20:1:"));
@@ -175,9 +166,8 @@ static void test_twenty_errors_are_all_shown(void **state)
     }
 }
 
-static void test_a_file_has_one_megabyte(void **state)
+TEST(test_a_file_has_one_megabyte)
 {
-    (void)state;
     static char text[(1 << 20) + 2] = ONE;
     memset(text + strlen(ONE), ' ', (1 << 20) - strlen(ONE));
     expect_of_file(put("large", text), NULL);
@@ -187,26 +177,23 @@ static void test_a_file_has_one_megabyte(void **state)
 
 /* ------------------------ imports */
 
-static void test_a_file_that_cannot_be_read_is_an_error_with_its_cause(void **state)
+TEST(test_a_file_that_cannot_be_read_is_an_error_with_its_cause)
 {
-    (void)state;
     expect_of_file(text_of("%s/absent", folder), "absent': No such file or directory");
     expect_of_file(folder, "Is a directory");
     expect_of_file(put("marked", "\xef\xbb\xbf"), "marked:1:1: error: the file has no contract");
 }
 
-static void test_an_import_is_beside_the_file_that_names_it_or_absolute(void **state)
+TEST(test_an_import_is_beside_the_file_that_names_it_or_absolute)
 {
-    (void)state;
     const char *oldest = put("sub/oldest", ONE);
     put("sub/older", "import \"oldest\"; contract u extends t { }");
     expect_of_file(put("young", "import \"sub/older\"; contract v extends u { }"), NULL);
     expect_of_file(put("young", text_of("import \"%s\"; contract v extends t { }", oldest)), NULL);
 }
 
-static void test_what_is_wrong_with_an_import_is_told(void **state)
+TEST(test_what_is_wrong_with_an_import_is_told)
 {
-    (void)state;
     put("base", "contract base { in X(); state A { X? -> end; } }");
     expect_of_file(put("f", "import \"base\"; " ONE),
                    "f:1:9: error: nothing here names a contract of this file");
@@ -222,9 +209,8 @@ static void test_what_is_wrong_with_an_import_is_told(void **state)
     expect_of_file(put("f", "import \"g\"; import \"g\"; " ONE), "/g' has errors");
 }
 
-static void test_two_files_may_import_the_same_one(void **state)
+TEST(test_two_files_may_import_the_same_one)
 {
-    (void)state;
     put("base", ONE);
     put("g", "import \"base\"; contract u extends t { }");
     expect_of_file(put("f", "import \"base\"; import \"g\"; contract v extends u { in Y(u8 n, move "
@@ -232,9 +218,8 @@ static void test_two_files_may_import_the_same_one(void **state)
                    NULL);
 }
 
-static void test_imports_are_16_deep(void **state)
+TEST(test_imports_are_16_deep)
 {
-    (void)state;
     put("0", "interface t0 { cast a(); }");
     for (int i = 1; i <= 17; i++) {
         const char *path =
@@ -246,22 +231,5 @@ static void test_imports_are_16_deep(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_number_is_in_its_range),
-        cmocka_unit_test(test_a_message_and_a_struct_have_32_values),
-        cmocka_unit_test(test_a_request_has_31_arguments_and_31_results_of_31_fields),
-        cmocka_unit_test(test_a_request_has_256_values_in_lists_of_32),
-        cmocka_unit_test(test_each_type_counts_with_its_size),
-        cmocka_unit_test(test_a_contract_has_1000_states_with_those_of_its_base),
-        cmocka_unit_test(test_a_contract_has_1000_messages_with_those_of_its_base),
-        cmocka_unit_test(test_a_file_has_1000_declarations_of_a_kind),
-        cmocka_unit_test(test_twenty_errors_are_all_shown),
-        cmocka_unit_test(test_a_file_has_one_megabyte),
-        cmocka_unit_test(test_a_file_that_cannot_be_read_is_an_error_with_its_cause),
-        cmocka_unit_test(test_an_import_is_beside_the_file_that_names_it_or_absolute),
-        cmocka_unit_test(test_what_is_wrong_with_an_import_is_told),
-        cmocka_unit_test(test_two_files_may_import_the_same_one),
-        cmocka_unit_test(test_imports_are_16_deep),
-    };
-    return cmocka_run_group_tests(tests, set_up, tear_down);
+    return run_all_tests(set_up, tear_down);
 }

@@ -2,9 +2,8 @@
  * taken. */
 #include "compiled.h"
 
-static void test_a_misspelt_name_brings_a_suggestion(void **state)
+TEST(test_a_misspelt_name_brings_a_suggestion)
 {
-    (void)state;
     expect_errors("contract t {\n"
                   "  in Connect(uint32_t ip, pont p);\n"
                   "  state Ready { Conect? -> Redy; }\n"
@@ -18,16 +17,14 @@ static void test_a_misspelt_name_brings_a_suggestion(void **state)
                   "2:27: unknown type 'pont': did you mean 'point'?\n");
 }
 
-static void test_an_unknown_name_is_reported_once(void **state)
+TEST(test_an_unknown_name_is_reported_once)
 {
-    (void)state;
     expect_errors("contract t { in X(); state A { X? -> Odd; } state B { X? -> Odd; } }",
                   "1:38: unknown state 'Odd': declare it with state NAME { ... }, or write 'end'\n");
 }
 
-static void test_a_name_is_declared_once(void **state)
+TEST(test_a_name_is_declared_once)
 {
-    (void)state;
     expect_errors("contract t {\n"
                   "  in X(u8 a, u8 a);\n"
                   "  out X();\n"
@@ -41,9 +38,8 @@ static void test_a_name_is_declared_once(void **state)
                   "7:10: 't' is declared twice, first in line 1\n");
 }
 
-static void test_what_is_declared_is_used(void **state)
+TEST(test_what_is_declared_is_used)
 {
-    (void)state;
     expect_errors("struct point { i32 x; }\n"
                   "object frame from \"frame.h\";\n"
                   "contract t { in X(); out Y(); state A { X? -> end; } }\n",
@@ -52,9 +48,8 @@ static void test_what_is_declared_is_used(void **state)
                   "3:26: no state has the message 'Y'\n");
 }
 
-static void test_a_name_that_means_something_in_c_is_refused(void **state)
+TEST(test_a_name_that_means_something_in_c_is_refused)
 {
-    (void)state;
     expect_errors("contract t { in int(u8 while, u8 es_x, u8 x_); in TIMEOUT(); state A { int? -> end; "
                   "TIMEOUT? -> end; } }",
                   "1:17: 'int' means something else in C: choose another name\n"
@@ -64,26 +59,23 @@ static void test_a_name_that_means_something_in_c_is_refused(void **state)
                   "1:51: 'TIMEOUT' has a meaning of its own: choose another name\n");
 }
 
-static void test_two_names_that_are_one_in_c_are_refused(void **state)
+TEST(test_two_names_that_are_one_in_c_are_refused)
 {
-    (void)state;
     expect_errors("contract t { in X(); state S { X? -> S_close; } state S_close { X? -> end; } }",
                   "1:55: 'S_close' and 'S' would both be 't_client_S_close' in C: rename one of them\n");
     expect_errors("contract t { in new(); state S { new? -> end; } }",
                   "1:17: 'new' and 't' would both be 't_new' in C: rename one of them\n");
 }
 
-static void test_a_message_has_one_direction(void **state)
+TEST(test_a_message_has_one_direction)
 {
-    (void)state;
     expect_errors("contract t { in X(); out Y(); state A { X! -> end; Y? -> end; } }",
                   "1:41: 'X' is an 'in' message, which the server receives: write X?\n"
                   "1:52: 'Y' is an 'out' message, which the server sends: write Y!\n");
 }
 
-static void test_an_extension_has_the_messages_and_states_of_its_base(void **state)
+TEST(test_an_extension_has_the_messages_and_states_of_its_base)
 {
-    (void)state;
     expect_right(
         "contract old { in X(); out Y(); state A { X? -> B; } state B { Y! -> end; } }\n"
         "contract new_one extends old version 2 { in Z(); state A { Z? -> C; } state C { Y! -> A; } }\n");
@@ -96,9 +88,8 @@ static void test_an_extension_has_the_messages_and_states_of_its_base(void **sta
                   "2:48: state 'A' has a timeout already, which an extension cannot change\n");
 }
 
-static void test_a_struct_has_plain_values(void **state)
+TEST(test_a_struct_has_plain_values)
 {
-    (void)state;
     expect_right("struct p { i32 x; string[4] s; u8[2] b; } contract t { in X(p one, p[3] three); state A { "
                  "X? -> end; } }");
     expect_errors(
@@ -108,9 +99,8 @@ static void test_a_struct_has_plain_values(void **state)
         "1:28: a struct has numbers, bool, atom, pid, enums, and arrays of them: use 'term' in a message\n");
 }
 
-static void test_a_message_fits_on_a_stack(void **state)
+TEST(test_a_message_fits_on_a_stack)
 {
-    (void)state;
     expect_right("contract t { in X(u64[2000] a, string[384] b); state A { X? -> end; } }");
     expect_errors(
         "struct p { u32 a; bytes[4] b; }\n"
@@ -118,27 +108,8 @@ static void test_a_message_fits_on_a_stack(void **state)
         "2:17: message 'X' has 16385 bytes: 16384 are allowed. Use 'move bytes' or 'move object'\n");
 }
 
-static void test_a_file_that_is_not_there_is_reported_at_its_import(void **state)
+TEST(test_a_file_that_is_not_there_is_reported_at_its_import)
 {
-    (void)state;
     expect_errors("import \"no such file\"; contract t { in X(); state A { X? -> end; } }",
                   "1:9: cannot read 'no such file': No such file or directory\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_misspelt_name_brings_a_suggestion),
-        cmocka_unit_test(test_an_unknown_name_is_reported_once),
-        cmocka_unit_test(test_a_name_is_declared_once),
-        cmocka_unit_test(test_what_is_declared_is_used),
-        cmocka_unit_test(test_a_name_that_means_something_in_c_is_refused),
-        cmocka_unit_test(test_two_names_that_are_one_in_c_are_refused),
-        cmocka_unit_test(test_a_message_has_one_direction),
-        cmocka_unit_test(test_an_extension_has_the_messages_and_states_of_its_base),
-        cmocka_unit_test(test_a_struct_has_plain_values),
-        cmocka_unit_test(test_a_message_fits_on_a_stack),
-        cmocka_unit_test(test_a_file_that_is_not_there_is_reported_at_its_import),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

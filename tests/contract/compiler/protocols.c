@@ -13,21 +13,19 @@ static uint64_t hash_of(const char *text)
     return hash;
 }
 
-static void test_released_contracts_keep_their_hashes(void **state)
+TEST(test_released_contracts_keep_their_hashes)
 {
-    (void)state;
     assert_int_equal(hash_of(EXAMPLES "/tpm.contract"), 0x50786c0b926f7b6d);
     assert_int_equal(hash_of(EXAMPLES "/teller.contract"), 0xb3fb6ed3eeb16b15);
     assert_int_equal(hash_of(EXAMPLES "/tcp.contract"), 0x728f8f4afaf1d18c);
     assert_int_equal(hash_of(EXAMPLES "/block_device.contract"), 0x5139e3a147b36bdc);
 }
 
-static void test_values_and_bounds_are_a_part_of_the_hash(void **state)
+TEST(test_values_and_bounds_are_a_part_of_the_hash)
 {
 #define HASH(values, items, bound)                      \
     hash_of("enum e {" values "} struct s { e[.." items \
             "] x; } forever contract t { in X(s y); state A { X? -> A stream " bound "; } }")
-    (void)state;
     assert_int_not_equal(HASH("P, Q", "2", "2"), HASH("Q, P", "2", "2"));
     assert_int_not_equal(HASH("P, Q", "2", "2"), HASH("P, Q", "3", "2"));
     assert_int_not_equal(HASH("P, Q", "2", "2"), HASH("P, Q", "2", "3"));
@@ -35,9 +33,8 @@ static void test_values_and_bounds_are_a_part_of_the_hash(void **state)
 
 #define XYZ "contract t { in X(); out Y(); out Z(); "
 
-static void test_a_chain_is_short_for_its_states(void **state)
+TEST(test_a_chain_is_short_for_its_states)
 {
-    (void)state;
     assert_int_equal(hash_of(XYZ "state A { X? -> Y! -> A; X? -> Z! -> end; } }"),
                      hash_of(XYZ "state A { X? -> A_X; } state A_X { Y! -> A; Z! -> end; } }"));
     expect_right(
@@ -47,9 +44,8 @@ static void test_a_chain_is_short_for_its_states(void **state)
                        "the state after this message");
 }
 
-static void test_a_stream_keeps_the_other_rules(void **state)
+TEST(test_a_stream_keeps_the_other_rules)
 {
-    (void)state;
     expect_first_error(XYZ "state A { X? -> B; } state B { Y! -> B stream ^0; Z! -> end; } }",
                        "expected the bound");
     expect_first_error(XYZ "state A { X? -> B; } state B { Y! -> B stream 2; ^Z! -> B stream 3; } }",
@@ -69,9 +65,8 @@ static void test_a_stream_keeps_the_other_rules(void **state)
 
 #define WITH(type) " contract t { in X(" type " x); state A { X? -> end; } }"
 
-static void test_wrong_enums_and_bounded_arrays_are_refused(void **state)
+TEST(test_wrong_enums_and_bounded_arrays_are_refused)
 {
-    (void)state;
     expect_first_error("enum e { ^}" WITH("e"), "expected the name of a value");
     expect_first_error("enum e { Up, ^up }" WITH("e"), "'up' and 'Up' would both be");
     expect_first_error("enum ^e { P }" WITH("u8"), "no message has the enum");
@@ -84,13 +79,12 @@ static void test_wrong_enums_and_bounded_arrays_are_refused(void **state)
     expect_first_error("interface t { cast a(^u8[..2] x); }", "only contracts have");
 }
 
-static void test_an_endpoint_fits_its_base_unless_it_can_get_a_new_message(void **state)
+TEST(test_an_endpoint_fits_its_base_unless_it_can_get_a_new_message)
 {
     const char *text =
         XYZ "state A { X? -> Y! -> Z! -> end; } } contract u extends t { out W(); state A_X { W! -> end; } }";
     struct esi_compiler compiler = {.report = {.to = stderr}};
     struct esi_file *file = esi_compile_text(&compiler, "t.contract", text, strlen(text));
-    (void)state;
     assert_non_null(file);
     for (int i = 0; i < 3; i++) {
         assert_true(file->contracts[1]->sides[ESI_SIDE_SERVER][i].fits_base);
@@ -100,7 +94,7 @@ static void test_an_endpoint_fits_its_base_unless_it_can_get_a_new_message(void 
 }
 
 /* Each of three messages of a mixed state leads to each kind of state. */
-static void test_the_cure_for_a_mixed_state_works(void **state)
+TEST(test_the_cure_for_a_mixed_state_works)
 {
 #define MIXED                                                                                               \
     "forever " XYZ                                                                                          \
@@ -108,7 +102,6 @@ static void test_the_cure_for_a_mixed_state_works(void **state)
     "} start state Again { Y! -> end; } start state A { X? -> %s; %sY! -> %s; %sZ! -> %s; %s } }"
     static const char *const next[] = {"end", "In", "Out", "Again"};
     int by_rules = 0;
-    (void)state;
     for (int i = 0; i < 64; i++) {
         char *printed = errors_of(text_of(MIXED, next[i % 4], "", next[i / 4 % 4], "", next[i / 16], ""));
         const char *rules = strstr(printed, "race X?"), *poll = rules ? "" : "Poll? -> ";
@@ -119,18 +112,4 @@ static void test_the_cure_for_a_mixed_state_works(void **state)
         free(printed);
     }
     assert_in_range(by_rules, 16, 63);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_released_contracts_keep_their_hashes),
-        cmocka_unit_test(test_values_and_bounds_are_a_part_of_the_hash),
-        cmocka_unit_test(test_a_chain_is_short_for_its_states),
-        cmocka_unit_test(test_a_stream_keeps_the_other_rules),
-        cmocka_unit_test(test_wrong_enums_and_bounded_arrays_are_refused),
-        cmocka_unit_test(test_an_endpoint_fits_its_base_unless_it_can_get_a_new_message),
-        cmocka_unit_test(test_the_cure_for_a_mixed_state_works),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,12 +10,11 @@
     "state Cancelling { Cancelled! -> Ready; } }"
 #define CANCEL_WINS "race Cancel? | Done! : Cancel wins -> drain Done;"
 
-static void test_the_winner_goes_on_and_the_loser_is_dropped(void **state)
+TEST(test_the_winner_goes_on_and_the_loser_is_dropped)
 {
     const char *text = RACE(CANCEL_WINS, "Cancelling", "Ready");
     struct esi_compiler compiler = {.report = {.to = stderr}};
     struct esi_file *file = esi_compile_text(&compiler, "t.contract", text, strlen(text));
-    (void)state;
     assert_non_null(file);
     const struct esi_contract *contract = file->contracts[0];
     enum { READY, RUNNING, CANCELLING };
@@ -33,9 +32,8 @@ static void test_the_winner_goes_on_and_the_loser_is_dropped(void **state)
     esi_compiler_fini(&compiler);
 }
 
-static void test_a_race_names_two_messages_that_can_cross(void **state)
+TEST(test_a_race_names_two_messages_that_can_cross)
 {
-    (void)state;
     expect_errors(RACE("race Cancel? | Run? : Cancel wins -> drain Run;", "Cancelling", "Ready"),
                   "3:40: both sides may send in state 'Running', so Cancel? and Done! can cross: let one "
                   "side send, or add "
@@ -48,9 +46,8 @@ static void test_a_race_names_two_messages_that_can_cross(void **state)
         "3:129: of 'Cancel' and 'Done' one wins, and the other one is drained\n");
 }
 
-static void test_the_loser_waits_until_it_knows(void **state)
+TEST(test_the_loser_waits_until_it_knows)
 {
-    (void)state;
     expect_errors(RACE(CANCEL_WINS, "Cancelling", "Cancelling"),
                   "3:105: 'Done' leads to 'Cancelling', where the server sends again before it can know that "
                   "'Cancel' has "
@@ -63,9 +60,8 @@ static void test_the_loser_waits_until_it_knows(void **state)
                  "drain B; } }");
 }
 
-static void test_a_late_message_is_told_from_a_new_one(void **state)
+TEST(test_a_late_message_is_told_from_a_new_one)
 {
-    (void)state;
     expect_errors(
         "contract t { in A(); out B(); state S { A? -> T; B! -> U; race A? | B! : A wins -> drain B; }\n"
         "state T { B! -> end; } state U { A? -> S; } }",
@@ -77,9 +73,8 @@ static void test_a_late_message_is_told_from_a_new_one(void **state)
         "1:98: a late 'B' can come in 'T', where it cannot be told from a new one: use another message\n");
 }
 
-static void test_a_race_in_a_stream_is_refused_with_the_way_out(void **state)
+TEST(test_a_race_in_a_stream_is_refused_with_the_way_out)
 {
-    (void)state;
     static const char *const rules[] = {"", "race X? | Y! : X wins -> drain Y;",
                                         "race X? | Y! : Y wins -> drain X;"};
     for (unsigned i = 0; i < COUNT(rules); i++) {
@@ -96,16 +91,4 @@ static void test_a_race_in_a_stream_is_refused_with_the_way_out(void **state)
     /* A race may lead to a stream. */
     expect_right("contract t { in X(); out Y(); out Z(); state A { X? -> B; Y! -> C; race X? | Y! : X wins "
                  "-> drain Y; } forever state B { Z! -> B stream 8; } state C { X? -> B; } }");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_winner_goes_on_and_the_loser_is_dropped),
-        cmocka_unit_test(test_a_race_names_two_messages_that_can_cross),
-        cmocka_unit_test(test_the_loser_waits_until_it_knows),
-        cmocka_unit_test(test_a_late_message_is_told_from_a_new_one),
-        cmocka_unit_test(test_a_race_in_a_stream_is_refused_with_the_way_out),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,25 +1,22 @@
 /* rules.c - proves that the contract compiler refuses contracts whose sides could lose each other. */
 #include "compiled.h"
 
-static void test_a_message_leads_to_one_state(void **state)
+TEST(test_a_message_leads_to_one_state)
 {
-    (void)state;
     expect_errors("contract t { in X(); in Y(); state A { X? -> end; X? -> B; } state B { Y? -> end; } }",
                   "1:51: 'X' leads from state 'A' to 'end' already, in line 1\n");
 }
 
-static void test_in_a_state_one_side_sends(void **state)
+TEST(test_in_a_state_one_side_sends)
 {
-    (void)state;
     expect_errors(
         "contract t { in X(); out Y(); state A { X? -> end; Y! -> end; } }",
         "1:52: both sides may send in state 'A', so X? and Y! can cross: let one side send, or add the rule: "
         "race X? | Y! : X wins -> drain Y;\n");
 }
 
-static void test_no_side_sends_without_end_alone(void **state)
+TEST(test_no_side_sends_without_end_alone)
 {
-    (void)state;
     expect_right(
         "contract t { in X(); out Y(); in Z(); state A { X? -> B; Z? -> end; } state B { Y! -> A; } }");
     expect_errors(
@@ -37,16 +34,14 @@ static void test_no_side_sends_without_end_alone(void **state)
         "the server waits: Y! -> B stream 64;\n");
 }
 
-static void test_each_state_is_reached(void **state)
+TEST(test_each_state_is_reached)
 {
-    (void)state;
     expect_errors("contract t { in X(); state A { X? -> end; } state B { X? -> A; } }",
                   "1:51: no way leads from the first state, 'A', to 'B': add one, or write: start state B\n");
 }
 
-static void test_a_state_ends_or_is_marked(void **state)
+TEST(test_a_state_ends_or_is_marked)
 {
-    (void)state;
     expect_errors("contract t { in X(); out Y(); state A { X? -> B; } state B { Y! -> A; } }",
                   "1:37: no way leads from state 'A' to an end: add one, or write: forever state A\n");
     expect_right("contract t { in X(); out Y(); forever state A { X? -> B; } state B { Y! -> A; } }");
@@ -57,9 +52,8 @@ static void test_a_state_ends_or_is_marked(void **state)
                   "1:49: state 'B' has no message: write 'end' instead of it\n");
 }
 
-static void test_a_timeout_changes_no_state(void **state)
+TEST(test_a_timeout_changes_no_state)
 {
-    (void)state;
     expect_right("contract t { in X(); state A { X? -> end; timeout 1h -> A; } }");
     expect_errors("contract t { in X(); state A { X? -> B; timeout 5min -> B; } state B { X? -> end; timeout "
                   "1s -> end; timeout 2s -> end; } }",
@@ -70,9 +64,8 @@ static void test_a_timeout_changes_no_state(void **state)
         "'end', or back to 'A'\n");
 }
 
-static void test_an_optional_message_can_be_dropped(void **state)
+TEST(test_an_optional_message_can_be_dropped)
 {
-    (void)state;
     expect_right(
         "contract t { in X(); optional in H(); state A { X? -> end; H? -> B; } state B { X? -> end; } }");
     expect_errors("contract t { in X(); optional in H(); state A { X? -> end; H? -> end; } }",
@@ -84,9 +77,8 @@ static void test_an_optional_message_can_be_dropped(void **state)
         "'end'\n");
 }
 
-static void test_what_follows_an_optional_message_leads_to_the_same_state_without_it(void **state)
+TEST(test_what_follows_an_optional_message_leads_to_the_same_state_without_it)
 {
-    (void)state;
     expect_errors(
         "contract t { in X(); in Y(); optional in H(); state A { X? -> end; H? -> B; } state B { X? -> C; } "
         "state C { Y? -> end; } }",
@@ -94,9 +86,8 @@ static void test_what_follows_an_optional_message_leads_to_the_same_state_withou
         "'C'\n");
 }
 
-static void test_no_endpoint_gets_into_its_own_queue(void **state)
+TEST(test_no_endpoint_gets_into_its_own_queue)
 {
-    (void)state;
     expect_right("contract t { in X(move t.client@A s); state A { X? -> end; } }");
     expect_errors(
         "contract t { in X(move t.server@A s); state A { X? -> end; } }",
@@ -111,33 +102,15 @@ static void test_no_endpoint_gets_into_its_own_queue(void **state)
         "it: let it travel in a state in which its owner sends\n");
 }
 
-static void test_the_capacity_is_the_longest_run_of_messages(void **state)
+TEST(test_the_capacity_is_the_longest_run_of_messages)
 {
     const char *text =
         "contract t { in X(); out Y(); state A { X? -> B; } state B { X? -> C; } state C { X? -> D; } "
         "state D { Y! -> E; } state E { Y! -> end; } }";
     struct esi_compiler compiler = {.report = {.to = stderr}};
     struct esi_file *file = esi_compile_text(&compiler, "t.contract", text, strlen(text));
-    (void)state;
     assert_non_null(file);
     assert_int_equal(file->contracts[0]->capacity[ESI_SIDE_SERVER], 3);
     assert_int_equal(file->contracts[0]->capacity[ESI_SIDE_CLIENT], 2);
     esi_compiler_fini(&compiler);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_message_leads_to_one_state),
-        cmocka_unit_test(test_in_a_state_one_side_sends),
-        cmocka_unit_test(test_no_side_sends_without_end_alone),
-        cmocka_unit_test(test_each_state_is_reached),
-        cmocka_unit_test(test_a_state_ends_or_is_marked),
-        cmocka_unit_test(test_a_timeout_changes_no_state),
-        cmocka_unit_test(test_an_optional_message_can_be_dropped),
-        cmocka_unit_test(test_what_follows_an_optional_message_leads_to_the_same_state_without_it),
-        cmocka_unit_test(test_no_endpoint_gets_into_its_own_queue),
-        cmocka_unit_test(test_the_capacity_is_the_longest_run_of_messages),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

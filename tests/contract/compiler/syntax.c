@@ -3,29 +3,26 @@
 
 #define STATES "state A { X? -> end; } }"
 
-static void test_a_contract_needs_one_message_and_one_state(void **state)
+TEST(test_a_contract_needs_one_message_and_one_state)
 {
-    (void)state;
     expect_right("contract t { in X(); " STATES);
     expect_errors("", "1:1: the file has no contract\n");
     expect_errors("contract t { }", "1:10: contract 't' has no state\n");
 }
 
-static void test_comments_are_blanks(void **state)
+TEST(test_comments_are_blanks)
 {
-    (void)state;
     expect_right("// a line\rcontract t { in X(); " STATES);
     expect_right("// a line\ncontract /* { */ t { in X(); /* two\nlines */ " STATES);
     expect_errors("contract t { in X(); " STATES " /* ", "1:47: this comment has no end: */ is missing\n");
 }
 
-static void test_an_error_shows_its_line_and_marks_the_word(void **state)
+TEST(test_an_error_shows_its_line_and_marks_the_word)
 {
     struct esi_compiler compiler = {0};
     char *printed = NULL;
     size_t length;
     const char *text = "contract t {\n\tinn X();\n}\n";
-    (void)state;
     compiler.report.to = open_memstream(&printed, &length);
     assert_null(esi_compile_text(&compiler, "some/t.contract", text, strlen(text)));
     assert_int_equal(fclose(compiler.report.to), 0);
@@ -38,9 +35,8 @@ static void test_an_error_shows_its_line_and_marks_the_word(void **state)
     esi_compiler_fini(&compiler);
 }
 
-static void test_one_run_reports_several_errors(void **state)
+TEST(test_one_run_reports_several_errors)
 {
-    (void)state;
     expect_errors(
         "contract t {\n"
         "  in X(u8 a u8 b);\n"
@@ -56,9 +52,8 @@ static void test_one_run_reports_several_errors(void **state)
         "5:62: this means nothing in a contract\n");
 }
 
-static void test_a_file_that_ends_early_says_what_is_missing(void **state)
+TEST(test_a_file_that_ends_early_says_what_is_missing)
 {
-    (void)state;
     expect_errors("contract t { in X(",
                   "1:19: the file ends here, but a type is expected\n"
                   "1:19: the file ends here, but '}' at the end of the contract is expected\n");
@@ -67,9 +62,8 @@ static void test_a_file_that_ends_early_says_what_is_missing(void **state)
                   "1:42: the file ends here, but '}' at the end of the contract is expected\n");
 }
 
-static void test_types_have_their_length_where_they_need_one(void **state)
+TEST(test_types_have_their_length_where_they_need_one)
 {
-    (void)state;
     expect_right("contract t { in X(string[8] a, bytes[8] b, u8[8] c, term d, move bytes e, pid f); " STATES);
     expect_errors("contract t { in X(string a); " STATES,
                   "1:19: 'string' needs its length in bytes: string[64]\n");
@@ -86,10 +80,9 @@ static void test_types_have_their_length_where_they_need_one(void **state)
         "'a'\n");
 }
 
-static void test_names_have_63_letters_at_most(void **state)
+TEST(test_names_have_63_letters_at_most)
 {
     char name[65], text[512], expected[512];
-    (void)state;
     for (size_t length = 63; length <= 64; length++) {
         memset(name, 'n', length);
         name[length] = '\0';
@@ -100,10 +93,9 @@ static void test_names_have_63_letters_at_most(void **state)
     }
 }
 
-static void test_after_twenty_errors_no_more_are_shown(void **state)
+TEST(test_after_twenty_errors_no_more_are_shown)
 {
     char text[4096] = "contract t {";
-    (void)state;
     for (int i = 0; i < 30; i++)
         strcat(text, "\nfoo;");
     char *printed = errors_of(text);
@@ -115,37 +107,18 @@ static void test_after_twenty_errors_no_more_are_shown(void **state)
     free(printed);
 }
 
-static void test_numbers_in_an_enum_are_one_error_with_the_way_out(void **state)
+TEST(test_numbers_in_an_enum_are_one_error_with_the_way_out)
 {
-    (void)state;
     expect_errors("enum e { Ok = 200, Bad = 400 } contract t { in X(e x); " STATES,
                   "1:13: the values of an enum cannot be given numbers, since they travel as atoms: write "
                   "only the names, or send the number as an integer such as u16\n");
 }
 
-static void test_a_nested_declaration_is_one_error_with_the_way_out(void **state)
+TEST(test_a_nested_declaration_is_one_error_with_the_way_out)
 {
-    (void)state;
     expect_errors("contract t { enum e { P, Q } in X(e x); " STATES,
                   "1:14: 'enum' is allowed only at the top level of the file: move it before 'contract t'\n");
     expect_errors(
         "interface t { struct s { u8 n; }; cast x(s y); }",
         "1:15: 'struct' is allowed only at the top level of the file: move it before 'interface t'\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_contract_needs_one_message_and_one_state),
-        cmocka_unit_test(test_comments_are_blanks),
-        cmocka_unit_test(test_an_error_shows_its_line_and_marks_the_word),
-        cmocka_unit_test(test_one_run_reports_several_errors),
-        cmocka_unit_test(test_a_file_that_ends_early_says_what_is_missing),
-        cmocka_unit_test(test_types_have_their_length_where_they_need_one),
-        cmocka_unit_test(test_names_have_63_letters_at_most),
-        cmocka_unit_test(test_after_twenty_errors_no_more_are_shown),
-        cmocka_unit_test(test_numbers_in_an_enum_are_one_error_with_the_way_out),
-        cmocka_unit_test(test_a_nested_declaration_is_one_error_with_the_way_out),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

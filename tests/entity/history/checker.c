@@ -27,42 +27,39 @@ static const char *verdict(const uint32_t *values, uint32_t length)
     return text ? text : "valid";
 }
 
-static void test_an_unknown_write_is_present_at_most_once(void **state)
+FIXTURE(begin, NULL)
+
+TEST(test_an_unknown_write_is_present_at_most_once)
 {
-    (void)state;
     assert_string_equal(verdict(LIST(0)), "valid");
     assert_string_equal(verdict(LIST(0, 1)), "valid");
     assert_string_equal(verdict(LIST(0, 1, 1)), "a write is present twice");
 }
 
-static void test_an_answered_write_keeps_its_position(void **state)
+TEST(test_an_answered_write_keeps_its_position)
 {
-    (void)state;
     assert_string_equal(verdict(NULL, 0), "an answered write is lost");
     assert_string_equal(verdict(LIST(1)), "an answered write is lost");
     assert_string_equal(verdict(LIST(1, 0)), "an answered write is lost");
 }
 
-static void test_a_write_that_was_not_done_is_absent(void **state)
+TEST(test_a_write_that_was_not_done_is_absent)
 {
-    (void)state;
     history->operations[1].outcome = NOT_DONE;
     assert_string_equal(verdict(LIST(0)), "valid");
     assert_string_equal(verdict(LIST(0, 1)), "a write that was not done is present");
 }
 
-static void test_each_value_was_appended_to_its_key(void **state)
+TEST(test_each_value_was_appended_to_its_key)
 {
-    (void)state;
     history_begin(history, KEY + 1, true);
     history_begin(history, KEY, false);
     for (uint32_t value = 2; value <= 4; value++)
         assert_string_equal(verdict(LIST(0, value)), "a value was never appended");
 }
 
-static void test_a_value_that_was_read_stays(void **state)
+TEST(test_a_value_that_was_read_stays)
 {
-    (void)state;
     history_begin(history, KEY, true);
     history_answer(history, history_begin(history, KEY, false), LIST(0, 1));
     assert_string_equal(verdict(LIST(0, 1, 2)), "valid");
@@ -70,26 +67,12 @@ static void test_a_value_that_was_read_stays(void **state)
     assert_string_equal(verdict(LIST(0, 2, 1)), "an answer shows a state that is lost");
 }
 
-static void test_a_read_sees_what_was_answered_before_it_began(void **state)
+TEST(test_a_read_sees_what_was_answered_before_it_began)
 {
-    (void)state;
     const uint32_t concurrent = history_begin(history, KEY, false);
     history_answer(history, 1, LIST(0, 1));
     history_answer(history, concurrent, LIST(0));
     assert_string_equal(verdict(LIST(0, 1)), "valid");
     history_answer(history, history_begin(history, KEY, false), LIST(0));
     assert_string_equal(verdict(LIST(0, 1)), "an answer is stale");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_an_unknown_write_is_present_at_most_once, begin),
-        cmocka_unit_test_setup(test_an_answered_write_keeps_its_position, begin),
-        cmocka_unit_test_setup(test_a_write_that_was_not_done_is_absent, begin),
-        cmocka_unit_test_setup(test_each_value_was_appended_to_its_key, begin),
-        cmocka_unit_test_setup(test_a_value_that_was_read_stays, begin),
-        cmocka_unit_test_setup(test_a_read_sees_what_was_answered_before_it_began, begin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

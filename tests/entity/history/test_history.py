@@ -11,7 +11,6 @@ import random
 import re
 import shutil
 import signal
-import subprocess
 import sys
 import time
 
@@ -20,7 +19,9 @@ sys.path += [str(HERE.parents[1] / 'support'), str(HERE.parents[1] / 'upgrade')]
 import lease
 import postgres
 from network import Network
-from release_node import ENGSET, PATIENCE_S, Node, compiled, main
+from release_node import PATIENCE_S, Node, compiled, main
+import os_process
+import runner
 
 LISTED, ALL = 'abc', 'abcd'
 TIMEOUT_MS = 3000
@@ -50,34 +51,28 @@ class History(Node):
         for name in ALL:
             shutil.copytree(self.home / 'app', self.home / name)
             self.launch(name)
-            self.soon((self.home / name / 'record').exists)
         for name in LISTED:
             self.await_vote(name)
 
     def launch(self, name):
-        with open(self.home / 'log', 'a') as log:
-            node = self.nodes[name] = subprocess.Popen(
-                [ENGSET, 'run', name, '--version', str(self.version), '--name', f'{name}@127.0.0.1', '--set', f'app.lease_ms={self.lease_ms}',
-                 '--set', f'app.database=<<"{self.database.uri}">>'],
-                cwd=self.home, env={**self.env, 'ERL_EPMD_PORT': str(self.network.mappers[name])}, stderr=log)
-        self.addCleanup(node.wait)
-        self.addCleanup(node.kill)
+        self.nodes[name] = self.run_release(name, '--name', f'{name}@127.0.0.1', '--set', f'app.lease_ms={self.lease_ms}',
+                                            '--set', f'app.database=<<"{self.database.uri}">>', version=self.version,
+                                            env={**self.env, 'ERL_EPMD_PORT': str(self.network.mappers[name])})
 
     def end(self, name, how):
-        self.nodes[name].send_signal(how)
-        self.assertEqual(self.nodes[name].wait(PATIENCE_S), 0 if how == signal.SIGTERM else -how, self.log())
+        self.assertEqual(self.nodes[name].stop(how), 0 if how == signal.SIGTERM else -how, self.log())
         self.soon(lambda: name not in self.network.registered)
 
     def await_vote(self, name):
         self.engset('services', f'{name}@127.0.0.1', '--wait', '--timeout', '50s')
 
     def call(self, name, request, server='driver'):
-        return subprocess.run([compiled('ask.c', package='engset'), f'{name}@127.0.0.1', server, request, str(3000 * PATIENCE_S)],
-                              env=self.env, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+        return os_process.run(compiled('ask.c', package='engset'), f'{name}@127.0.0.1', server, request, str(3000 * PATIENCE_S), env=self.env,
+                              timeout=None).stdout.strip()
 
     def await_shards(self, name):
         """A fault of a node without shards would prove little."""
-        self.soon(lambda: re.search(r'\bheld ?=> ?[1-9]\d', self.call(name, 'status', 'service/lists')) or time.sleep(0.2))
+        self.soon(lambda: re.search(r'\bheld ?=> ?[1-9]\d', self.call(name, 'status', 'service/lists')))
 
     def await_all_entities(self):
         self.assertEqual(self.call('d', 'read_all'), 'true', self.log())
@@ -178,8 +173,7 @@ class History(Node):
     def test_an_upgrade_by_restart_fails_no_call(self):
         self.start_calls('d', 1000 * PATIENCE_S)
         self.await_shards('b')
-        [pid] = re.findall(r'runs in the OS process (\d+)', self.engset('upgrade', 'b@127.0.0.1', '2', '--restart'))
-        self.addCleanup(os.kill, int(pid), signal.SIGKILL)
+        self.upgrade_by_restart('b@127.0.0.1', '2')
         self.await_vote('b')
         self.await_shards('b')
         self.await_answers()
@@ -190,6 +184,5 @@ class History(Node):
 
 if __name__ == '__main__':
     if not postgres.INITDB:
-        print('skipped: PostgreSQL is not installed')
-        sys.exit(77)
+        runner.skip('PostgreSQL is not installed')
     main()

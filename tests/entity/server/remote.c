@@ -70,12 +70,6 @@ static void caller_main(es_term key)
         EXPECT_INT(es_try_ask(ES_ENTITY("counters", key), slow, PATIENCE_MS, ES_ANY), ES_OK);
 }
 
-static void stops_and_leaves(void)
-{
-    stops();
-    leaves();
-}
-
 SIMULATED_CLUSTER_STORY(a_node_that_stops_fails_no_call_under_way)
 {
     es_pid callers[2 * KEYS];
@@ -93,11 +87,6 @@ SIMULATED_CLUSTER_STORY(a_node_that_stops_fails_no_call_under_way)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(casts_keep_their_order_and_each_node_routes),
-        cmocka_unit_test(a_remote_request_that_was_not_done_never_runs),
-        cmocka_unit_test(a_node_that_stops_fails_no_call_under_way),
-    };
     tested = &counters;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -188,22 +188,3 @@ STORY(calls_are_not_done_while_the_store_is_down, "")
         es_sleep(10);
     EXPECT_INT(balance, 1);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_kind_of_reply_waits_for_the_commit),
-        cmocka_unit_test(the_replies_of_a_server_that_blocks_wait_too),
-        cmocka_unit_test(another_process_may_reply),
-        cmocka_unit_test(a_read_waits_for_the_write_and_shows_what_is_stored),
-        cmocka_unit_test(the_reply_of_a_stop_does_not_leave_after_a_lost_commit),
-        cmocka_unit_test(a_read_fails_if_the_lease_ends_in_its_callback),
-        cmocka_unit_test(each_callback_stores_its_change_and_a_read_stores_nothing),
-        cmocka_unit_test(a_term_at_the_address_of_a_dropped_one_is_a_change),
-        cmocka_unit_test(a_crash_stores_nothing_and_loses_no_other_request),
-        cmocka_unit_test(a_damaged_row_fails_its_entity_and_stays),
-        cmocka_unit_test(code_change_runs_once_for_an_older_row),
-        cmocka_unit_test(calls_are_not_done_while_the_store_is_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

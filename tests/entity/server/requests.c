@@ -251,29 +251,3 @@ REAL_STORY(finished_requests_and_failed_loads_count_against_no_limit, 1, "")
         EXPECT_INT(es_try_ask(ONE, get, STORY_PATIENCE_MS, ES_ANY), ES_EBUSY);
     EXPECT_INT(number_of(ES_ENTITY("bank", 2), get), 0);
 }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_entity_is_an_ordinary_server),
-        cmocka_unit_test(a_bad_name_and_a_failed_start_are_explained),
-        cmocka_unit_test(a_request_that_was_not_done_never_runs),
-        cmocka_unit_test(a_receive_in_a_callback_holds_up_no_request),
-        cmocka_unit_test(a_full_backlog_refuses_requests_of_its_key_alone),
-        cmocka_unit_test(casts_wait_for_a_holder_in_their_order),
-        cmocka_unit_test(a_shard_closes_after_its_write_and_fails_no_call),
-        cmocka_unit_test(an_entity_that_hangs_is_killed_when_the_lease_ends),
-        cmocka_unit_test(a_caller_that_waits_survives_the_host),
-        cmocka_unit_test(calls_race_with_stops_and_moves_and_each_runs_once),
-        cmocka_unit_test(an_entity_stops_when_it_is_idle_and_owes_no_reply),
-        cmocka_unit_test(keys_that_were_touched_once_leave_nothing),
-        cmocka_unit_test(a_receive_that_takes_the_wake_up_of_a_withdrawn_request_holds_up_no_later_one),
-        cmocka_unit_test(the_checks_for_idleness_do_not_disturb_a_timeout_of_the_server),
-        cmocka_unit_test(a_shard_that_closes_while_an_entity_loads_waits_for_no_kill),
-        cmocka_unit_test(no_callback_begins_after_the_end_of_the_lease),
-        cmocka_unit_test(a_lease_that_closes_before_it_has_opened_admits_no_call),
-        cmocka_unit_test(an_entity_that_is_in_use_does_not_stop),
-        cmocka_unit_test(finished_requests_and_failed_loads_count_against_no_limit),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

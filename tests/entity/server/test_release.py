@@ -2,12 +2,13 @@
 """test_release.py BUILD [TEST] - entities on a node of `engset run` with SQLite: upgrades, reports, and calls from Erlang."""
 import pathlib
 import shutil
-import subprocess
 import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[1] / 'upgrade'))
 import release_node  # noqa: E402
+import os_process
+import runner
 
 MODULE = str(HERE / 'module.c')
 
@@ -75,12 +76,11 @@ class Erlang(release_node.Node):
             {{not_done, _}} = engset_entity:call(Node, accounts, self(), add, 30000),
             {{not_done, _}} = engset_entity:call('gone@127.0.0.1', accounts, Key, add, 30000),
             halt().'''
-        subprocess.run(['erl', '-noshell', '-name', 'client@127.0.0.1', '-start_epmd', 'false', '-dist_listen', 'false', '-eval', script],
-                       cwd=self.home, env=self.env, timeout=2 * release_node.PATIENCE_S, check=True)
+        os_process.run('erl', '-noshell', '-name', 'client@127.0.0.1', '-start_epmd', 'false', '-dist_listen', 'false', '-eval', script,
+                       cwd=self.home, env=self.env)
 
 
 if __name__ == '__main__':
     if sys.argv[2:] == ['Erlang'] and not shutil.which('erl'):
-        print('there is no erl: install erlang-base')
-        sys.exit(77)
+        runner.skip('there is no erl: install erlang-base')
     release_node.main()

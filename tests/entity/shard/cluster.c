@@ -129,12 +129,6 @@ static void calls_until_told(void)
     }
 }
 
-static void stops_and_leaves(void)
-{
-    stops();
-    leaves();
-}
-
 /* The service starts before its node has joined. */
 SIMULATED_CLUSTER_STORY(a_rolling_restart_waits_for_no_lease_and_fails_no_call)
 {
@@ -230,7 +224,8 @@ static void starts_with_another_list(void)
 static void other_main(es_term args)
 {
     static const es_entities_spec spec = {.server = &account_server, .lease_ms = 2000, .settings = "bank"};
-    static const es_behaviour other = {"accounts", other_main, sizeof spec, &spec};
+    static const es_behaviour other = {
+        .name = "accounts", .main = other_main, .state_bytes = sizeof spec, .calls = &spec};
     esi_entities_main(&other, args);
 }
 
@@ -312,20 +307,5 @@ int main(void)
 {
     be_quiet();
     tested = &accounts;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_shards_of_a_dead_node_spread_evenly_within_three_leases),
-        cmocka_unit_test(a_rolling_restart_waits_for_no_lease_and_fails_no_call),
-        cmocka_unit_test(a_node_that_gives_up_its_name_fails_no_call_and_serves_after_its_return),
-        cmocka_unit_test(a_drained_node_votes_and_holds_nothing),
-        cmocka_unit_test(an_entity_that_hangs_does_not_keep_its_shard),
-        cmocka_unit_test(leases_end_before_their_successors_begin_also_while_the_service_is_suspended),
-        cmocka_unit_test(a_node_in_a_cluster_reports_a_missing_list),
-        cmocka_unit_test(a_minority_holds_nothing),
-        cmocka_unit_test(a_node_with_another_lease_gets_no_vote),
-        cmocka_unit_test(a_node_with_another_list_gets_no_vote),
-        cmocka_unit_test(a_node_with_another_number_of_shards_gets_no_vote),
-        cmocka_unit_test(one_node_undoes_its_drain_when_all_are_drained_at_once),
-        cmocka_unit_test(one_node_undoes_its_drain_when_the_last_holder_dies),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

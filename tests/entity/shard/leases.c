@@ -76,14 +76,3 @@ CASE(a_packet_of_the_first_format_is_read_and_a_malformed_one_is_not, 1, "")
     sample[10] = 0x40;
     assert_int_equal(esi_leases_summarize(es_bytes(sample, sizeof sample), &summary), -1);
 }
-
-int main(void)
-{
-
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shards_spread_evenly_with_all_nodes_and_without_any_one),
-        cmocka_unit_test(at_rest_a_peer_gets_a_status_and_a_reply_each_beat_with_few_bytes_a_shard),
-        cmocka_unit_test(a_packet_of_the_first_format_is_read_and_a_malformed_one_is_not),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

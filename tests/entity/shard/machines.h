@@ -7,10 +7,10 @@
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include "expect.h"
 #include "mapper_port.h"
 #include "quiet.h"
+#include "os_process.h"
 
 enum { MACHINES = 4, STEP_MS = 20, PATIENCE_MS = 60000 };
 
@@ -143,22 +143,20 @@ static inline void play_on_simulated_machines(void (*body)(void))
 static inline void play_on_all_machines(void (*body)(void))
 {
     pid_t pids[MACHINES];
-    int status;
     play_on_simulated_machines(body);
     machines_reset(body, true);
     choose_mapper_port();
     for (real_machine = 0; real_machine < MACHINES; real_machine++) {
-        pids[real_machine] = fork();
-        assert_true(pids[real_machine] >= 0);
+        pids[real_machine] = os_process_fork();
         if (pids[real_machine] == 0) {
             prctl(PR_SET_PDEATHSIG, SIGKILL);
             _exit(es_run(machine_main, NULL, &(es_options){.schedulers = 2}));
         }
     }
-    waitpid(pids[0], &status, 0);
+    const int status = os_process_wait(pids[0]);
     for (int machine = 1; machine < MACHINES; machine++) {
         kill(pids[machine], SIGKILL);
-        waitpid(pids[machine], NULL, 0);
+        os_process_wait(pids[machine]);
     }
     assert_int_equal(status, 0);
     assert_true(machines->has_passed);
@@ -166,5 +164,11 @@ static inline void play_on_all_machines(void (*body)(void))
 
 #define CLUSTER_STORY(name)           STORY_WITH(name, 1, "", play_on_all_machines)
 #define SIMULATED_CLUSTER_STORY(name) STORY_WITH(name, 1, "", play_on_simulated_machines)
+
+static inline void stops_and_leaves(void)
+{
+    stops();
+    leaves();
+}
 
 #endif

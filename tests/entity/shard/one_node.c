@@ -179,14 +179,5 @@ SIMULATED_STORY(a_mistyped_key_gets_a_warning_without_its_value, "")
 int main(void)
 {
     be_quiet();
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_node_holds_all_shards_from_the_start),
-        cmocka_unit_test(leases_end_with_the_service_or_its_host_and_the_next_have_higher_numbers),
-        cmocka_unit_test(stored_entities_stop_answering_when_another_os_process_takes_over),
-        cmocka_unit_test(a_wrong_field_or_setting_is_refused_with_the_cause),
-        cmocka_unit_test(the_state_of_a_service_shows_no_password),
-        cmocka_unit_test(an_upgrade_that_would_lose_rows_is_refused),
-        cmocka_unit_test(a_mistyped_key_gets_a_warning_without_its_value),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

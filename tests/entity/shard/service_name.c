@@ -168,14 +168,5 @@ int main(void)
 {
     be_quiet();
     tested = &shop;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_name_works_in_each_form_on_one_node),
-        cmocka_unit_test(a_thread_calls_and_sends),
-        cmocka_unit_test(a_caller_can_tell_not_done_from_unknown),
-        cmocka_unit_test(a_request_waits_for_a_holder_until_it_is_given_up),
-        cmocka_unit_test(the_name_works_on_listed_and_other_nodes),
-        cmocka_unit_test(a_call_waits_for_the_successor_of_a_dead_holder),
-        cmocka_unit_test(no_request_goes_to_a_silent_holder),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

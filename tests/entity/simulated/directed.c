@@ -99,9 +99,8 @@ static void machine(void *shared)
 
 #define SCENARIO(name)                                                  \
     static void name(void);                                             \
-    static void test_##name(void **state)                               \
+    TEST(test_##name)                                                   \
     {                                                                   \
-        (void)state;                                                    \
         scenario = name;                                                \
         run_seeds(machine, sizeof *w, rounds(200), (es_simulation){0}); \
     }                                                                   \
@@ -200,13 +199,5 @@ int main(void)
     faulty = *memory_store;
     faulty.commit = faulty_commit;
     esi_simulated_store = &faulty;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_write_that_is_delayed_past_a_move_is_refused),
-        cmocka_unit_test(test_a_commit_whose_answer_is_lost_is_unknown_and_is_loaded),
-        cmocka_unit_test(test_an_unknown_commit_cannot_land_after_the_next_load),
-        cmocka_unit_test(test_a_read_after_a_pause_does_not_show_the_old_state),
-        cmocka_unit_test(test_each_entity_answers_within_three_leases_after_a_node_dies),
-        cmocka_unit_test(test_a_rolling_restart_fails_no_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

@@ -96,21 +96,18 @@ static void check_histories(long seeds, uint32_t faults)
     assert_int_not_equal(totals->outcomes[ANSWERED], 0);
 }
 
-static void test_histories_are_valid_while_machines_fail(void **state)
+TEST(test_histories_are_valid_while_machines_fail)
 {
-    (void)state;
     check_histories(rounds(2000), ES_FAULTS_CLUSTER);
 }
 
-static void test_histories_are_valid_while_processes_are_killed(void **state)
+TEST(test_histories_are_valid_while_processes_are_killed)
 {
-    (void)state;
     check_histories(rounds(2000), ES_FAULT_KILL | ES_FAULT_CRASH);
 }
 
-static void test_a_seed_repeats_its_run(void **state)
+TEST(test_a_seed_repeats_its_run)
 {
-    (void)state;
     uint64_t traces[2];
     es_simulation how = with_faults(ES_FAULTS_CLUSTER);
     for (int i = 0; i < 2; i++) {
@@ -123,10 +120,5 @@ static void test_a_seed_repeats_its_run(void **state)
 int main(void)
 {
     totals = mmap(NULL, sizeof *totals, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_histories_are_valid_while_machines_fail),
-        cmocka_unit_test(test_histories_are_valid_while_processes_are_killed),
-        cmocka_unit_test(test_a_seed_repeats_its_run),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_all_tests(NULL, NULL);
 }

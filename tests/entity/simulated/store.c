@@ -70,22 +70,12 @@ static void counts_faults(void *unused)
     STORE->close(connection);
 }
 
-static void test_a_store_is_down_loses_answers_and_commits_late(void **state)
+TEST(test_a_store_is_down_loses_answers_and_commits_late)
 {
-    (void)state;
     es_simulation how = {.faults = ES_FAULT_DISK, .faults_ms = ES_INFINITY};
     for (how.seed = 1; how.seed <= 10; how.seed++)
         assert_int_equal(es_simulate(counts_faults, NULL, &how), 0);
     assert_int_not_equal(outages, 0);
     assert_int_not_equal(lost_answers, 0);
     assert_int_not_equal(late_commits, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_store_begins_empty_and_checks_each_write),
-        cmocka_unit_test(test_a_store_is_down_loses_answers_and_commits_late),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

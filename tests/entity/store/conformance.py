@@ -3,8 +3,11 @@ import os
 import pathlib
 import subprocess
 import sys
-import time
-import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / 'support'))
+import os_process
+import runner
+from os_process import Child
 
 BUILD = pathlib.Path(sys.argv[1]).resolve()
 HERE = pathlib.Path(__file__).resolve().parent
@@ -14,17 +17,9 @@ OK, FENCED, REPLACED, REFUSED = 'ES_OK', 'ES_ECLOSED', 'ES_EEXIST', 'ES_EINVAL'
 MISSING = 0, b''
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + LIMIT_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
 def count(*arguments, **how):
     """Runs counter.c, and returns all that it prints."""
-    return subprocess.run([PROGRAMS / 'counter', *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, encoding='utf-8',
-                          timeout=LIMIT_S, check=False, **how).stdout
+    return os_process.output(PROGRAMS / 'counter', *arguments, status=None, encoding='utf-8', **how)
 
 
 class Failure(Exception):
@@ -35,9 +30,9 @@ class Driver:
     """One connection, in an OS process of driver.c."""
 
     def __init__(self, store):
-        self.process = subprocess.Popen([PROGRAMS / 'driver', store], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        env={**os.environ, 'ES_LOG_LEVEL': 'error'},  # it blocks on its input
-                                        encoding='utf-8', errors='replace', restore_signals=False)  # SIGXFSZ stays ignored
+        self.process = Child(PROGRAMS / 'driver', store, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                             env={**os.environ, 'ES_LOG_LEVEL': 'error'},  # it blocks on its input
+                             encoding='utf-8', errors='replace', restore_signals=False)  # SIGXFSZ stays ignored
         self.detail = ''
 
     def send(self, *words):
@@ -174,12 +169,7 @@ class Conformance:
         self.assertEqual([count(key, self.address)[-2:] for key in ('old', 'new', 'old')], ['=3', '=1', '=4'])
 
 
-def skip(cause):
-    print('skipped:', cause)
-    sys.exit(77)
-
-
 def main(store):
     if not (BUILD / f'src/libengset-{store}.so').exists():
-        skip(f'libengset-{store} is not built')
-    unittest.main(argv=sys.argv[:1] + sys.argv[2:])
+        runner.skip(f'libengset-{store} is not built')
+    runner.main(sys.argv[2:])

@@ -12,3 +12,16 @@ if 'sqlite' in store_deps and get_option('b_sanitize') == 'none'
   test('entity/store/upgrade', import('python').find_installation(), args: [files('test_upgrade.py'), meson.project_build_root()],
     depends: [store_libraries, engset_command, engset_node, engset_types], suite: 'entity', env: test_env, timeout: 300)
 endif
+
+# leftovers.h reads the runtime's own data, so this program has the objects of the stores and not their libraries.
+store_objects = []
+foreach library : store_libraries
+  store_objects += library.full_path().endswith('.a') ? [] : library.extract_all_objects(recursive: false)
+endforeach
+store_callers = executable('callers', 'callers.c', objects: store_objects, c_args: test_args, link_args: test_link_args,
+  dependencies: [module_dependencies[module_top_layer], cmocka, stores['sqlite'][0], stores['postgres'][0]], override_options: unoptimized)
+foreach name : store_deps.keys()
+  test('entity/store/' + name + '_failures', import('python').find_installation(),
+    args: [files('test_failures.py'), meson.project_build_root(), {'sqlite': 'Sqlite', 'postgres': 'Postgres'}[name]],
+    depends: [store_callers, store_driver], suite: 'entity', env: test_env, timeout: 300)
+endforeach

@@ -9,10 +9,13 @@ import sys
 import unittest
 
 import conformance
-from conformance import FENCED, LIMIT_S, MISSING, OK, REFUSED, Failure, wait_until
+from conformance import FENCED, LIMIT_S, MISSING, OK, REFUSED, Failure
 
 sys.path.append(str(conformance.HERE.parents[1] / 'support'))
 import postgres
+import runner
+from os_process import Child
+from waiting import soon
 
 SYNC = b'S\0\0\0\4'
 
@@ -44,7 +47,7 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
 
     @contextlib.contextmanager
     def transaction(self, statement):
-        with subprocess.Popen([self.server.programs / 'psql', '-XAtq', self.address], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as psql:
+        with Child(self.server.programs / 'psql', '-XAtq', self.address, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as psql:
             print(f'BEGIN; {statement};', file=psql.stdin, flush=True)
             psql.stdout.readline()
             yield
@@ -64,7 +67,7 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
         self.assertEqual([node.raise_fences(0)[0] for node in nodes], [1, 2, 3, 4, 5, 6])
 
     def await_waiters(self, count):
-        wait_until(lambda: int(self.sql('SELECT count(*) FROM pg_locks WHERE NOT granted')) >= count)
+        soon(lambda: int(self.sql('SELECT count(*) FROM pg_locks WHERE NOT granted')) >= count)
 
     def test_a_raise_does_not_pass_a_commit_that_has_checked_its_fence(self):
         old, new = self.holder(), self.open()
@@ -100,7 +103,7 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
                 request = client.recv(65536)
                 self.assertTrue(request.endswith(SYNC))
                 server.sendall(request.removesuffix(SYNC))
-                wait_until(lambda: new.load(b'a', b'b') == [(1, b'1'), (1, b'2')])  # so a batch is one round trip, too
+                soon(lambda: new.load(b'a', b'b') == [(1, b'1'), (1, b'2')])  # so a batch is one round trip, too
                 self.assertEqual(new.raise_fences(0, 1), [2, 2])
         self.assertRaisesRegex(Failure, 'ES_ECLOSED', old.receive)
 
@@ -135,7 +138,7 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
             self.assertEqual(killed.call('kill'), ['killed'])
         finally:
             self.server.thaw()
-        wait_until(lambda: self.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'engset'") == '0')
+        soon(lambda: self.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'engset'") == '0')
 
     def test_the_next_host_of_the_uri_is_tried(self):
         with socket.socket() as closed:
@@ -171,5 +174,5 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
 
 if __name__ == '__main__':
     if not postgres.INITDB:
-        conformance.skip('postgresql is not installed')
+        runner.skip('postgresql is not installed')
     conformance.main('postgres')

@@ -116,7 +116,7 @@ static es_err mock_commit(void *connection, es_store_row *rows, size_t count, in
     return ES_OK;
 }
 
-static const es_store store = {false, 1, mock_open, mock_close, mock_raise, mock_load, mock_commit};
+static const es_store store = {false, 1, mock_open, mock_close, mock_raise, mock_load, mock_commit, {0}};
 
 static void set_up(const es_store *own)
 {
@@ -391,27 +391,4 @@ REAL_STORY(a_store_that_cannot_serve_is_refused, 1, "")
     expect_refusal(NULL, 3, "serves one node");
     set_up(&incomplete);
     expect_refusal(NULL, 1, "all five functions");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_fence_is_raised_once_for_each_lease_and_before_a_load),
-        cmocka_unit_test(a_fence_is_not_used_if_the_lease_has_ended_during_its_raise),
-        cmocka_unit_test(a_write_behind_a_late_raise_is_tried_once_more),
-        cmocka_unit_test(an_unknown_commit_is_not_repeated_and_is_fenced_off_before_a_load),
-        cmocka_unit_test(a_commit_that_was_not_done_is_repeated_on_a_new_connection),
-        cmocka_unit_test(writes_that_wait_share_a_commit_up_to_its_rows),
-        cmocka_unit_test(writes_that_wait_share_a_commit_up_to_its_bytes),
-        cmocka_unit_test(requests_for_one_key_keep_their_order),
-        cmocka_unit_test(a_row_that_is_refused_fails_alone),
-        cmocka_unit_test(rows_that_a_load_leaves_are_loaded_next),
-        cmocka_unit_test(a_store_that_hangs_delays_only_the_first_requests),
-        cmocka_unit_test(a_store_that_is_down_is_tried_twice_a_second_and_seldom_logged),
-        cmocka_unit_test(requests_wait_for_a_database_that_is_about_to_be_free),
-        cmocka_unit_test(a_store_that_refuses_the_service_fails_the_start_or_ends_it_later),
-        cmocka_unit_test(the_writers_end_when_their_parent_returns),
-        cmocka_unit_test(a_store_that_cannot_serve_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -20,6 +20,9 @@ from phone import modules_folder
 from scenes import SCENES
 from stage import PASSWORDS, Stage
 
+sys.path.append(str(Path(__file__).resolve().parents[4] / 'tests/support'))
+import runner
+
 SKIPPED = 77
 PATIENCE_S = 60  # for one scene; it takes a second or two
 AT_ONCE = 4
@@ -66,7 +69,7 @@ def named(wanted: str) -> list[str]:
 
 def main() -> int:
     program = sys.argv[1]
-    chosen = [name for wanted in sys.argv[2:] for name in named(wanted)] or list(SCENES)
+    chosen = runner.chosen([name for wanted in sys.argv[2:] for name in named(wanted)] or list(SCENES))
     if not modules_folder():
         print('baresip is not installed (Debian: baresip-core)')
         return SKIPPED

@@ -1,0 +1,85 @@
+/* held_thread.c - reads the worker of a process that does not come back, and puts it into sentences. */
+#include "observe/doctor/held_thread.h"
+
+#include "inspect/hold.h"
+#include "term/print.h"
+
+#define GIVE_AWAY \
+    "Put ES_BLOCKING { } around the library's call, or set .blocks = true for its server or pool."
+
+static const struct {
+    const char *text, *advice;
+} causes[] = {
+    [ESI_BLOCKED_IN_SECTION] = {"the call is in ES_BLOCKING, or in a callback with .blocks",
+                                "Take that away, so that it waits without a thread."},
+    [ESI_BLOCKED_FOR_LOCK] = {"it waits for a lock or a condition of pthreads", GIVE_AWAY},
+    [ESI_BLOCKED_WITH_LOCK] = {"the process holds a lock of pthreads or stdio",
+                               "If the lock is yours, unlock before the call or use es_mutex. Else begin "
+                               "ES_BLOCKING { } before the lock is taken."},
+    [ESI_BLOCKED_RARE] = {"only the real call can wait with these flags, or for this descriptor", GIVE_AWAY},
+    [ESI_BLOCKED_IN_OPENSSL] = {"OpenSSL makes the call, and keeps its errors in the thread", GIVE_AWAY},
+    [ESI_BLOCKED_IN_OTHER] = {"another library makes the call", "Name that one by es_cooperate(), too."},
+    [ESI_BLOCKED_NOT_REDIRECTED] = {"this call is not redirected", GIVE_AWAY},
+};
+
+/* NULL: the process does not run. */
+static struct esi_worker *worker_running(uint64_t id)
+{
+    struct esi_running running;
+    for (int i = 0; (i = esi_running_next(i, &running)) >= 0; i++)
+        if (running.id == id)
+            return esi_node.workers[i];
+    return NULL;
+}
+
+const char *esi_finding_print_cause(struct esi_finding *finding, const struct esi_blocked_call *call)
+{
+    if (!call->named_library[0])
+        return NULL;
+    esi_finding_print(finding, " es_cooperate() names %s, but %s", call->named_library,
+                      causes[call->cause].text);
+    if (call->cause == ESI_BLOCKED_IN_OTHER)
+        esi_finding_print(finding, ": %s", call->socket_library);
+    esi_finding_print(finding, ".");
+    return causes[call->cause].advice;
+}
+
+const char *esi_finding_print_cause_of(struct esi_finding *finding, uint64_t id)
+{
+    struct esi_worker *w = worker_running(id);
+    struct esi_blocked_call call;
+    if (!w || !esi_blocked_call_read(w, &call) || call.id != id)
+        return NULL;
+    return esi_finding_print_cause(finding, &call);
+}
+
+static void pid_print(struct esi_finding *finding, uint64_t id)
+{
+    char bytes[32];
+    struct esi_text text;
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_print_short(&text, esi_from_local_pid(id));
+    esi_finding_print(finding, " %s", bytes);
+}
+
+bool esi_finding_print_bound(struct esi_finding *finding, uint64_t id)
+{
+    struct esi_worker *w = worker_running(id);
+    if (!w)
+        return false;
+    pthread_spin_lock(&w->pinned_lock);
+    const int count = esi_list_is_empty(&w->pinned) ? 0 : w->pinned_count;
+    const uint64_t first =
+        count ? ESI_CONTAINER_OF(esi_list_first(&w->pinned), struct esi_process, in_queue)->id : 0;
+    pthread_spin_unlock(&w->pinned_lock);
+    if (!count)
+        return false;
+
+    pid_print(finding, first);
+    if (count > 1)
+        esi_finding_print(finding, " and %d more", count - 1);
+    esi_finding_print(finding, " %s ready, but bound to the thread of", count > 1 ? "are" : "is");
+    pid_print(finding, id);
+    esi_finding_print(finding, ".");
+    return true;
+}

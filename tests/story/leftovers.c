@@ -1,0 +1,101 @@
+/* leftovers.c - EXPECT_LEAVES_NOTHING() notices each kind of leftover, and accepts a cache. */
+#include "leftovers.h"
+#include <engset.h>
+#include "ending.h"
+
+enum { HOUR_MS = 3600000, CALLS_MAX = 1 + LEFTOVERS_CALLS * LEFTOVERS_SERIES_MAX };
+
+static enum kind {
+    OWN_MESSAGE,
+    OTHER_MESSAGE,
+    LINK,
+    MONITOR,
+    OTHER_MONITOR,
+    PROCESS,
+    TIMER,
+    DESCRIPTOR,
+    STATUS_FLAG,
+    DESCRIPTOR_FLAG,
+    TERM,
+    ALIAS,
+    MALLOC,
+    CACHE,
+    KINDS
+} kind;
+
+static const char *const reports[KINDS] = {
+    [OWN_MESSAGE] = "1 messages of the caller",
+    [OTHER_MESSAGE] = "messages of others",
+    [LINK] = "1 links of the caller",
+    [MONITOR] = "monitors of the caller",
+    [OTHER_MONITOR] = "monitors of others",
+    [PROCESS] = "processes",
+    [TIMER] = "timers",
+    [DESCRIPTOR] = "descriptors",
+    [STATUS_FLAG] = "F_GETFL 04000",
+    [DESCRIPTOR_FLAG] = "F_GETFD 01",
+    [TERM] = "bytes",
+    [ALIAS] = "bytes",
+    [MALLOC] = "bytes",
+};
+
+static es_pid peer;
+static int fd, call_count, copies[CALLS_MAX];
+static void *blocks[CALLS_MAX];
+
+static void monitors_when_told(void)
+{
+    const es_pid other = es_spawn(waits);
+    while (got_within(go, ES_INFINITY))
+        es_monitor(other);
+}
+
+static void leaves_one(void)
+{
+    const int call = call_count++;
+    if (kind == OWN_MESSAGE && call == 0)
+        es_send(es_self(), message);
+    else if (kind == OTHER_MESSAGE)
+        es_send(peer, message);
+    else if (kind == LINK)
+        es_link(peer);
+    else if (kind == MONITOR)
+        es_monitor(peer);
+    else if (kind == OTHER_MONITOR)
+        es_send(peer, go);
+    else if (kind == PROCESS)
+        es_spawn(waits);
+    else if (kind == TIMER)
+        es_send_after(HOUR_MS, peer, message);
+    else if (kind == DESCRIPTOR)
+        copies[call] = dup(fd);
+    else if (kind == STATUS_FLAG)
+        EXPECT(fcntl(fd, F_SETFL, O_NONBLOCK) == 0);
+    else if (kind == DESCRIPTOR_FLAG)
+        EXPECT(fcntl(fd, F_SETFD, FD_CLOEXEC) == 0);
+    else if (kind == TERM)
+        EXPECT(es_is_tuple(es_keep(ES_TUPLE(message))));
+    else if (kind == ALIAS)
+        es_alias(ES_ALIAS_REPLY);
+    else if (kind == MALLOC || (kind == CACHE && call < CALLS_MAX / 4))
+        blocks[call] = malloc(1);
+}
+
+SHORT_STORY(each_kind_is_noticed_and_a_cache_is_not)
+{
+    peer = es_spawn(monitors_when_told);
+    fd = open("/dev/null", O_RDONLY);
+    for (kind = 0; kind < KINDS; kind++) {
+        char text[80] = "";
+        call_count = 0;
+        const bool is_clean = leftovers_of_call_go(leaves_one, 5, text, sizeof text);
+        EXPECT_IN(is_clean ? "nothing" : text, reports[kind] ? reports[kind] : "nothing");
+        for (int i = 0; i < call_count; i++) {
+            if (kind == DESCRIPTOR)
+                close(copies[i]);
+            free(blocks[i]);
+            blocks[i] = NULL;
+        }
+    }
+    close(fd);
+}
