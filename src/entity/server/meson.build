@@ -3,5 +3,6 @@ module_sources += files(
   'entity.c',
   'host.c',
   'route.c',
+  'snapshot.c',
   'stored.c',
 )

@@ -3,6 +3,7 @@
 #ifndef ENTITY_SERVER_STORED_H
 #define ENTITY_SERVER_STORED_H
 
+#include "entity/server/snapshot.h"
 #include "entity/shard/record.h"
 
 struct esi_stored {
@@ -14,10 +15,7 @@ struct esi_stored {
 
     es_term key, row; /* binaries; none: there is no row */
     int64_t row_version;
-    /* The snapshot of the durable state: its bytes, and the number of blocks with its terms. */
-    void *bytes;
-    int32_t marked_count;
-    bool is_suspect; /* only the encoded state can show whether it has changed */
+    struct esi_snapshot snapshot; /* of the durable state */
 };
 
 /* Fills the zeroed `state`. For a row of an older version, `*fields` is the map for code_change, which the caller
