@@ -6,7 +6,10 @@
  * For each service a store keeps the number of shards, a fence for each shard, and a row for each key. One
  * process uses a connection, for one call at a time. A call returns by `deadline_ns`, a time of es_now_ns().
  * It gives the cause of an error to es_fail(), without a password. After an error the connection is closed.
- * After an upgrade the old version's store closes its connections, and the new one's opens as many. */
+ * After an upgrade the old version's store closes its connections, and the new one's opens as many.
+ *
+ * ES_ETAKEN from open, raise_fences or load means that another client has a lock. Requests then wait, and the
+ * store does not count as down. */
 #ifndef ENGSET_STORE_H
 #define ENGSET_STORE_H
 
@@ -31,8 +34,7 @@ typedef struct es_store {
     int32_t connections; /* how many a node opens, 1 to 8 */
 
     /* Connects, and creates what is missing. ES_EINVAL: the address is invalid, or the database has another
-     * format or another number of shards; the service then does not run. After other errors it tries again.
-     * ES_ETAKEN: another OS process is about to give the database up; at the start, requests wait for that. */
+     * format or another number of shards; the service then does not run. After other errors it tries again. */
     es_err (*open)(const char *address, const char *service, int32_t shards, int64_t deadline_ns,
                    void **connection);
 
@@ -55,11 +57,22 @@ typedef struct es_store {
      *   ES_ECLOSED  not written: its shard has another fence
      *   ES_EEXIST   not written: the stored row has another version
      *   ES_EINVAL   not written: the database refuses it. es_fail(ES_EINVAL, ...) may say why
+     *   ES_ETAKEN   not written: another client has a lock. The entity tries again
      *
-     * ES_EBUSY: no row was written, or will be. After any other error the outcome is unknown. */
+     * ES_EBUSY: no row was written, or will be; if a lock is the cause, it sets all results to ES_ETAKEN. After any
+     * other error the outcome is unknown. */
     es_err (*commit)(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
     ESI_RESERVED(64);
 } es_store;
+
+/* Lets a running service notice that its address leads to another database. A store keeps a random `id` for each
+ * service, and passes it here in each open; it may do so in a load, too. Before it creates that id or its tables,
+ * it passes 0. `location` names the database in messages, without a password.
+ *
+ * The service accepts the first id, and logs the location. From then on it refuses 0 and each other id: the result
+ * is ES_ENOTFOUND, with a detail, and the store returns it. Outside a service's call of its store the result is
+ * ES_OK. Does not wait. Process only. */
+ES_API ES_CHECKED es_err es_store_check_id(int64_t id, const char *location);
 
 /* The store of libengset-sqlite, for .store in a program with libengset.a, which cannot load it. Link with
  * pkg-config's engset-sqlite. */

@@ -3,13 +3,36 @@
 #ifndef STORES_COMMON_H
 #define STORES_COMMON_H
 
+#include <engset/logger.h>
 #include <engset/mark.h> /* a process may be killed while it waits in a store */
+#include <engset/node.h>
 #include <engset/store.h>
 
 enum {
     STORE_FORMAT = 1,
     STORE_LOAD_BYTES = 4 << 20, /* a load that has read so much leaves the other rows to the next one */
 };
+
+/* A service's id is the fence of this shard, which Engset 0.3.0 never reads. */
+#define STORE_ID_SHARD "-1"
+
+static inline long long store_new_id(void)
+{
+    return (long long)(es_random() % INT64_MAX) + 1;
+}
+
+static inline void store_log_creation(const char *service, const char *location)
+{
+    es_log(ES_LOG_NOTICE, "service %s: has created its tables in %s", service, location);
+}
+
+/* Returns the result of a commit that has got no lock. The detail of the last error stays. */
+static inline es_err store_fail_locked(es_store_row *rows, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        rows[i].result = ES_ETAKEN;
+    return es_fail(ES_EBUSY, "%s", es_last_detail());
+}
 
 static inline es_err store_check_format(const char *database, int64_t format)
 {

@@ -26,6 +26,11 @@ SWEEP(esi_service_main, 0)
     finish();
 }
 
+SWEEP(es_store_check_id, TAKES_NOTHING)
+{
+    EXPECT(TRY(es_store_check_id(1, "a file")) == ES_OK);
+}
+
 SWEEP(es_service_whereis, 0)
 {
     es_start(&shop, 0);

@@ -65,6 +65,7 @@ struct esi_lease {
     /* The caller may change these before each decision. */
     int64_t stored;   /* the `highest` with which this node would restart; 0: no limit */
     bool is_starting; /* the copy is in its init */
+    bool is_impaired; /* this node is not steady: it runs the copy only if no steady one can */
 
     enum esi_lease_phase phase;
     int successor; /* the node to which the service moves */

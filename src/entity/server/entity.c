@@ -113,11 +113,12 @@ static ES_NORETURN void entity_abandon(struct esi_gen *gen, bool is_not_done)
 static void entity_settle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
-    const es_err error = esi_stored_save(&e->stored, esi_gen_state(gen));
-    if (error != ES_OK && error != ES_EEXIST)
-        entity_abandon(gen, error != ES_ETIMEOUT);
+    const uint64_t deadline_ns = e->request.reference ? e->request.deadline_ns : ESI_NO_DEADLINE;
+    const enum esi_save outcome = esi_stored_save(&e->stored, esi_gen_state(gen), deadline_ns);
+    if (outcome == ESI_SAVE_REFUSED || outcome == ESI_SAVE_UNKNOWN)
+        entity_abandon(gen, outcome == ESI_SAVE_REFUSED);
     const bool has_replies = !es_is_none(e->reply) || es_queue_length(&e->replies) > 0;
-    if (error == ES_EEXIST && has_replies && !entity_has_lease(e)) {
+    if (outcome == ESI_SAVE_UNCHANGED && has_replies && !entity_has_lease(e)) {
         es_fail(ES_EBUSY, "the lease of its shard has ended during the call");
         entity_abandon(gen, e->stored.type != NULL);
     }

@@ -17,7 +17,7 @@
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis, leave);
+ES_ATOMS(not_done, unknown, moved, hello, whereis, leave, reload);
 
 enum {
     TICK_MS = 20, /* while a shard closes, or messages wait for a holder */
@@ -276,6 +276,14 @@ static void host_open(struct host *h, int32_t index, int64_t number)
     host_update(h, index);
 }
 
+/* The calls that wait go to the entities that start next. */
+static void host_reload(struct host *h, int32_t index)
+{
+    const struct shard *s = &h->shards[index];
+    if (s->number && !s->deadline_ns)
+        host_open(h, index, s->number);
+}
+
 static void host_close(struct host *h, int32_t index, int64_t number)
 {
     struct shard *s = &h->shards[index];
@@ -532,6 +540,8 @@ static void host_handle(struct host *h, es_term message)
         host_open(h, index, number);
     } else if (es_match(message, ES_TUPLE(es_am_close, &index, &number)) && (uint32_t)index < shard_count) {
         host_close(h, index, number);
+    } else if (es_match(message, ES_TUPLE(reload, &index)) && (uint32_t)index < shard_count) {
+        host_reload(h, index);
     } else if (es_is(message, es_am_tick)) {
         host_tick(h);
     } else if (es_match(message, ES_TUPLE(es_am_stop, h->parent))) {

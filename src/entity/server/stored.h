@@ -23,11 +23,15 @@ struct esi_stored {
 ES_CHECKED es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version,
                                   es_term *fields);
 
-/* Waits until `state` is durable.
- *   ES_OK        it has been written
- *   ES_EEXIST    it has not changed; no detail
- *   ES_ETIMEOUT  the outcome is unknown
- *   others       it is not written, and never will be */
-ES_CHECKED es_err esi_stored_save(struct esi_stored *stored, void *state);
+enum esi_save {
+    ESI_SAVE_WRITTEN,
+    ESI_SAVE_UNCHANGED,
+    ESI_SAVE_REFUSED, /* it is not written, and never will be */
+    ESI_SAVE_UNKNOWN,
+};
+
+/* Waits until `state` is durable. The last two outcomes have a detail. While another client has a lock it tries again,
+ * for at most 30 s, and not beyond `deadline_ns`. */
+enum esi_save esi_stored_save(struct esi_stored *stored, void *state, uint64_t deadline_ns);
 
 #endif

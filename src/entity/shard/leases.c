@@ -155,7 +155,9 @@ int64_t esi_leases_decide(struct esi_leases *l, bool is_resting, int64_t now_ns,
     for (struct esi_ranked_lease *r = l->shards; r < l->shards + l->shard_count; r++) {
         if (is_beat)
             r->lease.beat_ns = 0;
-        /* A drained node alone would keep a shard that has no successor. */
+        r->lease.is_impaired = l->is_impaired;
+        /* Rest as well as drain. A node that only drains keeps a shard until another can take it; this one must give
+         * up all. */
         esi_lease_drain(&r->lease, is_resting);
         r->lease.rest_until_ns = is_resting ? INT64_MAX : 0;
         r->plan = esi_lease_decide(&r->lease, now_ns, floor);

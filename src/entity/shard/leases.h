@@ -22,6 +22,7 @@ struct esi_ranked_lease {
 struct esi_leases {
     int shard_count, node_count, self;
     int64_t lease_ns, beat_ns;
+    bool is_impaired; /* as in a lease; the caller may change it before each decision */
     struct esi_ranked_lease *shards;
 };
 

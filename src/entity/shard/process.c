@@ -10,7 +10,7 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "entity/server/host.h"
-#include "entity/shard/holding.h"
+#include "entity/shard/outage.h"
 #include "entity/shard/spec.h"
 #include "entity/store/writer.h"
 #include "link/timer.h"
@@ -20,8 +20,8 @@
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(tick, decide, bad_service, status, drain, vacate, leave, kind, entities, nodes, voters, lease_ms,
-         is_drained, shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, starting_ms,
-         problem);
+         is_drained, shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, problem);
+ES_ATOMS(store, is_failing, loads, commits);
 
 enum { LINGER_MS = 1000, STOP_MS = 10000, PREVIOUS_HOST_MS = 30000, WARN_LEASES = 3, WARN_AGAIN_MS = 60000 };
 
@@ -34,6 +34,7 @@ struct entities_behaviour {
 struct entities {
     struct entities_behaviour *about;
     struct esi_holding holding;
+    struct esi_outage outage;
     char *database; /* until the writers start. Never shown: it may have a password */
     bool has_writers, has_warned_of_nodes, is_drained, is_stopping;
     bool is_due;     /* `decide` is in the mailbox */
@@ -147,7 +148,10 @@ static void entities_decide(struct entities *s)
     if (error != ES_OK)
         es_exit(entities_refusal(s, error));
     entities_check_drain(s);
-    entities_set_timer(s, esi_holding_decide(&s->holding, position, s->is_drained || s->is_stopping));
+    entities_set_timer(s, esi_outage_decide(&s->outage, &s->holding));
+    s->holding.leases.is_impaired = esi_writers_lack_store(s->holding.record);
+    const bool is_resting = s->is_drained || s->is_stopping || s->outage.is_local;
+    entities_set_timer(s, esi_holding_decide(&s->holding, position, is_resting));
     entities_warn(s);
     entities_check_nodes(s);
     s->is_working = true;
@@ -163,6 +167,8 @@ static void entities_handle(struct entities *s, es_term message)
     } else if (es_is(message, decide)) {
         s->is_due = false;
         entities_decide(s);
+    } else if (esi_outage_handle(&s->outage, &s->holding, message, !s->is_drained && !s->is_stopping)) {
+        return; /* a node that lacks its store decides often anyway */
     } else if (esi_holding_handle(&s->holding, message) && !s->is_due) {
         s->is_due = true;
         ESI_RETRY(es_send(es_self(), decide));
@@ -224,6 +230,26 @@ static const char *entities_problem(const struct entities *s, char *text, size_t
     return entities_lack_nodes(s, text, size) ? text : NULL;
 }
 
+/* Returns `undefined`, or a map that the caller owns. Loads and commits are {Count, Failures, Microseconds}. */
+static es_term entities_describe_store(const struct entities *s)
+{
+    enum { NS_PER_US = 1000 };
+    char text[ESI_STORE_TEXT_BYTES];
+    if (!s->has_writers)
+        return es_from_atom(es_am_undefined);
+    const struct esi_store_figures *all = esi_writers_health(s->holding.record)->figures;
+    int64_t figures[ESI_STORE_ACCESSES][3];
+    for (int access = 0; access < ESI_STORE_ACCESSES; access++) {
+        figures[access][0] = all[access].count;
+        figures[access][1] = all[access].failures;
+        figures[access][2] = all[access].time_ns / NS_PER_US;
+    }
+    const int64_t *load = figures[ESI_STORE_LOAD], *commit = figures[ESI_STORE_COMMIT];
+    const bool fails = esi_writers_are_failing(s->holding.record, text, sizeof text);
+    return es_keep(ES_MAP(is_failing, fails, loads, ES_TUPLE(load[0], load[1], load[2]), commits,
+                          ES_TUPLE(commit[0], commit[1], commit[2])));
+}
+
 static es_term entities_format_status(void *self, es_atom reason)
 {
     const struct entities *s = self;
@@ -236,12 +262,14 @@ static es_term entities_format_status(void *self, es_atom reason)
     const int64_t vacant_ms = h->unheld ? (es_now_ns() - h->unheld_since_ns) / ESI_NS_PER_MS : 0;
     const int64_t active = h->record->active;
     const es_term lists = entities_list_nodes(h);
+    const es_term store_map = entities_describe_store(s);
     const es_term map =
         es_keep(ES_MAP(kind, entities, nodes, es_tuple_get(lists, 0), voters, es_tuple_get(lists, 1), holders,
                        es_tuple_get(lists, 2), lease_ms, h->config.lease_ms, is_drained, s->is_drained,
                        shards, h->leases.shard_count, held, h->held, unheld, h->unheld, unheld_ms, vacant_ms,
                        number, h->record->latest, moves, h->moves, failed_moves, h->failed_moves, entities,
-                       active, starting_ms, 0, problem, cause ? ES_T(cause) : ES_T(es_am_undefined)));
+                       active, store, store_map, problem, cause ? ES_T(cause) : ES_T(es_am_undefined)));
+    es_drop(store_map);
     es_drop(lists);
     return map;
 }

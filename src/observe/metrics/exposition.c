@@ -56,6 +56,14 @@ static const struct figure service_figures[] = {
     {"service_starting_seconds", "starting_ms", 1e3, "Time for which the copy has been in its init."},
     {"service_moves_total", "moves", 1, "Changes of holder that this node has seen."},
     {"service_failed_moves_total", "failed_moves", 1, "Moves that have failed."},
+    {"service_loads_total", "loads", 1, "Rows that the entities of this node have asked for."},
+    {"service_load_failures_total", "load_failures", 1, "Loads that have failed."},
+    {"service_load_seconds_total", "load_us", 1e6, "Time for which entities have waited for loads."},
+    {"service_commits_total", "commits", 1,
+     "Changed states that the entities of this node have had to store."},
+    {"service_commit_failures_total", "commit_failures", 1,
+     "Commits that were refused, or have an unknown outcome."},
+    {"service_commit_seconds_total", "commit_us", 1e6, "Time for which entities have waited for commits."},
     {0},
 };
 

@@ -13,6 +13,14 @@ if 'sqlite' in store_deps and get_option('b_sanitize') == 'none'
     depends: [store_libraries, engset_command, engset_node, engset_types], suite: 'entity', env: test_env, timeout: 300)
 endif
 
+foreach name, store : jansson.found() ? {'Sqlite': 'sqlite', 'Postgres': 'postgres', 'Pooled': 'postgres'} : {}
+  if store in store_deps
+    test('entity/store/service_' + name.to_lower(), import('python').find_installation(),
+      args: [files('test_service.py'), meson.project_build_root(), name],
+      depends: [store_counter, store_libraries, engset_command, engset_observe], suite: 'entity', env: test_env, timeout: 300)
+  endif
+endforeach
+
 # leftovers.h reads the runtime's own data, so this program has the objects of the stores and not their libraries.
 store_objects = []
 foreach library : store_libraries
