@@ -6,6 +6,7 @@
 #include "entity/server/snapshot.h"
 
 #include <string.h>
+#include "behaviour/owned_terms.h"
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
@@ -18,41 +19,35 @@ static struct esi_message *block_at(struct esi_list *node)
 }
 
 struct marking {
-    struct esi_process *self;
+    struct esi_owned_terms owned;
     int32_t count;
 };
 
 static es_err snapshot_mark(es_term *term, void *context)
 {
     struct marking *marking = context;
-    const uintptr_t root = (uintptr_t)(term->w & ~(uint64_t)7);
-    ESI_LIST_EACH(it, &marking->self->memory)
-    {
-        struct esi_message *block = block_at(it);
-        if (block->state != ESI_BLOCK_OWNED || es_is_none(block->term))
-            continue;
-        if (root < (uintptr_t)block || root >= (uintptr_t)block + esi_message_block_bytes(block))
-            continue;
-        marking->count += block->kind != &mark;
-        block->kind = &mark;
-        esi_list_remove(it);
-        esi_list_push_front(&marking->self->memory, it);
-        return ES_OK;
-    }
-    return ES_ENOTFOUND;
+    struct esi_message *block = esi_owned_terms_find(&marking->owned, *term);
+    if (!block || block->is_typed) /* the program can write to a typed message */
+        return ES_ENOTFOUND;
+    marking->count += block->kind != &mark;
+    block->kind = &mark;
+    esi_list_remove(&block->in_list);
+    esi_list_push_front(&marking->owned.self->memory, &block->in_list);
+    return ES_OK;
 }
 
 void esi_snapshot_take(struct esi_snapshot *snapshot, const struct es_struct_descriptor *type, void *state)
 {
     memcpy(snapshot->bytes, state, type->size);
-    struct marking marking = {esi_enter(), 0};
-    ESI_LIST_EACH(it, &marking.self->memory)
+    struct marking marking = {.owned.self = esi_enter()};
+    ESI_LIST_EACH(it, &marking.owned.self->memory)
     {
         if (block_at(it)->kind == &mark)
             block_at(it)->kind = NULL;
     }
     snapshot->is_suspect = esi_struct_each_term(type, state, snapshot_mark, &marking) != ES_OK;
     snapshot->marked_count = marking.count;
+    esi_owned_terms_close(&marking.owned);
     esi_leave();
 }
 
@@ -65,8 +60,14 @@ bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct e
         return true;
     int32_t count = 0;
     struct esi_list *memory = &esi_enter()->memory;
-    for (struct esi_list *it = memory->next; it != memory && block_at(it)->kind == &mark; it = it->next)
+    ESI_LIST_EACH(it, memory)
+    {
+        if (block_at(it)->state == ESI_BLOCK_HELD) /* a later message stands before the marked blocks */
+            continue;
+        if (block_at(it)->kind != &mark)
+            break;
         count++;
+    }
     esi_leave();
     return count == snapshot->marked_count;
 }

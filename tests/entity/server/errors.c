@@ -131,6 +131,21 @@ SHORT_STORY(a_row_stays_if_it_cannot_be_replaced_converted_or_read)
     expect_not_done("lacks its version or its fields");
 }
 
+static es_answer account_borrow_part(account *self, es_term request, es_from from)
+{
+    (void)from;
+    self->text = es_tuple_get(request, 1);
+    return es_reply(0);
+}
+ES_SERVER(borrowing_server, account, .call = account_borrow_part, .state = ES_STATE(account));
+
+SHORT_STORY(a_part_of_the_request_is_not_stored_without_es_keep)
+{
+    bank_start();
+    spec.server = &borrowing_server;
+    expect_not_done("account.text is a term that the entity does not own");
+}
+
 SHORT_STORY(a_replaced_state_is_stored_and_an_invalid_one_is_not)
 {
     es_term state = es_none();
