@@ -9,7 +9,7 @@ enum { ESI_ROW_BYTES_MAX = 16 << 20 };
 
 /* Writes the row of `state` to `*out`, a binary that the caller owns until es_drop(). Equal states give equal
  * bytes. `previous` is the row that it replaces, or is empty: its fields that `type` lacks stay.
- *   ES_EINVAL  the row could not be read again
+ *   ES_EINVAL  the row could not be read again, or the process does not own a term
  *   ES_ELIMIT  it is too large */
 ES_CHECKED es_err esi_row_encode(const struct es_struct_descriptor *type, const void *state, int32_t version,
                                  es_bin previous, es_term *out);
@@ -22,8 +22,9 @@ ES_CHECKED es_err esi_row_decode(const struct es_struct_descriptor *type, es_bin
 /* ES_EINVAL: a field of `type` cannot be stored, such as a pid. */
 ES_CHECKED es_err esi_row_check_type(const struct es_struct_descriptor *type);
 
-/* ES_EINVAL: a field has its name in both, but not the same type, so one could not read the other's rows. */
-ES_CHECKED es_err esi_row_check_change(const struct es_struct_descriptor *from,
-                                       const struct es_struct_descriptor *to);
+/* ES_EINVAL: `newer` could not read the rows of `older`, since a field has another type, or an array is shorter.
+ * A rollback asks with the same order: the older code then refuses each row with a longer array. */
+ES_CHECKED es_err esi_row_check_change(const struct es_struct_descriptor *older,
+                                       const struct es_struct_descriptor *newer);
 
 #endif

@@ -69,7 +69,10 @@ es_term esi_struct_to_term(const struct es_struct_descriptor *type, const void *
  * Any thread. */
 ES_CHECKED es_err esi_struct_from_term(const struct es_struct_descriptor *type, es_term term, void *object);
 
-/* The same for one field of `object`. esi_field_to_term() writes at `*to`, which moves behind what it has
+/* Returns the size of one element of an array, or of a field that is no array. */
+size_t esi_field_stride(const struct es_struct_field *field);
+
+/* Measure and convert one field of `object`. esi_field_to_term() writes at `*to`, which moves behind what it has
  * written, and returns "no term" if there is no memory. */
 size_t esi_field_measure(const struct es_struct_field *field, const void *object);
 es_term esi_field_to_term(const struct es_struct_field *field, const void *object, uint64_t **to,

@@ -140,7 +140,9 @@ STORY(a_field_keeps_its_type_and_is_no_pid, "")
 {
     EXPECT_INT(esi_row_check_change(ES_STATE(account), ES_STATE(other)), ES_OK);
     EXPECT_INT(esi_row_check_change(ES_STATE(narrow), ES_STATE(account)), ES_EINVAL);
-    EXPECT_INT(esi_row_check_change(ES_STATE(shorter), ES_STATE(account)), ES_EINVAL);
+    EXPECT_INT(esi_row_check_change(ES_STATE(shorter), ES_STATE(account)), ES_OK);
+    EXPECT_INT(esi_row_check_change(ES_STATE(account), ES_STATE(shorter)), ES_EINVAL);
+    EXPECT(strstr(es_last_detail(), "shorter.route cannot shrink from 2 to 1") != NULL);
     EXPECT_INT(esi_row_check_type(ES_STATE(account)), ES_OK);
     EXPECT_INT(esi_row_check_type(ES_STATE(owned)), ES_EINVAL);
 }
