@@ -349,8 +349,9 @@ static es_err entity_prepare(struct esi_gen *gen, struct esi_move *move)
     const struct es_struct_descriptor *from = entity_of(gen)->stored.type, *to = *move->route->to->layout;
     if (!from)
         return esi_server_kind.prepare(gen, move);
-    return to ? esi_row_check_change(from, to)
-              : es_fail(ES_EINVAL, "its state is stored, so its server needs .state");
+    if (!to)
+        return es_fail(ES_EINVAL, "its state is stored, so its server needs .state");
+    return move->route->is_down ? esi_row_check_change(to, from) : esi_row_check_change(from, to);
 }
 
 static void entity_commit(struct esi_gen *gen, struct esi_move *move)

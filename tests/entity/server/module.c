@@ -9,7 +9,13 @@ ES_ATOMS(add, who, crash);
 #define BALANCE int64_t
 #endif
 
-#if STORED == 1
+#if defined(SLOTS)
+typedef struct {
+    int64_t balance;
+    es_atom slots[SLOTS];
+} account;
+ES_STRUCT(account, balance, slots);
+#elif STORED == 1
 typedef struct {
     BALANCE balance;
 } account;
