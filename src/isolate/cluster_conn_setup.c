@@ -15,6 +15,7 @@
 #include "cluster/conn/writer.h"
 #include "cluster/signal/link_table.h"
 #include "platform/clock.h"
+#include "proc/process/trapping.h"
 
 ES_ATOMS(go, node);
 
@@ -61,7 +62,6 @@ static void isolated_connection(es_term about)
     es_pid here, there;
     if (!es_match(about, ES_TUPLE(&fd, &peer, &creation, &here, &there)))
         es_exit(es_am_badarg);
-    es_trap_exit(true);
     es_receive {
         es_case(go) {
         }
@@ -96,7 +96,8 @@ static bool isolated_claim(es_atom peer, es_pid conn)
 
 es_pid esi_isolated_connect(int fd, es_atom peer, uint32_t creation, es_pid here, es_pid there)
 {
-    es_pid conn = es_spawn_link(isolated_connection, ES_TUPLE(fd, peer, creation, here, there));
+    es_pid conn = esi_spawn_trapping(ES_WITH(.link = true), isolated_connection,
+                                     ES_TUPLE(fd, peer, creation, here, there));
     /* From now on signals to the peer wait in the connection process's mailbox. */
     if (es_pid_is_none(conn) || !isolated_claim(peer, conn) || es_fd_give(fd, conn) != ES_OK)
         es_exit(es_am_system_limit);

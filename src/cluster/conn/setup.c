@@ -33,6 +33,7 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "proc/process/process.h"
+#include "proc/process/trapping.h"
 
 ES_ATOMS(node_discovery, port_, go, take, none, net_sup);
 
@@ -184,10 +185,10 @@ static const char *shake_hands(struct connection *c, const char *wanted)
 
 /* ---- the connection is up ---- */
 
-/* Sends and receives signals after the handshake, until the connection is lost. */
+/* Sends and receives signals after the handshake, until the connection is lost. The caller traps exits since
+ * before it entered the connection table, so an exit signal comes after the signals that wait. */
 static void connection_run(struct connection *c)
 {
-    es_trap_exit(true);
     esi_failure_history_log_next(es_atom_text(c->node));
     esi_conn_table_set_flags(c->node, c->flags);
     esi_node_events_up(c->node, c->flags & ESI_NODE_PUBLISHED);
@@ -318,7 +319,6 @@ static void connection_leave_application(void)
 static void connect_main(es_term node)
 {
     struct connection c = {0};
-    es_trap_exit(true); /* if the node leaves the cluster now, the signals that wait go first */
     connection_leave_application();
     es_get_atom(node, &c.node);
     es_receive {
@@ -362,7 +362,7 @@ es_pid esi_connection_to(es_atom node)
     if (!es_pid_is_none(conn) || !esi_is_member ||
         !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))
         return conn;
-    spawned = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), connect_main, node);
+    spawned = esi_spawn_trapping(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), connect_main, node);
     conn = es_pid_is_none(spawned) ? ES_NO_PID : esi_conn_table_claim(node, spawned);
     if (es_pid_is_none(spawned) ||
         (es_pid_equal(conn, spawned) && esi_writer_notify(spawned, ES_T(go)) == ES_OK))
@@ -424,6 +424,7 @@ static void connection_end_old(es_atom node, es_pid conn)
 static void connection_use(struct connection *c)
 {
     esi_assert(c->handshake.state == ESI_HANDSHAKE_DONE);
+    es_trap_exit(true);
     for (;;) {
         const es_pid before = esi_conn_table_claim(c->node, es_self());
         if (es_pid_equal(before, es_self()))
