@@ -7,6 +7,7 @@
 #include <engset/port.h>
 #include <engset/process.h>
 #include <engset/receive.h>
+#include <sys/socket.h>
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/encode.h"
@@ -53,6 +54,18 @@ bool esi_isolated_read(int fd, unsigned flags, es_term *out)
     return is_read;
 }
 
+/* A write to a child that has ended fails, while its exit reason may still be in the socket. Waits until the
+ * reader has taken it. After the shutdown the peer can add nothing, so it cannot prolong the wait. */
+static void isolated_read_rest(int fd, es_pid reader)
+{
+    if (es_shutdown(fd, SHUT_RD) != ES_OK)
+        return;
+    const es_ref monitor = es_monitor(reader);
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+}
+
 static void isolated_connection(es_term about)
 {
     const uint64_t flags = ESI_NODE_ATOM_CACHE | ESI_NODE_FRAGMENTS;
@@ -73,7 +86,8 @@ static void isolated_connection(es_term about)
                                                             ES_TUPLE(esi_isolated_home(), here, there)));
     if (es_pid_is_none(reader))
         es_exit(es_am_noconnection);
-    esi_write_signals(fd, peer, flags, here.id ? &alias : NULL);
+    if (!esi_write_signals(fd, peer, flags, here.id ? &alias : NULL))
+        isolated_read_rest(fd, reader);
     esi_read_end(reader);
     esi_link_table_end_all();
     esi_conn_table_drop(peer, es_self());

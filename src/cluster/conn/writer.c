@@ -366,7 +366,7 @@ static void write_report_end(const struct writer *w, uint64_t flags)
     }
 }
 
-void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
+bool esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
 {
     const int64_t now_ns = es_now_ns();
     struct writer w = {.fd = fd,
@@ -395,4 +395,5 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
     write_report_end(&w, flags);
     if (is_up && !w.is_lost && esi_self()->encrypt && es_shutdown(fd, SHUT_WR) == ES_OK)
         wait_until_encrypted();
+    return !w.is_cut;
 }

@@ -37,7 +37,7 @@ bool esi_writer_try_send(es_pid conn, es_pid to, es_term message);
 
 /* Writes signals to `fd` until the connection is lost or the node stops. The caller is the connection
  * process, traps exits, and is linked to the process that reads. `flags` are those that both nodes have sent
- * in the handshake. `alias` is NULL, or that of an isolated child. */
-void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias);
+ * in the handshake. `alias` is NULL, or that of an isolated child. False: a write has failed. */
+bool esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias);
 
 #endif
