@@ -8,6 +8,7 @@
 #include "entity/row.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(not_done, locked);
 

@@ -231,7 +231,7 @@ class Pooled(Service):
     def test_it_works_in_transaction_mode_and_leaves_no_setting(self):
         self.server.ask('ALTER ROLE shop SET default_transaction_isolation = serializable')
         pooler = self.enterContext(postgres.Pooler(self.server, 'transaction', size=1))
-        settings = 'SELECT name, setting FROM pg_settings'
+        settings = "SELECT name, setting FROM pg_settings WHERE name NOT LIKE 'plpgsql.%'"  # they appear with that language
         before = pooler.ask(settings)
         self.start(pooler.uri)
         self.await_count('a', 0)
