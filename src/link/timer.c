@@ -34,6 +34,7 @@
 #include "proc/node/outside.h"
 #include "proc/process/charge.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wheel.h"
 
@@ -210,6 +211,8 @@ timer_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, boo
     es_atom name = {0};
     if (time_ms < 0 || !get_receiver(to, &id, &name))
         esi_badarg(self, "start_timer");
+    if (id != self->id)
+        esi_note_signal(self);
     uint64_t number = esi_reference_any();
     /* until it is entered: there is no timer with that reference in this place */
     uint64_t place = PLACE_MARK;

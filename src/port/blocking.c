@@ -19,6 +19,7 @@
 #include "platform/clock.h"
 #include "platform/thread.h"
 #include "proc/node/hooks.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/deadline.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
@@ -388,6 +389,7 @@ es_err es_blocking(void (*function)(void *block), void *block, size_t size_bytes
     if (size_bytes)
         memcpy(call->copy, block, size_bytes);
     self = esi_enter();
+    esi_note_signal(self); /* the function may send from its thread */
     es_err error = esi_job_do(self, ESI_JOB_CALL, call, deadline_ns);
     if (error != ES_OK)
         esi_fail(self, error, "blocking: the function has not returned before the deadline");

@@ -33,6 +33,7 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 
 ES_ATOMS(node_discovery, port_, go, take, none, net_sup);
 
@@ -358,6 +359,7 @@ static void connect_main(es_term node)
 
 es_pid esi_connection_to(es_atom node)
 {
+    esi_note_signal_here(); /* each signal to another node begins here */
     es_pid conn = esi_conn_table_find(node), spawned;
     if (!es_pid_is_none(conn) || !esi_is_member ||
         !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))

@@ -21,6 +21,7 @@
 #include "proc/node/node.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 #include "term/compare.h"
@@ -250,6 +251,7 @@ static inline __attribute__((always_inline)) es_err call_and_wait(struct esi_pro
                                                                   es_term label, uint32_t tag,
                                                                   es_term request, int64_t timeout_ms)
 {
+    esi_note_signal(self);
     call->server = call_resolve(to);
     call->reference = esi_reference_any();
     if (__builtin_expect(!call->server, 0))

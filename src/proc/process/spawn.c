@@ -10,6 +10,7 @@
 #include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate_time.h"
@@ -358,8 +359,10 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
     }
     esi_probe(SPAWN, pid.id, p->parent, 0);
     count_spawned();
-    if (self)
+    if (self) {
+        esi_note_signal(self);
         esi_child_born(self, p);
+    }
     if (is_urgent && with && with->serving) /* relaxed: as below */
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_RESERVE, memory_order_relaxed);
     if (with && with->attachment) {
