@@ -48,7 +48,10 @@ typedef struct es_entities_spec {
     const char *settings;
     int64_t idle_ms;         /* an entity stops when it is idle for this long; 0: 60,000; or ES_INFINITY */
     size_t stack_size_bytes; /* of each entity; 0: the node's default */
-    ESI_RESERVED(128);
+    /* A stop or a move goes on while entities end or take their requests. When none has done so for this long, the
+     * others are killed, and counted in the log. 0: 3,000; or ES_INFINITY. */
+    int64_t shutdown_ms;
+    ESI_RESERVED(120);
 } es_entities_spec;
 
 /* The function that the top process of such a service runs. Process only. */

@@ -1,4 +1,4 @@
-/* directory.c - see directory.h. */
+/* directory.c - finds the entry of a key, and queues its requests. directory.h has the invariants. */
 #include "entity/server/directory.h"
 
 #include "base/alloc.h"
@@ -310,6 +310,7 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
     } else if (error == ES_OK) {
         request_unlink(shard, entry, block);
         entry->has_served = true;
+        shard->taken_count++;
     }
     pthread_mutex_unlock(&shard->lock);
     if (error != ES_OK)

@@ -32,7 +32,9 @@ struct esi_entry {
     uint64_t pid;               /* of the process that is attached; 0: none */
     bool has_served;            /* that process has taken a request */
     _Atomic(bool) expects_wake; /* relaxed: a hint, which the entity reads without the lock */
-    struct esi_message *key;    /* never changes */
+    /* The process may have signalled others before its first request. The host reads it after the process's end. */
+    _Atomic(bool) start_has_signalled;
+    struct esi_message *key; /* never changes */
     /* The host's own, without the lock. */
     struct esi_map_node by_pid;
     bool is_loading;
@@ -44,7 +46,8 @@ struct esi_directory_shard {
     struct esi_list pending; /* the entries without a process */
     uint64_t host;           /* 0: none runs. It gets the shard's index when `pending` stops being empty */
     uint64_t serial;
-    int64_t number; /* of the lease under which the shard is open; 0: it is not */
+    uint64_t taken_count; /* of requests, by entities */
+    int64_t number;       /* of the lease under which the shard is open; 0: it is not */
     size_t backlog_bytes;
 };
 

@@ -1,7 +1,11 @@
-/* entity.c - see entity.h.
+/* entity.c - the process of an entity: it runs the callbacks of a server, and decides what each caller is told.
  *
  * After each callback entity_settle() waits for the write, and then sends the replies. The process handles nothing
- * meanwhile, so no reply can show a state that is not durable. */
+ * meanwhile, so no reply can show a state that is not durable.
+ *
+ * A caller gets `not_done` only if the state was certainly not written, and the process has signalled no other one
+ * from the call to the end of terminate: the receiver might store what it was told. The runtime notes each signal
+ * (proc/process/signalled.h), and this file takes back the notes of its own ones. */
 #include "entity/server/entity.h"
 
 #include <engset/link.h>
@@ -51,6 +55,9 @@ struct entity {
     uint64_t last_deadline_ns; /* of all calls so far */
     uint8_t idle_checks;       /* since the last message */
     bool is_invalid;           /* the state must be neither stored nor shown */
+    bool is_unwritten;         /* it ends, and the call in hand has not changed its row */
+    bool has_failed_init;      /* so terminate does not run */
+    bool has_served;           /* it has taken a request, so its start is over */
 };
 
 static struct entity *entity_of(const struct esi_gen *gen)
@@ -61,6 +68,37 @@ static struct entity *entity_of(const struct esi_gen *gen)
 static bool entity_has_lease(const struct entity *e)
 {
     return esi_shard_is_held(e->stored.service, e->stored.shard, e->stored.number);
+}
+
+static bool entity_has_signalled(void)
+{
+    const bool has_signalled = esi_enter()->has_signalled;
+    esi_leave();
+    return has_signalled;
+}
+
+/* The destructors of es_own() run after all else, and may signal too. */
+static bool entity_ends_silently(void)
+{
+    const struct esi_process *self = esi_enter();
+    const bool has_destructors = self->extra && !esi_list_is_empty(&self->extra->owned);
+    const bool is_silent = !self->has_signalled && !has_destructors;
+    esi_leave();
+    return is_silent;
+}
+
+static void entity_set_signalled(bool has_signalled)
+{
+    esi_enter()->has_signalled = has_signalled;
+    esi_leave();
+}
+
+/* Tells the host what to answer if the process ends now, before its first request. A kill gives no notice, so
+ * `runs_callback` assumes the worst. */
+static void entity_note_start(const struct entity *e, bool runs_callback)
+{
+    if (e->entry && !e->has_served)
+        e->entry->start_has_signalled = runs_callback || !entity_ends_silently();
 }
 
 static ES_NORETURN void entity_stop(struct esi_gen *gen, es_literal cause)
@@ -104,8 +142,7 @@ static ES_NORETURN void entity_abandon(struct esi_gen *gen, bool is_not_done)
     char text[ESI_DETAIL_BYTES];
     snprintf(text, sizeof text, "%s", es_last_detail());
     e->is_invalid = true;
-    if (is_not_done && e->request.reference)
-        esi_refuse_call(e->from, es_lend(ES_TUPLE(not_done, text, e->request.reference)));
+    e->is_unwritten = is_not_done;
     entity_stop(gen, ES_TUPLE(unknown, text));
 }
 
@@ -113,7 +150,9 @@ static ES_NORETURN void entity_abandon(struct esi_gen *gen, bool is_not_done)
 static void entity_settle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
+    const bool has_signalled = entity_has_signalled();
     const es_err error = esi_stored_save(&e->stored, esi_gen_state(gen));
+    entity_set_signalled(has_signalled);
     if (error != ES_OK && error != ES_EEXIST)
         entity_abandon(gen, error != ES_ETIMEOUT);
     const bool has_replies = !es_is_none(e->reply) || es_queue_length(&e->replies) > 0;
@@ -200,6 +239,8 @@ static void entity_take_request(struct esi_gen *gen)
         self->memory_bytes += (int64_t)block->size_bytes;
         esi_message_hold(self, block);
         self->hand = block;
+        self->has_signalled = false;
+        e->has_served = true;
     }
     esi_leave();
     if (!block)
@@ -277,6 +318,8 @@ static bool entity_crashed(struct esi_gen *gen, es_term reason)
     (void)reason;
     if (gen->phase != ESI_GEN_ENDING)
         entity_of(gen)->is_invalid = true;
+    entity_of(gen)->has_failed_init = gen->phase == ESI_GEN_NEW;
+    entity_note_start(entity_of(gen), false);
     return false;
 }
 
@@ -296,13 +339,21 @@ static void entity_note_exit(es_term reason)
 static void entity_terminate(struct esi_gen *gen, es_term reason)
 {
     struct entity *e = entity_of(gen);
+    if (e->has_failed_init)
+        return;
     const bool was_valid = !e->is_invalid && !es_match(reason, ES_TUPLE(bad_return_value, ES_ANY));
     e->is_invalid = true; /* an error in the next step must not release the reply of es_stop_reply() */
     if (was_valid)
         entity_settle(gen);
     e->is_invalid = !was_valid;
     entity_note_exit(reason);
+    entity_note_start(e, true);
     esi_server_kind.terminate(gen, reason);
+    entity_note_start(e, false);
+    es_term text;
+    if (e->is_unwritten && e->request.reference && entity_ends_silently() &&
+        es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(unknown, &text))))
+        esi_refuse_call(e->from, es_lend(ES_TUPLE(not_done, text, e->request.reference)));
 }
 
 static es_err entity_replace_state(struct esi_gen *gen, es_term state)
@@ -421,7 +472,9 @@ static void entity_load(struct esi_gen *gen, es_term key)
     stored->type = part && part->layout ? *part->layout : NULL;
     es_err error = stored->type ? esi_stored_load(stored, key, esi_gen_state(gen), &version, &fields)
                                 : es_fail(ES_EINVAL, "its state is stored, so its server needs .state");
+    entity_set_signalled(false);
     if (error == ES_OK && !es_is_none(fields)) {
+        entity_note_start(entity_of(gen), true);
         error = esi_server_kind.code_change(gen, es_lend(ES_T(version)), fields);
         es_drop(fields);
         if (error != ES_OK)
@@ -448,11 +501,15 @@ static void entity_main(es_term start)
     e->stored = stored;
     e->idle_ms = spec->idle_ms ? spec->idle_ms : DEFAULT_IDLE_MS;
     entity_attach(e, id);
+    esi_gen_has_terminate_hook(true); /* for entity_crashed(), already before the end of init */
 
     const es_term key = es_keep(e->entry->key->term);
     if (stored.stored_version)
         entity_load(gen, key);
+    const bool has_signalled = stored.stored_version && entity_has_signalled(); /* in code_change */
     es_must(es_send(esi_gen_parent(gen), ES_TUPLE(es_am_loaded, e->self)));
+    entity_set_signalled(has_signalled);
+    entity_note_start(e, true);
     entity_start_idle_timer(e);
     esi_server_blocks_update(gen);
     const struct esi_server_calls *calls = gen->behaviour->calls;

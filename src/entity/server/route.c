@@ -1,22 +1,24 @@
-/* route.c - see route.h. An attempt returns ES_ENOTFOUND if the request was certainly not handled, and may be
- * repeated. */
+/* route.c - brings a call or a message to the node and the queue of its entity, and names the outcome. An attempt
+ * returns ES_ENOTFOUND if the request was certainly not handled, and may be repeated. */
 #include "entity/server/route.h"
 
 #include <stdio.h>
 #include "base/uninterrupted.h"
 #include "cluster/conn/setup.h"
+#include "cluster/signal/send.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/route.h"
 #include "proc/node/outside.h"
 #include "proc/process/memory.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis);
+ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh);
 
-enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100 };
+enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250 };
 
 struct call {
     struct esi_entity_address to;
@@ -82,8 +84,18 @@ static const char *submit_error_text(es_err error)
     return error == ES_ECLOSED ? "the service does not run on this node" : es_strerror(error);
 }
 
-es_atom esi_route_holder(const struct esi_entities *service, int32_t shard)
+/* Callers share the record's cache line, so they write it seldom. */
+static void service_note_use(struct esi_entities *service)
 {
+    if (service->use == ESI_USED || atomic_exchange(&service->use, ESI_USED) != ESI_IDLE)
+        return;
+    if (es_send(service->process, refresh) == ES_ENOMEM)
+        service->use = ESI_IDLE;
+}
+
+es_atom esi_route_holder(struct esi_entities *service, int32_t shard)
+{
+    service_note_use(service);
     const es_atom holder = {service->shards[shard].holder};
     return holder.w && !esi_node_is_here(holder) ? holder : (es_atom){0};
 }
@@ -95,6 +107,17 @@ static int64_t call_left_ms(const struct call *call)
     return call->deadline_ns == ESI_NO_DEADLINE ? ES_INFINITY : esi_ms_until(call->deadline_ns);
 }
 
+/* An entity exits with {not_done, Text} if a call of its own was not done. That says nothing of the call to it. */
+static es_err call_fail_with(const struct call *call, es_term reason, es_term *out)
+{
+    es_term text;
+    if (es_match(reason, ES_TUPLE(not_done, &text)))
+        *out = esi_keep_answer(es_lend(ES_TUPLE(unknown, text)));
+    else
+        *out = esi_keep_answer(reason);
+    return address_fail_with(&call->to, ES_ECLOSED, *out);
+}
+
 /* Takes `reason`. */
 static es_err call_explain(const struct call *call, uint64_t reference, es_term reason, es_term *out)
 {
@@ -104,10 +127,11 @@ static es_err call_explain(const struct call *call, uint64_t reference, es_term 
         error = ES_ENOTFOUND;
     } else if (es_match(reason, ES_TUPLE(not_done, &text, reference))) {
         error = address_fail_with(&call->to, ES_EBUSY, text);
+    } else if (es_match(reason, ES_TUPLE(unknown, &text, reference))) {
+        error = call_fail_with(call, es_lend(ES_TUPLE(unknown, text)), out);
     } else {
         const bool is_unknown = es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(unknown, ES_ANY)));
-        *out = esi_keep_answer(is_unknown ? es_tuple_get(reason, 1) : reason);
-        error = address_fail_with(&call->to, ES_ECLOSED, *out);
+        error = call_fail_with(call, is_unknown ? es_tuple_get(reason, 1) : reason, out);
     }
     es_drop(reason);
     return error;
@@ -228,8 +252,35 @@ static es_err call_read_result(const struct call *call, es_term result, es_term 
         return address_fail(&call->to, ES_ETIMEOUT, "no answer in time");
     if (es_match(result, ES_TUPLE(not_done, &text)))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
-    *out = esi_keep_answer(es_match(result, ES_TUPLE(es_am_error, &value)) ? value : result);
-    return address_fail_with(&call->to, ES_ECLOSED, *out);
+    return call_fail_with(call, es_match(result, ES_TUPLE(es_am_error, &value)) ? value : result, out);
+}
+
+struct attempt {
+    const struct esi_entity_address *to;
+    es_atom node;
+};
+
+/* Another holder alone is no reason to give up: after an orderly move the answer may still be on its way. */
+static bool attempt_is_lost(const void *context)
+{
+    const struct attempt *attempt = context;
+    struct esi_entities *service = attempt->to->service;
+    service_note_use(service);
+    const uint64_t holder = service->shards[attempt->to->shard].holder;
+    if (!holder || holder == attempt->node.w)
+        return false;
+    for (int i = 0; i < ESI_LEASE_NODES_MAX; i++)
+        if (service->contacts[i] == attempt->node.w)
+            return false;
+    return true;
+}
+
+static es_err call_fail_as_lost(const struct call *call, es_atom node, es_term *out)
+{
+    char text[ESI_DETAIL_BYTES];
+    snprintf(text, sizeof text, "its holder %.128s has been replaced, and does not answer",
+             es_atom_text(node));
+    return call_fail_with(call, es_lend(ES_TUPLE(unknown, text)), out);
 }
 
 static es_err call_there(const struct call *call, es_atom node, es_term *out)
@@ -245,11 +296,15 @@ static es_err call_there(const struct call *call, es_atom node, es_term *out)
                                    ? ES_TUPLE(whereis, call->to.key, es_nil(), limit)
                                    : ES_TUPLE(es_am_local, call->to.key, call->request, limit);
     es_term result = es_none();
-    es_err error = es_try_call(host, request, left_ms, &result);
+    const struct attempt attempt = {&call->to, node};
+    const struct esi_call_watch watch = {attempt_is_lost, &attempt, WATCH_MS};
+    es_err error = esi_remote_call_watched(host, es_lend(request), left_ms, &watch, &result);
     if (error != ES_OK)
         peer_set(call->to.directory, node, ES_NO_PID, ES_NO_PID);
     if (error == ES_OK)
         error = call_read_result(call, result, out);
+    else if (error == ES_ENOTFOUND)
+        error = call_fail_as_lost(call, node, out);
     else if (error != ES_ECLOSED)
         address_fail(&call->to, error, error == ES_ETIMEOUT ? "no answer in time" : es_strerror(error));
     else if (es_is(result, es_am_noproc) || es_pid_equal(peer_get(call->to.directory, node).stopped, host))
@@ -339,6 +394,7 @@ static es_err message_send(const struct esi_entity_address *to, es_term message,
     const es_err error =
         esi_directory_submit(to, (struct esi_entity_request){0}, message, holder.w != 0, &server);
     if (self) {
+        esi_note_signal(self);
         esi_charge(self, 1);
         esi_leave();
     }

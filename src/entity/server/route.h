@@ -1,7 +1,7 @@
 /* entity/server/route.h - brings a request to its entity, on this node or another: esi_entity_router.
  *
- * A local call that was not carried out fails with {moved | not_done, Text, Reference}. The call's own reference
- * tells this from an exit reason. Only `moved` is repeated.
+ * A local call that was not carried out fails with {moved | not_done | unknown, Text, Reference}. The call's own
+ * reference tells this from an exit reason. Only `moved` is repeated.
  *
  * Other nodes call the host:
  *   hello                           its pid; `moved` if the node gives up its name
@@ -25,7 +25,8 @@ es_err esi_route_accept(struct esi_entities *service, es_term key, es_term messa
 /* Notes {stopped, Pid}. Process only. */
 void esi_route_note_stopped(struct esi_directory *directory, es_pid host);
 
-/* Returns the other node that holds `shard`; w is 0 if none is known. Any thread. */
-es_atom esi_route_holder(const struct esi_entities *service, int32_t shard);
+/* Returns the other node that holds `shard`; w is 0 if none is known. An idle client then finds out. Any thread,
+ * outside the runtime. */
+es_atom esi_route_holder(struct esi_entities *service, int32_t shard);
 
 #endif

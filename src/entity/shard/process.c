@@ -6,6 +6,7 @@
 #include <engset/logger.h>
 #include <engset/receive.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
@@ -21,7 +22,7 @@
 
 ES_ATOMS(tick, decide, bad_service, status, drain, vacate, leave, kind, entities, nodes, voters, lease_ms,
          is_drained, shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, starting_ms,
-         problem);
+         problem, refresh);
 
 enum { LINGER_MS = 1000, STOP_MS = 10000, PREVIOUS_HOST_MS = 30000, WARN_LEASES = 3, WARN_AGAIN_MS = 60000 };
 
@@ -221,6 +222,8 @@ static const char *entities_problem(const struct entities *s, char *text, size_t
         return s->holding.mismatch;
     if (s->has_writers && esi_writers_are_failing(s->holding.record, text, size))
         return text;
+    if (esi_holding_is_cut_off(&s->holding, text, size))
+        return text;
     return entities_lack_nodes(s, text, size) ? text : NULL;
 }
 
@@ -279,6 +282,7 @@ static es_answer entities_call(void *self, es_term request, es_from from)
         const es_term map = entities_format_status(self, es_am_normal);
         ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_ok, map)));
         es_drop(map);
+        entities_handle(self, es_from_atom(refresh)); /* an idle client, for the next request */
     } else if (es_is(request, leave)) {
         const struct entities *s = self;
         ESI_RETRY(es_send(s->holding.host, ES_TUPLE(es_am_gen_call, from, leave)));
@@ -310,16 +314,28 @@ static void entities_serve_one(struct entities *s, int64_t timeout_ms)
     }
 }
 
-/* The successors may need this node's vote, and the host redirects the callers that do not know them yet. */
+/* The successors may need this node's vote, and the host redirects the callers that do not know them yet. The
+ * casts of a client that was idle wait for their holders. */
 static void entities_linger(struct entities *s)
 {
     const struct esi_holding *h = &s->holding;
     const uint64_t successors_ns = esi_deadline_in_ms(LINGER_MS);
     while (s->is_working && h->unheld && esi_holding_has_successor(h) && esi_ms_until(successors_ns))
         entities_serve_one(s, esi_ms_until(successors_ns));
+    while (s->is_working && (esi_holding_is_waking(h) || s->is_due) && esi_ms_until(successors_ns))
+        entities_serve_one(s, esi_ms_until(successors_ns));
     const uint64_t clients_ns = esi_deadline_in_ms(INT64_C(2) * ESI_CLIENT_POLL_MS);
     while (s->is_working && es_now_ns() < h->clients_until_ns && esi_ms_until(clients_ns))
         entities_serve_one(s, esi_ms_until(clients_ns));
+}
+
+/* The host limits the stop of the entities. This limit lies behind that one: a crash may have taken the message
+ * that would end the wait. */
+static bool entities_may_wait(const struct entities *s, uint64_t begun_ns)
+{
+    const uint64_t now_ns = esi_clock_now_ns();
+    const uint64_t from_ns = MAX(begun_ns, atomic_load(&s->holding.record->stalled_ns));
+    return now_ns < from_ns || now_ns - from_ns < (uint64_t)STOP_MS * ESI_NS_PER_MS;
 }
 
 /* After a failure the entities end with the host, and the leases run out. */
@@ -331,10 +347,9 @@ static void entities_terminate(void *self, es_term reason)
         return;
     s->is_stopping = true;
     entities_decide(s);
-    /* A crash may have taken the message that would end this wait. */
-    const uint64_t deadline_ns = esi_deadline_in_ms(STOP_MS);
-    while (s->is_working && (s->holding.held || s->is_due) && esi_ms_until(deadline_ns))
-        entities_serve_one(s, esi_ms_until(deadline_ns));
+    const uint64_t begun_ns = esi_clock_now_ns();
+    while (s->is_working && (s->holding.held || s->is_due) && entities_may_wait(s, begun_ns))
+        entities_serve_one(s, LINGER_MS);
     entities_linger(s);
     esi_host_stop(s->holding.host);
 }

@@ -5,6 +5,7 @@
 #define ENTITY_SHARD_RECORD_H
 
 #include <engset/entity.h>
+#include "cluster/service/lease.h"
 
 enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8 };
 
@@ -13,6 +14,13 @@ struct esi_shard_lease {
     _Atomic(int64_t) number;     /* of the lease that this node has; it rises. 0: none */
     _Atomic(int64_t) expires_ns; /* of that lease, a time of es_now_ns(); INT64_MAX on one node */
     _Atomic(uint64_t) holder;    /* the word of the holder's name, as far as this node knows; 0: none */
+};
+
+/* Do callers ask for the holders? A caller stores the first value, and the process of a client the others. */
+enum esi_use {
+    ESI_USED,
+    ESI_UNUSED, /* since the last decision */
+    ESI_IDLE,   /* no holder is published until the process gets `refresh` */
 };
 
 struct esi_entities {
@@ -25,6 +33,10 @@ struct esi_entities {
     void *_Atomic directory;              /* the host's */
     void *_Atomic writers;                /* of writer.h */
     int64_t latest;                       /* the highest number of a lease; for the service's process alone */
+    _Atomic(enum esi_use) use;
+    _Atomic(uint64_t) stalled_ns; /* when the host kills the entities that stop, unless one makes progress */
+    _Atomic(uint64_t)
+        contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
     struct esi_entities *next;
     struct esi_shard_lease shards[];
 };

@@ -8,10 +8,14 @@
 #include "cluster/service/mistyped.h"
 #include "entity/row.h"
 #include "entity/shard/record.h"
+#include "supervise/spec.h"
 
 ES_ATOMS(database);
 
 enum { SHARDS_DEFAULT = 64 };
+
+_Static_assert(sizeof(es_entities_spec) == ESI_ENTITIES_SPEC_BYTES,
+               "a supervisor knows entities by this size");
 
 int32_t esi_entities_shard_count(const es_entities_spec *spec)
 {
@@ -32,6 +36,8 @@ es_err esi_entities_check(const es_entities_spec *spec)
         return es_fail(ES_EINVAL, ".shards must be from 0 to %d", ESI_SHARDS_MAX);
     if (spec->idle_ms < 0 && spec->idle_ms != ES_INFINITY)
         return es_fail(ES_EINVAL, ".idle_ms must be 0 or more, or ES_INFINITY");
+    if (spec->shutdown_ms < 0 && spec->shutdown_ms != ES_INFINITY)
+        return es_fail(ES_EINVAL, ".shutdown_ms must be 0 or more, or ES_INFINITY");
     if (spec->stored_version < 0)
         return es_fail(ES_EINVAL, ".stored_version must be 0 or more");
     if (!spec->stored_version && (spec->database || spec->store))

@@ -1,4 +1,5 @@
 module_tests += ['server/replies', 'server/requests', 'server/remote', 'server/callers', 'server/remote_callers', 'server/errors']
+module_tests += ['server/signals']
 module_thread_tests += ['server/replies', 'server/requests', 'server/callers']
 if get_option('b_sanitize') == 'none' and 'sqlite' in store_deps
   foreach subject, suites : {'Upgrade': ['entity'], 'Erlang': ['entity', 'erlang']}
