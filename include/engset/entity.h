@@ -54,6 +54,34 @@ typedef struct es_entities_spec {
     ESI_RESERVED(120);
 } es_entities_spec;
 
+/* ---- in a callback of an entity with a stored state, other than terminate ----
+ *
+ * What these functions ask for is committed together with the state, after the callback, or not at all. Their first
+ * use migrates the service's store to format 2 (docs/reference/stored-state.md), and waits for that. Their errors
+ * have a detail, and nothing has changed then:
+ *   ES_ENOPROC  the caller is no such entity
+ *   ES_EINVAL   the store lacks this feature
+ *   ES_EBUSY    the store cannot be migrated now: a listed node is down or older, or the store refuses it */
+
+/* Sets the entity's one alarm to a time of es_wall_ms(); 0 clears it. When that time has come, its .info gets the atom
+ * `alarm`, on whichever node holds it then, and before any request that waits. The commit of that callback clears
+ * the alarm, unless the callback has set it again. After a crash it is repeated, after 1 s at first and at most once a
+ * minute later on; requests are served meanwhile. A negative time is ES_EINVAL. Source: the alarms of Durable
+ * Objects. */
+ES_API ES_CHECKED es_err es_entity_set_alarm(int64_t wall_ms);
+
+/* Deletes the entity's row, with the fields that this version does not know, and its alarm. After the commit the
+ * replies are sent, and the entity stops with {shutdown, deleted}. Messages that it has posted are still delivered.
+ * The next request or message for its key finds a zeroed state. */
+ES_API ES_CHECKED es_err es_entity_delete(void);
+
+/* Use es_entity_post(). */
+ES_API ES_CHECKED es_err esi_entity_post(es_term to, es_term message);
+
+/* Returns the milliseconds since 1970 by this node's wall clock, which may jump; in a simulated world, by the world's.
+ * Any thread. */
+ES_API int64_t es_wall_ms(void);
+
 /* The function that the top process of such a service runs. Process only. */
 ES_API ES_NORETURN void esi_entities_main(const es_behaviour *entities, es_term args);
 
@@ -66,6 +94,15 @@ ES_END_DECLS
  * is used as ES_SERVICE_NAME() is. A key is an integer of 64 bits, an atom, a binary, or a tuple or proper list
  * of keys. Its encoding has at most 1,024 bytes (docs/reference/stored-state.md). Another key is ES_EINVAL. */
 #define ES_ENTITY(service, key) es_lend(ES_TUPLE(es_am_via, service, key))
+
+/* Puts a copy of `message` into the entity's outbox, for `to`, an ES_ENTITY() with a stored state. It is sent if and
+ * only if this callback's state is committed. The receiver's .cast gets it, and one commit of that callback takes
+ * effect, whatever fails meanwhile. The messages for one receiver keep their order. Errors as above, and:
+ *   ES_EINVAL  `to` is no stored entity of a service that has been started on this node
+ *   ES_EFULL   the outbox has 1,024 messages or receivers, or would have more than 1 MiB
+ *
+ * Source: the transactional outbox. */
+#define es_entity_post(to, message) esi_entity_post(esi_lend(ES_T(to)), esi_lend(ES_T(message)))
 
 /* Defines `const es_behaviour entities`, a child for a supervisor. The other arguments are the fields of
  * es_entities_spec. Write it at file scope. */

@@ -84,7 +84,8 @@ static es_err stored_load(struct esi_stored *stored, void *state, int32_t *versi
                               ESI_NO_DEADLINE, &answer);
     if (error != ES_OK)
         return error;
-    const bool is_row = es_match(answer, ES_TUPLE(es_am_ok, &stored->row_version, &row));
+    row = es_tuple_get(answer, 2);
+    const bool is_row = es_get_int64(es_tuple_get(answer, 1), &stored->row_version);
     esi_assert(is_row);
     stored->row = stored->row_version ? es_keep(row) : es_none();
     es_drop(answer);

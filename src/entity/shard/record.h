@@ -34,6 +34,9 @@ struct esi_entities {
     void *_Atomic writers;                /* of writer.h */
     int64_t latest;                       /* the highest number of a lease; for the service's process alone */
     _Atomic(enum esi_use) use;
+    _Atomic(uint64_t)
+        alarms; /* the pid of the process that wakes entities; 0: the store cannot have alarms */
+    _Atomic(bool) is_migrated;    /* the store is known to have format 2 */
     _Atomic(uint64_t) stalled_ns; /* when the host kills the entities that stop, unless one makes progress */
     _Atomic(uint64_t)
         contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */

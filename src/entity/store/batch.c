@@ -9,7 +9,11 @@
 #include "behaviour/retry.h"
 #include "entity/key.h"
 
-ES_ATOMS(not_done, unknown, locked);
+ES_ATOMS(not_done, unknown, locked, due);
+
+/* A new row of a migrated service begins with its fence times this. So a key that was deleted never has an earlier
+ * version again, which a former holder could still name in a write. */
+#define VERSIONS_A_FENCE (INT64_C(1) << 32)
 ES_ATOM(load_tag, "load");
 ES_ATOM(write_tag, "write");
 
@@ -17,13 +21,16 @@ struct request {
     es_term kept; /* holds `from` and the bytes of `row`; es_none(): it is answered */
     es_term from;
     es_store_row row;
+    es_store_extra extra;
     int64_t lease;
+    int64_t run; /* that must still last at the write; 0: any */
     uint64_t hash;
     bool is_write, was_fenced;
+    bool needs_format_2, is_deletion;
 };
 
 struct esi_store_batch {
-    const struct esi_entities *service;
+    struct esi_entities *service;
     struct esi_fences *fences;
     struct esi_store_health *health;
     bool has_failed[ESI_STORE_ACCESSES]; /* the last such call of the store; a raise counts as a commit */
@@ -43,7 +50,7 @@ void esi_store_cause(es_err error, char cause[ESI_STORE_TEXT_BYTES])
 
 /* ---- collecting ---- */
 
-struct esi_store_batch *esi_store_batch_new(const struct esi_entities *service, struct esi_fences *fences,
+struct esi_store_batch *esi_store_batch_new(struct esi_entities *service, struct esi_fences *fences,
                                             struct esi_store_health *health)
 {
     struct esi_store_batch *batch = es_alloc(sizeof *batch);
@@ -64,33 +71,53 @@ bool esi_store_batch_is_empty(const struct esi_store_batch *batch)
     return batch->unanswered == 0;
 }
 
+static size_t request_bytes(const struct request *request)
+{
+    return request->row.state.size + request->extra.data.size;
+}
+
 /* Two keys with one hash only cost a commit more. */
 static bool batch_admits(const struct esi_store_batch *batch, const struct request *request)
 {
     for (size_t i = 0; i < batch->count; i++)
         if (batch->requests[i].hash == request->hash)
             return false;
-    return batch->count == 0 || batch->size_bytes + request->row.state.size <= ESI_STORE_BATCH_BYTES_MAX;
+    return batch->count == 0 || batch->size_bytes + request_bytes(request) <= ESI_STORE_BATCH_BYTES_MAX;
 }
 
 static void batch_append(struct esi_store_batch *batch, const struct request *request)
 {
     batch->requests[batch->count++] = *request;
     batch->unanswered++;
-    batch->size_bytes += request->row.state.size;
+    batch->size_bytes += request_bytes(request);
+}
+
+static bool request_parse(struct request *request, es_term call)
+{
+    es_store_row *row = &request->row;
+    es_store_extra *extra = &request->extra;
+    if (es_match(call, ES_TUPLE(load_tag, &row->shard, &request->lease, &row->key)))
+        return true;
+    request->is_write = true;
+    if (es_match(call,
+                 ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version, &row->state)))
+        return true;
+    request->needs_format_2 = true;
+    if (!es_match(call,
+                  ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version, &row->state,
+                           ES_TUPLE(&extra->has_changed, &extra->data, &extra->due_ms, &request->run))))
+        return false;
+    request->is_deletion = row->state.size == 0;
+    return true;
 }
 
 void esi_store_batch_add(struct esi_store_batch *batch, es_term from, es_term call)
 {
     esi_assert(!esi_store_batch_is_full(batch));
     struct request request = {.kept = es_keep(ES_TUPLE(from, call))};
-    es_store_row *row = &request.row;
-    const es_term copy = es_tuple_get(request.kept, 1);
+    const es_store_row *row = &request.row;
     request.from = es_tuple_get(request.kept, 0);
-    request.is_write = es_match(
-        copy, ES_TUPLE(write_tag, &row->shard, &request.lease, &row->key, &row->version, &row->state));
-    const bool is_known =
-        request.is_write || es_match(copy, ES_TUPLE(load_tag, &row->shard, &request.lease, &row->key));
+    const bool is_known = request_parse(&request, es_tuple_get(request.kept, 1));
     if (!is_known || row->shard < 0 || row->shard >= batch->service->shard_count || request.lease == 0 ||
         row->key.size > ESI_KEY_BYTES_MAX) {
         ESI_RETRY(es_reply_to(from, ES_TUPLE(not_done, "the request to the writer is invalid")));
@@ -171,9 +198,27 @@ static es_err batch_update_fences(struct esi_store_batch *batch, struct esi_stor
     return error == ES_OK ? ES_OK : batch_on_error(batch, ESI_STORE_COMMIT, error, cause);
 }
 
+static int64_t request_next_version(const struct request *request, int64_t fence)
+{
+    if (request->is_deletion)
+        return 0;
+    return request->row.version ? request->row.version + 1 : fence * VERSIONS_A_FENCE + 1;
+}
+
+/* Returns why a write must not be made; NULL: it may. */
+static const char *request_check_write(const struct esi_store_batch *batch, const struct request *request,
+                                       bool has_extras)
+{
+    if (request->needs_format_2 && !has_extras)
+        return "the store no longer has format 2";
+    if (request->run && request->run != esi_fences_run(batch->fences, request->row.shard))
+        return "another node may have held the shard since the entity was loaded";
+    return NULL;
+}
+
 /* Fills .rows with the writes or with the loads, and returns their number. The lease is checked here, after
  * the raise (I1): a raise that came late has given this node a fence above that of the next holder. */
-static size_t batch_select(struct esi_store_batch *batch, bool is_write)
+static size_t batch_select(struct esi_store_batch *batch, bool is_write, bool has_extras)
 {
     size_t count = 0;
     for (size_t i = 0; i < batch->count; i++) {
@@ -187,6 +232,16 @@ static size_t batch_select(struct esi_store_batch *batch, bool is_write)
         }
         if (!esi_fences_get(batch->fences, request->row.shard, request->lease, &fence))
             continue; /* a check has just found a loss; the next round raises the fence */
+        const char *refusal = is_write ? request_check_write(batch, request, has_extras) : NULL;
+        if (refusal) {
+            request_refuse(batch, request, refusal);
+            continue;
+        }
+        if (is_write)
+            request->extra.next_version = request_next_version(request, fence);
+        else
+            request->extra = (es_store_extra){0};
+        request->row.extra = has_extras ? &request->extra : NULL;
         batch->selected[count] = request;
         batch->rows[count] = request->row;
         batch->rows[count].fence = fence;
@@ -219,9 +274,10 @@ static void request_on_result(struct esi_store_batch *batch, struct request *req
                               const char *cause)
 {
     if (result == ES_OK) {
-        esi_fences_note_write(batch->fences, &request->row);
+        const int64_t version = request->row.extra ? request->extra.next_version : request->row.version + 1;
+        esi_fences_note_write(batch->fences, &request->row, version);
         esi_health_note_success(batch->health, ESI_STORE_COMMIT, true);
-        request_answer(batch, request, ES_T(es_am_ok));
+        request_answer(batch, request, request->row.extra ? ES_TUPLE(es_am_ok, version) : ES_T(es_am_ok));
     } else if (result == ES_ECLOSED) {
         request_on_fenced(batch, request);
     } else if (result == ES_EEXIST) {
@@ -246,9 +302,22 @@ static void batch_on_committed(struct esi_store_batch *batch, size_t count, cons
             request_on_result(batch, batch->selected[i], ES_OK, cause);
 }
 
+/* Whatever the outcome of the commit is: a time too many costs only a query. That query comes to this writer, and so
+ * after the commit. */
+static void batch_announce_times(const struct esi_store_batch *batch, size_t count)
+{
+    const es_pid alarms = {.id = batch->service->alarms};
+    for (size_t i = 0; i < count && alarms.id; i++) {
+        const struct request *request = batch->selected[i];
+        if (request->extra.has_changed && request->extra.due_ms)
+            ESI_RETRY(es_send(alarms, ES_TUPLE(due, request->row.shard, request->extra.due_ms)));
+    }
+}
+
 static es_err batch_commit(struct esi_store_batch *batch, size_t count,
                            struct esi_store_connection connection, char *cause)
 {
+    batch_announce_times(batch, count);
     (void)es_fail(ES_EINVAL, "the database refuses the row"); /* unless the store says more */
     const es_err error = connection.store->commit(connection.handle, batch->rows, count,
                                                   es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
@@ -271,7 +340,7 @@ static es_err batch_commit(struct esi_store_batch *batch, size_t count,
 static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connection connection, char *cause)
 {
     static const char damaged[] = "the row is damaged in the database: restore it from a backup";
-    const size_t count = batch_select(batch, false);
+    const size_t count = batch_select(batch, false, connection.store->migrate != NULL);
     if (count == 0)
         return ES_OK;
     const es_err error = connection.store->load(connection.handle, batch->rows, count,
@@ -285,7 +354,13 @@ static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connect
         const es_store_row *row = &batch->rows[i];
         struct request *request = batch->selected[i];
         const es_bin state = row->state.size ? row->state : es_bytes("", 0);
-        if (row->result == ES_OK) {
+        if (row->result == ES_OK && request->row.extra) {
+            const es_bin data = request->extra.data.size ? request->extra.data : es_bytes("", 0);
+            const int64_t run = esi_fences_run(batch->fences, row->shard);
+            if (request->extra.is_migrated)
+                batch->service->is_migrated = true;
+            request_answer(batch, request, ES_TUPLE(es_am_ok, row->version, state, data, run));
+        } else if (row->result == ES_OK) {
             request_answer(batch, request, ES_TUPLE(es_am_ok, row->version, state));
         } else if (row->result != ES_EFULL || i == 0) {
             esi_health_note_bad_row(batch->health, ESI_STORE_LOAD, request->row.key, damaged);
@@ -302,7 +377,7 @@ es_err esi_store_batch_serve(struct esi_store_batch *batch, struct esi_store_con
         es_err error = batch_update_fences(batch, connection, cause);
         if (error != ES_OK || batch->unanswered == 0)
             return error;
-        const size_t writes = batch_select(batch, true);
+        const size_t writes = batch_select(batch, true, batch->service->is_migrated);
         error =
             writes ? batch_commit(batch, writes, connection, cause) : batch_load(batch, connection, cause);
         if (error != ES_OK)

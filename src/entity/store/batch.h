@@ -12,7 +12,7 @@ enum { ESI_STORE_BATCH_BYTES_MAX = 4 << 20 };
 struct esi_store_batch;
 
 /* The process owns the batch, as by es_alloc(). */
-struct esi_store_batch *esi_store_batch_new(const struct esi_entities *service, struct esi_fences *fences,
+struct esi_store_batch *esi_store_batch_new(struct esi_entities *service, struct esi_fences *fences,
                                             struct esi_store_health *health);
 
 /* Copies a call of writer.h into the batch, which is not full. */

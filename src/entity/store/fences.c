@@ -11,7 +11,7 @@
 ES_ATOMS(reload);
 
 struct fence {
-    int64_t value;
+    int64_t value, run;
     int64_t lease;   /* under which it was raised; 0: it must be raised */
     int64_t wanted;  /* the lease for which it is to be raised; 0: none */
     bool is_known;   /* the store has confirmed `value` */
@@ -42,6 +42,11 @@ bool esi_fences_get(const struct esi_fences *f, int32_t shard, int64_t lease, in
     return f->all[shard].lease == lease;
 }
 
+int64_t esi_fences_run(const struct esi_fences *f, int32_t shard)
+{
+    return f->all[shard].run;
+}
+
 /* A node without the lease raises no fence: that would cost the holder a commit. */
 void esi_fences_want(struct esi_fences *f, int32_t shard, int64_t lease)
 {
@@ -58,7 +63,7 @@ void esi_fences_invalidate(struct esi_fences *f, int32_t shard)
     f->all[shard].lease = 0;
 }
 
-void esi_fences_note_write(struct esi_fences *f, const es_store_row *row)
+void esi_fences_note_write(struct esi_fences *f, const es_store_row *row, int64_t version)
 {
     struct fence *fence = &f->all[row->shard];
     esi_assert(row->key.size <= ESI_KEY_BYTES_MAX);
@@ -66,7 +71,7 @@ void esi_fences_note_write(struct esi_fences *f, const es_store_row *row)
         fence->key = es_alloc(ESI_KEY_BYTES_MAX);
     memcpy(fence->key, row->key.data, row->key.size);
     fence->key_size = row->key.size;
-    fence->version = row->version + 1;
+    fence->version = version;
 }
 
 void esi_fences_suspect(struct esi_fences *f)
@@ -151,6 +156,8 @@ static void fences_on_raised(struct esi_fences *f, int32_t shard, int64_t value)
     struct fence *fence = &f->all[shard];
     if (fence->is_known && value <= fence->value)
         fences_on_loss(f, shard);
+    if (!fence->is_known || value != fence->value + 1)
+        fence->run = value;
     fence->value = value;
     fence->lease = fence->wanted;
     fence->wanted = fence->version = 0;

@@ -26,14 +26,18 @@ struct esi_fences *esi_fences_new(const struct esi_entities *service);
 /* Returns whether the shard's fence was raised under `lease`, and then writes it. */
 bool esi_fences_get(const struct esi_fences *f, int32_t shard, int64_t lease, int64_t *out);
 
+/* Returns the first value of the shard's present run: the fences that this writer has raised one after the other.
+ * While the run lasts, no other node has written to the shard. Runs rise. */
+int64_t esi_fences_run(const struct esi_fences *f, int32_t shard);
+
 /* Asks for a raise, unless there was one under `lease`, or this node no longer has that lease. */
 void esi_fences_want(struct esi_fences *f, int32_t shard, int64_t lease);
 
 /* The shard's fence must be raised before it is used again. */
 void esi_fences_invalidate(struct esi_fences *f, int32_t shard);
 
-/* The store has committed `row`, whose version is still the old one. */
-void esi_fences_note_write(struct esi_fences *f, const es_store_row *row);
+/* The store has committed `row`, which now has `version`; 0: it is absent, and so no witness. */
+void esi_fences_note_write(struct esi_fences *f, const es_store_row *row, int64_t version);
 
 /* The store may have gone back: asks for a check of each shard that this node holds. */
 void esi_fences_suspect(struct esi_fences *f);

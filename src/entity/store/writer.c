@@ -17,14 +17,14 @@
 #include "base/uninterrupted.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
-#include "entity/key.h"
 #include "entity/store/batch.h"
 #include "entity/store/identity.h"
+#include "entity/store/query.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(bad_service, not_done, first_open, check, probe);
+ES_ATOMS(bad_service, not_done, locked, first_open, check, probe);
 
 enum {
     BACKOFF_MIN_MS = 25,
@@ -44,6 +44,7 @@ struct writers {
     _Atomic(int32_t) count;
     _Atomic(uint64_t) targets[ESI_WRITERS_MAX]; /* pids: of each writer, or of `refuser` */
     _Atomic(int64_t) store_id;
+    _Atomic(bool) can_migrate;
     _Atomic(unsigned) lacking;  /* a bit for each writer whose last open has failed, or that has made none */
     _Atomic(int64_t) probed_ns; /* when the last probe that has succeeded was begun; 0: never */
     _Atomic(int64_t) next_probe_ns;
@@ -73,6 +74,7 @@ struct writer {
     void *connection;
     struct esi_store_identity identity;
     struct esi_fences *fences;
+    es_term query; /* {From, Call}, which waits for the end of the batch; none: none */
     struct esi_store_batch *batch;
     int64_t backoff_ms;
     char cause[ESI_STORE_TEXT_BYTES];
@@ -116,6 +118,12 @@ int64_t esi_writers_store_id(const struct esi_entities *service)
 {
     const struct writers *shared = service->writers;
     return shared ? shared->store_id : 0;
+}
+
+bool esi_writers_can_migrate(const struct esi_entities *service)
+{
+    const struct writers *shared = service->writers;
+    return shared && shared->can_migrate;
 }
 
 struct esi_store_health *esi_writers_health(const struct esi_entities *service)
@@ -283,9 +291,14 @@ static void writer_follow_upgrade(struct writer *w)
 static bool writer_receive(struct writer *w, int64_t timeout_ms)
 {
     es_term from, call;
+    esi_assert(es_is_none(w->query));
     es_receive {
-        es_case_call(from, &call)
-            esi_store_batch_add(w->batch, from, call);
+        es_case_call(from, &call) {
+            if (esi_store_is_query(call))
+                w->query = es_keep(ES_TUPLE(from, call));
+            else
+                esi_store_batch_add(w->batch, from, call);
+        }
         es_case(PARENT_DOWN(w->parent))
             es_exit(es_am_shutdown);
         es_case(check)
@@ -300,6 +313,22 @@ static bool writer_receive(struct writer *w, int64_t timeout_ms)
     return true;
 }
 
+static void writer_drop_query(struct writer *w)
+{
+    es_drop(w->query);
+    w->query = es_none();
+}
+
+static void writer_refuse(struct writer *w, es_err error, const char *cause)
+{
+    esi_store_batch_refuse(w->batch, error, cause);
+    if (es_is_none(w->query))
+        return;
+    ESI_RETRY(
+        es_reply_to(es_tuple_get(w->query, 0), ES_TUPLE(error == ES_ETAKEN ? locked : not_done, cause)));
+    writer_drop_query(w);
+}
+
 /* Refuses all requests until a connection is open. After ES_ETAKEN their entities try again. */
 static void writer_reconnect(struct writer *w, es_err error)
 {
@@ -308,7 +337,7 @@ static void writer_reconnect(struct writer *w, es_err error)
         const int64_t until_ns = es_deadline_in_ms(w->backoff_ms);
         w->backoff_ms = 2 * w->backoff_ms < BACKOFF_MAX_MS ? 2 * w->backoff_ms : BACKOFF_MAX_MS;
         do {
-            esi_store_batch_refuse(w->batch, error, w->cause);
+            writer_refuse(w, error, w->cause);
         } while (writer_receive(w, esi_ms_until((uint64_t)until_ns)));
         writer_follow_upgrade(w);
         error = writer_open(w);
@@ -327,10 +356,7 @@ static es_err writer_probe(struct writer *w, int32_t shard)
     const int64_t begin_ns = es_now_ns();
     es_err error;
     if (shard == ANY_SHARD) {
-        uint8_t key[ESI_KEY_BYTES_MAX];
-        es_store_row row = {.key = es_bytes(key, (size_t)esi_entity_key_encode(es_from_atom(probe), key))};
-        row.shard = (int32_t)(esi_entity_key_hash(row.key) % (uint64_t)w->shared->service->shard_count);
-        error = w->store->load(w->connection, &row, 1, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
+        error = esi_store_load_probe(w->shared->service, writer_connection(w));
     } else {
         esi_fences_invalidate(w->fences, shard);
         esi_fences_want(w->fences, shard, w->shared->service->shards[shard].number);
@@ -340,6 +366,21 @@ static es_err writer_probe(struct writer *w, int32_t shard)
         w->shared->probed_ns = begin_ns;
     else
         esi_store_cause(error, w->cause);
+    return error;
+}
+
+/* A query that fails, such as a migration without the right for it, is refused alone. The writer then connects again
+ * at once, and its other requests do not notice. */
+static es_err writer_serve_query(struct writer *w)
+{
+    const es_err error = esi_store_query_serve(w->shared->service, w->fences, writer_connection(w),
+                                               es_tuple_get(w->query, 0), es_tuple_get(w->query, 1));
+    if (error == ES_OK) {
+        writer_drop_query(w);
+        return ES_OK;
+    }
+    esi_store_cause(error, w->cause);
+    writer_refuse(w, error, w->cause);
     return error;
 }
 
@@ -354,6 +395,7 @@ static void writer_report_losses(struct writer *w)
            "writes: the entities of %d shards load again",
            es_atom_text(w->shared->service->name), count);
     w->must_check = w->must_warn_rest = true;
+    w->shared->service->is_migrated = false; /* the next load tells */
 }
 
 static es_err writer_serve(struct writer *w)
@@ -369,6 +411,8 @@ static es_err writer_serve(struct writer *w)
         esi_fences_suspect(w->fences);
     w->must_check = false;
     error = esi_store_batch_serve(w->batch, writer_connection(w), w->cause);
+    if (error == ES_OK && !es_is_none(w->query))
+        error = writer_serve_query(w);
     if (error == ES_OK && probe_shard != NO_PROBE)
         error = writer_probe(w, probe_shard);
     writer_report_losses(w);
@@ -399,11 +443,11 @@ static ES_NORETURN void writer_loop(struct writer *w)
         const int64_t idle_ms = watches_upgrades ? UPGRADE_CHECK_MS : ES_INFINITY;
         bool has_more = true;
         esi_store_batch_begin(w->batch);
-        while (has_more && !esi_store_batch_is_full(w->batch))
+        while (has_more && !esi_store_batch_is_full(w->batch) && es_is_none(w->query))
             has_more = writer_receive(w, writer_has_work(w) ? 0 : idle_ms);
         writer_follow_upgrade(w);
         if (writer_must_release(w)) {
-            esi_store_batch_refuse(w->batch, ES_ECLOSED, "this node has given up its shards");
+            writer_refuse(w, ES_ECLOSED, "this node has given up its shards");
             w->must_check = false;
             writer_close(w);
             continue;
@@ -461,6 +505,7 @@ static void writer_main(es_term args)
         (struct esi_store_identity){.service = w->shared->service->name, .id = &w->shared->store_id};
     esi_store_identity_use(&w->identity);
     w->probe_shard = NO_PROBE;
+    w->query = es_none();
     w->backoff_ms = BACKOFF_MIN_MS;
     const uint32_t before = esi_uninterrupted_lock(&w->shared->lock);
     memcpy(w->address, w->shared->address, sizeof w->address);
@@ -604,6 +649,8 @@ es_err esi_writers_start(struct esi_entities *service, const char *database, int
     struct writers *shared = writers_reset(service, address, store->connections);
     if (!shared)
         return es_fail(ES_ENOMEM, "no memory for the writers");
+    shared->can_migrate = store->migrate && store->list_due;
+    service->is_migrated = false;
     error = writers_spawn(shared, store, pids);
     if (error == ES_OK)
         error = writers_await_open(pids, store->connections);

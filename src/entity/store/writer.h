@@ -33,6 +33,9 @@ int64_t esi_writers_store_id(const struct esi_entities *service);
  * last two seconds. Does not wait. Process only. */
 bool esi_writers_probe(struct esi_entities *service);
 
+/* Returns whether the store can have format 2. Any thread. */
+bool esi_writers_can_migrate(const struct esi_entities *service);
+
 /* NULL: no writer has been started. Any thread. */
 struct esi_store_health *esi_writers_health(const struct esi_entities *service);
 
@@ -40,7 +43,13 @@ struct esi_store_health *esi_writers_health(const struct esi_entities *service);
  * Row are binaries:
  *   {load, Shard, Number, Key}                 {ok, Version, Row} | {not_done, Text}; Version 0: there is no row
  *   {write, Shard, Number, Key, Version, Row}  ok | {not_done, Text} | {unknown, Text}; Version is the old one
- * Both may also get {locked, Text}: it was not done, because of another client's lock, and may be repeated.
+ *
+ * A store that has `migrate` answers a load with {ok, Version, Row, Extra, Run}: see es_store_extra and
+ * esi_fences_run(). In a migrated service a write is answered with {ok, NewVersion}, and may end with
+ * {HasChanged, Extra, DueMs, Run}. An empty Row then deletes the row. Unless Run is 0, the write is made only while
+ * that run lasts. query.h has the other calls.
+ *
+ * All may also get {locked, Text}: it was not done, because of another client's lock, and may be repeated.
  * Ask for each request: while the store is down, the pid is another. Any thread. */
 es_pid esi_writer_of(struct esi_entities *service, int32_t shard);
 

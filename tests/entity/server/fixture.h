@@ -93,7 +93,13 @@ static es_err store_commit(void *connection, es_store_row *writes, size_t count,
     return outcome >= LOST_BEFORE ? es_fail(ES_ECLOSED, "the answer was lost") : ES_OK;
 }
 
-static const es_store store = {true, 1, store_open, store_close, store_raise, store_load, store_commit, {0}};
+static const es_store store = {.is_shared = true,
+                               .connections = 1,
+                               .open = store_open,
+                               .close = store_close,
+                               .raise_fences = store_raise,
+                               .load = store_load,
+                               .commit = store_commit};
 
 /* ---- the account ---- */
 

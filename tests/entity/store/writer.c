@@ -119,7 +119,12 @@ static es_err mock_commit(void *connection, es_store_row *rows, size_t count, in
     return ES_OK;
 }
 
-static const es_store store = {false, 1, mock_open, mock_close, mock_raise, mock_load, mock_commit, {0}};
+static const es_store store = {.connections = 1,
+                               .open = mock_open,
+                               .close = mock_close,
+                               .raise_fences = mock_raise,
+                               .load = mock_load,
+                               .commit = mock_commit};
 
 static void set_up(const es_store *own)
 {
