@@ -72,7 +72,7 @@ ES_API ES_CHECKED es_err es_entity_set_alarm(int64_t wall_ms);
 
 /* Deletes the entity's row, with the fields that this version does not know, and its alarm. After the commit the
  * replies are sent, and the entity stops with {shutdown, deleted}. Messages that it has posted are still delivered.
- * The next request or message for its key finds a zeroed state. */
+ * The next request or message for its key finds a zeroed state. In init it is ES_EINVAL. */
 ES_API ES_CHECKED es_err es_entity_delete(void);
 
 /* Use es_entity_post(). */

@@ -1,7 +1,10 @@
 module_sources = files(
+  'extra.c',
   'key.c',
   'row.c',
+  'wall_clock.c',
 )
+subdir('alarm')
 subdir('shard')
 subdir('server')
 subdir('store')

@@ -20,8 +20,6 @@
 #include "term/encode.h"
 #include "term/struct.h"
 
-enum { FORMAT = 1 };
-
 /* A binary sorts behind the atoms that name the fields, so the checksum is the end of the row. */
 #define ZEROS_KEY "zeros"
 enum { CHECKSUM_BYTES = 8 };
@@ -265,7 +263,7 @@ static es_err row_parse(es_bin row, es_term *term, int32_t *version, es_term *fi
         return (es_err)used;
     if (used != (int64_t)row.size || !es_get_int64(es_tuple_get(*term, 0), &format))
         return es_fail(ES_EINVAL, "the row is damaged: its %zu bytes are no stored state", row.size);
-    if (format != FORMAT)
+    if (format != ESI_ROW_PLAIN && format != ESI_ROW_WITH_EXTRA)
         return es_fail(ES_EINVAL, "the row has the format %lld, which needs a later Engset",
                        (long long)format);
     if (!es_match(*term, ES_TUPLE(ES_ANY, version, fields)) || !es_is_map(*fields))
@@ -552,7 +550,7 @@ static es_term row_add_checksum(es_term row)
 }
 
 static es_err row_write(const struct es_struct_descriptor *type, struct part state, es_term previous_zeros,
-                        int32_t version, es_term *out)
+                        int format, int32_t version, es_term *out)
 {
     struct output output = {es_builder_new(), NULL};
     zeros_keep_unknown(&output.zeros, type, previous_zeros);
@@ -563,7 +561,7 @@ static es_err row_write(const struct es_struct_descriptor *type, struct part sta
         return error;
     }
     const es_term fields = es_builder_finish(output.fields);
-    es_term row = es_term_to_binary(ES_TUPLE(FORMAT, version, fields), 0);
+    es_term row = es_term_to_binary(ES_TUPLE(format, version, fields), 0);
     if (fields_end_with_checksum(fields))
         row = row_add_checksum(row);
     es_drop(fields);
@@ -575,8 +573,8 @@ static es_err row_write(const struct es_struct_descriptor *type, struct part sta
     return error;
 }
 
-es_err esi_row_encode(const struct es_struct_descriptor *type, const void *state, int32_t version,
-                      es_bin previous, es_term *out)
+es_err esi_row_encode_as(enum esi_row_format format, const struct es_struct_descriptor *type,
+                         const void *state, int32_t version, es_bin previous, es_term *out)
 {
     es_err error = state_check(type, state);
     if (error != ES_OK)
@@ -587,7 +585,7 @@ es_err esi_row_encode(const struct es_struct_descriptor *type, const void *state
     if (previous.size)
         error = row_parse(previous, &old, &old_version, &whole.previous);
     if (error == ES_OK)
-        error = row_write(type, whole, zeros_of(previous, whole.previous), version, out);
+        error = row_write(type, whole, zeros_of(previous, whole.previous), (int)format, version, out);
     es_drop(old);
     es_drop(whole.value);
     return error;

@@ -3,5 +3,6 @@ module_top_layer = 'upgrade'
 subdir('shard')
 subdir('server')
 subdir('store')
+subdir('features')
 subdir('history')
 subdir('simulated')

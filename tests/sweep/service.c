@@ -31,6 +31,27 @@ SWEEP(es_store_check_id, TAKES_NOTHING)
     EXPECT(TRY(es_store_check_id(1, "a file")) == ES_OK);
 }
 
+/* Inside an entity a lack of memory ends it before its commit, as any crash does. */
+SWEEP(es_entity_set_alarm, AT_TIMES)
+{
+    EXPECT(TRY(es_entity_set_alarm(1)) == ES_ENOPROC);
+}
+
+SWEEP(es_entity_delete, AT_TIMES)
+{
+    EXPECT(TRY(es_entity_delete()) == ES_ENOPROC);
+}
+
+SWEEP(esi_entity_post, AT_TIMES)
+{
+    EXPECT(TRY(es_entity_post(ES_ENTITY("shop", 1), 1)) == ES_ENOPROC);
+}
+
+SWEEP(es_wall_ms, TAKES_NOTHING)
+{
+    EXPECT(TRY(es_wall_ms()) > 0);
+}
+
 SWEEP(es_service_whereis, 0)
 {
     es_start(&shop, 0);

@@ -7,6 +7,7 @@
 #include "proc/node/hooks.h"
 
 ES_ATOM(wake, "$entity_request");
+ES_ATOM(internal_label, "$entity_internal");
 
 enum { ENTRY_BACKLOG_BYTES = 16 << 20, SHARD_BACKLOG_BYTES = 64 << 20 };
 
@@ -16,6 +17,11 @@ static struct esi_directory *directories;
 es_term esi_entity_wake(void)
 {
     return es_from_atom(wake);
+}
+
+es_term esi_entity_internal_label(void)
+{
+    return es_from_atom(internal_label);
 }
 
 static struct esi_directory *directory_new(int32_t shard_count)
@@ -297,10 +303,14 @@ void esi_entry_unref(struct esi_directory_shard *shard, struct esi_entry *entry)
 }
 
 struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi_entry *entry,
-                                   struct esi_process *self)
+                                   struct esi_process *self, const struct esi_request_filter *filter)
 {
     pthread_mutex_lock(&shard->lock);
     struct esi_message *block = request_at(esi_list_first(&entry->requests));
+    if (block && filter && !filter->accepts(block->term, filter->context)) {
+        pthread_mutex_unlock(&shard->lock);
+        return NULL;
+    }
     const struct esi_entity_request *request = block ? esi_request_of(block) : NULL;
     const es_err error =
         request && request->reference ? esi_call_serve(self, request->caller, request->reference) : ES_OK;
@@ -316,4 +326,11 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
     if (error != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     return block;
+}
+
+void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry)
+{
+    pthread_mutex_lock(&shard->lock);
+    entry->has_served = true;
+    pthread_mutex_unlock(&shard->lock);
 }

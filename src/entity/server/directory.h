@@ -84,6 +84,9 @@ static inline struct esi_entity_request *esi_request_of(struct esi_message *bloc
 /* The wake-up message. As a call, it asks for the entity's pid. */
 es_term esi_entity_wake(void);
 
+/* The first element of an internal call, {Label, From, Request}: see internal.h. */
+es_term esi_entity_internal_label(void);
+
 /* ---- in the runtime, or between esi_outside_enter() and esi_outside_leave() ---- */
 
 /* Finds or makes the directory, which stays until the node stops. NULL: no memory. */
@@ -111,9 +114,19 @@ struct esi_entry *esi_entry_attach(struct esi_directory_shard *shard, struct esi
                                    int64_t *wakes);
 void esi_entry_unref(struct esi_directory_shard *shard, struct esi_entry *entry);
 
-/* Takes the oldest request; NULL: none. `self` serves it, if it is a call. */
+/* Chooses by a request's message. It runs with the lock held. */
+struct esi_request_filter {
+    bool (*accepts)(es_term message, void *context);
+    void *context;
+};
+
+/* Takes the oldest request; NULL: there is none, or `filter` does not accept it. `filter` may be NULL. `self` serves
+ * the request, if it is a call. */
 struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi_entry *entry,
-                                   struct esi_process *self);
+                                   struct esi_process *self, const struct esi_request_filter *filter);
+
+/* The start of the entry's process has succeeded, although it has taken no request. */
+void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry);
 
 /* ---- for the host, with the lock held ---- */
 

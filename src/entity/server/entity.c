@@ -19,7 +19,8 @@
 #include "behaviour/retry.h"
 #include "behaviour/server.h"
 #include "entity/row.h"
-#include "entity/server/stored.h"
+#include "entity/server/internal.h"
+#include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
@@ -30,12 +31,14 @@
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
-ES_ATOMS(not_done, unknown, moved, bad_return_value);
+ES_ATOMS(not_done, unknown, moved, deleted, bad_return_value);
+ES_ATOM(alarm_tag, "alarm");
 ES_ATOM(idle_note, "$entity_idle");
 ES_ATOM(stop_note, "$entity_stop");
 ES_ATOM(reply_note, "$entity_reply");
 
-enum { DEFAULT_IDLE_MS = 60000 };
+/* 100,000 alarms at once must not leave as many processes behind. So an entity that no client has used stops soon. */
+enum { DEFAULT_IDLE_MS = 60000, UNUSED_IDLE_MS = 1000 };
 
 struct entity {
     struct esi_gen_kind kind; /* its own copy, through which the server's block leads here */
@@ -49,6 +52,7 @@ struct entity {
     struct esi_entity_request request; /* 0: it came through the mailbox */
     es_term reply;                     /* none: not yet */
     uint64_t outer_from[3], tag[4];    /* what the callback gets for `from`: proc/call/deferred.h */
+    es_term delivered;                 /* the posted message of the last callback, if that has not returned */
     es_queue replies;                  /* {From, Answer, IsRefusal} for other calls */
 
     int64_t idle_ms;
@@ -58,6 +62,9 @@ struct entity {
     bool is_unwritten;         /* it ends, and the call in hand has not changed its row */
     bool has_failed_init;      /* so terminate does not run */
     bool has_served;           /* it has taken a request, so its start is over */
+    bool is_ringing;           /* the next commit is that of the alarm's callback */
+    bool has_just_rung;        /* it has taken no request since */
+    bool is_unused;            /* it has had only internal calls */
 };
 
 static struct entity *entity_of(const struct esi_gen *gen)
@@ -161,7 +168,12 @@ static void entity_settle(struct esi_gen *gen)
         es_fail(ES_EBUSY, "the lease of its shard has ended during the call");
         entity_abandon(gen, e->stored.type != NULL);
     }
+    if (e->is_ringing)
+        esi_health_note_done(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored));
+    e->is_ringing = false;
     entity_send_replies(e);
+    if (e->stored.deletion == ESI_ROW_DELETED && gen->phase != ESI_GEN_ENDING)
+        entity_stop(gen, ES_T(deleted));
 }
 
 static void entity_forget(struct esi_gen *gen)
@@ -172,11 +184,28 @@ static void entity_forget(struct esi_gen *gen)
     esi_block_free(e, sizeof *e);
 }
 
+/* NULL: the calling process is none. */
+static struct entity *entity_self(void)
+{
+    const struct esi_gen *gen = esi_gen_self();
+    return gen && gen->kind->forget == entity_forget ? entity_of(gen) : NULL;
+}
+
+struct esi_stored *esi_entity_stored(bool *has_served)
+{
+    struct entity *e = entity_self();
+    if (!e || !e->stored.type || esi_gen_self()->phase == ESI_GEN_ENDING)
+        return NULL;
+    if (has_served)
+        *has_served = e->has_served;
+    return &e->stored;
+}
+
 /* The reply of another process goes through the entity too, since it may show what a callback has told it. */
 static es_err entity_hold_reply(es_pid server, es_term from, es_term answer, bool is_refusal)
 {
     const struct esi_gen *gen = esi_gen_self();
-    struct entity *e = gen && gen->kind->forget == entity_forget ? entity_of(gen) : NULL;
+    struct entity *e = entity_self();
     if (!e || !es_pid_equal(e->self, server))
         return es_send(server, ES_TUPLE(reply_note, ES_TUPLE(from, answer, is_refusal)));
     if (gen->phase == ESI_GEN_ENDING)
@@ -228,12 +257,35 @@ static void entity_dispatch(struct esi_gen *gen, es_term message)
     entity_run_due(gen);
 }
 
-/* The request replaces the wake-up message in hand, so that a crash report shows it. */
-static void entity_take_request(struct esi_gen *gen)
+static bool message_is_internal(es_term message)
+{
+    return es_tuple_size(message) == 3 && es_tuple_get(message, 0).w == esi_entity_internal_label().w;
+}
+
+/* A receipt is committed with what .cast does, or not at all. */
+static void entity_serve_internal(struct esi_gen *gen, es_term message)
+{
+    struct entity *e = entity_of(gen);
+    es_term cast;
+    e->from = es_tuple_get(message, 1);
+    e->reply = esi_internal_handle(&e->stored, es_tuple_get(message, 2), &cast);
+    if (es_is_none(cast)) {
+        entity_settle(gen);
+        return;
+    }
+    es_drop(e->delivered);
+    e->delivered = cast;
+    entity_dispatch(gen, es_lend(ES_TUPLE(es_am_gen_cast, cast)));
+    es_drop(e->delivered);
+    e->delivered = es_none();
+}
+
+/* The request replaces the wake-up message in hand, so that a crash report shows it. Returns whether there was one. */
+static bool entity_take_request(struct esi_gen *gen, const struct esi_request_filter *filter)
 {
     struct entity *e = entity_of(gen);
     struct esi_process *self = esi_enter();
-    struct esi_message *block = esi_entry_take(e->shard, e->entry, self);
+    struct esi_message *block = esi_entry_take(e->shard, e->entry, self, filter);
     if (block) {
         esi_hand_done(self);
         block->to = self->id;
@@ -245,25 +297,82 @@ static void entity_take_request(struct esi_gen *gen)
     }
     esi_leave();
     if (!block)
-        return;
+        return false;
     e->request = *esi_request_of(block);
     if (e->request.deadline_ns > e->last_deadline_ns)
         e->last_deadline_ns = e->request.deadline_ns;
     if (e->request.reference && es_is_atom(block->term)) {
         e->reply = esi_from_local_pid(e->self.id);
         entity_send_replies(e);
+    } else if (e->request.reference && message_is_internal(block->term)) {
+        entity_serve_internal(gen, block->term);
     } else {
+        e->is_unused = false;
         entity_dispatch(gen, block->term);
     }
+    return true;
 }
+
+/* ---- the alarm ---- */
+
+static bool entity_alarm_is_due(const struct entity *e)
+{
+    const struct esi_extra *extra = e->stored.extra;
+    return extra && extra->alarm_ms && esi_extra_alarm_is_due(extra, es_wall_ms());
+}
+
+static void entity_note_repeated_alarm(const struct entity *e)
+{
+    char key[ESI_LABEL_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    es_print(key, sizeof key, e->entry->key->term);
+    snprintf(text, sizeof text,
+             "the alarm of the entity %s has failed %lld times, and is repeated: see its crash reports", key,
+             (long long)e->stored.extra->alarm_retry.attempts);
+    esi_health_note_repeated(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored), text);
+}
+
+/* A crash stores nothing, and may take the node along. So the time of the next attempt is committed first. */
+static void entity_ring_alarm(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    struct esi_extra *extra = e->stored.extra;
+    if (extra->alarm_retry.attempts > 0)
+        entity_note_repeated_alarm(e);
+    esi_extra_begin_alarm(extra, es_wall_ms());
+    entity_settle(gen);
+    esi_enter();
+    esi_entry_note_served(e->shard, e->entry);
+    esi_leave();
+    e->has_served = true;
+    e->is_ringing = true;
+    esi_extra_set_alarm(extra, 0);
+    entity_dispatch(gen, es_from_atom(alarm_tag));
+}
+
+/* The requests wait for the alarm. An alarm that sets itself to the past lets one of them go first. */
+static void entity_on_wake(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    if (!e->has_just_rung && entity_alarm_is_due(e)) {
+        e->has_just_rung = true;
+        es_must(es_send(e->self, esi_entity_wake()));
+        entity_ring_alarm(gen);
+    } else {
+        e->has_just_rung = false;
+        entity_take_request(gen, NULL);
+    }
+}
+
+/* ---- idle time, and the loop ---- */
 
 /* A message costs no reading of the clock: the entity checks a few times in each idle time. */
 enum { IDLE_CHECKS = 4 };
 
 static void entity_start_idle_timer(const struct entity *e)
 {
+    const int64_t idle_ms = e->is_unused && e->idle_ms > UNUSED_IDLE_MS ? UNUSED_IDLE_MS : e->idle_ms;
     if (e->idle_ms != ES_INFINITY)
-        es_send_after((e->idle_ms - 1) / IDLE_CHECKS + 1, e->self, idle_note);
+        es_send_after((idle_ms - 1) / IDLE_CHECKS + 1, e->self, idle_note);
 }
 
 static void entity_check_idle(struct esi_gen *gen)
@@ -292,7 +401,7 @@ static es_next entity_handle(void *block, es_term message)
         e->idle_checks = 0;
 
     if (message.w == esi_entity_wake().w) {
-        entity_take_request(gen);
+        entity_on_wake(gen);
     } else if (es_is(message, idle_note)) {
         entity_check_idle(gen);
     } else if (es_match(message, ES_TUPLE(reply_note, &held))) {
@@ -487,6 +596,27 @@ static void entity_load(struct esi_gen *gen, es_term key)
         entity_abandon(gen, true);
 }
 
+/* Notes what has started the entity. It accepts the internal calls that need no callback, if there is no row. */
+static bool start_accepts(es_term message, void *entity)
+{
+    struct entity *e = entity;
+    e->is_unused = message_is_internal(message);
+    return e->is_unused && !e->stored.row_version &&
+           !esi_internal_needs_callback(&e->stored, es_tuple_get(message, 2));
+}
+
+/* The outbox and the receipts of a deleted entity still need its process. But init might write a row, and so bring
+ * the entity back. The next process takes the other requests. */
+static void entity_serve_without_init(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    const struct esi_request_filter filter = {start_accepts, e};
+    while (entity_take_request(gen, &filter))
+        continue;
+    if (e->has_served)
+        entity_stop(gen, ES_T(es_am_idle));
+}
+
 static void entity_main(es_term start)
 {
     uint64_t address = 0;
@@ -506,8 +636,10 @@ static void entity_main(es_term start)
     esi_gen_has_terminate_hook(true); /* for entity_crashed(), already before the end of init */
 
     const es_term key = es_keep(e->entry->key->term);
-    if (stored.stored_version)
+    if (stored.stored_version) {
         entity_load(gen, key);
+        entity_serve_without_init(gen);
+    }
     const bool has_signalled = stored.stored_version && entity_has_signalled(); /* in code_change */
     es_must(es_send(esi_gen_parent(gen), ES_TUPLE(es_am_loaded, e->self)));
     entity_set_signalled(has_signalled);
@@ -530,7 +662,8 @@ bool esi_entity_end_is_planned(es_term reason)
 {
     es_term cause;
     return es_match(reason, ES_TUPLE(es_am_shutdown, &cause)) &&
-           (es_is(cause, es_am_idle) || es_is(cause, moved) || es_is(cause, es_am_upgrade));
+           (es_is(cause, es_am_idle) || es_is(cause, moved) || es_is(cause, es_am_upgrade) ||
+            es_is(cause, deleted));
 }
 
 es_pid esi_entity_spawn(struct esi_entities *service, const struct esi_entry *entry, int64_t number)

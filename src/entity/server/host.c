@@ -11,6 +11,7 @@
 #include "behaviour/retry.h"
 #include "cluster/signal/send.h"
 #include "entity/server/entity.h"
+#include "entity/server/migration.h"
 #include "entity/server/route.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
@@ -19,7 +20,7 @@
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis, leave, reload);
+ES_ATOMS(not_done, unknown, moved, hello, leave, reload, format, due);
 
 enum {
     TICK_MS = 20, /* while a shard closes, or messages wait for a holder */
@@ -236,6 +237,9 @@ static void host_admit_calls(struct host *h, int32_t index, int64_t number)
     }
     shard->number = number;
     shard_unlock(shard);
+    const es_pid alarms = {.id = h->service->alarms};
+    if (number && alarms.id) /* its alarms may be due */
+        ESI_RETRY(es_send(alarms, ES_TUPLE(due, index, 0)));
 }
 
 /* An entity that loads is asked when it has loaded, so that it first handles the casts that wait. */
@@ -526,11 +530,12 @@ static void host_answer_leaver(struct host *h)
 static void host_on_call(struct host *h, es_term from, es_term request)
 {
     es_pid caller, pid;
-    const es_term kind = es_tuple_size(request) == 4 ? es_tuple_get(request, 0) : es_none();
     if (!es_match(from, ES_TUPLE(&caller, ES_ANY)))
         return;
-    if (es_is(kind, es_am_local) || es_is(kind, es_am_call) || es_is(kind, whereis)) {
+    if (esi_route_is_relayed(request)) {
         host_relay(h, from, request);
+    } else if (es_is(request, format)) {
+        es_reply_to(from, ESI_ENTITIES_FORMAT);
     } else if (es_is(request, leave) && !caller.node) {
         host_answer_leaver(h);
         h->leaver = es_keep(from);

@@ -16,7 +16,7 @@
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh);
+ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh, internal, pending, drop);
 
 enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250 };
 
@@ -24,7 +24,7 @@ struct call {
     struct esi_entity_address to;
     es_term request; /* none: it asks for the entity's pid */
     uint64_t deadline_ns;
-    bool is_relayed;
+    bool is_relayed, is_internal;
 };
 
 /* ---- names ---- */
@@ -150,9 +150,9 @@ static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
     struct esi_call wait = {.reference = esi_reference_any()};
     const es_ref alias = {.id = wait.reference, .pid = self->id};
     const es_literal from = ES_TUPLE(esi_process_pid(self), ES_CONS(es_am_alias, alias));
-    const es_term message = es_is_none(call->request)
-                                ? esi_entity_wake()
-                                : es_lend(ES_TUPLE(es_am_gen_call, from, call->request));
+    const es_term label = call->is_internal ? esi_entity_internal_label() : es_from_atom(es_am_gen_call);
+    const es_term message =
+        es_is_none(call->request) ? esi_entity_wake() : es_lend(ES_TUPLE(label, from, call->request));
     const struct esi_entity_request request = {self->id, wait.reference, call->deadline_ns};
     const es_err refusal = esi_directory_submit(&call->to, request, message, true, &wait.server);
     es_err error = refusal;
@@ -292,9 +292,10 @@ static es_err call_there(const struct call *call, es_atom node, es_term *out)
     /* The other node gives up a tenth earlier, so that its "not done" arrives in time. */
     const int64_t return_ms = left_ms / 10 < RETURN_MAX_MS ? left_ms / 10 : RETURN_MAX_MS;
     const es_literal limit = left_ms == ES_INFINITY ? ES_T(es_am_infinity) : ES_T(left_ms - return_ms);
-    const es_literal request = es_is_none(call->request)
-                                   ? ES_TUPLE(whereis, call->to.key, es_nil(), limit)
-                                   : ES_TUPLE(es_am_local, call->to.key, call->request, limit);
+    const es_literal request =
+        es_is_none(call->request)
+            ? ES_TUPLE(whereis, call->to.key, es_nil(), limit)
+            : ES_TUPLE(call->is_internal ? internal : es_am_local, call->to.key, call->request, limit);
     es_term result = es_none();
     const struct attempt attempt = {&call->to, node};
     const struct esi_call_watch watch = {attempt_is_lost, &attempt, WATCH_MS};
@@ -360,11 +361,41 @@ static es_err route_call(es_term name, es_term label, es_term request, int64_t t
     return error;
 }
 
+es_err esi_route_call_internal(es_term entity, es_term request, int64_t timeout_ms, es_term *out)
+{
+    struct call call = {
+        .request = request, .deadline_ns = esi_deadline_in_ms(timeout_ms), .is_internal = true};
+    const es_err error = address_parse(
+        &call.to, es_lend(ES_TUPLE(es_am_via, es_tuple_get(entity, 0), es_tuple_get(entity, 1))));
+    return error == ES_OK ? call_anywhere(&call, out) : error;
+}
+
+/* Another node's router makes its own attempts. Other callers leave the search for the holder to this node. */
+static bool kind_is_of_router(es_term kind)
+{
+    return es_is(kind, es_am_local) || es_is(kind, whereis) || es_is(kind, internal);
+}
+
+static bool kind_is_of_operator(es_term kind)
+{
+    return es_is(kind, pending) || es_is(kind, drop);
+}
+
+bool esi_route_is_relayed(es_term call)
+{
+    const es_term kind = es_tuple_size(call) == 4 ? es_tuple_get(call, 0) : es_none();
+    return es_is(kind, es_am_call) || kind_is_of_router(kind) || kind_is_of_operator(kind);
+}
+
 void esi_route_relay(struct esi_entities *service, es_term from, es_term request)
 {
     const es_term kind = es_tuple_get(request, 0), limit = es_tuple_get(request, 3);
     struct call call = {.request = es_is(kind, whereis) ? es_none() : es_tuple_get(request, 2),
-                        .is_relayed = true};
+                        .is_relayed = true,
+                        .is_internal = es_is(kind, internal) || kind_is_of_operator(kind)};
+    const es_term drop_request = es_lend(ES_TUPLE(drop, es_tuple_get(request, 2)));
+    if (kind_is_of_operator(kind))
+        call.request = es_is(kind, drop) ? drop_request : kind;
     es_term answer = es_none();
     int64_t timeout_ms = ES_INFINITY;
     bool may_leave;
@@ -374,7 +405,7 @@ void esi_route_relay(struct esi_entities *service, es_term from, es_term request
     if (error == ES_OK) {
         call.deadline_ns = esi_deadline_in_ms(timeout_ms);
         error =
-            es_is(kind, es_am_call) ? call_anywhere(&call, &answer) : call_here(&call, &may_leave, &answer);
+            kind_is_of_router(kind) ? call_here(&call, &may_leave, &answer) : call_anywhere(&call, &answer);
     }
     if (error == ES_OK || error == ES_ECLOSED)
         es_must(es_reply_to(from, ES_TUPLE(error == ES_OK ? es_am_ok : es_am_error, answer)));

@@ -56,11 +56,29 @@ static es_err stored_ask(const struct esi_stored *stored, es_literal request, ui
     }
 }
 
-static void stored_note_bad_row(const struct esi_stored *stored, enum esi_store_access access)
+static es_bin binary_bytes(es_term binary)
 {
-    es_bin key = {0};
-    es_get_bin(stored->key, &key);
-    esi_health_note_bad_row(esi_writers_health(stored->service), access, key, es_last_detail());
+    es_bin bytes;
+    return es_get_bin(binary, &bytes) ? bytes : (es_bin){0};
+}
+
+static es_err stored_note_bad_row(const struct esi_stored *stored, enum esi_store_access access, es_err error)
+{
+    esi_health_note_bad_row(esi_writers_health(stored->service), access, binary_bytes(stored->key),
+                            es_last_detail());
+    return error;
+}
+
+uint64_t esi_stored_hash(const struct esi_stored *stored)
+{
+    return esi_entity_key_hash(binary_bytes(stored->key));
+}
+
+struct esi_extra *esi_stored_extra(struct esi_stored *stored)
+{
+    if (!stored->extra)
+        stored->extra = es_alloc(sizeof *stored->extra);
+    return stored->extra;
 }
 
 static es_term key_keep(es_term key)
@@ -71,32 +89,27 @@ static es_term key_keep(es_term key)
     return es_keep(es_bytes(bytes, (size_t)size));
 }
 
-static es_bin stored_row(const struct esi_stored *stored)
-{
-    es_bin row;
-    return es_get_bin(stored->row, &row) ? row : (es_bin){0};
-}
-
 static es_err stored_load(struct esi_stored *stored, void *state, int32_t *version, es_term *fields)
 {
-    es_term answer, row = es_none();
+    es_term answer;
     es_err error = stored_ask(stored, ES_TUPLE(es_am_load, stored->shard, stored->number, stored->key),
                               ESI_NO_DEADLINE, &answer);
     if (error != ES_OK)
         return error;
-    row = es_tuple_get(answer, 2);
     const bool is_row = es_get_int64(es_tuple_get(answer, 1), &stored->row_version);
     esi_assert(is_row);
-    stored->row = stored->row_version ? es_keep(row) : es_none();
+    stored->row = stored->row_version ? es_keep(es_tuple_get(answer, 2)) : es_none();
+    es_get_int64(es_tuple_get(answer, 4), &stored->run);
+    const es_bin extra = binary_bytes(es_tuple_get(answer, 3));
+    if (extra.size)
+        error = esi_extra_decode(esi_stored_extra(stored), extra);
     es_drop(answer);
+    if (error == ES_OK && stored->row_version)
+        error = esi_row_decode(stored->type, binary_bytes(stored->row), state, version, fields);
+    if (error != ES_OK)
+        return stored_note_bad_row(stored, ESI_STORE_LOAD, error);
     if (!stored->row_version)
         return ES_OK;
-
-    error = esi_row_decode(stored->type, stored_row(stored), state, version, fields);
-    if (error != ES_OK) {
-        stored_note_bad_row(stored, ESI_STORE_LOAD);
-        return error;
-    }
     esi_health_note_success(esi_writers_health(stored->service), ESI_STORE_LOAD, true);
     esi_snapshot_take(&stored->snapshot, stored->type, state);
     if (*version < stored->stored_version) {
@@ -119,47 +132,112 @@ es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int3
     return error;
 }
 
-/* A missing row stands for the zeroed state. */
-static bool stored_has_row(const struct esi_stored *stored, es_term row)
+static bool stored_changes_extra(const struct esi_stored *stored)
 {
-    if (stored->row_version)
-        return es_equal(row, stored->row);
+    return stored->deletion == ESI_ROW_TO_DELETE || (stored->extra && stored->extra->has_changed);
+}
+
+static enum esi_row_format stored_format(const struct esi_stored *stored)
+{
+    return stored->extra && !esi_extra_is_empty(stored->extra) ? ESI_ROW_WITH_EXTRA : ESI_ROW_PLAIN;
+}
+
+static bool stored_is_zeroed_row(const struct esi_stored *stored, es_term row)
+{
     es_term empty = es_none();
     void *zeroed = es_alloc(stored->type->size);
-    const es_err error = esi_row_encode(stored->type, zeroed, stored->stored_version, (es_bin){0}, &empty);
+    const es_err error = esi_row_encode_as(stored_format(stored), stored->type, zeroed,
+                                           stored->stored_version, (es_bin){0}, &empty);
     const bool is_same = error == ES_OK && es_equal(row, empty);
     es_free(zeroed);
     es_drop(empty);
     return is_same;
 }
 
+/* Writes the next row, which the caller owns; none: there is to be no row. A missing row stands for the zeroed state.
+ * An entity with an alarm has a row, so that it is listed, and that an older Engset refuses it. */
+static es_err stored_next_row(const struct esi_stored *stored, const void *state, es_term *row)
+{
+    *row = es_none();
+    if (stored->deletion == ESI_ROW_TO_DELETE)
+        return ES_OK;
+    const es_err error = esi_row_encode_as(stored_format(stored), stored->type, state, stored->stored_version,
+                                           binary_bytes(stored->row), row);
+    if (error != ES_OK)
+        return stored_note_bad_row(stored, ESI_STORE_COMMIT, error);
+    const bool has_alarm = stored->extra && stored->extra->alarm_ms;
+    if (!stored->row_version && !has_alarm && stored_is_zeroed_row(stored, *row)) {
+        es_drop(*row);
+        *row = es_none();
+    }
+    return ES_OK;
+}
+
+/* The row's version does not cover the record, which may exist without a row. So this write needs the run in which
+ * the record was loaded. */
+static es_err stored_ask_with_extra(struct esi_stored *stored, es_term row, uint64_t deadline_ns,
+                                    es_term *answer)
+{
+    struct esi_extra *extra = esi_stored_extra(stored);
+    const es_term data = esi_extra_encode(extra);
+    es_err error = ES_OK;
+    if (binary_bytes(data).size > ESI_ROW_BYTES_MAX)
+        error = es_fail(ES_ELIMIT, "its receipts would have more than %d bytes", ESI_ROW_BYTES_MAX);
+    else
+        error = stored_ask(stored,
+                           ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key,
+                                    stored->row_version, es_is_none(row) ? ES_T("") : ES_T(row),
+                                    ES_TUPLE(extra->has_changed, data, esi_extra_due_ms(extra), stored->run)),
+                           deadline_ns, answer);
+    es_drop(data);
+    return error;
+}
+
+/* Takes `row` and `answer`. */
+static void stored_on_written(struct esi_stored *stored, es_term row, es_term answer)
+{
+    es_drop(stored->row);
+    stored->row = row;
+    if (!es_match(answer, ES_TUPLE(es_am_ok, &stored->row_version)))
+        stored->row_version++;
+    es_drop(answer);
+    if (stored->extra)
+        stored->extra->has_changed = false;
+    if (stored->deletion == ESI_ROW_TO_DELETE)
+        stored->deletion = ESI_ROW_DELETED;
+}
+
 static enum esi_save stored_write(struct esi_stored *stored, const void *state, uint64_t deadline_ns)
 {
     es_term row, answer;
-    if (esi_row_encode(stored->type, state, stored->stored_version, stored_row(stored), &row) != ES_OK) {
-        stored_note_bad_row(stored, ESI_STORE_COMMIT);
+    es_err error = stored_next_row(stored, state, &row);
+    if (error != ES_OK)
         return ESI_SAVE_REFUSED;
-    }
-    if (stored_has_row(stored, row)) {
+    const bool is_same_row = es_is_none(row) || (stored->row_version && es_equal(row, stored->row));
+    if (is_same_row && !stored_changes_extra(stored)) {
         es_drop(row);
         return ESI_SAVE_UNCHANGED;
     }
-    const es_err error = stored_ask(
-        stored, ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version, row),
-        deadline_ns, &answer);
+    if (stored_changes_extra(stored))
+        error = stored_ask_with_extra(stored, row, deadline_ns, &answer);
+    else
+        error = stored_ask(
+            stored,
+            ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version, row),
+            deadline_ns, &answer);
     if (error != ES_OK) {
         es_drop(row);
         return error == ES_ETIMEOUT ? ESI_SAVE_UNKNOWN : ESI_SAVE_REFUSED;
     }
-    es_drop(stored->row);
-    stored->row = row;
-    stored->row_version++;
+    stored_on_written(stored, row, answer);
     return ESI_SAVE_WRITTEN;
 }
 
 enum esi_save esi_stored_save(struct esi_stored *stored, void *state, uint64_t deadline_ns)
 {
-    if (!stored->type || esi_snapshot_is_current(&stored->snapshot, stored->type, state))
+    if (!stored->type || stored->deletion == ESI_ROW_DELETED)
+        return ESI_SAVE_UNCHANGED;
+    if (!stored_changes_extra(stored) && esi_snapshot_is_current(&stored->snapshot, stored->type, state))
         return ESI_SAVE_UNCHANGED;
     const int64_t begin_ns = es_now_ns();
     const enum esi_save outcome = stored_write(stored, state, deadline_ns);

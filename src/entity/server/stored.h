@@ -3,6 +3,7 @@
 #ifndef ENTITY_SERVER_STORED_H
 #define ENTITY_SERVER_STORED_H
 
+#include "entity/extra.h"
 #include "entity/server/snapshot.h"
 #include "entity/shard/record.h"
 
@@ -16,7 +17,16 @@ struct esi_stored {
     es_term key, row; /* binaries; none: there is no row */
     int64_t row_version;
     struct esi_snapshot snapshot; /* of the durable state */
+    struct esi_extra *extra;      /* NULL: the entity has had none */
+    int64_t run;                  /* of the shard's fences, at the load: store/fences.h */
+    enum { ESI_ROW_STAYS, ESI_ROW_TO_DELETE, ESI_ROW_DELETED } deletion;
 };
+
+/* Returns .extra, and makes it if need be. A change to it is written with the next save. */
+struct esi_extra *esi_stored_extra(struct esi_stored *stored);
+
+/* Returns a hash of the key, for esi_health_note_repeated(). */
+uint64_t esi_stored_hash(const struct esi_stored *stored);
 
 /* Fills the zeroed `state`. For a row of an older version, `*fields` is the map for code_change, which the caller
  * owns, and `*version` is its number; otherwise it is none. */

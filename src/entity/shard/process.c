@@ -10,6 +10,7 @@
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "entity/alarm/alarms.h"
 #include "entity/server/host.h"
 #include "entity/shard/outage.h"
 #include "entity/shard/spec.h"
@@ -67,8 +68,10 @@ static es_err entities_start_writers(struct entities *s, int position)
     const int count = (int)es_tuple_size(s->holding.config.nodes);
     if (s->has_writers || !s->about->spec->stored_version || (count && position == ESI_LEASE_NO_NODE))
         return ES_OK;
-    const es_err error = esi_writers_start(s->holding.record, s->database, count ? count : 1);
+    es_err error = esi_writers_start(s->holding.record, s->database, count ? count : 1);
     s->has_writers = error == ES_OK;
+    if (error == ES_OK)
+        error = esi_alarms_start(s->holding.record);
     es_free(s->database);
     s->database = NULL;
     return error;
@@ -230,6 +233,8 @@ static const char *entities_problem(const struct entities *s, char *text, size_t
         return text;
     if (esi_holding_is_cut_off(&s->holding, text, size))
         return text;
+    if (s->has_writers && esi_health_is_repeating(esi_writers_health(s->holding.record), text, size))
+        return text;
     return entities_lack_nodes(s, text, size) ? text : NULL;
 }
 
@@ -257,7 +262,7 @@ static es_term entities_format_status(void *self, es_atom reason)
 {
     const struct entities *s = self;
     const struct esi_holding *h = &s->holding;
-    char text[ESI_DETAIL_BYTES];
+    char text[ESI_REPEATED_TEXT_BYTES];
     (void)reason;
     if (!h->shards)
         return es_from_atom(es_am_undefined);

@@ -7,7 +7,7 @@
 #include <engset/entity.h>
 #include "cluster/service/lease.h"
 
-enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8 };
+enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8, ESI_CLOSE_SLOTS = 512 };
 
 /* The service's process alone writes it. */
 struct esi_shard_lease {
@@ -40,6 +40,7 @@ struct esi_entities {
     _Atomic(uint64_t) stalled_ns; /* when the host kills the entities that stop, unless one makes progress */
     _Atomic(uint64_t)
         contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
+    _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
     struct esi_entities *next;
     struct esi_shard_lease shards[];
 };

@@ -11,8 +11,8 @@
 
 ES_ATOMS(not_done, unknown, locked, due);
 
-/* A new row of a migrated service begins with its fence times this. So a key that was deleted never has an earlier
- * version again, which a former holder could still name in a write. */
+/* A new row of a migrated service begins with its fence times this. So a key that was deleted never again has a version
+ * that a former holder could still name in a write. */
 #define VERSIONS_A_FENCE (INT64_C(1) << 32)
 ES_ATOM(load_tag, "load");
 ES_ATOM(write_tag, "write");

@@ -8,7 +8,7 @@
 #include "entity/key.h"
 #include "platform/clock.h"
 
-enum { STREAK_MS = 30000 };
+enum { STREAK_MS = 30000, REPEATED_MS = 90000 };
 
 void esi_health_count(struct esi_store_health *h, enum esi_store_access access, int64_t begin_ns,
                       bool has_failed)
@@ -92,4 +92,32 @@ bool esi_health_is_failing(struct esi_store_health *h, char *text, size_t size)
     }
     esi_uninterrupted_unlock(&h->lock, before);
     return is_failing;
+}
+
+void esi_health_note_repeated(struct esi_store_health *h, uint64_t hash, const char *text)
+{
+    const int64_t until_ns = es_now_ns() + REPEATED_MS * (int64_t)ESI_NS_PER_MS;
+    const uint32_t before = esi_uninterrupted_lock(&h->lock);
+    h->repeated.hash = hash | 1;
+    h->repeated.until_ns = until_ns;
+    snprintf(h->repeated.text, sizeof h->repeated.text, "%s", text);
+    esi_uninterrupted_unlock(&h->lock, before);
+}
+
+void esi_health_note_done(struct esi_store_health *h, uint64_t hash)
+{
+    uint64_t expected = hash | 1;
+    if (h->repeated.hash == expected)
+        atomic_compare_exchange_strong(&h->repeated.hash, &expected, 0);
+}
+
+bool esi_health_is_repeating(struct esi_store_health *h, char *text, size_t size)
+{
+    const int64_t now_ns = es_now_ns();
+    const uint32_t before = esi_uninterrupted_lock(&h->lock);
+    const bool is_repeating = h->repeated.hash && now_ns < h->repeated.until_ns;
+    if (is_repeating)
+        snprintf(text, size, "%s", h->repeated.text);
+    esi_uninterrupted_unlock(&h->lock, before);
+    return is_repeating;
 }

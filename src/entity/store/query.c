@@ -2,7 +2,9 @@
 #include "entity/store/query.h"
 
 #include <engset/build.h>
+#include <engset/logger.h>
 #include <engset/stream.h>
+#include <stdatomic.h>
 #include "behaviour/retry.h"
 #include "entity/key.h"
 
@@ -56,7 +58,9 @@ static es_err query_migrate(const struct query *q)
         q->connection.store->migrate(q->connection.handle, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
     if (error != ES_OK)
         return error;
-    q->service->is_migrated = true;
+    if (!atomic_exchange(&q->service->is_migrated, true))
+        es_log(ES_LOG_NOTICE, "service %s: its store now has format 2, and refuses Engset 0.3.0",
+               es_atom_text(q->service->name));
     return query_answer(q, ES_T(es_am_ok));
 }
 
