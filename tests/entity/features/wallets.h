@@ -7,7 +7,7 @@
 #include "entity/server/route.h"
 #include "entity/store/choose.h"
 #include "expect.h"
-#include "substring.h"
+#include "ending.h"
 
 ES_ATOMS(get, add, set_alarm, post, forget, crash, poison, gift, status, problem, pending, drop, tester,
          rang);
