@@ -25,7 +25,7 @@ TCP = COMMON | {
     'test/test.c': ['tcp/test.c'],
 }
 HTTP_SOURCES = ('application.c', 'connection.c', 'connection.h', 'database.c', 'database.h', 'postgres.c', 'reader.c', 'reader.h',
-                'request.c', 'request.h', 'routes.c', 'sqlite.c', 'worker.c', 'worker.h')
+                'request.c', 'request.h', 'routes.c', 'sqlite.c', 'trial.c', 'trial.h', 'worker.c', 'worker.h')
 HTTP = {f'src/{name}': [f'http/{name}'] for name in HTTP_SOURCES} | {
     '.gitignore': ['common/gitignore', 'http/gitignore'],
     'Makefile': ['common/rules.mk', 'http/rules.mk'],

@@ -1,6 +1,7 @@
 /* application.c - the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
 #include <jansson.h>
 #include "connection.h"
+#include "trial.h"
 #include "worker.h"
 
 /* Each worker has one connection to the database. If 1,000 requests wait for one, the next gets 503. */
@@ -17,6 +18,7 @@ ES_LISTENER(listener, .server = &connection_server, .address = "127.0.0.1:8080",
  * connection or a worker does not count. */
 ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
               ES_CHILDREN({.id = "database", ES_START(database_pool, .name = "database")},
+                          {.id = "trial", ES_START(trial_server, .name = "trial")},
                           {.id = "listener", ES_START(listener, .name = "listener")}));
 
 static es_err application_start(es_term args, es_started *out)
