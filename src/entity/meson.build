@@ -1,6 +1,7 @@
 module_sources = files(
   'key.c',
   'row.c',
+  'transient.c',
 )
 subdir('shard')
 subdir('server')

@@ -10,12 +10,12 @@
 #include "entity/row.h"
 
 #include <string.h>
-#include <engset/behaviour.h>
 #include <engset/build.h>
 #include <engset/external.h>
 #include <engset/memory.h>
 #include "base/assert.h"
 #include "behaviour/owned_terms.h"
+#include "entity/transient.h"
 #include "proc/schedule/schedule.h"
 #include "term/encode.h"
 #include "term/struct.h"
@@ -54,10 +54,11 @@ static es_term word_at(const char *bytes, size_t index)
     return word;
 }
 
+/* For a row, a transient field is one that the struct lacks. */
 static const struct es_struct_field *field_find(const struct es_struct_descriptor *type, const char *name)
 {
     for (uint32_t i = 0; i < type->field_count; i++) {
-        if (strcmp(type->fields[i].name, name) == 0)
+        if (!type->fields[i].is_transient && strcmp(type->fields[i].name, name) == 0)
             return &type->fields[i];
     }
     return NULL;
@@ -85,13 +86,16 @@ es_err esi_row_check_type(const struct es_struct_descriptor *type)
     for (uint32_t i = 0; i < type->field_count && error == ES_OK; i++) {
         const struct es_struct_field *field = &type->fields[i];
         const unsigned kind = field_element_kind(field);
+        if (field->is_transient)
+            continue;
         if (field->type)
             error = esi_row_check_type(field->type);
         else if (kind == ESI_FIELD_PID || kind == ESI_FIELD_REF)
             error =
                 es_fail(ES_EINVAL,
-                        "%s.%s cannot be stored: a pid or a reference does not survive its node. Use a name",
-                        type->name, field->name);
+                        "%s.%s cannot be stored: a pid or a reference does not survive its node. Use a name, "
+                        "or write ES_TRANSIENT(%s)",
+                        type->name, field->name, field->name);
     }
     return error;
 }
@@ -102,7 +106,7 @@ es_err esi_row_check_change(const struct es_struct_descriptor *older,
     es_err error = ES_OK;
     for (uint32_t i = 0; i < newer->field_count && error == ES_OK; i++) {
         const struct es_struct_field *field = &newer->fields[i];
-        const struct es_struct_field *old = field_find(older, field->name);
+        const struct es_struct_field *old = field->is_transient ? NULL : field_find(older, field->name);
         if (old && old->kind != field->kind)
             error = es_fail(ES_EINVAL,
                             "the stored field %s.%s has another type: give it a new name, and fill it in "
@@ -411,6 +415,8 @@ static es_err struct_check(struct check *check, const struct es_struct_descripto
 static es_err field_check(struct check *check, const struct es_struct_descriptor *type,
                           const struct es_struct_field *field, const char *bytes)
 {
+    if (field->is_transient)
+        return ES_OK;
     es_err error = ES_OK;
     if (field->type) {
         for (size_t offset = 0; offset < field->size && error == ES_OK; offset += field->type->size)
@@ -482,6 +488,8 @@ static es_err field_write(struct output *output, const struct es_struct_descript
                           struct part whole)
 {
     const struct es_struct_field *field = &type->fields[index];
+    if (field->is_transient)
+        return ES_OK;
     es_atom name;
     const es_err error = es_atom_make(field->name, strlen(field->name), &name);
     if (error != ES_OK)
@@ -581,7 +589,7 @@ es_err esi_row_encode(const struct es_struct_descriptor *type, const void *state
     es_err error = state_check(type, state);
     if (error != ES_OK)
         return error;
-    struct part whole = {state, esi_state_term(type, state), es_none(), NULL};
+    struct part whole = {state, esi_transient_omit(type, state), es_none(), NULL};
     es_term old = es_none();
     int32_t old_version;
     if (previous.size)

@@ -43,7 +43,7 @@ size_t esi_field_stride(const struct es_struct_field *field)
  *
  * Each module has a variable of ES_STRUCT(), descriptor->atom. It is 0 until the type is first used, and then
  * has the address of the library's copy. In the copy itself it is the atom of the name. Equal descriptors
- * share one copy. */
+ * share one copy. ES_TRANSIENT() makes no difference between them, so a copy does not have it. */
 
 struct kept {
     struct esi_kept_struct head;
@@ -77,6 +77,7 @@ static struct kept *copy(const struct es_struct_descriptor *type, es_atom atom)
     for (uint32_t i = 0; i < type->field_count; i++) {
         kept->fields[i] = type->fields[i];
         kept->fields[i].name = names;
+        kept->fields[i].is_transient = false;
         const struct es_struct_descriptor *nested = type->fields[i].type;
         kept->fields[i].type = nested = nested ? esi_struct_kept(nested) : NULL;
         kept->head.has_terms |=

@@ -7,6 +7,7 @@
 
 #include <string.h>
 #include "behaviour/owned_terms.h"
+#include "entity/transient.h"
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
@@ -39,13 +40,14 @@ static es_err snapshot_mark(es_term *term, void *context)
 void esi_snapshot_take(struct esi_snapshot *snapshot, const struct es_struct_descriptor *type, void *state)
 {
     memcpy(snapshot->bytes, state, type->size);
+    esi_transient_clear(type, snapshot->bytes);
     struct marking marking = {.owned.self = esi_enter()};
     ESI_LIST_EACH(it, &marking.owned.self->memory)
     {
         if (block_at(it)->kind == &mark)
             block_at(it)->kind = NULL;
     }
-    snapshot->is_suspect = esi_struct_each_term(type, state, snapshot_mark, &marking) != ES_OK;
+    snapshot->is_suspect = esi_struct_each_term(type, snapshot->bytes, snapshot_mark, &marking) != ES_OK;
     snapshot->marked_count = marking.count;
     esi_owned_terms_close(&marking.owned);
     esi_leave();
@@ -54,19 +56,21 @@ void esi_snapshot_take(struct esi_snapshot *snapshot, const struct es_struct_des
 bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct es_struct_descriptor *type,
                              const void *state)
 {
-    if (snapshot->is_suspect || memcmp(snapshot->bytes, state, type->size) != 0)
+    if (snapshot->is_suspect || !esi_transient_is_rest_equal(type, snapshot->bytes, state))
         return false;
     if (snapshot->marked_count == 0)
         return true;
     int32_t count = 0;
     struct esi_list *memory = &esi_enter()->memory;
-    ESI_LIST_EACH(it, memory)
+    ESI_LIST_EACH_SAFE(it, memory)
     {
-        if (block_at(it)->state == ESI_BLOCK_HELD) /* a later message stands before the marked blocks */
+        if (block_at(it)->state == ESI_BLOCK_HELD || block_at(it)->kind != &mark)
             continue;
-        if (block_at(it)->kind != &mark)
+        /* Later blocks, such as those of a transient field, stand before it. The next check need not pass them. */
+        esi_list_remove(it);
+        esi_list_push_front(memory, it);
+        if (++count == snapshot->marked_count)
             break;
-        count++;
     }
     esi_leave();
     return count == snapshot->marked_count;

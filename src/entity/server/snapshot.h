@@ -13,7 +13,7 @@ struct esi_snapshot {
 
 void esi_snapshot_take(struct esi_snapshot *snapshot, const struct es_struct_descriptor *type, void *state);
 
-/* true: `state` is as it was at esi_snapshot_take(). false: it may have changed. */
+/* true: the stored fields of `state` are as at esi_snapshot_take(). false: they may have changed. */
 bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct es_struct_descriptor *type,
                              const void *state);
 
