@@ -34,7 +34,7 @@ typedef struct es_entities_spec {
      * a row lacks is zero, and one that the struct lacks stays in the row. For a row with a lower number,
      * code_change runs before init: `old` is that number, and `extra` a map of all the row's fields. That is
      * the only conversion: a live upgrade that changes the number or the type restarts the entities.
-     * 0: the state is not stored. */
+     * A field with ES_TRANSIENT() is left out. 0: the state is not stored. */
     int32_t stored_version;
     int32_t shards; /* at most 1,024; 0: 64. The store records it, and it never changes */
     /* A URI of libpq, "postgresql://...", or the path of an SQLite file, which serves one node only.
@@ -51,8 +51,16 @@ typedef struct es_entities_spec {
     /* A stop or a move goes on while entities end or take their requests. When none has done so for this long, the
      * others are killed, and counted in the log. 0: 3,000; or ES_INFINITY. */
     int64_t shutdown_ms;
-    ESI_RESERVED(120);
+    /* While more entities run on this node, the longest idle ones stop, as after .idle_ms. The limit is soft: no
+     * start waits for it, and it stops no entity that is busy, owes a reply, or was the last to become idle.
+     * 0: no limit. */
+    int64_t active_max;
+    ESI_RESERVED(112);
 } es_entities_spec;
+
+/* Returns the key of the calling entity, in any of its callbacks; es_none() if the caller is no entity. The key is
+ * lent until the entity ends: do not es_drop() it, and es_keep() it for a state. Any thread. */
+ES_API es_term es_entity_key(void);
 
 /* ---- in a callback of an entity with a stored state, other than terminate ----
  *

@@ -406,6 +406,21 @@ int64_t esi_timers_count(void)
     return count;
 }
 
+bool esi_timers_exist_for(const struct esi_process *self)
+{
+    /* relaxed: a timer that another process starts at this moment may be missed. */
+    const uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
+    bool is_found = false;
+    for (unsigned wheel = 0; !is_found && wheel < (unsigned)esi_node.scheduler_count; wheel++) {
+        if (!(flags & (uint32_t)ESI_FLAG_TIMERS << wheel % ESI_FLAG_TIMERS_BITS))
+            continue;
+        esi_wheel_lock(wheel);
+        is_found = esi_book_find_for(&wheels[wheel].book, self->id) != NULL;
+        esi_wheel_unlock(wheel);
+    }
+    return is_found;
+}
+
 /* False: the slot is free. */
 static bool timer_sample(unsigned wheel, uint32_t slot, uint64_t now_ns, struct esi_timer_sample *out)
 {

@@ -87,6 +87,11 @@ SWEEP(esi_entities_main, 0)
     EXPECT(es_pid_is_none(es_whereis(host_name)));
 }
 
+SWEEP(es_entity_key, TAKES_NOTHING)
+{
+    EXPECT(es_is_none(TRY(es_entity_key())));
+}
+
 int main(int argc, char **argv)
 {
     return sweep_all(argc, argv);

@@ -25,6 +25,7 @@ static struct esi_directory *directory_new(int32_t shard_count)
         return NULL;
     d->shard_count = shard_count;
     pthread_mutex_init(&d->peers_lock, NULL);
+    esi_idle_queue_init(&d->idle);
     for (int32_t i = 0; i < shard_count; i++) {
         pthread_mutex_init(&d->shards[i].lock, NULL);
         esi_list_init(&d->shards[i].pending);
@@ -52,6 +53,7 @@ static void directories_free(void)
         for (int32_t i = 0; i < d->shard_count; i++)
             pthread_mutex_destroy(&d->shards[i].lock);
         pthread_mutex_destroy(&d->peers_lock);
+        esi_idle_queue_fini(&d->idle);
         esi_free(d);
     }
 }

@@ -13,6 +13,7 @@
 
 #include <pthread.h>
 #include "entity/key.h"
+#include "entity/server/idle.h"
 #include "entity/shard/record.h"
 #include "proc/process/process.h"
 
@@ -64,6 +65,7 @@ struct esi_directory {
     _Atomic(bool) is_stopping;
     pthread_mutex_t peers_lock; /* guards `peers`; no other lock is held */
     struct esi_peer_host peers[ESI_PEERS_MAX];
+    struct esi_idle_queue idle;
     struct esi_directory_shard shards[];
 };
 

@@ -20,6 +20,7 @@
 #include "behaviour/server.h"
 #include "entity/row.h"
 #include "entity/server/stored.h"
+#include "entity/transient.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
@@ -28,7 +29,6 @@
 #include "proc/process/end.h"
 #include "proc/process/label.h"
 #include "proc/schedule/schedule.h"
-#include "term/struct.h"
 
 ES_ATOMS(not_done, unknown, moved, bad_return_value);
 ES_ATOM(idle_note, "$entity_idle");
@@ -51,6 +51,7 @@ struct entity {
     uint64_t outer_from[3], tag[4];    /* what the callback gets for `from`: proc/call/deferred.h */
     es_queue replies;                  /* {From, Answer, IsRefusal} for other calls */
 
+    struct esi_idler idler;
     int64_t idle_ms;
     uint64_t last_deadline_ns; /* of all calls so far */
     uint8_t idle_checks;       /* since the last message */
@@ -167,9 +168,17 @@ static void entity_settle(struct esi_gen *gen)
 static void entity_forget(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
+    esi_idler_fini(&e->idler);
     if (e->entry)
         esi_entry_unref(e->shard, e->entry);
     esi_block_free(e, sizeof *e);
+}
+
+es_term es_entity_key(void)
+{
+    const struct esi_gen *gen = esi_gen_self();
+    const bool is_entity = gen && gen->kind->forget == entity_forget;
+    return is_entity ? entity_of(gen)->entry->key->term : es_none();
 }
 
 /* The reply of another process goes through the entity too, since it may show what a callback has told it. */
@@ -260,18 +269,23 @@ static void entity_take_request(struct esi_gen *gen)
 /* A message costs no reading of the clock: the entity checks a few times in each idle time. */
 enum { IDLE_CHECKS = 4 };
 
-static void entity_start_idle_timer(const struct entity *e)
+static void entity_start_idle_timer(struct entity *e)
 {
     if (e->idle_ms != ES_INFINITY)
-        es_send_after((e->idle_ms - 1) / IDLE_CHECKS + 1, e->self, idle_note);
+        e->idler.own_timer = es_send_after((e->idle_ms - 1) / IDLE_CHECKS + 1, e->self, idle_note);
+}
+
+static bool entity_is_awaited(const struct entity *e)
+{
+    const bool owes_reply = esi_call_is_owed(esi_enter());
+    esi_leave();
+    return owes_reply && esi_clock_now_ns() < e->last_deadline_ns;
 }
 
 static void entity_check_idle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
-    const bool owes_reply = esi_call_is_owed(esi_enter());
-    esi_leave();
-    const bool is_awaited = owes_reply && esi_clock_now_ns() < e->last_deadline_ns;
+    const bool is_awaited = entity_is_awaited(e);
     if (e->idle_checks < IDLE_CHECKS)
         e->idle_checks++;
     else if (!is_awaited && esi_gen_is_idle())
@@ -305,6 +319,21 @@ static es_next entity_handle(void *block, es_term message)
     if (atomic_load_explicit(&e->entry->expects_wake, memory_order_relaxed) && esi_gen_is_idle())
         es_must(es_send(e->self, esi_entity_wake()));
     return ES_CONTINUE;
+}
+
+/* Stands for entity_handle() in a service with .active_max. A live upgrade may replace `block` meanwhile. */
+static es_next entity_handle_limited(void *block, es_term message)
+{
+    const struct esi_gen *gen = block;
+    struct entity *e = entity_of(gen);
+    const bool resumes = gen->more && gen->more->again;
+    const bool is_for_idler = !resumes && esi_idler_is_note(message);
+    if (resumes || !(is_for_idler || es_is(message, idle_note)))
+        esi_idler_set_busy(&e->idler);
+    const es_next next = is_for_idler ? ES_CONTINUE : entity_handle(block, message);
+    if (!entity_is_awaited(e) && esi_idler_set_idle(&e->idler) == ESI_IDLER_STOPS)
+        entity_stop(esi_gen_self(), ES_T(es_am_idle));
+    return next;
 }
 
 static void entity_after(struct esi_gen *gen, es_answer answer)
@@ -351,6 +380,8 @@ static void entity_terminate(struct esi_gen *gen, es_term reason)
     entity_note_start(e, true);
     esi_server_kind.terminate(gen, reason);
     entity_note_start(e, false);
+    if (es_match(reason, ES_TUPLE(es_am_shutdown, es_am_idle)))
+        esi_idler_check_timers(&e->idler, e->stored.service->name, e->entry->key->term);
     es_term text;
     if (e->is_unwritten && e->request.reference && entity_ends_silently() &&
         es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(unknown, &text))))
@@ -412,8 +443,8 @@ static void entity_commit(struct esi_gen *gen, struct esi_move *move)
     const struct esi_part *to = move->route->to;
     const bool is_same_version =
         spec_for(stored->service, to->what)->stored_version == stored->stored_version;
-    if (stored->type &&
-        (!is_same_version || move->route->step_count > 0 || !esi_struct_is_same(stored->type, *to->layout)))
+    if (stored->type && (!is_same_version || move->route->step_count > 0 ||
+                         !esi_transient_is_same_type(stored->type, *to->layout)))
         entity_stop(gen, ES_T(es_am_upgrade));
     esi_server_kind.commit(gen, move);
     if (!is_same_version)
@@ -503,6 +534,10 @@ static void entity_main(es_term start)
     e->stored = stored;
     e->idle_ms = spec->idle_ms ? spec->idle_ms : DEFAULT_IDLE_MS;
     entity_attach(e, id);
+    struct esi_directory *directory = stored.service->directory;
+    esi_idler_init(&e->idler, &directory->idle, spec->active_max);
+    if (spec->active_max)
+        e->kind.handle = entity_handle_limited;
     esi_gen_has_terminate_hook(true); /* for entity_crashed(), already before the end of init */
 
     const es_term key = es_keep(e->entry->key->term);
@@ -523,6 +558,8 @@ static void entity_main(es_term start)
     entity_after(gen, answer);
     gen->due &= (uint8_t)~ESI_DUE_LATER;
     entity_run_due(gen);
+    if (e->idler.is_counted)
+        esi_idler_set_idle(&e->idler); /* its request may have been withdrawn */
     esi_gen_up(gen);
 }
 

@@ -38,6 +38,8 @@ es_err esi_entities_check(const es_entities_spec *spec)
         return es_fail(ES_EINVAL, ".idle_ms must be 0 or more, or ES_INFINITY");
     if (spec->shutdown_ms < 0 && spec->shutdown_ms != ES_INFINITY)
         return es_fail(ES_EINVAL, ".shutdown_ms must be 0 or more, or ES_INFINITY");
+    if (spec->active_max < 0)
+        return es_fail(ES_EINVAL, ".active_max must be 0 or more");
     if (spec->stored_version < 0)
         return es_fail(ES_EINVAL, ".stored_version must be 0 or more");
     if (!spec->stored_version && (spec->database || spec->store))

@@ -68,6 +68,7 @@ TEST(after_any_failed_allocation_the_answer_is_true_and_the_key_works)
 /* ---- the start ---- */
 
 ES_ENTITIES(hasty, STORED, .idle_ms = -2);
+ES_ENTITIES(cramped, STORED, .active_max = -1);
 ES_ENTITIES(unnumbered, .server = &account_server, .stored_version = -1);
 
 static void expect_refusal(const es_behaviour *entities, const char *cause)
@@ -82,6 +83,7 @@ static void expect_refusal(const es_behaviour *entities, const char *cause)
 SHORT_STORY(a_start_that_is_refused_names_the_field)
 {
     expect_refusal(&hasty, ".idle_ms must be");
+    expect_refusal(&cramped, ".active_max must be");
     expect_refusal(&unnumbered, ".stored_version must be");
     es_must(esi_entities_open("bank", 2, &service));
     expect_refusal(&bank, ".shards is 1, but the service has run with 2");

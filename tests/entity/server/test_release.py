@@ -60,6 +60,16 @@ class Upgrade(release_node.Node):
         self.engset('upgrade', 'app', '2', '--again')
         self.assertEqual([self.call(key, 'get') for key in (1, 2)], ['{ok,2}'] * 2)
 
+    def test_a_field_becomes_transient_without_a_conversion_and_has_its_old_value_after_a_rollback(self) -> None:
+        self.build(1, MODULE, '-DSTORED=1', '-DACTIVE_MAX=5')
+        self.build(2, MODULE, '-DSTORED=1', '-DACTIVE_MAX=5', '-DTRANSIENT')
+        self.start()
+        self.assertEqual(self.call(1, 'add'), '{ok,1}')
+        self.engset('upgrade', 'app', '2')
+        self.assertEqual([self.call(1, request) for request in ('get', 'add', 'add')], ['{ok,0}', '{ok,1}', '{ok,2}'])
+        self.engset('rollback', 'app')
+        self.assertEqual(self.call(1, 'get'), '{ok,1}')
+
     def test_an_array_does_not_shrink(self) -> None:
         self.build(1, MODULE, '-DSTORED=1', '-DSLOTS=8')
         self.build(2, MODULE, '-DSTORED=1', '-DSLOTS=4', '-DCONVERTS')
