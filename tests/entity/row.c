@@ -156,9 +156,9 @@ SIMULATED_STORY(a_damaged_row_is_refused_or_whole, "")
     for (size_t size = 0; size <= sizeof bytes; size++)
         EXPECT_INT(decode(ES_STATE(account), es_bytes(bytes, size), &state),
                    size == sample.size ? ES_OK : ES_EINVAL);
-    bytes[4] = 2;
+    bytes[4] = 3;
     EXPECT_INT(decode(ES_STATE(account), es_bytes(bytes, sample.size), &state), ES_EINVAL);
-    EXPECT(strstr(es_last_detail(), "format 2") != NULL);
+    EXPECT(strstr(es_last_detail(), "format 3") != NULL);
     for (long round = rounds(50000); round > 0; round--) {
         const es_bin row = es_bytes(memcpy(bytes, format_1, sample.size), sample.size);
         for (long changes = 1 + round % 3; changes > 0; changes--)
