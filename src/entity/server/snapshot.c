@@ -62,15 +62,13 @@ bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct e
         return true;
     int32_t count = 0;
     struct esi_list *memory = &esi_enter()->memory;
-    ESI_LIST_EACH_SAFE(it, memory)
+    ESI_LIST_EACH(it, memory)
     {
-        if (block_at(it)->state == ESI_BLOCK_HELD || block_at(it)->kind != &mark)
+        if (block_at(it)->state == ESI_BLOCK_HELD) /* a later message stands before the marked blocks */
             continue;
-        /* Later blocks, such as those of a transient field, stand before it. The next check need not pass them. */
-        esi_list_remove(it);
-        esi_list_push_front(memory, it);
-        if (++count == snapshot->marked_count)
+        if (block_at(it)->kind != &mark)
             break;
+        count++;
     }
     esi_leave();
     return count == snapshot->marked_count;
