@@ -340,6 +340,8 @@ static es_err batch_commit(struct esi_store_batch *batch, size_t count,
 static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connection connection, char *cause)
 {
     static const char damaged[] = "the row is damaged in the database: restore it from a backup";
+    /* Another writer may migrate during the load. Only a load that begins afterwards shows that it was undone. */
+    const bool was_migrated = batch->service->is_migrated;
     const size_t count = batch_select(batch, false, connection.store->migrate != NULL);
     if (count == 0)
         return ES_OK;
@@ -357,8 +359,8 @@ static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connect
         if (row->result == ES_OK && request->row.extra) {
             const es_bin data = request->extra.data.size ? request->extra.data : es_bytes("", 0);
             const int64_t run = esi_fences_run(batch->fences, row->shard);
-            if (request->extra.is_migrated)
-                batch->service->is_migrated = true;
+            if (request->extra.is_migrated != was_migrated)
+                batch->service->is_migrated = request->extra.is_migrated;
             request_answer(batch, request, ES_TUPLE(es_am_ok, row->version, state, data, run));
         } else if (row->result == ES_OK) {
             request_answer(batch, request, ES_TUPLE(es_am_ok, row->version, state));

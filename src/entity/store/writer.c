@@ -395,7 +395,6 @@ static void writer_report_losses(struct writer *w)
            "writes: the entities of %d shards load again",
            es_atom_text(w->shared->service->name), count);
     w->must_check = w->must_warn_rest = true;
-    w->shared->service->is_migrated = false; /* the next load tells */
 }
 
 static es_err writer_serve(struct writer *w)
