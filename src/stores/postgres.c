@@ -1,11 +1,13 @@
-/* postgres.c - libengset-postgres: the store of a cluster. Each call is one statement of postgres_schema.h,
- * whose parameters are arrays in PostgreSQL's binary format. */
+/* postgres.c - libengset-postgres: the store of a cluster, and its writes. Each is one call of a procedure, whose
+ * parameters are arrays in PostgreSQL's binary format. */
 #include <endian.h>
 #include <string.h>
+#include <sys/param.h>
 #include <engset/memory.h>
 #include <engset/stream.h>
+#include "stores/postgres_format_2.h"
 #include "stores/postgres_open.h"
-#include "stores/postgres_schema.h"
+#include "stores/postgres_read.h"
 
 enum { BYTEA_OID = 17, INT8_OID = 20, CONNECTIONS = 4 };
 
@@ -67,31 +69,6 @@ static es_bin array_bytes(struct array array)
     return es_bytes(array.bytes, array.size);
 }
 
-/* Returns a text of es_alloc() for SQL_LOAD. */
-static char *keys_to_hex(const es_store_row *rows, size_t count)
-{
-    size_t size_bytes = 1;
-    for (size_t i = 0; i < count; i++)
-        size_bytes += 2 * rows[i].key.size + 1;
-    char *text = es_alloc(size_bytes);
-    char *end = text;
-    for (size_t i = 0; i < count; i++) {
-        if (i > 0)
-            *end++ = ',';
-        end = esi_pq_put_hex(end, rows[i].key);
-    }
-    return text;
-}
-
-static es_err result_check_size(size_t size, size_t expected)
-{
-    return size == expected
-               ? ES_OK
-               : es_fail(ES_EPROTO,
-                         "PostgreSQL: an answer has the size %zu, not %zu: was a procedure engset_* changed?",
-                         size, expected);
-}
-
 /* ---- the store ---- */
 
 static es_err postgres_raise_fences(void *connection, const int32_t *shards, size_t count,
@@ -109,48 +86,32 @@ static es_err postgres_raise_fences(void *connection, const int32_t *shards, siz
     const es_bin raised = esi_pq_field(c, 0, 0);
     for (size_t i = 0; i < count; i++)
         fences[i] = esi_pq_number(raised, i);
-    return result_check_size(raised.size, count * sizeof *fences);
+    return esi_pq_check_size(raised.size, count * sizeof *fences);
 }
 
-/* The tables may have been emptied or replaced under an open connection. The next open then says what is wrong. */
-static es_err load_check_source(const struct esi_pq_connection *c)
-{
-    const es_bin server = esi_pq_field(c, 0, LOAD_SERVER);
-    if (!server.data || strcmp((const char *)server.data, c->server) != 0)
-        return es_fail(ES_ECLOSED, "PostgreSQL: the connection now leads to another server");
-    return es_store_check_id(esi_pq_number(esi_pq_field(c, 0, LOAD_ID), 0), c->location);
-}
+enum { SHARDS, FENCES, KEYS, VERSIONS, STATES, NEXT_VERSIONS, TIMES, EXTRAS, ARRAYS };
 
-static es_err postgres_load(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+static void arrays_add_extras(struct array arrays[ARRAYS], const es_store_row *rows, size_t count)
 {
-    struct esi_pq_connection *c = connection;
-    if (count == 0)
-        return ES_OK;
-    char *keys = keys_to_hex(rows, count);
-    es_err error = esi_pq_run_formatted(c, deadline_ns, SQL_LOAD, STORE_LOAD_BYTES, c->service_hex, keys,
-                                        c->service_hex);
-    es_free(keys);
-    if (error == ES_OK)
-        error = load_check_source(c);
-    if (error != ES_OK)
-        return error;
+    size_t size_bytes = 0;
+    for (size_t i = 0; i < count; i++)
+        size_bytes += rows[i].extra->has_changed ? rows[i].extra->data.size : 0;
+    arrays[NEXT_VERSIONS] = array_new_numbers(count);
+    arrays[TIMES] = array_new_numbers(count);
+    arrays[EXTRAS] = array_new(BYTEA_OID, count, size_bytes);
     for (size_t i = 0; i < count; i++) {
-        const es_bin version = esi_pq_field(c, i, LOAD_VERSION);
-        rows[i].version = esi_pq_number(version, 0);
-        rows[i].state = esi_pq_field(c, i, LOAD_STATE);
-        rows[i].result = ES_OK;
-        if (version.data && rows[i].version < 1)
-            rows[i].result = ES_EINVAL;
-        else if (version.data && !rows[i].state.data)
-            rows[i].result = ES_EFULL;
+        const es_store_extra *extra = rows[i].extra;
+        array_add_number(&arrays[NEXT_VERSIONS], extra->next_version);
+        array_add_number(&arrays[TIMES], extra->has_changed ? MAX(extra->due_ms, 0) : -1);
+        array_add(&arrays[EXTRAS], extra->has_changed ? extra->data : (es_bin){0});
     }
-    return result_check_size((size_t)PQntuples(c->session.result), count);
 }
 
 static es_err connection_write(struct esi_pq_connection *c, const es_store_row *rows, size_t count,
                                int64_t deadline_ns)
 {
-    enum { SHARDS, FENCES, KEYS, VERSIONS, STATES, ARRAYS };
+    const bool has_extras = count > 0 && rows[0].extra;
+    const int used = has_extras ? ARRAYS : STATES + 1;
     size_t size_bytes = 0;
     for (size_t i = 0; i < count; i++)
         size_bytes += rows[i].state.size;
@@ -167,11 +128,14 @@ static es_err connection_write(struct esi_pq_connection *c, const es_store_row *
         array_add_number(&arrays[VERSIONS], rows[i].version);
         array_add(&arrays[STATES], rows[i].state);
     }
+    if (has_extras)
+        arrays_add_extras(arrays, rows, count);
     es_bin parameters[2 + ARRAYS] = {0};
-    for (int i = 0; i < ARRAYS; i++)
+    for (int i = 0; i < used; i++)
         parameters[2 + i] = array_bytes(arrays[i]);
-    const es_err error = esi_pq_call(c, sql_write, parameters, 2 + ARRAYS, deadline_ns);
-    for (int i = 0; i < ARRAYS; i++)
+    const es_err error =
+        esi_pq_call(c, has_extras ? sql_write_2 : sql_write, parameters, 2 + used, deadline_ns);
+    for (int i = 0; i < used; i++)
         es_free(arrays[i].bytes);
     return error;
 }
@@ -214,7 +178,7 @@ static es_err postgres_commit(void *connection, es_store_row *rows, size_t count
         rows[i].result = result_of_letter(letters.data[i], is_locked);
     if (refusal.size)
         es_fail(ES_EINVAL, "the database refuses the row: %s", (const char *)refusal.data);
-    return result_check_size(letters.size, count);
+    return esi_pq_check_size(letters.size, count);
 }
 
 const es_store es_postgres_store = {
@@ -223,6 +187,9 @@ const es_store es_postgres_store = {
     .open = esi_pq_connection_open,
     .close = esi_pq_connection_close,
     .raise_fences = postgres_raise_fences,
-    .load = postgres_load,
+    .load = esi_pq_load,
     .commit = postgres_commit,
+    .list = esi_pq_list,
+    .migrate = esi_pq_connection_migrate,
+    .list_due = esi_pq_list_due,
 };

@@ -1,5 +1,5 @@
 /* postgres_open.c - opens a connection of libengset-postgres: finds or creates the tables, and checks that they are
- * those of the service. */
+ * those of the service. It also migrates them. */
 #include "stores/postgres_open.h"
 
 #include <endian.h>
@@ -10,8 +10,8 @@
 #include <sys/param.h>
 #include <engset/memory.h>
 #include <engset/stream.h>
+#include "stores/postgres_format_2.h"
 #include "stores/postgres_hosts.h"
-#include "stores/postgres_schema.h"
 
 enum { NS_PER_MS = 1000000 };
 
@@ -54,6 +54,15 @@ int64_t esi_pq_number(es_bin field, size_t index)
     if (field.data && index < field.size / sizeof bytes)
         memcpy(&bytes, field.data + index * sizeof bytes, sizeof bytes);
     return (int64_t)be64toh(bytes);
+}
+
+es_err esi_pq_check_size(size_t size, size_t expected)
+{
+    return size == expected
+               ? ES_OK
+               : es_fail(ES_EPROTO,
+                         "PostgreSQL: an answer has the size %zu, not %zu: was a procedure engset_* changed?",
+                         size, expected);
 }
 
 char *esi_pq_put_hex(char *out, es_bin bytes)
@@ -141,7 +150,9 @@ static es_err open_register(struct esi_pq_connection *c, int32_t shards, int64_t
     const es_err error = esi_pq_call(c, sql_open, parameters, 3, deadline_ns);
     if (error != ES_OK)
         return error;
-    return store_check_shards("the database", esi_pq_number(esi_pq_field(c, 0, 0), 0), shards);
+    const int64_t stored = esi_pq_number(esi_pq_field(c, 0, 0), 0);
+    c->is_migrated = stored < 0;
+    return store_check_shards("the database", stored, shards);
 }
 
 static es_err open_create_id(struct esi_pq_connection *c, int64_t deadline_ns)
@@ -199,5 +210,24 @@ es_err esi_pq_connection_open(const char *address, const char *service, int32_t 
         *connection = c;
     else
         esi_pq_connection_close(c);
+    return error;
+}
+
+es_err esi_pq_connection_migrate(void *connection, int64_t deadline_ns)
+{
+    static const char insufficient_privilege[] = "42501";
+    struct esi_pq_connection *c = connection;
+    char server_hex[2 * sizeof c->server] = "";
+    esi_pq_put_hex(server_hex, es_bytes(c->server, strlen(c->server)));
+    const es_err error =
+        esi_pq_run_formatted(c, deadline_ns, SQL_MIGRATE, c->service_hex, server_hex, c->service_hex,
+                             (long long)c->id, sql_extras_table, sql_extras_index, sql_write_procedure);
+    const char *state = PQresultErrorField(c->session.result, PG_DIAG_SQLSTATE);
+    if (error != ES_OK && state && strcmp(state, insufficient_privilege) == 0)
+        return es_fail(
+            error, "the role needs the SQL and the grants for format 2 in docs/how-to/operate-stores.md: %s",
+            es_last_detail());
+    if (error == ES_OK)
+        c->is_migrated = true;
     return error;
 }

@@ -6,7 +6,8 @@
 
 struct esi_pq_connection {
     struct esi_pq_session session;
-    bool is_english; /* the server's messages are */
+    bool is_english;  /* the server's messages are */
+    bool is_migrated; /* the service was, at the open or the last load */
     int64_t id;
     char server[128]; /* SQL_SERVER at the open */
     char location[160];
@@ -18,6 +19,9 @@ struct esi_pq_connection {
 es_err esi_pq_connection_open(const char *address, const char *service, int32_t shards, int64_t deadline_ns,
                               void **connection);
 void esi_pq_connection_close(void *connection);
+
+/* `migrate` of es_store. */
+es_err esi_pq_connection_migrate(void *connection, int64_t deadline_ns);
 
 /* Runs a statement of SQL_CALL(). It sets the first two of `parameters`. Errors as esi_pq_run(). */
 ES_CHECKED es_err esi_pq_call(struct esi_pq_connection *c, const char *sql, es_bin *parameters, int count,
@@ -32,6 +36,9 @@ es_bin esi_pq_field(const struct esi_pq_connection *c, size_t row, int column);
 
 /* Returns the binary int8 at `index` of a field; 0: there is none. */
 int64_t esi_pq_number(es_bin field, size_t index);
+
+/* ES_EPROTO unless an answer has the size that is expected. */
+ES_CHECKED es_err esi_pq_check_size(size_t size, size_t expected);
 
 /* Writes two hex digits for each byte, and returns their end. */
 char *esi_pq_put_hex(char *out, es_bin bytes);

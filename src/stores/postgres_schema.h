@@ -1,4 +1,4 @@
-/* stores/postgres_schema.h - the SQL of libengset-postgres. The procedures are part of format 1.
+/* stores/postgres_schema.h - the SQL with which libengset-postgres opens and writes. The procedures are part of format 1.
  *
  * Each transaction is one procedure that commits by itself. So the server never holds a lock while it waits
  * for a node, not even for the Sync message behind a statement. Fences are locked in ascending order, and
@@ -38,17 +38,20 @@ enum { LOCK_TIMEOUT_MS = 500 };
     " AND " SQL_SERVER " = $2::text THEN $1::text ELSE current_setting('engset.server_has_changed') END"
 
 /* Another value, such as remote_apply, is durable already. */
-#define SQL_COMMIT                                                                                          \
+#define SQL_BE_DURABLE                                                                                      \
     "  PERFORM set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = " \
-    "'off';\n"                                                                                              \
-    "  COMMIT;\n"
+    "'off';\n"
+#define SQL_COMMIT SQL_BE_DURABLE "  COMMIT;\n"
 
-/* Returns whether it has created the tables. The number of the lock is "engset" in ASCII. After the wait for it,
- * to_regclass() would still answer from its cache. */
+/* The advisory lock of a transaction that creates objects: "engset" in ASCII. After the wait for it, to_regclass()
+ * would still answer from its cache. */
+#define SQL_SCHEMA_LOCK "111524856423796"
+
+/* Returns whether it has created the tables. */
 static const char sql_schema[] = SQL_BEGIN
     "DO $schema$ BEGIN\n"
     "SET LOCAL lock_timeout = 0;\n"
-    "PERFORM pg_advisory_xact_lock(111524856423796);\n"
+    "PERFORM pg_advisory_xact_lock(" SQL_SCHEMA_LOCK ");\n"
     "IF EXISTS (SELECT FROM pg_class WHERE relname = 'engset_format' AND pg_table_is_visible(oid)) THEN "
     "RETURN; END IF;\n"
     "CREATE TABLE engset_format (format int8 PRIMARY KEY);\n"
@@ -132,7 +135,7 @@ static const char sql_own_session[] =
  * its client has gone, and keeps its locks and its session. */
 static const char sql_cancel_abandoned[] =
     "DO $$ BEGIN PERFORM pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = session_user"
-    " AND datname = current_database() AND state = 'active' AND query LIKE '/* engset */ CALL %'"
+    " AND datname = current_database() AND state = 'active' AND query LIKE '/* engset */ %'"
     " AND query_start < now() - interval '5 s'; EXCEPTION WHEN insufficient_privilege THEN NULL; END $$";
 
 static const char sql_format[] = SQL_BEGIN "SELECT max(format) FROM engset_format";
@@ -162,20 +165,5 @@ static const char sql_open[] = SQL_CALL("engset_open") ", $3::int8)";
 static const char sql_raise[] = SQL_CALL("engset_raise") ", $3::int8[], '')";
 static const char sql_write[] =
     SQL_CALL("engset_write") ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[], $7::bytea[], '', '')";
-
-/* One row for each key, in their order. A state is NULL if those before it have that many bytes. The keys are hex
- * digits, with commas between them. LIMIT makes the planner look up each key, whatever its statistics say.
- *
- * A query takes its locks before its arguments could set a timeout. So this is a text without parameters, and the
- * cursor makes its result binary. */
-enum { LOAD_VERSION, LOAD_STATE, LOAD_ID, LOAD_SERVER };
-#define SQL_LOAD                                                                                         \
-    SQL_BEGIN "DECLARE engset_load BINARY NO SCROLL CURSOR FOR SELECT r.version,"                        \
-              " CASE WHEN sum(length(r.state)) OVER (ORDER BY k.i) - length(r.state) < %d THEN r.state " \
-              "END, " SQL_ID ", " SQL_SERVER                                                             \
-              " FROM regexp_split_to_table('%s', ',') WITH ORDINALITY AS k (key, i)"                     \
-              " LEFT JOIN LATERAL (SELECT version, state FROM engset_rows WHERE service = " SQL_NAME     \
-              " AND key = decode(k.key, 'hex') LIMIT 1) r ON true ORDER BY k.i;"                         \
-              "FETCH ALL engset_load"
 
 #endif

@@ -6,7 +6,7 @@
 #include <libpq-fe.h>
 #include <engset/term.h>
 
-enum { ESI_PQ_PARAMETERS_MAX = 7 };
+enum { ESI_PQ_PARAMETERS_MAX = 10 };
 
 /* All zero at first. */
 struct esi_pq_session {
