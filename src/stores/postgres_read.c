@@ -26,7 +26,7 @@ enum { LOAD_IS_MIGRATED = SOURCE_COLUMNS, LOAD_VERSION, LOAD_FITS, LOAD_STATE, L
         "(SELECT shards < 0 FROM engset_services WHERE service = " SQL_NAME "), version, fits,"              \
         " CASE WHEN fits THEN state END, CASE WHEN fits THEN data END FROM (SELECT i, version, state, data," \
         " coalesce(sum(coalesce(length(state), 0) + coalesce(length(data), 0))"                              \
-        " OVER (ORDER BY i ROWS UNBOUNDED PRECEDING EXCLUDE CURRENT ROW), 0) < %d AS fits"                   \
+        " OVER (ORDER BY i ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) < %d AS fits"               \
         " FROM regexp_split_to_table('%s', ',') WITH ORDINALITY AS k (key, i)" SQL_LOOK_UP(                  \
             "version, state", "engset_rows", "r") extra ") found ORDER BY i" SQL_FETCH
 #define SQL_LOAD_1 SQL_LOAD_WITH(", (SELECT NULL::bytea AS data) e")
@@ -36,13 +36,13 @@ enum { LOAD_IS_MIGRATED = SOURCE_COLUMNS, LOAD_VERSION, LOAD_FITS, LOAD_STATE, L
  * whose key is NULL. */
 enum { PAGE_KEY = SOURCE_COLUMNS, PAGE_NUMBER, PAGE_STATE };
 #define SQL_PAGE SQL_BEGIN "SET LOCAL enable_sort = off;" SQL_SELECT
-#define SQL_LIST                                                                                           \
-    SQL_PAGE                                                                                               \
-        "key, version, state FROM (SELECT) one LEFT JOIN (SELECT *,"                                       \
-        " sum(length(state)) OVER (ORDER BY key ROWS UNBOUNDED PRECEDING) - length(state) AS bytes_before" \
-        " FROM (SELECT key, version, state FROM engset_rows WHERE service = " SQL_NAME                     \
-        " AND key > decode('%s', 'hex') ORDER BY key LIMIT %zu) r) page ON bytes_before < %d ORDER BY "    \
-        "key" SQL_FETCH
+#define SQL_LIST                                                                                       \
+    SQL_PAGE                                                                                           \
+    "key, version, state FROM (SELECT) one LEFT JOIN (SELECT *,"                                       \
+    " sum(length(state)) OVER (ORDER BY key ROWS UNBOUNDED PRECEDING) - length(state) AS bytes_before" \
+    " FROM (SELECT key, version, state FROM engset_rows WHERE service = " SQL_NAME                     \
+    " AND key > decode('%s', 'hex') ORDER BY key LIMIT %zu) r) page ON bytes_before < %d ORDER BY "    \
+    "key" SQL_FETCH
 #define SQL_LIST_DUE                                                                                         \
     SQL_PAGE "key, due_ms FROM (SELECT) one LEFT JOIN (SELECT key, due_ms FROM engset_extras WHERE service " \
              "= " SQL_NAME                                                                                   \
