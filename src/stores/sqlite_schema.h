@@ -66,10 +66,9 @@ static const char *const statement_texts[STATEMENT_COUNT] = {
     [PUT_EXTRA] = "INSERT INTO engset_extras (service, key, shard, due_ms, data) VALUES (?1, ?2, ?3, ?4, ?5) "
                   "ON CONFLICT (service, key) DO UPDATE SET shard = ?3, due_ms = ?4, data = ?5",
     [DELETE_EXTRA] = "DELETE FROM engset_extras WHERE service = ?1 AND key = ?2",
-    /* likely() keeps the search from beginning at the time 0. */
     [LIST_DUE] = "SELECT due_ms, key FROM engset_extras INDEXED BY engset_extras_due WHERE service = ?1 AND "
                  "shard = ?3 "
-                 "AND (due_ms, key) > (?4, ?2) AND likely(due_ms > 0) ORDER BY due_ms, key",
+                 "AND (due_ms, key) > (?4, ?2) AND due_ms > 0 ORDER BY due_ms, key",
 };
 
 #endif
