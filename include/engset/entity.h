@@ -82,6 +82,43 @@ ES_API ES_CHECKED es_err esi_entity_post(es_term to, es_term message);
  * Any thread. */
 ES_API int64_t es_wall_ms(void);
 
+/* ---- listing ---- */
+
+/* What es_entities_each() walks, and how far it has come. Set .service, and zero the rest. */
+typedef struct es_listing {
+    const char
+        *service;  /* the name of an ES_ENTITIES() that runs on this node, which may be one that only calls */
+    es_term after; /* the first loop begins after this key, which need not exist; none: at the start */
+    int64_t timeout_ms;     /* for each page; 0: 30,000; or ES_INFINITY */
+    es_term key;            /* in the loop's body: the entity's key */
+    int32_t stored_version; /* in the loop's body: the number with which its row was written */
+    /* After the loop: ES_OK, or why it has ended early, with a detail.
+     *   ES_ESYNTAX   a row cannot be read. The next loop begins after that row
+     *   ES_EBUSY     the store fails, or stays locked
+     *   ES_ETIMEOUT  the store, or each listed node, has not answered in time
+     *   ES_EPROTO    this node only calls, and the listed nodes that answer run Engset 0.3
+     *   ES_EAUTH     this node only calls, and the listed node has found an entity with es_sensitive(true)
+     *   ES_EINVAL    a field is invalid; T is not the service's state; it stores none; or its store has no `list`
+     *   ES_ENOPROC, ES_ENOMEM, ES_ELIMIT */
+    es_err error;
+    size_t esi_position_size;
+    uint8_t esi_position[1024];
+    ESI_RESERVED(64);
+} es_listing;
+
+/* The state of a loop. Its fields are private to the library. */
+struct esi_listing_cursor {
+    es_listing *listing;
+    const struct es_struct_descriptor *type;
+    void *state;
+    struct esi_listing_walk *walk;
+    ESI_RESERVED(16);
+};
+
+/* Use es_entities_each(). */
+ES_API bool esi_listing_next(struct esi_listing_cursor *cursor);
+ES_API void esi_listing_fini(struct esi_listing_cursor *cursor);
+
 /* The function that the top process of such a service runs. Process only. */
 ES_API ES_NORETURN void esi_entities_main(const es_behaviour *entities, es_term args);
 
@@ -103,6 +140,25 @@ ES_END_DECLS
  *
  * Source: the transactional outbox. */
 #define es_entity_post(to, message) esi_entity_post(esi_lend(ES_T(to)), esi_lend(ES_T(message)))
+
+/* Runs the next statement for each stored entity of a service, with its state in `*state`, a T. Starts no entity.
+ *
+ *     es_listing listing = {.service = "accounts"};
+ *     account one;
+ *     es_entities_each(&listing, account, &one)
+ *         sum += one.balance;
+ *     es_must(listing.error);
+ *
+ * It reads committed rows, one page at a time, in the order of the keys' encodings. It is no snapshot: a row that
+ * exists during the whole loop comes once, and another at most once. Neither init nor code_change runs, so a field
+ * that an older row lacks is zero. The key and the state's terms are lent until the next turn: es_keep() what must
+ * last. `break` and `return` may leave the loop. Another loop with the same listing goes on after the last key, also
+ * after an error. Process only. */
+#define es_entities_each(listing, T, state) ESI_LISTING_LOOP(ESI_COUNTER, listing, T, state)
+#define ESI_LISTING_LOOP(n, listing, T, state)                                                          \
+    for (struct esi_listing_cursor ESI_CAT(esi_cursor_, n) __attribute__((cleanup(esi_listing_fini))) = \
+             {(listing), ES_STATE(T), _Generic((state), ESI_WHEN(T *, (state))), NULL, {0}};            \
+         esi_listing_next(&ESI_CAT(esi_cursor_, n));)
 
 /* Defines `const es_behaviour entities`, a child for a supervisor. The other arguments are the fields of
  * es_entities_spec. Write it at file scope. */

@@ -97,6 +97,11 @@
       "Lists the services as this node sees them. A number after a holder counts its\n" \
       "shards. With --wait the node may start later, and the status is 1 if the time\n" \
       "runs out. Use that between the steps of a rolling restart.") \
+    X(entities, "list the keys and stored states of a service", "NODE SERVICE [KEY]", \
+      "4711 accounts", \
+      "Prints each key and its stored state, and starts no entity. With KEY, in\n" \
+      "Erlang's syntax, it also asks that entity for its alarm and its unsent messages.\n" \
+      "A watcher that may not act sees only the keys.") \
     X(trace, "record messages, spawns, links and exits", "NODE [PROCESS...]", \
       "4711 counter --for 10s --format svg > trace.svg", \
       "Records the events of the processes, or of all, until its time or its count is\n" \

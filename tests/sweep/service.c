@@ -87,6 +87,84 @@ SWEEP(esi_entities_main, 0)
     EXPECT(es_pid_is_none(es_whereis(host_name)));
 }
 
+typedef struct {
+    es_term text;
+} note;
+ES_STRUCT(note, text);
+
+/* The store has one row, and takes no memory of the node. */
+static es_err one_row_open(const char *address, const char *service, int32_t shards, int64_t deadline_ns,
+                           void **connection)
+{
+    (void)address, (void)service, (void)shards, (void)deadline_ns;
+    *connection = connection;
+    return ES_OK;
+}
+
+static void one_row_close(void *connection)
+{
+    (void)connection;
+}
+
+static es_err one_row_raise(void *connection, const int32_t *shards, size_t count, int64_t deadline_ns,
+                            int64_t *fences)
+{
+    (void)connection, (void)shards, (void)deadline_ns;
+    for (size_t i = 0; i < count; i++)
+        fences[i] = 1;
+    return ES_OK;
+}
+
+static es_err one_row_ignore(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+{
+    (void)connection, (void)rows, (void)count, (void)deadline_ns;
+    return ES_OK;
+}
+
+static es_err one_row_list(void *connection, es_bin after, es_store_row *rows, size_t *count,
+                           int64_t deadline_ns)
+{
+    static const char row[] = "\x83h\3a\1a\1t\0\0\0\1w\4texth\0"; /* {1, 1, #{text => {}}} */
+    (void)connection, (void)deadline_ns;
+    rows[0] =
+        (es_store_row){.key = es_bytes("b\0\1k", 4), .state = es_bytes(row, sizeof row - 1), .version = 1};
+    *count = after.size == 0;
+    return ES_OK;
+}
+
+static const es_store one_row_store = {.connections = 1,
+                                       .open = one_row_open,
+                                       .close = one_row_close,
+                                       .raise_fences = one_row_raise,
+                                       .load = one_row_ignore,
+                                       .commit = one_row_ignore,
+                                       .list = one_row_list};
+ES_SERVER(note_server, note, .state = ES_STATE(note));
+ES_ENTITIES(notes, .server = &note_server, .stored_version = 1, .shards = 1, .store = &one_row_store);
+
+SWEEP(esi_listing_next, MAY_END)
+{
+    es_listing listing = {.service = "notes"};
+    note state;
+    struct esi_listing_cursor cursor = {.listing = &listing, .type = ES_STATE(note), .state = &state};
+    es_start(&notes, 0);
+    es_sleep(100);
+    const bool has_row = TRY(esi_listing_next(&cursor));
+    EXPECT(has_row == (listing.error == ES_OK));
+    EXPECT(has_row || !had_memory());
+    esi_listing_fini(&cursor);
+}
+
+SWEEP(esi_listing_fini, TAKES_NOTHING)
+{
+    es_listing listing = {.service = "notes"};
+    note state;
+    struct esi_listing_cursor cursor = {.listing = &listing, .type = ES_STATE(note), .state = &state};
+    es_start(&notes, 0);
+    EXPECT(esi_listing_next(&cursor));
+    TRY_VOID(esi_listing_fini(&cursor));
+}
+
 int main(int argc, char **argv)
 {
     return sweep_all(argc, argv);

@@ -11,6 +11,7 @@
 #include "behaviour/retry.h"
 #include "cluster/signal/send.h"
 #include "entity/server/entity.h"
+#include "entity/server/listing.h"
 #include "entity/server/route.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
@@ -20,6 +21,7 @@
 #include "term/compare.h"
 
 ES_ATOMS(not_done, unknown, moved, hello, whereis, leave, reload);
+ES_ATOM(list_call, "list");
 
 enum {
     TICK_MS = 20, /* while a shard closes, or messages wait for a holder */
@@ -485,7 +487,10 @@ static void entity_relay_main(es_term start)
     es_term from = es_none(), request = es_none();
     const bool is_valid = es_match(start, ES_TUPLE(&address, &from, &request));
     esi_assert(is_valid);
-    esi_route_relay((struct esi_entities *)(uintptr_t)address, from, request);
+    if (es_is(es_tuple_get(request, 0), list_call))
+        esi_listing_relay((struct esi_entities *)(uintptr_t)address, from, request);
+    else
+        esi_route_relay((struct esi_entities *)(uintptr_t)address, from, request);
 }
 
 /* A node that joins again has another creation, so its peers see another pid of this host. */
@@ -529,7 +534,8 @@ static void host_on_call(struct host *h, es_term from, es_term request)
     const es_term kind = es_tuple_size(request) == 4 ? es_tuple_get(request, 0) : es_none();
     if (!es_match(from, ES_TUPLE(&caller, ES_ANY)))
         return;
-    if (es_is(kind, es_am_local) || es_is(kind, es_am_call) || es_is(kind, whereis)) {
+    if (es_is(kind, es_am_local) || es_is(kind, es_am_call) || es_is(kind, whereis) ||
+        es_is(kind, list_call)) {
         host_relay(h, from, request);
     } else if (es_is(request, leave) && !caller.node) {
         host_answer_leaver(h);

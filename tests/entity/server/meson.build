@@ -8,3 +8,9 @@ if get_option('b_sanitize') == 'none' and 'sqlite' in store_deps
       suite: suites, env: test_env, timeout: 2 * test_timeout)
   endforeach
 endif
+module_tests += ['server/listing']
+if jansson.found() and 'sqlite' in store_deps
+  letters = executable('letters', 'letters.c', dependencies: engset_dep, override_options: unoptimized)
+  test('entity/server/command', import('python').find_installation(), args: [files('test_command.py'), meson.project_build_root()],
+    depends: [letters, store_libraries, engset_command, engset_observe], suite: 'entity', env: test_env, timeout: 300)
+endif
