@@ -201,6 +201,11 @@ static es_term page_hide_rows(es_term page)
     return es_builder_finish(builder);
 }
 
+bool esi_listing_is_call(es_term call)
+{
+    return es_is(es_tuple_get(call, 0), list);
+}
+
 void esi_listing_relay(struct esi_entities *service, es_term from, es_term call)
 {
     struct fetch f = {.service = service};

@@ -37,6 +37,8 @@ void esi_listing_clear(const struct es_struct_descriptor *type, void *state);
  * record that, so it then counts for all rows, until the node stops. */
 bool esi_listing_is_sensitive(struct esi_entities *service);
 
+bool esi_listing_is_call(es_term call);
+
 /* Carries out the call of another node, and answers `from`. */
 void esi_listing_relay(struct esi_entities *service, es_term from, es_term call);
 

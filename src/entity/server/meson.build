@@ -1,8 +1,11 @@
 module_sources += files(
   'directory.c',
   'entity.c',
+  'features.c',
   'host.c',
+  'internal.c',
   'listing.c',
+  'migration.c',
   'route.c',
   'snapshot.c',
   'stored.c',

@@ -7,7 +7,7 @@
 #include <engset/entity.h>
 #include "cluster/service/lease.h"
 
-enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8 };
+enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8, ESI_CLOSE_SLOTS = 512 };
 
 /* The service's process alone writes it. */
 struct esi_shard_lease {
@@ -42,6 +42,7 @@ struct esi_entities {
         contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
     _Atomic(bool) is_sensitive;        /* see esi_listing_is_sensitive() */
     _Atomic(uint64_t) next_search_ns;  /* of that function, among many entities */
+    _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
     struct esi_entities *next;
     struct esi_shard_lease shards[];
 };
