@@ -87,8 +87,8 @@ ES_API int64_t es_wall_ms(void);
 /* What es_entities_each() walks, and how far it has come. Set .service, and zero the rest. */
 typedef struct es_listing {
     const char
-        *service;  /* the name of an ES_ENTITIES() that runs on this node, which may be one that only calls */
-    es_term after; /* the first loop begins after this key, which need not exist; none: at the start */
+        *service;  /* an ES_ENTITIES() that runs on this node, also as one that only calls */
+    es_term after; /* the first loop begins after this key, which need not exist; or none */
     int64_t timeout_ms;     /* for each page; 0: 30,000; or ES_INFINITY */
     es_term key;            /* in the loop's body: the entity's key */
     int32_t stored_version; /* in the loop's body: the number with which its row was written */
@@ -98,7 +98,7 @@ typedef struct es_listing {
      *   ES_ETIMEOUT  the store, or each listed node, has not answered in time
      *   ES_EPROTO    this node only calls, and the listed nodes that answer run Engset 0.3
      *   ES_EAUTH     this node only calls, and the listed node has found an entity with es_sensitive(true)
-     *   ES_EINVAL    a field is invalid; T is not the service's state; it stores none; or its store has no `list`
+     *   ES_EINVAL    an invalid field or T, no .stored_version, or a store without `list`
      *   ES_ENOPROC, ES_ENOMEM, ES_ELIMIT */
     es_err error;
     size_t esi_position_size;
@@ -141,7 +141,7 @@ ES_END_DECLS
  * Source: the transactional outbox. */
 #define es_entity_post(to, message) esi_entity_post(esi_lend(ES_T(to)), esi_lend(ES_T(message)))
 
-/* Runs the next statement for each stored entity of a service, with its state in `*state`, a T. Starts no entity.
+/* Runs the next statement for each stored entity, with its state in `*state`, a T. Starts no entity.
  *
  *     es_listing listing = {.service = "accounts"};
  *     account one;
@@ -149,11 +149,11 @@ ES_END_DECLS
  *         sum += one.balance;
  *     es_must(listing.error);
  *
- * It reads committed rows, one page at a time, in the order of the keys' encodings. It is no snapshot: a row that
- * exists during the whole loop comes once, and another at most once. Neither init nor code_change runs, so a field
- * that an older row lacks is zero. The key and the state's terms are lent until the next turn: es_keep() what must
- * last. `break` and `return` may leave the loop. Another loop with the same listing goes on after the last key, also
- * after an error. Process only. */
+ * It reads committed rows, one page at a time, in the order of the keys' encodings. It is no snapshot: a row
+ * that exists during the whole loop comes once, and another at most once. Neither init nor code_change runs,
+ * so a field that an older row lacks is zero. The key and the state's terms are lent until the next turn:
+ * es_keep() what must last. `break` and `return` may leave the loop. Another loop with the same listing goes
+ * on after the last key, also after an error. Process only. */
 #define es_entities_each(listing, T, state) ESI_LISTING_LOOP(ESI_COUNTER, listing, T, state)
 #define ESI_LISTING_LOOP(n, listing, T, state)                                                          \
     for (struct esi_listing_cursor ESI_CAT(esi_cursor_, n) __attribute__((cleanup(esi_listing_fini))) = \

@@ -1,6 +1,6 @@
 /* listing.c - gets pages of rows from a writer or from a listed node, and runs the loop es_entities_each().
  *
- * The last key is all that connects two pages. So each may come from another node, and no transaction stays open. */
+ * Only the last key connects two pages. So each may come from another node, and no transaction stays open. */
 #include "entity/server/listing.h"
 
 #include <engset/build.h>

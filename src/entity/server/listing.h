@@ -1,6 +1,6 @@
 /* entity/server/listing.h - reads the rows of a service in pages, without their entities.
  *
- * A page is a list of {Key, Row}. Key is encoded. Row is a binary, `damaged`, or `private` if another node hides it.
+ * A page is a list of {Key, Row}. Key is encoded. Row is a binary, `damaged`, or from another node `private`.
  * A node without a store calls the host of a listed one:
  *   {list, After, Count, Ms}   {ok, Page} | {not_done, Text} | moved
  *
@@ -21,8 +21,8 @@ struct esi_listing {
 /* Finds a service that runs on this node and can be listed. */
 ES_CHECKED es_err esi_listing_find(const char *name, struct esi_listing *out);
 
-/* Writes a page of at most `count` rows whose keys follow `after`; [] only at the end. The caller owns it until
- * es_drop(). */
+/* Writes a page of at most `count` rows whose keys follow `after`; [] only at the end. The caller owns it
+ * until es_drop(). */
 ES_CHECKED es_err esi_listing_fetch(struct esi_entities *service, es_bin after, int count, int64_t timeout_ms,
                                     es_term *out);
 
@@ -33,8 +33,8 @@ ES_CHECKED es_err esi_listing_decode(const struct es_struct_descriptor *type, es
 /* Drops the terms of such a state, and zeroes it. */
 void esi_listing_clear(const struct es_struct_descriptor *type, void *state);
 
-/* Returns whether this node has found an entity of the service that has called es_sensitive(true). A row does not
- * record that, so it then counts for all rows, until the node stops. */
+/* Returns whether this node has found an entity of the service that has called es_sensitive(true). A row
+ * does not record that, so it then counts for all rows, until the node stops. */
 bool esi_listing_is_sensitive(struct esi_entities *service);
 
 bool esi_listing_is_call(es_term call);

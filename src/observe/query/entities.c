@@ -1,4 +1,4 @@
-/* entities.c - the query `entities`, which gives one page of rows or one entity, and the action `entity_drop`.
+/* entities.c - the query `entities`, for one page of rows or one entity, and the action `entity_drop`.
  *
  * A process does the work, and leaves texts for the reply. A row does not record whether its entity calls
  * es_sensitive(). So a watcher that may not act gets no states, and no entity is started for it. */

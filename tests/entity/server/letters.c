@@ -1,5 +1,5 @@
 /* letters.c - a node for test_command.py, with services whose servers show their states in different ways. An
- * entity stores each request. After {alarm, Ms} it also has that alarm, and after {post, Key, Message} it posts to
+ * entity stores each request. {alarm, Ms} also sets its alarm, and {post, Key, Message} posts to an entity of
  * `plain`, whose cast crashes. */
 #include <engset.h>
 
@@ -14,14 +14,12 @@ ES_STRUCT(letter, text);
 static es_answer letter_call(letter *self, es_term request, es_from from)
 {
     (void)from;
-#ifdef HAS_OUTBOX
     es_term key, message;
     int64_t time_ms;
     if (es_match(request, ES_TUPLE(alarm_atom, &time_ms)))
         es_must(es_entity_set_alarm(time_ms));
     if (es_match(request, ES_TUPLE(post, &key, &message)))
         es_must(es_entity_post(ES_ENTITY("plain", key), message));
-#endif
     es_drop(self->text);
     self->text = es_keep(request);
     return es_reply(es_am_ok);

@@ -116,6 +116,33 @@ class Command(NodeCase):
             self.assertRegex(self.entities('plain', *key), r'\A1\t\(private\)\nOnly a watcher that may act')
         self.assertIn('is refused', self.entities('plain', '1', '--drop', '{plain, 2}', status=1))
 
+    def test_one_entity_shows_its_alarm_and_messages_and_the_oldest_is_dropped(self):
+        self.assertIn('alarm: none\nreceipts: 0\nunsent messages: 0\n', self.entities('plain', '1'))
+        for request in '{alarm, 4102444800000}', '{post, 2, first}', '{post, 2, second}':
+            self.call('plain', 1, request)
+
+        def pending():
+            return self.pages('plain', '1')[0]['pending']
+
+        self.soon(lambda: pending()['messages'][0]['attempts'] > 0)
+        self.assertEqual(pending()['alarm_ms'], 4102444800000)
+        self.assertRegex(self.entities('plain', '1'), r'unsent messages: 2\nRECEIVER.*\n{<<"plain">>,2} +\d+ +first\n')
+        self.assertEqual(self.entities('plain', '1', '--drop', pending()['messages'][0]['receiver']), '')
+        self.assertEqual([message['message'] for message in pending()['messages']], ['second'])
+        self.entities('plain', '1', '--drop', '{plain, 2}')
+        self.assertEqual(pending()['message_count'], 0)
+        self.assertIn('no unsent message', self.entities('plain', '1', '--drop', '{plain, 2}', status=1))
+        self.soon(lambda: 'drop a message of entity 1 of plain for {plain,2}, asked by user' in self.log())
+
+    def test_the_messages_of_a_hidden_state_are_hidden(self):
+        for service in 'secret', 'formatted':
+            self.call(service, 1, '{post, 2, password}')
+        self.restart()
+        for service in 'secret', 'formatted':
+            shown = self.entities(service, '1')
+            self.assertIn('unsent messages: 1', shown)
+            self.assertNotIn('password', shown)
+
     def test_wrong_operands_are_explained(self):
         self.assertIn('runs no service of entities "absent"', self.entities('absent', status=1))
         self.assertIn('cannot read the key', self.entities('plain', '{', status=1))

@@ -1,4 +1,4 @@
-/* entities.c - `engset entities`: prints the rows of a service page by page, or one entity, or drops a message. */
+/* entities.c - `engset entities`: prints the rows of a service or one entity, or drops a message. */
 #include "cli/observe/run.h"
 #include "cli/observe/table.h"
 
