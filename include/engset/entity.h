@@ -86,9 +86,8 @@ ES_API int64_t es_wall_ms(void);
 
 /* What es_entities_each() walks, and how far it has come. Set .service, and zero the rest. */
 typedef struct es_listing {
-    const char
-        *service;  /* an ES_ENTITIES() that runs on this node, also as one that only calls */
-    es_term after; /* the first loop begins after this key, which need not exist; or none */
+    const char *service;    /* an ES_ENTITIES() that runs on this node, also as one that only calls */
+    es_term after;          /* the first loop begins after this key, which need not exist; or none */
     int64_t timeout_ms;     /* for each page; 0: 30,000; or ES_INFINITY */
     es_term key;            /* in the loop's body: the entity's key */
     int32_t stored_version; /* in the loop's body: the number with which its row was written */
