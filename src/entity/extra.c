@@ -7,7 +7,7 @@
 #include <sys/param.h>
 #include "base/assert.h"
 
-ES_ATOMS(deliver, done, none, unreadable, alarm_ms, alarm_attempts, messages, receipts);
+ES_ATOMS(deliver, done, none, dropped, sensitive, unreadable, alarm_ms, alarm_attempts, messages, receipts);
 ES_ATOM(close_tag, "close");
 
 enum {
@@ -203,7 +203,7 @@ int64_t esi_extra_due_ms(const struct esi_extra *extra)
     return due_ms;
 }
 
-es_term esi_extra_describe(const struct esi_extra *extra)
+es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
 {
     es_builder *builder = es_builder_new();
     es_build_list(builder);
@@ -211,7 +211,7 @@ es_term esi_extra_describe(const struct esi_extra *extra)
         const es_term entry = es_queue_get(&extra->messages, i);
         const size_t index = list_find(&extra->links, es_tuple_get(entry, 0));
         const int64_t attempts = index == NOT_FOUND ? 0 : link_at(extra, index).retry.attempts;
-        const es_term message = message_decode(entry);
+        const es_term message = is_sensitive ? es_from_atom(sensitive) : message_decode(entry);
         es_build(builder, ES_TUPLE(es_tuple_get(entry, 0), attempts, message));
         es_drop(message);
     }
@@ -351,12 +351,11 @@ es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_m
         extra->has_changed = true;
         return es_from_atom(none);
     }
-    const es_term message = message_decode(es_queue_get(&extra->messages, index));
     message_remove(extra, index);
     struct link link = link_at(extra, link_index);
     link.retry = (struct esi_retry){.at_ms = now_ms};
     link_put(extra, link_index, link);
-    return message;
+    return es_from_atom(dropped);
 }
 
 /* ---- receipts ---- */

@@ -40,8 +40,8 @@ bool esi_extra_is_empty(const struct esi_extra *extra);
 /* Returns when the entity is to be woken; 0: never. */
 int64_t esi_extra_due_ms(const struct esi_extra *extra);
 
-/* Returns the map of the host's call `pending`, which the caller owns. */
-es_term esi_extra_describe(const struct esi_extra *extra);
+/* Returns the map of the host's call `pending`, which the caller owns. `is_sensitive` hides the messages. */
+es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive);
 
 /* ---- the alarm ---- */
 
@@ -73,8 +73,8 @@ struct esi_outbox_report {
  * The first two set .has_changed in any case. */
 es_term esi_outbox_next(struct esi_extra *extra, struct esi_outbox_report report, int64_t now_ms);
 
-/* Removes the oldest message for `receiver`, and returns it, or the atom none. The caller owns the result. If no
- * message is left it removes the link, for a receiver that is gone for good; a receipt there would then stay. */
+/* Removes the oldest message for `receiver`, and returns the atom dropped. If there is no message it returns the atom
+ * none, and removes the link: that is for a receiver that is gone for good, since a receipt there would stay. */
 es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_ms);
 
 /* ---- receipts ---- */

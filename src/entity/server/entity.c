@@ -28,6 +28,7 @@
 #include "proc/mailbox/hand.h"
 #include "proc/process/end.h"
 #include "proc/process/label.h"
+#include "proc/process/sensitive.h"
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
@@ -158,6 +159,8 @@ static void entity_settle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
     const uint64_t deadline_ns = e->request.reference ? e->request.deadline_ns : ESI_NO_DEADLINE;
+    if (!e->stored.service->is_sensitive && esi_is_sensitive(e->self))
+        e->stored.service->is_sensitive = true;
     const bool has_signalled = entity_has_signalled();
     const enum esi_save outcome = esi_stored_save(&e->stored, esi_gen_state(gen), deadline_ns);
     entity_set_signalled(has_signalled);

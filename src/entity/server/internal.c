@@ -123,7 +123,7 @@ es_term esi_internal_handle(struct esi_stored *stored, es_term request, es_term 
     if (es_match(request, ES_TUPLE(close_tag, &name, &number)))
         return internal_close(stored, name, number);
     if (es_is(request, pending))
-        return esi_extra_describe(esi_stored_extra(stored));
+        return esi_extra_describe(esi_stored_extra(stored), stored->service->is_sensitive);
     if (es_match(request, ES_TUPLE(drop, &name)))
         return esi_outbox_drop(esi_stored_extra(stored), name, es_wall_ms());
     return internal_refuse("this Engset does not know the request");

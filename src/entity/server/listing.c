@@ -15,7 +15,6 @@
 #include "entity/store/fences.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
-#include "proc/process/sensitive.h"
 #include "proc/schedule/schedule.h"
 #include "term/struct.h"
 
@@ -26,8 +25,6 @@ enum {
     DEFAULT_TIMEOUT_MS = 30000,
     PAUSE_MS = 50,
     FIRST_ATTEMPT_MS = ESI_STORE_TIMEOUT_MS + 1000,
-    SEARCH_PERIOD_MS = 1000,
-    SEARCH_ALWAYS_MAX = 1024, /* entities */
 };
 
 _Static_assert((int)ESI_LISTING_ROWS_MAX <= (int)ESI_STORE_BATCH_ROWS_MAX, "a writer refuses a larger page");
@@ -50,36 +47,6 @@ es_err esi_listing_find(const char *name, struct esi_listing *out)
     if (spec->store && !spec->store->list)
         return es_fail(ES_EINVAL, "%s cannot be listed: its .store has no function `list`", name);
     return ES_OK;
-}
-
-/* ---- sensitive states ---- */
-
-static bool shard_has_sensitive(struct esi_directory_shard *shard)
-{
-    bool has_sensitive = false;
-    esi_enter();
-    pthread_mutex_lock(&shard->lock);
-    struct esi_map_node *node = esi_map_first(&shard->entries);
-    for (; node && !has_sensitive; node = esi_map_next_after(&shard->entries, node->key)) {
-        const es_pid pid = {.id = ESI_CONTAINER_OF(node, struct esi_entry, by_key)->pid};
-        has_sensitive = pid.id && esi_is_sensitive(pid);
-    }
-    pthread_mutex_unlock(&shard->lock);
-    esi_leave();
-    return has_sensitive;
-}
-
-/* A search of many entities for each page would take quadratic time. */
-bool esi_listing_is_sensitive(struct esi_entities *service)
-{
-    struct esi_directory *directory = service->directory;
-    if (service->active > SEARCH_ALWAYS_MAX && esi_clock_now_ns() < service->next_search_ns)
-        return service->is_sensitive;
-    for (int32_t i = 0; i < service->shard_count && !service->is_sensitive; i++)
-        if (shard_has_sensitive(&directory->shards[i]))
-            service->is_sensitive = true;
-    service->next_search_ns = esi_deadline_in_ms(SEARCH_PERIOD_MS);
-    return service->is_sensitive;
 }
 
 /* ---- pages ---- */
@@ -221,7 +188,7 @@ void esi_listing_relay(struct esi_entities *service, es_term from, es_term call)
     }
     if (error != ES_OK)
         es_must(es_reply_to(from, ES_TUPLE(not_done, es_last_detail())));
-    else if (esi_listing_is_sensitive(service))
+    else if (service->is_sensitive)
         es_must(es_reply_to(from, ES_TUPLE(es_am_ok, page_hide_rows(page))));
     else
         es_must(es_reply_to(from, ES_TUPLE(es_am_ok, page)));

@@ -33,10 +33,6 @@ ES_CHECKED es_err esi_listing_decode(const struct es_struct_descriptor *type, es
 /* Drops the terms of such a state, and zeroes it. */
 void esi_listing_clear(const struct es_struct_descriptor *type, void *state);
 
-/* Returns whether this node has found an entity of the service that has called es_sensitive(true). A row
- * does not record that, so it then counts for all rows, until the node stops. */
-bool esi_listing_is_sensitive(struct esi_entities *service);
-
 bool esi_listing_is_call(es_term call);
 
 /* Carries out the call of another node, and answers `from`. */

@@ -40,8 +40,8 @@ struct esi_entities {
     _Atomic(uint64_t) stalled_ns; /* when the host kills the entities that stop, unless one makes progress */
     _Atomic(uint64_t)
         contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
-    _Atomic(bool) is_sensitive;        /* see esi_listing_is_sensitive() */
-    _Atomic(uint64_t) next_search_ns;  /* of that function, among many entities */
+    /* An entity has called es_sensitive(true) here. A row does not record that, so it counts for all rows. */
+    _Atomic(bool) is_sensitive;
     _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
     struct esi_entities *next;
     struct esi_shard_lease shards[];

@@ -129,7 +129,7 @@ static es_err job_fetch(struct job *job, const struct esi_listing *listing, es_b
 {
     const es_err error =
         esi_listing_fetch(listing->service, after, count, esi_ms_until(job->deadline_ns), page);
-    job->is_sensitive = esi_listing_is_sensitive(listing->service);
+    job->is_sensitive = listing->service->is_sensitive;
     return error;
 }
 
@@ -223,7 +223,7 @@ static void job_add_pending(struct job *job, es_term found)
 /* The messages of a server that shows no state are hidden too. Without a row, its zeroed state decides. */
 static bool job_must_hide_messages(struct job *job, const struct esi_listing *listing)
 {
-    if (job->is_sensitive || esi_listing_is_sensitive(listing->service))
+    if (job->is_sensitive || listing->service->is_sensitive)
         return true;
     if (job->row_count > 0)
         return !job->rows[0].state;

@@ -71,7 +71,11 @@ SIMULATED_STORY(a_message_that_crashes_its_receiver_stays_is_named_and_can_be_dr
     EXPECT(es_match(ask_host(pending, ES_T(es_nil())), ES_TUPLE(es_am_ok, ES_MAP(messages_tag, &messages))));
     EXPECT(es_match(messages, ES_LIST(ES_TUPLE(ES_TUPLE("payees", 1), ES_ANY, poison), ES_ANY)));
 
-    EXPECT_EQUAL(ask_host(drop, ES_TUPLE("payees", 1)), ES_TUPLE(es_am_ok, poison));
+    record_of("payers")->is_sensitive = true;
+    EXPECT(es_match(ask_host(pending, ES_T(es_nil())), ES_TUPLE(es_am_ok, ES_MAP(messages_tag, &messages))));
+    EXPECT(!es_match(messages, ES_CONS(ES_TUPLE(ES_ANY, ES_ANY, poison), ES_ANY)));
+
+    EXPECT_TERM(ask_host(drop, ES_TUPLE("payees", 1)), "{ok,dropped}");
     es_sleep(SETTLE_MS);
     EXPECT_INT(DIGITS(PAYEE(1)), 12);
     EXPECT_TEXT(problem_of("payers"), "");

@@ -158,7 +158,7 @@ SIMULATED_STORY(a_dropped_message_is_closed_too_and_cannot_follow_its_close, "")
     start_without_couriers();
     post_digit(1);
     const struct courier c = courier_begin();
-    EXPECT_TERM(internal(SENDER, ES_TUPLE(drop, RECEIVER)), "{add,1}");
+    EXPECT_TERM(internal(SENDER, ES_TUPLE(drop, RECEIVER)), "dropped");
     EXPECT(es_match(step_get(es_nil(), es_nil()), ES_TUPLE(close_tag, ES_ANY, c.number)));
     courier_close(c);
     EXPECT_EQUAL(courier_deliver(c), stale);
