@@ -5,6 +5,7 @@ module_sources += files(
   'host.c',
   'idle.c',
   'internal.c',
+  'listing.c',
   'migration.c',
   'route.c',
   'snapshot.c',
