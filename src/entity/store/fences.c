@@ -24,15 +24,17 @@ struct fence {
 
 struct esi_fences {
     const struct esi_entities *service;
+    const _Atomic(int64_t) *store_id;
     bool is_due; /* a fence may be wanted or suspect */
     int loss_count;
     struct fence all[];
 };
 
-struct esi_fences *esi_fences_new(const struct esi_entities *service)
+struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id)
 {
     struct esi_fences *f = es_alloc(sizeof *f + (size_t)service->shard_count * sizeof *f->all);
     f->service = service;
+    f->store_id = store_id;
     return f;
 }
 
@@ -151,10 +153,12 @@ static size_t fences_select_wanted(struct esi_fences *f, int32_t shards[ESI_STOR
     return count;
 }
 
+/* A program's own store for one node may have no use for fences, and return the same one each time. It has no id. */
 static void fences_on_raised(struct esi_fences *f, int32_t shard, int64_t value)
 {
     struct fence *fence = &f->all[shard];
-    if (fence->is_known && value <= fence->value)
+    const bool is_lost = *f->store_id ? value <= fence->value : value < fence->value;
+    if (fence->is_known && is_lost)
         fences_on_loss(f, shard);
     if (!fence->is_known || value != fence->value + 1)
         fence->run = value;

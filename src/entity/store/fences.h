@@ -20,8 +20,8 @@ struct esi_store_connection {
 
 struct esi_fences;
 
-/* The process owns the result, as by es_alloc(). */
-struct esi_fences *esi_fences_new(const struct esi_entities *service);
+/* The process owns the result, as by es_alloc(). `store_id` is that of identity.h. */
+struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id);
 
 /* Returns whether the shard's fence was raised under `lease`, and then writes it. */
 bool esi_fences_get(const struct esi_fences *f, int32_t shard, int64_t lease, int64_t *out);

@@ -498,7 +498,7 @@ static void writer_main(es_term args)
     w->shared = (struct writers *)(uintptr_t)shared;
     w->store = (const es_store *)(uintptr_t)store;
     w->declared = w->follows_spec ? w->store : NULL;
-    w->fences = esi_fences_new(w->shared->service);
+    w->fences = esi_fences_new(w->shared->service, &w->shared->store_id);
     w->batch = esi_store_batch_new(w->shared->service, w->fences, &w->shared->health);
     w->identity =
         (struct esi_store_identity){.service = w->shared->service->name, .id = &w->shared->store_id};

@@ -481,6 +481,18 @@ SIMULATED_STORY(a_store_that_goes_back_under_an_open_connection_is_noticed_at_a_
     EXPECT_INT(take_reloads(), 1 << 0 | 1 << 1);
 }
 
+SIMULATED_STORY(a_store_without_an_id_may_give_the_same_fence_again, "")
+{
+    set_up(&store);
+    mock.id = 0;
+    es_must(esi_writers_start(service, NULL, 1));
+    es_must(es_register(service->host, es_self()));
+    EXPECT_LOADED(send_load(0), 0);
+    mock.fences[0]--;
+    lose_connection();
+    EXPECT_INT(take_reloads(), 0);
+}
+
 SIMULATED_STORY(an_empty_or_foreign_store_is_refused_until_the_right_one_is_back, "")
 {
     start_with(ES_OK);
