@@ -37,6 +37,7 @@ class Cluster(Node):
     lease_ms = lease.LEASES_MS[0]
     versions = [1]
     database = None
+    module, service = 'node.c', 'lists'
 
     def setUp(self):
         super().setUp()
@@ -46,7 +47,7 @@ class Cluster(Node):
             file.truncate(ctypes.sizeof(Shared))
             self.shared = Shared.from_buffer(mmap.mmap(file.fileno(), 0))
         for version in self.versions:
-            self.build(version, str(HERE / 'node.c'))
+            self.build(version, str(HERE / self.module))
         self.version, self.nodes, self.addresses = 1, {}, {}
         for name in ALL:
             shutil.copytree(self.home / 'app', self.home / name)
@@ -81,7 +82,7 @@ class Cluster(Node):
 
     def status(self, name, field):
         """A number of the service on that node, or None if the node does not answer."""
-        found = re.search(rf'\b{field} ?=> ?(\d+)', self.call(name, 'status', 'service/lists'))
+        found = re.search(rf'\b{field} ?=> ?(\d+)', self.call(name, 'status', f'service/{self.service}'))
         return found and int(found[1])
 
     def await_shards(self, name):

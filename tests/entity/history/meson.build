@@ -8,6 +8,7 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'upgrade': ['history', 'History.test_an_upgrade_by_restart_fails_no_call', []],
     'standby': ['history', 'Standby', []],
     'pooler': ['history', 'Pooler', ['all']],
+    'auctions': ['auctions', 'Auctions', []],
     'health': ['health', 'Health', []],
     'released': ['released', 'Released', ['long']],
   }
