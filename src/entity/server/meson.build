@@ -4,6 +4,7 @@ module_sources += files(
   'features.c',
   'host.c',
   'internal.c',
+  'listing.c',
   'migration.c',
   'route.c',
   'snapshot.c',
