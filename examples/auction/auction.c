@@ -31,8 +31,7 @@ static void clerk_list(void)
 {
     es_listing listing = {.service = "auctions"};
     auction one;
-    es_entities_each(&listing, auction, &one)
-    {
+    es_entities_each(&listing, auction, &one) {
         if (!one.is_closed)
             es_connection_write(listing.key, " ");
     }

@@ -45,12 +45,12 @@ class Run(NodeCase):
     def await_answer(self, node: int, request: str, answer: str) -> None:
         self.script.soon(lambda: self.ask(node, request) == answer, PATIENCE_S)
 
-    def sell(self) -> str:
+    def sell(self, name: str = '') -> str:
         """Returns the suffix of the names in the auction that has got all its bids."""
         self.assertTrue(BEFORE)
         for seconds in OPEN_S:
             self.await_answer(0, 'list', '(end)')
-            suffix = str(seconds)
+            suffix = f'{name}{seconds}'
             rows = [(renamed(request, suffix).replace(' 60', f' {seconds}'), renamed(answer, suffix)) for request, answer in BEFORE]
             answered = [(request, self.ask(0, request)) for request, _ in rows]
             if answered == rows:
@@ -84,6 +84,7 @@ class Run(NodeCase):
         self.start('--cluster')
         for node in range(3):
             self.assertEqual(self.ask(node, 'show vase'), 'unknown')
+        self.await_answer(0, renamed(AFTER[0][0], self.sell('first')), AFTER[0][1])  # the first payment needs all nodes
         suffix = self.sell()
         assert self.script.stdout
         os.kill(int(self.script.stdout.readline().split()[-1]), signal.SIGKILL)
