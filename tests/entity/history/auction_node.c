@@ -27,19 +27,21 @@ ES_ENTITIES(accounts, .server = &account_server, .stored_version = 1, .settings 
 /* Bids for an auction whose deadline is near, or has just passed. */
 static void bidder(struct shared *shared)
 {
-    const int64_t due = (es_wall_ms() - shared->first_ms) * AUCTIONS_MAX / shared->span_ms;
+    const int64_t due = (es_wall_ms() - shared->first_ms) * shared->market.count / shared->span_ms;
     const int64_t key = due - NEAR_AUCTIONS / 4 + (int64_t)(es_random() % NEAR_AUCTIONS);
-    market_bid(&shared->market, llabs(key) % AUCTIONS_MAX, TIMEOUT_MS);
+    market_bid(&shared->market, llabs(key) % shared->market.count, TIMEOUT_MS);
 }
 
 /* Opens auctions, and gives each a first bid, unless the deadline comes first. */
 static void opener(struct shared *shared)
 {
-    enum { OPEN_MIN_MS = 2000, PAUSE_MS = 50, PATIENCE_MS = 60000 };
-    for (int64_t key = shared->next_key++; key < AUCTIONS_MAX; key = shared->next_key++) {
+    enum { OPEN_MIN_MS = 2000, PAUSE_MS = 500, TRIES = 20, PATIENCE_MS = 60000 };
+    for (int64_t key = shared->next_key++; key < shared->market.count; key = shared->next_key++) {
         const struct lot *lot = &shared->market.lots[key];
-        while (!lot->deadline_ms) {
-            const int64_t planned_ms = shared->first_ms + key * shared->span_ms / AUCTIONS_MAX;
+        for (int tries = 0; !lot->deadline_ms; tries++) {
+            if (tries == TRIES)
+                es_exit(ES_TUPLE(open_all, key));
+            const int64_t planned_ms = shared->first_ms + key * shared->span_ms / shared->market.count;
             const int64_t earliest_ms = es_wall_ms() + OPEN_MIN_MS;
             market_sell(&shared->market, key, planned_ms > earliest_ms ? planned_ms : earliest_ms,
                         PATIENCE_MS);
@@ -81,13 +83,15 @@ static es_answer driver_info(struct driver *self, es_term message)
 
 static es_answer driver_call(struct driver *self, es_term request, es_from from)
 {
-    const struct market *market = &self->shared->market;
+    struct market *market = &self->shared->market;
     int64_t delay_ms, span_ms;
+    uint32_t count;
     (void)from;
     if (es_is(request, check))
-        return es_reply(ES_TUPLE(market_check(market, AUCTIONS_MAX), +market->accepted, +market->late));
-    if (!es_match(request, ES_TUPLE(open_all, &delay_ms, &span_ms)))
+        return es_reply(ES_TUPLE(market_check(market), +market->accepted, +market->late));
+    if (!es_match(request, ES_TUPLE(open_all, &count, &delay_ms, &span_ms)))
         return es_unknown(request);
+    market->count = count;
     self->shared->first_ms = es_wall_ms() + delay_ms;
     self->shared->span_ms = span_ms;
     es_par {

@@ -12,11 +12,12 @@
 #include "../../../examples/auction/market.h"
 
 /* The key of a seller is that of the auction. The keys of the bidders follow. */
-enum { AUCTIONS_MAX = 1000, BIDDERS = 4, KEPT_MAX_MS = 2000 };
+enum { AUCTIONS_MAX = 1000, BIDDERS = 64, AUCTIONS_A_BIDDER = 16, KEPT_MAX_MS = 2000 };
 #define AMOUNT_MIN (INT64_C(1) << 40)
 
 /* What the clients know. All nodes share this memory. */
 struct market {
+    _Atomic(uint32_t) count; /* of auctions */
     _Atomic(uint32_t) bids, accepted, late, late_accepted;
     struct lot {
         _Atomic(int64_t) deadline_ms; /* 0: it is not known to be open */
@@ -42,15 +43,24 @@ static inline struct offer offer_of(int64_t amount)
     return (struct offer){number / AUCTIONS_MAX, number % AUCTIONS_MAX, rest % BIDDERS, amount % 2};
 }
 
+static inline uint32_t market_bidders(const struct market *market)
+{
+    return 2 + (market->count - 1) / AUCTIONS_A_BIDDER;
+}
+
 /* Tries once. Some auctions are deleted at once, while their payment is under way. */
 static inline void market_sell(struct market *market, int64_t key, int64_t deadline_ms, int64_t timeout_ms)
 {
     const int64_t expiry_ms = deadline_ms + (key % 2 ? (int64_t)(es_random() % KEPT_MAX_MS) : 0);
     es_term answer = es_none();
+    es_bin cause;
     const es_err error = es_try_call(ES_ENTITY("auctions", key), ES_TUPLE(sell, key, deadline_ms, expiry_ms),
                                      timeout_ms, &answer);
     if (error == ES_OK && (es_is(answer, ok) || es_match(answer, ES_TUPLE(exists, &deadline_ms))))
         market->lots[key].deadline_ms = deadline_ms;
+    else if (error == ES_OK && es_match(answer, ES_TUPLE(es_am_error, &cause)))
+        es_log(ES_LOG_WARNING, "auction %d is refused: %.*s", (int)key, (int)cause.size,
+               (const char *)cause.data);
     es_drop(answer);
 }
 
@@ -58,7 +68,7 @@ static inline void market_sell(struct market *market, int64_t key, int64_t deadl
 static inline void market_bid(struct market *market, int64_t key, int64_t timeout_ms)
 {
     struct lot *lot = &market->lots[key];
-    const struct offer offer = {market->bids++, key, (int64_t)(es_random() % BIDDERS),
+    const struct offer offer = {market->bids++, key, (int64_t)(es_random() % market_bidders(market)),
                                 es_wall_ms() >= lot->deadline_ms};
     const int64_t amount = offer_amount(offer);
     market->late += offer.is_late;
@@ -105,7 +115,7 @@ static inline const char *market_check_sale(const struct market *market, int64_t
 }
 
 /* Checks the accounts when all payments are over. Returns the number of sales; or -1, and prints the cause. */
-static inline int market_check(const struct market *market, int count)
+static inline int market_check(const struct market *market)
 {
     int64_t owed[BIDDERS] = {0};
     int sales = 0;
@@ -113,7 +123,7 @@ static inline int market_check(const struct market *market, int count)
         fprintf(stderr, "%u late bids were accepted\n", market->late_accepted);
         return -1;
     }
-    for (int key = 0; key < count; key++) {
+    for (int key = 0; key < (int)market->count; key++) {
         const int64_t paid = market_balance(key);
         const char *violation = market_check_sale(market, key, paid);
         if (violation) {
@@ -126,7 +136,7 @@ static inline int market_check(const struct market *market, int count)
         }
     }
     /* Each bidder has paid what the sellers have got, so the sum of all money is still 0. */
-    for (int bidder = 0; bidder < BIDDERS; bidder++) {
+    for (int bidder = 0; bidder < (int)market_bidders(market); bidder++) {
         const int64_t has = market_balance(AUCTIONS_MAX + bidder);
         if (has != -owed[bidder]) {
             fprintf(stderr, "bidder %d has %" PRId64 ", expected %" PRId64 "\n", bidder, has, -owed[bidder]);

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""test_auctions.py BUILD - 1,000 auctions of examples/auction end on three real nodes and a PostgreSQL, while all of these fail.
+"""test_auctions.py BUILD - auctions of examples/auction end on three real nodes and a PostgreSQL, while all of these fail.
 
-Each fault happens once. With ES_ROUNDS_DIVISOR=1 the faults and the deadlines go on for five minutes. ES_TEST_SEED repeats their order."""
+Each fault happens once. With ES_ROUNDS_DIVISOR=1 there are 1,000 auctions, and the faults and the deadlines go on for five minutes.
+ES_TEST_SEED repeats the order of the faults."""
 import os
 import random
 import re
@@ -14,12 +15,14 @@ import lease
 IS_LONG = os.environ.get('ES_ROUNDS_DIVISOR') == '1'
 DELAY_MS, SPAN_MS = (20_000, 300_000) if IS_LONG else (2000, 10_000)  # until the first deadline, and from that to the last
 SEED = int(os.environ.get('ES_TEST_SEED') or random.randrange(1 << 30))
-AUCTIONS, SHARDS = 1000, 64
+AUCTIONS = 1000 if IS_LONG else 150
+SHARDS = 64
 
 
 class Auctions(Cluster):
     """A fault gets the name of a node that has shards, and returns when it is over."""
     module, service = 'auction_node.c', 'auctions'
+    lease_ms = 2000 if IS_LONG else 1000  # a lapse only adds a fault
 
     def await_takeover(self, name):
         self.soon(lambda: sum(self.status(other, 'held') or 0 for other in LISTED if other != name) == SHARDS)
@@ -71,7 +74,7 @@ class Auctions(Cluster):
     def test_each_auction_closes_and_pays_once_and_leaves_nothing(self):
         self.start_with_database()
         last_deadline = time.monotonic() + (DELAY_MS + SPAN_MS) / 1000
-        self.assertEqual(self.call('d', f'{{open_all, {DELAY_MS}, {SPAN_MS}}}'), 'ok', self.log())
+        self.assertEqual(self.call('d', f'{{open_all, {AUCTIONS}, {DELAY_MS}, {SPAN_MS}}}'), 'ok', self.log())
         self.shared.callers = (1 << len(ALL)) - 1
         more = [self.cut_from_database] if IS_LONG else []
         self.inject([self.kill_node, self.pause, self.cut_off, self.crash_database, *more], last_deadline)

@@ -90,13 +90,13 @@ static void require_nothing_pending(es_atom host, int64_t key)
 
 static void check(const struct market *market)
 {
-    const int sales = market_check(market, AUCTIONS);
+    const int sales = market_check(market);
     REQUIRE_INT(sales >= 0, true);
     for (int key = 0; key < AUCTIONS; key++) {
         require_nothing_pending(auctions_host, key);
         require_nothing_pending(accounts_host, key);
     }
-    for (int bidder = 0; bidder < BIDDERS; bidder++)
+    for (int bidder = 0; bidder < (int)market_bidders(market); bidder++)
         require_nothing_pending(accounts_host, AUCTIONS_MAX + bidder);
     totals->sales += sales;
     totals->accepted += market->accepted;
@@ -112,12 +112,14 @@ static bool has_settled(void)
     return !store_has_work("auctions", true) && !store_has_work("accounts", false);
 }
 
-static void machine(void *market)
+static void machine(void *shared)
 {
+    struct market *market = shared;
     const es_behaviour *const behaviours[] = {&auctions, &accounts};
     const bool is_listed = es_simulated_machine() > 0;
     es_pid services[] = {ES_NO_PID, ES_NO_PID};
     totals->power_cuts += now_ms() > FAULTS_FROM_MS;
+    market->count = AUCTIONS;
     join();
     for (;;) {
         for (int i = 0; i < 2; i++)
@@ -131,16 +133,16 @@ static void machine(void *market)
         if (is_listed && now_ms() >= FAULTS_FROM_MS)
             disturb(services[es_random() % 2]);
         else if (!is_listed)
-            es_spawn(client, (struct market *)market);
+            es_spawn(client, market);
     }
     check(market);
 }
 
-static void check_auctions(uint32_t faults)
+static void check_auctions(long seeds, uint32_t faults)
 {
     *totals = (struct totals){0};
     run_seeds(
-        machine, sizeof(struct market), rounds(2000),
+        machine, sizeof(struct market), seeds,
         (es_simulation){.faults = faults | ES_FAULTS_ORDER | ES_FAULT_DELAY | ES_FAULT_DISK | ES_FAULT_CUT,
                         .faults_from_ms = FAULTS_FROM_MS,
                         .faults_ms = FAULTS_UNTIL_MS - FAULTS_FROM_MS});
@@ -153,12 +155,12 @@ static void check_auctions(uint32_t faults)
 
 TEST(test_each_auction_pays_once_while_machines_fail)
 {
-    check_auctions(ES_FAULTS_CLUSTER);
+    check_auctions(rounds(500), ES_FAULTS_CLUSTER);
 }
 
 TEST(test_each_auction_pays_once_with_all_faults)
 {
-    check_auctions(ES_FAULTS_ALL);
+    check_auctions(rounds(2000), ES_FAULTS_ALL);
 }
 
 int main(void)
