@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include "behaviour/say.h"
 #include "behaviour/why.h"
+#include "cluster/service/mistyped.h"
 #include "listener/tls_transport.h"
 #include "platform/platform.h"
 #include "port/address.h"
@@ -83,6 +84,8 @@ static es_err settings_read(struct settings *s, const es_listener_spec *spec)
     if (es_atom_make(spec->setting, strlen(spec->setting), &key) != ES_OK)
         return es_fail(ES_EINVAL, "there is no atom for .setting");
     es_err error = es_application_env(es_atom_text(application), key, &value);
+    if (error == ES_ENOTFOUND)
+        esi_setting_warn_if_mistyped("this listener does", es_atom_text(application), key);
     if (error != ES_OK)
         return error == ES_ENOTFOUND ? ES_OK : error;
     if (es_is_map(value) ? !settings_take_map(s, value, spec->tls) : !settings_take_address(s, value))

@@ -115,7 +115,7 @@ es_err esi_entities_read_database(const es_entities_spec *spec, char **out)
     const es_err error = spec->settings ? es_application_env(spec->settings, database, &value) : ES_ENOTFOUND;
     *out = NULL;
     if (error == ES_ENOTFOUND) {
-        esi_setting_warn_if_mistyped(spec->settings, database);
+        esi_setting_warn_if_mistyped("services do", spec->settings, database);
         if (spec->database) {
             const size_t size = strlen(spec->database) + 1;
             *out = es_alloc(size);
