@@ -30,7 +30,8 @@
          "Starts the application of a release folder in its known good version. Each version is a folder\n" \
          "in FOLDER, with its module and a file SHA256SUMS:\n\n" \
          "  cc -o release/1/app.so app.c $(pkg-config --cflags --libs engset-module)\n" \
-         "  (cd release/1 && sha256sum app.so > SHA256SUMS)") \
+         "  (cd release/1 && sha256sum app.so > SHA256SUMS)\n\n" \
+         "If there is no cookie and none can be made, the node joins no cluster; with peers it fails.") \
     NODE(status, "show the versions of a node", ES_RELEASE_STATUS, "NODE", \
          "Shows which versions the node has loaded, and which are good or refused.") \
     LOCAL(test, "run a program under many seeds, and find the faults that break it") \
