@@ -64,15 +64,19 @@ end
 ''' % COUNT
 
 
+def link_system_headers():
+    """pkg-config puts the folder of the installation in front of the system's folders, too."""
+    for flag in os_process.run('pkg-config', '--cflags-only-I', *LIBRARIES).stdout.split():
+        link = pathlib.Path(test_new.ROOT.name + flag[2:])
+        link.parent.mkdir(parents=True, exist_ok=True)
+        if not link.exists():
+            link.symlink_to(flag[2:])
+
+
 class Service(test_new.Installed):
     def setUp(self):
         super().setUp()
-        # pkg-config puts the folder of the installation in front of the system's folders, too.
-        for flag in os_process.run('pkg-config', '--cflags-only-I', *LIBRARIES).stdout.split():
-            link = pathlib.Path(test_new.ROOT.name + flag[2:])
-            link.parent.mkdir(parents=True, exist_ok=True)
-            if not link.exists():
-                link.symlink_to(flag[2:])
+        link_system_headers()
         self.port = reserve_port()
         self.database = 'web_shop.db'
         self.make_project('web-shop --template http')
