@@ -11,6 +11,7 @@
 #include "behaviour/retry.h"
 #include "cluster/signal/send.h"
 #include "entity/server/entity.h"
+#include "entity/server/listing.h"
 #include "entity/server/migration.h"
 #include "entity/server/route.h"
 #include "platform/clock.h"
@@ -489,7 +490,10 @@ static void entity_relay_main(es_term start)
     es_term from = es_none(), request = es_none();
     const bool is_valid = es_match(start, ES_TUPLE(&address, &from, &request));
     esi_assert(is_valid);
-    esi_route_relay((struct esi_entities *)(uintptr_t)address, from, request);
+    if (esi_listing_is_call(request))
+        esi_listing_relay((struct esi_entities *)(uintptr_t)address, from, request);
+    else
+        esi_route_relay((struct esi_entities *)(uintptr_t)address, from, request);
 }
 
 /* A node that joins again has another creation, so its peers see another pid of this host. */
@@ -532,7 +536,7 @@ static void host_on_call(struct host *h, es_term from, es_term request)
     es_pid caller, pid;
     if (!es_match(from, ES_TUPLE(&caller, ES_ANY)))
         return;
-    if (esi_route_is_relayed(request)) {
+    if (esi_route_is_relayed(request) || esi_listing_is_call(request)) {
         host_relay(h, from, request);
     } else if (es_is(request, format)) {
         es_reply_to(from, ESI_ENTITIES_FORMAT);
