@@ -25,12 +25,12 @@ static bool character_is_digit(char c)
 
 /* ---- values ---- */
 
+/* As for the parser, U+0080 to U+00A0 are blanks too. */
 static const char *value_skip_blanks(const char *at)
 {
-    static const char no_break_space[] = "\xc2\xa0";
     for (;;) {
-        if (text_starts_with(at, no_break_space))
-            at += strlen(no_break_space);
+        if ((unsigned char)at[0] == 0xc2 && (unsigned char)at[1] >= 0x80 && (unsigned char)at[1] <= 0xa0)
+            at += 2;
         else if (*at && (unsigned char)*at <= ' ')
             at++;
         else
@@ -58,8 +58,10 @@ bool esi_setting_must_be_term(const char *value)
     value = value_skip_blanks(value);
     if (!*value)
         return true;
-    if (*value == '#')
-        return *value_skip_blanks(value + 1) == '{';
+    if (*value == '#') {
+        const char next = *value_skip_blanks(value + 1);
+        return next == '{' || next == '%';
+    }
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
         if (text_starts_with(value, starts[i]))
             return !value_is_ipv6_address(value);

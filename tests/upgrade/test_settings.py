@@ -65,7 +65,7 @@ class Settings(unittest.TestCase):
             self.assertEqual(b'begins a comment' in self.stderr, text == 'a%20b')
 
     def test_a_malformed_term_is_an_error_that_names_the_setting(self) -> None:
-        for text in '[sesame', ' {sesame,}', '#{sesame}', '# {sesame', '"sesame', "'sesame", '<<"sesame">', '[a:b]', '%{a: sesame}', '“sesame”':
+        for text in '[sesame', ' {sesame,}', '\x85[sesame', '#{sesame}', '# {sesame', '"sesame', "'sesame", '<<"sesame">', '[a:b]', '%{a: sesame}', '“sesame”':
             for said in self.read('--set', 'shop.name=' + text, status=1), self.read(status=1, SHOP_NAME=text):
                 self.assertIn(b': shop.name: ', said)
                 self.assertNotIn(b'sesame', said)
