@@ -83,6 +83,7 @@ static void require_nothing_pending(es_atom host, int64_t key)
     if (!es_match(answer, ES_TUPLE(ok, ES_MAP(alarm_ms, 0, messages, ES_NIL, receipts, 0)))) {
         fprintf(stderr, "%s, key %d: ", es_atom_text(host), (int)key);
         es_fprint(stderr, answer);
+        fputc('\n', stderr);
         _Exit(1);
     }
     es_drop(answer);
