@@ -2,6 +2,7 @@ module_sources = files(
   'extra.c',
   'key.c',
   'row.c',
+  'transient.c',
   'wall_clock.c',
 )
 subdir('alarm')

@@ -186,6 +186,11 @@ SWEEP(esi_listing_fini, TAKES_NOTHING)
     TRY_VOID(esi_listing_fini(&cursor));
 }
 
+SWEEP(es_entity_key, TAKES_NOTHING)
+{
+    EXPECT(es_is_none(TRY(es_entity_key())));
+}
+
 int main(int argc, char **argv)
 {
     return sweep_all(argc, argv);

@@ -3,6 +3,7 @@ module_sources += files(
   'entity.c',
   'features.c',
   'host.c',
+  'idle.c',
   'internal.c',
   'listing.c',
   'migration.c',
