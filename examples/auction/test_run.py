@@ -84,7 +84,6 @@ class Run(NodeCase):
         self.start('--cluster')
         for node in range(3):
             self.assertEqual(self.ask(node, 'show vase'), 'unknown')
-        self.await_answer(0, renamed(AFTER[0][0], self.sell('first')), AFTER[0][1])  # the first payment needs all nodes
         suffix = self.sell()
         assert self.script.stdout
         os.kill(int(self.script.stdout.readline().split()[-1]), signal.SIGKILL)

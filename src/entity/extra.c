@@ -15,6 +15,7 @@ enum {
     RETRY_MIN_MS = 1000,
     RETRY_MAX_MS = 60000,
     RETRY_DOUBLINGS_MAX = 6,
+    HOPELESS_ATTEMPTS = 3,
     RECEIVERS_A_WAKE = 64,
     MESSAGES_A_STEP = 32,
 };
@@ -346,10 +347,12 @@ es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_m
     const size_t link_index = list_find(&extra->links, receiver);
     if (link_index == NOT_FOUND)
         return es_from_atom(none);
+    if (index == NOT_FOUND && link_at(extra, link_index).retry.attempts < HOPELESS_ATTEMPTS)
+        return es_from_atom(none);
     if (index == NOT_FOUND) {
         list_remove(&extra->links, link_index);
         extra->has_changed = true;
-        return es_from_atom(none);
+        return es_from_atom(dropped);
     }
     message_remove(extra, index);
     struct link link = link_at(extra, link_index);

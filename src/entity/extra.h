@@ -73,8 +73,8 @@ struct esi_outbox_report {
  * The first two set .has_changed in any case. */
 es_term esi_outbox_next(struct esi_extra *extra, struct esi_outbox_report report, int64_t now_ms);
 
-/* Removes the oldest message for `receiver`, and returns the atom dropped. If there is no message it returns the atom
- * none, and removes the link: that is for a receiver that is gone for good, since a receipt there would stay. */
+/* Removes the oldest message for `receiver`; or else its link, if the close has failed three times. That is for a
+ * receiver that is gone for good: a receipt there would stay. Returns the atom dropped, or none. */
 es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_ms);
 
 /* ---- receipts ---- */

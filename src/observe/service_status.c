@@ -86,7 +86,6 @@ static void report_read_store(struct esi_service_report *report, es_term map)
 {
     if (!es_is_map(map))
         return;
-    report->has_store = true;
     report->is_store_failing = es_is(field_get(map, is_failing), es_am_true);
     report->loads = figures_read(field_get(map, loads));
     report->commits = figures_read(field_get(map, commits));

@@ -20,7 +20,7 @@ struct esi_service_report {
         int64_t shards;
     } nodes[ESI_STATUS_NODES_MAX];
     int64_t lease_ms, shards, held, unheld, unheld_ms, number, moves, failed_moves, entities, starting_ms;
-    bool has_store, is_store_failing;
+    bool is_store_failing;
     struct esi_service_figures {
         int64_t count, failures, time_us;
     } loads, commits;

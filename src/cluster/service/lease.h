@@ -40,6 +40,8 @@ enum {
     /* Older nodes neither send nor read these two. */
     ESI_STATUS_STARTING = 64, /* its copy is in its init */
     ESI_STATUS_LEAVES = 128,  /* it is drained, or stops in order */
+    /* Engset 0.3.0 does not send this one. */
+    ESI_STATUS_KNOWS_FORMAT_2 = 256, /* of the store of entities */
 };
 
 /* A number that is 0 means none. */

@@ -98,8 +98,9 @@ static es_term internal_close(struct esi_stored *stored, es_term sender, es_term
     int64_t seen = *last_close;
     while (seen < count && !atomic_compare_exchange_weak(last_close, &seen, count))
         continue;
-    if (stored->service->is_migrated) /* otherwise it has never had a receipt */
-        esi_receipt_close(esi_stored_extra(stored), sender, number);
+    if (esi_migration_ensure(stored, "the receiver of es_entity_post()") != ES_OK)
+        return internal_refuse(es_last_detail());
+    esi_receipt_close(esi_stored_extra(stored), sender, number);
     return es_from_atom(es_am_ok);
 }
 

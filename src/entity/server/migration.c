@@ -7,9 +7,16 @@
 #include <engset/cluster.h>
 #include "entity/store/writer.h"
 
-ES_ATOMS(status, nodes, format, migrate, locked);
+ES_ATOMS(status, nodes, format, knew_format_2, migrate, locked);
 
 enum { ANSWER_MS = 2000, LOCKED_TRIES = 8, LOCKED_PAUSE_MS = 100 };
+
+/* A node that is down counts as what it was when this one last heard of it. */
+static bool migration_node_knew(const struct esi_entities *service, es_atom node)
+{
+    bool knew = false;
+    return es_try_ask(service->process, ES_TUPLE(knew_format_2, node), ANSWER_MS, &knew) == ES_OK && knew;
+}
 
 static es_err migration_check_node(const struct esi_entities *service, es_atom node)
 {
@@ -20,7 +27,7 @@ static es_err migration_check_node(const struct esi_entities *service, es_atom n
     const es_err error = es_try_call(ES_AT(service->host, node), format, ANSWER_MS, &answer);
     const bool knows = error == ES_OK && es_get_int64(answer, &known) && known >= ESI_ENTITIES_FORMAT;
     es_drop(answer);
-    if (knows)
+    if (knows || (error != ES_OK && migration_node_knew(service, node)))
         return ES_OK;
     return es_fail(ES_EBUSY, "all listed nodes must run Engset 0.4.0 or later, and %.80s %s",
                    es_atom_text(node), error == ES_OK ? "is older: update it" : "does not answer: start it");

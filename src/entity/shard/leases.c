@@ -133,6 +133,7 @@ size_t esi_leases_packet_for(const struct esi_leases *l, int to, uint8_t *packet
     for (const struct esi_ranked_lease *r = l->shards; r < l->shards + l->shard_count; r++) {
         if (r->plan.receivers >> r->rank_of[to] & 1) {
             struct esi_lease_status status = esi_lease_status_for(&r->lease, &r->plan, r->rank_of[to]);
+            status.flags |= ESI_STATUS_KNOWS_FORMAT_2;
             size += entry_write(packet + size, &status, &before);
             before = status;
             has_status = true;
@@ -176,4 +177,10 @@ bool esi_leases_node_has(const struct esi_leases *l, int node, int64_t flags, in
 {
     const struct esi_ranked_lease *any = l->shards;
     return esi_lease_node_has(&any->lease, any->rank_of[node], flags, now_ns);
+}
+
+bool esi_leases_node_knows_format_2(const struct esi_leases *l, int node)
+{
+    const struct esi_ranked_lease *any = l->shards;
+    return any->lease.peers[any->rank_of[node]].status.flags & ESI_STATUS_KNOWS_FORMAT_2;
 }

@@ -73,7 +73,7 @@ void esi_answer_services(struct esi_query *q)
         esi_put_nonempty(q, "problem", report->problem);
         if (report->has_answered)
             service_put_status(q, report);
-        if (report->has_store)
+        if (report->has_entities)
             service_put_store(q, report);
         esi_put_end(q);
     }

@@ -83,6 +83,19 @@ SIMULATED_STORY(a_message_that_crashes_its_receiver_stays_is_named_and_can_be_dr
     EXPECT_TERM(ask_host(drop, ES_TUPLE("payees", 1)), "{ok,none}");
 }
 
+SIMULATED_STORY(a_receiver_that_can_never_keep_a_receipt_is_given_up_by_a_second_drop, "")
+{
+    wallets_start();
+    wallets_stop();
+    es_start(&payers, 0);
+    EXPECT_INT(DO(PAYER(1), PAY(1, 1)), ES_OK);
+    EXPECT_TERM(ask_host(drop, ES_TUPLE("payees", 1)), "{ok,dropped}");
+    EXPECT_TERM(ask_host(drop, ES_TUPLE("payees", 1)), "{ok,none}");
+    es_sleep(60000);
+    EXPECT_TERM(ask_host(drop, ES_TUPLE("payees", 1)), "{ok,dropped}");
+    EXPECT(!stored_of("payers", ES_T(1)).has_extra);
+}
+
 SIMULATED_STORY(a_message_is_delivered_after_a_restart_when_its_receiver_is_mended, "")
 {
     wallets_start();
