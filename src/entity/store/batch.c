@@ -275,7 +275,10 @@ static void request_on_result(struct esi_store_batch *batch, struct request *req
 {
     if (result == ES_OK) {
         const int64_t version = request->row.extra ? request->extra.next_version : request->row.version + 1;
-        esi_fences_note_write(batch->fences, &request->row, version);
+        if (request->is_deletion)
+            esi_fences_note_absence(batch->fences, &request->row, request->lease);
+        else
+            esi_fences_note_write(batch->fences, &request->row, version);
         esi_health_note_success(batch->health, ESI_STORE_COMMIT, true);
         request_answer(batch, request, request->row.extra ? ES_TUPLE(es_am_ok, version) : ES_T(es_am_ok));
     } else if (result == ES_ECLOSED) {
@@ -332,6 +335,8 @@ static es_err batch_commit(struct esi_store_batch *batch, size_t count,
     batch_on_error(batch, ESI_STORE_COMMIT, failure, cause);
     for (size_t i = 0; i < count && error != ES_EBUSY; i++) {
         esi_fences_invalidate(batch->fences, batch->rows[i].shard); /* I2 */
+        if (batch->selected[i]->is_deletion)
+            esi_fences_note_absence(batch->fences, &batch->rows[i], batch->selected[i]->lease);
         request_answer(batch, batch->selected[i], ES_TUPLE(unknown, (const char *)cause));
     }
     return failure;

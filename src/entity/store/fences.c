@@ -69,11 +69,22 @@ void esi_fences_note_write(struct esi_fences *f, const es_store_row *row, int64_
 {
     struct fence *fence = &f->all[row->shard];
     esi_assert(row->key.size <= ESI_KEY_BYTES_MAX);
+    esi_assert(version > 0);
     if (!fence->key)
         fence->key = es_alloc(ESI_KEY_BYTES_MAX);
     memcpy(fence->key, row->key.data, row->key.size);
     fence->key_size = row->key.size;
     fence->version = version;
+}
+
+void esi_fences_note_absence(struct esi_fences *f, const es_store_row *row, int64_t lease)
+{
+    struct fence *fence = &f->all[row->shard];
+    if (fence->version && fence->key_size == row->key.size &&
+        !memcmp(fence->key, row->key.data, row->key.size))
+        fence->version = 0;
+    esi_fences_invalidate(f, row->shard);
+    esi_fences_want(f, row->shard, lease);
 }
 
 void esi_fences_suspect(struct esi_fences *f)

@@ -36,8 +36,12 @@ void esi_fences_want(struct esi_fences *f, int32_t shard, int64_t lease);
 /* The shard's fence must be raised before it is used again. */
 void esi_fences_invalidate(struct esi_fences *f, int32_t shard);
 
-/* The store has committed `row`, which now has `version`; 0: it is absent, and so no witness. */
+/* The store has committed `row`, which now has `version`. */
 void esi_fences_note_write(struct esi_fences *f, const es_store_row *row, int64_t version);
+
+/* The store has committed a write that leaves no row, or may have. An absent row is no witness, so this asks for a
+ * raise. */
+void esi_fences_note_absence(struct esi_fences *f, const es_store_row *row, int64_t lease);
 
 /* The store may have gone back: asks for a check of each shard that this node holds. */
 void esi_fences_suspect(struct esi_fences *f);
