@@ -5,13 +5,15 @@
  * those entities, which first runs its alarm, and then names the receivers that need a *courier*.
  *
  * A job may fail, or be left out for a limit. Its record then stays due. So each pass that has found a due record is
- * followed by another one. */
+ * followed by a *full* one, which begins at the first record. The other passes begin at their own time, and so do not
+ * try the failed records again. */
 #include "entity/alarm/alarms.h"
 
 #include <engset/external.h>
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/receive.h>
+#include <stdio.h>
 #include <sys/param.h>
 #include "base/assert.h"
 #include "entity/alarm/courier.h"
@@ -28,19 +30,25 @@ enum {
     PASS_GAP_MS = 10, /* lets the records that become due under load share a pass */
     AGAIN_MIN_MS = 1000,
     AGAIN_MAX_MS = 30000,
+    REPORTED_AGAIN_MS = 4000, /* two full passes in a row have followed a failure */
+    KEY_TEXT_BYTES = 64,
     CLOCK_CHECK_MS = 500, /* the wall clock may jump */
 };
 
 #define NEVER INT64_MAX
 
 struct shard {
-    int64_t due_ms;   /* of the next pass, or NEVER */
-    int64_t ended_ms; /* of the last one */
+    int64_t due_ms;   /* of the first record that no pass has found due, or NEVER */
+    int64_t full_ms;  /* of the next full pass, or NEVER */
+    int64_t ended_ms; /* of the last pass */
     int64_t again_ms; /* the pause after a pass that has found a due record */
     es_term cursor;   /* {Ms, Key}, the last record of the pass; none: no pass is under way */
     bool has_found;   /* that pass, a due record */
-    bool has_failed;  /* a waker has, since a pass began */
+    bool has_failed;  /* a waker has, since a full pass began */
 };
+
+#define IDLE_SHARD \
+    ((struct shard){.due_ms = NEVER, .full_ms = NEVER, .again_ms = AGAIN_MIN_MS, .cursor = es_none()})
 
 struct job {
     struct esi_map_node by_pid;
@@ -66,20 +74,38 @@ static struct esi_entities *service_at(es_term address)
     return (struct esi_entities *)(uintptr_t)number;
 }
 
-/* {Alarms, Service, EncodedKey} */
+static void waker_report(const struct esi_entities *service, es_term key, uint64_t hash)
+{
+    char name[KEY_TEXT_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    es_print(name, sizeof name, key);
+    snprintf(
+        text, sizeof text,
+        "the entity %s cannot be woken for its alarm or its messages, and is tried again. The cause: %.200s",
+        name, es_last_detail());
+    esi_health_note_repeated(esi_writers_health(service), hash, text);
+}
+
+/* {Alarms, Service, EncodedKey, ReportsFailure} */
 static void waker_main(es_term start)
 {
     const struct esi_entities *service = service_at(es_tuple_get(start, 1));
     es_pid alarms = ES_NO_PID;
     es_bin encoded = {0};
     es_term answer = es_none();
-    es_match(start, ES_TUPLE(&alarms, ES_ANY, &encoded));
+    bool reports = false;
+    es_match(start, ES_TUPLE(&alarms, ES_ANY, &encoded, &reports));
+    const uint64_t hash =
+        ~esi_entity_key_hash(encoded); /* the entity reports its alarm under the plain one */
     const es_term key = esi_entity_key_decode(encoded);
     if (es_is_none(key))
         es_exit(ES_TUPLE(es_am_shutdown, failed));
     const es_term entity = es_lend(ES_TUPLE(es_atom_text(service->name), key));
-    if (esi_route_call_internal(entity, es_from_atom(wake), WAKE_MS, &answer) != ES_OK || !es_is_list(answer))
+    const es_err error = esi_route_call_internal(entity, es_from_atom(wake), WAKE_MS, &answer);
+    if (error != ES_OK && reports)
+        waker_report(service, key, hash);
+    if (error != ES_OK || !es_is_list(answer))
         es_exit(ES_TUPLE(es_am_shutdown, failed));
+    esi_health_note_done(esi_writers_health(service), hash);
     if (!es_is_nil(answer))
         es_send(alarms, ES_TUPLE(receivers, es_self(), entity, answer));
 }
@@ -123,8 +149,9 @@ static void alarms_start_waker(struct alarms *a, int32_t shard, es_bin key)
     const struct esi_key task = {esi_entity_key_hash(key), 0};
     if (esi_map_find(&a->jobs_by_task, task))
         return;
+    const bool reports = a->shards[shard].again_ms >= REPORTED_AGAIN_MS;
     const es_pid pid = es_spawn_opt(ES_WITH(.link = true, .label = "entities: waker"), waker_main,
-                                    ES_TUPLE(es_self(), (uint64_t)(uintptr_t)a->service, key));
+                                    ES_TUPLE(es_self(), (uint64_t)(uintptr_t)a->service, key, reports));
     alarms_add_job(a, pid, task, shard);
 }
 
@@ -179,10 +206,16 @@ static void shard_expect(struct shard *s, int64_t due_ms)
 /* An entity that cannot start stores no time for its next attempt. So the pause of its shard grows. */
 static void shard_begin_pass(struct shard *s)
 {
-    s->again_ms = s->has_failed ? MIN(2 * s->again_ms, AGAIN_MAX_MS) : AGAIN_MIN_MS;
+    const int64_t now_ms = es_wall_ms();
+    const bool is_full = s->full_ms <= now_ms || s->due_ms > now_ms; /* the latter: the clock has gone back */
+    if (is_full) {
+        s->again_ms = s->has_failed ? MIN(2 * s->again_ms, AGAIN_MAX_MS) : AGAIN_MIN_MS;
+        s->has_failed = false;
+        s->full_ms = NEVER;
+    }
+    s->cursor = es_keep(ES_TUPLE(is_full ? 0 : s->due_ms, ""));
     s->due_ms = NEVER;
-    s->has_found = s->has_failed = false;
-    s->cursor = es_keep(ES_TUPLE(0, ""));
+    s->has_found = false;
 }
 
 static void shard_end_pass(struct shard *s)
@@ -191,7 +224,13 @@ static void shard_end_pass(struct shard *s)
     s->cursor = es_none();
     s->ended_ms = es_wall_ms();
     if (s->has_found)
-        shard_expect(s, s->ended_ms + s->again_ms);
+        s->full_ms = MIN(s->full_ms, s->ended_ms + s->again_ms);
+}
+
+static void shard_abort_pass(struct shard *s)
+{
+    shard_end_pass(s);
+    s->full_ms = MIN(s->full_ms, s->ended_ms + AGAIN_MIN_MS);
 }
 
 static void alarms_on_page(struct alarms *a, int32_t shard, es_term page)
@@ -224,11 +263,12 @@ static void alarms_on_not_migrated(struct alarms *a)
 {
     for (struct shard *s = a->shards; s < a->shards + a->service->shard_count; s++) {
         es_drop(s->cursor);
-        *s = (struct shard){.due_ms = NEVER, .again_ms = AGAIN_MIN_MS, .cursor = es_none()};
+        *s = IDLE_SHARD;
     }
 }
 
-/* The writer answers within a bounded time. A shard that is not held gets {due, ...} when it opens again. */
+/* The writer answers within a bounded time. A shard without a lease gets {due, ...} when it opens again. A lease that
+ * seems to have ended may have been renewed, and then the shard does not open again. */
 static void alarms_read_page(struct alarms *a, int32_t shard)
 {
     struct shard *s = &a->shards[shard];
@@ -236,9 +276,13 @@ static void alarms_read_page(struct alarms *a, int32_t shard)
     es_term answer = es_none(), page;
     if (es_is_none(s->cursor))
         shard_begin_pass(s);
+    if (!lease) {
+        es_drop(s->cursor);
+        *s = IDLE_SHARD;
+        return;
+    }
     if (!esi_shard_is_held(a->service, shard, lease)) {
-        shard_end_pass(s);
-        s->due_ms = NEVER;
+        shard_abort_pass(s);
         return;
     }
     const es_literal query =
@@ -249,8 +293,7 @@ static void alarms_read_page(struct alarms *a, int32_t shard)
     } else if (error == ES_OK && es_is(answer, not_migrated)) {
         alarms_on_not_migrated(a);
     } else {
-        shard_end_pass(s);
-        shard_expect(s, s->ended_ms + AGAIN_MIN_MS);
+        shard_abort_pass(s);
     }
     es_drop(answer);
 }
@@ -260,10 +303,11 @@ static int64_t shard_wait_ms(const struct shard *s, int64_t now_ms)
 {
     if (!es_is_none(s->cursor))
         return 0;
-    if (s->due_ms == NEVER)
+    const int64_t next_ms = MIN(s->due_ms, s->full_ms);
+    if (next_ms == NEVER)
         return NEVER;
     const int64_t gap_ms = now_ms >= s->ended_ms ? s->ended_ms + PASS_GAP_MS - now_ms : 0;
-    return MAX(MAX(s->due_ms - now_ms, gap_ms), 0);
+    return MAX(MAX(next_ms - now_ms, gap_ms), 0);
 }
 
 /* Reads one page, if one is needed. The shards take turns. Returns how long to wait for messages. */
@@ -327,7 +371,7 @@ static void alarms_main(es_term start)
     es_trap_exit(true);
     es_link(a->parent); /* which may have ended normally already */
     for (int32_t i = 0; i < service->shard_count; i++)
-        a->shards[i] = (struct shard){.due_ms = NEVER, .again_ms = AGAIN_MIN_MS, .cursor = es_none()};
+        a->shards[i] = IDLE_SHARD;
     for (;;) {
         int64_t timeout_ms = alarms_step(a);
         alarms_check(a);

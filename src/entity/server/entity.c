@@ -629,12 +629,14 @@ static void entity_load(struct esi_gen *gen, es_term key)
         entity_abandon(gen, true);
 }
 
-/* Notes what has started the entity. It accepts the internal calls that need no callback, if there is no row. */
+/* Notes what has started the entity. It accepts the internal calls that need no callback, if there is no row. An
+ * alarm has lost its row only if an operator has removed that. */
 static bool start_accepts(es_term message, void *entity)
 {
     struct entity *e = entity;
     e->is_unused = message_is_internal(message);
-    return e->is_unused && !e->stored.row_version &&
+    const bool has_alarm = e->stored.extra && e->stored.extra->alarm_ms;
+    return e->is_unused && !e->stored.row_version && !has_alarm &&
            !esi_internal_needs_callback(&e->stored, es_tuple_get(message, 2));
 }
 
