@@ -14,6 +14,7 @@
 #include "entity/server/listing.h"
 #include "entity/server/migration.h"
 #include "entity/server/route.h"
+#include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/hand.h"
@@ -539,7 +540,7 @@ static void host_on_call(struct host *h, es_term from, es_term request)
     if (esi_route_is_relayed(request) || esi_listing_is_call(request)) {
         host_relay(h, from, request);
     } else if (es_is(request, format)) {
-        es_reply_to(from, ESI_ENTITIES_FORMAT);
+        es_reply_to(from, esi_writers_can_migrate(h->service) ? ESI_ENTITIES_FORMAT : 1);
     } else if (es_is(request, leave) && !caller.node) {
         host_answer_leaver(h);
         h->leaver = es_keep(from);

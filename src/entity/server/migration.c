@@ -22,6 +22,9 @@ static es_err migration_check_node(const struct esi_entities *service, es_atom n
     es_drop(answer);
     if (knows)
         return ES_OK;
+    if (known)
+        return es_fail(ES_EBUSY, "%.80s has opened no .store that has `migrate`: update it",
+                       es_atom_text(node));
     return es_fail(ES_EBUSY, "all listed nodes must run Engset 0.4.0 or later, and %.80s %s",
                    es_atom_text(node), error == ES_OK ? "is older: update it" : "does not answer: start it");
 }
@@ -73,7 +76,8 @@ es_err esi_migration_ensure(const struct esi_stored *stored, const char *feature
         return ES_OK;
     if (!esi_writers_can_migrate(stored->service))
         return es_fail(ES_EINVAL,
-                       "%s needs a store with the functions `migrate` and `list_due`, which .store lacks",
+                       "%s needs a store with the functions `migrate` and `list_due`, which .store lacked at "
+                       "the service's start",
                        feature);
     es_err error = migration_run(stored);
     for (int tries = 1; error == ES_ETAKEN && tries < LOCKED_TRIES; tries++) {

@@ -264,6 +264,14 @@ static es_err writer_open(struct writer *w)
     return error;
 }
 
+/* A store without format 2 would ignore the alarms and the messages of a write. */
+static bool writer_can_use(const struct writer *w, const es_store *store)
+{
+    if (!store || !esi_store_is_complete(store))
+        return false;
+    return !w->shared->can_migrate || (store->migrate && store->list_due);
+}
+
 /* After an upgrade the old code closes its connection, and the new code opens one. */
 static void writer_follow_upgrade(struct writer *w)
 {
@@ -272,7 +280,7 @@ static void writer_follow_upgrade(struct writer *w)
     if (spec->store == w->declared)
         return;
     w->declared = spec->store;
-    if (w->follows_spec && w->declared && esi_store_is_complete(w->declared)) {
+    if (w->follows_spec && writer_can_use(w, w->declared)) {
         writer_close(w);
         w->store = w->declared;
     } else if (w->index == 0) {
