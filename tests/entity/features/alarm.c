@@ -46,6 +46,17 @@ SIMULATED_STORY(an_overdue_alarm_runs_before_a_waiting_request, "")
     EXPECT_INT(DIGITS(PAYER(1)), 91);
 }
 
+SIMULATED_STORY(an_alarm_that_sets_itself_to_the_past_lets_a_request_go_first, "")
+{
+    wallets_start();
+    set_alarm_in(1, 1000);
+    es_suspend((es_pid){.id = record_of("payers")->alarms});
+    es_sleep(2000);
+    world.again_ms = -1;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(add, 1)), ES_OK);
+    EXPECT_INT(DIGITS(PAYER(1)), 919);
+}
+
 SIMULATED_STORY(an_alarm_can_be_moved_cleared_and_set_by_its_own_callback, "")
 {
     wallets_start();

@@ -1,4 +1,4 @@
-/* faults.c - alarms and deletions beside a lapse of the lease, an upgrade of the store, and a store that goes back. */
+/* faults.c - alarms and deletions beside the faults of leases, stores, upgrades and rows. */
 #include "entity/store/writer.h"
 #include "wallets.h"
 
@@ -32,6 +32,77 @@ SIMULATED_STORY(an_alarm_rings_after_its_lease_was_renewed_late, "")
     lease->expires_ns = INT64_MAX;
     es_sleep(SETTLE_MS);
     EXPECT_INT(world.ring_count, 1);
+}
+
+/* ---- the opening of a shard ---- */
+
+static es_err list_due_fail(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
+                            size_t *count, int64_t deadline_ns)
+{
+    (void)connection, (void)shard, (void)after, (void)due, (void)deadline_ns;
+    *count = 0;
+    return es_fail(ES_ECLOSED, "the store is down");
+}
+
+SIMULATED_STORY(an_alarm_rings_although_the_store_was_down_when_its_shard_opened, "")
+{
+    wallets_start();
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, es_wall_ms() + 1000)), ES_OK);
+    wallets_stop();
+    store.list_due = list_due_fail;
+    wallets_restart();
+    es_sleep(10000);
+    EXPECT_INT(world.ring_count, 0);
+    store.list_due = esi_simulated_store->list_due;
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(world.ring_count, 1);
+}
+
+/* The new holder has read the times already, and would never learn of that alarm. */
+SIMULATED_STORY(a_former_holder_can_set_no_alarm_when_the_shard_has_opened, "")
+{
+    uint8_t key[ESI_KEY_BYTES_MAX];
+    es_store_extra extra = {.has_changed = true, .data = es_bytes("late", 4), .due_ms = 1};
+    es_store_row row = {.shard = shard_of(1),
+                        .key = es_bytes(key, (size_t)esi_entity_key_encode(es_lend(ES_T(1)), key)),
+                        .extra = &extra};
+    void *connection;
+    wallets_set_up();
+    es_must(esi_simulated_store->open("", "payers", SHARDS, INT64_MAX, &connection));
+    es_must(esi_simulated_store->migrate(connection, INT64_MAX));
+    es_must(esi_simulated_store->raise_fences(connection, &row.shard, 1, INT64_MAX, &row.fence));
+    wallets_restart();
+    es_sleep(SETTLE_MS);
+    es_must(esi_simulated_store->commit(connection, &row, 1, INT64_MAX));
+    esi_simulated_store->close(connection);
+    EXPECT_INT(row.result, ES_ECLOSED);
+}
+
+/* ---- the migration ---- */
+
+static es_err load_slowly_once(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+{
+    store.load = esi_simulated_store->load;
+    const es_err error = store.load(connection, rows, count, deadline_ns);
+    es_sleep(1000);
+    return error;
+}
+
+SIMULATED_STORY(a_load_that_the_migration_has_overtaken_does_not_undo_it, "")
+{
+    int other = 2;
+    while (shard_of(other) == shard_of(1))
+        other++;
+    wallets_set_up();
+    store.connections = SHARDS;
+    wallets_restart();
+    es_sleep(SETTLE_MS);
+    store.load = load_slowly_once;
+    es_cast(PAYER(other), get);
+    es_sleep(100);
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, es_wall_ms() + 2000)), ES_OK);
+    es_sleep(1500);
+    EXPECT(record_of("payers")->is_migrated);
 }
 
 /* ---- an upgrade ---- */

@@ -114,3 +114,40 @@ SIMULATED_STORY(a_full_outbox_and_a_wrong_receiver_are_refused, "")
             esi_outbox_add(&extra, es_lend(ES_TUPLE("payees", 1)), es_lend(ES_T(i)), es_bytes("", 0), 1),
             i < ESI_OUTBOX_MESSAGES_MAX ? ES_OK : ES_EFULL);
 }
+
+/* Its alarm posts to the payee with the same key, and deletes the row. */
+static es_answer hasty_info(wallet *self, es_term message)
+{
+    (void)self, (void)message;
+    es_must(es_entity_post(PAYEE(es_entity_key()), ES_TUPLE(add, 1)));
+    es_must(es_entity_delete());
+    es_answer_now(es_ok());
+}
+
+static es_answer hasty_cast(wallet *self, es_term step)
+{
+    es_answer_now(wallet_cast(self, step));
+}
+
+ES_SERVER(hasty_server, wallet, .call = wallet_call, .cast = hasty_cast, .info = hasty_info, .blocks = true,
+          .state = ES_STATE(wallet));
+
+SIMULATED_STORY(the_features_work_with_blocks_an_early_answer_and_a_limit_on_active_entities, "")
+{
+    enum { COUNT = 8 };
+    static es_entities_spec spec;
+    wallets_start();
+    spec = *record_of("payers")->spec;
+    spec.server = &hasty_server;
+    spec.active_max = 1;
+    record_of("payers")->spec = record_of("payees")->spec = &spec;
+    const int64_t at_ms = es_wall_ms() + 1000;
+    for (int key = 0; key < COUNT; key++)
+        EXPECT_INT(DO(PAYER(key), ES_TUPLE(set_alarm, at_ms)), ES_OK);
+    es_sleep(1000 + SETTLE_MS);
+    for (int key = 0; key < COUNT; key++) {
+        expect_nothing_left(key, key);
+        EXPECT_INT(stored_of("payers", ES_T(key)).version, 0);
+        EXPECT_INT(DIGITS(PAYEE(key)), 1);
+    }
+}

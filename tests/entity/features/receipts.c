@@ -1,4 +1,5 @@
 /* receipts.c - the safeguards of a delivery. The test plays the couriers, which come late and meet rivals. */
+#include "entity/alarm/courier.h"
 #include "wallets.h"
 
 ES_ATOMS(fetch, deliver, stale, done);
@@ -162,4 +163,36 @@ SIMULATED_STORY(a_dropped_message_is_closed_too_and_cannot_follow_its_close, "")
     EXPECT(es_match(step_get(es_nil(), es_nil()), ES_TUPLE(close_tag, ES_ANY, c.number)));
     courier_close(c);
     EXPECT_EQUAL(courier_deliver(c), stale);
+}
+
+/* The commit is that of the courier's first fetch. */
+static es_err commit_and_notify(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+{
+    store.commit = store_commit;
+    es_send(tester, fetch);
+    return store_commit(connection, rows, count, deadline_ns);
+}
+
+static void late_courier_main(void)
+{
+    esi_courier_run(record_of("payers"), es_lend(SENDER), es_lend(RECEIVER), 1);
+}
+
+SIMULATED_STORY(a_courier_that_gets_a_new_token_fetches_again, "")
+{
+    start_without_couriers();
+    post_digit(1);
+    store.commit = commit_and_notify;
+    es_must(es_register(tester, es_self()));
+    const es_pid late_courier = es_spawn(late_courier_main);
+    EXPECT(got(fetch));
+    es_suspend(late_courier);
+    const struct courier c = courier_begin();
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    EXPECT(es_match(step_get(c.number, es_nil()), ES_TUPLE(close_tag, ES_ANY, c.number)));
+    courier_close(c);
+    es_resume(late_courier);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 71);
+    EXPECT(!stored_of("payers", ES_T(1)).has_extra);
 }
