@@ -1,7 +1,7 @@
 module_tests += ['history/checker']
 
 if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.found()
-  # name: script, class or test, further suites
+  # name: script, classes or test, further suites
   history_tests = {
     'faults': ['history', 'History.test_no_answered_write_is_lost_and_no_read_is_stale', []],
     'restart': ['history', 'History.test_a_rolling_restart_fails_no_call', []],
@@ -10,7 +10,7 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'pooler': ['history', 'Pooler', ['all']],
     'auctions': ['auctions', 'Auctions', []],
     'health': ['health', 'Health', []],
-    'released': ['released', 'Released', ['long']],
+    'released': ['released', ['Released', 'Features'], ['long']],
   }
   if 'sqlite' in store_deps
     history_tests += {'page': ['page', 'Page', ['all']]}
