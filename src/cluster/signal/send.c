@@ -9,6 +9,7 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
+#include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/setup.h"
@@ -162,6 +163,27 @@ es_err esi_remote_send_exempt(es_name to, es_term message)
     return remote_message(remote_connection(to.node), control, message, 0, true);
 }
 
+es_err esi_send_exempt(es_term to, es_term message)
+{
+    es_pid pid = ES_NO_PID;
+    const es_pid self = es_self();
+    es_get_pid(to, &pid);
+    if (!pid.node || es_pid_is_none(self)) /* neither waits */
+        return es_send(pid, message);
+    return remote_message(remote_connection(node_of(to)), ES_TUPLE(ESI_CONTROL_SEND_SENDER, self, pid),
+                          message, 0, true);
+}
+
+es_request esi_remote_request_exempt(es_name to, es_term request)
+{
+    const es_ref ref = esi_monitor_at(to, &(es_monitor_options){.alias = ES_ALIAS_REPLY_DEMONITOR});
+    const es_literal control = ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, to.name);
+    const es_literal message =
+        ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request);
+    ESI_RETRY(remote_message(esi_monitor_target(ref), control, es_lend(message), 0, true));
+    return (es_request){ref};
+}
+
 static es_err remote_send_priority(es_ref to, es_term message)
 {
     uint64_t conn = remote_connection(esi_atom_of_index(to.node));
@@ -300,6 +322,7 @@ void esi_remote_send_is_wanted(void)
 __attribute__((constructor(150))) static void remote_register(void)
 {
     esi_remote_hooks = (struct esi_remote_hooks){.send = remote_send,
+                                                 .send_exempt = esi_send_exempt,
                                                  .send_priority = remote_send_priority,
                                                  .send_request = remote_request,
                                                  .send_exit = remote_send_exit,

@@ -2,10 +2,18 @@
 #ifndef CLUSTER_SIGNAL_SEND_H
 #define CLUSTER_SIGNAL_SEND_H
 
+#include <engset/request.h>
 #include <engset/send.h>
 
 /* As es_send(), but does not wait for a busy connection. The caller limits how much it sends. Process only. */
 es_err esi_remote_send_exempt(es_name to, es_term message);
+
+/* The same for a pid of any node. Any thread. */
+es_err esi_send_exempt(es_term to, es_term message);
+
+/* As es_send_request(), but does not wait for a busy connection. The caller limits how much it sends. Process
+ * only. */
+es_request esi_remote_request_exempt(es_name to, es_term request);
 
 /* Tells a caller that no answer will come. The caller runs `is_lost` each `period_ms` of its wait. */
 struct esi_call_watch {

@@ -571,7 +571,8 @@ static es_requests *host_notify_callers(struct host *h)
     MAP_EACH(node, &h->callers)
     {
         const es_name peer = ES_AT(h->service->host, (es_atom){node->key.a});
-        es_requests_add(requests, es_send_request(peer, ES_TUPLE(es_am_stopped, es_self())), 0);
+        const es_term notice = es_lend(ES_TUPLE(es_am_stopped, es_self()));
+        es_requests_add(requests, esi_remote_request_exempt(peer, notice), 0);
     }
     return requests;
 }

@@ -90,6 +90,11 @@ static inline __attribute__((always_inline)) es_err reply_reply(struct esi_proce
     /* A caller of another node may add a label to the alias. Source: OTP gen:reply/2. */
     if (es_match(tag, ES_CONS(ES_CONS(es_am_alias, &ref), ES_ANY)) && ref.node)
         return esi_send_ref(ref, es_lend(ES_TUPLE(tag, term)));
+    if (pid.node && esi_remote_hooks.send_exempt) {
+        if (self)
+            esi_leave_here();
+        return esi_remote_hooks.send_exempt(es_lend(pid), es_lend(ES_TUPLE(tag, term)));
+    }
     return esi_send_pid(pid, es_lend(ES_TUPLE(tag, term)));
 }
 
