@@ -31,6 +31,13 @@ es_err esi_writer_notify(es_pid conn, es_literal message);
  * Process only. */
 es_err esi_writer_send(es_pid conn, es_atom name, es_literal message);
 
+/* Returns whether a process that sends through `conn` would have to wait. Any thread. */
+bool esi_writer_is_busy(es_pid conn);
+
+/* The caller gets {Tag, ok} when `conn` has taken all that waits for it now, unless it ends first. ES_ENOMEM.
+ * Process only. */
+es_err esi_writer_request_progress(es_pid conn, es_literal tag);
+
 /* The fast path of es_send_wait() from the calling process to the remote process `to`. False: nothing was
  * sent, for example because the mailbox of `conn` is full. Any thread, outside the runtime. */
 bool esi_writer_try_send(es_pid conn, es_pid to, es_term message);
