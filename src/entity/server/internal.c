@@ -98,8 +98,9 @@ static es_term internal_close(struct esi_stored *stored, es_term sender, es_term
     int64_t seen = *last_close;
     while (seen < count && !atomic_compare_exchange_weak(last_close, &seen, count))
         continue;
-    if (stored->service->is_migrated) /* otherwise it has never had a receipt */
-        esi_receipt_close(esi_stored_extra(stored), sender, number);
+    if (esi_migration_ensure(stored, "the receiver of es_entity_post()") != ES_OK)
+        return internal_refuse(es_last_detail());
+    esi_receipt_close(esi_stored_extra(stored), sender, number);
     return es_from_atom(es_am_ok);
 }
 
@@ -123,7 +124,7 @@ es_term esi_internal_handle(struct esi_stored *stored, es_term request, es_term 
     if (es_match(request, ES_TUPLE(close_tag, &name, &number)))
         return internal_close(stored, name, number);
     if (es_is(request, pending))
-        return esi_extra_describe(esi_stored_extra(stored));
+        return esi_extra_describe(esi_stored_extra(stored), stored->service->is_sensitive);
     if (es_match(request, ES_TUPLE(drop, &name)))
         return esi_outbox_drop(esi_stored_extra(stored), name, es_wall_ms());
     return internal_refuse("this Engset does not know the request");
