@@ -14,7 +14,6 @@
 #include "proc/node/outside.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
-#include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "table/shard.h"
 #include "term/scan.h"
@@ -277,7 +276,7 @@ struct reader {
 };
 
 /* Visits the members from the last to the first, since a list grows at its head. The depth is logarithmic. */
-static void reader_visit(struct reader *r, struct esi_map_node *node) // NOLINT(misc-no-recursion)
+static void reader_visit(struct reader *r, struct esi_map_node *node)
 {
     for (; node; node = node->left) {
         const struct member *member = member_of(node);
@@ -320,7 +319,7 @@ static es_err reader_run(struct reader *r, struct esi_process *self, es_term nam
     struct esi_replica *replica = replica_find(name);
     if (!replica)
         return ES_ECLOSED;
-    const struct esi_scheduler *scheduler = self ? esi_worker_now()->scheduler : NULL;
+    const struct esi_scheduler *scheduler = self ? esi_worker_self()->scheduler : NULL;
     const int index = scheduler ? scheduler->index : ESI_NO_SCHEDULER;
     struct shard *shard = &replica->shards[digest % SHARDS];
     esi_shard_read_lock(&shard->lock, index);

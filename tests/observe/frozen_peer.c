@@ -18,7 +18,7 @@ ES_ATOMS(agent, freeze, flood, count, hello, all, red, green, second, absent, re
 enum { HERE, HEALTHY, FROZEN, MACHINES };
 enum { LEASE_MS = 2000, TICK_MS = 200000, THAW_MS = 150000, VISITORS = 1500, KEYS = 12 };
 
-/* Far below THAW_MS. A simulated world may move its clock to the next timer while a process can run. */
+/* Much less than THAW_MS. A simulated world may move its clock to the next timer while a process can run. */
 enum { AT_ONCE_MS = 4000 };
 
 #define NODES ES_NODES("n1@10.0.0.2", "n0@10.0.0.1", "n2@10.0.0.3")

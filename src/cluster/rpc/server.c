@@ -11,7 +11,6 @@
 #include "cluster/rpc/export.h"
 #include "cluster/rpc/server.h"
 #include "cluster/security/messages_only.h"
-#include "cluster/signal/send.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
@@ -88,7 +87,7 @@ static void job_finish(struct job **jobs, es_ref monitor, es_term reason)
 /* Like each reply, it does not wait for the connection: this server has other callers. */
 static void reply_by_message(es_pid caller, es_literal message)
 {
-    ESI_RETRY(esi_send_exempt(es_lend(caller), es_lend(message)));
+    ESI_RETRY(esi_remote_hooks.send_exempt(es_lend(caller), es_lend(message)));
 }
 
 /* Sends `message` to a registered process. If there is none, replies so to `caller` and returns false. */
