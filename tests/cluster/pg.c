@@ -1,6 +1,7 @@
 /* pg.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from
  * them. */
 #include <engset/global.h>
+#include <sched.h>
 #include "signal_capture.h"
 #include "term/copy.h"
 
@@ -305,6 +306,41 @@ SHORT_STORY(of_two_busy_nodes_each_gets_the_message_when_it_reads)
             EXPECT(reads_payload(fds[first ^ i], green));
         }
     }
+}
+
+static _Atomic(int) running, misses;
+
+/* Reads its own joins, beside a member that stays and others that come and go. */
+static void joins_and_reads(void)
+{
+    for (int i = 0; i < 1000; i++) {
+        misses += es_pg_join(scope, red, es_self()) != ES_OK;
+        const es_term members = MEMBERS(red);
+        misses += es_list_length(members) < 2;
+        es_drop(members);
+        misses += es_pg_leave(scope, red, es_self()) != ES_OK;
+    }
+    running--;
+}
+
+TEST(test_threads_and_processes_read_while_a_group_changes)
+{
+    enum { PROCESSES = 4 };
+    assert_true(es_is_nil(MEMBERS(red))); /* no node runs */
+    assert_int_equal(es_node_start(NULL), ES_OK);
+    assert_int_equal(es_pg_join(scope, red, es_spawn(waits)), ES_OK);
+    assert_int_equal(es_pg_join(scope, green, es_spawn(waits)), ES_OK);
+    assert_int_equal(es_pg_send(scope, green, ES_TUPLE(hello, "text"), ES_INFINITY), 1);
+    running = PROCESSES;
+    for (int i = 0; i < PROCESSES; i++)
+        es_spawn(joins_and_reads);
+    for (; running > 0; sched_yield()) {
+        const es_term members = MEMBERS(red);
+        assert_in_range(es_list_length(members), 1, 1 + PROCESSES);
+        es_drop(members);
+    }
+    assert_int_equal(misses, 0);
+    assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
 }
 
 int main(void)
