@@ -123,8 +123,7 @@ static void measure_list(const int64_t *numbers)
     es_listing listing = {.service = "clocks"};
     clock_state state;
     long long count = 0;
-    es_entities_each(&listing, clock_state, &state)
-    {
+    es_entities_each(&listing, clock_state, &state) {
         count++;
         if (count == numbers[0])
             break;
