@@ -85,7 +85,9 @@ typedef struct es_store {
      * other error the outcome is unknown. */
     es_err (*commit)(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
 
-    /* The other functions may be NULL. A feature that needs one is then refused by name. Their results are valid
+    /* A store that copies one of ours, and gives it another kind of connection, must replace or clear these too.
+     *
+     * The other functions may be NULL. A feature that needs one is then refused by name. Their results are valid
      * until the next call of the connection, and their errors are those of a load. Keys are ordered as by memcmp(3),
      * with a prefix first. */
 
@@ -109,10 +111,11 @@ typedef struct es_store {
  * service, and passes it here in each open; it may do so in a load, too. Before it creates that id or its tables,
  * it passes 0. `location` names the database in messages, without a password.
  *
- * The service accepts the first id, and logs the location. From then on it refuses 0 and each other id: the result
- * is ES_ENOTFOUND, with a detail, and the store returns it. Outside a service's call of its store the result is
- * ES_OK. Does not wait. Process only. */
-ES_API ES_CHECKED es_err es_store_check_id(int64_t id, const char *location);
+ * The service accepts the first id, and logs the location. From then on it refuses 0 and each other id: the
+ * result is ES_ENOTFOUND, with a detail, and the store returns it. `address` is the pointer that open has got; it
+ * is only compared. For another one, as of a second database behind a program's own store, the result is ES_OK.
+ * So it is outside a service's call of its store. Does not wait. Process only. */
+ES_API ES_CHECKED es_err es_store_check_id(const char *address, int64_t id, const char *location);
 
 /* The store of libengset-sqlite, for .store in a program with libengset.a, which cannot load it. Link with
  * pkg-config's engset-sqlite. */

@@ -113,7 +113,7 @@ static es_err open_session(struct esi_pq_connection *c, int64_t deadline_ns, boo
 
 static es_err open_create_tables(struct esi_pq_connection *c, int64_t deadline_ns)
 {
-    es_err error = es_store_check_id(0, c->location);
+    es_err error = es_store_check_id(c->address, 0, c->location);
     if (error == ES_OK)
         error = esi_pq_run(&c->session, sql_schema, NULL, 0, deadline_ns);
     if (error == ES_OK && column_is_true(c, 0))
@@ -135,12 +135,12 @@ static es_err open_check_id(struct esi_pq_connection *c, int64_t deadline_ns)
     const es_err error = esi_pq_run_formatted(c, deadline_ns, SQL_READ_ID, c->service_hex);
     if (error != ES_OK)
         return error;
-    if (!column_is_true(c, 1) && es_store_check_id(0, c->location) == ES_OK)
+    if (!column_is_true(c, 1) && es_store_check_id(c->address, 0, c->location) == ES_OK)
         return es_fail(ES_EAUTH,
                        "PostgreSQL: permission denied: grant SELECT, INSERT and UPDATE on engset_rows in %s",
                        c->location);
     c->id = column_number(c, 0);
-    return es_store_check_id(c->id, c->location);
+    return es_store_check_id(c->address, c->id, c->location);
 }
 
 static es_err open_register(struct esi_pq_connection *c, int32_t shards, int64_t deadline_ns)
@@ -162,7 +162,7 @@ static es_err open_create_id(struct esi_pq_connection *c, int64_t deadline_ns)
     if (error != ES_OK)
         return error;
     c->id = column_number(c, 0);
-    return es_store_check_id(c->id, c->location);
+    return es_store_check_id(c->address, c->id, c->location);
 }
 
 static es_err open_set_up(struct esi_pq_connection *c, const char *uri, int32_t shards, int64_t timeout_ms)
@@ -201,6 +201,7 @@ es_err esi_pq_connection_open(const char *address, const char *service, int32_t 
         free(c);
         return es_fail(ES_ENOMEM, "no memory for a connection to PostgreSQL");
     }
+    c->address = address;
     memcpy(c->service, service, length + 1);
     c->service_hex = c->service + length + 1;
     esi_pq_put_hex(c->service_hex, es_bytes(service, length));

@@ -6,8 +6,9 @@
 
 struct esi_pq_connection {
     struct esi_pq_session session;
-    bool is_english;  /* the server's messages are */
-    bool is_migrated; /* the service was, at the open or the last load */
+    bool is_english;     /* the server's messages are */
+    bool is_migrated;    /* the service was, at the open or the last load */
+    const char *address; /* only for es_store_check_id() */
     int64_t id;
     char server[128]; /* SQL_SERVER at the open */
     char location[160];

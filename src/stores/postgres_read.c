@@ -76,7 +76,7 @@ static es_err result_check_source(const struct esi_pq_connection *c)
     const es_bin server = esi_pq_field(c, 0, SOURCE_SERVER);
     if (!server.data || strcmp((const char *)server.data, c->server) != 0)
         return es_fail(ES_ECLOSED, "PostgreSQL: the connection now leads to another server");
-    return es_store_check_id(esi_pq_number(esi_pq_field(c, 0, SOURCE_ID), 0), c->location);
+    return es_store_check_id(c->address, esi_pq_number(esi_pq_field(c, 0, SOURCE_ID), 0), c->location);
 }
 
 static bool result_is_true(const struct esi_pq_connection *c, size_t row, int column)

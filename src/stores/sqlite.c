@@ -63,11 +63,11 @@ static es_err connection_check(const struct esi_sqlite *c, int code, const struc
         return connection_fail(c, ES_EINVAL);
     es_err error = connection_result(c, code);
     if (error == ES_OK && !found->format)
-        error = es_store_check_id(0, path);
+        error = es_store_check_id(c->file.address, 0, path);
     if (error == ES_OK)
         error = store_check_format(path, found->format);
     if (error == ES_OK && !found->id)
-        error = es_store_check_id(0, path);
+        error = es_store_check_id(c->file.address, 0, path);
     return error == ES_OK ? store_check_shards(path, found->shards, shards) : error;
 }
 
@@ -75,7 +75,7 @@ static es_err connection_check(const struct esi_sqlite *c, int code, const struc
 static es_err connection_register(struct esi_sqlite *c, int32_t shards, int64_t deadline_ns)
 {
     struct esi_sqlite_findings found = {0};
-    const int64_t new_id = es_store_check_id(0, c->file.path) == ES_OK ? store_new_id() : 0;
+    const int64_t new_id = es_store_check_id(c->file.address, 0, c->file.path) == ES_OK ? store_new_id() : 0;
     const int timeout_ms = deadline_left_ms(deadline_ns);
     int code;
     ES_BLOCKING {
@@ -93,7 +93,7 @@ static es_err connection_register(struct esi_sqlite *c, int32_t shards, int64_t 
     error = connection_result(c, code);
     if (error == ES_OK && found.has_created)
         store_log_creation(c->service, c->file.path);
-    return error == ES_OK ? es_store_check_id(found.id, c->file.path) : error;
+    return error == ES_OK ? es_store_check_id(c->file.address, found.id, c->file.path) : error;
 }
 
 static es_err sqlite_open(const char *address, const char *service, int32_t shards, int64_t deadline_ns,

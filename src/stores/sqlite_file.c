@@ -157,13 +157,14 @@ static int file_find(struct esi_sqlite_file *file, const char *path, bool may_cr
 es_err esi_sqlite_file_open(struct esi_sqlite_file *file, const char *path, const char *service,
                             int64_t deadline_ns)
 {
-    const bool may_create = es_store_check_id(0, path) == ES_OK;
+    const bool may_create = es_store_check_id(path, 0, path) == ES_OK;
     int code;
+    file->address = path;
     ES_BLOCKING {
         code = file_find(file, path, may_create);
     }
     if (code == ENOENT && !may_create)
-        return es_store_check_id(0, path);
+        return es_store_check_id(path, 0, path);
     if (code) {
         const bool may_pass = code == EMFILE || code == ENFILE || code == ENOMEM || code == ENOSPC ||
                               code == EDQUOT || code == EIO || code == EINTR;

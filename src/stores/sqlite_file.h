@@ -17,6 +17,7 @@ struct esi_sqlite_file {
     off_t lock_offset;
     es_mutex *turn;            /* the services of this OS process that write to the file take it */
     struct stat database, log; /* the files that SQLite has open */
+    const char *address;       /* only for es_store_check_id() */
     char path[PATH_MAX];
 };
 

@@ -28,7 +28,7 @@ SWEEP(esi_service_main, 0)
 
 SWEEP(es_store_check_id, TAKES_NOTHING)
 {
-    EXPECT(TRY(es_store_check_id(1, "a file")) == ES_OK);
+    EXPECT(TRY(es_store_check_id("a.db", 1, "a file")) == ES_OK);
 }
 
 /* Inside an entity a lack of memory ends it before its commit, as any crash does. */

@@ -14,11 +14,11 @@ void esi_store_identity_use(struct esi_store_identity *identity)
         es_exit(es_am_system_limit);
 }
 
-es_err es_store_check_id(int64_t id, const char *location)
+es_err es_store_check_id(const char *address, int64_t id, const char *location)
 {
     struct esi_store_identity *identity = es_get_specific(&identity_key);
     int64_t known = 0;
-    if (!identity || (!id && identity->may_create))
+    if (!identity || address != identity->address || (!id && identity->may_create))
         return ES_OK;
     if (id && atomic_compare_exchange_strong(identity->id, &known, id)) {
         es_log(ES_LOG_NOTICE, "service %s: its rows are in %s", es_atom_text(identity->service), location);

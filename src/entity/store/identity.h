@@ -7,6 +7,7 @@
 /* A writer's view of it. */
 struct esi_store_identity {
     es_atom service;
+    const char *address;  /* that the writer gives to open */
     _Atomic(int64_t) *id; /* shared by the writers; 0: none has found a store. It is set once */
     /* The caller sets this before each open. Another writer may create the store while this one finds it empty. */
     bool may_create;

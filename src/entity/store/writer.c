@@ -508,8 +508,8 @@ static void writer_main(es_term args)
     w->declared = w->follows_spec ? w->store : NULL;
     w->fences = esi_fences_new(w->shared->service, &w->shared->store_id);
     w->batch = esi_store_batch_new(w->shared->service, w->fences, &w->shared->health);
-    w->identity =
-        (struct esi_store_identity){.service = w->shared->service->name, .id = &w->shared->store_id};
+    w->identity = (struct esi_store_identity){
+        .service = w->shared->service->name, .address = w->address, .id = &w->shared->store_id};
     esi_store_identity_use(&w->identity);
     w->probe_shard = NO_PROBE;
     w->query = es_none();

@@ -46,7 +46,9 @@ static es_err mock_open(const char *address, const char *name, int32_t shards, i
     *connection = &mock;
     if (mock.hangs)
         return mock_hang(deadline_ns);
-    return mock.open_error ? es_fail(mock.open_error, "no entry") : es_store_check_id(mock.id, "the mock");
+    EXPECT_INT(es_store_check_id("mirror.db", 77, "a second database behind this store"), ES_OK);
+    return mock.open_error ? es_fail(mock.open_error, "no entry")
+                           : es_store_check_id(address, mock.id, "the mock");
 }
 
 static void mock_close(void *connection)
