@@ -307,8 +307,10 @@ static __attribute__((noinline)) void say_failure(struct esi_process *self, es_e
                                                   const struct esi_call *call)
 {
     char whom[96];
-    if (error == ES_ETIMEOUT)
+    if (error == ES_ETIMEOUT) {
         esi_counters.call_timeouts++;
+        esi_timeout_count_add(call->server);
+    }
     if (error == ES_ETIMEOUT && !(self->origin & ESI_ORIGIN_MARKED))
         esi_timeout_history_add(self->id, call->server);
     if (esi_router_of(to))
