@@ -5,7 +5,9 @@
 #include <engset/link.h>
 #include <engset/receive.h>
 #include "behaviour/request.h"
+#include "link/monitor.h"
 #include "proc/call/route.h"
+#include "proc/call/timeout_history.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -113,6 +115,7 @@ es_request esi_send_request(es_term to, es_term request)
 
 void esi_request_abandon(es_request request)
 {
+    esi_timeout_count_add(esi_monitor_target(request.ref));
     es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
 }
 
@@ -120,7 +123,7 @@ void esi_request_abandon(es_request request)
 static es_term request_answered(es_request request, es_term answer)
 {
     const es_term kept = esi_keep_answer(answer);
-    esi_request_abandon(request);
+    es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
     return kept;
 }
 
@@ -142,6 +145,7 @@ static es_err wait(es_request request, int64_t timeout_ms, es_term *out)
 {
     es_term answer;
     es_err error = ES_OK;
+    esi_monitor_expect(request.ref, request.ref);
     es_receive {
         es_case(ES_TUPLE(ES_CONS(es_am_alias, request.ref), &answer))
             *out = request_answered(request, answer);
