@@ -96,6 +96,7 @@ static struct esi_entry *entry_add(struct esi_directory_shard *shard, const stru
     esi_list_init(&entry->requests);
     esi_list_push_back(&shard->pending, &entry->in_pending);
     esi_map_insert(&shard->entries, &entry->by_key, (struct esi_key){to->hash, ++shard->serial});
+    entry->calls_left_until = shard->serial; /* those of an earlier entry of this key */
     return entry;
 }
 
@@ -129,17 +130,28 @@ static void request_unlink(struct esi_directory_shard *shard, struct esi_entry *
     shard->backlog_bytes -= block->size_bytes;
 }
 
+/* While a block is queued, its `to` is its serial number. */
+static void request_unlink_first(struct esi_directory_shard *shard, struct esi_entry *entry,
+                                 struct esi_message *block)
+{
+    if (block->to > entry->calls_left_until)
+        entry->calls_left_until = block->to;
+    block->to = 0;
+    request_unlink(shard, entry, block);
+}
+
 struct esi_message *esi_entry_pop(struct esi_directory_shard *shard, struct esi_entry *entry)
 {
     struct esi_message *block = request_at(esi_list_first(&entry->requests));
     if (block)
-        request_unlink(shard, entry, block);
+        request_unlink_first(shard, entry, block);
     return block;
 }
 
 void esi_entry_refuse_calls(struct esi_directory_shard *shard, struct esi_entry *entry,
                             struct esi_process *self, es_atom outcome, const char *text)
 {
+    entry->calls_left_until = shard->serial;
     ESI_LIST_EACH_SAFE(it, &entry->requests)
     {
         struct esi_message *block = request_at(it);
@@ -183,13 +195,13 @@ static es_err shard_admit(const struct esi_directory_shard *shard, const struct 
     return ES_OK;
 }
 
-/* `*note` becomes the message for `*server`, if it needs one; also after an error. */
+/* `*note` becomes the message for the server, if it needs one; also after an error. */
 static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry *entry,
-                            const struct esi_entity_address *to, struct esi_message *block, uint64_t *server,
-                            struct esi_message **note)
+                            const struct esi_entity_address *to, struct esi_message *block,
+                            struct esi_entity_receipt *receipt, struct esi_message **note)
 {
     es_err error = ES_OK;
-    *server = entry && entry->pid ? entry->pid : shard->host;
+    receipt->server = entry && entry->pid ? entry->pid : shard->host;
     if (!entry && esi_list_is_empty(&shard->pending))
         error = esi_message_copy(es_lend(ES_T(to->shard)), note);
     else if (entry && entry->spare_wakes > 0)
@@ -202,6 +214,9 @@ static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry 
         entry = entry_add(shard, to);
     if (!entry)
         return ES_ENOMEM;
+    block->to = ++shard->serial;
+    receipt->serial = block->to;
+    receipt->block = block;
     esi_list_push_back(&entry->requests, &block->in_list);
     entry_update_hint(entry);
     entry->backlog_bytes += block->size_bytes;
@@ -212,7 +227,7 @@ static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry 
 /* ---- callers ---- */
 
 es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_entity_request request,
-                            es_term message, bool may_leave, uint64_t *server)
+                            es_term message, bool may_leave, struct esi_entity_receipt *out)
 {
     struct esi_directory_shard *shard = &to->directory->shards[to->shard];
     struct esi_message *block, *note = NULL;
@@ -225,32 +240,22 @@ es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_enti
     struct esi_entry *entry = entry_find(shard, to);
     error = shard_admit(shard, entry, request.caller, may_leave);
     if (error == ES_OK)
-        error = shard_enqueue(shard, entry, to, block, server, &note);
+        error = shard_enqueue(shard, entry, to, block, out, &note);
     pthread_mutex_unlock(&shard->lock);
 
-    if (note && !esi_signal_push(*server, note))
+    if (note && !esi_signal_push(out->server, note))
         esi_message_free(note); /* the host finds the request when it learns of that end */
     if (error != ES_OK)
         esi_message_free(block);
     return error;
 }
 
-static struct esi_message *entry_find_call(struct esi_entry *entry, uint64_t reference)
-{
-    ESI_LIST_EACH(it, &entry->requests)
-    {
-        if (esi_request_of(request_at(it))->reference == reference)
-            return request_at(it);
-    }
-    return NULL;
-}
-
-bool esi_directory_withdraw(const struct esi_entity_address *to, uint64_t reference)
+bool esi_directory_withdraw(const struct esi_entity_address *to, const struct esi_entity_receipt *call)
 {
     struct esi_directory_shard *shard = &to->directory->shards[to->shard];
     pthread_mutex_lock(&shard->lock);
     struct esi_entry *entry = entry_find(shard, to);
-    struct esi_message *block = entry ? entry_find_call(entry, reference) : NULL;
+    struct esi_message *block = entry && call->serial > entry->calls_left_until ? call->block : NULL;
     if (block) {
         entry->spare_wakes++;
         request_unlink(shard, entry, block);
@@ -318,7 +323,7 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
         entry->spare_wakes = 0;
         entry_update_hint(entry);
     } else if (error == ES_OK) {
-        request_unlink(shard, entry, block);
+        request_unlink_first(shard, entry, block);
         entry->has_served = true;
         shard->taken_count++;
     }

@@ -6,6 +6,7 @@
  * I1  A key has at most one entry, and an entry at most one process. The host alone removes entries.
  * I2  A request leaves its entry once: the entity takes it, its caller withdraws it, or the host removes it.
  * I3  A shard that is not open gets no calls. Its other messages wait until it opens or has a holder.
+ * I4  A call that was not withdrawn is in its entry exactly if its serial number is above `calls_left_until`.
  *
  * The lock of a shard guards the shard and its entries. It is taken in the runtime, with no other lock held. */
 #ifndef ENTITY_SERVER_DIRECTORY_H
@@ -27,6 +28,7 @@ struct esi_entry {
     struct esi_map_node by_key; /* {the key's hash, a serial number} */
     struct esi_list in_pending, requests;
     size_t backlog_bytes;
+    uint64_t calls_left_until; /* a serial number: I4 */
     int32_t shard, references;
     int64_t spare_wakes;        /* those of withdrawn requests */
     uint64_t pid;               /* of the process that is attached; 0: none */
@@ -76,6 +78,13 @@ struct esi_entity_address {
     int32_t shard;
 };
 
+/* Where a request was queued. */
+struct esi_entity_receipt {
+    uint64_t server;           /* the entity's id, or the host's if no entity runs */
+    struct esi_message *block; /* valid only while I4 says so */
+    uint64_t serial;
+};
+
 static inline struct esi_entity_request *esi_request_of(struct esi_message *block)
 {
     return (struct esi_entity_request *)block->words;
@@ -92,7 +101,7 @@ es_term esi_entity_internal_label(void);
 /* Finds or makes the directory, which stays until the node stops. NULL: no memory. */
 struct esi_directory *esi_directory_open(struct esi_entities *service);
 
-/* Queues a copy of `message`. `*server` is the entity's id, or the host's if no entity runs.
+/* Queues a copy of `message`.
  *   ES_ENOTFOUND  send it to the shard's holder: `may_leave` is true, and no earlier message waits here
  *   ES_EBUSY      a call must wait: the shard is not open
  *   ES_ECLOSED    no host runs
@@ -100,10 +109,10 @@ struct esi_directory *esi_directory_open(struct esi_entities *service);
  *   ES_ELIMIT     the backlog is full
  *   ES_ENOMEM, ES_EINVAL */
 es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_entity_request request,
-                            es_term message, bool may_leave, uint64_t *server);
+                            es_term message, bool may_leave, struct esi_entity_receipt *out);
 
-/* Removes a call. False: it has left its entry. */
-bool esi_directory_withdraw(const struct esi_entity_address *to, uint64_t reference);
+/* Removes a call, at most once. False: it has left its entry. */
+bool esi_directory_withdraw(const struct esi_entity_address *to, const struct esi_entity_receipt *call);
 
 /* Returns the id of the entity's process; 0: none. */
 uint64_t esi_directory_whereis(const struct esi_entity_address *to);

@@ -154,13 +154,15 @@ static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
     const es_term message =
         es_is_none(call->request) ? esi_entity_wake() : es_lend(ES_TUPLE(label, from, call->request));
     const struct esi_entity_request request = {self->id, wait.reference, call->deadline_ns};
-    const es_err refusal = esi_directory_submit(&call->to, request, message, true, &wait.server);
+    struct esi_entity_receipt receipt = {0};
+    const es_err refusal = esi_directory_submit(&call->to, request, message, true, &receipt);
     es_err error = refusal;
     if (refusal == ES_OK) {
+        wait.server = receipt.server;
         self->call = &wait;
         error = esi_call_await(self, &wait, call->deadline_ns);
     }
-    const bool is_withdrawn = error == ES_ETIMEOUT && esi_directory_withdraw(&call->to, wait.reference);
+    const bool is_withdrawn = error == ES_ETIMEOUT && esi_directory_withdraw(&call->to, &receipt);
     esi_leave();
 
     if (error == ES_OK) {
@@ -420,10 +422,10 @@ void esi_route_relay(struct esi_entities *service, es_term from, es_term request
 
 static es_err message_send(const struct esi_entity_address *to, es_term message, es_atom holder)
 {
-    uint64_t server;
+    struct esi_entity_receipt receipt;
     struct esi_process *self = esi_enter();
     const es_err error =
-        esi_directory_submit(to, (struct esi_entity_request){0}, message, holder.w != 0, &server);
+        esi_directory_submit(to, (struct esi_entity_request){0}, message, holder.w != 0, &receipt);
     if (self) {
         esi_note_signal(self);
         esi_charge(self, 1);
