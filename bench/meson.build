@@ -35,6 +35,7 @@ endif
 
 executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])
 executable('engset-bench-blocking', 'blocking.c', dependencies: engset_dep)
+executable('engset-bench-queues', 'queues.c', question_contract, dependencies: engset_dep)
 
 # scripts/bench-kv
 if has_guarded
