@@ -395,7 +395,6 @@ static void writer_report_losses(struct writer *w)
            "writes: the entities of %d shards load again",
            es_atom_text(w->shared->service->name), count);
     w->must_check = w->must_warn_rest = true;
-    w->shared->service->is_migrated = false; /* the next load tells */
 }
 
 static es_err writer_serve(struct writer *w)
@@ -499,7 +498,7 @@ static void writer_main(es_term args)
     w->shared = (struct writers *)(uintptr_t)shared;
     w->store = (const es_store *)(uintptr_t)store;
     w->declared = w->follows_spec ? w->store : NULL;
-    w->fences = esi_fences_new(w->shared->service);
+    w->fences = esi_fences_new(w->shared->service, &w->shared->store_id);
     w->batch = esi_store_batch_new(w->shared->service, w->fences, &w->shared->health);
     w->identity =
         (struct esi_store_identity){.service = w->shared->service->name, .id = &w->shared->store_id};
