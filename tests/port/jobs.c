@@ -7,6 +7,7 @@
 #include <nss.h>
 #include <pthread.h>
 #include <semaphore.h>
+#include "port/resolve.h"
 #include "waiting.h"
 #include "expect.h"
 
@@ -199,6 +200,24 @@ REAL_STORY(a_queued_lookup_goes_on_for_the_others_when_its_first_caller_leaves, 
     for (int i = 0; i < THREADS + OTHERS && EXPECT(got(finished)); i++) {
     }
     EXPECT_INT(entered, THREADS + 1);
+}
+
+TEST(a_copy_of_an_answer_has_its_addresses_and_its_name_and_is_freed_by_libc)
+{
+    struct addrinfo *list, *copy;
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_CANONNAME};
+    assert_int_equal(getaddrinfo("10.1.2.3", "80", &hints, &list), 0);
+    assert_int_equal(esi_addrinfo_copy(list, &copy), 0);
+    assert_string_equal(copy->ai_canonname, "10.1.2.3");
+    const struct addrinfo *next = copy;
+    for (const struct addrinfo *it = list; it; it = it->ai_next, next = next->ai_next) {
+        assert_non_null(next);
+        assert_int_equal(next->ai_socktype, it->ai_socktype);
+        assert_memory_equal(next->ai_addr, it->ai_addr, it->ai_addrlen);
+    }
+    assert_null(next);
+    freeaddrinfo(list);
+    freeaddrinfo(copy);
 }
 
 int main(void)
