@@ -7,7 +7,7 @@
 #include <sys/param.h>
 #include "base/assert.h"
 
-ES_ATOMS(deliver, done, none, unreadable, alarm_ms, alarm_attempts, messages, receipts);
+ES_ATOMS(deliver, done, none, dropped, sensitive, unreadable, alarm_ms, alarm_attempts, messages, receipts);
 ES_ATOM(close_tag, "close");
 
 enum {
@@ -15,6 +15,7 @@ enum {
     RETRY_MIN_MS = 1000,
     RETRY_MAX_MS = 60000,
     RETRY_DOUBLINGS_MAX = 6,
+    HOPELESS_ATTEMPTS = 3,
     RECEIVERS_A_WAKE = 64,
     MESSAGES_A_STEP = 32,
 };
@@ -203,7 +204,7 @@ int64_t esi_extra_due_ms(const struct esi_extra *extra)
     return due_ms;
 }
 
-es_term esi_extra_describe(const struct esi_extra *extra)
+es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
 {
     es_builder *builder = es_builder_new();
     es_build_list(builder);
@@ -211,7 +212,7 @@ es_term esi_extra_describe(const struct esi_extra *extra)
         const es_term entry = es_queue_get(&extra->messages, i);
         const size_t index = list_find(&extra->links, es_tuple_get(entry, 0));
         const int64_t attempts = index == NOT_FOUND ? 0 : link_at(extra, index).retry.attempts;
-        const es_term message = message_decode(entry);
+        const es_term message = is_sensitive ? es_from_atom(sensitive) : message_decode(entry);
         es_build(builder, ES_TUPLE(es_tuple_get(entry, 0), attempts, message));
         es_drop(message);
     }
@@ -346,17 +347,18 @@ es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_m
     const size_t link_index = list_find(&extra->links, receiver);
     if (link_index == NOT_FOUND)
         return es_from_atom(none);
+    if (index == NOT_FOUND && link_at(extra, link_index).retry.attempts < HOPELESS_ATTEMPTS)
+        return es_from_atom(none);
     if (index == NOT_FOUND) {
         list_remove(&extra->links, link_index);
         extra->has_changed = true;
-        return es_from_atom(none);
+        return es_from_atom(dropped);
     }
-    const es_term message = message_decode(es_queue_get(&extra->messages, index));
     message_remove(extra, index);
     struct link link = link_at(extra, link_index);
     link.retry = (struct esi_retry){.at_ms = now_ms};
     link_put(extra, link_index, link);
-    return message;
+    return es_from_atom(dropped);
 }
 
 /* ---- receipts ---- */
