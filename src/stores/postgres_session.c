@@ -45,7 +45,7 @@ es_err esi_pq_open(struct esi_pq_session *session, const char *const *keywords, 
     }
     if (!session->connection)
         return session_fail(ES_ENOMEM, "no memory for a connection");
-    PQsetNoticeReceiver(session->connection, session_on_notice, session);
+    (void)PQsetNoticeReceiver(session->connection, session_on_notice, session); /* it returns the last one */
     PostgresPollingStatusType step =
         PQstatus(session->connection) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
     while (step != PGRES_POLLING_OK && step != PGRES_POLLING_FAILED) {
