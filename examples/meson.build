@@ -131,7 +131,6 @@ if jansson.found()
 endif
 
 subdir('accounts')
-subdir('auction')
 subdir('deploy')
 subdir('from_threads')
 subdir('kv')

@@ -2,10 +2,8 @@
  * longer wanted. */
 #include <engset/task.h>
 
-#include <engset/build.h>
 #include <engset/link.h>
 #include <engset/receive.h>
-#include "base/map.h"
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "link/monitor.h"
@@ -77,8 +75,17 @@ static void check_owner(es_task t)
  * and the DOWN too. */
 static void check_first(es_task t)
 {
+    bool may_come = false;
     check_owner(t);
-    if (!esi_monitor_exists(t.monitor) && !esi_monitor_has_fired(t.monitor))
+    if (esi_monitor_exists(t.monitor))
+        return;
+    es_receive {
+        es_case_when(ES_TUPLE(es_am_DOWN, t.monitor, ES_ANY, ES_ANY, ES_ANY), !(may_come = true)) {
+        }
+        es_after(0) {
+        }
+    }
+    if (!may_come)
         esi_misuse("task", "the result was taken or given up before. Ask for it only once");
 }
 
@@ -100,7 +107,6 @@ es_err es_task_yield(es_task t, int64_t timeout_ms, es_term *out)
     es_term result;
     es_err error = ES_OK;
     check_first(t);
-    esi_monitor_expect(t.ref, t.monitor);
     es_receive {
         es_case(ES_TUPLE(t.ref, &result)) {
             *out = esi_keep_answer(result);
@@ -171,7 +177,6 @@ static bool task_await_end(es_task t, int64_t timeout_ms, es_term *reason)
 {
     es_term why;
     bool is_over = true;
-    esi_monitor_expect(t.monitor, t.monitor);
     es_receive {
         es_case(ES_TUPLE(es_am_DOWN, t.monitor, ES_ANY, ES_ANY, &why))
             *reason = esi_keep_answer(why);
@@ -186,7 +191,6 @@ static es_err result_of_ended(es_task t, es_term reason, es_term *out)
 {
     es_term result;
     es_err error = ES_OK;
-    esi_monitor_expect(t.ref, t.ref);
     es_receive {
         es_case(ES_TUPLE(t.ref, &result)) {
             *out = esi_keep_answer(result);
@@ -217,13 +221,11 @@ es_err es_task_shutdown(es_task t, int64_t timeout_ms, es_term *out)
 
 /* ------------------------------------------------------------ many tasks */
 
-/* A task that runs. */
 struct one {
-    struct esi_map_node by_index, by_monitor;
-    es_pid pid;
+    es_pid pid; /* none: it does not run */
     es_ref monitor;
     int64_t index;
-    uint64_t deadline_ns; /* grows with the index */
+    uint64_t deadline_ns;
 };
 
 struct each {
@@ -232,8 +234,8 @@ struct each {
     es_term rest;     /* of the list */
     es_term *results; /* each result is a copy of its own */
     int64_t started, done, total;
-    struct esi_map by_index, by_monitor;
-    es_ref alias; /* the tasks send their results to it */
+    struct one *running; /* options.max_concurrency of them */
+    es_ref alias;        /* the tasks send their results to it */
     bool is_linked;
 };
 
@@ -256,61 +258,70 @@ static void task_finish(struct each *each, int64_t index, es_atom how, es_term w
     each->done++;
 }
 
-static void task_start_next(struct each *each)
+static void task_start_next(struct each *each, struct one *one)
 {
     es_term args = es_none();
-    struct one *one = es_alloc(sizeof *one);
-    const int64_t index = each->started++;
+    int64_t index = each->started++;
     es_get_cons(each->rest, &args, &each->rest);
     one->index = index;
     one->deadline_ns = esi_deadline_in_ms(each->options.timeout_ms);
     one->pid = task_start(each->function, ES_TUPLE(each->alias, index), args, each->is_linked, &one->monitor);
-    if (es_pid_is_none(one->pid)) {
-        es_free(one);
+    if (es_pid_is_none(one->pid))
         task_finish(each, index, es_am_exit, es_from_atom(es_am_system_limit));
-        return;
-    }
-    esi_map_insert(&each->by_index, &one->by_index, (struct esi_key){(uint64_t)index, 0});
-    esi_map_insert(&each->by_monitor, &one->by_monitor, (struct esi_key){one->monitor.id, 0});
 }
 
 static void start_more(struct each *each)
 {
-    while (each->started < each->total && each->started - each->done < each->options.max_concurrency)
-        task_start_next(each);
+    for (int i = 0; i < each->options.max_concurrency; i++)
+        while (es_pid_is_none(each->running[i].pid) && each->started < each->total)
+            task_start_next(each, &each->running[i]);
 }
 
-/* After this no message of the task arrives. Frees `one`. */
+/* After this no message of the task arrives. */
 static void task_forget_one(struct each *each, struct one *one)
 {
     es_demonitor(one->monitor, ES_DEMONITOR_FLUSH);
     if (each->is_linked)
         part_from(one->pid);
-    esi_map_remove(&each->by_index, &one->by_index);
-    esi_map_remove(&each->by_monitor, &one->by_monitor);
-    es_free(one);
+    one->pid = ES_NO_PID;
 }
 
-static struct one *task_at(struct esi_map_node *node)
+static struct one *find_index(struct each *each, int64_t index)
 {
-    return node ? ESI_CONTAINER_OF(node, struct one, by_index) : NULL;
+    for (int i = 0; i < each->options.max_concurrency; i++)
+        if (!es_pid_is_none(each->running[i].pid) && each->running[i].index == index)
+            return &each->running[i];
+    return NULL;
 }
 
 static struct one *task_find_monitor(struct each *each, es_ref monitor)
 {
-    struct esi_map_node *node = esi_map_find(&each->by_monitor, (struct esi_key){monitor.id, 0});
-    struct one *one = node ? ESI_CONTAINER_OF(node, struct one, by_monitor) : NULL;
-    return one && es_ref_equal(one->monitor, monitor) ? one : NULL;
+    for (int i = 0; i < each->options.max_concurrency; i++)
+        if (!es_pid_is_none(each->running[i].pid) && es_ref_equal(each->running[i].monitor, monitor))
+            return &each->running[i];
+    return NULL;
+}
+
+/* Returns the task with the earliest deadline. */
+static struct one *first_due(struct each *each)
+{
+    struct one *first = NULL;
+    for (int i = 0; i < each->options.max_concurrency; i++) {
+        struct one *one = &each->running[i];
+        if (!es_pid_is_none(one->pid) && (!first || one->deadline_ns < first->deadline_ns))
+            first = one;
+    }
+    return first;
 }
 
 /* A task is late: the caller ends, and kills all tasks. */
 static ES_NORETURN void leave_all(struct each *each)
 {
-    for (struct esi_map_node *node = esi_map_first(&each->by_index); node;
-         node = esi_map_next_after(&each->by_index, node->key)) {
-        es_unlink(task_at(node)->pid); /* or the caller could end with `killed` */
-        ESI_RETRY(es_send_exit(task_at(node)->pid, es_am_kill));
-    }
+    for (int i = 0; i < each->options.max_concurrency; i++)
+        if (!es_pid_is_none(each->running[i].pid)) {
+            es_unlink(each->running[i].pid); /* or the caller could end with `killed` */
+            ESI_RETRY(es_send_exit(each->running[i].pid, es_am_kill));
+        }
     es_exit(es_am_timeout);
 }
 
@@ -321,7 +332,6 @@ static void is_late(struct each *each, struct one *one)
     es_unlink(one->pid);
     if (es_send_exit(one->pid, es_am_kill) != ES_OK)
         es_exit(es_am_system_limit);
-    esi_monitor_expect(one->monitor, one->monitor);
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, one->monitor, ES_ANY, ES_ANY, ES_ANY)) {
         }
@@ -331,21 +341,19 @@ static void is_late(struct each *each, struct one *one)
 
 static bool is_trapping(void)
 {
-    const struct esi_process *self = esi_enter();
-    const uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed); /* its own flag */
-    esi_leave();
-    return flags & ESI_FLAG_TRAPS;
+    es_info info;
+    return es_process_info(es_self(), &info) && info.traps_exit;
 }
 
 static void wait_for_one(struct each *each)
 {
-    struct one *due = task_at(esi_map_first(&each->by_index)), *one;
+    struct one *due = first_due(each), *one;
     int64_t index;
     es_ref monitor;
     es_term what;
     es_receive {
         es_case(ES_TUPLE(each->alias, &index, &what)) {
-            one = task_at(esi_map_find(&each->by_index, (struct esi_key){(uint64_t)index, 0}));
+            one = find_index(each, index);
             /* Otherwise the task was late, and its result is noted already. */
             if (one) {
                 task_finish(each, index, es_am_ok, what);
@@ -379,14 +387,14 @@ static void flush_late(es_ref alias)
 /* Returns the results as a list, which the caller owns. */
 static es_term task_collect(struct each *each)
 {
-    es_builder *list = es_builder_new();
-    es_build_list(list);
-    for (int64_t i = 0; i < each->total; i++) {
-        es_build(list, each->results[i]);
+    es_term list = es_nil();
+    for (int64_t i = each->total - 1; i >= 0; i--) {
+        es_term rest = list;
+        list = es_keep(ES_CONS(each->results[i], rest));
+        es_drop(rest);
         es_drop(each->results[i]);
     }
-    es_build_end(list);
-    return es_builder_finish(list);
+    return list;
 }
 
 es_term esi_task_each(es_term list, work *function, const es_task_options *options)
@@ -397,8 +405,11 @@ es_term esi_task_each(es_term list, work *function, const es_task_options *optio
     each.total = es_list_length(list);
     if (each.total < 0)
         esi_misuse("task_each", "the first argument must be a list");
+    if (each.options.max_concurrency > each.total)
+        each.options.max_concurrency = (int)each.total;
     each.is_linked = !each.options.is_unlinked;
     each.results = es_alloc((size_t)(each.total + 1) * sizeof *each.results);
+    each.running = es_alloc((size_t)each.options.max_concurrency * sizeof *each.running);
     each.alias = es_alias(ES_ALIAS_EXPLICIT_UNALIAS);
     for (start_more(&each); each.done < each.total; start_more(&each))
         wait_for_one(&each);
@@ -406,5 +417,6 @@ es_term esi_task_each(es_term list, work *function, const es_task_options *optio
     flush_late(each.alias);
     es_term all = task_collect(&each);
     es_free(each.results);
+    es_free(each.running);
     return all;
 }

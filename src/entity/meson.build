@@ -1,11 +1,7 @@
 module_sources = files(
-  'extra.c',
   'key.c',
   'row.c',
-  'transient.c',
-  'wall_clock.c',
 )
-subdir('alarm')
 subdir('shard')
 subdir('server')
 subdir('store')

@@ -1,8 +1,7 @@
-module_tests = ['key', 'row', 'row_arrays', 'row_costs', 'transient']
+module_tests = ['key', 'row']
 module_top_layer = 'upgrade'
 subdir('shard')
 subdir('server')
 subdir('store')
-subdir('features')
 subdir('history')
 subdir('simulated')

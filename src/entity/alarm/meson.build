@@ -1,1 +1,0 @@
-module_sources += files('alarms.c', 'courier.c')
