@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "peak_memory.h"
 
 ES_ATOMS(database);
 
@@ -87,20 +88,6 @@ static void measure_reads(int64_t count)
                 best_ns[i] = ns;
         }
     printf("%.0f %.0f\n", best_ns[0], best_ns[1]);
-}
-
-static long peak_kib(void)
-{
-    char line[128];
-    long kib = 0;
-    FILE *file = fopen("/proc/self/status", "r");
-    if (!file)
-        es_exit("cannot read /proc/self/status");
-    while (fgets(line, sizeof line, file))
-        if (strncmp(line, "VmHWM:", strlen("VmHWM:")) == 0)
-            kib = strtol(line + strlen("VmHWM:"), NULL, 10);
-    fclose(file);
-    return kib;
 }
 
 static void touches_new_keys(es_term unused)

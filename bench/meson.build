@@ -35,6 +35,7 @@ endif
 
 executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])
 executable('engset-bench-blocking', 'blocking.c', dependencies: engset_dep)
+executable('engset-bench-queues', 'queues.c', question_contract, dependencies: engset_dep)
 
 # scripts/bench-kv
 if has_guarded
@@ -56,9 +57,10 @@ endif
 
 if 'postgres' in store_deps
   bench_entities = executable('engset-bench-entities', 'entities.c', dependencies: engset_dep, link_depends: store_libraries)
+  bench_alarms = executable('engset-bench-alarms', 'alarms.c', dependencies: engset_dep, link_depends: store_libraries)
   if get_option('b_sanitize') == 'none' and not get_option('tests').disabled()
     test('bench/entities', find_program('../scripts/bench-entities'), args: ['--quick', meson.project_build_root()],
-      depends: bench_entities, suite: 'bench', timeout: 300)
+      depends: [bench_entities, bench_alarms], suite: 'bench', timeout: 300)
   endif
 endif
 

@@ -131,6 +131,7 @@ if jansson.found()
 endif
 
 subdir('accounts')
+subdir('auction')
 subdir('deploy')
 subdir('from_threads')
 subdir('kv')

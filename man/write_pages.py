@@ -66,7 +66,7 @@ def subcommand_section(name: str, said: str) -> str:
     if example:
         parts.append(literal(example.strip()))
     for paragraph in paragraphs:
-        options = re.findall(r'^  (-\S+(?: \S+)?)  +(.*(?:\n   .*)*)', paragraph, re.M)
+        options = re.findall(r'^  (-\S+(?: \S+)?)\s +(.*(?:\n   .*)*)', paragraph, re.M)
         parts.append(tagged(options) if options else prose(paragraph))
     return ''.join(parts)
 

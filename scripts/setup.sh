@@ -61,6 +61,8 @@ test|tmux|cmd tmux|optional|the terminal in the tests of engset top
 test|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_client|optional|must accept the output of engset metrics
 test|systemd|cmd systemd-socket-activate|optional|passes sockets to a node
 test-all|prometheus|cmd prometheus|optional|scrapes the template http; the tests do not need the service that Debian starts
+test-all|pgbouncer|cmd /usr/sbin/pgbouncer|optional|a pooler in the tests of entities; they do not need the service that Debian starts
+test-all|sqlite3|cmd sqlite3|optional|follows the page about the stores of entities
 test-all|promtool|cmd promtool|optional|checks the metrics and the alert rules
 test-all|strace|cmd strace|optional|plays a kernel that has no pidfd for a thread
 test-all|zsh|cmd zsh|optional|runs its completion

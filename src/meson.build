@@ -123,8 +123,11 @@ endif
 
 # The stores of entities, on top of the public interface. libengset loads them from its own folder, so they are made here.
 stores = {
-  'sqlite': [dependency('sqlite3', version: '>=3.35', required: get_option('sqlite')), files('stores/sqlite.c')],
-  'postgres': [dependency('libpq', version: '>=12', required: get_option('postgres')), files('stores/postgres.c', 'stores/postgres_session.c')],
+  'sqlite': [dependency('sqlite3', version: '>=3.35', required: get_option('sqlite')),
+    files('stores/sqlite.c', 'stores/sqlite_database.c', 'stores/sqlite_file.c')],
+  'postgres': [dependency('libpq', version: '>=12', required: get_option('postgres')),
+    files('stores/postgres.c', 'stores/postgres_hosts.c', 'stores/postgres_open.c', 'stores/postgres_read.c',
+      'stores/postgres_session.c')],
 }
 store_version_script = meson.current_source_dir() / 'stores/store.map'
 store_libraries = []

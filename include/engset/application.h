@@ -72,7 +72,11 @@ typedef struct es_application {
     /* Raises the node's default stack (es_options.stack_size_bytes) to at least this size, at most 64 MiB, before
      * the application starts or changes to this version. Processes that have a stack keep it. */
     size_t stack_size_bytes;
-    ESI_RESERVED(128);
+    /* es_application_run() and es_release_run() take settings from the environment, at their start. For the
+     * application `shop`, SHOP_PORT=80 sets `port`. SHOP_TOKEN_FILE=PATH sets `token` as --set-secret does,
+     * unless .env has the key `token_file`. An empty variable sets nothing. The command line overrides them. */
+    bool reads_environment;
+    ESI_RESERVED(127);
 } es_application;
 
 /* ------------------------ running */
@@ -133,7 +137,7 @@ ES_API es_err es_application_env(const char *name, es_atom key, es_term *out);
  * An integer is from `min` to `max`. A text is a binary, a string or an atom, without a zero byte; the caller
  * owns the result until es_free(), or until it ends. Defaults belong in .env. If the setting is missing or has
  * another value, the caller exits with {bad_setting, Text}, such as "shop.limit is 0, and must be an integer
- * from 1 to 1000". Without memory it exits with system_limit. Process only. */
+ * from 1 to 1000". Text never shows a secret. Without memory it exits with system_limit. Process only. */
 ES_API int64_t es_setting_int(const char *name, const char *key, int64_t min, int64_t max);
 ES_API char *es_setting_text(const char *name, const char *key);
 ES_API bool es_setting_bool(const char *name, const char *key);
@@ -162,10 +166,15 @@ ES_API es_err es_application_load(const char *name);
  * be ready, and stops it with the others.
  *
  * Returns the status for exit(3): 0 after a stop by a signal, 1 if the application could not start or ended
- * by itself. The argument `--set NAME.KEY=TERM` sets a setting, and `--config FILE` reads settings from a
- * file: #{Name => #{Key => Value}}, or only comments. `--set=...` and `--config=FILE` mean the same. In both,
- * text in a binary is UTF-8 also without /utf8. A file has at most 16 MiB, and an integer 10,000 digits. An
- * error in the file is reported with line and column. Otherwise as es_run(). */
+ * by itself. These arguments give settings, in their order. `=` may stand for the blank behind an option.
+ *   --set NAME.KEY=VALUE          a term; or else a binary, unless it begins as a list, tuple, map, binary or
+ *                                 quoted text does
+ *   --set-env NAME.KEY=VARIABLE   the value of that environment variable
+ *   --set-secret NAME.KEY=FILE    the text of the file as a binary, without the line ends at its end
+ *   --config FILE                 #{Name => #{Key => Value}}, or Erlang's [{Name, [{Key, Value}]}]
+ *
+ * Text in a binary is UTF-8 also without /utf8. A file has at most 16 MiB, and an integer 10,000 digits. An
+ * error in a term is reported with line and column. Otherwise as es_run(). */
 ES_API int es_application_run(const es_application *application, es_args args, const es_options *options);
 
 /* Registers an application under its name. A constructor calls it before main(). */

@@ -83,7 +83,8 @@ ES_END_DECLS
  * Each field is copied to the field of its name, also within nested structs, and the other fields are 0. The
  * upgrade is refused if a field keeps its name and changes its type, or points to a type that has changed.
  * Both versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address,
- * so it must not have the head of a doubly linked list, or a pointer into itself. An ES_CONVERT() or
+ * so it must not have the head of a doubly linked list, or a pointer into itself. No library may keep its
+ * address as the argument of a callback: give the library a block of es_alloc(). An ES_CONVERT() or
  * ES_CONVERT_BACK() for the same version replaces one direction. */
 #define ES_CONVERT_FIELDS(behaviour, version) ESI_FIELDS_CONVERSION(ESI_COUNTER, behaviour, version)
 

@@ -5,10 +5,8 @@
  *     es_send(es_global_whereis("journal"), ES_TUPLE(note, text));
  *
  *     es_pg_join(es_am_pg, "listeners", es_self());
- *     es_term members = es_pg_members(es_am_pg, "listeners"), rest = members;
- *     while (es_match(rest, ES_CONS(&pid, &rest)))
- *         es_send(pid, news);
- *     es_drop(members);
+ *     ... on any node ...
+ *     es_pg_send(es_am_pg, "listeners", ES_TUPLE(news, text), 100);
  *
  * Names and groups are terms: "journal" is the binary <<"journal">>, not an atom. Erlang's modules global and
  * pg have the same ones. The node must have joined a cluster (engset/cluster.h); when it leaves, its global
@@ -70,8 +68,8 @@ ES_API es_pid esi_global_whereis(es_term name);
  * ES_ENOMEM: as above. Any thread. Source: global:unregister_name/1. */
 #define es_global_unregister(name) esi_global_unregister(esi_lend(ES_T(name)))
 
-/* Returns the process with that name; ES_NO_PID: there is none, or this node is in no cluster. Any thread.
- * Source: global:whereis_name/1. */
+/* Returns the process with that name; ES_NO_PID: there is none, or this node is in no cluster. Reads this
+ * node's copy of the names, and waits for no process. Any thread. Source: global:whereis_name/1. */
 #define es_global_whereis(name) esi_global_whereis(esi_lend(ES_T(name)))
 #endif
 
@@ -80,6 +78,7 @@ ES_API es_pid esi_global_whereis(es_term name);
 ES_API es_err esi_pg_join(es_atom scope, es_term group, es_pid pid);
 ES_API es_err esi_pg_leave(es_atom scope, es_term group, es_pid pid);
 ES_API es_term esi_pg_members(es_atom scope, es_term group, bool is_local);
+ES_API int64_t esi_pg_send(es_atom scope, es_term group, es_term message, int64_t timeout_ms);
 
 /* Starts a scope: a set of groups that the nodes with the same scope share. The other functions do so too, so
  * this one is for a node that has no members yet, and for Erlang nodes, which see its groups only after the
@@ -89,7 +88,7 @@ ES_API es_err es_pg_start(es_atom scope);
 
 #ifndef __cplusplus
 /* Adds `pid`, a process of this node, to a group. A process may join several times. It leaves all groups when
- * it ends.
+ * it ends. The call waits for no other node: those learn of the change when their connection has capacity.
  *   ES_ENOPROC  the process has ended, or belongs to another node
  *   others      as es_pg_start()
  *
@@ -101,10 +100,25 @@ ES_API es_err es_pg_start(es_atom scope);
 #define es_pg_leave(scope, group, pid) esi_pg_leave((scope), esi_lend(ES_T(group)), (pid))
 
 /* Returns the list of the members of a group, on all nodes or on this one. A process is in it as often as it
- * has joined. The members of other nodes come a moment after the scope has started. The caller owns the list
- * until es_drop(). Any thread. Source: pg:get_members/2, get_local_members/2. */
+ * has joined. The members of other nodes come a moment after the scope has started. Once it has, the call
+ * reads this node's copy of the group, and waits for no process. The caller owns the list until es_drop(). It
+ * is empty if there is no memory. Any thread. Source: pg:get_members/2, get_local_members/2. */
 #define es_pg_members(scope, group)       esi_pg_members((scope), esi_lend(ES_T(group)), false)
 #define es_pg_local_members(scope, group) esi_pg_members((scope), esi_lend(ES_T(group)), true)
+
+/* Sends `x` to each process of es_pg_members(), and returns their number. Long binaries are copied once, and
+ * shared by the members of this node. The members behind a busy connection (see es_send()) come last: the call
+ * waits at most `timeout_ms` for all such connections together. With 0, and in a thread that is not a process,
+ * it never waits; such a thread also sends through busy connections. `timeout_ms` may be ES_INFINITY.
+ *   ES_ETIMEOUT  a connection stayed busy, and es_last_detail() names its node. The members behind such
+ *                connections get nothing. All others have been sent the message, so do not repeat the call
+ *   ES_EINVAL    `x` is a pattern, or `timeout_ms` is negative
+ *   ES_ENOMEM    some members may have the message
+ *   others       as es_pg_start()
+ *
+ * Any thread. */
+#define es_pg_send(scope, group, x, timeout_ms) \
+    esi_pg_send((scope), esi_lend(ES_T(group)), esi_lend(ES_T(x)), (timeout_ms))
 #endif
 
 ES_END_DECLS

@@ -11,6 +11,9 @@
  * are idle again. If no worker is free, callers wait in the order of their requests. If `queue_limit` callers
  * wait already, the pool refuses the next one at once: this is the back-pressure.
  *
+ * If a call to a worker times out, or the caller ends, the worker goes on with the request. The pool lends it
+ * again when it has handled all that is in its mailbox. Until then one more caller may wait.
+ *
  * The pool replaces a worker that ends. A worker whose init fails ends the pool, and the pool's supervisor
  * decides what follows. When the pool ends, it asks its workers to end, and kills them after five seconds.
  * Source: modelled on poolboy. C only. */

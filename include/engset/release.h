@@ -7,9 +7,9 @@
  *       record, crashes        written by the node: which versions are good, and which are refused
  *       starts                 written by the node: which versions have completed a start
  *
- * A new version is *on trial* until it becomes *known good*. If it crashes or times out too often during the
- * trial, or fails its health check, the node goes back to the known good version. A node always starts in
- * that version.
+ * A new version is *on trial* until it becomes *known good*. If it crashes, times out or fails too often
+ * during the trial, or fails its health check, the node goes back to the known good version. A node always
+ * starts in that version.
  *
  * The node *retires* an old version that no process uses. Its code and variables stay in memory until a
  * purge.
@@ -163,6 +163,18 @@ ES_API es_err es_release_do(const es_release_command *command);
 
 /* Returns the name of the current version. An atom with w 0: no release is open. Any thread. */
 ES_API es_atom es_release_version(void);
+
+/* Counts a failure of `version` that the node cannot see, such as a request that the program kills at its
+ * time limit. `version` is what es_release_version() has returned when the work began. A refusal names the
+ * last `cause`.
+ *
+ * The node goes back from a version on trial that has failed at least 5 times, and at 10 times the rate of
+ * the known good version. So call it in each version, also outside a trial. Count only faults of the version:
+ * never a wait for a slow client, or for a database that cannot be reached.
+ *
+ * Does nothing if `version` is not the current one, if no release is open, or just after a pause of the
+ * program. Does not wait. Process only. */
+ES_API void es_release_count_failure(es_atom version, es_atom cause);
 
 /* ------------------------ for a restart */
 

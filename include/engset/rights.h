@@ -25,6 +25,9 @@ ES_BEGIN_DECLS
  * As with setuid(), a call that blocks another thread continues if SA_RESTART applies to it: read(), accept(), a
  * lock. poll(), nanosleep() and their like fail with EINTR (signal(7)). The waits of Engset are not affected.
  *
+ * The threads that serve a tool such as `engset top` lack the program's descriptors. If the function fails in them,
+ * as with Landlock, that is no error: they end, and the tool must attach again.
+ *
  * After an error the program should end, since it still has its rights. es_last_detail() names the cause.
  *   ES_EOS       the function has failed in a thread, and errno is from the first; it has still run in all
  * After the other errors it has run in none:

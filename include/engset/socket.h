@@ -129,8 +129,9 @@ ES_API ES_CHECKED es_err es_peer_address(int fd, es_address *out);
  * A stored socket belongs to no process. It is open until es_socket_remove(), or until the OS process ends. At a
  * restart (engset/release.h) the next OS process gets it. A listener takes it by .socket_name.
  *
- * The sockets that systemd passes (LISTEN_FDS) are stored from the start, under their FileDescriptorName=, or
- * else as "unknown". Several with one name become "NAME:1", "NAME:2" and so on.
+ * The sockets that systemd passes (LISTEN_FDS) are stored from the start, under their FileDescriptorName=. Its
+ * default is the name of the unit, such as "web.socket". Without LISTEN_FDNAMES the name is "unknown". Several
+ * with one name become "NAME:1", "NAME:2" and so on.
  *   ES_EINVAL  the name is invalid; `fd` is not a socket; the caller is in a simulated world
  *   ES_ELIMIT  64 sockets are stored
  *   ES_EOS     no descriptor is left

@@ -68,7 +68,8 @@ struct es_struct_field {
     uint32_t size;
     uint32_t kind;
     const struct es_struct_descriptor *type; /* of a nested struct; else NULL */
-    ESI_RESERVED(32);
+    bool is_transient;                       /* ES_TRANSIENT() */
+    ESI_RESERVED(31);
 };
 
 /* Describes a struct that can be a message. Two descriptors with the same name, size and fields mean the same
@@ -153,6 +154,13 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
  * The tuple form is {line, {point, X, Y}, {point, X, Y}}. */
 #define ES_NESTED(T, field) (T, field)
 
+/* Among the fields of ES_STRUCT(): an entity (engset/entity.h) does not store `field`, which is a name or an
+ * ES_NESTED(). The field is zero after each load, a change of it causes no write, and it may be a pid or a
+ * reference. In messages, reports and conversions it is an ordinary field.
+ *
+ *     ES_STRUCT(room, topic, ES_TRANSIENT(timer), ES_TRANSIENT(ES_NESTED(member, members))); */
+#define ES_TRANSIENT(field) (1, field, ~)
+
 /* The type of which ES_STRUCT() must name all fields. Engset's own structs grow, so a program names the
  * fields that it knows. Those in the list have no pointer. */
 #define ESI_STRUCT_WHOLE(T)                                                                             \
@@ -167,9 +175,21 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
              ESI_WHEN(struct es_table_options *, 1), ESI_WHEN(struct es_task_options *, 1),      \
              ESI_WHEN(struct es_tls_info *, 1), ESI_WHEN(struct es_waiters *, 1), default : 0)
 
-/* m(T, name, kind, descriptor) for `field`, which is a name or the pair of ES_NESTED(). */
-#define ESI_FIELD_WITH(m, T, field) \
-    ESI_FIELD_CALL(m, T, ESI_FIELD_SECOND(ESI_FIELD_PROBE field, ESI_FIELD_OF_NAME, ~)(T, field))
+/* m(T, is_transient, name, kind, descriptor) for `field`, which is a name, the pair of ES_NESTED(), or the
+ * triple of ES_TRANSIENT(). */
+#define ESI_FIELD_WITH(m, T, field) ESI_FIELD_CALL(m, T, ESI_FIELD_OF(T, ESI_FIELD_SPLIT(field)))
+#define ESI_FIELD_OF(...)           ESI_FIELD_OF_(__VA_ARGS__)
+#define ESI_FIELD_OF_(T, is_transient, field) \
+    is_transient, ESI_FIELD_SECOND(ESI_FIELD_PROBE field, ESI_FIELD_OF_NAME, ~)(T, field)
+
+/* Gives `is_transient, field`, where the field is a name or a pair. */
+#define ESI_FIELD_SPLIT(field)            ESI_FIELD_SECOND(ESI_FIELD_FORM field, ESI_FIELD_STORED, ~)(field)
+#define ESI_FIELD_FORM(...)               ~, ESI_FIELD_FOURTH(__VA_ARGS__, ESI_FIELD_TRANSIENT, ESI_FIELD_STORED, ~, ~)
+#define ESI_FIELD_FOURTH(a, b, c, d, ...) d
+#define ESI_FIELD_STORED(field)           0, field
+#define ESI_FIELD_TRANSIENT(triple)       ESI_FIELD_TRANSIENT_ triple
+#define ESI_FIELD_TRANSIENT_(a, b, c)     a, b
+
 #define ESI_FIELD_CALL(m, ...)       m(__VA_ARGS__)
 #define ESI_FIELD_PROBE(...)         ~, ESI_FIELD_OF_PAIR
 #define ESI_FIELD_SECOND(...)        ESI_FIELD_SECOND_(__VA_ARGS__)
@@ -187,20 +207,21 @@ static inline struct esi_struct_scope *esi_struct_scope_here(void)
 #define ESI_FIELD_CHECK(T, field) ESI_FIELD_WITH(ESI_FIELD_CHECK_, T, field)
 #define ESI_FIELD(T, field)       ESI_FIELD_WITH(ESI_FIELD_, T, field)
 
-#define ESI_FIELD_TWIN_(T, field, kind, type) __typeof__(T##_object_of_ES_STRUCT.field) field;
-#define ESI_FIELD_CHECK_(T, field, kind, type)                                                               \
+#define ESI_FIELD_TWIN_(T, is_transient, field, kind, type) __typeof__(T##_object_of_ES_STRUCT.field) field;
+#define ESI_FIELD_CHECK_(T, is_transient, field, kind, type)                                                 \
     _Static_assert(offsetof(__typeof__(T##_object_of_ES_STRUCT), field) == offsetof(struct T##_twin, field), \
                    "ES_STRUCT(" #T "): a field before '" #field "' is missing, or the order differs");       \
     _Static_assert(ESI_NO_POINTER(&T##_object_of_ES_STRUCT.field),                                           \
                    "ES_STRUCT(" #T "): '" #field "' is a pointer");                                          \
     _Static_assert((kind) != 0, "ES_STRUCT(" #T "): '" #field "' has a type that cannot be sent; "           \
                                 "write a struct as ES_NESTED(its type, " #field ")");
-#define ESI_FIELD_(T, field, kind, type)                             \
+#define ESI_FIELD_(T, is_transient, field, kind, type)               \
     {#field,                                                         \
      (uint32_t)offsetof(__typeof__(T##_object_of_ES_STRUCT), field), \
      (uint32_t)sizeof(T##_object_of_ES_STRUCT.field),                \
      kind,                                                           \
      type,                                                           \
+     is_transient,                                                   \
      {0}},
 
 /* clang counts initialisers. This is the only check that finds a forgotten field that fits into padding. */

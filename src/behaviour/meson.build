@@ -10,6 +10,7 @@ module_sources = files(
   'isolated.c',
   'machine.c',
   'move.c',
+  'owned_terms.c',
   'part.c',
   'phase.c',
   'pool.c',

@@ -1,15 +1,22 @@
 /* pool.c - see engset/pool.h. A server that hands out workers. It monitors each user, so that the worker
  * comes back however the user ends.
  *
- *   worker:  IDLE --taken--> BUSY --given back, its user ended--> IDLE, or gone if there are more than `size`
- *              |               |
- *              +--- it ended --+--> replaced, as long as there are fewer than `size` or a user waits */
+ *   IDLE --taken--> LENT --given back--> IDLE, or gone if there are more than `size`
+ *                    |                    ^
+ *                    v                    | it answers a heartbeat
+ *                 ABANDONED --------------+
+ *
+ * A worker is abandoned if its user has ended, or if a request to it has timed out during the loan. It may
+ * still work on that request. The heartbeat stands behind the request in its mailbox.
+ *
+ * A worker that ends is replaced, as long as there are fewer than `size` or a user waits. */
 #include <engset/link.h>
 #include <engset/match.h>
 #include <engset/pool.h>
 #include <engset/receive.h>
 #include <engset/server.h>
 #include "base/list.h"
+#include "base/map.h"
 #include "behaviour/blocks.h"
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
@@ -18,40 +25,43 @@
 #include "link/monitor.h"
 #include "platform/clock.h"
 #include "platform/stack.h"
+#include "proc/call/timeout_history.h"
 #include "proc/fault/stack_hint.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(take, give, forget, all_busy, process_limit, try_again);
+ES_ATOMS(take, give, forget, all_busy, process_limit, try_again, heartbeat);
 
 enum { SHUTDOWN_MS = 5000 }; /* for all workers together */
 /* The interval between tries to start one more worker, while a user waits and there is no room for the
  * worker. */
 enum { ROOM_MS = 10 };
 
-/* A process that asked for a worker. */
+/* A request for a worker, until its process gives the worker back, gives up or ends. */
 struct pool_user {
+    struct esi_map_node by_tag, by_monitor;
+    struct esi_list in_queue;
     es_pid pid;
-    es_ref monitor; /* from the request on; id 0: no user */
-    es_ref tag;     /* of the request; identifies a user that gave up waiting */
+    es_ref monitor;
+    es_ref tag;                 /* of the request; identifies a user that gave up waiting */
+    es_term from;               /* from es_keep(), while it waits */
+    struct pool_worker *worker; /* NULL: it waits */
 };
 
 struct pool_worker {
-    struct esi_list in_pool; /* idle: the last one given back comes first; busy */
+    struct esi_list in_pool; /* idle: the last one given back comes first; busy: lent or abandoned */
+    struct esi_map_node by_pid;
     es_pid pid;
-    struct pool_user user; /* the user that has it */
-};
-
-struct pool_wait {
-    struct esi_list in_queue;
-    es_term from; /* from es_keep() */
-    struct pool_user user;
+    struct pool_user *user; /* NULL: it is not lent */
+    uint32_t timeout_count; /* esi_timeout_count_get() when it was lent */
+    bool is_abandoned;
 };
 
 typedef struct {
     const es_pool_spec *spec;
     struct esi_list idle, busy, queue;
-    int64_t count, waiting;
+    struct esi_map workers, users_by_tag, users_by_monitor;
+    int64_t count, waiting, abandoned;
     int64_t failures; /* pool_usage.h */
     /* A message to itself is on its way, to try again whether there is room for a worker. */
     bool tries_again;
@@ -64,7 +74,6 @@ struct pool_server {
 };
 
 #define WORKER_OF(node) ESI_CONTAINER_OF((node), struct pool_worker, in_pool)
-#define WAIT_OF(node)   ESI_CONTAINER_OF((node), struct pool_wait, in_queue)
 
 static int64_t pool_size_of(const pool_state *p)
 {
@@ -161,14 +170,73 @@ static bool add_worker(pool_state *p)
     if (error != ES_OK)
         pool_give_up(p, es_is_none(why) ? pool_reason_of(error) : why);
     esi_list_push_front(&p->idle, &worker->in_pool);
+    esi_map_insert(&p->workers, &worker->by_pid, (struct esi_key){worker->pid.id, 0});
     p->count++;
     return true;
 }
 
-static void hand_out(pool_state *p, es_term from, struct pool_user user)
+/* NULL: there is none. */
+static struct pool_worker *worker_with(pool_state *p, es_pid pid)
+{
+    struct esi_map_node *node = pid.node ? NULL : esi_map_find(&p->workers, (struct esi_key){pid.id, 0});
+    return node ? ESI_CONTAINER_OF(node, struct pool_worker, by_pid) : NULL;
+}
+
+static struct pool_user *user_new(pool_state *p, es_pid pid, es_ref tag)
+{
+    struct pool_user *user = es_alloc(sizeof *user);
+    *user = (struct pool_user){.pid = pid, .tag = tag, .monitor = es_monitor(pid)};
+    /* The tags of two nodes may have the same id. */
+    esi_map_insert(&p->users_by_tag, &user->by_tag, (struct esi_key){tag.id, user->monitor.id});
+    esi_map_insert(&p->users_by_monitor, &user->by_monitor, (struct esi_key){user->monitor.id, 0});
+    return user;
+}
+
+/* NULL: there is none. */
+static struct pool_user *user_with_tag(pool_state *p, es_ref tag)
+{
+    struct esi_map_node *node = esi_map_next_after(&p->users_by_tag, (struct esi_key){tag.id, 0});
+    for (; node && node->key.a == tag.id; node = esi_map_next_after(&p->users_by_tag, node->key)) {
+        struct pool_user *user = ESI_CONTAINER_OF(node, struct pool_user, by_tag);
+        if (es_ref_equal(user->tag, tag))
+            return user;
+    }
+    return NULL;
+}
+
+/* NULL: there is none. */
+static struct pool_user *user_with_monitor(pool_state *p, es_ref monitor)
+{
+    struct esi_map_node *node = esi_map_find(&p->users_by_monitor, (struct esi_key){monitor.id, 0});
+    struct pool_user *user = node ? ESI_CONTAINER_OF(node, struct pool_user, by_monitor) : NULL;
+    return user && es_ref_equal(user->monitor, monitor) ? user : NULL;
+}
+
+static void user_leave_queue(pool_state *p, struct pool_user *user)
+{
+    esi_list_remove(&user->in_queue);
+    p->waiting--;
+    es_drop(user->from);
+}
+
+static void user_free(pool_state *p, struct pool_user *user)
+{
+    if (user->worker)
+        user->worker->user = NULL;
+    else
+        user_leave_queue(p, user);
+    es_demonitor(user->monitor, ES_DEMONITOR_FLUSH);
+    esi_map_remove(&p->users_by_tag, &user->by_tag);
+    esi_map_remove(&p->users_by_monitor, &user->by_monitor);
+    es_free(user);
+}
+
+static void hand_out(pool_state *p, es_term from, struct pool_user *user)
 {
     struct pool_worker *worker = WORKER_OF(esi_list_pop_front(&p->idle));
     worker->user = user;
+    worker->timeout_count = esi_timeout_count_get(worker->pid.id);
+    user->worker = worker;
     esi_list_push_back(&p->busy, &worker->in_pool);
     ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_ok, worker->pid)));
 }
@@ -178,29 +246,40 @@ static void serve_queue(pool_state *p)
     while (p->waiting > 0 && (!esi_list_is_empty(&p->idle) || p->count < most_of(p))) {
         if (esi_list_is_empty(&p->idle) && !add_worker(p))
             return;
-        struct pool_wait *wait = WAIT_OF(esi_list_pop_front(&p->queue));
-        p->waiting--;
-        hand_out(p, wait->from, wait->user);
-        es_drop(wait->from);
-        es_free(wait);
+        struct pool_user *user = ESI_CONTAINER_OF(p->queue.next, struct pool_user, in_queue);
+        hand_out(p, user->from, user);
+        user_leave_queue(p, user);
     }
+}
+
+static void worker_set_abandoned(pool_state *p, struct pool_worker *worker, bool is_abandoned)
+{
+    if (worker->is_abandoned != is_abandoned)
+        p->abandoned += is_abandoned ? 1 : -1;
+    worker->is_abandoned = is_abandoned;
+}
+
+static void worker_free(pool_state *p, struct pool_worker *worker)
+{
+    if (worker->user)
+        user_free(p, worker->user);
+    worker_set_abandoned(p, worker, false);
+    esi_list_remove(&worker->in_pool);
+    esi_map_remove(&p->workers, &worker->by_pid);
+    es_free(worker);
+    p->count--;
 }
 
 static void dismiss(pool_state *p, struct pool_worker *worker)
 {
     es_unlink(worker->pid);
     ESI_RETRY(es_send_exit(worker->pid, es_am_shutdown));
-    p->count--;
-    es_free(worker);
+    worker_free(p, worker);
 }
 
 static void worker_ended(pool_state *p, struct pool_worker *worker)
 {
-    if (worker->user.monitor.id)
-        es_demonitor(worker->user.monitor, ES_DEMONITOR_FLUSH);
-    esi_list_remove(&worker->in_pool);
-    es_free(worker);
-    p->count--;
+    worker_free(p, worker);
     if (p->count < pool_size_of(p))
         add_worker(p);
     serve_queue(p);
@@ -215,100 +294,85 @@ static bool worker_is_alive(const struct pool_worker *worker)
            esi_process_is(process, worker->pid.id);
 }
 
+/* `worker` has no user. */
 static void come_back(pool_state *p, struct pool_worker *worker)
 {
     if (!worker_is_alive(worker)) {
         worker_ended(p, worker);
         return;
     }
-    es_demonitor(worker->user.monitor, ES_DEMONITOR_FLUSH);
-    worker->user = (struct pool_user){0};
-    esi_list_remove(&worker->in_pool);
-    if (p->count > pool_size_of(p) && p->waiting == 0)
+    worker_set_abandoned(p, worker, false);
+    if (p->count > pool_size_of(p) && p->waiting == 0) {
         dismiss(p, worker);
-    else
-        esi_list_push_front(&p->idle, &worker->in_pool);
+        return;
+    }
+    esi_list_remove(&worker->in_pool);
+    esi_list_push_front(&p->idle, &worker->in_pool);
     serve_queue(p);
 }
 
-static es_answer pool_take_one(pool_state *p, es_from from, struct pool_user user)
+/* Ends a loan. A behaviour without callbacks is a plain function, which answers no heartbeat. */
+static void worker_take_back(pool_state *p, struct pool_worker *worker, bool may_be_busy)
+{
+    user_free(p, worker->user);
+    if (!may_be_busy || !p->spec->worker->calls || !worker_is_alive(worker)) {
+        come_back(p, worker);
+        return;
+    }
+    worker_set_abandoned(p, worker, true);
+    const es_literal from = ES_TUPLE(es_self(), ES_TUPLE(heartbeat, worker->pid));
+    ESI_RETRY(es_send(worker->pid, ES_TUPLE(es_am_system, from, heartbeat)));
+}
+
+static es_answer pool_take_one(pool_state *p, es_from from, es_pid pid, es_ref tag)
 {
     if (esi_list_is_empty(&p->idle) && p->count < most_of(p))
         (void)add_worker(p);
-    if (esi_list_is_empty(&p->idle) && p->waiting >= p->spec->queue_limit) {
+    /* Most abandoned workers are idle, and answer at once. So one more user may wait for each. */
+    if (esi_list_is_empty(&p->idle) && p->waiting - p->abandoned >= p->spec->queue_limit) {
         p->failures++;
         return es_reply(all_busy);
     }
-    user.monitor = es_monitor(user.pid);
+    struct pool_user *user = user_new(p, pid, tag);
     if (!esi_list_is_empty(&p->idle)) {
         hand_out(p, from, user);
         return es_noreply();
     }
-    struct pool_wait *wait = es_alloc(sizeof *wait);
-    *wait = (struct pool_wait){.from = es_keep(from), .user = user};
-    esi_list_push_back(&p->queue, &wait->in_queue);
+    user->from = es_keep(from);
+    esi_list_push_back(&p->queue, &user->in_queue);
     p->waiting++;
     return es_noreply();
 }
 
-static void leave_queue(pool_state *p, struct pool_wait *wait)
+/* Ends the request of a user that has ended or has given up waiting; NULL has no effect. If the user gave up
+ * just when it got a worker, it does not know of the worker. */
+static void forget_user(pool_state *p, struct pool_user *user, bool has_ended)
 {
-    es_demonitor(wait->user.monitor, ES_DEMONITOR_FLUSH);
-    esi_list_remove(&wait->in_queue);
-    p->waiting--;
-    es_drop(wait->from);
-    es_free(wait);
-}
-
-static bool by_tag(const struct pool_user *user, es_ref tag)
-{
-    return es_ref_equal(user->tag, tag);
-}
-
-static bool by_monitor(const struct pool_user *user, es_ref monitor)
-{
-    return es_ref_equal(user->monitor, monitor);
-}
-
-/* Ends the request of the user that `ref` identifies. The user is in the queue or has a worker. If it gave up
- * just when it got the worker, it does not know of the worker. */
-static void forget_user(pool_state *p, bool (*is_known)(const struct pool_user *, es_ref), es_ref ref)
-{
-    ESI_LIST_EACH_SAFE(node, &p->queue)
-    {
-        if (is_known(&WAIT_OF(node)->user, ref)) {
-            p->failures++;
-            leave_queue(p, WAIT_OF(node));
-            return;
-        }
+    if (!user)
+        return;
+    if (user->worker) {
+        worker_take_back(p, user->worker, has_ended);
+        return;
     }
-    ESI_LIST_EACH_SAFE(node, &p->busy)
-    {
-        if (is_known(&WORKER_OF(node)->user, ref)) {
-            come_back(p, WORKER_OF(node));
-            return;
-        }
-    }
+    p->failures++;
+    user_free(p, user);
 }
 
 /* Takes a worker back only from its user. From any other process the request is ignored: the user still has
  * the worker, or another user has it by now. */
-static void pool_give_back(pool_state *p, es_pid worker, es_pid user)
+static void pool_give_back(pool_state *p, es_pid pid, es_pid user)
 {
-    ESI_LIST_EACH_SAFE(node, &p->busy)
-    {
-        if (es_pid_equal(WORKER_OF(node)->pid, worker) && es_pid_equal(WORKER_OF(node)->user.pid, user)) {
-            come_back(p, WORKER_OF(node));
-            return;
-        }
-    }
+    struct pool_worker *worker = worker_with(p, pid);
+    if (worker && worker->user && es_pid_equal(worker->user->pid, user))
+        worker_take_back(p, worker, esi_timeout_count_get(pid.id) != worker->timeout_count);
 }
 
 static es_answer pool_call(void *self, es_term request, es_from from)
 {
-    struct pool_user user = {0};
-    if (es_match(request, ES_TUPLE(take, &user.pid, &user.tag)))
-        return pool_take_one(self, from, user);
+    es_pid user;
+    es_ref tag;
+    if (es_match(request, ES_TUPLE(take, &user, &tag)))
+        return pool_take_one(self, from, user, tag);
     return esi_unknown(request);
 }
 
@@ -319,21 +383,8 @@ static es_answer pool_cast(void *self, es_term message)
     if (es_match(message, ES_TUPLE(give, &worker, &user)))
         pool_give_back(self, worker, user);
     else if (es_match(message, ES_TUPLE(forget, &tag)))
-        forget_user(self, by_tag, tag);
+        forget_user(self, user_with_tag(self, tag), false);
     return es_noreply();
-}
-
-/* Finds a worker in the two lists. NULL: there is none. */
-static struct pool_worker *worker_with(pool_state *p, es_pid pid)
-{
-    struct esi_list *lists[] = {&p->idle, &p->busy};
-    for (int i = 0; i < 2; i++)
-        ESI_LIST_EACH(node, lists[i])
-        {
-            if (es_pid_equal(WORKER_OF(node)->pid, pid))
-                return WORKER_OF(node);
-        }
-    return NULL;
 }
 
 static es_answer pool_info(void *self, es_term message)
@@ -347,6 +398,12 @@ static es_answer pool_info(void *self, es_term message)
             worker_ended(p, worker);
         return es_noreply();
     }
+    if (es_match(message, ES_TUPLE(ES_TUPLE(heartbeat, &pid), ES_ANY))) {
+        struct pool_worker *worker = worker_with(p, pid);
+        if (worker && worker->is_abandoned)
+            come_back(p, worker);
+        return es_noreply();
+    }
     if (es_is(message, try_again)) {
         p->tries_again = false;
         serve_queue(p);
@@ -354,7 +411,7 @@ static es_answer pool_info(void *self, es_term message)
     }
     if (!es_match(message, ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, ES_ANY)))
         return esi_unknown(message);
-    forget_user(p, by_monitor, monitor);
+    forget_user(p, user_with_monitor(p, monitor), true);
     return es_noreply();
 }
 
@@ -436,8 +493,11 @@ bool esi_pool_is_used_up(const struct esi_process *p, struct esi_pool_usage *out
     const pool_state *pool = (const void *)gen->state;
     if (!esi_list_is_empty(&pool->idle) || esi_list_is_empty(&pool->busy))
         return false;
-    const struct pool_user *user = &WORKER_OF(pool->busy.next)->user;
-    *out = (struct esi_pool_usage){user->pid.id, user->tag.id, pool->failures};
+    const struct pool_worker *worker = WORKER_OF(pool->busy.next);
+    if (worker->user)
+        *out = (struct esi_pool_usage){worker->user->pid.id, worker->user->tag.id, pool->failures};
+    else
+        *out = (struct esi_pool_usage){worker->pid.id, worker->timeout_count, pool->failures};
     return true;
 }
 

@@ -5,8 +5,10 @@
 #include "proc/process/process.h"
 
 struct esi_pool_usage {
-    uint64_t user, loan; /* the process that has had a worker longest, and the reference of its request */
-    int64_t failures;    /* requests that were refused or have timed out, since the start */
+    /* The process that has had a worker longest, and a number for that loan. If the process has left and the
+     * worker still serves it, `user` is the worker. */
+    uint64_t user, loan;
+    int64_t failures; /* requests that were refused or have timed out, since the start */
 };
 
 /* False: `p` is no pool, or has an idle worker, or is in a callback. On behalf of `p`. */

@@ -5,7 +5,9 @@
 #include <engset/link.h>
 #include <engset/receive.h>
 #include "behaviour/request.h"
+#include "link/monitor.h"
 #include "proc/call/route.h"
+#include "proc/call/timeout_history.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -113,6 +115,7 @@ es_request esi_send_request(es_term to, es_term request)
 
 void esi_request_abandon(es_request request)
 {
+    esi_timeout_count_add(esi_monitor_target(request.ref));
     es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
 }
 
@@ -120,7 +123,7 @@ void esi_request_abandon(es_request request)
 static es_term request_answered(es_request request, es_term answer)
 {
     const es_term kept = esi_keep_answer(answer);
-    esi_request_abandon(request);
+    es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
     return kept;
 }
 
@@ -142,6 +145,7 @@ static es_err wait(es_request request, int64_t timeout_ms, es_term *out)
 {
     es_term answer;
     es_err error = ES_OK;
+    esi_monitor_expect(request.ref, request.ref);
     es_receive {
         es_case(ES_TUPLE(ES_CONS(es_am_alias, request.ref), &answer))
             *out = request_answered(request, answer);
@@ -200,6 +204,39 @@ static es_term request_collect(const es_atom *nodes, const es_request *requests,
     return both;
 }
 
+/* Makes `requests`, and sends them in turns until `deadline_ns`, so that a busy connection holds up no other. A
+ * request that is not sent gets no answer. */
+static void request_send_in_turns(const es_atom *nodes, es_atom name, es_term request, es_request *requests,
+                                  int64_t count, uint64_t deadline_ns)
+{
+    enum { TURN_MS = 5 };
+    bool *is_sent = es_alloc((size_t)count * sizeof *is_sent);
+    int64_t unsent = count;
+    for (int64_t turn = 0; unsent > 0; turn++) {
+        const int64_t i = turn % count, left_ms = esi_ms_until(deadline_ns);
+        const es_term to = es_lend(ES_TUPLE(name, nodes[i]));
+        int64_t wait_ms = unsent > 1 && left_ms > TURN_MS ? TURN_MS : left_ms;
+        if (turn < count) {
+            requests[i].ref = request_watch(to);
+            wait_ms = 0;
+        } else if (left_ms == 0) {
+            break;
+        }
+        if (is_sent[i])
+            continue;
+        const es_literal from = ES_TUPLE(es_self(), ES_CONS(es_am_alias, requests[i].ref));
+        const es_term message = es_lend(ES_TUPLE(es_am_gen_call, from, request));
+        const bool is_remote = esi_is_remote(to) && esi_remote_hooks.send;
+        const es_err error =
+            is_remote ? esi_remote_hooks.send(to, message, wait_ms) : esi_send_term(to, message);
+        if (error == ES_ENOMEM)
+            es_exit(es_am_system_limit);
+        is_sent[i] = error != ES_EBUSY && error != ES_ETIMEOUT;
+        unsent -= is_sent[i];
+    }
+    es_free(is_sent);
+}
+
 es_term esi_multi_call(es_term nodes, es_atom name, es_term request, int64_t timeout_ms)
 {
     if (es_pid_is_none(es_self()))
@@ -213,8 +250,12 @@ es_term esi_multi_call(es_term nodes, es_atom name, es_term request, int64_t tim
     for (es_term head; es_get_cons(nodes, &head, &nodes); i++)
         if (!es_get_atom(head, &names[i]))
             esi_misuse("multi_call", "the nodes must be a list of atoms");
-    for (i = 0; i < count; i++)
-        requests[i] = es_send_request(ES_TUPLE(name, names[i]), request);
+    if (timeout_ms == ES_INFINITY) {
+        for (i = 0; i < count; i++)
+            requests[i] = es_send_request(ES_TUPLE(name, names[i]), request);
+    } else {
+        request_send_in_turns(names, name, request, requests, count, deadline_ns);
+    }
     es_term both = request_collect(names, requests, count, deadline_ns);
     es_free(names);
     es_free(requests);

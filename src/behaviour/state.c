@@ -1,6 +1,7 @@
 /* state.c - converts a state that ES_STRUCT() declares to a term and back. */
 #include <engset/behaviour.h>
 #include <string.h>
+#include "behaviour/owned_terms.h"
 #include "proc/mailbox/typed.h"
 #include "proc/process/end.h"
 #include "proc/process/memory.h"
@@ -10,25 +11,9 @@
 
 ES_ATOMS(not_owned);
 
-/* Returns the block of `self` that has `term`, as a whole or as a part; NULL: there is none. Does not read the
- * term: a callback may have dropped it and then crashed, and a report shows the state after terminate. */
-static const struct esi_message *state_find_term(struct esi_process *self, es_term term)
+static es_err state_hide_foreign(es_term *term, void *owned)
 {
-    const uintptr_t root = (uintptr_t)(term.w & ~(uint64_t)7);
-    ESI_LIST_EACH(it, &self->memory)
-    {
-        const struct esi_message *block = ESI_CONTAINER_OF(it, struct esi_message, in_list);
-        const bool is_inside =
-            root > (uintptr_t)block->words && root < (uintptr_t)block + esi_message_block_bytes(block);
-        if (block->term.w == term.w || (is_inside && (block->has_terms || !es_is_none(block->term))))
-            return block;
-    }
-    return NULL;
-}
-
-static es_err state_hide_foreign(es_term *term, void *self)
-{
-    if (!state_find_term(self, *term))
+    if (!esi_owned_terms_find(owned, *term))
         *term = es_from_atom(not_owned);
     return ES_OK;
 }
@@ -40,7 +25,9 @@ static struct esi_message *state_to_message(struct esi_process *self, const stru
     void *copy = esi_block_alloc(type->size);
     if (!copy)
         return NULL;
-    esi_struct_each_term(type, memcpy(copy, state, type->size), state_hide_foreign, self);
+    struct esi_owned_terms owned = {.self = self};
+    esi_struct_each_term(type, memcpy(copy, state, type->size), state_hide_foreign, &owned);
+    esi_owned_terms_close(&owned);
     struct esi_message *block = esi_struct_to_message(type, copy);
     esi_block_free(copy, type->size);
     return block;
@@ -76,8 +63,10 @@ static es_err state_copy_term(es_term *term, void *copies)
 
 static es_err state_drop_term(es_term *term, void *self)
 {
-    const struct esi_message *block = state_find_term(self, *term);
-    if (block && block->term.w == term->w && block->state == ESI_BLOCK_OWNED && !block->is_to_free)
+    struct esi_owned_terms owned = {.self = self};
+    const struct esi_message *block = esi_owned_terms_find(&owned, *term);
+    esi_owned_terms_close(&owned);
+    if (block && block->term.w == term->w && !block->is_to_free)
         esi_memory_drop(self, *term);
     return ES_OK;
 }

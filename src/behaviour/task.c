@@ -2,8 +2,10 @@
  * longer wanted. */
 #include <engset/task.h>
 
+#include <engset/build.h>
 #include <engset/link.h>
 #include <engset/receive.h>
+#include "base/map.h"
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "link/monitor.h"
@@ -75,17 +77,8 @@ static void check_owner(es_task t)
  * and the DOWN too. */
 static void check_first(es_task t)
 {
-    bool may_come = false;
     check_owner(t);
-    if (esi_monitor_exists(t.monitor))
-        return;
-    es_receive {
-        es_case_when(ES_TUPLE(es_am_DOWN, t.monitor, ES_ANY, ES_ANY, ES_ANY), !(may_come = true)) {
-        }
-        es_after(0) {
-        }
-    }
-    if (!may_come)
+    if (!esi_monitor_exists(t.monitor) && !esi_monitor_has_fired(t.monitor))
         esi_misuse("task", "the result was taken or given up before. Ask for it only once");
 }
 
@@ -107,6 +100,7 @@ es_err es_task_yield(es_task t, int64_t timeout_ms, es_term *out)
     es_term result;
     es_err error = ES_OK;
     check_first(t);
+    esi_monitor_expect(t.ref, t.monitor);
     es_receive {
         es_case(ES_TUPLE(t.ref, &result)) {
             *out = esi_keep_answer(result);
@@ -177,6 +171,7 @@ static bool task_await_end(es_task t, int64_t timeout_ms, es_term *reason)
 {
     es_term why;
     bool is_over = true;
+    esi_monitor_expect(t.monitor, t.monitor);
     es_receive {
         es_case(ES_TUPLE(es_am_DOWN, t.monitor, ES_ANY, ES_ANY, &why))
             *reason = esi_keep_answer(why);
@@ -191,6 +186,7 @@ static es_err result_of_ended(es_task t, es_term reason, es_term *out)
 {
     es_term result;
     es_err error = ES_OK;
+    esi_monitor_expect(t.ref, t.ref);
     es_receive {
         es_case(ES_TUPLE(t.ref, &result)) {
             *out = esi_keep_answer(result);
@@ -221,11 +217,13 @@ es_err es_task_shutdown(es_task t, int64_t timeout_ms, es_term *out)
 
 /* ------------------------------------------------------------ many tasks */
 
+/* A task that runs. */
 struct one {
-    es_pid pid; /* none: it does not run */
+    struct esi_map_node by_index, by_monitor;
+    es_pid pid;
     es_ref monitor;
     int64_t index;
-    uint64_t deadline_ns;
+    uint64_t deadline_ns; /* grows with the index */
 };
 
 struct each {
@@ -234,8 +232,8 @@ struct each {
     es_term rest;     /* of the list */
     es_term *results; /* each result is a copy of its own */
     int64_t started, done, total;
-    struct one *running; /* options.max_concurrency of them */
-    es_ref alias;        /* the tasks send their results to it */
+    struct esi_map by_index, by_monitor;
+    es_ref alias; /* the tasks send their results to it */
     bool is_linked;
 };
 
@@ -258,70 +256,61 @@ static void task_finish(struct each *each, int64_t index, es_atom how, es_term w
     each->done++;
 }
 
-static void task_start_next(struct each *each, struct one *one)
+static void task_start_next(struct each *each)
 {
     es_term args = es_none();
-    int64_t index = each->started++;
+    struct one *one = es_alloc(sizeof *one);
+    const int64_t index = each->started++;
     es_get_cons(each->rest, &args, &each->rest);
     one->index = index;
     one->deadline_ns = esi_deadline_in_ms(each->options.timeout_ms);
     one->pid = task_start(each->function, ES_TUPLE(each->alias, index), args, each->is_linked, &one->monitor);
-    if (es_pid_is_none(one->pid))
+    if (es_pid_is_none(one->pid)) {
+        es_free(one);
         task_finish(each, index, es_am_exit, es_from_atom(es_am_system_limit));
+        return;
+    }
+    esi_map_insert(&each->by_index, &one->by_index, (struct esi_key){(uint64_t)index, 0});
+    esi_map_insert(&each->by_monitor, &one->by_monitor, (struct esi_key){one->monitor.id, 0});
 }
 
 static void start_more(struct each *each)
 {
-    for (int i = 0; i < each->options.max_concurrency; i++)
-        while (es_pid_is_none(each->running[i].pid) && each->started < each->total)
-            task_start_next(each, &each->running[i]);
+    while (each->started < each->total && each->started - each->done < each->options.max_concurrency)
+        task_start_next(each);
 }
 
-/* After this no message of the task arrives. */
+/* After this no message of the task arrives. Frees `one`. */
 static void task_forget_one(struct each *each, struct one *one)
 {
     es_demonitor(one->monitor, ES_DEMONITOR_FLUSH);
     if (each->is_linked)
         part_from(one->pid);
-    one->pid = ES_NO_PID;
+    esi_map_remove(&each->by_index, &one->by_index);
+    esi_map_remove(&each->by_monitor, &one->by_monitor);
+    es_free(one);
 }
 
-static struct one *find_index(struct each *each, int64_t index)
+static struct one *task_at(struct esi_map_node *node)
 {
-    for (int i = 0; i < each->options.max_concurrency; i++)
-        if (!es_pid_is_none(each->running[i].pid) && each->running[i].index == index)
-            return &each->running[i];
-    return NULL;
+    return node ? ESI_CONTAINER_OF(node, struct one, by_index) : NULL;
 }
 
 static struct one *task_find_monitor(struct each *each, es_ref monitor)
 {
-    for (int i = 0; i < each->options.max_concurrency; i++)
-        if (!es_pid_is_none(each->running[i].pid) && es_ref_equal(each->running[i].monitor, monitor))
-            return &each->running[i];
-    return NULL;
-}
-
-/* Returns the task with the earliest deadline. */
-static struct one *first_due(struct each *each)
-{
-    struct one *first = NULL;
-    for (int i = 0; i < each->options.max_concurrency; i++) {
-        struct one *one = &each->running[i];
-        if (!es_pid_is_none(one->pid) && (!first || one->deadline_ns < first->deadline_ns))
-            first = one;
-    }
-    return first;
+    struct esi_map_node *node = esi_map_find(&each->by_monitor, (struct esi_key){monitor.id, 0});
+    struct one *one = node ? ESI_CONTAINER_OF(node, struct one, by_monitor) : NULL;
+    return one && es_ref_equal(one->monitor, monitor) ? one : NULL;
 }
 
 /* A task is late: the caller ends, and kills all tasks. */
 static ES_NORETURN void leave_all(struct each *each)
 {
-    for (int i = 0; i < each->options.max_concurrency; i++)
-        if (!es_pid_is_none(each->running[i].pid)) {
-            es_unlink(each->running[i].pid); /* or the caller could end with `killed` */
-            ESI_RETRY(es_send_exit(each->running[i].pid, es_am_kill));
-        }
+    for (struct esi_map_node *node = esi_map_first(&each->by_index); node;
+         node = esi_map_next_after(&each->by_index, node->key)) {
+        es_unlink(task_at(node)->pid); /* or the caller could end with `killed` */
+        ESI_RETRY(es_send_exit(task_at(node)->pid, es_am_kill));
+    }
     es_exit(es_am_timeout);
 }
 
@@ -332,6 +321,7 @@ static void is_late(struct each *each, struct one *one)
     es_unlink(one->pid);
     if (es_send_exit(one->pid, es_am_kill) != ES_OK)
         es_exit(es_am_system_limit);
+    esi_monitor_expect(one->monitor, one->monitor);
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, one->monitor, ES_ANY, ES_ANY, ES_ANY)) {
         }
@@ -341,19 +331,21 @@ static void is_late(struct each *each, struct one *one)
 
 static bool is_trapping(void)
 {
-    es_info info;
-    return es_process_info(es_self(), &info) && info.traps_exit;
+    const struct esi_process *self = esi_enter();
+    const uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed); /* its own flag */
+    esi_leave();
+    return flags & ESI_FLAG_TRAPS;
 }
 
 static void wait_for_one(struct each *each)
 {
-    struct one *due = first_due(each), *one;
+    struct one *due = task_at(esi_map_first(&each->by_index)), *one;
     int64_t index;
     es_ref monitor;
     es_term what;
     es_receive {
         es_case(ES_TUPLE(each->alias, &index, &what)) {
-            one = find_index(each, index);
+            one = task_at(esi_map_find(&each->by_index, (struct esi_key){(uint64_t)index, 0}));
             /* Otherwise the task was late, and its result is noted already. */
             if (one) {
                 task_finish(each, index, es_am_ok, what);
@@ -387,14 +379,14 @@ static void flush_late(es_ref alias)
 /* Returns the results as a list, which the caller owns. */
 static es_term task_collect(struct each *each)
 {
-    es_term list = es_nil();
-    for (int64_t i = each->total - 1; i >= 0; i--) {
-        es_term rest = list;
-        list = es_keep(ES_CONS(each->results[i], rest));
-        es_drop(rest);
+    es_builder *list = es_builder_new();
+    es_build_list(list);
+    for (int64_t i = 0; i < each->total; i++) {
+        es_build(list, each->results[i]);
         es_drop(each->results[i]);
     }
-    return list;
+    es_build_end(list);
+    return es_builder_finish(list);
 }
 
 es_term esi_task_each(es_term list, work *function, const es_task_options *options)
@@ -405,11 +397,8 @@ es_term esi_task_each(es_term list, work *function, const es_task_options *optio
     each.total = es_list_length(list);
     if (each.total < 0)
         esi_misuse("task_each", "the first argument must be a list");
-    if (each.options.max_concurrency > each.total)
-        each.options.max_concurrency = (int)each.total;
     each.is_linked = !each.options.is_unlinked;
     each.results = es_alloc((size_t)(each.total + 1) * sizeof *each.results);
-    each.running = es_alloc((size_t)each.options.max_concurrency * sizeof *each.running);
     each.alias = es_alias(ES_ALIAS_EXPLICIT_UNALIAS);
     for (start_more(&each); each.done < each.total; start_more(&each))
         wait_for_one(&each);
@@ -417,6 +406,5 @@ es_term esi_task_each(es_term list, work *function, const es_task_options *optio
     flush_late(each.alias);
     es_term all = task_collect(&each);
     es_free(each.results);
-    es_free(each.running);
     return all;
 }

@@ -23,6 +23,7 @@
 #include "port/fd.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -34,6 +35,7 @@ static struct esi_process *enter(void)
     struct esi_process *self = esi_enter_here();
     if (!self)
         esi_needs_process("es_alt");
+    esi_note_signal(self);
     return self;
 }
 

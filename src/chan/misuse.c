@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "proc/call/call.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 
 void esi_misuse_not_owner(struct esi_process *self, int end)
@@ -53,6 +54,8 @@ struct esi_process *esi_chan_enter(const void *handle, const char *function)
     if (is_valid)
         esi_chan_probe(handle, &(const char){0});
     struct esi_process *self = esi_enter();
+    if (self)
+        esi_note_signal(self);
     if (self && !is_valid)
         esi_misuse_badarg(
             self, function,

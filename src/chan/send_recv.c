@@ -11,6 +11,7 @@
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 
@@ -140,6 +141,7 @@ ESI_FAST_PATH es_err transfer_value(void *chan, int end, void *value, int64_t ti
     struct esi_process *self = esi_enter_here();
     if (!self)
         return ES_ENOPROC;
+    esi_note_signal(self);
     struct esi_payload payload = {0};
     es_err error = ES_EBUSY;
     if (__builtin_expect(timeout_ms == ES_INFINITY, 1))

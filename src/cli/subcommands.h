@@ -30,7 +30,8 @@
          "Starts the application of a release folder in its known good version. Each version is a folder\n" \
          "in FOLDER, with its module and a file SHA256SUMS:\n\n" \
          "  cc -o release/1/app.so app.c $(pkg-config --cflags --libs engset-module)\n" \
-         "  (cd release/1 && sha256sum app.so > SHA256SUMS)") \
+         "  (cd release/1 && sha256sum app.so > SHA256SUMS)\n\n" \
+         "If there is no cookie and none can be made, the node joins no cluster; with peers it fails.") \
     NODE(status, "show the versions of a node", ES_RELEASE_STATUS, "NODE", \
          "Shows which versions the node has loaded, and which are good or refused.") \
     LOCAL(test, "run a program under many seeds, and find the faults that break it") \
@@ -97,6 +98,11 @@
       "Lists the services as this node sees them. A number after a holder counts its\n" \
       "shards. With --wait the node may start later, and the status is 1 if the time\n" \
       "runs out. Use that between the steps of a rolling restart.") \
+    X(entities, "list the keys and stored states of a service", "NODE SERVICE [KEY]", \
+      "4711 accounts", \
+      "Prints each key and its stored state, and starts no entity. With KEY, in\n" \
+      "Erlang's syntax, it also asks that entity for its alarm and its unsent messages.\n" \
+      "A watcher that may not act sees only the keys.") \
     X(trace, "record messages, spawns, links and exits", "NODE [PROCESS...]", \
       "4711 counter --for 10s --format svg > trace.svg", \
       "Records the events of the processes, or of all, until its time or its count is\n" \

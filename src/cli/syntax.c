@@ -55,6 +55,10 @@ static void option_print_help(FILE *to, const struct esi_option *option)
     if (option->heading)
         fprintf(to, "\n%s\n\n", option->heading);
     int column = fprintf(to, "  %s %s", option->name, option->value ?: "");
+    if (column + 2 > HELP_COLUMN) { /* two blanks end the option */
+        fputc('\n', to);
+        column = 0;
+    }
     for (const char *text = help; *text; column = 0) {
         int length = (int)strnlen(text, HELP_WIDTH - HELP_COLUMN);
         while (text[length] && text[length] != ' ')

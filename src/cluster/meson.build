@@ -59,6 +59,8 @@ module_sources = files(
   'pg/groups.c',
   'pg/pg.c',
   'pg/scope.c',
+  'pg/send.c',
+  'replica.c',
   'rpc/builtin.c',
   'rpc/export.c',
   'rpc/server.c',

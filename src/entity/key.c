@@ -1,6 +1,8 @@
-/* key.c - see key.h. */
+/* key.c - encodes and decodes the keys of entities, and computes their hashes. */
 #include "entity/key.h"
 
+#include <engset/build.h>
+#include <engset/memory.h>
 #include <string.h>
 
 enum { INTEGER_BYTES = 8, LENGTH_BYTES = 2 };
@@ -82,6 +84,74 @@ int64_t esi_entity_key_encode(es_term key, uint8_t bytes[ESI_KEY_BYTES_MAX])
     struct encoder e = {.bytes = bytes};
     const es_err error = key_put(&e, key, 0);
     return error == ES_OK ? (int64_t)e.size : error;
+}
+
+static bool key_take(es_bin *rest, size_t size, es_bin *out)
+{
+    if (size > rest->size)
+        return false;
+    *out = es_bytes(rest->data, size);
+    *rest = es_bytes(rest->data + size, rest->size - size);
+    return true;
+}
+
+static bool key_take_number(es_bin *rest, size_t size, uint64_t *out)
+{
+    es_bin bytes;
+    if (!key_take(rest, size, &bytes))
+        return false;
+    *out = 0;
+    for (size_t i = 0; i < size; i++)
+        *out = *out << 8 | bytes.data[i];
+    return true;
+}
+
+static bool key_build_text(es_builder *builder, uint64_t tag, es_bin text)
+{
+    es_atom atom;
+    if (tag == 'b')
+        es_build(builder, text);
+    else if (es_atom_make((const char *)text.data, text.size, &atom) == ES_OK)
+        es_build(builder, atom);
+    else
+        return false;
+    return true;
+}
+
+static bool key_build(es_builder *builder, es_bin *rest, int depth)
+{
+    uint64_t tag, value;
+    es_bin text;
+    if (!key_take_number(rest, 1, &tag))
+        return false;
+    if (!key_take_number(rest, tag == 'i' || tag == 'u' ? INTEGER_BYTES : LENGTH_BYTES, &value))
+        return false;
+    if (tag == 'a' || tag == 'b')
+        return key_take(rest, value, &text) && key_build_text(builder, tag, text);
+    if (tag == 'i' || (tag == 'u' && value > INT64_MAX)) {
+        es_build(builder, tag == 'i' ? ES_T((int64_t)value) : ES_T(value));
+        return true;
+    }
+    if ((tag != 't' && tag != 'l') || depth == ESI_KEY_DEPTH_MAX)
+        return false;
+    if (tag == 't')
+        es_build_tuple(builder);
+    else
+        es_build_list(builder);
+    for (; value > 0; value--)
+        if (!key_build(builder, rest, depth + 1))
+            return false;
+    es_build_end(builder);
+    return true;
+}
+
+es_term esi_entity_key_decode(es_bin bytes)
+{
+    es_builder *builder = es_builder_new();
+    if (bytes.size <= ESI_KEY_BYTES_MAX && key_build(builder, &bytes, 0) && bytes.size == 0)
+        return es_builder_finish(builder);
+    es_builder_free(builder);
+    return es_none();
 }
 
 /* The low bits of FNV-1a depend only on the low bits of the bytes, so SplitMix64's finalizer follows. */

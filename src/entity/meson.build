@@ -1,7 +1,11 @@
 module_sources = files(
+  'extra.c',
   'key.c',
   'row.c',
+  'transient.c',
+  'wall_clock.c',
 )
+subdir('alarm')
 subdir('shard')
 subdir('server')
 subdir('store')

@@ -7,6 +7,7 @@
 #include <engset/port.h>
 #include <engset/process.h>
 #include <engset/receive.h>
+#include <sys/socket.h>
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/encode.h"
@@ -15,6 +16,7 @@
 #include "cluster/conn/writer.h"
 #include "cluster/signal/link_table.h"
 #include "platform/clock.h"
+#include "proc/process/trapping.h"
 
 ES_ATOMS(go, node);
 
@@ -52,6 +54,18 @@ bool esi_isolated_read(int fd, unsigned flags, es_term *out)
     return is_read;
 }
 
+/* A write to a child that has ended fails, while its exit reason may still be in the socket. Waits until the
+ * reader has taken it. After the shutdown the peer can add nothing, so it cannot prolong the wait. */
+static void isolated_read_rest(int fd, es_pid reader)
+{
+    if (es_shutdown(fd, SHUT_RD) != ES_OK)
+        return;
+    const es_ref monitor = es_monitor(reader);
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+}
+
 static void isolated_connection(es_term about)
 {
     const uint64_t flags = ESI_NODE_ATOM_CACHE | ESI_NODE_FRAGMENTS;
@@ -61,7 +75,6 @@ static void isolated_connection(es_term about)
     es_pid here, there;
     if (!es_match(about, ES_TUPLE(&fd, &peer, &creation, &here, &there)))
         es_exit(es_am_badarg);
-    es_trap_exit(true);
     es_receive {
         es_case(go) {
         }
@@ -73,7 +86,8 @@ static void isolated_connection(es_term about)
                                                             ES_TUPLE(esi_isolated_home(), here, there)));
     if (es_pid_is_none(reader))
         es_exit(es_am_noconnection);
-    esi_write_signals(fd, peer, flags, here.id ? &alias : NULL);
+    if (!esi_write_signals(fd, peer, flags, here.id ? &alias : NULL))
+        isolated_read_rest(fd, reader);
     esi_read_end(reader);
     esi_link_table_end_all();
     esi_conn_table_drop(peer, es_self());
@@ -96,7 +110,8 @@ static bool isolated_claim(es_atom peer, es_pid conn)
 
 es_pid esi_isolated_connect(int fd, es_atom peer, uint32_t creation, es_pid here, es_pid there)
 {
-    es_pid conn = es_spawn_link(isolated_connection, ES_TUPLE(fd, peer, creation, here, there));
+    es_pid conn = esi_spawn_trapping(ES_WITH(.link = true), isolated_connection,
+                                     ES_TUPLE(fd, peer, creation, here, there));
     /* From now on signals to the peer wait in the connection process's mailbox. */
     if (es_pid_is_none(conn) || !isolated_claim(peer, conn) || es_fd_give(fd, conn) != ES_OK)
         es_exit(es_am_system_limit);

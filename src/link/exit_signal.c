@@ -10,6 +10,7 @@
 #include "link/reason.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "term/build.h"
 
@@ -215,6 +216,7 @@ es_err esi_send_exit(es_pid to, es_term reason)
     struct esi_process *self = esi_enter();
     if (!self)
         return send_exit_from_outside(to, reason);
+    esi_note_signal(self);
     es_err error = ES_EINVAL;
     if (!es_pid_is_none(to))
         error = to.node ? ES_OK : send_exit(self, to, reason);

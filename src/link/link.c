@@ -31,6 +31,7 @@
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 
@@ -368,6 +369,7 @@ es_err es_link(es_pid pid)
         return ES_ENOPROC;
     if (es_pid_is_none(pid))
         esi_badarg(self, "link");
+    esi_note_signal(self);
     esi_probe(LINK, esi_from_local_pid(self->id).w, es_lend(pid).w, 0);
     es_err error = ES_OK;
     if (pid.node)

@@ -25,6 +25,7 @@
 #include "platform/clock.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
+#include "proc/mailbox/skip.h"
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
 #include "proc/schedule/schedule.h"
@@ -481,6 +482,11 @@ void esi_monitor_fire(struct esi_process *self, uint64_t ref_id, es_term reason)
 
 enum { MOST_AT_ONCE = 1 << 30 }; /* reductions */
 
+static void search_charge(struct esi_process *self, int64_t looked_at)
+{
+    esi_charge(self, looked_at < MOST_AT_ONCE ? (int)looked_at : MOST_AT_ONCE);
+}
+
 /* Removes the first DOWN of `monitor` from the mailbox, whatever its tag. */
 static void flush_down(struct esi_process *self, es_ref monitor)
 {
@@ -494,7 +500,25 @@ static void flush_down(struct esi_process *self, es_ref monitor)
         self->memory_bytes -= (int64_t)message->size_bytes;
         esi_message_free(message);
     }
-    esi_charge(self, looked_at < MOST_AT_ONCE ? (int)looked_at : MOST_AT_ONCE);
+    search_charge(self, looked_at);
+}
+
+bool esi_monitor_has_fired(es_ref monitor)
+{
+    uint64_t slot;
+    int64_t looked_at;
+    struct esi_process *self = esi_enter();
+    const bool has_fired = esi_mailbox_find_down(&self->mailbox, monitor, &slot, &looked_at) != NULL;
+    search_charge(self, looked_at);
+    esi_leave();
+    return has_fired;
+}
+
+void esi_monitor_expect(es_ref reply, es_ref monitor)
+{
+    struct esi_process *self = esi_enter();
+    search_charge(self, esi_mailbox_skip_prepare(&self->mailbox, reply.id, monitor.id));
+    esi_leave();
 }
 
 bool es_demonitor(es_ref monitor, int flags)

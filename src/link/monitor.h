@@ -17,6 +17,14 @@ ES_CHECKED es_err esi_monitor_spawn(struct esi_process *self, struct esi_process
  * The process itself, outside the runtime. */
 bool esi_monitor_exists(es_ref monitor);
 
+/* Returns whether the DOWN of `monitor` is in the caller's mailbox. The process itself, outside the runtime. */
+bool esi_monitor_has_fired(es_ref monitor);
+
+/* Call this directly before a receive that matches only the reply with the reference `reply`, or the DOWN of
+ * `monitor`. That receive then reads no other message of a long mailbox: proc/mailbox/skip.h. The process
+ * itself, outside the runtime. */
+void esi_monitor_expect(es_ref reply, es_ref monitor);
+
 /* Returns the id of the process that the caller monitors; 0: there was none, or it has ended. The process
  * itself, outside the runtime. */
 uint64_t esi_monitor_target(es_ref monitor);

@@ -34,6 +34,7 @@
 #include "proc/node/outside.h"
 #include "proc/process/charge.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wheel.h"
 
@@ -210,6 +211,8 @@ timer_send_later(es_term to, es_term message, int64_t time_ms, bool wrapped, boo
     es_atom name = {0};
     if (time_ms < 0 || !get_receiver(to, &id, &name))
         esi_badarg(self, "start_timer");
+    if (id != self->id)
+        esi_note_signal(self);
     uint64_t number = esi_reference_any();
     /* until it is entered: there is no timer with that reference in this place */
     uint64_t place = PLACE_MARK;
@@ -401,6 +404,21 @@ int64_t esi_timers_count(void)
         esi_wheel_unlock(wheel);
     }
     return count;
+}
+
+bool esi_timers_exist_for(const struct esi_process *self)
+{
+    /* relaxed: a timer that another process starts at this moment may be missed. */
+    const uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
+    bool is_found = false;
+    for (unsigned wheel = 0; !is_found && wheel < (unsigned)esi_node.scheduler_count; wheel++) {
+        if (!(flags & (uint32_t)ESI_FLAG_TIMERS << wheel % ESI_FLAG_TIMERS_BITS))
+            continue;
+        esi_wheel_lock(wheel);
+        is_found = esi_book_find_for(&wheels[wheel].book, self->id) != NULL;
+        esi_wheel_unlock(wheel);
+    }
+    return is_found;
 }
 
 /* False: the slot is free. */

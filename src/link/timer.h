@@ -12,6 +12,9 @@ void esi_timer_send(struct esi_timer *timer);
 /* As es_send_after() to the caller itself, but returns ES_ENOMEM when there is no memory. Process only. */
 ES_CHECKED es_err esi_remind_try(int64_t time_ms, es_literal message, es_ref *out);
 
+/* Is a timer pending whose message is for the pid of `self`? Call in the runtime. */
+bool esi_timers_exist_for(const struct esi_process *self);
+
 /* `self` ends: removes the timers whose messages are for it. */
 void esi_timers_forget(struct esi_process *self);
 

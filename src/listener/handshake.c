@@ -3,9 +3,15 @@
 
 #include <stdio.h>
 #include "base/log.h"
+#include "port/health_check.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(handshake);
+
+static ES_NORETURN void handshake_exit(void)
+{
+    es_exit(ES_TUPLE(es_am_shutdown, handshake));
+}
 
 static es_err handshake_fail_read(int64_t result)
 {
@@ -26,6 +32,8 @@ static es_err handshake_read_proxy(struct esi_connection *c, int64_t deadline_ns
                            "a connection has no valid PROXY header, which .proxy_protocol requires");
         esi_assert(size + (size_t)missing <= sizeof bytes);
         const int64_t count = es_read(c->descriptor->fd, bytes + size, (size_t)missing, deadline_ns);
+        if (size == 0 && (count == 0 || count == ES_ECLOSED))
+            handshake_exit(); /* a health check */
         if (count <= 0)
             return handshake_fail_read(count);
         size += (size_t)count;
@@ -51,6 +59,8 @@ void esi_connection_handshake(struct esi_connection *c, const struct esi_connect
     const int64_t deadline_ns = es_deadline_in_ms(o->handshake_ms);
     es_err error = o->has_proxy ? handshake_read_proxy(c, deadline_ns) : ES_OK;
     if (error == ES_OK && o->transport) {
+        if (esi_is_health_check(o->fd, deadline_ns))
+            handshake_exit();
         struct esi_connection_extra *extra = esi_connection_extra(c);
         extra->transport = o->transport;
         error = o->transport->accept(o->fd, o->tls_context, deadline_ns, &extra->tls);
@@ -62,5 +72,5 @@ void esi_connection_handshake(struct esi_connection *c, const struct esi_connect
     esi_enter();
     esi_log_limited(1, ESI_LOG_NOTICE, "%s: %s", o->server->name, cause);
     esi_leave();
-    es_exit(ES_TUPLE(es_am_shutdown, handshake));
+    handshake_exit();
 }

@@ -5,13 +5,19 @@
 
 #include <engset/link.h>
 #include <engset/receive.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
+#include <sys/param.h>
+#include "base/uninterrupted.h"
 #include "behaviour/move.h"
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "link/timer.h"
 #include "listener/connection.h"
 #include "listener/socket.h"
+#include "platform/clock.h"
 #include "platform/platform.h"
 #include "platform/stack.h"
 #include "port/address.h"
@@ -35,6 +41,16 @@ enum {
     ACCEPTS_A_TURN = 64,
 };
 
+/* Measures how long the clients of a full listener wait. The kernel's queue is first in, first out. So until the
+ * listener has accepted as many as were queued at `since_ns`, one of those still waits. */
+struct queue_watch {
+    struct esi_list in_watches; /* while `left` > 0 */
+    uint64_t listener;
+    int64_t since_ns;
+    int64_t earlier_ns; /* the wait of the batch before, if this one has followed it at once */
+    int64_t left;       /* only the listener uses it */
+};
+
 struct listener {
     struct esi_supervisor *supervisor;
     const es_listener_spec *spec;
@@ -45,6 +61,7 @@ struct listener {
     struct esi_map lingering;
     int64_t lingering_count;
     int64_t published_count; /* its part of `connection_count` */
+    struct queue_watch watch;
     bool is_suspended;
     bool is_full;   /* it has stopped at its limit of connections */
     bool is_paused; /* it lacks descriptors, processes or memory, and waits for accept_again */
@@ -58,6 +75,72 @@ static _Atomic int64_t connection_count, accepted_count; /* of all listeners; on
 static struct listener **listener_slot(struct esi_gen *gen)
 {
     return (struct listener **)esi_gen_state(gen) + 1;
+}
+
+/* ---- clients that wait ---- */
+
+static pthread_mutex_t watches_lock =
+    PTHREAD_MUTEX_INITIALIZER; /* guards the list; no lock is taken under it */
+static struct esi_list watches = {&watches, &watches};
+
+/* Only TCP tells the length of its queue. Another socket gives at most 1. */
+static int64_t queue_length(int fd)
+{
+    struct tcp_info info = {0};
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) == 0)
+        return info.tcpi_unacked;
+    return es_wait_fd(fd, POLLIN, es_now_ns()) > 0;
+}
+
+static void queue_watch_stop(struct queue_watch *watch)
+{
+    if (watch->left == 0)
+        return;
+    const uint32_t before = esi_uninterrupted_lock(&watches_lock);
+    esi_list_remove(&watch->in_watches);
+    watch->left = 0;
+    esi_uninterrupted_unlock(&watches_lock, before);
+}
+
+static void queue_watch_start(struct queue_watch *watch, int fd, int64_t earlier_ns)
+{
+    if (watch->left > 0 || esi_platform_is_sim())
+        return;
+    const struct queue_watch fresh = {.listener = es_self().id,
+                                      .since_ns = es_now_ns(),
+                                      .earlier_ns = earlier_ns,
+                                      .left = queue_length(fd)};
+    if (fresh.left == 0)
+        return;
+    const uint32_t before = esi_uninterrupted_lock(&watches_lock);
+    *watch = fresh;
+    esi_list_init(&watch->in_watches);
+    esi_list_push_back(&watches, &watch->in_watches);
+    esi_uninterrupted_unlock(&watches_lock, before);
+}
+
+static void queue_watch_count_accept(struct queue_watch *watch, int fd)
+{
+    if (watch->left > 1) {
+        watch->left--;
+    } else if (watch->left == 1) {
+        queue_watch_stop(watch);
+        queue_watch_start(watch, fd, es_now_ns() - watch->since_ns);
+    }
+}
+
+size_t esi_listeners_full(struct esi_full_listener *out, size_t capacity)
+{
+    size_t count = 0;
+    const int64_t now_ns = es_now_ns();
+    const uint32_t before = esi_uninterrupted_lock(&watches_lock);
+    for (struct esi_list *at = watches.next; at != &watches && count < capacity; at = at->next) {
+        const struct queue_watch *watch = ESI_CONTAINER_OF(at, struct queue_watch, in_watches);
+        const int64_t waited_ns = MAX(now_ns - watch->since_ns, watch->earlier_ns);
+        out[count++] = (struct esi_full_listener){watch->listener, waited_ns / (int64_t)ESI_NS_PER_MS};
+    }
+    esi_uninterrupted_unlock(&watches_lock, before);
+    return count;
 }
 
 /* ---- counts ---- */
@@ -79,7 +162,8 @@ static void listener_publish(struct listener *l)
 /* A destructor. */
 static void listener_unpublish(void *resource)
 {
-    const struct listener *l = resource;
+    struct listener *l = resource;
+    queue_watch_stop(&l->watch);
     connection_count -= l->published_count;
 }
 
@@ -207,6 +291,7 @@ static void listener_accept(struct listener *l, bool was_paused)
     for (int i = 0; i < ACCEPTS_A_TURN; i++) {
         l->is_full = listener_is_at_limit(l);
         if (l->is_full) {
+            queue_watch_start(&l->watch, l->socket.fd, 0);
             esi_enter();
             esi_log_limited(1, ESI_LOG_WARNING,
                             "listener %s has reached max_connections, %lld: further clients wait",
@@ -216,6 +301,10 @@ static void listener_accept(struct listener *l, bool was_paused)
         }
         const int fd = esi_stream_try_accept(esi_enter(), l->socket.fd, was_paused && i == 0);
         esi_leave();
+        if (fd < 0)
+            queue_watch_stop(&l->watch); /* no client waits, or the limit is not the cause */
+        else
+            queue_watch_count_accept(&l->watch, l->socket.fd);
         if (fd == ES_EEXIST)
             return;
         if (fd == ES_EOS || fd == ES_ECLOSED)
@@ -237,6 +326,7 @@ static void listener_drain(struct listener *l)
     if (l->is_draining)
         return;
     l->is_draining = true;
+    queue_watch_stop(&l->watch);
     esi_notifier_watch(l->notifier, ESI_IN, false);
     esi_listener_socket_close(&l->socket);
     ESI_LIST_EACH(node, &l->supervisor->children.order)
@@ -287,6 +377,7 @@ static bool listener_call(struct listener *l, es_term request, es_from from)
         ESI_RETRY(es_reply_to(from, es_bytes(text, strlen(text))));
     } else if (es_is(request, suspend) || es_is(request, resume)) {
         l->is_suspended = es_is(request, suspend);
+        queue_watch_stop(&l->watch);
         ESI_RETRY(es_reply_to(from, es_am_ok));
         listener_accept(l, false);
     } else if (es_is(request, reload)) {

@@ -3,6 +3,7 @@
 #define LISTENER_LISTENER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* Another OS process has the sockets now. A listener that starts from now on accepts nothing. Any thread. */
@@ -14,5 +15,13 @@ bool esi_listeners_drain(void);
 /* The connections that count for .max_connections now, and all that were ever accepted. Any thread. */
 int64_t esi_listeners_connections(void);
 int64_t esi_listeners_accepted(void);
+
+struct esi_full_listener {
+    uint64_t id;
+    int64_t waited_ms; /* a client has waited at least so long */
+};
+
+/* Writes the listeners whose clients wait because of .max_connections, and returns their number. Any thread. */
+size_t esi_listeners_full(struct esi_full_listener *out, size_t capacity);
 
 #endif

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include "behaviour/say.h"
 #include "behaviour/why.h"
+#include "cluster/service/mistyped.h"
 #include "listener/tls_transport.h"
 #include "platform/platform.h"
 #include "port/address.h"
@@ -83,6 +84,8 @@ static es_err settings_read(struct settings *s, const es_listener_spec *spec)
     if (es_atom_make(spec->setting, strlen(spec->setting), &key) != ES_OK)
         return es_fail(ES_EINVAL, "there is no atom for .setting");
     es_err error = es_application_env(es_atom_text(application), key, &value);
+    if (error == ES_ENOTFOUND)
+        esi_setting_warn_if_mistyped("this listener does", es_atom_text(application), key);
     if (error != ES_OK)
         return error == ES_ENOTFOUND ? ES_OK : error;
     if (es_is_map(value) ? !settings_take_map(s, value, spec->tls) : !settings_take_address(s, value))
@@ -252,6 +255,22 @@ static bool socket_is_brought(const es_behaviour *listener, const struct setting
     return (spec->socket_name || spec->keep_socket) && esi_store_find(socket_key(listener), tag) && !tag[0];
 }
 
+/* The store numbers the sockets that have one name. Their clients would wait without a sign of the cause. */
+static void socket_warn_of_numbered(const es_behaviour *listener)
+{
+    const char *name = ((const es_listener_spec *)listener->calls)->socket_name;
+    char second[ESI_STORE_NAME_BYTES], tag[ESI_STORE_TAG_BYTES];
+    if (!name)
+        return;
+    (void)snprintf(second, sizeof second, "%.240s:2", name);
+    if (esi_store_find(second, tag))
+        ESI_SAY(ESI_LOG_WARNING,
+                "listener %s: systemd has passed several sockets named \"%s\", so it serves none of them and "
+                "binds its own address: start a listener for each, with .socket_name = \"%s:1\", \"%s\" and "
+                "so on",
+                listener->name, name, name, second);
+}
+
 es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listener_socket *out)
 {
     const es_listener_spec *spec = listener->calls;
@@ -264,6 +283,8 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
         error = settings_address(&s, spec->setting, &out->address);
     if (error != ES_OK)
         return error;
+    if (!is_brought)
+        socket_warn_of_numbered(listener);
     out->requested = out->address;
     out->max_connections = s.max_connections;
     out->tls_context = spec->tls ? spec->tls->transport()->context(&s.tls) : 0;

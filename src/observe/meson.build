@@ -42,6 +42,7 @@ module_sources = files(
   'query/actions.c',
   'query/cpu_usage.c',
   'query/crashes.c',
+  'query/entities.c',
   'query/format_status.c',
   'query/log.c',
   'query/log_history.c',

@@ -16,6 +16,7 @@
     X(log, false)        \
     X(nodes, false)      \
     X(services, false)   \
+    X(entities, false)   \
     X(versions, false)   \
     X(doctor, false)     \
     X(trace, false)      \
@@ -28,6 +29,7 @@
     X(send, true)        \
     X(kill, true)        \
     X(drain, true)       \
+    X(entity_drop, true) \
     X(stop, true)
 
 #define ESI_ANSWER_DECLARATION(name, is_action) void esi_answer_##name(struct esi_query *q);

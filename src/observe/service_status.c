@@ -15,6 +15,7 @@
 
 ES_ATOMS(status, whereis, kind, entities, nodes, voters, holders, is_drained, problem);
 ES_ATOMS(lease_ms, shards, held, unheld, unheld_ms, number, moves, failed_moves, starting_ms);
+ES_ATOMS(store, is_failing, loads, commits);
 
 enum { ANSWER_MS = 3000, NAMES_SPARE = 256 };
 
@@ -74,6 +75,22 @@ static void report_read_nodes(struct esi_service_report *report, es_term map)
     report->is_client = report->node_count > 0 && !is_listed;
 }
 
+static struct esi_service_figures figures_read(es_term tuple)
+{
+    struct esi_service_figures figures = {0};
+    es_match(tuple, ES_TUPLE(&figures.count, &figures.failures, &figures.time_us));
+    return figures;
+}
+
+static void report_read_store(struct esi_service_report *report, es_term map)
+{
+    if (!es_is_map(map))
+        return;
+    report->is_store_failing = es_is(field_get(map, is_failing), es_am_true);
+    report->loads = figures_read(field_get(map, loads));
+    report->commits = figures_read(field_get(map, commits));
+}
+
 static void report_read(struct esi_service_report *report, es_term answer)
 {
     es_term map;
@@ -95,6 +112,7 @@ static void report_read(struct esi_service_report *report, es_term answer)
     report->is_served = report->unheld == 0 && report->starting_ms == 0;
     text_read(field_get(map, problem), report->problem);
     report_read_nodes(report, map);
+    report_read_store(report, field_get(map, store));
 }
 
 /* ---- in the process that calls ---- */
@@ -218,6 +236,7 @@ static es_term reports_summarize(es_term arguments)
     for (size_t i = 0; i < reports->count; i++) {
         const struct esi_service_report *report = &reports->all[i];
         is_ready &= report->is_served && (report->is_voter || report->is_client || report->node_count == 0);
+        is_ready &= !report->is_store_failing;
         for (int k = 0; k < report->node_count; k++)
             es_build(list, report->nodes[k].node);
     }

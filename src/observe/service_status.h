@@ -20,6 +20,10 @@ struct esi_service_report {
         int64_t shards;
     } nodes[ESI_STATUS_NODES_MAX];
     int64_t lease_ms, shards, held, unheld, unheld_ms, number, moves, failed_moves, entities, starting_ms;
+    bool is_store_failing;
+    struct esi_service_figures {
+        int64_t count, failures, time_us;
+    } loads, commits;
     char problem[ESI_STATUS_TEXT_BYTES];
     char refusal[ESI_STATUS_TEXT_BYTES]; /* of the command; "": none */
 };

@@ -60,6 +60,8 @@ static struct {
     struct esi_all_threads_result *result;
 } all = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
+_Atomic(bool) esi_all_threads_dismisses;
+
 /* Signals of this file that the thread has taken and not yet handled. */
 static __thread _Atomic(int) signals_taken __attribute__((tls_model("initial-exec")));
 
@@ -85,7 +87,9 @@ static ESI_BARE void all_threads_call(void)
     errno = 0;
     const bool has_failed = all.function(all.argument) != 0;
     all.result->count++;
-    if (has_failed && all.result->failed++ == 0)
+    if (has_failed && esi_thread_has_own_descriptors())
+        atomic_store(&esi_all_threads_dismisses, true);
+    else if (has_failed && all.result->failed++ == 0)
         all.result->code = errno;
 }
 
@@ -308,6 +312,16 @@ static es_err all_threads_run_with_others(struct threads *threads)
     (void)all_threads_set_action(&before, NULL); /* if a new filter refuses, the handler here serves glibc */
     errno = all.result->code;
     return error;
+}
+
+void esi_all_threads_lock(void)
+{
+    pthread_mutex_lock(&all.lock);
+}
+
+void esi_all_threads_unlock(void)
+{
+    pthread_mutex_unlock(&all.lock);
 }
 
 es_err esi_all_threads_run(int (*function)(void *argument), void *argument,

@@ -3,6 +3,7 @@
 #define PLATFORM_ALL_THREADS_H
 
 #include <engset/base.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 struct esi_all_threads_result {
@@ -21,5 +22,14 @@ struct esi_all_threads_result {
  * Any thread, but not a signal handler. */
 ES_CHECKED es_err esi_all_threads_run(int (*function)(void *argument), void *argument,
                                       struct esi_all_threads_result *out);
+
+/* The function may need a descriptor of the caller, as Landlock does. So its failure in a thread with
+ * esi_thread_has_own_descriptors() does not count, and sets this flag. All such threads must then end, since they
+ * have the old rights. Their owner clears the flag when none is left. */
+extern _Atomic(bool) esi_all_threads_dismisses;
+
+/* No function runs in between. For the time in which a thread has its own descriptors, and does not know it yet. */
+void esi_all_threads_lock(void);
+void esi_all_threads_unlock(void);
 
 #endif

@@ -9,7 +9,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "platform/internal.h"
-#include "platform/proc_self.h"
 #include "platform/quota.h"
 #include "platform/stack.h"
 
@@ -45,7 +44,7 @@ int esi_platform_cores(void)
     cpu_set_t set;
     long cores =
         sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : sysconf(_SC_NPROCESSORS_ONLN);
-    const struct esi_quota_source system = {ESI_PROC_SELF("cgroup"), "/sys/fs/cgroup"};
+    const struct esi_quota_source system = esi_quota_system();
     int quota = esi_quota_cores(&system);
     if (quota && quota < cores)
         cores = quota;

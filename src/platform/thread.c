@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "base/assert.h"
+#include "platform/bare.h"
 #include "base/unmap.h"
 #include "platform/sanitize.h"
 #include "platform/thread_count.h"
@@ -96,7 +97,7 @@ bool esi_thread_unshare_descriptors(void)
     return is_done;
 }
 
-bool esi_thread_has_own_descriptors(void)
+ESI_BARE bool esi_thread_has_own_descriptors(void)
 {
     return has_own_descriptors;
 }

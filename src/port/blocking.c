@@ -6,6 +6,9 @@
  *                     v                  v
  *                  (freed)            ALONE --run--> (freed by the thread)
  *
+ * A job that is equal to one that is QUEUED, RUNNING or ALONE is MERGED, and is DONE when that one has run. If
+ * a queued job is abandoned, the first of its merged jobs takes its place.
+ *
  * The pool's lock guards a job's state. The process is woken under this lock, so an abandoned job no longer
  * wakes its process. The memory comes from malloc(), since a job in state ALONE may outlive the node. */
 #include "port/blocking.h"
@@ -16,9 +19,11 @@
 #include <string.h>
 #include <time.h>
 #include "base/alloc.h"
+#include "base/map.h"
 #include "platform/clock.h"
 #include "platform/thread.h"
 #include "proc/node/hooks.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/deadline.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
@@ -26,11 +31,13 @@
 
 enum { RUNNING_MAX = 32, IDLE_MAX = 32, IDLE_S = 10 }; /* RUNNING_MAX: for each kind of job but calls */
 
-enum job_state { JOB_NEW, JOB_QUEUED, JOB_RUNNING, JOB_ALONE, JOB_DONE };
+enum { RETRY_MS = 100 }; /* between tries to create a thread */
+
+enum job_state { JOB_NEW, JOB_QUEUED, JOB_MERGED, JOB_RUNNING, JOB_ALONE, JOB_DONE };
 
 struct job {
     struct esi_attachment attachment; /* belongs to the process; its id is a unique reference */
-    struct esi_list in_queue;         /* or in `runs` */
+    struct esi_list in_queue;         /* or in `runs`, or in `merged` of another job */
     struct esi_process *process;
     uint64_t process_id, since_ns; /* for esi_job_usage_read() */
     enum esi_job_kind kind;
@@ -38,6 +45,11 @@ struct job {
     enum job_state state;
     void (*run)(void *block);
     void (*release)(void *block);
+    void (*share)(const void *from, void *to); /* NULL: it is never merged */
+    size_t question_bytes;
+    struct esi_map_node by_question; /* the key is a hash */
+    bool is_listed;                  /* in `questions` */
+    struct esi_list merged;
     _Alignas(16) char block[];
 };
 
@@ -46,7 +58,9 @@ struct job {
               .runs = {&pool.kinds[kind].runs, &pool.kinds[kind].runs}}
 
 /* I1  A job stays queued while the limit of its kind is reached, or until a thread takes it. That is an idle
- *     thread, a starting thread, or, if no thread can be created, one that runs another job of that kind. */
+ *     thread, a starting thread, or one that has finished another job.
+ * I2  While `lacks_threads`, the process of the first job in each queue tries to create a thread every RETRY_MS.
+ *     If that fails and no job of its kind runs, the process runs its job itself. */
 static struct {
     pthread_mutex_t lock; /* guards the rest */
     pthread_cond_t work;  /* a job was queued, or the node has ended */
@@ -59,6 +73,8 @@ static struct {
     uint64_t last_number;
     int idle, starting; /* numbers of threads; all other threads run a job */
     bool is_closing;
+    bool lacks_threads; /* from a refusal of the OS until there are enough */
+    struct esi_map questions;
 } pool = {.lock = PTHREAD_MUTEX_INITIALIZER,
           .work = PTHREAD_COND_INITIALIZER,
           .ended = PTHREAD_COND_INITIALIZER,
@@ -88,10 +104,80 @@ static void enqueue(struct job *job)
     esi_list_push_back(&pool.kinds[job->kind].queue, &job->in_queue);
 }
 
+static struct job *job_at(struct esi_list *node)
+{
+    return node ? ESI_CONTAINER_OF(node, struct job, in_queue) : NULL;
+}
+
+/* I2 */
+static void queue_wake_first(enum esi_job_kind kind)
+{
+    const struct job *first = job_at(esi_list_first(&pool.kinds[kind].queue));
+    if (first && pool.lacks_threads)
+        esi_wake(first->process);
+}
+
+static void pool_note_lack(void)
+{
+    if (pool.lacks_threads)
+        return;
+    pool.lacks_threads = true;
+    for (int kind = 0; kind < ESI_JOB_KINDS; kind++)
+        queue_wake_first((enum esi_job_kind)kind);
+}
+
 static void dequeue(struct job *job)
 {
     pool.kinds[job->kind].queued--;
     esi_list_remove(&job->in_queue);
+    queue_wake_first(job->kind);
+}
+
+/* Merges `job` with an equal one. False: there is none, and later jobs find this one. If two questions have the
+ * same hash, the second is not merged. */
+static bool job_join(struct job *job)
+{
+    struct esi_map_node *node = esi_map_find(&pool.questions, job->by_question.key);
+    if (!node) {
+        job->is_listed = esi_map_insert(&pool.questions, &job->by_question, job->by_question.key);
+        return false;
+    }
+    struct job *other = ESI_CONTAINER_OF(node, struct job, by_question);
+    if (other->run != job->run || memcmp(other->block, job->block, job->question_bytes) != 0)
+        return false;
+    job->state = JOB_MERGED;
+    esi_list_push_back(&other->merged, &job->in_queue);
+    return true;
+}
+
+static void job_unlist(struct job *job)
+{
+    if (job->is_listed)
+        esi_map_remove(&pool.questions, &job->by_question);
+    job->is_listed = false;
+}
+
+/* Removes a job from its queue for good. */
+static void job_withdraw(struct job *job)
+{
+    struct job *heir = job_at(esi_list_pop_front(&job->merged));
+    job_unlist(job);
+    if (heir) {
+        heir->state = JOB_QUEUED;
+        heir->number = job->number;
+        heir->since_ns = job->since_ns;
+        heir->is_listed = esi_map_insert(&pool.questions, &heir->by_question, heir->by_question.key);
+        esi_list_splice_back(&heir->merged, &job->merged);
+        esi_list_push_front(&job->in_queue, &heir->in_queue); /* directly behind `job` */
+        pool.kinds[heir->kind].queued++;
+    }
+    dequeue(job);
+}
+
+static void job_finish(struct job *job)
+{
+    job->state = JOB_DONE;
+    esi_wake(job->process);
 }
 
 /* How many jobs of that kind a thread may take now. */
@@ -115,15 +201,20 @@ static void run_job(struct job *job)
     job->run(job->block);
     pthread_mutex_lock(&pool.lock);
     esi_list_remove(&job->in_queue);
+    job_unlist(job);
+    for (struct job *other; (other = job_at(esi_list_pop_front(&job->merged)));) {
+        job->share(job->block, other->block);
+        job_finish(other);
+    }
     if (job->state == JOB_ALONE) {
         pthread_mutex_unlock(&pool.lock);
         free_job(job);
         pthread_mutex_lock(&pool.lock);
     } else {
-        job->state = JOB_DONE;
-        esi_wake(job->process);
+        job_finish(job);
     }
     pool.kinds[kind].running--;
+    queue_wake_first(kind);
 }
 
 /* Takes a job of the kind `wanted` if there is one, otherwise the oldest job. NULL: there is none. */
@@ -175,23 +266,39 @@ static void blocking_thread_main(void *unused)
     pthread_mutex_unlock(&pool.lock);
 }
 
-/* Starts a thread for the job that was queued last, if one is needed. False: no thread can be created.
- * Releases the lock in the meantime. */
-static bool ensure_thread(void)
+/* Returns how many more threads the queued jobs need. */
+static int threads_missing(void)
 {
     int wanted = 0;
     for (int kind = 0; kind < ESI_JOB_KINDS; kind++)
         wanted += takeable((enum esi_job_kind)kind);
-    if (pool.idle + pool.starting >= wanted)
-        return true;
+    if (pool.idle >= wanted)
+        pool.lacks_threads = false;
+    return wanted - pool.idle - pool.starting;
+}
+
+/* False: no thread can be created. Releases the lock in the meantime. */
+static bool thread_add(void)
+{
     struct esi_thread thread;
     pool.starting++;
     pthread_mutex_unlock(&pool.lock);
     es_err error = esi_thread_open(blocking_thread_main, NULL, "engset-blocking", NULL, &thread);
     pthread_mutex_lock(&pool.lock);
-    if (error != ES_OK)
-        pool.starting--;
-    return error == ES_OK;
+    if (error == ES_OK)
+        return true;
+    pool.starting--;
+    pool_note_lack(); /* other processes may have counted on this thread */
+    return false;
+}
+
+/* Starts the threads that are missing: at most one, unless the OS has refused some. Otherwise as thread_add(). */
+static bool ensure_threads(void)
+{
+    for (int missing = threads_missing(); missing > 0; missing--)
+        if (!thread_add())
+            return false;
+    return true;
 }
 
 static int64_t job_age_ms(const struct job *job)
@@ -242,7 +349,9 @@ static void abandon(struct job *job)
     if (is_running)
         job->state = JOB_ALONE;
     if (job->state == JOB_QUEUED)
-        dequeue(job);
+        job_withdraw(job);
+    if (job->state == JOB_MERGED)
+        esi_list_remove(&job->in_queue);
     pthread_mutex_unlock(&pool.lock);
     if (!is_running)
         free_job(job);
@@ -267,31 +376,58 @@ void *esi_job_new(struct esi_process *self, size_t bytes, void (*run)(void *), v
     job->run = run;
     job->release = release;
     esi_list_init(&job->in_queue);
+    esi_list_init(&job->merged);
     esi_attachment_insert(self, &job->attachment, &job_kind, esi_reference_any());
     return job->block;
 }
 
-/* Queues the job and finds a thread for it. The caller holds the lock. */
-static void blocking_give(struct job *job)
+void esi_job_merge(void *block, size_t question_bytes, void (*share)(const void *from, void *to))
 {
-    pool.call_limit = esi_node_options.blocking_thread_limit;
-    enqueue(job);
-    bool is_refused = !ensure_thread();
+    struct job *job = job_of(block);
+    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+    for (size_t i = 0; i < question_bytes; i++)
+        hash = (hash ^ (uint8_t)job->block[i]) * UINT64_C(0x100000001b3);
+    job->by_question.key = (struct esi_key){hash, question_bytes};
+    job->question_bytes = question_bytes;
+    job->share = share;
+}
+
+/* Finds a thread for a queued job. The caller holds the lock. */
+static void job_find_thread(struct job *job)
+{
+    bool is_refused = !ensure_threads();
     pthread_cond_signal(&pool.work);
     if (!is_refused || job->state != JOB_QUEUED || pool.kinds[job->kind].running > 0)
         return;
     /* No thread can be created, and none will come to take a job of this kind. So the calling thread runs the
-     * job, and the watchdog gives its scheduler to another thread. */
+     * job. Its scheduler stops meanwhile. */
     dequeue(job);
     run_job(job);
+    pool_note_lack(); /* this thread takes no next job */
 }
 
-static enum job_state blocking_look(struct job *job)
+/* The caller holds the lock. */
+static void blocking_give(struct job *job)
+{
+    pool.call_limit = esi_node_options.blocking_thread_limit;
+    if (job->share && job_join(job))
+        return;
+    enqueue(job);
+    job_find_thread(job);
+}
+
+/* Returns whether the job has run. Otherwise its process waits at most until `*until_ns`, which I2 may lower. */
+static bool job_poll(struct job *job, uint64_t *until_ns)
 {
     pthread_mutex_lock(&pool.lock);
-    enum job_state state = job->state;
+    if (pool.lacks_threads && pool.kinds[job->kind].queue.next == &job->in_queue) {
+        job_find_thread(job);
+        const uint64_t retry_ns = esi_deadline_in_ms(RETRY_MS);
+        *until_ns = retry_ns < *until_ns ? retry_ns : *until_ns;
+    }
+    const bool is_done = job->state == JOB_DONE;
     pthread_mutex_unlock(&pool.lock);
-    return state;
+    return is_done;
 }
 
 es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block, int64_t deadline_ns)
@@ -308,14 +444,14 @@ es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block,
     blocking_give(job);
     pthread_mutex_unlock(&pool.lock);
     const uint32_t since = esi_since_now();
-    while (blocking_look(job) != JOB_DONE) {
+    for (uint64_t wake_ns = until; !job_poll(job, &wake_ns); wake_ns = until) {
         const bool is_killed = self->is_doomed && self->waits_in_library;
         if (is_killed || (until != ESI_NO_DEADLINE && esi_clock_now_ns() >= until)) {
             esi_attachment_remove(self, &job->attachment);
             abandon(job);
             return ES_ETIMEOUT;
         }
-        esi_wait_since(self, until, since);
+        esi_wait_since(self, wake_ns, since);
     }
     return ES_OK;
 }
@@ -388,6 +524,7 @@ es_err es_blocking(void (*function)(void *block), void *block, size_t size_bytes
     if (size_bytes)
         memcpy(call->copy, block, size_bytes);
     self = esi_enter();
+    esi_note_signal(self); /* the function may send from its thread */
     es_err error = esi_job_do(self, ESI_JOB_CALL, call, deadline_ns);
     if (error != ES_OK)
         esi_fail(self, error, "blocking: the function has not returned before the deadline");

@@ -27,6 +27,12 @@ enum esi_job_kind {
 void *esi_job_new(struct esi_process *self, size_t bytes, void (*run)(void *block),
                   void (*release)(void *block));
 
+/* Lets equal jobs run once. Two jobs are equal if they have the same `run`, and the first `question_bytes` of
+ * their blocks are the same; `run` does not change these. A job that is equal to one that is queued or runs takes
+ * no thread. It gets the result by `share(from, to)`, which must not block, and runs in any thread. Call it before
+ * esi_job_do(), when the question is written. */
+void esi_job_merge(void *block, size_t question_bytes, void (*share)(const void *from, void *to));
+
 /* Runs the job and waits for it. The job may be run again later. Call from: the process itself, in the
  * runtime. Does not return if the process is ended in the meantime.
  *   ES_OK        the job has run; the block belongs to the caller until esi_job_free()

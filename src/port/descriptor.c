@@ -165,20 +165,14 @@ static void descriptor_forget_if_lost(struct esi_descriptor *d)
 
 /* ---------------------------------------------------------------- events */
 
-es_err esi_descriptor_watch_once(struct esi_descriptor *d)
+static es_err descriptor_watch(struct esi_descriptor *d)
 {
-    uint32_t interest = 0;
+    const uint32_t interest = d->interest;
     if (atomic_load_explicit(&d->is_watched, memory_order_relaxed)) {
         const es_err error = esi_poller_modify(esi_node.poller, d->fd, ESI_POLL_EDGE, esi_descriptor_tag(d));
         if (error != ES_ENOTFOUND)
             return error;
         descriptor_clear(d); /* a close went unnoticed */
-    }
-    ESI_LIST_EACH(it, &d->waiters)
-    {
-        struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
-        if (!w->is_ready && !w->is_closed)
-            interest |= w->wanted;
     }
     if (!interest)
         return ES_OK;
@@ -190,6 +184,29 @@ es_err esi_descriptor_watch_once(struct esi_descriptor *d)
         error = esi_poller_modify(esi_node.poller, d->fd, interest, esi_descriptor_tag(d));
     return error == ES_ENOTFOUND ? esi_poller_add(esi_node.poller, d->fd, interest, esi_descriptor_tag(d))
                                  : error;
+}
+
+es_err esi_descriptor_watch_once(struct esi_descriptor *d)
+{
+    d->interest = 0;
+    ESI_LIST_EACH(it, &d->waiters)
+    {
+        struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
+        if (!w->is_ready && !w->is_closed)
+            d->interest |= (uint8_t)w->wanted;
+    }
+    return descriptor_watch(d);
+}
+
+/* An event that only a former waiter has wanted wakes no process, and corrects `interest`. */
+es_err esi_descriptor_watch_also(struct esi_descriptor *d, uint32_t wanted)
+{
+    esi_assert(wanted <= UINT8_MAX);
+    /* relaxed: it changes under the lock. */
+    if (atomic_load_explicit(&d->waiter_count, memory_order_relaxed) == 1)
+        d->interest = 0;
+    d->interest |= (uint8_t)wanted;
+    return descriptor_watch(d);
 }
 
 static void wake_list(struct esi_descriptor *d, uint32_t ready)

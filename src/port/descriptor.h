@@ -77,6 +77,7 @@ struct esi_descriptor {
     bool is_in_poller;             /* false: the poller has not got this file; guarded */
     bool keeps_spare;              /* pause.h; guarded */
     _Atomic(bool) is_listed_as_closed; /* then `next_closed` is in use: descriptor.c */
+    uint8_t interest;                  /* at least the events that the list still needs; guarded */
     /* The fields below are used only for streams and listeners. */
     _Atomic(bool) is_watched; /* the poller watches it, edge-triggered; written under the lock */
     /* The poller has reported a condition that it does not report again. So a read may be short although
@@ -119,6 +120,9 @@ void esi_descriptor_closing(int fd);
  * has `d`, but tries. For an edge-triggered descriptor, the poller checks it again. The caller holds the
  * lock. */
 ES_CHECKED es_err esi_descriptor_watch_once(struct esi_descriptor *d);
+
+/* The same after a waiter for `wanted` was added. Does not read the list. */
+ES_CHECKED es_err esi_descriptor_watch_also(struct esi_descriptor *d, uint32_t wanted);
 
 /* Does `self` own `d`? False for NULL. Also for a descriptor that the program has made, until es_active(). */
 bool esi_descriptor_is_of(struct esi_descriptor *d, struct esi_process *self);

@@ -74,12 +74,12 @@ static es_err enter_record(struct esi_fd_waiter *w, uint32_t generation)
     atomic_fetch_add_explicit(&esi_node.polled, 1, memory_order_relaxed);
     pthread_mutex_lock(&d->lock);
     esi_list_push_back(&d->waiters, &w->in_waiters);
-    /* relaxed: esi_descriptor_watch_once() below causes an event if the descriptor is ready, and the thread
+    /* relaxed: esi_descriptor_watch_also() below causes an event if the descriptor is ready, and the thread
      * that handles it sees the count. */
     atomic_fetch_add_explicit(&d->waiter_count, 1, memory_order_relaxed);
     /* relaxed: it changes under the lock. */
     bool is_same = atomic_load_explicit(&d->generation, memory_order_relaxed) == generation;
-    es_err error = is_same ? esi_descriptor_watch_once(d) : ES_ECLOSED;
+    es_err error = is_same ? esi_descriptor_watch_also(d, w->wanted) : ES_ECLOSED;
     pthread_mutex_unlock(&d->lock);
     return error;
 }

@@ -10,6 +10,7 @@
 #include "proc/mailbox/message.h"
 #include "proc/mailbox/send.h"
 #include "proc/process/own.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 
 /* Ends the hold: the messages were passed on, or never will be, since the old owner ends. */
@@ -84,6 +85,7 @@ static void give_pass(es_pid to, es_term message)
     if (esi_message_copy(message, &block) != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_send_uncounted(to.id, block);
+    esi_note_signal(self);
     esi_charge(self, 4);
     esi_leave();
 }
@@ -171,6 +173,7 @@ es_err es_fd_give(int fd, es_pid pid)
     if (error != ES_OK)
         return error;
     struct esi_descriptor *d = esi_descriptor_find(fd);
+    esi_note_signal(self);
     error = begin_to_give(self, fd, d, pid, &signal);
     if (signal)
         give_give(self, d, pid, signal);

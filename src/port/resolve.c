@@ -5,10 +5,12 @@
 #include <errno.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include "port/blocking.h"
 #include "port/fd.h"
+#include "port/resolve.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -28,6 +30,40 @@ static void resolve_ask(void *block)
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = q->flags};
     q->error = getaddrinfo(q->name, *q->service ? q->service : NULL, &hints, &q->answer);
     q->code = errno;
+}
+
+/* freeaddrinfo() of glibc calls free() for each element, which has its address behind it, and for its name. */
+int esi_addrinfo_copy(const struct addrinfo *list, struct addrinfo **out)
+{
+    *out = NULL;
+    for (struct addrinfo **end = out; list; list = list->ai_next) {
+        struct addrinfo *copy = malloc(sizeof *copy + list->ai_addrlen);
+        if (!copy)
+            goto free_copies;
+        *copy = *list;
+        copy->ai_addr = memcpy(copy + 1, list->ai_addr, list->ai_addrlen);
+        copy->ai_canonname = list->ai_canonname ? strdup(list->ai_canonname) : NULL;
+        copy->ai_next = NULL;
+        *end = copy;
+        end = &copy->ai_next;
+        if (list->ai_canonname && !copy->ai_canonname)
+            goto free_copies;
+    }
+    return 0;
+
+free_copies:
+    if (*out)
+        freeaddrinfo(*out);
+    *out = NULL;
+    return EAI_MEMORY;
+}
+
+static void resolve_share(const void *from, void *to)
+{
+    const struct question *asked = from;
+    struct question *q = to;
+    q->error = asked->error ? asked->error : esi_addrinfo_copy(asked->answer, &q->answer);
+    q->code = asked->code;
 }
 
 /* A simulated world has no name server. It resolves "localhost" and numeric addresses. */
@@ -83,6 +119,7 @@ static int64_t resolve_resolve(struct esi_process *self, struct question *q, int
         return q->error ? resolve_failed(self, q) : ES_OK;
     }
     q->flags = 0;
+    esi_job_merge(q, offsetof(struct question, flags), resolve_share);
     es_err error = esi_job_do(self, ESI_JOB_NAME, q, deadline_ns);
     if (error != ES_OK)
         return error;

@@ -26,35 +26,50 @@ struct block {
     size_t order;
 };
 
-/* A row is never changed: a write replaces it. */
-struct row {
+/* A node of a treap. It is never changed: a write replaces it. */
+struct record {
+    struct record *child[2];
+    uint64_t priority;
+    struct position {
+        int64_t shard, due_ms; /* 0 but in the tree of times */
+        es_bin key;
+    } at;
+    es_bin data;
+    int64_t version;     /* of a row */
+    struct record *time; /* of an extra; NULL: it has none */
+    uint8_t bytes[];     /* the key, then the data */
+};
+
+/* What a commit does to one key. It has all its memory, so it is made whole or not at all. */
+struct write {
     struct esi_map_node node;
     struct service *service;
-    int64_t fence, version;
+    int64_t fence, old_version;
     int32_t shard;
-    size_t key_size, state_size;
-    uint8_t bytes[]; /* the key, then the state */
+    struct record *row;   /* its version is 0 for a deletion. NULL: this is a migration */
+    struct record *extra; /* NULL: unchanged */
 };
 
 struct service {
     struct service *next;
-    struct esi_map rows; /* by the hash of the key, and a number among the keys with that hash */
+    struct record *rows, *extras, *times;
     int32_t shards;
+    bool is_migrated;
     int64_t fences[ESI_SHARDS_MAX];
     char name[];
 };
 
 struct connection {
     struct service *service;
-    uint8_t *states; /* of the last load */
+    struct record *copies; /* for the results of the last call; a list through child[0] */
 };
 
 static struct memory_store {
     size_t used_bytes;
     struct block *free[STORE_ORDER + 1];
     struct service *services;
-    struct esi_map late; /* rows of commits whose callers have given up, by their time of arrival */
-    uint64_t late_count;
+    struct esi_map late; /* writes whose callers have given up, by their time of arrival */
+    uint64_t late_count, record_count;
     int64_t down_until_ns;
 } * store;
 
@@ -121,55 +136,192 @@ static es_err store_fail_full(void)
     return es_fail(ES_ENOMEM, "the simulated store is full: it has %d MiB", STORE_BYTES >> 20);
 }
 
-/* ---------------------------------------------------------------- rows */
+/* ---------------------------------------------------------------- records */
 
-/* Returns the row of `key`, or NULL. `*slot` is where it stands, or would. */
-static struct row *row_find(const struct service *service, es_bin key, struct esi_key *slot)
+/* NULL: the store is full. */
+static struct record *record_new(struct position at, es_bin data)
 {
-    for (*slot = (struct esi_key){esi_entity_key_hash(key), 0};; slot->b++) {
-        struct esi_map_node *node = esi_map_find(&service->rows, *slot);
-        if (!node)
-            return NULL;
-        struct row *row = ESI_CONTAINER_OF(node, struct row, node);
-        if (row->key_size == key.size && memcmp(row->bytes, key.data, key.size) == 0)
-            return row;
-    }
-}
-
-static struct row *row_new(struct service *service, const es_store_row *from)
-{
-    esi_assert(from->shard < service->shards);
-    struct row *row = store_alloc(sizeof *row + from->key.size + from->state.size);
-    if (!row)
+    struct record *record = store_alloc(sizeof *record + at.key.size + data.size);
+    if (!record)
         return NULL;
-    *row = (struct row){.service = service,
-                        .fence = from->fence,
-                        .version = from->version + 1,
-                        .shard = from->shard,
-                        .key_size = from->key.size,
-                        .state_size = from->state.size};
-    memcpy(row->bytes, from->key.data, row->key_size);
-    if (row->state_size > 0)
-        memcpy(row->bytes + row->key_size, from->state.data, row->state_size);
-    return row;
+    *record = (struct record){.at = at, .data = es_bytes(record->bytes + at.key.size, data.size)};
+    record->at.key.data = record->bytes;
+    if (at.key.size > 0)
+        memcpy(record->bytes, at.key.data, at.key.size);
+    if (data.size > 0)
+        memcpy(record->bytes + at.key.size, data.data, data.size);
+    return record;
 }
 
-/* Stores `row`, or frees it. Returns its result. */
-static es_err row_write(struct row *row)
+static void record_free(struct record *record)
 {
-    struct service *service = row->service;
-    struct esi_key slot;
-    struct row *old = row_find(service, es_bytes(row->bytes, row->key_size), &slot);
-    const bool is_fenced = row->fence != service->fences[row->shard];
-    if (is_fenced || row->version != (old ? old->version : 0) + 1) {
-        store_free(row);
-        return is_fenced ? ES_ECLOSED : ES_EEXIST;
+    if (record)
+        store_free(record->time);
+    store_free(record);
+}
+
+static int position_compare(struct position a, struct position b)
+{
+    if (a.shard != b.shard)
+        return a.shard < b.shard ? -1 : 1;
+    if (a.due_ms != b.due_ms)
+        return a.due_ms < b.due_ms ? -1 : 1;
+    const size_t common = a.key.size < b.key.size ? a.key.size : b.key.size;
+    const int order = common ? memcmp(a.key.data, b.key.data, common) : 0;
+    return order ? order : (a.key.size > b.key.size) - (a.key.size < b.key.size);
+}
+
+/* Returns the link to the record at `at`, which is NULL if there is none. */
+static struct record **tree_find(struct record **link, struct position at)
+{
+    while (*link) {
+        const int order = position_compare(at, (*link)->at);
+        if (order == 0)
+            break;
+        link = &(*link)->child[order > 0];
     }
-    if (old)
-        esi_map_remove(&service->rows, &old->node);
-    store_free(old);
-    esi_map_insert(&service->rows, &row->node, slot);
+    return link;
+}
+
+static const struct record *tree_next(const struct record *tree, struct position after)
+{
+    const struct record *next = NULL;
+    while (tree) {
+        const bool follows = position_compare(tree->at, after) > 0;
+        if (follows)
+            next = tree;
+        tree = tree->child[!follows];
+    }
+    return next;
+}
+
+/* The priority is a hash of a counter, so that the world's random numbers stay as they are. */
+static void tree_insert(struct record **link, struct record *record)
+{
+    const uint64_t mixed = ++store->record_count * UINT64_C(0x9e3779b97f4a7c15);
+    record->priority = (mixed ^ mixed >> 32) * UINT64_C(0xbf58476d1ce4e5b9);
+    while (*link && (*link)->priority > record->priority)
+        link = &(*link)->child[position_compare(record->at, (*link)->at) > 0];
+    struct record **ends[2] = {&record->child[0], &record->child[1]};
+    for (struct record *rest = *link; rest;) {
+        const bool side = position_compare(rest->at, record->at) > 0;
+        *ends[side] = rest;
+        ends[side] = &rest->child[!side];
+        rest = rest->child[!side];
+    }
+    *ends[0] = *ends[1] = NULL;
+    *link = record;
+}
+
+/* Returns the record that was at `at`, or NULL. */
+static struct record *tree_take(struct record **tree, struct position at)
+{
+    struct record **link = tree_find(tree, at);
+    struct record *record = *link;
+    if (!record)
+        return NULL;
+    struct record *rest[2] = {record->child[0], record->child[1]};
+    while (rest[0] && rest[1]) {
+        const bool side = rest[1]->priority > rest[0]->priority;
+        *link = rest[side];
+        link = &rest[side]->child[!side];
+        rest[side] = *link;
+    }
+    *link = rest[0] ? rest[0] : rest[1];
+    return record;
+}
+
+/* ---------------------------------------------------------------- writes */
+
+static void write_free(struct write *write)
+{
+    record_free(write->row);
+    record_free(write->extra);
+    store_free(write);
+}
+
+/* NULL: the store is full. */
+static struct record *extra_new(const es_store_row *from)
+{
+    struct record *extra = record_new((struct position){.key = from->key}, from->extra->data);
+    if (!extra || from->extra->due_ms <= 0)
+        return extra;
+    extra->time = record_new((struct position){from->shard, from->extra->due_ms, from->key}, (es_bin){0});
+    if (extra->time)
+        return extra;
+    record_free(extra);
+    return NULL;
+}
+
+/* Without `from` it is a migration. NULL: the store is full. */
+static struct write *write_new(struct service *service, const es_store_row *from)
+{
+    struct write *write = store_alloc(sizeof *write);
+    if (!write)
+        return NULL;
+    *write = (struct write){.service = service};
+    if (!from)
+        return write;
+    esi_assert(from->shard < service->shards);
+    esi_assert(!from->extra || service->is_migrated);
+    const bool has_extra = from->extra && from->extra->has_changed;
+    write->fence = from->fence;
+    write->old_version = from->version;
+    write->shard = from->shard;
+    write->row = record_new((struct position){.key = from->key}, from->state);
+    write->extra = has_extra ? extra_new(from) : NULL;
+    if (!write->row || (has_extra && !write->extra)) {
+        write_free(write);
+        return NULL;
+    }
+    write->row->version = from->extra ? from->extra->next_version : from->version + 1;
+    return write;
+}
+
+static void write_replace_extra(struct write *write)
+{
+    struct service *service = write->service;
+    struct record *old = tree_take(&service->extras, write->extra->at);
+    if (old && old->time)
+        tree_take(&service->times, old->time->at);
+    record_free(old);
+    if (write->extra->data.size == 0)
+        return;
+    tree_insert(&service->extras, write->extra);
+    if (write->extra->time)
+        tree_insert(&service->times, write->extra->time);
+    write->extra = NULL;
+}
+
+/* The service takes the records that it stores. */
+static es_err write_apply(struct write *write)
+{
+    struct service *service = write->service;
+    if (!write->row) {
+        service->is_migrated = true;
+        return ES_OK;
+    }
+    if (write->fence != service->fences[write->shard])
+        return ES_ECLOSED;
+    const struct record *old = *tree_find(&service->rows, write->row->at);
+    if (write->old_version != (old ? old->version : 0))
+        return ES_EEXIST;
+    record_free(tree_take(&service->rows, write->row->at));
+    if (write->row->version) {
+        tree_insert(&service->rows, write->row);
+        write->row = NULL;
+    }
+    if (write->extra)
+        write_replace_extra(write);
     return ES_OK;
+}
+
+/* Frees `write`, and returns its result. */
+static es_err write_finish(struct write *write)
+{
+    const es_err result = write_apply(write);
+    write_free(write);
+    return result;
 }
 
 /* ---------------------------------------------------------------- time and faults */
@@ -208,17 +360,18 @@ static es_err store_request(int64_t deadline_ns)
         if (!node || node->key.a > esi_clock_now_ns())
             return error;
         esi_map_remove(&store->late, node);
-        row_write(ESI_CONTAINER_OF(node, struct row, node));
+        write_finish(ESI_CONTAINER_OF(node, struct write, node));
     }
 }
 
+/* Without `rows` it is a migration. */
 static void store_commit_late(struct service *service, const es_store_row *rows, size_t count)
 {
     const int64_t arrival_ns = es_now_ns() + store_draw_ms(LATE_ORDER) * ESI_NS_PER_MS;
     for (size_t i = 0; i < count; i++) {
-        struct row *row = row_new(service, &rows[i]);
-        if (row)
-            esi_map_insert(&store->late, &row->node,
+        struct write *write = write_new(service, rows ? &rows[i] : NULL);
+        if (write)
+            esi_map_insert(&store->late, &write->node,
                            (struct esi_key){(uint64_t)arrival_ns, store->late_count++});
     }
 }
@@ -270,11 +423,31 @@ static es_err store_open(const char *address, const char *name, int32_t shards, 
     return ES_OK;
 }
 
+static void connection_free_copies(struct connection *connection)
+{
+    while (connection->copies) {
+        struct record *copy = connection->copies;
+        connection->copies = copy->child[0];
+        record_free(copy);
+    }
+}
+
+/* Another connection may replace a record while the caller reads it. False: the store is full. */
+static bool connection_copy(struct connection *connection, es_bin bytes, es_bin *out)
+{
+    struct record *copy = record_new((struct position){0}, bytes);
+    if (!copy)
+        return false;
+    copy->child[0] = connection->copies;
+    connection->copies = copy;
+    *out = copy->data;
+    return true;
+}
+
 static void store_close(void *opened)
 {
-    struct connection *connection = opened;
-    store_free(connection->states);
-    store_free(connection);
+    connection_free_copies(opened);
+    store_free(opened);
 }
 
 static es_err store_raise_fences(void *opened, const int32_t *shards, size_t count, int64_t deadline_ns,
@@ -295,25 +468,20 @@ static es_err store_load(void *opened, es_store_row *rows, size_t count, int64_t
     const es_err error = store_request(deadline_ns);
     if (error != ES_OK)
         return error;
-    size_t size = 0;
+    connection_free_copies(connection);
     for (size_t i = 0; i < count; i++) {
-        struct esi_key slot;
-        const struct row *row = row_find(connection->service, rows[i].key, &slot);
+        const struct position at = {.key = rows[i].key};
+        const struct record *row = *tree_find(&connection->service->rows, at);
         rows[i].version = row ? row->version : 0;
-        rows[i].state = row ? es_bytes(row->bytes + row->key_size, row->state_size) : es_bytes("", 0);
-        size += rows[i].state.size;
-    }
-
-    /* Another connection may replace the rows while the caller reads them. */
-    store_free(connection->states);
-    connection->states = store_alloc(size);
-    uint8_t *copy = connection->states;
-    if (!copy)
-        return store_fail_full();
-    for (size_t i = 0; i < count; i++) {
-        memcpy(copy, rows[i].state.data, rows[i].state.size);
-        rows[i].state.data = copy;
-        copy += rows[i].state.size;
+        rows[i].state = es_bytes("", 0);
+        if (row && !connection_copy(connection, row->data, &rows[i].state))
+            return store_fail_full();
+        if (!rows[i].extra)
+            continue;
+        const struct record *extra = *tree_find(&connection->service->extras, at);
+        rows[i].extra->is_migrated = connection->service->is_migrated;
+        if (extra && !connection_copy(connection, extra->data, &rows[i].extra->data))
+            return store_fail_full();
     }
     return store_transmit(deadline_ns);
 }
@@ -327,11 +495,66 @@ static es_err store_commit(void *opened, es_store_row *rows, size_t count, int64
     if (error != ES_OK)
         return error;
     for (size_t i = 0; i < count; i++) {
-        struct row *row = row_new(connection->service, &rows[i]);
-        if (!row)
+        struct write *write = write_new(connection->service, &rows[i]);
+        if (!write)
             return store_fail_full();
-        rows[i].result = row_write(row);
+        rows[i].result = write_finish(write);
     }
+    return store_transmit(deadline_ns);
+}
+
+static es_err store_list(void *opened, es_bin after, es_store_row *rows, size_t *count, int64_t deadline_ns)
+{
+    struct connection *connection = opened;
+    const es_err error = store_request(deadline_ns);
+    if (error != ES_OK)
+        return error;
+    const struct record *tree = connection->service->rows;
+    const struct record *row = tree_next(tree, (struct position){.key = after});
+    connection_free_copies(connection); /* `after` may be one of them */
+    size_t found = 0;
+    for (; row && found < *count; found++) {
+        es_store_row *out = &rows[found];
+        *out = (es_store_row){.version = row->version};
+        if (!connection_copy(connection, row->at.key, &out->key) ||
+            !connection_copy(connection, row->data, &out->state))
+            return store_fail_full();
+        row = tree_next(tree, row->at);
+    }
+    *count = found;
+    return store_transmit(deadline_ns);
+}
+
+static es_err store_migrate(void *opened, int64_t deadline_ns)
+{
+    const struct connection *connection = opened;
+    const es_err error = store_request(deadline_ns);
+    if (error != ES_OK && error != ES_EBUSY)
+        store_commit_late(connection->service, NULL, 1);
+    if (error != ES_OK)
+        return error;
+    connection->service->is_migrated = true;
+    return store_transmit(deadline_ns);
+}
+
+static es_err store_list_due(void *opened, int32_t shard, const es_store_due *after, es_store_due *due,
+                             size_t *count, int64_t deadline_ns)
+{
+    struct connection *connection = opened;
+    const es_err error = store_request(deadline_ns);
+    if (error != ES_OK)
+        return error;
+    const struct record *tree = connection->service->times;
+    const struct record *time = tree_next(tree, (struct position){shard, after->due_ms, after->key});
+    connection_free_copies(connection); /* the key of `after` may be one of them */
+    size_t found = 0;
+    for (; time && time->at.shard == shard && found < *count; found++) {
+        due[found] = (es_store_due){.due_ms = time->at.due_ms};
+        if (!connection_copy(connection, time->at.key, &due[found].key))
+            return store_fail_full();
+        time = tree_next(tree, time->at);
+    }
+    *count = found;
     return store_transmit(deadline_ns);
 }
 
@@ -343,6 +566,9 @@ __attribute__((constructor(150))) static void store_register(void)
                                        .close = store_close,
                                        .raise_fences = store_raise_fences,
                                        .load = store_load,
-                                       .commit = store_commit};
+                                       .commit = store_commit,
+                                       .list = store_list,
+                                       .migrate = store_migrate,
+                                       .list_due = store_list_due};
     esi_simulated_store = &functions;
 }

@@ -3,13 +3,42 @@
 #ifndef STORES_COMMON_H
 #define STORES_COMMON_H
 
+#include <engset/logger.h>
 #include <engset/mark.h> /* a process may be killed while it waits in a store */
+#include <engset/node.h>
 #include <engset/store.h>
 
 enum {
-    STORE_FORMAT = 1,
+    STORE_FORMAT = 1, /* of the database. A service has format 2 if its number of shards is negated */
     STORE_LOAD_BYTES = 4 << 20, /* a load that has read so much leaves the other rows to the next one */
 };
+
+/* A service's id is the fence of this shard, which Engset 0.3.0 never reads. */
+#define STORE_ID_SHARD "-1"
+
+#define STORE_NOT_MIGRATED "the service no longer has format 2"
+
+/* The restore of a dump of format 1 leaves that table as it is. Its messages must not be sent again. */
+#define STORE_HAS_LEFTOVERS \
+    "the service has format 1, but rows in engset_extras: see docs/how-to/operate-stores.md"
+
+static inline long long store_new_id(void)
+{
+    return (long long)(es_random() % INT64_MAX) + 1;
+}
+
+static inline void store_log_creation(const char *service, const char *location)
+{
+    es_log(ES_LOG_NOTICE, "service %s: has created its tables in %s", service, location);
+}
+
+/* Returns the result of a commit that has got no lock. The detail of the last error stays. */
+static inline es_err store_fail_locked(es_store_row *rows, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        rows[i].result = ES_ETAKEN;
+    return es_fail(ES_EBUSY, "%s", es_last_detail());
+}
 
 static inline es_err store_check_format(const char *database, int64_t format)
 {
@@ -23,10 +52,11 @@ static inline es_err store_check_format(const char *database, int64_t format)
 
 static inline es_err store_check_shards(const char *database, int64_t stored, int32_t shards)
 {
-    if (stored == shards)
+    const unsigned long long count = stored < 0 ? -(uint64_t)stored : (uint64_t)stored;
+    if (count == (uint64_t)shards)
         return ES_OK;
-    return es_fail(ES_EINVAL, "%.120s has %lld shards for this service, not %d: set .shards = %lld", database,
-                   (long long)stored, shards, (long long)stored);
+    return es_fail(ES_EINVAL, "%.120s has %llu shards for this service, not %d: set .shards = %llu", database,
+                   count, shards, count);
 }
 
 #endif

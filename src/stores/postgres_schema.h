@@ -1,31 +1,59 @@
-/* stores/postgres_schema.h - the SQL of libengset-postgres. The procedures are part of format 1.
+/* stores/postgres_schema.h - the SQL with which libengset-postgres opens and writes. The procedures are part of format 1.
  *
  * Each transaction is one procedure that commits by itself. So the server never holds a lock while it waits
  * for a node, not even for the Sync message behind a statement. Fences are locked in ascending order, and
- * before any row. */
+ * before any row.
+ *
+ * Behind a pooler each statement may run in another session, which then serves other clients. So each brings its
+ * settings along, and they end with its transaction. */
 #ifndef STORES_POSTGRES_SCHEMA_H
 #define STORES_POSTGRES_SCHEMA_H
 
-/* A plan is kept, and one for a table that was empty then would scan it. The keepalives free the connections
- * of a machine that is gone. */
-static const char sql_session[] =
-    "SET default_transaction_isolation = 'read committed'; SET lock_timeout = '1s'; SET statement_timeout = "
-    "'5s';"
-    "SET enable_seqscan = off; SET jit = off; SET plan_cache_mode = force_generic_plan;"
-    "SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 3";
+#include "stores/common.h"
+
+#define SQL_LOCK_TIMEOUT "500"
+enum { LOCK_TIMEOUT_MS = 500 };
+
+/* Begins a text of several statements. */
+#define SQL_BEGIN                                                                                    \
+    "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = " SQL_LOCK_TIMEOUT ";" \
+    "SET LOCAL statement_timeout = '5s'; SET LOCAL client_min_messages = warning;"                   \
+    "SET LOCAL enable_seqscan = off; SET LOCAL jit = off;"
+
+/* A service's name, from hex digits. */
+#define SQL_NAME "convert_from(decode('%s', 'hex'), 'UTF8')"
+
+/* It changes when a pooler leads an open connection to another server or database. */
+#define SQL_SERVER "(extract(epoch FROM pg_postmaster_start_time())::text || current_database())"
+
+/* Begins the call of a procedure. A CALL that commits must be the only statement, so its first argument makes the
+ * settings. That argument is $1, the service. It fails the call if the server is no longer $2.
+ *
+ * The warning of a commit that has missed its standby must arrive. A plan is kept, and one for a table that was empty
+ * then would scan it. The comment marks the calls that sql_cancel_abandoned may cancel. */
+#define SQL_CALL(procedure)                                                                                 \
+    "/* engset */ CALL " procedure "(CASE WHEN concat(set_config('client_min_messages', 'warning', true),"  \
+    " set_config('lock_timeout', '" SQL_LOCK_TIMEOUT "', true), set_config('enable_seqscan', 'off', true)," \
+    " set_config('plan_cache_mode', 'force_generic_plan', true), set_config('jit', 'off', true)) <> ''"     \
+    " AND " SQL_SERVER " = $2::text THEN $1::text ELSE current_setting('engset.server_has_changed') END"
 
 /* Another value, such as remote_apply, is durable already. */
-#define SQL_COMMIT                                                                                          \
+#define SQL_BE_DURABLE                                                                                      \
     "  PERFORM set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = " \
-    "'off';\n"                                                                                              \
-    "  COMMIT;\n"
+    "'off';\n"
+#define SQL_COMMIT SQL_BE_DURABLE "  COMMIT;\n"
 
-/* Returns the format. The number of the lock is "engset" in ASCII. */
-static const char sql_schema[] =
+/* The advisory lock of a transaction that creates objects: "engset" in ASCII. After the wait for it, to_regclass()
+ * would still answer from its cache. */
+#define SQL_SCHEMA_LOCK "111524856423796"
+
+/* Returns whether it has created the tables. */
+static const char sql_schema[] = SQL_BEGIN
     "DO $schema$ BEGIN\n"
     "SET LOCAL lock_timeout = 0;\n"
-    "PERFORM pg_advisory_xact_lock(111524856423796);\n"
-    "IF to_regclass('engset_format') IS NOT NULL THEN RETURN; END IF;\n"
+    "PERFORM pg_advisory_xact_lock(" SQL_SCHEMA_LOCK ");\n"
+    "IF EXISTS (SELECT FROM pg_class WHERE relname = 'engset_format' AND pg_table_is_visible(oid)) THEN "
+    "RETURN; END IF;\n"
     "CREATE TABLE engset_format (format int8 PRIMARY KEY);\n"
     "INSERT INTO engset_format VALUES (1);\n"
     "CREATE TABLE engset_services (service text COLLATE \"C\" PRIMARY KEY, shards int8 NOT NULL);\n"
@@ -85,20 +113,57 @@ static const char sql_schema[] =
     "    done := length(results);\n"
     "  END LOOP;\n" SQL_COMMIT "END $$;\n"
     "END $schema$;\n"
-    "SELECT max(format) FROM engset_format";
+    "SELECT txid_current_if_assigned() IS NOT NULL";
 
-static const char sql_open[] = "CALL engset_open($1::text, $2::int8)";
-static const char sql_raise[] = "CALL engset_raise($1::text, $2::int8[], '')";
+/* ---- at each open ---- */
+
+/* The schema is that of the tables, or the one in which they would be created. */
+enum { HELLO_PID, HELLO_SERVER, HELLO_DATABASE, HELLO_HAS_TABLES, HELLO_SCHEMA, HELLO_IS_ENGLISH };
+static const char sql_hello[] =
+    "SELECT pg_backend_pid(), " SQL_SERVER ", current_database(), to_regclass('engset_format') IS NOT NULL,"
+    " coalesce((SELECT n.nspname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace"
+    "  WHERE c.oid = to_regclass('engset_format')), current_schema(), ''),"
+    " current_setting('lc_messages') ~ '^(C|POSIX|en)([._]|$)'";
+
+/* What a CALL cannot set for itself; only for a session that no other client gets. The keepalives free the
+ * connections of a machine that is gone. */
+static const char sql_own_session[] =
+    "SET default_transaction_isolation = 'read committed'; SET statement_timeout = '5s';"
+    "SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 3";
+
+/* Behind a pooler this takes the place of statement_timeout. A commit that waits for a standby does not notice that
+ * its client has gone, and keeps its locks and its session. */
+static const char sql_cancel_abandoned[] =
+    "DO $$ BEGIN PERFORM pg_cancel_backend(pid) FROM pg_stat_activity WHERE usename = session_user"
+    " AND datname = current_database() AND state = 'active' AND query LIKE '/* engset */ %'"
+    " AND query_start < now() - interval '5 s'; EXCEPTION WHEN insufficient_privilege THEN NULL; END $$";
+
+static const char sql_format[] = SQL_BEGIN "SELECT max(format) FROM engset_format";
+
+#define SQL_ID                                                                                        \
+    "(SELECT fence FROM engset_services JOIN engset_fences USING (service) WHERE service = " SQL_NAME \
+    " AND shard = " STORE_ID_SHARD ")"
+
+/* Returns the id, and whether the role may use the rows. */
+#define SQL_READ_ID                                                                  \
+    SQL_BEGIN "SELECT " SQL_ID ", has_any_column_privilege('engset_rows', 'SELECT')" \
+              " AND has_any_column_privilege('engset_rows', 'INSERT') AND "          \
+              "has_any_column_privilege('engset_rows', 'UPDATE')"
+
+/* Returns the id, which may be that of another node. */
+#define SQL_CREATE_ID                                                           \
+    SQL_BEGIN "INSERT INTO engset_fences VALUES (" SQL_NAME ", " STORE_ID_SHARD \
+              ", %lld) ON CONFLICT DO NOTHING;"                                 \
+              "SELECT set_config('synchronous_commit', 'on', true) WHERE "      \
+              "current_setting('synchronous_commit') = 'off';"                  \
+              "SELECT " SQL_ID
+
+static const char sql_open[] = SQL_CALL("engset_open") ", $3::int8)";
+
+/* ---- the calls of the store ---- */
+
+static const char sql_raise[] = SQL_CALL("engset_raise") ", $3::int8[], '')";
 static const char sql_write[] =
-    "CALL engset_write($1::text, $2::int8[], $3::int8[], $4::bytea[], $5::int8[], $6::bytea[], '', '')";
-
-/* One row for each key, in their order. A state is NULL if those before it have $3 bytes. LIMIT makes the
- * planner look up each key, whatever its statistics say. */
-static const char sql_load[] = "SELECT r.version, CASE WHEN sum(length(r.state)) OVER (ORDER BY k.i) - "
-                               "length(r.state) < $3::int8 THEN r.state END"
-                               " FROM unnest($2::bytea[]) WITH ORDINALITY AS k (key, i)"
-                               " LEFT JOIN LATERAL (SELECT version, state FROM engset_rows WHERE service = "
-                               "$1::text AND key = k.key LIMIT 1) r"
-                               " ON true ORDER BY k.i";
+    SQL_CALL("engset_write") ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[], $7::bytea[], '', '')";
 
 #endif

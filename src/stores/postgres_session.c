@@ -1,4 +1,4 @@
-/* postgres_session.c - drives the asynchronous calls of libpq. See postgres_session.h. */
+/* postgres_session.c - drives the asynchronous calls of libpq, and says what an error means for a commit. */
 #include "stores/postgres_session.h"
 
 #include <poll.h>
@@ -24,59 +24,28 @@ static es_err session_wait(const struct esi_pq_session *session, int events, int
 
 /* ---- connecting ---- */
 
-/* libpq and the server quote a host, a port, a user and a database. After a slip in a URI one of these is a
- * part of the password. */
-static bool option_may_hold_password(const PQconninfoOption *option)
+/* When the wait for a synchronous standby is cancelled, the server reports success, and only warns. The text of
+ * the warning depends on its language, and its source file does not. libpq would print the other notices; an error
+ * that matters comes again with the next statement. */
+static void session_on_notice(void *argument, const PGresult *notice)
 {
-    if (!option->val || option->dispchar[0] == '*')
-        return false;
-    if (strcmp(option->keyword, "port") == 0)
-        return option->val[strspn(option->val, "0123456789,")] != '\0';
-    return strcasestr(option->val, "password=") || strstr(option->val, "://");
+    struct esi_pq_session *session = argument;
+    const char *severity = PQresultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
+    const char *file = PQresultErrorField(notice, PG_DIAG_SOURCE_FILE);
+    if (severity && strcmp(severity, "WARNING") == 0 && (!file || strstr(file, "syncrep")))
+        session->has_missed_standby = true;
 }
 
-static bool uri_is_valid(const char *uri)
+/* A step may look up a name, read files and compute a hash, so it gets a thread. */
+es_err esi_pq_open(struct esi_pq_session *session, const char *const *keywords, const char *const *values,
+                   int64_t deadline_ns)
 {
-    const char *scheme_end = strstr(uri, "://");
-    if (!scheme_end)
-        return false;
-    const char *authority = scheme_end + strlen("://");
-    const char *last_at = strrchr(authority, '@');
-    if (last_at && last_at != authority + strcspn(authority, "@/?"))
-        return false;
-    PQconninfoOption *options = PQconninfoParse(uri, NULL);
-    bool is_valid = options != NULL;
-    for (const PQconninfoOption *option = options; is_valid && option->keyword; option++)
-        is_valid = !option_may_hold_password(option);
-    PQconninfoFree(options);
-    return is_valid;
-}
-
-/* libpq would print it. An error that matters comes again with the next statement. */
-static void session_drop_notice(void *argument, const char *text)
-{
-    (void)argument;
-    (void)text;
-}
-
-/* The URI replaces the options before it. tcp_user_timeout takes libpq past a host that is gone, to the URI's
- * next one. A step may look up a name, read files and compute a hash, so it gets a thread. */
-es_err esi_pq_connect(struct esi_pq_session *session, const char *uri, int64_t deadline_ns)
-{
-    static const char *const keywords[] = {"fallback_application_name", "tcp_user_timeout",
-                                           "target_session_attrs",      "dbname",
-                                           "client_encoding",           NULL};
-    const char *const values[] = {"engset", "3000", "read-write", uri, "UTF8", NULL};
-    if (!uri_is_valid(uri))
-        return es_fail(ES_EINVAL, "`database` is no valid URI of libpq: write "
-                                  "postgresql://USER:PASSWORD@HOST:PORT/NAME?OPTION=VALUE, "
-                                  "with %%40 for @, %%2F for /, %%3F for ? and %%25 for %% inside a part");
     ES_BLOCKING {
-        session->connection = PQconnectStartParams(keywords, values, true);
+        session->connection = PQconnectStartParams(keywords, values, false);
     }
     if (!session->connection)
         return session_fail(ES_ENOMEM, "no memory for a connection");
-    PQsetNoticeProcessor(session->connection, session_drop_notice, NULL);
+    (void)PQsetNoticeReceiver(session->connection, session_on_notice, session); /* it returns the last one */
     PostgresPollingStatusType step =
         PQstatus(session->connection) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
     while (step != PGRES_POLLING_OK && step != PGRES_POLLING_FAILED) {
@@ -143,17 +112,26 @@ static es_err session_await_result(const struct esi_pq_session *session, int64_t
     return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
 }
 
-/* A cancel or a shutdown may also come behind the COMMIT of a procedure. These cannot: read only, rolled
- * back, no such object or right, disk full, and the timeout of a lock. */
+/* A cancel or a shutdown may also come behind the COMMIT of a procedure. The errors of this table cannot. */
 static es_err result_fail(const PGresult *result)
 {
-    static const char *const before_commit[] = {"25006", "40001", "40P01", "42", "53100", "55P03"};
+    static const struct {
+        const char *state;
+        es_err error;
+    } before_commit[] = {
+        {"25006", ES_EBUSY},  /* read only */
+        {"40001", ES_ETAKEN}, /* failure of serialization */
+        {"40P01", ES_ETAKEN}, /* deadlock */
+        {"42", ES_EBUSY},     /* no such object or right */
+        {"53100", ES_EBUSY},  /* disk full */
+        {"55P03", ES_ETAKEN}, /* timeout of a lock */
+    };
     const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
     const bool is_plain_error = state && severity && strcmp(severity, "ERROR") == 0;
     for (size_t i = 0; is_plain_error && i < sizeof before_commit / sizeof *before_commit; i++)
-        if (strncmp(state, before_commit[i], strlen(before_commit[i])) == 0)
-            return session_fail(ES_EBUSY, PQresultErrorMessage(result));
+        if (strncmp(state, before_commit[i].state, strlen(before_commit[i].state)) == 0)
+            return session_fail(before_commit[i].error, PQresultErrorMessage(result));
     return session_fail(ES_ECLOSED, PQresultErrorMessage(result));
 }
 
@@ -162,6 +140,7 @@ es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin 
 {
     PQclear(session->result);
     session->result = NULL;
+    session->has_missed_standby = false;
     if (session_is_closed(session))
         return session_fail(ES_EBUSY, "the server has closed the connection");
     if (!session_send(session, sql, parameters, count))
@@ -169,6 +148,10 @@ es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin 
     for (;;) {
         const es_err error = session_await_result(session, deadline_ns);
         PGresult *result = error == ES_OK ? PQgetResult(session->connection) : NULL;
+        if (session->has_missed_standby) {
+            PQclear(result);
+            return session_fail(ES_ECLOSED, "no synchronous standby has confirmed the commit");
+        }
         if (!result)
             return error;
         PQclear(session->result);

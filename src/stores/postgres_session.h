@@ -1,4 +1,4 @@
-/* stores/postgres_session.h - a connection of libpq whose calls have deadlines, and wait without a thread.
+/* stores/postgres_session.h - runs statements on a connection of libpq, with deadlines and without a thread.
  * Errors have a detail, without the password. Process only. */
 #ifndef STORES_POSTGRES_SESSION_H
 #define STORES_POSTGRES_SESSION_H
@@ -6,21 +6,25 @@
 #include <libpq-fe.h>
 #include <engset/term.h>
 
-enum { ESI_PQ_PARAMETERS_MAX = 6 };
+enum { ESI_PQ_PARAMETERS_MAX = 10 };
 
 /* All zero at first. */
 struct esi_pq_session {
     PGconn *connection;
-    PGresult *result; /* of the last statement; it is valid until the next one */
+    PGresult *result;        /* of the last statement; it is valid until the next one */
+    bool has_missed_standby; /* that statement has committed, but has not waited for its standby */
 };
 
-/* ES_EINVAL: the URI is invalid. Call esi_pq_fini() also after an error. */
-ES_CHECKED es_err esi_pq_connect(struct esi_pq_session *session, const char *uri, int64_t deadline_ns);
+/* Makes one attempt to connect with these options of libpq. Call esi_pq_fini() also after an error. */
+ES_CHECKED es_err esi_pq_open(struct esi_pq_session *session, const char *const *keywords,
+                              const char *const *values, int64_t deadline_ns);
 void esi_pq_fini(struct esi_pq_session *session);
 
-/* Runs `sql` in one round trip. With parameters, they and the result are binary; without, `sql` may be
- * several statements, and the result is text. ES_EBUSY: it has had no effect. After other errors that is
- * unknown. */
+/* Runs `sql` in one round trip. With parameters, they and the result are binary; without, `sql` may be several
+ * statements, which are one transaction. After ES_OK a commit is as durable as the server's settings ask.
+ *   ES_ETAKEN  it has had no effect, because of another client's lock
+ *   ES_EBUSY   it has had no effect
+ * After other errors that is unknown. */
 ES_CHECKED es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters,
                              int count, int64_t deadline_ns);
 

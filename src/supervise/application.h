@@ -29,6 +29,22 @@ void esi_program_main(void *program);
 /* Returns why the last esi_program_main() has ended before it started the application, as for a wrong setting.
  * NULL: it has not. Call it when the node has ended. */
 const char *esi_program_failure(void);
+void esi_program_clear_failure(void);
+
+/* Prints `what` and es_last_detail() to stderr. esi_program_fail() also keeps them for esi_program_failure(),
+ * and ends the calling process. */
+void esi_program_report(const char *what);
+ES_NORETURN void esi_program_fail(const char *what);
+
+/* As es_application_set_env(), with a binary that no error shows. */
+es_err esi_application_set_secret(const char *name, es_atom key, es_bin text);
+
+/* Returns true also if the controller does not answer. */
+bool esi_application_is_secret(const char *name, const char *key);
+
+/* Prints `value` for an error message: a string or a binary as text in quotes, cut if it does not fit, and
+ * without a password. `size` is at least 16. Process only. */
+void esi_setting_print(char *out, size_t size, es_term value);
 
 /* Returns the controller's pid, and starts the controller if there is none. */
 es_pid esi_application_controller(void);

@@ -38,7 +38,7 @@
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
          application_controller, give_up, node_ends, start_failed, top_is_up, go_on, master_of, renew,
-         invalid_limit);
+         invalid_limit, set_secret, is_secret);
 
 enum app_state {
     APP_LOADED,
@@ -72,6 +72,7 @@ struct app {
 struct setting {
     struct esi_map_node node; /* its key is the atom */
     es_term value;            /* from es_keep() */
+    bool is_secret;
 };
 
 typedef struct {
@@ -518,7 +519,7 @@ static es_answer get_setting(controller *c, es_atom name, es_atom key)
 }
 
 /* A new value replaces the old one. */
-static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term value)
+static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term value, bool is_hidden)
 {
     es_term fault = es_none();
     struct app *app = loaded(c, name, &fault);
@@ -533,7 +534,14 @@ static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term v
         esi_map_insert(&app->set, &set->node, (struct esi_key){key.w, 0});
     }
     set->value = kept;
+    set->is_secret = is_hidden;
     return REPLY(es_am_ok);
+}
+
+static bool setting_is_secret(const struct app *app, es_atom key)
+{
+    const struct setting *set = app ? set_before(app, key) : NULL;
+    return set && set->is_secret;
 }
 
 /* ------------------------------------------------------------ the server */
@@ -624,7 +632,11 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(env, &name, &key)))
         return get_setting(c, name, key);
     if (es_match(request, ES_TUPLE(set_env, &name, &key, &value)))
-        return set_setting(c, name, key, value);
+        return set_setting(c, name, key, value, false);
+    if (es_match(request, ES_TUPLE(set_secret, &name, &key, &value)))
+        return set_setting(c, name, key, value, true);
+    if (es_match(request, ES_TUPLE(is_secret, &name, &key)))
+        return REPLY(setting_is_secret(app_named(c, name), key));
     if (es_match(request, ES_TUPLE(es_am_load, &name)))
         return load_only(c, name);
     if (es_match(request, ES_TUPLE(es_am_unload, &name)))

@@ -32,11 +32,21 @@ int64_t esi_period_ns_of(const es_supervisor_spec *spec)
     return (int64_t)(spec->period_s ? spec->period_s : DEFAULT_PERIOD_S) * 1000000000;
 }
 
+/* Such a child limits its own stop. The size spares most children the search for their part. */
+static bool spec_is_of_entities(const es_child_spec *child)
+{
+    if (!child->behaviour || child->behaviour->state_bytes != ESI_ENTITIES_SPEC_BYTES)
+        return false;
+    const struct esi_part *part = esi_part_of(child->behaviour);
+    return part && part->kind == ESI_PART_SERVICE;
+}
+
 int64_t esi_shutdown_ms_of(const es_child_spec *child)
 {
     if (child->shutdown_ms)
         return child->shutdown_ms;
-    return child->type == ES_CHILD_SUPERVISOR ? ES_INFINITY : DEFAULT_SHUTDOWN_MS;
+    return child->type == ES_CHILD_SUPERVISOR || spec_is_of_entities(child) ? ES_INFINITY
+                                                                            : DEFAULT_SHUTDOWN_MS;
 }
 
 /* Copies the fault for the process. Without memory the result is `system_limit`. */

@@ -57,4 +57,7 @@ void esi_spec_renew(es_child_spec *unpacked);
  * {start_spec, _}. */
 es_term esi_spec_fault(const es_supervisor_spec *spec);
 
+/* The state_bytes of ES_ENTITIES(); no other service has a size. */
+enum { ESI_ENTITIES_SPEC_BYTES = 200 };
+
 #endif

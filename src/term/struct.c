@@ -34,7 +34,7 @@ static unsigned field_kind(const struct es_struct_field *field)
     return field->kind & (ESI_FIELD_ARRAY - 1);
 }
 
-static size_t field_stride(const struct es_struct_field *field)
+size_t esi_field_stride(const struct es_struct_field *field)
 {
     return field->type ? field->type->size : element_sizes[field_kind(field)];
 }
@@ -43,7 +43,7 @@ static size_t field_stride(const struct es_struct_field *field)
  *
  * Each module has a variable of ES_STRUCT(), descriptor->atom. It is 0 until the type is first used, and then
  * has the address of the library's copy. In the copy itself it is the atom of the name. Equal descriptors
- * share one copy. */
+ * share one copy. ES_TRANSIENT() makes no difference between them, so a copy does not have it. */
 
 struct kept {
     struct esi_kept_struct head;
@@ -77,6 +77,7 @@ static struct kept *copy(const struct es_struct_descriptor *type, es_atom atom)
     for (uint32_t i = 0; i < type->field_count; i++) {
         kept->fields[i] = type->fields[i];
         kept->fields[i].name = names;
+        kept->fields[i].is_transient = false;
         const struct es_struct_descriptor *nested = type->fields[i].type;
         kept->fields[i].type = nested = nested ? esi_struct_kept(nested) : NULL;
         kept->head.has_terms |=
@@ -176,7 +177,7 @@ es_err esi_struct_each_term(const struct es_struct_descriptor *type, void *objec
         const struct es_struct_field *field = &type->fields[i];
         if (!field->type && field_kind(field) != ESI_FIELD_ANY)
             continue;
-        for (size_t offset = 0; offset < field->size && err == ES_OK; offset += field_stride(field)) {
+        for (size_t offset = 0; offset < field->size && err == ES_OK; offset += esi_field_stride(field)) {
             void *at = (uint8_t *)object + field->offset + offset;
             if (field->type)
                 err = esi_struct_each_term(field->type, at, visit, context);
@@ -329,7 +330,7 @@ size_t esi_field_measure(const struct es_struct_field *field, const void *object
         return esi_bits_words(8 * (uint64_t)bytes_in(field, at));
     if (field->kind < ESI_FIELD_ARRAY)
         return element_words(field, at);
-    for (size_t offset = 0; offset < field->size; offset += field_stride(field))
+    for (size_t offset = 0; offset < field->size; offset += esi_field_stride(field))
         words = words_add(words_add(words, 2), element_words(field, at + offset));
     return words;
 }
@@ -359,7 +360,7 @@ static es_term element_to_term(uint64_t **to, const struct es_struct_field *fiel
 static es_term put_list(uint64_t **to, const struct es_struct_field *field, const uint8_t *at,
                         struct esi_offheap **chain)
 {
-    const size_t stride = field_stride(field);
+    const size_t stride = esi_field_stride(field);
     es_term list = es_nil();
     for (size_t left = field->size; left > 0; left -= stride) {
         es_term element = element_to_term(to, field, at + left - stride, chain);
@@ -578,7 +579,7 @@ static es_err take_bytes(es_term term, const struct es_struct_field *field, uint
 static es_err take_list(es_term term, const struct es_struct_field *field, uint8_t *at)
 {
     es_term head;
-    for (size_t offset = 0; offset < field->size; offset += field_stride(field)) {
+    for (size_t offset = 0; offset < field->size; offset += esi_field_stride(field)) {
         es_err err;
         if (!es_get_cons(term, &head, &term))
             return es_is_nil(term) ? ES_ERANGE : ES_EINVAL;

@@ -15,7 +15,7 @@ ES_CHECKED es_err esi_struct_keep(const struct es_struct_descriptor *type,
                                   const struct es_struct_descriptor **out);
 
 /* Returns the library's own copy of `type`; NULL: there was none, and it could not be made. Code that stores
- * a type must store this copy. */
+ * a type must store this copy. No field of it is transient, so it cannot describe a row. */
 static inline const struct es_struct_descriptor *esi_struct_kept(const struct es_struct_descriptor *type)
 {
     const struct es_struct_descriptor *kept = NULL;
@@ -46,7 +46,7 @@ es_err esi_struct_each_term(const struct es_struct_descriptor *type, void *objec
 /* Writes the atom of the struct's name to `*out`. ES_ELIMIT, ES_ENOMEM: as es_atom_make(). Any thread. */
 ES_CHECKED es_err esi_struct_atom(const struct es_struct_descriptor *type, es_atom *out);
 
-/* Returns whether both describe the same struct. Any thread. */
+/* Returns whether both describe the same struct, apart from ES_TRANSIENT(). Any thread. */
 bool esi_struct_is_same(const struct es_struct_descriptor *a, const struct es_struct_descriptor *b);
 
 /* Returns the tag (term/tag.h) of the struct's tuple form; ESI_TAG_OTHER if its atom cannot be made. */
@@ -69,7 +69,10 @@ es_term esi_struct_to_term(const struct es_struct_descriptor *type, const void *
  * Any thread. */
 ES_CHECKED es_err esi_struct_from_term(const struct es_struct_descriptor *type, es_term term, void *object);
 
-/* The same for one field of `object`. esi_field_to_term() writes at `*to`, which moves behind what it has
+/* Returns the size of one element of an array, or of a field that is no array. */
+size_t esi_field_stride(const struct es_struct_field *field);
+
+/* Measure and convert one field of `object`. esi_field_to_term() writes at `*to`, which moves behind what it has
  * written, and returns "no term" if there is no memory. */
 size_t esi_field_measure(const struct es_struct_field *field, const void *object);
 es_term esi_field_to_term(const struct es_struct_field *field, const void *object, uint64_t **to,

@@ -22,7 +22,8 @@ VERSIONS = [
     ('clients/beam/engset_program/src/engset_program.app.src', r'vsn, "(.*?)"', VERSION),
 ]
 SONAME = re.compile(r'libengset[-a-z*]*(?:\.so\.)?(\d+)')
-SONAME_FILES = ['README.md', 'debian/control', 'debian/*.install', 'docs/how-to/*.md', 'examples/deploy/Dockerfile']
+SONAME_FILES = ['README.md', 'debian/control', 'debian/*.install', 'docs/how-to/*.md', 'examples/deploy/Dockerfile',
+                'src/cli/new/templates/common/image.docker']
 
 
 class Version(unittest.TestCase):

@@ -41,6 +41,9 @@ if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found(
   test('cli/tutorial', find_program('test_tutorial.py'),
     args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir'], depends: installed_targets,
     suite: 'cli', timeout: 1200)
+  test('cli/new/deploy', find_program('test_deploy.py'),
+    args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir'], depends: installed_targets,
+    suite: 'cli', env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
   foreach part, suites : {'Sqlite': [], 'Postgres': [], 'Prometheus': ['all']}
     test('cli/new/http/' + part.to_lower(), find_program('test_http.py'),
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,

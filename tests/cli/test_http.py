@@ -42,6 +42,7 @@ WORKERS = 16
 SPARES_KEPT = 2  # threads that a node keeps once it has needed them
 OUTAGE_S = 10
 SHORT_MS, LONG_MS = 1000, 100000  # time limits: one that requests are to exceed, and one that a busy machine keeps
+TRIAL_MS = 200  # a limit that many requests in a row are to exceed
 LATE_S = OUTAGE_S / 2  # an answer that takes so long has waited for the database, and not for its time limit
 COUNT = 'UPDATE items SET price = price + 1 WHERE id = 1 RETURNING price'
 CHUNKED = b'POST /test/echo/a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n'
@@ -63,15 +64,19 @@ end
 ''' % COUNT
 
 
+def link_system_headers():
+    """pkg-config puts the folder of the installation in front of the system's folders, too."""
+    for flag in os_process.run('pkg-config', '--cflags-only-I', *LIBRARIES).stdout.split():
+        link = pathlib.Path(test_new.ROOT.name + flag[2:])
+        link.parent.mkdir(parents=True, exist_ok=True)
+        if not link.exists():
+            link.symlink_to(flag[2:])
+
+
 class Service(test_new.Installed):
     def setUp(self):
         super().setUp()
-        # pkg-config puts the folder of the installation in front of the system's folders, too.
-        for flag in os_process.run('pkg-config', '--cflags-only-I', *LIBRARIES).stdout.split():
-            link = pathlib.Path(test_new.ROOT.name + flag[2:])
-            link.parent.mkdir(parents=True, exist_ok=True)
-            if not link.exists():
-                link.symlink_to(flag[2:])
+        link_system_headers()
         self.port = reserve_port()
         self.database = 'web_shop.db'
         self.make_project('web-shop --template http')
@@ -164,8 +169,40 @@ class Service(test_new.Installed):
         self.assertIn('time limit', self.expect('GET /test/loop', 503)['error'])
         self.set_limit(LONG_MS)
 
+    def upgrade_with_short_limit(self):
+        self.shell('make release CFLAGS=-g && engset upgrade web_shop 2')
+        self.set_limit(TRIAL_MS)
+
+    def check_fall_back(self, request, body=None):
+        self.wait_until(lambda: self.ask(request, body) and self.log(), lambda log: '1 runs again' in log)
+        self.assertRegex(self.log(), 'version 2 is refused.*it has failed.*last by request_timeout')
+
 
 class Sqlite(Service):
+    def test_a_version_whose_requests_hang_goes_back(self):
+        self.serve()
+        self.upgrade_with_short_limit()
+        self.check_fall_back('POST /test/sql', 'hang')
+
+    def test_a_version_whose_schema_takes_too_long_goes_back(self):
+        self.serve()
+        self.edit('.sqlite = "', '.sqlite = "CREATE TABLE slow AS WITH RECURSIVE ones(n) AS (SELECT 1 UNION ALL SELECT n FROM ones) '
+                  'SELECT count(*) FROM ones;')
+        self.upgrade_with_short_limit()
+        self.check_fall_back('GET /health')
+
+    def test_slow_clients_do_not_count_against_a_version(self):
+        self.serve('--set web_shop.client_ms=1000')
+        self.upgrade_with_short_limit()
+
+        def stall():
+            with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client:
+                client.sendall(CHUNKED)
+                self.assertEqual(client.recv(1), b'')
+        self.at_once(20, stall)
+        self.assertIn('processes', self.shell('engset promote web_shop && engset status web_shop'))
+        self.assertNotIn('refused', self.log())
+
     def test_the_readme_holds(self):
         self.assertLessEqual(len((self.folder / 'src/routes.c').read_text().splitlines()), 150)
         self.assertRegex(self.shell('PKG_CONFIG_LIBDIR=absent make test LIBRARIES=engset LLHTTP_SOURCE=absent', 2), 'libllhttp-dev.*node-llhttp')
@@ -400,6 +437,18 @@ class Postgres(Service):
             self.load_await()
         self.load_stop({200})
         self.wait_until(self.backends, lambda count: count == WORKERS)
+
+    def test_timeouts_count_against_a_version_only_while_the_database_answers(self):
+        self.serve()
+        self.upgrade_with_short_limit()
+        self.server.freeze()
+        try:
+            for _ in range(40):  # these outlast several probes
+                self.at_once(4, lambda: self.expect('GET /health', 503))
+        finally:
+            self.server.thaw()
+        self.assertIn('on trial', self.shell('engset status web_shop'))
+        self.check_fall_back('POST /test/sql', 'SELECT pg_sleep(1000)')
 
     def test_requests_get_503_while_the_database_is_stopped_and_then_all_is_as_before(self):
         # A connection to the database would keep the short limit.

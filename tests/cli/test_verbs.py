@@ -114,7 +114,7 @@ class Node(InFolder):
         change = ' all dry-run extra timeout skip-busy unchecked'
         for verb, own in (('status', ' all'), ('load', ''), ('promote', ' all unchecked'), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
                           ('upgrade', change + ' again restart proxy steps step-seconds step-calls key random idle-seconds'),
-                          ('run', ' version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set config')):
+                          ('run', ' peer peers-dns no-cluster version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set set-env set-secret config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
             self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
         self.refuses('rollback --kill=no', '--kill takes no value')

@@ -9,7 +9,7 @@ module_tests = [
   'service/callers', 'service/lease', 'service/one_node',
   'signal/memory', 'signal/peer_capabilities', 'signal/signals', 'signal/urgent',
 ]
-module_thread_tests = ['conn/flow_control', 'conn/faulty_peer']
+module_thread_tests = ['conn/flow_control', 'conn/faulty_peer', 'pg']
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,
   include_directories: public_include, c_args: consumer_cflags, override_options: unoptimized)

@@ -1,7 +1,9 @@
 /* pg.c - proves what the scope of a node tells the scopes of other nodes, and what it learns from
  * them. */
 #include <engset/global.h>
+#include <sched.h>
 #include "signal_capture.h"
+#include "term/copy.h"
 
 ES_ATOMS(red, green, discover, sync_, leave, scope, local_data, update);
 
@@ -194,6 +196,151 @@ SHORT_STORY(a_local_process_is_not_taken_for_a_peer)
     send_to_scope(fd, ES_TUPLE(leave, self, self, ES_LIST(red)));
     send_to_scope(fd, ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, self, ES_NIL)));
     EXPECT(is_like(MEMBERS(red), ES_LIST(self)));
+}
+
+SHORT_STORY(a_read_does_not_wait_for_the_scope_or_the_name_server)
+{
+    join();
+    EXPECT(es_pg_join(scope, red, es_self()) == ES_OK);
+    EXPECT(es_global_register(red, es_self(), NULL) == ES_OK);
+    const es_pid servers[] = {es_whereis(scope), es_whereis(atom_of("global_name_server"))};
+    for (int i = 0; i < 2; i++)
+        EXPECT(es_suspend(servers[i]) == ES_OK);
+    EXPECT(is_like(MEMBERS(red), ES_LIST(es_self())));
+    EXPECT(es_pid_equal(es_global_whereis(red), es_self()));
+    for (int i = 0; i < 2; i++)
+        EXPECT(es_resume(servers[i]) == ES_OK);
+}
+
+SHORT_STORY(a_read_right_after_the_end_of_the_scope_finds_the_members)
+{
+    EXPECT(es_pg_join(scope, red, es_self()) == ES_OK);
+    const es_ref monitor = es_monitor(scope);
+    es_send_exit(es_whereis(scope), es_am_kill);
+    EXPECT(got(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)));
+    EXPECT(is_like(MEMBERS(red), ES_LIST(es_self())));
+}
+
+SHORT_STORY(the_members_of_a_group_share_the_bytes_of_a_literal)
+{
+    enum { JOINS = 10 };
+    static const char bytes[16384];
+    for (int i = 0; i < JOINS; i++)
+        EXPECT(es_pg_join(scope, red, es_self()) == ES_OK);
+    const int64_t before = esi_shared_live();
+    EXPECT(es_pg_send(scope, red, ES_TUPLE(hello, es_bytes(bytes, sizeof bytes)), 0) == JOINS);
+    EXPECT(esi_shared_live() == before + 1);
+    for (int i = 0; i < JOINS; i++)
+        EXPECT(got(ES_TUPLE(hello, es_bytes(bytes, sizeof bytes))));
+    EXPECT(es_pg_send(scope, green, hello, 0) == 0);
+    EXPECT(es_pg_send(scope, red, ES_TUPLE(ES_ANY), 0) == ES_EINVAL);
+    EXPECT(es_pg_send(scope, red, hello, -2) == ES_EINVAL);
+}
+
+/* Sends until the connection to a peer that does not read is busy. */
+static void connection_fill(es_atom node)
+{
+    while (es_send_wait(pid_at(node, 1), hello, 100) == ES_OK) {
+    }
+}
+
+/* Returns the next payload that is not of connection_fill(). */
+static es_term next_after_filling(int fd)
+{
+    es_term payload = next_payload(fd);
+    while (es_is(payload, hello))
+        payload = next_payload(fd);
+    return payload;
+}
+
+SHORT_STORY(a_busy_peer_of_version_0_gets_the_net_changes_later)
+{
+    join();
+    const int fd = meet_scope(peer_name);
+    const es_pid own = es_whereis(scope), self = es_self();
+    EXPECT(es_pg_join(scope, red, self) == ES_OK && reads_payload(fd, ES_ANY));
+    connection_fill(peer_name);
+    for (int i = 0; i < 3; i++)
+        EXPECT(es_pg_join(scope, green, self) == ES_OK);
+    EXPECT(es_pg_leave(scope, green, self) == ES_OK);
+    EXPECT(es_pg_leave(scope, red, self) == ES_OK);
+    EXPECT(is_like(next_after_filling(fd), ES_TUPLE(joins(), own, green, ES_LIST(self, self))));
+    EXPECT(reads_payload(fd, ES_TUPLE(leave, own, ES_LIST(self), ES_LIST(red))));
+    EXPECT(is_silent(fd));
+}
+
+SHORT_STORY(a_busy_peer_that_asks_for_all_members_gets_no_change_twice)
+{
+    join();
+    const int fd = meet_scope(peer_name);
+    connection_fill(peer_name);
+    EXPECT(es_pg_join(scope, red, es_self()) == ES_OK);
+    send_to_scope(fd, ES_TUPLE(discover, pid_at(peer_name, 1)));
+    const es_literal all = ES_LIST(ES_TUPLE(red, ES_LIST(es_self())));
+    EXPECT(is_like(next_after_filling(fd), ES_TUPLE(es_am_gen_cast, ES_TUPLE(sync_, ES_ANY, all))));
+    EXPECT(is_silent(fd));
+}
+
+static void sends_to_red(void)
+{
+    EXPECT(es_pg_send(scope, red, green, ES_INFINITY) == 4);
+}
+
+SHORT_STORY(of_two_busy_nodes_each_gets_the_message_when_it_reads)
+{
+    const es_atom nodes[] = {peer_name, other_name};
+    int fds[2];
+    join();
+    for (int i = 0; i < 2; i++) {
+        const es_pid peer = pid_at(nodes[i], 1);
+        fds[i] = meet_scope(nodes[i]);
+        send_to_scope(fds[i], ES_TUPLE(joins(), peer, red, ES_LIST(peer, pid_at(nodes[i], 2))));
+    }
+    for (int first = 0; first < 2; first++) {
+        connection_fill(peer_name);
+        connection_fill(other_name);
+        es_spawn(sends_to_red);
+        settle();
+        for (int i = 0; i < 2; i++) {
+            EXPECT(is_like(next_after_filling(fds[first ^ i]), ES_T(green)));
+            EXPECT(reads_payload(fds[first ^ i], green));
+        }
+    }
+}
+
+static _Atomic(int) running, misses;
+
+/* Reads its own joins, beside a member that stays and others that come and go. */
+static void joins_and_reads(void)
+{
+    for (int i = 0; i < 1000; i++) {
+        misses += es_pg_join(scope, red, es_self()) != ES_OK;
+        const es_term members = MEMBERS(red);
+        misses += es_list_length(members) < 2;
+        es_drop(members);
+        misses += es_pg_leave(scope, red, es_self()) != ES_OK;
+    }
+    running--;
+}
+
+TEST(test_threads_and_processes_read_while_a_group_changes)
+{
+    enum { PROCESSES = 4 };
+    assert_true(es_is_nil(MEMBERS(red))); /* no node runs */
+    assert_int_equal(es_node_start(NULL), ES_OK);
+    assert_int_equal(es_pg_join(scope, red, es_spawn(waits)), ES_OK);
+    assert_int_equal(es_pg_join(scope, green, es_spawn(waits)), ES_OK);
+    assert_int_equal(es_pg_send(scope, green, ES_TUPLE(hello, "text"), ES_INFINITY), 1);
+    running = PROCESSES;
+    for (int i = 0; i < PROCESSES; i++)
+        es_spawn(joins_and_reads);
+    for (; running > 0; sched_yield()) {
+        const es_term members = MEMBERS(red);
+        assert_in_range(es_list_length(members), 1, 1 + PROCESSES);
+        es_drop(members);
+    }
+    assert_int_equal(misses, 0);
+    assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
 }
 
 int main(void)

@@ -3,6 +3,7 @@
 #include "signal_capture.h"
 #include "cluster/conn/pending.h"
 #include "cluster/global/locks.h"
+#include "cluster/replica.h"
 #include "cluster/global/names.h"
 #include "cluster/conn/reassemble.h"
 #include "cluster/pg/groups.h"
@@ -18,58 +19,74 @@ ES_ATOMS(red, green);
 
 /* ---- groups ---- */
 
-static es_term members_of(const struct esi_groups *groups, es_atom group, bool is_local)
-{
-    es_builder *b = es_builder_new();
-    esi_groups_build_members(groups, es_from_atom(group), is_local, b);
-    return es_builder_finish(b);
-}
-
-SHORT_STORY(a_lost_node_takes_only_its_own_members_from_each_group)
-{
-    const es_atom nodes[] = {peer_name, other_name, absent_name}, names[] = {red, green};
-    for (int lost = 0; lost < 3; lost++) {
-        struct esi_groups groups = {0};
-        for (int i = 0; i < 2 * 3 * 2; i++)
-            esi_groups_add(&groups, TERM(names[i % 2]), pid_at(nodes[i % 3], 1 + (uint64_t)i));
-        esi_groups_add(&groups, TERM(red), es_self());
-        esi_groups_remove_node(&groups, esi_atom_index(nodes[lost]));
-        for (int i = 0; i < 2 * 3 * 2; i++)
-            EXPECT(esi_groups_remove(&groups, TERM(names[i % 2]), pid_at(nodes[i % 3], 1 + (uint64_t)i)) ==
-                   (i % 3 != lost));
-        EXPECT(is_like(members_of(&groups, red, false), ES_LIST(es_self())));
-    }
-}
-
 SHORT_STORY(a_group_exists_as_long_as_it_has_members)
 {
     struct esi_groups groups = {0};
     const es_pid remote = pid_at(peer_name, 1);
     esi_groups_add(&groups, TERM(red), remote);
     esi_groups_add(&groups, TERM(red), remote);
+    EXPECT(is_like(esi_groups_list(&groups), ES_LIST(ES_TUPLE(red, ES_LIST(remote, remote)))));
     EXPECT(!esi_groups_remove(&groups, TERM(green), remote));
     EXPECT(esi_groups_remove(&groups, TERM(red), remote));
-    EXPECT(is_like(members_of(&groups, red, false), ES_LIST(remote)));
+    EXPECT(is_like(esi_groups_list(&groups), ES_LIST(ES_TUPLE(red, ES_LIST(remote)))));
     EXPECT(esi_groups_remove(&groups, TERM(red), remote));
     EXPECT(!esi_term_map_first(&groups.by_name));
     esi_groups_add(&groups, TERM(green), remote);
-    esi_groups_remove_node(&groups, remote.node);
+    esi_groups_clear(&groups);
     EXPECT(!esi_term_map_first(&groups.by_name));
 }
 
-SHORT_STORY(the_local_members_are_those_of_this_node_alone)
+/* ---- replicas ---- */
+
+static es_term listed(es_literal key, bool is_local)
 {
-    struct esi_groups groups = {0};
-    es_builder *b = es_builder_new();
-    esi_groups_add(&groups, TERM(red), pid_at(peer_name, es_self().id));
-    esi_groups_add(&groups, TERM(green), pid_at(peer_name, 1));
-    esi_groups_add(&groups, TERM(red), es_self());
-    esi_groups_add(&groups, TERM(red), es_self());
-    EXPECT(es_list_length(members_of(&groups, red, false)) == 3);
-    EXPECT(es_is_nil(members_of(&groups, green, true)));
-    esi_groups_build_local(&groups, b);
-    EXPECT(is_like(es_builder_finish(b), ES_LIST(ES_TUPLE(red, ES_LIST(es_self(), es_self())))));
+    es_term list = es_none();
+    EXPECT(esi_replica_list(TERM(hello), es_lend(key), is_local, "test", &list) == ES_OK);
+    return list;
 }
+
+SHORT_STORY(a_replica_lists_the_living_local_members_first)
+{
+    const es_pid self = es_self(), remote = pid_at(peer_name, self.id);
+    struct esi_replica *replica = esi_replica_claim(TERM(hello));
+    esi_replica_open(replica);
+    esi_replica_add(replica, TERM(1), remote);
+    esi_replica_add(replica, TERM(1), self);
+    esi_replica_add(replica, TERM(1), dead_pid());
+    esi_replica_add(replica, TERM(1), self);
+    esi_replica_add(replica, TERM(1.0), remote);
+    EXPECT(is_like(listed(ES_T(1), false), ES_LIST(self, self, remote)));
+    EXPECT(is_like(listed(ES_T(1), true), ES_LIST(self, self)));
+    EXPECT(es_is_nil(listed(ES_T(1.0), true)));
+    EXPECT(es_pid_equal(esi_replica_first(TERM(hello), TERM(1.0), "test"), remote));
+    esi_replica_remove(replica, TERM(1), self);
+    esi_replica_remove(replica, TERM(1.0), remote);
+    EXPECT(is_like(listed(ES_T(1), false), ES_LIST(self, remote)));
+    EXPECT(es_is_nil(listed(ES_T(1.0), false)));
+}
+
+static void owns_replica(void)
+{
+    struct esi_replica *replica = esi_replica_claim(TERM(hello));
+    esi_replica_add(replica, TERM(red), pid_there());
+    esi_replica_open(replica);
+    es_sleep(ES_INFINITY);
+}
+
+SHORT_STORY(a_replica_is_closed_and_emptied_when_its_owner_is_killed)
+{
+    es_term list;
+    for (int i = 0; i < 2; i++) {
+        EXPECT(esi_replica_list(TERM(hello), TERM(red), false, "test", &list) == ES_ECLOSED);
+        const es_pid owner = es_spawn(owns_replica);
+        settle();
+        EXPECT(is_like(listed(ES_T(red), false), ES_LIST(pid_there())));
+        es_send_exit(owner, es_am_kill);
+        settle();
+    }
+}
+
+/* ---- maps of terms ---- */
 
 SHORT_STORY(long_keys_that_differ_at_their_end_are_two_keys)
 {

@@ -463,3 +463,12 @@ int64_t uses_table(es_table table, es_pid heir)
         es_table_free(table);
     return es_table_info_get(table, &info) ? es_table_size(table) : n;
 }
+
+es_err lists(size_t *sum)
+{
+    es_listing listing = {.service = "keyed_framers"};
+    frame one;
+    es_entities_each(&listing, frame, &one)
+        *sum += one.length;
+    return listing.error;
+}

@@ -63,6 +63,41 @@ STORY(a_key_has_limits_of_size_and_depth, "")
     EXPECT_INT(encode_text("[{{{{{{{{{{{{{{{{1}}}}}}}}}}}}}}}}]"), ES_EINVAL);
 }
 
+STORY(an_encoding_gives_its_key_back_and_no_part_of_it_is_a_key, "")
+{
+    const char *const keys[] = {"0",
+                                "-9223372036854775808",
+                                "9223372036854775807",
+                                "9223372036854775808",
+                                "''",
+                                "'é'",
+                                "<<>>",
+                                "{}",
+                                "[]",
+                                "{user,[7,<<0,255>>,[]]}",
+                                "{{{{{{{{{{{{{{{{1}}}}}}}}}}}}}}}}"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        const size_t size = (size_t)es_must(encode_text(keys[i]));
+        es_term key = es_nil();
+        es_must(es_parse_term(keys[i], &key));
+        EXPECT_EQUAL(esi_entity_key_decode(es_bytes(bytes, size)), key);
+        EXPECT(es_is_none(esi_entity_key_decode(es_bytes(bytes, size + 1))));
+        for (size_t part = 0; part < size; part++)
+            EXPECT(es_is_none(esi_entity_key_decode(es_bytes(bytes, part))));
+    }
+}
+
+STORY(bytes_that_the_encoder_never_writes_are_no_key, "")
+{
+    EXPECT(es_is_none(esi_entity_key_decode(es_bytes("x\0\0", 3))));
+    EXPECT(es_is_none(esi_entity_key_decode(es_bytes("u\0\0\0\0\0\0\0\1", 9))));
+    EXPECT(es_is_none(esi_entity_key_decode(es_bytes("a\0\1\xff", 4))));
+    size_t size = 0;
+    for (int depth = 0; depth <= ESI_KEY_DEPTH_MAX; depth++, size += 3)
+        memcpy(bytes + size, depth < ESI_KEY_DEPTH_MAX ? "t\0\1" : "t\0\0", 3);
+    EXPECT(es_is_none(esi_entity_key_decode(es_bytes(bytes, size))));
+}
+
 STORY(keys_with_a_stride_reach_all_shards, "")
 {
     enum { SHARDS = 64, MEAN = 100 };

@@ -1,7 +1,8 @@
-module_tests = ['key', 'row']
+module_tests = ['key', 'row', 'row_arrays', 'row_costs', 'transient']
 module_top_layer = 'upgrade'
 subdir('shard')
 subdir('server')
 subdir('store')
+subdir('features')
 subdir('history')
 subdir('simulated')

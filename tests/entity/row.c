@@ -140,7 +140,9 @@ STORY(a_field_keeps_its_type_and_is_no_pid, "")
 {
     EXPECT_INT(esi_row_check_change(ES_STATE(account), ES_STATE(other)), ES_OK);
     EXPECT_INT(esi_row_check_change(ES_STATE(narrow), ES_STATE(account)), ES_EINVAL);
-    EXPECT_INT(esi_row_check_change(ES_STATE(shorter), ES_STATE(account)), ES_EINVAL);
+    EXPECT_INT(esi_row_check_change(ES_STATE(shorter), ES_STATE(account)), ES_OK);
+    EXPECT_INT(esi_row_check_change(ES_STATE(account), ES_STATE(shorter)), ES_EINVAL);
+    EXPECT(strstr(es_last_detail(), "shorter.route cannot shrink from 2 to 1") != NULL);
     EXPECT_INT(esi_row_check_type(ES_STATE(account)), ES_OK);
     EXPECT_INT(esi_row_check_type(ES_STATE(owned)), ES_EINVAL);
 }
@@ -154,9 +156,9 @@ SIMULATED_STORY(a_damaged_row_is_refused_or_whole, "")
     for (size_t size = 0; size <= sizeof bytes; size++)
         EXPECT_INT(decode(ES_STATE(account), es_bytes(bytes, size), &state),
                    size == sample.size ? ES_OK : ES_EINVAL);
-    bytes[4] = 2;
+    bytes[4] = 3;
     EXPECT_INT(decode(ES_STATE(account), es_bytes(bytes, sample.size), &state), ES_EINVAL);
-    EXPECT(strstr(es_last_detail(), "format 2") != NULL);
+    EXPECT(strstr(es_last_detail(), "format 3") != NULL);
     for (long round = rounds(50000); round > 0; round--) {
         const es_bin row = es_bytes(memcpy(bytes, format_1, sample.size), sample.size);
         for (long changes = 1 + round % 3; changes > 0; changes--)

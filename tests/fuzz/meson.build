@@ -68,6 +68,13 @@ fuzz_of += {'proxy': {
   'dependencies': threads,
   'seconds': 2,
 }}
+fuzz_of += {'setting': {
+  'sources': files('../../src/supervise/setting_syntax.c'),
+  'include': [public_include, source_include],
+  'dependencies': threads,
+  'modules': 'term',
+  'seconds': 2,
+}}
 fuzz_of += {'inflate': {
   'sources': files('../../src/backtrace/inflate.c'),
   'include': source_include,
@@ -79,6 +86,13 @@ fuzz_of += {'shards': {
   'include': [public_include, source_include],
   'dependencies': threads,
   'modules': 'term',
+  'seconds': 2,
+}}
+fuzz_of += {'key': {
+  'sources': files('../../src/entity/key.c'),
+  'include': [public_include, source_include],
+  'dependencies': threads,
+  'modules': 'cluster',
   'seconds': 2,
 }}
 fuzz_of += {'binary': {

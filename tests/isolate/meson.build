@@ -1,4 +1,9 @@
 module_tests = ['child', 'timers_and_zombies', 'signals', 'message_policy', 'failed_set_up']
+if not get_option('b_lto') # which binds calls before --wrap redirects them
+  module_tests += 'last_report'
+  module_needs = {'last_report': declare_dependency(
+    link_args: '-Wl,--wrap=esi_conn_table_claim,--wrap=esi_send_exit,--wrap=esi_read_frames')}
+endif
 
 # The sandbox of isolated children.
 confined = executable('test_isolate_sandbox', 'sandbox.c', include_directories: [source_include, test_support_include],

@@ -2,10 +2,10 @@
  * node and an isolated child as they do within a node. */
 #include <engset.h>
 #include <engset/cluster.h>
+#include "expect.h"
 #include "quiet.h"
-#include "story.h"
 
-ES_ATOMS(worker_, ask, say, fails, hello);
+ES_ATOMS(worker_, ask, say, fails, hello, failed_to_start_child);
 
 /* ---- the child ---- */
 
@@ -109,7 +109,7 @@ REAL_STORY(a_child_that_does_not_start_gives_its_reason, 1, "")
     es_term reason = es_none();
     es_pid pid;
     EXPECT(es_try_start(NULL, &failing, es_nil(), &pid, &reason) != ES_OK);
-    EXPECT(es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(ES_ANY, worker_, hello))));
+    EXPECT_EQUAL(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(failed_to_start_child, worker_, hello)));
 }
 
 int main(void)

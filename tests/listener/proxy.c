@@ -1,5 +1,6 @@
 /* proxy.c - the PROXY protocol. */
 #include "client.h"
+#include "outcome.h"
 
 SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
 ES_LISTENER(direct, .server = &line_server, LOOPBACK);
@@ -100,6 +101,18 @@ SIMULATED_STORY(a_header_has_five_seconds_and_delays_no_other_connection, "")
     say(slow, "XY");
     EXPECT_INT(rest_of(slow), 0);
     EXPECT_INT(seconds_since(begin_ns), 5);
+}
+
+LOGGED_STORY(a_health_check_is_not_logged_but_a_cut_header_is)
+{
+    const es_pid listener = es_start(&proxied, 0);
+    es_sleep(60000); /* virtual time. Earlier worlds have used the log's limit */
+    es_close(dial(listener));
+    es_sleep(2000);
+    EXPECT_INT(times_logged("PROXY header"), 0);
+    es_close(dial_with(listener, BYTES("PRO")));
+    es_sleep(2000);
+    EXPECT_INT(times_logged("PROXY header"), 1);
 }
 
 STORY(without_the_option_a_header_is_ordinary_input, "")

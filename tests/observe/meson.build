@@ -3,7 +3,7 @@ if not get_option('b_lto') # which binds calls before --wrap redirects them
   module_tests += 'sample'
   module_needs = {'sample': declare_dependency(link_args: '-Wl,--wrap=esi_query_sleep')}
 endif
-module_tests += 'trend'
+module_tests += ['frozen_peer', 'trend']
 module_thread_tests = ['sessions']
 
 observe_python = import('python').find_installation()

@@ -43,6 +43,15 @@ class ByPid(unittest.TestCase):
             self.assertEqual(watcher.query('overview')['os_pid'], node.pid)
             self.assertEqual(watcher.query('process', process='idle')['name'], 'idle')
 
+    def test_a_function_for_all_threads_may_use_a_descriptor_while_a_watcher_is_attached(self):
+        node = self.start()
+        with Connection(node.pid) as connection:
+            connection.send('doctor', duration_ms=600000)
+            tell(node, 'restrict')
+            if not os.path.exists(f'/proc/{node.pid}/task/{threads(node.pid).get("engset-socket")}/fd/99'):  # TSan has one table
+                self.assertRaises((QueryError, ConnectionError), connection.receive)
+        self.answers(node)
+
     def refused(self, text, pid, **options):
         with self.assertRaisesRegex(QueryError, text):
             Watcher([ASK], pid, **options)

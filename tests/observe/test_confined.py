@@ -10,7 +10,7 @@ import sys
 import tempfile
 import unittest
 
-from support import Connection, Node, QueryError, listener
+from support import Connection, Node, QueryError, listener, query
 from watcher import Watcher
 import os_process
 import procfs
@@ -73,6 +73,24 @@ class Confined(unittest.TestCase):
         pid = self.start(*as_user(OWNER), 'unshare', '--map-user=65534')
         self.assertRaisesRegex(QueryError, 'cannot distinguish', Connection, pid)
         self.assertFalse(self.overview(65534, self.start(*as_user(65534)))['is_read_only'])
+
+    def test_doctor_and_the_overview_know_the_limits_of_the_cgroup(self):
+        def texts(key):
+            return ' '.join(each['text'] for each in query(pid, 'doctor', duration_ms=500)[key])
+        group = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name, text in {'self': '0::/', 'cpu.max': '50000 100000', 'memory.max': 110 << 20, 'memory.current': 105 << 20}.items():
+            (group / name).write_text(f'{text}\n')
+        script = f'mount --bind {group} /sys/fs/cgroup && mount --bind {group}/self /proc/$$/cgroup && exec "$@"'
+        pid = self.start('unshare', '--mount', 'sh', '-c', script, 'sh')
+        self.assertIn('105 of the 110 MiB', texts('findings'))
+        self.assertNotIn('quota', texts('notes'))
+        (group / 'memory.stat').write_text(f'active_file {30 << 20}\ninactive_file {20 << 20}\n')
+        (group / 'cpu.max').write_text('200000 100000\n')
+        self.assertNotIn('MiB', texts('findings'))
+        self.assertIn('from 0.5 to 2', texts('notes'))
+        overview = query(pid, 'overview')
+        self.assertEqual([overview[key] for key in ('cgroup_memory_bytes', 'cgroup_memory_max_bytes', 'cpu_quota_millicores')],
+                         [55 << 20, 110 << 20, 2000])
 
     def filter(self, default, action, names):
         """Returns a function that installs a seccomp filter."""

@@ -80,6 +80,15 @@ TEST(test_what_grows_with_another_figure_is_nothing)
     EXPECT(NONE, .samples = steady, .explained = 210);
 }
 
+TEST(test_a_gain_below_the_size_of_the_tables_is_only_suspect)
+{
+    int64_t bytes[ESI_TREND_SAMPLES];
+    for (int i = 0; i < ESI_TREND_SAMPLES; i++)
+        bytes[i] = (200 << 20) + 210 * times_ms[i];
+    EXPECT(REPLACED, .leak = ESI_LEAK_MALLOC, .samples = bytes, .replaced = 200 << 20);
+    EXPECT(LEAK, .leak = ESI_LEAK_MALLOC, .samples = bytes, .replaced = 400000);
+}
+
 /* The heap gains 300000 bytes. */
 static enum esi_growth decide_heap(int64_t large_bytes, struct esi_memory_gain gain)
 {

@@ -138,3 +138,38 @@ TEST(test_no_folder_above_the_mount_is_read)
     write_file("cpu.max", "100000 100000\n");
     assert_int_equal(esi_quota_cores(&(struct esi_quota_source){groups, inner}), 0);
 }
+
+static void expect_figures(int64_t used_bytes, int64_t limit_bytes)
+{
+    const struct esi_quota_memory memory = esi_quota_memory(&(struct esi_quota_source){groups, mount});
+    assert_int_equal(memory.used_bytes, used_bytes);
+    assert_int_equal(memory.limit_bytes, limit_bytes);
+}
+
+TEST(test_the_group_with_the_least_memory_left_counts_without_its_cache)
+{
+    write_file("self", "0::/a\n");
+    write_file("a/memory.max", "max\n");
+    write_file("a/memory.current", "900\n");
+    expect_figures(0, 0);
+    write_file("a/memory.max", "1000\n");
+    write_file("a/memory.stat",
+               "file 600\nshmem 300\ninactive_file 200\nactive_file 100\nslab_reclaimable 50\n");
+    expect_figures(550, 1000);
+    write_file("memory.max", "5000\n");
+    write_file("memory.current", "4000\n");
+    expect_figures(550, 1000);
+    write_file("memory.current", "4900\n");
+    expect_figures(4900, 5000);
+}
+
+TEST(test_version_1_gives_its_memory_without_the_cache_of_all_its_groups)
+{
+    write_file("self", "4:memory:/docker/1234\n0::/\n");
+    write_file("memory/memory.limit_in_bytes", "9223372036854771712\n");
+    write_file("memory/memory.usage_in_bytes", "900\n");
+    write_file("memory/memory.stat", "active_file 1\ntotal_inactive_file 200\ntotal_active_file 100\n");
+    expect_figures(0, 0);
+    write_file("memory/memory.limit_in_bytes", "1000\n");
+    expect_figures(600, 1000);
+}

@@ -530,9 +530,10 @@ CASE(arguments_that_make_no_sense_are_told_on_stderr, 1, "")
     assert_non_null(strstr(said, "/not/there cannot be read"));
     config_is_refused("#{told =>\n  #{a => }}",
                       "error[E0701]: term, line 2, column 10: expected a term after atom");
-    config_is_refused("[1]", "expected #{Application => #{Key => Value}}, found [1]");
-    config_is_refused("[{db, \"x://u:sesame@h\"}]",
-                      "expected #{Application => #{Key => Value}}, found [{db...");
+    config_is_refused("1",
+                      "expected #{Application => #{Key => Value}}, or the list of a sys.config, found 1");
+    config_is_refused("[1]", "expected {Application, [{Key, Value}]}, found 1");
+    config_is_refused("[{db, \"x://u:sesame@h\"}]", "expected {Application, [{Key, Value}]}, found {db...");
     config_is_refused("#{7 => 1}", "expected an application's name, found 7");
     config_is_refused("#{told => 1}", "expected its settings, #{Key => Value}, found 1");
     config_is_refused("#{told => #{1 => 2}}", "expected a key, which is an atom, found 1");

@@ -113,3 +113,46 @@ CASE(the_place_of_a_stranded_process_that_computes_is_named, 1, "")
 {
     expect_report("E0121", spin_in_libc, "spin_in_libc");
 }
+
+static _Atomic(bool) is_block_reported;
+
+static void note_block(const char *text, size_t length)
+{
+    if (memmem(text, length, "(block)", strlen("(block)")))
+        is_block_reported = true;
+    note_report(text, length);
+}
+
+static void read_in_block(void)
+{
+    ES_BLOCKING {
+        has_begun = true;
+        EXPECT(read(fds[0], &(char){0}, 1) == 1);
+    }
+}
+
+static void read_plainly(void)
+{
+    EXPECT(read(fds[0], &(char){0}, 1) == 1);
+}
+
+/* The plain read begins later, so the report of the block would be due first. */
+static void watch_block(void)
+{
+    es_spawn_opt(ES_WITH(.label = "block"), read_in_block);
+    await(&has_begun);
+    es_sleep(300);
+    es_spawn_opt(ES_WITH(.label = "slow"), read_plainly);
+    await(&is_reported);
+    EXPECT(!is_block_reported);
+    EXPECT(write(fds[1], "xx", 2) == 2);
+}
+
+CASE(a_long_call_in_a_blocking_block_is_not_reported, 1, "")
+{
+    assert_int_equal(pipe(fds), 0);
+    code = "E0120";
+    has_begun = is_reported = false;
+    esi_report_set_sink(note_block);
+    play_real(watch_block);
+}

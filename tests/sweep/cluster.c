@@ -140,7 +140,7 @@ SWEEP(es_global_sync, 0)
     EXPECT(es_node_leave(1000) == ES_OK);
 }
 
-SWEEP(esi_global_whereis, 0)
+SWEEP(esi_global_whereis, TAKES_NOTHING)
 {
     EXPECT(join() == ES_OK);
     EXPECT(es_pid_is_none(TRY(es_global_whereis(sweep))));
@@ -193,6 +193,16 @@ SWEEP(esi_pg_members, 0)
     es_term members = TRY(es_pg_members(sweep, nothing));
     EXPECT(es_list_length(members) == 1 || !had_memory());
     es_drop(members);
+    end_scope();
+}
+
+SWEEP(esi_pg_send, 0)
+{
+    static const char bytes[1000];
+    EXPECT(es_pg_join(sweep, nothing, es_self()) == ES_OK);
+    const int64_t sent = TRY(es_pg_send(sweep, nothing, es_bytes(bytes, sizeof bytes), 0));
+    if (went_well(sent == 1 ? ES_OK : (es_err)sent))
+        EXPECT(got(ES_T(es_bytes(bytes, sizeof bytes))));
     end_scope();
 }
 

@@ -1,7 +1,9 @@
 /* listener.c - a listener whose connections are encrypted. */
 #include <engset/tls.h>
 #include "../listener/client.h"
+#include "base/log.h"
 #include "certificates.h"
+#include "listener/listener.h"
 
 ES_ATOMS(door);
 
@@ -47,6 +49,27 @@ REAL_STORY(packets_of_any_size_come_back_and_both_sides_announce_the_end, 1, "")
     EXPECT(es_tls_read_exactly(tls, back, SIZE, soon()) == SIZE && strcmp(sent, back) == 0);
     EXPECT_INT(es_tls_close(&tls, soon()), ES_OK);
     EXPECT_EQUAL(end_reason(server), es_am_normal);
+}
+
+static _Atomic int hang_up_count;
+
+static void count_hang_ups(int level, const char *line, size_t length)
+{
+    (void)level;
+    if (memmem(line, length, "hung up", strlen("hung up")))
+        hang_up_count++;
+}
+
+REAL_STORY(a_health_check_is_not_logged, 1, "")
+{
+    esi_log_set_sink(count_hang_ups);
+    const int fd = dial(es_start(&lines, 0));
+    es_shutdown(fd, SHUT_WR);
+    EXPECT_INT(rest_of(fd), 0);
+    while (esi_listeners_connections() > 0)
+        es_sleep(1);
+    EXPECT_INT(hang_up_count, 0);
+    esi_log_set_sink(NULL);
 }
 
 REAL_STORY(a_client_that_does_not_read_holds_up_no_server, 1, "")

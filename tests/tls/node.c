@@ -251,6 +251,16 @@ REAL_STORY(a_caller_needs_a_certificate_for_the_host_in_its_name, 1, "")
     leave();
 }
 
+REAL_STORY(a_health_check_is_not_logged, 1, "")
+{
+    EXPECT(join_with(files_of("server")) == ES_OK);
+    const int fd = (int)call_node();
+    es_shutdown(fd, SHUT_WR);
+    EXPECT(is_closed_within(fd, STORY_PATIENCE_MS));
+    leave();
+    EXPECT(!is_logged_within("refused", 0));
+}
+
 /* The node calls itself. */
 REAL_STORY(an_urgent_connection_is_encrypted_as_any_other, 1, "")
 {

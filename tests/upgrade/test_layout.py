@@ -285,6 +285,15 @@ class Notes(Account):
             for note, pattern in zip(notes, expected):
                 self.assertRegex(note, pattern)
 
+    def test_a_state_that_moves_and_may_hold_a_handle_of_a_library_gets_a_warning(self):
+        self.begin()
+        self.version('2', SWAPPED, '-DFIELDS_FROM="1"', '-DWIDER')  # outer_server moves too, and has no pointer
+        self.version('3', '-DFROM="1"')
+        for name in '2', '3':
+            moves = re.findall(r'^  warning: the state of (\w+) moves to a new address, and (\w+) .*callback.*es_alloc\(\) instead$',
+                               self.upgrades(name, AS_PUT, '--dry-run'), re.M)
+            self.assertEqual(moves, [('account_server', 'context')])
+
     def test_a_server_with_a_new_c_name_is_named(self):
         self.begin()
         self.version('2', '-DSERVER=ledger_server')

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""test_settings.py BUILD - --set and --config, as users type and save them."""
+"""test_settings.py BUILD - settings from the command line, files and the environment, as users type and save them."""
+import os
 import pathlib
 import unittest
 
@@ -9,15 +10,16 @@ import os_process
 FILE_BYTES_MAX = 16 << 20
 
 
-def saved(text: str) -> str:
+def saved(text: str, encoding: str = 'utf-8') -> str:
     path = pathlib.Path(SCRATCH.name) / 'a=b.config'
-    path.write_bytes(text.encode())
+    path.write_bytes(text.encode(encoding))
     return str(path)
 
 
 class Settings(unittest.TestCase):
-    def read(self, *arguments: str, status: int = 0) -> bytes:
-        done = os_process.run(compiled('setting.c', package='engset'), *arguments, status=None, input=b'', text=False)
+    def read(self, *arguments: str, status: int = 0, **variables: str) -> bytes:
+        done = os_process.run(compiled('setting.c', package='engset'), *arguments, status=None, input=b'', text=False,
+                              env={**os.environ, **variables})
         self.assertEqual(done.returncode, status, done.stderr)
         self.stderr = done.stderr
         return done.stderr if status else done.stdout
@@ -49,6 +51,67 @@ class Settings(unittest.TestCase):
         for text in '', '\n', '\ufeff% #{shop => #{name => 1}}\r\n%':
             self.assertEqual(self.read('--config', saved(text)), b'default')
             self.assertEqual(b'the file is empty' in self.stderr, not text)
+            self.assertIn(b'changes no setting', self.stderr)
+        self.read('--config', saved('%{shop: %{name: 1}}'))
+        self.assertIn(b'a map begins with #{', self.stderr)
+
+    def test_a_text_needs_no_quotes(self) -> None:
+        for text in '0.0.0.0:8080', '[::1]:80', '[fe80::1%eth0]:80', '/var/a b', 'a.db', 'x://u:p%40@h/d?a=b', 'Müller', '#ff0000', 'a' * 300:
+            self.assertEqual(self.read('--set', 'shop.name=' + text), text.encode())
+
+    def test_a_term_keeps_its_meaning(self) -> None:
+        for text, term in ('16#ff', b'255'), ('$a', b'97'), ('a.', b'a'), ('"a"', b'[97]'), ('[1] % one', b'[1]'), ('a%20b', b'a'):
+            self.assertEqual(self.read('--set', 'shop.name=' + text), term)
+            self.assertEqual(b'begins a comment' in self.stderr, text == 'a%20b')
+
+    def test_a_malformed_term_is_an_error_that_names_the_setting(self) -> None:
+        for text in '[sesame', ' {sesame,}', '\x85[sesame', '#{sesame}', '# {sesame', '"sesame', "'sesame", '<<"sesame">', '[a:b]', '%{a: sesame}', '“sesame”':
+            for said in self.read('--set', 'shop.name=' + text, status=1), self.read(status=1, SHOP_NAME=text):
+                self.assertIn(b': shop.name: ', said)
+                self.assertNotIn(b'sesame', said)
+
+    def test_a_variable_sets_its_key(self) -> None:
+        for text, value in ('16#ff', '255'), ('[a]', '[a]'), ('h:80', 'h:80'), ('a%20b', 'a%20b'), ('host.', 'host.'), ('', 'default'):
+            self.assertEqual(self.read(SHOP_NAME=text), value.encode())
+            self.assertEqual(self.read('--set-env', 'shop.name=OTHER', OTHER=text), value.encode())
+            self.assertEqual(b'OTHER has no value' in self.stderr, not text)
+        self.assertEqual(self.read('--set', 'shop.name=2', SHOP_NAME='1'), b'2')
+        self.assertEqual(self.read(SHOPNAME='1', SHOP_='1', shop_name='1', SHOP_LOG_FILE='/missing'), b'default')
+        self.assertIn(b'without $', self.read('--set-env', 'shop.name=$OTHER', status=1))
+
+    def test_the_variables_of_kubernetes_set_nothing(self) -> None:
+        pod = {'KUBERNETES_SERVICE_HOST': '127.0.0.1', 'SHOP_SERVICE_HOST': '127.0.0.1'}
+        self.read(SHOP_PORT='[tcp://127.0.0.1:80', SHOP_PORT_80_TCP='[', SHOP_SERVICE_PORT='[', **pod)
+        self.assertIn(b'shop.port', self.read(status=1, SHOP_PORT='[', **pod))
+
+    def test_a_secret_is_text_and_never_a_term(self) -> None:
+        for text, secret in ('007\n', '007'), ('\ufeff[a%\r\n', '[a%'), (' "ü" ', ' "ü" '), ('a\nb\n\n', 'a\nb'):
+            self.assertEqual(self.read('--set-secret', 'shop.name=' + saved(text)), secret.encode())
+            self.assertEqual(self.read(SHOP_NAME_FILE=saved(text)), secret.encode())
+
+    def test_a_wrong_secret_is_refused(self) -> None:
+        for text, encoding, cause in (('sesame', 'utf-16', b'UTF-16'), ('sesame', 'utf-16-be', b'UTF-16'), ('東京', 'utf-16', b'UTF-16'),
+                                      ('ses\0ame', 'utf-8', b'no text'), ('\r\n', 'utf-8', b'is empty')):
+            self.assertRegex(self.read('--set-secret', 'shop.name=' + saved(text, encoding), status=1), b'shop.name: .*' + cause)
+        self.assertIn(b'SHOP_NAME_FILE: shop.name: /missing cannot be read', self.read(status=1, SHOP_NAME_FILE='/missing'))
+        self.assertIn(b'SHOP_NAME sets it too', self.read(status=1, SHOP_NAME_FILE=saved('a'), SHOP_NAME='b'))
+
+    def test_a_sys_config_is_read(self) -> None:
+        self.assertEqual(self.read('--config', saved('[{kernel, [{a, 1}]},\n {shop, []}, {shop, [{name, 81}]}].\n')), b'81')
+        self.assertIn(b'has no application kernel', self.stderr)
+        for text, cause in (('[{shop, [{name, 1}, {a, 1}, {name, 2}]}]', b'shop.name: it is set twice'), ('["more.config"]', b'its own --config'),
+                            ('[{shop, [name]}]', b'expected {Application, [{Key, Value}]}'), ('[{shop, []} | 1]', b'sys.config'),
+                            ('[{shop, [{"name", 1}]}]', b'found "name"'), ('#{shop => #{"name" => 1}}', b'found "name"')):
+            self.assertIn(cause, self.read('--config', saved(text), status=1))
+
+    def test_a_misspelt_key_gets_a_warning(self) -> None:
+        for key, meant in ('nme', 'name'), ('naem', 'name'), ('names', 'name'), ('nane', 'name'), ('Name', 'name'), ('wait', 'wait_ms'):
+            self.read('--set', f'shop.{key}=1')
+            self.assertIn(f'shop.{key} has no default: did you mean shop.{meant}?'.encode(), self.stderr)
+        self.read('--config', saved('#{shop => #{nme => 1}}'), SHOP_NAEM='1')
+        self.assertEqual(self.stderr.count(b'did you mean'), 2)
+        self.read('--set', 'shop.name2=1', '--set', 'shop.listen=1', '--set', 'shop.name=1')
+        self.assertEqual(self.stderr, b'')
 
     def test_a_carriage_return_ends_a_comment(self) -> None:
         self.assertEqual(self.read('--config', saved('% the shop\r#{shop => #{name => 1}}\r')), b'1')

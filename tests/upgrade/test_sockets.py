@@ -74,6 +74,12 @@ class Sockets(Node):
         self.assertNotEqual(self.node.wait(PATIENCE_S), 0)
         self.assertRegex(self.log(), 'there are .*twice:1.*web.socket.*twice:2')
 
+    def test_a_listener_with_an_address_warns_of_two_sockets_of_its_name(self):
+        self.activate('-DSECOND_NAME="twice"', '-DSECOND_ADDRESS="127.0.0.1:0"')
+        self.visit('web')
+        self.soon(self.kept_ports)
+        self.assertRegex(self.log(), 'second_door: .*twice:1.*twice:2')
+
     def test_the_sockets_of_another_os_process_are_left_alone(self):
         self.build(1, 'stored.c')
         self.env.update(LISTEN_FDS='1', LISTEN_PID='1', LISTEN_FDNAMES='web.socket')

@@ -99,6 +99,63 @@ SIMULATED_RELEASE_STORY(orderly_ends_and_kills_refuse_no_version_even_if_a_super
     EXPECT(SOON(!es_is_alive(top)) && DO(STATUS) == ES_OK && !PRINTS("refused") && RUNS("3"));
 }
 
+static void count_failures(const char *version, int count)
+{
+    for (int i = 0; i < count; i++)
+        es_release_count_failure(named(version), named("too_slow"));
+}
+
+RELEASE_STORY(the_node_goes_back_at_the_fifth_failure_that_the_program_counts, "REL-10")
+{
+    EXPECT(UPGRADE("2") == ES_OK);
+    count_failures("1", 100); /* work that began before the upgrade */
+    count_failures("absent", 100);
+    count_failures("2", 4);
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(RUNS("2"));
+    EXPECT(SOON((count_failures("2", 1), RUNS("1")))); /* after a pause of the machine it takes more */
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("refused: it has failed"));
+    EXPECT(PRINTS("last by too_slow"));
+}
+
+SIMULATED_RELEASE_STORY(failures_are_compared_with_those_of_the_known_good_version, "")
+{
+    count_failures("1", 10);
+    EXPECT(UPGRADE("2") == ES_OK);
+    count_failures("2", 99);
+    es_sleep(100);
+    EXPECT(RUNS("2"));
+    count_failures("2", 1);
+    EXPECT(SOON(RUNS("1")));
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("it has failed 100 times"));
+}
+
+static void is_promoted_after_its_last_failure(void)
+{
+    release.trial_ms = 10000;
+    release.trial_reductions = 1;
+    EXPECT(opens());
+    EXPECT(UPGRADE("2") == ES_OK);
+    EXPECT(ANSWERS(till, edition, 2));
+    es_sleep(9000);
+    count_failures("2", 1);
+    es_sleep(9000);
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("on trial"));
+    es_sleep(4000);
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("current, known good"));
+}
+
+TEST(a_recent_failure_delays_the_promotion)
+{
+    folder_make();
+    (void)story_trace(is_promoted_after_its_last_failure, 1);
+    remove_all(folder);
+}
+
 static void is_promoted_by_itself(void)
 {
     release.trial_ms = 1000;

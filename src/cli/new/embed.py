@@ -13,26 +13,36 @@ COMMON = {
     'src/counter.c': ['common/counter.c'],
     'src/counter.h': ['common/counter.h'],
 }
-SERVER = COMMON | {
-    'README.md': ['server/start.md', 'common/operate.md', 'common/deploy.md'],
+# Not for the template elixir, whose VM starts the node.
+SERVICE = {
+    '.dockerignore': ['common/dockerignore'],
+    'my_app.service': ['common/my_app.service'],
+}
+SERVER_SOURCES = COMMON | {
     'src/application.c': ['server/application.c'],
     'test/test.c': ['server/test.c'],
 }
-TCP = COMMON | {
-    'README.md': ['tcp/start.md', 'common/operate.md', 'common/deploy.md'],
+SERVER = SERVER_SOURCES | SERVICE | {
+    'Dockerfile': ['common/build.docker', 'common/image.docker', 'common/start.docker'],
+    'README.md': ['server/start.md', 'common/operate.md', 'common/deploy.md', 'common/service.md'],
+}
+TCP = COMMON | SERVICE | {
+    'Dockerfile': ['common/build.docker', 'common/image.docker', 'tcp/image.docker', 'common/start.docker'],
+    'README.md': ['tcp/start.md', 'common/operate.md', 'common/deploy.md', 'common/service.md'],
     'src/application.c': ['tcp/application.c'],
     'src/connection.c': ['tcp/connection.c'],
     'test/test.c': ['tcp/test.c'],
 }
 HTTP_SOURCES = ('application.c', 'connection.c', 'connection.h', 'database.c', 'database.h', 'postgres.c', 'reader.c', 'reader.h',
-                'request.c', 'request.h', 'routes.c', 'sqlite.c', 'worker.c', 'worker.h')
-HTTP = {f'src/{name}': [f'http/{name}'] for name in HTTP_SOURCES} | {
+                'request.c', 'request.h', 'routes.c', 'sqlite.c', 'trial.c', 'trial.h', 'worker.c', 'worker.h')
+HTTP = {f'src/{name}': [f'http/{name}'] for name in HTTP_SOURCES} | SERVICE | {
     '.gitignore': ['common/gitignore', 'http/gitignore'],
+    'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/image.docker', 'http/image.docker', 'common/start.docker'],
     'Makefile': ['common/rules.mk', 'http/rules.mk'],
-    'README.md': ['http/start.md', 'common/deploy.md'],
+    'README.md': ['http/start.md', 'common/deploy.md', 'common/service.md'],
     'test/test.c': ['http/test.c'],
 }
-ELIXIR = SERVER | {
+ELIXIR = SERVER_SOURCES | {
     '.gitignore': ['common/gitignore', 'elixir/gitignore'],
     'Makefile': ['common/rules.mk', 'common/seeds.mk', 'elixir/rules.mk'],
     'README.md': ['elixir/start.md', 'common/operate.md', 'common/deploy.md', 'elixir/deploy.md'],

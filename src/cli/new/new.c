@@ -102,19 +102,21 @@ static const struct esi_template_file *file_next(const struct project *project,
     return NULL;
 }
 
-static char *file_path(const struct project *project, const struct esi_template_file *file,
-                       char out[PATH_MAX])
-{
-    snprintf(out, PATH_MAX, "%s/%s", project->folder, file->path);
-    return out;
-}
-
 static bool text_skip(const char **text, const char *word)
 {
     if (strncmp(*text, word, strlen(word)) != 0)
         return false;
     *text += strlen(word);
     return true;
+}
+
+static char *file_path(const struct project *project, const struct esi_template_file *file,
+                       char out[PATH_MAX])
+{
+    const char *rest = file->path;
+    const bool has_name = text_skip(&rest, "my_app");
+    snprintf(out, PATH_MAX, "%s/%s%s", project->folder, has_name ? project->lower : "", rest);
+    return out;
 }
 
 /* False: errno gives the cause. */
@@ -159,7 +161,9 @@ static bool project_write(const struct project *project)
     }
     for (const struct esi_template_file *file = NULL; (file = file_next(project, file));)
         if (!file_write(project, file)) {
-            fprintf(stderr, "error: cannot write %s/%s: %s\n", project->folder, file->path, strerror(errno));
+            const char *cause = strerror(errno);
+            char path[PATH_MAX];
+            fprintf(stderr, "error: cannot write %s: %s\n", file_path(project, file, path), cause);
             project_remove(project);
             return false;
         }
@@ -170,9 +174,10 @@ static bool project_write(const struct project *project)
 
 static void project_print(const struct project *project)
 {
+    char path[PATH_MAX];
     printf("The application %s is in the folder %s:\n", project->lower, project->folder);
     for (const struct esi_template_file *file = NULL; (file = file_next(project, file));)
-        printf("  %s\n", file->path);
+        printf("  %s\n", file_path(project, file, path) + strlen(project->folder) + 1);
     puts("In that folder, `make test` tests it and `make run` starts it. README.md has the next steps.");
 }
 

@@ -1,5 +1,6 @@
 /* main.c - engset-node: the verbs of the `engset` command that are a node. */
 #include <engset.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,10 +17,16 @@ enum { LEAVE_MS = 1000, ADMIT_MS = 20000 };
 static struct esi_command_line given;
 static int status = ESI_FAILED;
 
-/* A node that drains has another name, and the same certificate. */
+static bool has_peers(void)
+{
+    return given.discovery.nodes || given.discovery.dns;
+}
+
+/* A node that drains is hidden. It has another name and the same certificate, and needs no peers. */
 static es_err node_join(const char *name, const es_join_options *options)
 {
-    return esi_command_join(name, options, given.certs, given.certified);
+    const es_err error = esi_command_join(name, options, given.certs, given.certified);
+    return error == ES_OK && has_peers() && !options->hidden ? es_discover(&given.discovery) : error;
 }
 
 /* The text comes from another node: no character of it may steer the terminal. */
@@ -92,6 +99,74 @@ static void give_command(void *unused)
     es_node_leave(LEAVE_MS);
 }
 
+/* ---- run ---- */
+
+/* Returns whether access() allows `mode` for the path `below` the folder in an environment variable. */
+static bool path_allows(const char *variable, const char *below, int mode)
+{
+    char path[PATH_MAX];
+    const char *folder = getenv(variable);
+    return folder && snprintf(path, sizeof path, "%s%s", folder, below) < PATH_MAX && access(path, mode) == 0;
+}
+
+/* These two follow the search of es_node_join(). */
+static bool cookie_exists(void)
+{
+    const char *config = getenv("XDG_CONFIG_HOME");
+    if (path_allows("HOME", "/.erlang.cookie", F_OK))
+        return true;
+    return config && *config ? path_allows("XDG_CONFIG_HOME", "/erlang/.erlang.cookie", F_OK)
+                             : path_allows("HOME", "/.config/erlang/.erlang.cookie", F_OK);
+}
+
+static bool cookie_can_be_made(void)
+{
+    return getenv("HOME") ? path_allows("HOME", "/", W_OK | X_OK)
+                          : path_allows("XDG_CONFIG_HOME", "/erlang", W_OK | X_OK);
+}
+
+/* Only such peers can read a cookie that this node makes. */
+static bool peers_are_local(void)
+{
+    for (const char *const *peer = given.peers; *peer; peer++) {
+        const char *host = strchr(*peer, '@') + 1;
+        if (strncmp(host, "127.", strlen("127.")) != 0 && strcmp(host, "localhost") != 0 &&
+            strcmp(host, "::1") != 0)
+            return false;
+    }
+    return !given.discovery.dns;
+}
+
+static bool has_cookie(void)
+{
+    const char *name = getenv("ENGSET_NODE");
+    if (name && strcmp(name, "stdin") == 0)
+        return true;
+    return given.join.cookie_file || cookie_exists() || (cookie_can_be_made() && peers_are_local());
+}
+
+static int release_run(void)
+{
+    if (!given.has_no_cluster && has_cookie()) {
+        given.release.node = given.name;
+        given.release.join = &given.join;
+        given.release.join_by = node_join;
+        return es_release_run(&given.release, given.settings, &given.node_options);
+    }
+    if (has_peers()) {
+        fputs("engset: there is no cookie, and the peers need one: give the cluster's by --cookie-file\n",
+              stderr);
+        return ESI_FAILED;
+    }
+    if (!given.has_no_cluster)
+        fputs(
+            "engset: there is no cookie, so this node joins no cluster and takes no command such as upgrade: "
+            "give --cookie-file, or --no-cluster\n",
+            stderr);
+    (void)unsetenv("ENGSET_NODE"); /* it would make the node join */
+    return es_release_run(&given.release, given.settings, &given.node_options);
+}
+
 int main(int argc, char **argv)
 {
     esi_command_line_read(argc, argv, &given);
@@ -101,8 +176,5 @@ int main(int argc, char **argv)
                    ? status
                    : ESI_FAILED;
     }
-    given.release.node = given.name;
-    given.release.join = &given.join;
-    given.release.join_by = node_join;
-    return es_release_run(&given.release, given.settings, &given.node_options);
+    return release_run();
 }

@@ -74,6 +74,22 @@ static void name_read(const struct esi_option *option, const char *text, void *f
     whole_name(text, field);
 }
 
+static void peer_read(const struct esi_option *option, const char *name, void *command_line)
+{
+    (void)option;
+    struct esi_command_line *w = command_line;
+    static char names[ESI_LIST_MAX][ESI_NODE_TEXT];
+    int count = 0;
+    while (w->peers[count])
+        count++;
+    if (count == ESI_LIST_MAX)
+        esi_syntax_refuse("there are more than %d peers: use --peers-dns", ESI_LIST_MAX);
+    if (strpbrk(name, ", "))
+        esi_syntax_refuse("--peer takes one name: repeat it for each node");
+    w->peers[count] = whole_name(name, names[count]);
+    w->discovery.nodes = w->peers;
+}
+
 static void operator_read(const struct esi_option *option, const char *name, void *command_line)
 {
     (void)option;
@@ -90,7 +106,7 @@ static void operator_read(const struct esi_option *option, const char *name, voi
 
 /* ---- the command line ---- */
 
-/* The dependent options need --proxy. The application reads --set and --config. */
+/* The dependent options need --proxy. The application reads the options of settings. */
 static const struct esi_option options[] = {
     {"--name", "NAME", ESI_ALL, name_read, AT(name),
      .help = "the name of this node (run: the folder's; otherwise engset_PID)"},
@@ -104,6 +120,11 @@ static const struct esi_option options[] = {
      .help = "where this node listens (at the addresses of its host's name)"},
     {"--port", "N", ~OF(run), int_read, AT(join.peer_port),
      .help = "where NODE listens, if it has no port mapper"},
+    {"--peer", "NODE", OF(run), peer_read, .help = "a node to stay connected to; may be repeated"},
+    {"--peers-dns", "NAME@HOST", OF(run), esi_read_text, AT(discovery.dns),
+     .help = "stays connected to NAME@ADDRESS, for each address of HOST"},
+    {"--no-cluster", NULL, OF(run), esi_read_flag, AT(has_no_cluster),
+     .help = "needs no cookie and opens no port; takes no command such as upgrade"},
     {"--version", "VERSION", OF(run), esi_read_text, AT(release.version),
      .help = "the version for the first start, or if the known good one cannot be loaded"},
     {"--operator", "NODE", OF(run), operator_read,
@@ -118,8 +139,14 @@ static const struct esi_option options[] = {
      .help = "unloads old versions; no thread or library may still refer to them"},
     {"--hibernate-seconds", "N", OF(run), seconds_read, AT(node_options.hibernate_after_ms),
      .help = "a process that waits this long gives back its stack's memory (never)"},
-    {"--set", "APP.KEY=TERM", OF(run), NULL, AT(settings), .help = "a setting of an application"},
-    {"--config", "FILE", OF(run), NULL, AT(settings), .help = "a file with settings"},
+    {"--set", "APP.KEY=TERM", OF(run), NULL, AT(settings),
+     .help = "a setting of an application; a text needs no quotes"},
+    {"--set-env", "APP.KEY=VAR", OF(run), NULL, AT(settings),
+     .help = "a setting from an environment variable"},
+    {"--set-secret", "APP.KEY=FILE", OF(run), NULL, AT(settings),
+     .help = "a setting that is the text of a file, and is never shown"},
+    {"--config", "FILE", OF(run), NULL, AT(settings),
+     .help = "a file with settings: a map, or Erlang's sys.config"},
     {"--all", NULL, CHANGES | OF(promote) | OF(status), esi_read_flag, AT(is_for_all),
      .help = "on all nodes of the cluster that run the application of NODE"},
     {"--dry-run", NULL, CHANGES, esi_read_flag, AT(command.dry_run),
@@ -201,6 +228,8 @@ void esi_command_line_read(int argc, char **argv, struct esi_command_line *w)
         esi_syntax_refuse("give --all or --unchecked, not both");
     if (w->is_for_all && w->command.restart && w->command.dry_run)
         esi_syntax_refuse("a restart has no dry run");
+    if (w->has_no_cluster && (w->discovery.nodes || w->discovery.dns))
+        esi_syntax_refuse("give --no-cluster or peers, not both");
     w->is_run = subcommand == IS_run;
     w->release.folder = operands[0];
     w->command.verb = commands[subcommand];

@@ -11,14 +11,17 @@ struct esi_command_line {
     bool is_for_all;
     const char *admitted;       /* of admit: the refused node */
     es_release_options release; /* of run */
-    es_args settings;           /* of run: --set and --config, behind the program's name */
+    es_args settings;           /* of run: the options of settings, behind the program's name */
     es_options node_options;    /* of run */
+    bool has_no_cluster;        /* of run */
+    es_discovery discovery;     /* of run */
     es_release_command command; /* of the others */
     es_join_options join;
     const char *certs;
     const char *certified;                         /* the node whose files in `certs` are used */
     char name[ESI_NODE_TEXT], node[ESI_NODE_TEXT]; /* of this node, and of the other one */
     const char *operators[ESI_LIST_MAX + 1];
+    const char *peers[ESI_LIST_MAX + 1];
     int steps[ESI_LIST_MAX + 1];
 };
 

@@ -11,6 +11,7 @@ observe_command_sources = files(
   'subcommands/actions.c',
   'subcommands/crashes.c',
   'subcommands/doctor.c',
+  'subcommands/entities.c',
   'subcommands/log.c',
   'subcommands/nodes.c',
   'subcommands/processes.c',

@@ -127,6 +127,8 @@ static const struct esi_option options[] = {
      .help = "waits until all services run, and the node votes in each"},
     {"--timeout", "TIME", OF(services), time_read, AT(target.timeout_ms),
      "how long it waits (10s; with --wait 60s)", .min = 1, .max = HOUR_MS},
+    {"--drop", "RECEIVER", OF(entities), text_read, AT(receiver),
+     .help = "drops the oldest unsent message for {Service, Key}"},
     {"--undo", NULL, OF(drain), esi_read_flag, AT(undoes), .help = "lets the node hold services again"},
     {"--timeout", "TIME", OF(drain), time_read, AT(target.timeout_ms),
      "how long it waits for the moves (60s)", .min = 1, .max = HOUR_MS},
@@ -167,6 +169,10 @@ static void combinations_check(const struct esi_observe_options *given)
     if (given->sort && strcmp(given->sort, given->is_by_function ? "pid" : "count") == 0)
         esi_syntax_refuse("--sort %s %s --by-function", given->sort,
                           given->is_by_function ? "excludes" : "needs");
+    if (given->receiver && !given->operands[1])
+        esi_syntax_refuse("--drop needs KEY, the entity that has posted the message");
+    if (given->receiver)
+        text_check(given->receiver);
     if (given->subcommand != ESI_IS_loglevel)
         return;
     const char *level = given->operands[0];

@@ -32,13 +32,17 @@
 #include "cluster/security/cleartext.h"
 #include "platform/clock.h"
 #include "platform/os.h"
+#include "port/health_check.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
+#include "proc/process/trapping.h"
 
 ES_ATOMS(node_discovery, port_, go, take, none, net_sup);
 
 static const char too_many_atoms[] =
     "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
 static const char gone[] = "the other node does not answer, or has another cookie";
+static const char health_check[] = "the caller has closed the connection without a message";
 
 enum { SETUP_MS = 7000, /* as in OTP: for each step */ ADDRESS_MIN_MS = 2000 };
 
@@ -159,10 +163,16 @@ static const char *shake_hands(struct connection *c, const char *wanted)
                                 .wanted = wanted};
     h->local_flags |= ESI_NODE_TAKES_URGENT | (c->is_urgent ? ESI_NODE_IS_URGENT : 0);
     esi_handshake_begin(h);
-    while (h->state != ESI_HANDSHAKE_DONE && h->state != ESI_HANDSHAKE_FAILED) {
+    for (bool is_first = true; h->state != ESI_HANDSHAKE_DONE && h->state != ESI_HANDSHAKE_FAILED;
+         is_first = false) {
         uint8_t head[4] = {0};
         size_t head_size = length_bytes();
-        if (!send_out(c) || es_read_exactly(c->fd, head, head_size, step_deadline()) != (int64_t)head_size)
+        if (!send_out(c))
+            return gone;
+        const int64_t count = es_read_exactly(c->fd, head, head_size, step_deadline());
+        if (!wanted && is_first && (count == 0 || count == ES_ECLOSED))
+            return health_check;
+        if (count != (int64_t)head_size)
             return gone;
         size_t size = length_at(head + head_size - 2);
         if (size > sizeof message || (head_size == 4 && length_at(head) > 0))
@@ -184,10 +194,10 @@ static const char *shake_hands(struct connection *c, const char *wanted)
 
 /* ---- the connection is up ---- */
 
-/* Sends and receives signals after the handshake, until the connection is lost. */
+/* Sends and receives signals after the handshake, until the connection is lost. The caller traps exits since
+ * before it entered the connection table, so an exit signal comes after the signals that wait. */
 static void connection_run(struct connection *c)
 {
-    es_trap_exit(true);
     esi_failure_history_log_next(es_atom_text(c->node));
     esi_conn_table_set_flags(c->node, c->flags);
     esi_node_events_up(c->node, c->flags & ESI_NODE_PUBLISHED);
@@ -318,7 +328,6 @@ static void connection_leave_application(void)
 static void connect_main(es_term node)
 {
     struct connection c = {0};
-    es_trap_exit(true); /* if the node leaves the cluster now, the signals that wait go first */
     connection_leave_application();
     es_get_atom(node, &c.node);
     es_receive {
@@ -358,11 +367,12 @@ static void connect_main(es_term node)
 
 es_pid esi_connection_to(es_atom node)
 {
+    esi_note_signal_here(); /* each signal to another node begins here */
     es_pid conn = esi_conn_table_find(node), spawned;
     if (!es_pid_is_none(conn) || !esi_is_member ||
         !esi_node_name_is_valid(es_atom_text(node), es_atom_length(node)))
         return conn;
-    spawned = es_spawn_opt(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), connect_main, node);
+    spawned = esi_spawn_trapping(ES_WITH(.message_limit = ESI_WRITER_CAPACITY), connect_main, node);
     conn = es_pid_is_none(spawned) ? ES_NO_PID : esi_conn_table_claim(node, spawned);
     if (es_pid_is_none(spawned) ||
         (es_pid_equal(conn, spawned) && esi_writer_notify(spawned, ES_T(go)) == ES_OK))
@@ -424,6 +434,7 @@ static void connection_end_old(es_atom node, es_pid conn)
 static void connection_use(struct connection *c)
 {
     esi_assert(c->handshake.state == ESI_HANDSHAKE_DONE);
+    es_trap_exit(true);
     for (;;) {
         const es_pid before = esi_conn_table_claim(c->node, es_self());
         if (es_pid_equal(before, es_self()))
@@ -445,6 +456,8 @@ static void connection_use(struct connection *c)
 static bool accept_encrypted(struct connection *c, esi_encrypt encryption)
 {
     const int64_t deadline_ns = step_deadline();
+    if (esi_is_health_check(c->fd, deadline_ns))
+        return false;
     int64_t result = es_wait_fd(c->fd, POLLIN, deadline_ns);
     if (result == ES_ETIMEOUT)
         es_fail(ES_ETIMEOUT, "the caller sends nothing");
@@ -475,7 +488,7 @@ static void accept_main(es_term unused)
         return;
     const char *error = shake_hands(&c, NULL);
     es_drop(c.certificate);
-    if (!esi_pending_remove())
+    if (!esi_pending_remove() || error == health_check)
         return;
     if (!error && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
         error = "the table of atoms is full";

@@ -99,6 +99,17 @@ es_err esi_writer_send(es_pid conn, es_atom name, es_literal message)
         conn, ES_TUPLE(signal_, ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, name), message));
 }
 
+bool esi_writer_is_busy(es_pid conn)
+{
+    struct esi_process *p = esi_process_slot(conn.id);
+    return p && (!esi_room_has_any(p) || esi_conn_table_add_bytes(conn.id, 0) > esi_busy_bytes());
+}
+
+es_err esi_writer_request_progress(es_pid conn, es_literal tag)
+{
+    return esi_writer_notify(conn, ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), tag), busy));
+}
+
 enum { TRIPLE = 3, AROUND_WORDS = 2 * (1 + TRIPLE) + ESI_PID_WORDS };
 
 /* Makes the block's term {signal, {SEND_SENDER, From, To}, Term}, in its first AROUND_WORDS words. */
@@ -366,7 +377,7 @@ static void write_report_end(const struct writer *w, uint64_t flags)
     }
 }
 
-void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
+bool esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias)
 {
     const int64_t now_ns = es_now_ns();
     struct writer w = {.fd = fd,
@@ -395,4 +406,5 @@ void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
     write_report_end(&w, flags);
     if (is_up && !w.is_lost && esi_self()->encrypt && es_shutdown(fd, SHUT_WR) == ES_OK)
         wait_until_encrypted();
+    return !w.is_cut;
 }

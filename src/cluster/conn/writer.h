@@ -31,13 +31,20 @@ es_err esi_writer_notify(es_pid conn, es_literal message);
  * Process only. */
 es_err esi_writer_send(es_pid conn, es_atom name, es_literal message);
 
+/* Returns whether a process that sends through `conn` would have to wait. Any thread. */
+bool esi_writer_is_busy(es_pid conn);
+
+/* The caller gets {Tag, ok} when `conn` has taken all that waits for it now, unless it ends first. ES_ENOMEM.
+ * Process only. */
+es_err esi_writer_request_progress(es_pid conn, es_literal tag);
+
 /* The fast path of es_send_wait() from the calling process to the remote process `to`. False: nothing was
  * sent, for example because the mailbox of `conn` is full. Any thread, outside the runtime. */
 bool esi_writer_try_send(es_pid conn, es_pid to, es_term message);
 
 /* Writes signals to `fd` until the connection is lost or the node stops. The caller is the connection
  * process, traps exits, and is linked to the process that reads. `flags` are those that both nodes have sent
- * in the handshake. `alias` is NULL, or that of an isolated child. */
-void esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias);
+ * in the handshake. `alias` is NULL, or that of an isolated child. False: a write has failed. */
+bool esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_alias *alias);
 
 #endif

@@ -1,7 +1,9 @@
 /* locker.c - the process that locks the global names when two parts of a cluster meet.
  *
  * Each of the two lockers locks its own part with the same id, which names both. One of them begins, at the
- * time that it chose; if the other cannot lock its part, both release theirs and try again later. */
+ * time that it chose; if the other cannot lock its part, both release theirs and try again later.
+ *
+ * Its messages do not wait for a busy connection. An exchange has only a few. */
 #include "cluster/global/locker.h"
 
 #include <engset/cluster.h>
@@ -15,6 +17,7 @@
 #include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/global/transaction.h"
+#include "cluster/signal/send.h"
 #include "term/atom.h"
 
 ES_ATOMS(global, global_name_server, partner, cancel, lock_set, lock_is_set);
@@ -67,8 +70,9 @@ static void partner_add(struct locker *l, struct partner values)
 /* Notifies the peer's locker, through its global_name_server, whether this part is locked. */
 static void notify_partner(const struct partner *p, bool is_set)
 {
-    ESI_RETRY(es_send(ES_AT(global_name_server, p->node),
-                      ES_TUPLE(es_am_gen_cast, ES_TUPLE(lock_set, es_self(), is_set, ES_NIL, p->peer_tag))));
+    const es_literal notice = ES_TUPLE(lock_set, es_self(), is_set, ES_NIL, p->peer_tag);
+    ESI_RETRY(esi_remote_send_exempt(ES_AT(global_name_server, p->node),
+                                     es_lend(ES_TUPLE(es_am_gen_cast, notice))));
 }
 
 static void send_all(es_term nodes, es_term message)
@@ -77,7 +81,7 @@ static void send_all(es_term nodes, es_term message)
     es_name at = {.name = global_name_server};
     while (es_get_cons(nodes, &node, &nodes))
         if (es_get_atom(node, &at.node) && esi_conn_table_is_up(at.node))
-            ESI_RETRY(es_send(at, ES_TUPLE(es_am_gen_cast, message)));
+            ESI_RETRY(esi_remote_send_exempt(at, es_lend(ES_TUPLE(es_am_gen_cast, message))));
 }
 
 /* Both parts are locked. Waits until global_name_server has exchanged the names, and releases the lock. */
@@ -135,7 +139,7 @@ static void answer(struct locker *l, es_pid other, int64_t local_tag)
     es_pid self = es_self();
     struct partner *p = partner_of(l, esi_atom_of_index(other.node));
     if (!p || p->local_tag != local_tag) { /* an old exchange */
-        ESI_RETRY(es_send(other, ES_TUPLE(lock_set, self, false, ES_NIL)));
+        ESI_RETRY(esi_send_exempt(es_lend(other), es_lend(ES_TUPLE(lock_set, self, false, ES_NIL))));
         return;
     }
     es_term id = es_keep(LOCK_ID(self, other)), nodes;

@@ -31,6 +31,8 @@ static struct esi_key key_of_pid(es_pid pid)
 static void name_remove(struct esi_names *names, struct name *name)
 {
     esi_check(name->is_by_pid == (esi_map_find(&names->by_pid, key_of_pid(name->pid)) == &name->pid_node));
+    if (names->replica)
+        esi_replica_remove(names->replica, name->entry.key, name->pid);
     esi_term_map_remove(&names->by_name, &name->entry);
     esi_map_remove(&names->by_monitor, &name->monitor_node);
     if (name->is_by_pid)
@@ -42,9 +44,13 @@ static void name_remove(struct esi_names *names, struct name *name)
 
 void esi_names_insert(struct esi_names *names, es_term key, es_pid pid, es_term method)
 {
+    /* A monitor would connect to an ignored node. */
+    const bool is_ignored = pid.node && esi_cleartext_ignores(&names->outside, esi_atom_of_index(pid.node));
+    if (names->replica && !is_ignored) /* first, so that a reader finds the old process or the new one */
+        esi_replica_add(names->replica, key, pid);
     esi_names_delete(names, key);
-    if (pid.node && esi_cleartext_ignores(&names->outside, esi_atom_of_index(pid.node)))
-        return; /* a monitor would connect to that node */
+    if (is_ignored)
+        return;
     struct name *name = es_alloc(sizeof *name);
     name->pid = pid;
     name->method = es_keep(method);

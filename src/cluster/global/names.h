@@ -4,12 +4,17 @@
 #define CLUSTER_GLOBAL_NAMES_H
 
 #include <engset/build.h>
+#include "cluster/replica.h"
 #include "cluster/security/cleartext.h"
 #include "cluster/term_map.h"
+
+/* The name of the replica of the global names. Those of the scopes of pg are atoms. */
+#define ESI_NAMES_REPLICA es_nil()
 
 struct esi_names {
     struct esi_map by_name, by_monitor, by_pid;
     struct esi_cleartext_cache outside;
+    struct esi_replica *replica; /* the copy for readers; may be NULL */
 };
 
 /* Registers `pid`, and forgets which process had the name before. `method` decides in a conflict: see

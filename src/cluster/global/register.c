@@ -11,7 +11,9 @@
 #include <engset/request.h>
 #include <engset/send.h>
 #include "behaviour/retry.h"
+#include "cluster/global/names.h"
 #include "cluster/global/transaction.h"
+#include "cluster/node/identity.h"
 #include "platform/clock.h"
 
 ES_ATOMS(global, global_name_server, global_registrar, register_, unregister, where, random_exit_name,
@@ -154,10 +156,6 @@ es_err esi_global_unregister(es_term name)
 
 es_pid esi_global_whereis(es_term name)
 {
-    es_pid pid = ES_NO_PID;
-    es_term answer = es_none();
-    if (es_try_call(global_name_server, ES_TUPLE(where, name), ES_INFINITY, &answer) == ES_OK)
-        es_get_pid(answer, &pid);
-    es_drop(answer);
-    return pid;
+    /* After es_node_leave() the server may still be ending. */
+    return esi_is_member ? esi_replica_first(ESI_NAMES_REPLICA, name, "global_whereis") : ES_NO_PID;
 }

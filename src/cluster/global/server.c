@@ -79,8 +79,6 @@ static void take_local_call(struct server *s, es_term from, es_term request)
         s->waiters = waiter;
     } else if (es_match(request, ES_TUPLE(can_lock, &what))) {
         ESI_RETRY(es_reply_to(from, esi_locks_admit(&s->locks, what)));
-    } else if (es_match(request, ES_TUPLE(where, &what))) {
-        reply_whereis(s, what, from);
     } else if (es_match(request, ES_TUPLE(where, &what, &pid))) { /* may `pid` get the name? */
         bool may = es_pid_is_none(esi_names_find(&s->names, what, NULL)) && !esi_names_has(&s->names, pid);
         ESI_RETRY(es_reply_to(from, may));
@@ -132,6 +130,8 @@ static void disconnect_all(void)
 void esi_global_main(es_term starter)
 {
     struct server s = {0};
+    s.names.replica = esi_replica_claim(ESI_NAMES_REPLICA);
+    esi_replica_open(s.names.replica);
     s.sync = (struct esi_sync){.names = &s.names, .locks = &s.locks, .life = (int64_t)(es_random() >> 4)};
     s.sync.locker = es_spawn_link(esi_locker_main, es_self());
     if (es_pid_is_none(s.sync.locker) ||

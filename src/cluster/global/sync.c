@@ -15,6 +15,7 @@
 #include "cluster/conn/writer.h"
 #include "cluster/global/resolve.h"
 #include "cluster/node/identity.h"
+#include "cluster/signal/send.h"
 #include "platform/clock.h"
 #include "proc/schedule/worker.h"
 
@@ -258,8 +259,9 @@ static void apply(const struct esi_sync *s, es_term ops)
 static void partner_connect(struct esi_partner *partner)
 {
     ESI_RETRY(es_monitor_node(partner->node, true));
-    ESI_RETRY(es_send(ES_AT(global_name_server, partner->node),
-                      ES_TUPLE(es_am_gen_cast, ES_TUPLE(in_sync, es_node_name(), true))));
+    ESI_RETRY(
+        esi_remote_send_exempt(ES_AT(global_name_server, partner->node),
+                               es_lend(ES_TUPLE(es_am_gen_cast, ES_TUPLE(in_sync, es_node_name(), true)))));
 }
 
 /* Marks `nodes`, a list of {Node, Version}, as known. `ends`: also cancels a running exchange with any of

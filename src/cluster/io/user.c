@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include "behaviour/retry.h"
 #include "cluster/io/format.h"
+#include "cluster/signal/send.h"
 
 ES_ATOMS(io_request, io_reply, put_chars, io_lib, format_, requests, request_, getopts, setopts, binary_,
          encoding, unicode_, get_geometry, enotsup, get_line, get_chars, get_until);
@@ -73,7 +74,7 @@ void esi_user_main(es_term unused)
         es_receive {
             es_case(ES_TUPLE(io_request, &from, &as, &request)) {
                 es_term result = answer(request);
-                ESI_RETRY(es_send(from, ES_TUPLE(io_reply, as, result)));
+                ESI_RETRY(esi_send_exempt(es_lend(from), es_lend(ES_TUPLE(io_reply, as, result))));
                 es_drop(result);
             }
             es_case(ES_ANY) {

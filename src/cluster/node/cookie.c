@@ -118,6 +118,9 @@ static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MAX + 1], size_
     size_t length = size;
     while (length > 0 && strchr(" \t\r\n", text[length - 1]))
         length--;
+    if (memchr(text, '\0', length)) /* the cookie would end there */
+        return es_fail(ES_EINVAL, "join: %s has a zero byte: this is UTF-16, or no text; save it as ASCII",
+                       path);
     if (length == 0) /* for Erlang blanks alone are a cookie */
         while (length < size && text[length] == ' ')
             length++;

@@ -10,7 +10,7 @@ enum { ESI_COOKIE_MAX = 255 };
  * settings. If neither exists, the first is made, with 256 random bits. White space at the end does not
  * count. Logs a warning if Erlang would read the file otherwise, or refuse it.
  *   ES_EAUTH   others can read the file; es_last_detail() has the command that repairs it
- *   ES_EINVAL  it is empty, or too long
+ *   ES_EINVAL  it is empty or too long, or has a zero byte within the cookie
  *   ES_EOS     it cannot be read or made */
 ES_CHECKED es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MAX + 1]);
 

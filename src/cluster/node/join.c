@@ -123,14 +123,15 @@ static bool read_one(char *out)
     }
 }
 
-/* Reads a line without its line end, and truncates it if it is too long. */
+/* Reads a line without its line end, and truncates it if it is too long. A zero byte would cut the cookie, so
+ * a line with one becomes empty. */
 static void read_line(char line[LINE])
 {
     size_t length = 0;
     for (char c; read_one(&c) && c != '\n';)
         if (length < LINE - 1 && c != '\r')
             line[length++] = c;
-    line[length] = '\0';
+    line[memchr(line, '\0', length) ? 0 : length] = '\0';
 }
 
 static void environment_read(bool is_from_stdin)

@@ -1,9 +1,7 @@
-/* groups.c - stores the members of process groups.
- *
- * The members of a group are a tree by node, then by id: those of this node, whose `node` is 0, come
- * first. */
+/* groups.c - stores the members of process groups. Those of one group are a tree by pid. */
 #include "cluster/pg/groups.h"
 
+#include <engset/build.h>
 #include <engset/match.h>
 #include <engset/memory.h>
 #include "base/assert.h"
@@ -81,48 +79,37 @@ bool esi_groups_remove(struct esi_groups *groups, es_term name, es_pid pid)
     return true;
 }
 
-void esi_groups_remove_node(struct esi_groups *groups, uint32_t node)
+void esi_groups_clear(struct esi_groups *groups)
 {
-    struct esi_entry *entry = esi_term_map_first(&groups->by_name);
-    while (entry) {
+    for (struct esi_entry *entry; (entry = esi_term_map_first(&groups->by_name));) {
         struct group *group = (struct group *)(void *)entry;
-        const es_pid first = {.node = node};
-        entry = esi_term_map_next(&groups->by_name, entry);
-        for (struct member *m; (m = member_after(group, first)) && m->pid.node == node;)
+        for (struct member *m; (m = member_of(esi_map_first(&group->members)));)
             member_free(group, m);
         group_free_if_empty(groups, group);
     }
 }
 
-static void build_members(const struct group *group, bool is_local, es_builder *b)
+static void build_members(const struct group *group, es_builder *b)
 {
     es_build_list(b);
-    for (const struct member *m = group ? member_of(esi_map_first(&group->members)) : NULL;
-         m && !(is_local && m->pid.node); m = member_after(group, m->pid))
+    for (const struct member *m = member_of(esi_map_first(&group->members)); m;
+         m = member_after(group, m->pid))
         for (int64_t i = 0; i < m->count; i++)
             es_build(b, m->pid);
     es_build_end(b);
 }
 
-void esi_groups_build_members(const struct esi_groups *groups, es_term name, bool is_local, es_builder *b)
+es_term esi_groups_list(const struct esi_groups *groups)
 {
-    build_members((const struct group *)(const void *)esi_term_map_find(&groups->by_name, name), is_local, b);
-}
-
-void esi_groups_build_local(const struct esi_groups *groups, es_builder *b)
-{
+    es_builder *b = es_builder_new();
     es_build_list(b);
     for (const struct esi_entry *e = esi_term_map_first(&groups->by_name); e;
          e = esi_term_map_next(&groups->by_name, e)) {
-        const struct group *group = (const struct group *)(const void *)e;
-        const struct member *first = member_of(esi_map_first(&group->members));
-        esi_assert(first);
-        if (first->pid.node)
-            continue;
         es_build_tuple(b);
         es_build(b, e->key);
-        build_members(group, true, b);
+        build_members((const struct group *)(const void *)e, b);
         es_build_end(b);
     }
     es_build_end(b);
+    return es_builder_finish(b);
 }

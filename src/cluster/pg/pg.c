@@ -1,7 +1,10 @@
 /* pg.c - the functions es_pg_*(): groups that all nodes of a cluster share.
  *
  * Each scope has two processes: the scope process (scope.h) and its keeper. The keeper has a copy of the
- * local members, and restarts the scope process with them if it ends. */
+ * local members, and restarts the scope process with them if it ends. Readers pass neither: they use
+ * the replica that the scope process writes. */
+#include "cluster/pg/pg.h"
+
 #include <engset/call.h>
 #include <engset/global.h>
 #include <engset/link.h>
@@ -13,21 +16,20 @@
 #include <engset/spawn.h>
 #include <stdio.h>
 #include "behaviour/retry.h"
+#include "cluster/replica.h"
 #include "cluster/pg/groups.h"
 #include "cluster/pg/scope.h"
 #include "proc/process/root.h"
 
-ES_ATOMS(join_local, leave_local, members, join, leave, ready, start_);
+ES_ATOMS(join_local, leave_local, join, leave, ready, start_);
 
 /* ---- the keeper ---- */
 
 /* Starts the process of the scope, and waits until it is ready. ES_ETAKEN: another process has its name. */
 static es_err scope_start(es_atom name, const struct esi_groups *groups, es_pid *scope)
 {
-    es_builder *b = es_builder_new();
     es_err error = ES_OK;
-    esi_groups_build_local(groups, b);
-    es_term all = es_builder_finish(b);
+    es_term all = esi_groups_list(groups);
     *scope = es_spawn_opt(ES_WITH(.name = es_atom_text(name), .link = true), esi_scope_main,
                           ES_TUPLE(name, es_self(), all));
     es_drop(all);
@@ -144,11 +146,22 @@ es_err esi_pg_leave(es_atom scope, es_term group, es_pid pid)
     return error;
 }
 
+es_err esi_pg_read(es_atom scope, es_term group, bool is_local, const char *function, es_term *out)
+{
+    for (int starts = 0;; starts++) {
+        es_err error = esi_replica_list(es_from_atom(scope), group, is_local, function, out);
+        if (error != ES_ECLOSED)
+            return error;
+        if (starts > 0) /* the keeper has yet to learn that the scope process has ended */
+            es_sleep(1);
+        error = es_pg_start(scope);
+        if (error != ES_OK)
+            return error;
+    }
+}
+
 es_term esi_pg_members(es_atom scope, es_term group, bool is_local)
 {
-    es_term answer = es_none();
-    if (ask(scope, ES_TUPLE(members, group, is_local), &answer) == ES_OK)
-        return answer;
-    es_drop(answer);
-    return es_nil();
+    es_term members = es_nil();
+    return esi_pg_read(scope, group, is_local, "pg_members", &members) == ES_OK ? members : es_nil();
 }

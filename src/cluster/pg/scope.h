@@ -19,8 +19,8 @@
  * it, and members of this node. It sends `ready` to the keeper, and then {join, Group, Pid} and {leave,
  * Group, Pid} when a process of this node joins or leaves.
  *
- * Processes of this node call it with {join_local, Group, Pid} (`ok`), {leave_local, Group, Pid} (`ok`,
- * `not_joined`) and {members, Group, IsLocal}. */
+ * Processes of this node call it with {join_local, Group, Pid} (`ok`) and {leave_local, Group, Pid} (`ok`,
+ * `not_joined`). It writes all members to the replica Name (cluster/replica.h), before it replies. */
 void esi_scope_main(es_term argument);
 
 #endif

@@ -84,12 +84,18 @@ static void job_finish(struct job **jobs, es_ref monitor, es_term reason)
     es_free(job);
 }
 
+/* Like each reply, it does not wait for the connection: this server has other callers. */
+static void reply_by_message(es_pid caller, es_literal message)
+{
+    ESI_RETRY(esi_remote_hooks.send_exempt(es_lend(caller), es_lend(message)));
+}
+
 /* Sends `message` to a registered process. If there is none, replies so to `caller` and returns false. */
 static bool forward_to_name(es_pid caller, es_atom name, es_literal message)
 {
     es_pid pid = es_whereis(name);
     if (es_pid_is_none(pid))
-        ESI_RETRY(es_send(caller, ES_TUPLE(rex, esi_node_name(), ES_TUPLE(nonexisting_name, name))));
+        reply_by_message(caller, ES_TUPLE(rex, esi_node_name(), ES_TUPLE(nonexisting_name, name)));
     else if (!esi_is_restricted(es_lend(message)))
         ESI_RETRY(es_send(pid, message));
     return !es_pid_is_none(pid);
@@ -114,12 +120,12 @@ void esi_rpc_server_main(es_term unused)
                 esi_spawn_unmarked(NULL, job_main, ES_TUPLE(ES_TUPLE(module, function, arguments), leader));
             es_case(ES_TUPLE(&caller, ES_TUPLE(sbcast, &name, &message))) {
                 if (forward_to_name(caller, name, ES_T(message)))
-                    ESI_RETRY(es_send(caller, ES_TUPLE(rex, esi_node_name(), esi_node_name())));
+                    reply_by_message(caller, ES_TUPLE(rex, esi_node_name(), esi_node_name()));
             }
             es_case(ES_TUPLE(&caller, ES_TUPLE(es_am_send, &name, &message)))
                 forward_to_name(caller, name, ES_TUPLE(caller, message));
             es_case(ES_TUPLE(&caller, features_request))
-                es_send(caller, ES_TUPLE(features_reply, esi_node_name(), ES_LIST(erpc)));
+                reply_by_message(caller, ES_TUPLE(features_reply, esi_node_name(), ES_LIST(erpc)));
             es_case(ES_TUPLE(&caller, &request)) /* from erl_interface, which expects {rex, Value} */
                 job_start(&jobs, es_lend(ES_TUPLE(caller, rex)), request);
             es_case(ES_ANY) {

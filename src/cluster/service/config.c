@@ -74,7 +74,7 @@ static es_term config_setting(const es_service_spec *spec, es_atom key)
     if (error != ES_OK && error != ES_ENOTFOUND)
         es_exit(es_am_system_limit);
     if (error == ES_ENOTFOUND)
-        esi_setting_warn_if_mistyped(spec->settings, key);
+        esi_setting_warn_if_mistyped("services do", spec->settings, key);
     return value;
 }
 

@@ -460,7 +460,8 @@ static void decide_eligibility(struct esi_lease *l, int64_t now_ns, int64_t floo
     const bool is_willing = now_ns >= l->rest_until_ns && (!l->is_drained || saves_state);
     l->awaits_disk = !number_is_stored(l, max_of(l->seen + 1, floor));
     l->is_eligible = is_willing && !l->awaits_disk && majority_has(l, 0, now_ns);
-    if (!l->is_eligible || now_ns < l->abstain_until_ns || !majority_has(l, ESI_STATUS_VOTES, now_ns))
+    if (!l->is_eligible || l->is_impaired || now_ns < l->abstain_until_ns ||
+        !majority_has(l, ESI_STATUS_VOTES, now_ns))
         l->steady_ns = 0;
     else if (!l->steady_ns)
         l->steady_ns = now_ns + vote_duration_ns(l->lease_ns);

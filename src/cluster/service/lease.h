@@ -40,6 +40,8 @@ enum {
     /* Older nodes neither send nor read these two. */
     ESI_STATUS_STARTING = 64, /* its copy is in its init */
     ESI_STATUS_LEAVES = 128,  /* it is drained, or stops in order */
+    /* Engset 0.3.0 does not send this one. */
+    ESI_STATUS_KNOWS_FORMAT_2 = 256, /* of the store of entities */
 };
 
 /* A number that is 0 means none. */
@@ -65,6 +67,7 @@ struct esi_lease {
     /* The caller may change these before each decision. */
     int64_t stored;   /* the `highest` with which this node would restart; 0: no limit */
     bool is_starting; /* the copy is in its init */
+    bool is_impaired; /* this node is not steady: it runs the copy only if no steady one can */
 
     enum esi_lease_phase phase;
     int successor; /* the node to which the service moves */

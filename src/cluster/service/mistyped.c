@@ -1,11 +1,10 @@
-/* mistyped.c - finds a setting whose key is nearly that of one which a service reads. */
+/* mistyped.c - finds a setting whose key is nearly that of one which a service or a listener reads. */
 #include "cluster/service/mistyped.h"
 
 #include <engset/application.h>
 #include <engset/logger.h>
 #include <engset/process.h>
 #include <string.h>
-#include "base/assert.h"
 
 enum { KEY_BYTES = 32 };
 
@@ -33,12 +32,11 @@ static void search_try(struct search *s, size_t at, size_t removed, const char *
     s->found = atom;
 }
 
-void esi_setting_warn_if_mistyped(const char *application, es_atom key)
+void esi_setting_warn_if_mistyped(const char *readers, const char *application, es_atom key)
 {
     struct search s = {.application = application, .key = es_atom_text(key)};
     const size_t length = strlen(s.key);
-    esi_assert(length + 1 < KEY_BYTES);
-    if (!application)
+    if (!application || length + 1 >= KEY_BYTES)
         return;
     for (size_t at = 0; at <= length; at++) {
         search_try(&s, at, 1, "");
@@ -52,6 +50,6 @@ void esi_setting_warn_if_mistyped(const char *application, es_atom key)
         }
     }
     if (s.found.w)
-        es_log(ES_LOG_WARNING, "services do not read the setting %s.%s: did you mean %s.%s?", application,
+        es_log(ES_LOG_WARNING, "%s not read the setting %s.%s: did you mean %s.%s?", readers, application,
                es_atom_text(s.found), application, s.key);
 }

@@ -10,7 +10,7 @@
 
 ES_ATOMS(status, drain, vacate, leave, stop_ms, kind, entities, lease_ms, is_drained, held, unheld);
 
-enum { ANSWER_MS = 5000, POLL_MS = 10, ENTITIES_STOP_MS = 3000 };
+enum { ANSWER_MS = 5000, POLL_MS = 10 };
 
 #define PREFIX "service/"
 
@@ -43,7 +43,7 @@ static int64_t vacate_begin(es_pid service)
         return 0;
     if (es_atom_equal(its_kind, entities)) {
         const bool vacates = vacate_ask(service, ES_T(vacate), ES_ANY);
-        return vacates ? 2 * lease + ENTITIES_STOP_MS : 0;
+        return vacates ? 2 * lease : 0;
     }
     if (!vacate_ask(service, ES_T(stop_ms), ES_T(&stop)) || !stop)
         return 0;
@@ -56,6 +56,18 @@ static bool vacate_is_moving(es_pid service)
 {
     int64_t here, nowhere;
     return vacate_ask(service, ES_T(status), ES_MAP(held, &here, unheld, &nowhere)) && (here || nowhere);
+}
+
+/* Entities stop for as long as they make progress, and their host then kills them. Returns the time of the wait. */
+static int64_t vacate_await_entities(es_pid service)
+{
+    const int64_t begun_ns = es_now_ns();
+    int64_t count;
+    while (
+        vacate_ask(service, ES_T(status), ES_MAP(kind, entities, is_drained, es_am_true, entities, &count)) &&
+        count > 0)
+        es_sleep(POLL_MS);
+    return es_now_ns() - begun_ns;
 }
 
 /* Other nodes may not know of the move yet. A call that ends with the connection would have an unknown outcome. */
@@ -79,9 +91,11 @@ es_term esi_services_vacate(void)
     const es_term drained = es_builder_finish(b);
     es_pid service;
     int64_t until_ns;
-    for (es_term rest = drained; es_match(rest, ES_CONS(ES_TUPLE(&service, &until_ns), &rest));)
+    for (es_term rest = drained; es_match(rest, ES_CONS(ES_TUPLE(&service, &until_ns), &rest));) {
+        until_ns += vacate_await_entities(service);
         while (es_now_ns() < until_ns && vacate_is_moving(service))
             es_sleep(POLL_MS);
+    }
     for (es_term rest = drained; es_match(rest, ES_CONS(ES_TUPLE(&service, ES_ANY), &rest));)
         vacate_end_calls(service);
     return drained;

@@ -9,6 +9,7 @@
 #include <engset/process.h>
 #include <engset/receive.h>
 #include <engset/send.h>
+#include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/control.h"
 #include "cluster/conn/setup.h"
@@ -162,6 +163,27 @@ es_err esi_remote_send_exempt(es_name to, es_term message)
     return remote_message(remote_connection(to.node), control, message, 0, true);
 }
 
+es_err esi_send_exempt(es_term to, es_term message)
+{
+    es_pid pid = ES_NO_PID;
+    const es_pid self = es_self();
+    es_get_pid(to, &pid);
+    if (!pid.node || es_pid_is_none(self)) /* neither waits */
+        return es_send(pid, message);
+    return remote_message(remote_connection(node_of(to)), ES_TUPLE(ESI_CONTROL_SEND_SENDER, self, pid),
+                          message, 0, true);
+}
+
+es_request esi_remote_request_exempt(es_name to, es_term request)
+{
+    const es_ref ref = esi_monitor_at(to, &(es_monitor_options){.alias = ES_ALIAS_REPLY_DEMONITOR});
+    const es_literal control = ES_TUPLE(ESI_CONTROL_REG_SEND, es_self(), nothing, to.name);
+    const es_literal message =
+        ES_TUPLE(es_am_gen_call, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request);
+    ESI_RETRY(remote_message(esi_monitor_target(ref), control, es_lend(message), 0, true));
+    return (es_request){ref};
+}
+
 static es_err remote_send_priority(es_ref to, es_term message)
 {
     uint64_t conn = remote_connection(esi_atom_of_index(to.node));
@@ -208,45 +230,82 @@ static void remote_demonitored(struct esi_process *self, es_ref ref, es_term obj
 
 /* ---- calls ---- */
 
-/* The reference of the monitor is also the alias for the answer. */
-static es_err remote_call(es_term label, es_term to, es_term request, int64_t timeout_ms, es_term *out)
+/* Returns how long the next wait of a call may take. `watch` may be NULL. */
+static int64_t call_wait_ms(uint64_t deadline_ns, const struct esi_call_watch *watch)
 {
-    const es_monitor_options options = {.alias = ES_ALIAS_REPLY_DEMONITOR};
-    es_pid pid;
-    es_name at;
+    if (deadline_ns == ESI_NO_DEADLINE)
+        return watch ? watch->period_ms : ES_INFINITY;
+    const int64_t left_ms = esi_ms_until(deadline_ns);
+    return watch && watch->period_ms < left_ms ? watch->period_ms : left_ms;
+}
+
+/* A wait has ended without a result. Returns whether the call goes on; otherwise `*error` is its result. */
+static bool call_goes_on(uint64_t deadline_ns, const struct esi_call_watch *watch, es_err *error)
+{
+    if (*error != ES_ETIMEOUT || !watch || esi_clock_now_ns() >= deadline_ns)
+        return false;
+    if (!watch->is_lost(watch->context))
+        return true;
+    *error = ES_ENOTFOUND;
+    return false;
+}
+
+static es_err call_receive(es_ref ref, es_term to, int64_t timeout_ms, es_term *out)
+{
     es_term answer;
-    int64_t from_ns = es_now_ns(), left_ms = timeout_ms;
-    es_err error = ES_ETIMEOUT;
-    es_ref ref = es_get_pid(to, &pid)                         ? esi_monitor_pid(pid, &options)
-                 : es_match(to, ES_TUPLE(&at.name, &at.node)) ? esi_monitor_at(at, &options)
-                                                              : (es_ref){0};
-    if (!ref.id)
-        return ES_EINVAL;
-    error = remote_send_over(
-        esi_monitor_target(ref), to,
-        es_lend(ES_TUPLE(label, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request)), timeout_ms);
-    if (error != ES_OK) {
-        es_demonitor(ref, ES_DEMONITOR_FLUSH);
-        return error;
-    }
-    if (timeout_ms != ES_INFINITY)
-        left_ms -= (es_now_ns() - from_ns) / ESI_NS_PER_MS;
+    es_err error = ES_OK;
     es_receive {
-        es_case(ES_TUPLE(ES_CONS(es_am_alias, ref), &answer)) {
+        es_case(ES_TUPLE(ES_CONS(es_am_alias, ref), &answer))
             *out = esi_keep_answer(answer);
-            es_demonitor(ref, ES_DEMONITOR_FLUSH); /* an answer to the pid, not to the alias, leaves it */
-        }
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, &answer)) {
             error = ES_ECLOSED;
             *out = es_is(answer, es_am_noconnection) ? es_keep(ES_TUPLE(es_am_nodedown, node_of(to)))
                                                      : esi_keep_answer(answer);
         }
-        es_after(left_ms > 0 || timeout_ms == ES_INFINITY ? left_ms : 0) {
+        es_after(timeout_ms)
             error = ES_ETIMEOUT;
-            es_demonitor(ref, ES_DEMONITOR_FLUSH);
-        }
     }
     return error;
+}
+
+/* The reference of the monitor is also the alias for the answer. A send that times out has queued nothing. */
+static es_err remote_call_with(es_term label, es_term to, es_term request, int64_t timeout_ms,
+                               const struct esi_call_watch *watch, es_term *out)
+{
+    const es_monitor_options options = {.alias = ES_ALIAS_REPLY_DEMONITOR};
+    const uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
+    es_pid pid;
+    es_name at;
+    es_err error;
+    es_ref ref = es_get_pid(to, &pid)                         ? esi_monitor_pid(pid, &options)
+                 : es_match(to, ES_TUPLE(&at.name, &at.node)) ? esi_monitor_at(at, &options)
+                                                              : (es_ref){0};
+    if (!ref.id)
+        return ES_EINVAL;
+    const es_literal message = ES_TUPLE(label, ES_TUPLE(es_self(), ES_CONS(es_am_alias, ref)), request);
+    do {
+        const int64_t wait_ms = watch ? call_wait_ms(deadline_ns, watch) : timeout_ms;
+        error = remote_send_over(esi_monitor_target(ref), to, es_lend(message), wait_ms);
+    } while (call_goes_on(deadline_ns, watch, &error));
+    if (error == ES_OK) {
+        do
+            error = call_receive(ref, to, call_wait_ms(deadline_ns, watch), out);
+        while (call_goes_on(deadline_ns, watch, &error));
+    }
+    if (error != ES_ECLOSED) /* an answer to the pid, not to the alias, leaves the monitor too */
+        es_demonitor(ref, ES_DEMONITOR_FLUSH);
+    return error;
+}
+
+static es_err remote_call(es_term label, es_term to, es_term request, int64_t timeout_ms, es_term *out)
+{
+    return remote_call_with(label, to, request, timeout_ms, NULL, out);
+}
+
+es_err esi_remote_call_watched(es_pid to, es_term request, int64_t timeout_ms,
+                               const struct esi_call_watch *watch, es_term *out)
+{
+    return remote_call_with(es_from_atom(es_am_gen_call), es_lend(to), request, timeout_ms, watch, out);
 }
 
 static void remote_refuse_call(es_ref ref, es_term reason)
@@ -263,6 +322,7 @@ void esi_remote_send_is_wanted(void)
 __attribute__((constructor(150))) static void remote_register(void)
 {
     esi_remote_hooks = (struct esi_remote_hooks){.send = remote_send,
+                                                 .send_exempt = esi_send_exempt,
                                                  .send_priority = remote_send_priority,
                                                  .send_request = remote_request,
                                                  .send_exit = remote_send_exit,

@@ -19,6 +19,7 @@
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 
@@ -27,6 +28,7 @@ static struct esi_process *enter(void)
     struct esi_process *self = esi_enter_here();
     if (__builtin_expect(!self, 0))
         esi_needs_process("a function of a contract");
+    esi_note_signal(self);
     return self;
 }
 

@@ -31,6 +31,7 @@
 #include <engset/spawn.h>
 #include <pthread.h>
 #include <string.h>
+#include "base/map.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/list.h"
@@ -287,27 +288,23 @@ static void start_relay(es_pid relay, const struct es_contract *contract, int si
  * The call has no address of the end: it may come from another node. */
 
 struct offer {
-    struct esi_list in_offers;
-    es_ref ref;
+    struct esi_map_node by_ref; /* {the reference's id, 0} */
     void *server;
 };
 
-static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the list */
-static struct esi_list offers = {&offers, &offers};
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the map */
+static struct esi_map offers;
 
 /* Returns the end, which is no longer offered; NULL: there is none. */
 static void *take_offer(es_ref ref)
 {
     void *server = NULL;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    ESI_LIST_EACH(it, &offers)
-    {
-        struct offer *offer = ESI_CONTAINER_OF(it, struct offer, in_offers);
-        if (offer->server && offer->ref.id == ref.id) {
-            server = offer->server;
-            offer->server = NULL;
-            break;
-        }
+    struct esi_map_node *node = esi_map_find(&offers, (struct esi_key){ref.id, 0});
+    if (node) {
+        struct offer *offer = ESI_CONTAINER_OF(node, struct offer, by_ref);
+        server = offer->server;
+        offer->server = NULL;
     }
     esi_uninterrupted_unlock(&lock, before);
     return server;
@@ -318,7 +315,7 @@ static void withdraw(void *argument)
 {
     struct offer *offer = argument;
     uint32_t before = esi_uninterrupted_lock(&lock);
-    esi_list_remove(&offer->in_offers);
+    esi_map_take(&offers, offer->by_ref.key); /* the client may have ended before the insertion */
     esi_uninterrupted_unlock(&lock, before);
     esi_free(offer);
 }
@@ -327,16 +324,15 @@ static void withdraw(void *argument)
 static struct offer *make_offer(es_ref ref, void *server)
 {
     struct offer *offer = esi_alloc_zeroed(1, sizeof *offer);
-    if (offer) {
-        *offer = (struct offer){.ref = ref, .server = server};
-        esi_list_init(&offer->in_offers);
-    }
+    const struct esi_key key = {ref.id, 0};
+    if (offer)
+        *offer = (struct offer){.by_ref.key = key, .server = server};
     if (!offer || es_own(offer, withdraw) != ES_OK) {
         esi_free(offer);
         es_exit(es_am_system_limit);
     }
     uint32_t before = esi_uninterrupted_lock(&lock);
-    esi_list_push_back(&offers, &offer->in_offers);
+    esi_map_insert(&offers, &offer->by_ref, key);
     esi_uninterrupted_unlock(&lock, before);
     return offer;
 }

@@ -30,7 +30,8 @@ static void wire_name(const char *name, char out[NAME_BYTES])
 
 static struct es_struct_field plain(const struct es_contract_field *field)
 {
-    return (struct es_struct_field){field->name, field->offset, field->size, field->kind, NULL, {0}};
+    return (struct es_struct_field){
+        .name = field->name, .offset = field->offset, .size = field->size, .kind = field->kind};
 }
 
 static const void *fields_of(const void *message)

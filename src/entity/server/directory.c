@@ -1,4 +1,4 @@
-/* directory.c - see directory.h. */
+/* directory.c - finds the entry of a key, and queues its requests. directory.h has the invariants. */
 #include "entity/server/directory.h"
 
 #include "base/alloc.h"
@@ -7,6 +7,7 @@
 #include "proc/node/hooks.h"
 
 ES_ATOM(wake, "$entity_request");
+ES_ATOM(internal_label, "$entity_internal");
 
 enum { ENTRY_BACKLOG_BYTES = 16 << 20, SHARD_BACKLOG_BYTES = 64 << 20 };
 
@@ -18,6 +19,11 @@ es_term esi_entity_wake(void)
     return es_from_atom(wake);
 }
 
+es_term esi_entity_internal_label(void)
+{
+    return es_from_atom(internal_label);
+}
+
 static struct esi_directory *directory_new(int32_t shard_count)
 {
     struct esi_directory *d = esi_alloc_zeroed(1, sizeof *d + (size_t)shard_count * sizeof *d->shards);
@@ -25,6 +31,7 @@ static struct esi_directory *directory_new(int32_t shard_count)
         return NULL;
     d->shard_count = shard_count;
     pthread_mutex_init(&d->peers_lock, NULL);
+    esi_idle_queue_init(&d->idle);
     for (int32_t i = 0; i < shard_count; i++) {
         pthread_mutex_init(&d->shards[i].lock, NULL);
         esi_list_init(&d->shards[i].pending);
@@ -52,6 +59,7 @@ static void directories_free(void)
         for (int32_t i = 0; i < d->shard_count; i++)
             pthread_mutex_destroy(&d->shards[i].lock);
         pthread_mutex_destroy(&d->peers_lock);
+        esi_idle_queue_fini(&d->idle);
         esi_free(d);
     }
 }
@@ -90,6 +98,7 @@ static struct esi_entry *entry_add(struct esi_directory_shard *shard, const stru
     esi_list_init(&entry->requests);
     esi_list_push_back(&shard->pending, &entry->in_pending);
     esi_map_insert(&shard->entries, &entry->by_key, (struct esi_key){to->hash, ++shard->serial});
+    entry->calls_left_until = shard->serial; /* those of an earlier entry of this key */
     return entry;
 }
 
@@ -123,17 +132,28 @@ static void request_unlink(struct esi_directory_shard *shard, struct esi_entry *
     shard->backlog_bytes -= block->size_bytes;
 }
 
+/* While a block is queued, its `to` is its serial number. */
+static void request_unlink_first(struct esi_directory_shard *shard, struct esi_entry *entry,
+                                 struct esi_message *block)
+{
+    if (block->to > entry->calls_left_until)
+        entry->calls_left_until = block->to;
+    block->to = 0;
+    request_unlink(shard, entry, block);
+}
+
 struct esi_message *esi_entry_pop(struct esi_directory_shard *shard, struct esi_entry *entry)
 {
     struct esi_message *block = request_at(esi_list_first(&entry->requests));
     if (block)
-        request_unlink(shard, entry, block);
+        request_unlink_first(shard, entry, block);
     return block;
 }
 
 void esi_entry_refuse_calls(struct esi_directory_shard *shard, struct esi_entry *entry,
                             struct esi_process *self, es_atom outcome, const char *text)
 {
+    entry->calls_left_until = shard->serial;
     ESI_LIST_EACH_SAFE(it, &entry->requests)
     {
         struct esi_message *block = request_at(it);
@@ -177,13 +197,13 @@ static es_err shard_admit(const struct esi_directory_shard *shard, const struct 
     return ES_OK;
 }
 
-/* `*note` becomes the message for `*server`, if it needs one; also after an error. */
+/* `*note` becomes the message for the server, if it needs one; also after an error. */
 static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry *entry,
-                            const struct esi_entity_address *to, struct esi_message *block, uint64_t *server,
-                            struct esi_message **note)
+                            const struct esi_entity_address *to, struct esi_message *block,
+                            struct esi_entity_receipt *receipt, struct esi_message **note)
 {
     es_err error = ES_OK;
-    *server = entry && entry->pid ? entry->pid : shard->host;
+    receipt->server = entry && entry->pid ? entry->pid : shard->host;
     if (!entry && esi_list_is_empty(&shard->pending))
         error = esi_message_copy(es_lend(ES_T(to->shard)), note);
     else if (entry && entry->spare_wakes > 0)
@@ -196,6 +216,9 @@ static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry 
         entry = entry_add(shard, to);
     if (!entry)
         return ES_ENOMEM;
+    block->to = ++shard->serial;
+    receipt->serial = block->to;
+    receipt->block = block;
     esi_list_push_back(&entry->requests, &block->in_list);
     entry_update_hint(entry);
     entry->backlog_bytes += block->size_bytes;
@@ -206,7 +229,7 @@ static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry 
 /* ---- callers ---- */
 
 es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_entity_request request,
-                            es_term message, bool may_leave, uint64_t *server)
+                            es_term message, bool may_leave, struct esi_entity_receipt *out)
 {
     struct esi_directory_shard *shard = &to->directory->shards[to->shard];
     struct esi_message *block, *note = NULL;
@@ -219,32 +242,22 @@ es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_enti
     struct esi_entry *entry = entry_find(shard, to);
     error = shard_admit(shard, entry, request.caller, may_leave);
     if (error == ES_OK)
-        error = shard_enqueue(shard, entry, to, block, server, &note);
+        error = shard_enqueue(shard, entry, to, block, out, &note);
     pthread_mutex_unlock(&shard->lock);
 
-    if (note && !esi_signal_push(*server, note))
+    if (note && !esi_signal_push(out->server, note))
         esi_message_free(note); /* the host finds the request when it learns of that end */
     if (error != ES_OK)
         esi_message_free(block);
     return error;
 }
 
-static struct esi_message *entry_find_call(struct esi_entry *entry, uint64_t reference)
-{
-    ESI_LIST_EACH(it, &entry->requests)
-    {
-        if (esi_request_of(request_at(it))->reference == reference)
-            return request_at(it);
-    }
-    return NULL;
-}
-
-bool esi_directory_withdraw(const struct esi_entity_address *to, uint64_t reference)
+bool esi_directory_withdraw(const struct esi_entity_address *to, const struct esi_entity_receipt *call)
 {
     struct esi_directory_shard *shard = &to->directory->shards[to->shard];
     pthread_mutex_lock(&shard->lock);
     struct esi_entry *entry = entry_find(shard, to);
-    struct esi_message *block = entry ? entry_find_call(entry, reference) : NULL;
+    struct esi_message *block = entry && call->serial > entry->calls_left_until ? call->block : NULL;
     if (block) {
         entry->spare_wakes++;
         request_unlink(shard, entry, block);
@@ -297,10 +310,14 @@ void esi_entry_unref(struct esi_directory_shard *shard, struct esi_entry *entry)
 }
 
 struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi_entry *entry,
-                                   struct esi_process *self)
+                                   struct esi_process *self, const struct esi_request_filter *filter)
 {
     pthread_mutex_lock(&shard->lock);
     struct esi_message *block = request_at(esi_list_first(&entry->requests));
+    if (block && filter && !filter->accepts(block->term, filter->context)) {
+        pthread_mutex_unlock(&shard->lock);
+        return NULL;
+    }
     const struct esi_entity_request *request = block ? esi_request_of(block) : NULL;
     const es_err error =
         request && request->reference ? esi_call_serve(self, request->caller, request->reference) : ES_OK;
@@ -308,11 +325,19 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
         entry->spare_wakes = 0;
         entry_update_hint(entry);
     } else if (error == ES_OK) {
-        request_unlink(shard, entry, block);
+        request_unlink_first(shard, entry, block);
         entry->has_served = true;
+        shard->taken_count++;
     }
     pthread_mutex_unlock(&shard->lock);
     if (error != ES_OK)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     return block;
+}
+
+void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry)
+{
+    pthread_mutex_lock(&shard->lock);
+    entry->has_served = true;
+    pthread_mutex_unlock(&shard->lock);
 }

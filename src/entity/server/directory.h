@@ -6,6 +6,7 @@
  * I1  A key has at most one entry, and an entry at most one process. The host alone removes entries.
  * I2  A request leaves its entry once: the entity takes it, its caller withdraws it, or the host removes it.
  * I3  A shard that is not open gets no calls. Its other messages wait until it opens or has a holder.
+ * I4  A call that was not withdrawn is in its entry exactly if its serial number is above `calls_left_until`.
  *
  * The lock of a shard guards the shard and its entries. It is taken in the runtime, with no other lock held. */
 #ifndef ENTITY_SERVER_DIRECTORY_H
@@ -13,6 +14,7 @@
 
 #include <pthread.h>
 #include "entity/key.h"
+#include "entity/server/idle.h"
 #include "entity/shard/record.h"
 #include "proc/process/process.h"
 
@@ -27,12 +29,15 @@ struct esi_entry {
     struct esi_map_node by_key; /* {the key's hash, a serial number} */
     struct esi_list in_pending, requests;
     size_t backlog_bytes;
+    uint64_t calls_left_until; /* a serial number: I4 */
     int32_t shard, references;
     int64_t spare_wakes;        /* those of withdrawn requests */
     uint64_t pid;               /* of the process that is attached; 0: none */
     bool has_served;            /* that process has taken a request */
     _Atomic(bool) expects_wake; /* relaxed: a hint, which the entity reads without the lock */
-    struct esi_message *key;    /* never changes */
+    /* The process may have signalled others before its first request. The host reads it after the process's end. */
+    _Atomic(bool) start_has_signalled;
+    struct esi_message *key; /* never changes */
     /* The host's own, without the lock. */
     struct esi_map_node by_pid;
     bool is_loading;
@@ -44,7 +49,8 @@ struct esi_directory_shard {
     struct esi_list pending; /* the entries without a process */
     uint64_t host;           /* 0: none runs. It gets the shard's index when `pending` stops being empty */
     uint64_t serial;
-    int64_t number; /* of the lease under which the shard is open; 0: it is not */
+    uint64_t taken_count; /* of requests, by entities */
+    int64_t number;       /* of the lease under which the shard is open; 0: it is not */
     size_t backlog_bytes;
 };
 
@@ -61,6 +67,7 @@ struct esi_directory {
     _Atomic(bool) is_stopping;
     pthread_mutex_t peers_lock; /* guards `peers`; no other lock is held */
     struct esi_peer_host peers[ESI_PEERS_MAX];
+    struct esi_idle_queue idle;
     struct esi_directory_shard shards[];
 };
 
@@ -73,6 +80,13 @@ struct esi_entity_address {
     int32_t shard;
 };
 
+/* Where a request was queued. */
+struct esi_entity_receipt {
+    uint64_t server;           /* the entity's id, or the host's if no entity runs */
+    struct esi_message *block; /* valid only while I4 says so */
+    uint64_t serial;
+};
+
 static inline struct esi_entity_request *esi_request_of(struct esi_message *block)
 {
     return (struct esi_entity_request *)block->words;
@@ -81,12 +95,15 @@ static inline struct esi_entity_request *esi_request_of(struct esi_message *bloc
 /* The wake-up message. As a call, it asks for the entity's pid. */
 es_term esi_entity_wake(void);
 
+/* The first element of an internal call, {Label, From, Request}: see internal.h. */
+es_term esi_entity_internal_label(void);
+
 /* ---- in the runtime, or between esi_outside_enter() and esi_outside_leave() ---- */
 
 /* Finds or makes the directory, which stays until the node stops. NULL: no memory. */
 struct esi_directory *esi_directory_open(struct esi_entities *service);
 
-/* Queues a copy of `message`. `*server` is the entity's id, or the host's if no entity runs.
+/* Queues a copy of `message`.
  *   ES_ENOTFOUND  send it to the shard's holder: `may_leave` is true, and no earlier message waits here
  *   ES_EBUSY      a call must wait: the shard is not open
  *   ES_ECLOSED    no host runs
@@ -94,10 +111,10 @@ struct esi_directory *esi_directory_open(struct esi_entities *service);
  *   ES_ELIMIT     the backlog is full
  *   ES_ENOMEM, ES_EINVAL */
 es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_entity_request request,
-                            es_term message, bool may_leave, uint64_t *server);
+                            es_term message, bool may_leave, struct esi_entity_receipt *out);
 
-/* Removes a call. False: it has left its entry. */
-bool esi_directory_withdraw(const struct esi_entity_address *to, uint64_t reference);
+/* Removes a call, at most once. False: it has left its entry. */
+bool esi_directory_withdraw(const struct esi_entity_address *to, const struct esi_entity_receipt *call);
 
 /* Returns the id of the entity's process; 0: none. */
 uint64_t esi_directory_whereis(const struct esi_entity_address *to);
@@ -108,9 +125,19 @@ struct esi_entry *esi_entry_attach(struct esi_directory_shard *shard, struct esi
                                    int64_t *wakes);
 void esi_entry_unref(struct esi_directory_shard *shard, struct esi_entry *entry);
 
-/* Takes the oldest request; NULL: none. `self` serves it, if it is a call. */
+/* Chooses by a request's message. It runs with the lock held. */
+struct esi_request_filter {
+    bool (*accepts)(es_term message, void *context);
+    void *context;
+};
+
+/* Takes the oldest request; NULL: there is none, or `filter` does not accept it. `filter` may be NULL. `self` serves
+ * the request, if it is a call. */
 struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi_entry *entry,
-                                   struct esi_process *self);
+                                   struct esi_process *self, const struct esi_request_filter *filter);
+
+/* The start of the entry's process has succeeded, although it has taken no request. */
+void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry);
 
 /* ---- for the host, with the lock held ---- */
 

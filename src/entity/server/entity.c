@@ -1,7 +1,11 @@
-/* entity.c - see entity.h.
+/* entity.c - the process of an entity: it runs the callbacks of a server, and decides what each caller is told.
  *
  * After each callback entity_settle() waits for the write, and then sends the replies. The process handles nothing
- * meanwhile, so no reply can show a state that is not durable. */
+ * meanwhile, so no reply can show a state that is not durable.
+ *
+ * A caller gets `not_done` only if the state was certainly not written, and the process has signalled no other one
+ * from the call to the end of terminate: the receiver might store what it was told. The runtime notes each signal
+ * (proc/process/signalled.h), and this file takes back the notes of its own ones. */
 #include "entity/server/entity.h"
 
 #include <engset/link.h>
@@ -15,7 +19,9 @@
 #include "behaviour/retry.h"
 #include "behaviour/server.h"
 #include "entity/row.h"
-#include "entity/server/stored.h"
+#include "entity/server/internal.h"
+#include "entity/store/writer.h"
+#include "entity/transient.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
@@ -23,15 +29,17 @@
 #include "proc/mailbox/hand.h"
 #include "proc/process/end.h"
 #include "proc/process/label.h"
+#include "proc/process/sensitive.h"
 #include "proc/schedule/schedule.h"
-#include "term/struct.h"
 
-ES_ATOMS(not_done, unknown, moved, bad_return_value);
+ES_ATOMS(not_done, unknown, moved, deleted, bad_return_value);
+ES_ATOM(alarm_tag, "alarm");
 ES_ATOM(idle_note, "$entity_idle");
 ES_ATOM(stop_note, "$entity_stop");
 ES_ATOM(reply_note, "$entity_reply");
 
-enum { DEFAULT_IDLE_MS = 60000 };
+/* 100,000 alarms at once must not leave as many processes behind. So an entity that no client has used stops soon. */
+enum { DEFAULT_IDLE_MS = 60000, UNUSED_IDLE_MS = 1000 };
 
 struct entity {
     struct esi_gen_kind kind; /* its own copy, through which the server's block leads here */
@@ -45,12 +53,20 @@ struct entity {
     struct esi_entity_request request; /* 0: it came through the mailbox */
     es_term reply;                     /* none: not yet */
     uint64_t outer_from[3], tag[4];    /* what the callback gets for `from`: proc/call/deferred.h */
+    es_term delivered;                 /* the posted message of the last callback, if that has not returned */
     es_queue replies;                  /* {From, Answer, IsRefusal} for other calls */
 
+    struct esi_idler idler;
     int64_t idle_ms;
     uint64_t last_deadline_ns; /* of all calls so far */
     uint8_t idle_checks;       /* since the last message */
     bool is_invalid;           /* the state must be neither stored nor shown */
+    bool is_unwritten;         /* it ends, and the call in hand has not changed its row */
+    bool has_failed_init;      /* so terminate does not run */
+    bool has_served;           /* it has taken a request, so its start is over */
+    bool is_ringing;           /* the next commit is that of the alarm's callback */
+    bool has_just_rung;        /* it has taken no request since */
+    bool is_unused;            /* it has had only internal calls */
 };
 
 static struct entity *entity_of(const struct esi_gen *gen)
@@ -61,6 +77,37 @@ static struct entity *entity_of(const struct esi_gen *gen)
 static bool entity_has_lease(const struct entity *e)
 {
     return esi_shard_is_held(e->stored.service, e->stored.shard, e->stored.number);
+}
+
+static bool entity_has_signalled(void)
+{
+    const bool has_signalled = esi_enter()->has_signalled;
+    esi_leave();
+    return has_signalled;
+}
+
+/* The destructors of es_own() run after all else, and may signal too. */
+static bool entity_ends_silently(void)
+{
+    const struct esi_process *self = esi_enter();
+    const bool has_destructors = self->extra && !esi_list_is_empty(&self->extra->owned);
+    const bool is_silent = !self->has_signalled && !has_destructors;
+    esi_leave();
+    return is_silent;
+}
+
+static void entity_set_signalled(bool has_signalled)
+{
+    esi_enter()->has_signalled = has_signalled;
+    esi_leave();
+}
+
+/* Tells the host what to answer if the process ends now, before its first request. A kill gives no notice, so
+ * `runs_callback` assumes the worst. */
+static void entity_note_start(const struct entity *e, bool runs_callback)
+{
+    if (e->entry && !e->has_served)
+        e->entry->start_has_signalled = runs_callback || !entity_ends_silently();
 }
 
 static ES_NORETURN void entity_stop(struct esi_gen *gen, es_literal cause)
@@ -104,8 +151,7 @@ static ES_NORETURN void entity_abandon(struct esi_gen *gen, bool is_not_done)
     char text[ESI_DETAIL_BYTES];
     snprintf(text, sizeof text, "%s", es_last_detail());
     e->is_invalid = true;
-    if (is_not_done && e->request.reference)
-        esi_refuse_call(e->from, es_lend(ES_TUPLE(not_done, text, e->request.reference)));
+    e->is_unwritten = is_not_done;
     entity_stop(gen, ES_TUPLE(unknown, text));
 }
 
@@ -113,30 +159,64 @@ static ES_NORETURN void entity_abandon(struct esi_gen *gen, bool is_not_done)
 static void entity_settle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
-    const es_err error = esi_stored_save(&e->stored, esi_gen_state(gen));
-    if (error != ES_OK && error != ES_EEXIST)
-        entity_abandon(gen, error != ES_ETIMEOUT);
+    const uint64_t deadline_ns = e->request.reference ? e->request.deadline_ns : ESI_NO_DEADLINE;
+    if (!e->stored.service->is_sensitive && esi_is_sensitive(e->self))
+        e->stored.service->is_sensitive = true;
+    const bool has_signalled = entity_has_signalled();
+    const enum esi_save outcome = esi_stored_save(&e->stored, esi_gen_state(gen), deadline_ns);
+    entity_set_signalled(has_signalled);
+    if (outcome == ESI_SAVE_REFUSED || outcome == ESI_SAVE_UNKNOWN)
+        entity_abandon(gen, outcome == ESI_SAVE_REFUSED);
     const bool has_replies = !es_is_none(e->reply) || es_queue_length(&e->replies) > 0;
-    if (error == ES_EEXIST && has_replies && !entity_has_lease(e)) {
+    if (outcome == ESI_SAVE_UNCHANGED && has_replies && !entity_has_lease(e)) {
         es_fail(ES_EBUSY, "the lease of its shard has ended during the call");
         entity_abandon(gen, e->stored.type != NULL);
     }
+    if (e->is_ringing)
+        esi_health_note_done(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored));
+    e->is_ringing = false;
     entity_send_replies(e);
+    if (e->stored.deletion == ESI_ROW_DELETED && gen->phase != ESI_GEN_ENDING)
+        entity_stop(gen, ES_T(deleted));
 }
 
 static void entity_forget(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
+    esi_idler_fini(&e->idler);
     if (e->entry)
         esi_entry_unref(e->shard, e->entry);
     esi_block_free(e, sizeof *e);
+}
+
+/* NULL: the calling process is none. */
+static struct entity *entity_self(void)
+{
+    const struct esi_gen *gen = esi_gen_self();
+    return gen && gen->kind->forget == entity_forget ? entity_of(gen) : NULL;
+}
+
+struct esi_stored *esi_entity_stored(bool *has_served)
+{
+    struct entity *e = entity_self();
+    if (!e || !e->stored.type || esi_gen_self()->phase == ESI_GEN_ENDING)
+        return NULL;
+    if (has_served)
+        *has_served = e->has_served;
+    return &e->stored;
+}
+
+es_term es_entity_key(void)
+{
+    const struct entity *e = entity_self();
+    return e ? e->entry->key->term : es_none();
 }
 
 /* The reply of another process goes through the entity too, since it may show what a callback has told it. */
 static es_err entity_hold_reply(es_pid server, es_term from, es_term answer, bool is_refusal)
 {
     const struct esi_gen *gen = esi_gen_self();
-    struct entity *e = gen && gen->kind->forget == entity_forget ? entity_of(gen) : NULL;
+    struct entity *e = entity_self();
     if (!e || !es_pid_equal(e->self, server))
         return es_send(server, ES_TUPLE(reply_note, ES_TUPLE(from, answer, is_refusal)));
     if (gen->phase == ESI_GEN_ENDING)
@@ -188,48 +268,135 @@ static void entity_dispatch(struct esi_gen *gen, es_term message)
     entity_run_due(gen);
 }
 
-/* The request replaces the wake-up message in hand, so that a crash report shows it. */
-static void entity_take_request(struct esi_gen *gen)
+static bool message_is_internal(es_term message)
+{
+    return es_tuple_size(message) == 3 && es_tuple_get(message, 0).w == esi_entity_internal_label().w;
+}
+
+/* A receipt is committed with what .cast does, or not at all. */
+static void entity_serve_internal(struct esi_gen *gen, es_term message)
+{
+    struct entity *e = entity_of(gen);
+    es_term cast;
+    e->from = es_tuple_get(message, 1);
+    e->reply = esi_internal_handle(&e->stored, es_tuple_get(message, 2), &cast);
+    if (es_is_none(cast)) {
+        entity_settle(gen);
+        return;
+    }
+    es_drop(e->delivered);
+    e->delivered = cast;
+    entity_dispatch(gen, es_lend(ES_TUPLE(es_am_gen_cast, cast)));
+    es_drop(e->delivered);
+    e->delivered = es_none();
+}
+
+/* The request replaces the wake-up message in hand, so that a crash report shows it. Returns whether there was one. */
+static bool entity_take_request(struct esi_gen *gen, const struct esi_request_filter *filter)
 {
     struct entity *e = entity_of(gen);
     struct esi_process *self = esi_enter();
-    struct esi_message *block = esi_entry_take(e->shard, e->entry, self);
+    struct esi_message *block = esi_entry_take(e->shard, e->entry, self, filter);
     if (block) {
         esi_hand_done(self);
         block->to = self->id;
         self->memory_bytes += (int64_t)block->size_bytes;
         esi_message_hold(self, block);
         self->hand = block;
+        self->has_signalled = false;
+        e->has_served = true;
     }
     esi_leave();
     if (!block)
-        return;
+        return false;
     e->request = *esi_request_of(block);
     if (e->request.deadline_ns > e->last_deadline_ns)
         e->last_deadline_ns = e->request.deadline_ns;
     if (e->request.reference && es_is_atom(block->term)) {
         e->reply = esi_from_local_pid(e->self.id);
         entity_send_replies(e);
+    } else if (e->request.reference && message_is_internal(block->term)) {
+        entity_serve_internal(gen, block->term);
     } else {
+        e->is_unused = false;
         entity_dispatch(gen, block->term);
     }
+    return true;
 }
+
+/* ---- the alarm ---- */
+
+static bool entity_alarm_is_due(const struct entity *e)
+{
+    const struct esi_extra *extra = e->stored.extra;
+    return extra && extra->alarm_ms && esi_extra_alarm_is_due(extra, es_wall_ms());
+}
+
+static void entity_note_repeated_alarm(const struct entity *e)
+{
+    char key[ESI_LABEL_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    es_print(key, sizeof key, e->entry->key->term);
+    snprintf(text, sizeof text,
+             "the alarm of the entity %s has failed %lld times, and is repeated: see its crash reports", key,
+             (long long)e->stored.extra->alarm_retry.attempts);
+    esi_health_note_repeated(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored), text);
+}
+
+/* A crash stores nothing, and may take the node along. So the time of the next attempt is committed first. */
+static void entity_ring_alarm(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    struct esi_extra *extra = e->stored.extra;
+    if (extra->alarm_retry.attempts > 0)
+        entity_note_repeated_alarm(e);
+    esi_extra_begin_alarm(extra, es_wall_ms());
+    entity_settle(gen);
+    esi_enter();
+    esi_entry_note_served(e->shard, e->entry);
+    esi_leave();
+    e->has_served = true;
+    e->is_ringing = true;
+    esi_extra_set_alarm(extra, 0);
+    entity_dispatch(gen, es_from_atom(alarm_tag));
+}
+
+/* The requests wait for the alarm. An alarm that sets itself to the past lets one of them go first. */
+static void entity_on_wake(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    if (!e->has_just_rung && entity_alarm_is_due(e)) {
+        e->has_just_rung = true;
+        es_must(es_send(e->self, esi_entity_wake()));
+        entity_ring_alarm(gen);
+    } else {
+        e->has_just_rung = false;
+        entity_take_request(gen, NULL);
+    }
+}
+
+/* ---- idle time, and the loop ---- */
 
 /* A message costs no reading of the clock: the entity checks a few times in each idle time. */
 enum { IDLE_CHECKS = 4 };
 
-static void entity_start_idle_timer(const struct entity *e)
+static void entity_start_idle_timer(struct entity *e)
 {
+    const int64_t idle_ms = e->is_unused && e->idle_ms > UNUSED_IDLE_MS ? UNUSED_IDLE_MS : e->idle_ms;
     if (e->idle_ms != ES_INFINITY)
-        es_send_after((e->idle_ms - 1) / IDLE_CHECKS + 1, e->self, idle_note);
+        e->idler.own_timer = es_send_after((idle_ms - 1) / IDLE_CHECKS + 1, e->self, idle_note);
+}
+
+static bool entity_is_awaited(const struct entity *e)
+{
+    const bool owes_reply = esi_call_is_owed(esi_enter());
+    esi_leave();
+    return owes_reply && esi_clock_now_ns() < e->last_deadline_ns;
 }
 
 static void entity_check_idle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
-    const bool owes_reply = esi_call_is_owed(esi_enter());
-    esi_leave();
-    const bool is_awaited = owes_reply && esi_clock_now_ns() < e->last_deadline_ns;
+    const bool is_awaited = entity_is_awaited(e);
     if (e->idle_checks < IDLE_CHECKS)
         e->idle_checks++;
     else if (!is_awaited && esi_gen_is_idle())
@@ -250,7 +417,7 @@ static es_next entity_handle(void *block, es_term message)
         e->idle_checks = 0;
 
     if (message.w == esi_entity_wake().w) {
-        entity_take_request(gen);
+        entity_on_wake(gen);
     } else if (es_is(message, idle_note)) {
         entity_check_idle(gen);
     } else if (es_match(message, ES_TUPLE(reply_note, &held))) {
@@ -265,6 +432,21 @@ static es_next entity_handle(void *block, es_term message)
     return ES_CONTINUE;
 }
 
+/* Stands for entity_handle() in a service with .active_max. A live upgrade may replace `block` meanwhile. */
+static es_next entity_handle_limited(void *block, es_term message)
+{
+    const struct esi_gen *gen = block;
+    struct entity *e = entity_of(gen);
+    const bool resumes = gen->more && gen->more->again;
+    const bool is_for_idler = !resumes && esi_idler_is_note(message);
+    if (resumes || !(is_for_idler || es_is(message, idle_note)))
+        esi_idler_set_busy(&e->idler);
+    const es_next next = is_for_idler ? ES_CONTINUE : entity_handle(block, message);
+    if (!entity_is_awaited(e) && esi_idler_set_idle(&e->idler) == ESI_IDLER_STOPS)
+        entity_stop(esi_gen_self(), ES_T(es_am_idle));
+    return next;
+}
+
 static void entity_after(struct esi_gen *gen, es_answer answer)
 {
     esi_server_kind.after(gen, answer);
@@ -277,6 +459,8 @@ static bool entity_crashed(struct esi_gen *gen, es_term reason)
     (void)reason;
     if (gen->phase != ESI_GEN_ENDING)
         entity_of(gen)->is_invalid = true;
+    entity_of(gen)->has_failed_init = gen->phase == ESI_GEN_NEW;
+    entity_note_start(entity_of(gen), false);
     return false;
 }
 
@@ -296,13 +480,23 @@ static void entity_note_exit(es_term reason)
 static void entity_terminate(struct esi_gen *gen, es_term reason)
 {
     struct entity *e = entity_of(gen);
+    if (e->has_failed_init)
+        return;
     const bool was_valid = !e->is_invalid && !es_match(reason, ES_TUPLE(bad_return_value, ES_ANY));
     e->is_invalid = true; /* an error in the next step must not release the reply of es_stop_reply() */
     if (was_valid)
         entity_settle(gen);
     e->is_invalid = !was_valid;
     entity_note_exit(reason);
+    entity_note_start(e, true);
     esi_server_kind.terminate(gen, reason);
+    entity_note_start(e, false);
+    if (es_match(reason, ES_TUPLE(es_am_shutdown, es_am_idle)))
+        esi_idler_check_timers(&e->idler, e->stored.service->name, e->entry->key->term);
+    es_term text;
+    if (e->is_unwritten && e->request.reference && entity_ends_silently() &&
+        es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(unknown, &text))))
+        esi_refuse_call(e->from, es_lend(ES_TUPLE(not_done, text, e->request.reference)));
 }
 
 static es_err entity_replace_state(struct esi_gen *gen, es_term state)
@@ -349,8 +543,9 @@ static es_err entity_prepare(struct esi_gen *gen, struct esi_move *move)
     const struct es_struct_descriptor *from = entity_of(gen)->stored.type, *to = *move->route->to->layout;
     if (!from)
         return esi_server_kind.prepare(gen, move);
-    return to ? esi_row_check_change(from, to)
-              : es_fail(ES_EINVAL, "its state is stored, so its server needs .state");
+    if (!to)
+        return es_fail(ES_EINVAL, "its state is stored, so its server needs .state");
+    return move->route->is_down ? esi_row_check_change(to, from) : esi_row_check_change(from, to);
 }
 
 static void entity_commit(struct esi_gen *gen, struct esi_move *move)
@@ -359,8 +554,8 @@ static void entity_commit(struct esi_gen *gen, struct esi_move *move)
     const struct esi_part *to = move->route->to;
     const bool is_same_version =
         spec_for(stored->service, to->what)->stored_version == stored->stored_version;
-    if (stored->type &&
-        (!is_same_version || move->route->step_count > 0 || !esi_struct_is_same(stored->type, *to->layout)))
+    if (stored->type && (!is_same_version || move->route->step_count > 0 ||
+                         !esi_transient_is_same_type(stored->type, *to->layout)))
         entity_stop(gen, ES_T(es_am_upgrade));
     esi_server_kind.commit(gen, move);
     if (!is_same_version)
@@ -421,7 +616,9 @@ static void entity_load(struct esi_gen *gen, es_term key)
     stored->type = part && part->layout ? *part->layout : NULL;
     es_err error = stored->type ? esi_stored_load(stored, key, esi_gen_state(gen), &version, &fields)
                                 : es_fail(ES_EINVAL, "its state is stored, so its server needs .state");
+    entity_set_signalled(false);
     if (error == ES_OK && !es_is_none(fields)) {
+        entity_note_start(entity_of(gen), true);
         error = esi_server_kind.code_change(gen, es_lend(ES_T(version)), fields);
         es_drop(fields);
         if (error != ES_OK)
@@ -430,6 +627,29 @@ static void entity_load(struct esi_gen *gen, es_term key)
     }
     if (error != ES_OK)
         entity_abandon(gen, true);
+}
+
+/* Notes what has started the entity. It accepts the internal calls that need no callback, if there is no row. An
+ * alarm has lost its row only if an operator has removed that. */
+static bool start_accepts(es_term message, void *entity)
+{
+    struct entity *e = entity;
+    e->is_unused = message_is_internal(message);
+    const bool has_alarm = e->stored.extra && e->stored.extra->alarm_ms;
+    return e->is_unused && !e->stored.row_version && !has_alarm &&
+           !esi_internal_needs_callback(&e->stored, es_tuple_get(message, 2));
+}
+
+/* The outbox and the receipts of a deleted entity still need its process. But init might write a row, and so bring
+ * the entity back. The next process takes the other requests. */
+static void entity_serve_without_init(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    const struct esi_request_filter filter = {start_accepts, e};
+    while (entity_take_request(gen, &filter))
+        continue;
+    if (e->has_served)
+        entity_stop(gen, ES_T(es_am_idle));
 }
 
 static void entity_main(es_term start)
@@ -448,11 +668,21 @@ static void entity_main(es_term start)
     e->stored = stored;
     e->idle_ms = spec->idle_ms ? spec->idle_ms : DEFAULT_IDLE_MS;
     entity_attach(e, id);
+    struct esi_directory *directory = stored.service->directory;
+    esi_idler_init(&e->idler, &directory->idle, spec->active_max);
+    if (spec->active_max)
+        e->kind.handle = entity_handle_limited;
+    esi_gen_has_terminate_hook(true); /* for entity_crashed(), already before the end of init */
 
     const es_term key = es_keep(e->entry->key->term);
-    if (stored.stored_version)
+    if (stored.stored_version) {
         entity_load(gen, key);
+        entity_serve_without_init(gen);
+    }
+    const bool has_signalled = stored.stored_version && entity_has_signalled(); /* in code_change */
     es_must(es_send(esi_gen_parent(gen), ES_TUPLE(es_am_loaded, e->self)));
+    entity_set_signalled(has_signalled);
+    entity_note_start(e, true);
     entity_start_idle_timer(e);
     esi_server_blocks_update(gen);
     const struct esi_server_calls *calls = gen->behaviour->calls;
@@ -464,6 +694,8 @@ static void entity_main(es_term start)
     entity_after(gen, answer);
     gen->due &= (uint8_t)~ESI_DUE_LATER;
     entity_run_due(gen);
+    if (e->idler.is_counted)
+        esi_idler_set_idle(&e->idler); /* its request may have been withdrawn */
     esi_gen_up(gen);
 }
 
@@ -471,7 +703,8 @@ bool esi_entity_end_is_planned(es_term reason)
 {
     es_term cause;
     return es_match(reason, ES_TUPLE(es_am_shutdown, &cause)) &&
-           (es_is(cause, es_am_idle) || es_is(cause, moved) || es_is(cause, es_am_upgrade));
+           (es_is(cause, es_am_idle) || es_is(cause, moved) || es_is(cause, es_am_upgrade) ||
+            es_is(cause, deleted));
 }
 
 es_pid esi_entity_spawn(struct esi_entities *service, const struct esi_entry *entry, int64_t number)

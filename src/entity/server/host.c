@@ -1,5 +1,7 @@
-/* host.c - see host.h; route.h has the requests of other nodes. A relay process carries out each of their calls, so
- * the host waits for no entity and no store. */
+/* host.c - starts and stops the entities of one service on this node, as its shards open and close.
+ *
+ * A relay process carries out each call of another node (route.h), so the host waits for no entity and no store.
+ * The shards that close share one limit: their entities may all wait in the queue of one server. */
 #include "entity/server/host.h"
 
 #include <engset/link.h>
@@ -9,7 +11,10 @@
 #include "behaviour/retry.h"
 #include "cluster/signal/send.h"
 #include "entity/server/entity.h"
+#include "entity/server/listing.h"
+#include "entity/server/migration.h"
 #include "entity/server/route.h"
+#include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/hand.h"
@@ -17,21 +22,25 @@
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis, leave);
+ES_ATOMS(not_done, unknown, moved, hello, leave, reload, format, due);
 
 enum {
     TICK_MS = 20, /* while a shard closes, or messages wait for a holder */
-    CLOSE_MS = 5000,
+    DEFAULT_SHUTDOWN_MS = 3000,
     STOP_STEP_MS = 1000,
     LOG_MS = 1000,
     LOADING_MAX = 1024, /* each has a stack, as has a relay */
     RELAYS_MAX = 16384,
 };
 
+enum kill_cause { NOT_KILLED, KILLED_AT_LEASE_END, KILLED_WITHOUT_PROGRESS, KILLED_WITH_HOST, KILL_CAUSES };
+
 struct shard {
     int64_t number;       /* of the lease of its entities; 0: none */
     int64_t next_number;  /* it opens with this one when it has closed; 0: none */
-    uint64_t deadline_ns; /* of its closing; 0: it does not close */
+    uint64_t deadline_ns; /* it closes, and until then starts the entities that wait; 0: it does not close */
+    uint64_t taken_count; /* the directory's, at the last tick */
+    enum kill_cause kill_cause;
     int64_t running;
     bool must_report; /* the service waits for {closed, ...} */
     struct esi_list in_waiting;
@@ -46,6 +55,7 @@ struct host {
     struct esi_map callers;  /* likewise, the nodes that have sent `hello`, by name */
     struct esi_list waiting; /* the shards whose pending entries may start */
     int64_t loading_count, relay_count, unlogged_count;
+    int64_t killed_counts[KILL_CAUSES]; /* that are not yet in the log */
     uint64_t next_log_ns, stop_deadline_ns;
     uint32_t leaving_creation; /* of the node, when it last began to give up its name; 0: never */
     es_term leaver;            /* waits for the answer to `leave`; none: no process does */
@@ -100,6 +110,57 @@ static void host_log(struct host *h, const char *key, const char *text, int64_t 
     h->unlogged_count = 0;
 }
 
+static int64_t host_shutdown_ms(const struct host *h)
+{
+    const int64_t time_ms = atomic_load(&h->service->spec)->shutdown_ms;
+    return time_ms ? time_ms : DEFAULT_SHUTDOWN_MS;
+}
+
+static void host_note_progress(const struct host *h)
+{
+    h->service->stalled_ns = esi_deadline_in_ms(host_shutdown_ms(h));
+}
+
+static void host_log_kills(struct host *h)
+{
+    static const char *const causes[KILL_CAUSES] = {
+        [KILLED_AT_LEASE_END] = "their leases have ended. Check the network and the load, or raise lease_ms",
+        [KILLED_WITHOUT_PROGRESS] =
+            "they did not stop, and made no progress. Shorten their callbacks, or raise "
+            ".shutdown_ms of ES_ENTITIES()",
+        [KILLED_WITH_HOST] =
+            "the service has crashed, or was killed. If its stop was cut short, allow more with "
+            ".shutdown_ms of its child specification, and with ES_STOP_MS",
+    };
+    for (int cause = NOT_KILLED + 1; cause < KILL_CAUSES; cause++) {
+        if (h->killed_counts[cause] > 0)
+            es_log(ES_LOG_WARNING, "service %s: %lld entities were killed before the end of terminate: %s",
+                   es_atom_text(h->service->name), (long long)h->killed_counts[cause], causes[cause]);
+        h->killed_counts[cause] = 0;
+    }
+}
+
+static void shard_check(const struct shard *s) /* after each event of the shard */
+{
+    esi_check(s->running >= 0);
+    esi_check(s->number || s->running == 0);
+    esi_check(s->deadline_ns || !s->next_number);
+    esi_check(s->deadline_ns || !s->must_report);
+    esi_check(s->deadline_ns || s->kill_cause == NOT_KILLED);
+}
+
+static void host_check(const struct host *h) /* after each event */
+{
+    esi_check(h->loading_count >= 0);
+    esi_check(h->loading_count <= h->service->active);
+    esi_check(h->loading_count <= LOADING_MAX);
+    esi_check(h->loading_count == LOADING_MAX || esi_list_is_empty(&h->waiting));
+    esi_check((h->service->active > 0) == (h->entities.root != NULL));
+    esi_check((h->relay_count > 0) == (h->relays.root != NULL));
+    esi_check(h->relay_count <= RELAYS_MAX);
+    esi_check(!h->notices || !es_is_none(h->leaver));
+}
+
 /* ---- entities ---- */
 
 enum { KEY_TEXT_BYTES = 48 };
@@ -110,7 +171,7 @@ static void host_fail_entry(struct host *h, struct esi_entry *entry, const char 
     char key[KEY_TEXT_BYTES];
     es_print(key, sizeof key, entry->key->term);
     struct esi_process *self = shard_lock(shard);
-    esi_entry_refuse_calls(shard, entry, self, not_done, text);
+    esi_entry_refuse_calls(shard, entry, self, entry->start_has_signalled ? unknown : not_done, text);
     const int64_t dropped = esi_entry_remove(shard, entry);
     shard_unlock(shard);
     host_log(h, key, text, dropped);
@@ -178,6 +239,9 @@ static void host_admit_calls(struct host *h, int32_t index, int64_t number)
     }
     shard->number = number;
     shard_unlock(shard);
+    const es_pid alarms = {.id = h->service->alarms};
+    if (number && alarms.id) /* its alarms may be due */
+        ESI_RETRY(es_send(alarms, ES_TUPLE(due, index, 0)));
 }
 
 /* An entity that loads is asked when it has loaded, so that it first handles the casts that wait. */
@@ -235,8 +299,10 @@ static void host_update(struct host *h, int32_t index)
         s->next_number = 0;
         s->deadline_ns = 0;
         s->must_report = false;
+        s->kill_cause = NOT_KILLED;
         host_admit_calls(h, index, s->number);
     }
+    shard_check(s);
     const bool has_pending = shard_first_pending(&h->directory->shards[index]);
     if (s->deadline_ns || (has_pending && !host_has_lease(h, index)))
         host_need_tick(h);
@@ -260,13 +326,28 @@ static void host_start_pending(struct host *h)
     }
 }
 
+static void host_kill_entities(struct host *h, int32_t index, enum kill_cause cause)
+{
+    struct shard *s = &h->shards[index];
+    esi_list_remove(&s->in_waiting);
+    if (s->kill_cause != NOT_KILLED)
+        return;
+    s->kill_cause = cause;
+    host_stop_entities(h, index, true);
+}
+
 static void host_begin_close(struct host *h, int32_t index)
 {
     if (h->shards[index].deadline_ns)
         return;
-    h->shards[index].deadline_ns = esi_deadline_in_ms(CLOSE_MS);
+    h->shards[index].deadline_ns = esi_deadline_in_ms(host_shutdown_ms(h));
     host_admit_calls(h, index, 0);
-    host_stop_entities(h, index, !host_has_lease(h, index));
+    if (host_has_lease(h, index)) {
+        host_stop_entities(h, index, false);
+        host_note_progress(h);
+    } else {
+        host_kill_entities(h, index, KILLED_AT_LEASE_END);
+    }
 }
 
 static void host_open(struct host *h, int32_t index, int64_t number)
@@ -274,6 +355,14 @@ static void host_open(struct host *h, int32_t index, int64_t number)
     h->shards[index].next_number = number;
     host_begin_close(h, index);
     host_update(h, index);
+}
+
+/* The calls that wait go to the entities that start next. */
+static void host_reload(struct host *h, int32_t index)
+{
+    const struct shard *s = &h->shards[index];
+    if (s->number && !s->deadline_ns)
+        host_open(h, index, s->number);
 }
 
 static void host_close(struct host *h, int32_t index, int64_t number)
@@ -290,16 +379,40 @@ static void host_close(struct host *h, int32_t index, int64_t number)
     host_update(h, index);
 }
 
+/* A request that is taken counts as progress. An entity takes only those that waited when it was asked to stop. */
+static void host_watch_closing(struct host *h)
+{
+    bool is_killing = false;
+    for (int32_t i = 0; i < h->service->shard_count; i++) {
+        struct shard *s = &h->shards[i];
+        struct esi_directory_shard *shard = &h->directory->shards[i];
+        if (!s->deadline_ns)
+            continue;
+        shard_lock(shard);
+        const uint64_t taken_count = shard->taken_count;
+        shard_unlock(shard);
+        if (taken_count != s->taken_count)
+            host_note_progress(h);
+        s->taken_count = taken_count;
+        is_killing |= s->kill_cause != NOT_KILLED;
+    }
+    if (!is_killing)
+        host_log_kills(h);
+}
+
 /* Messages are forwarded only here, so two nodes that take each other for the holder do not spin. */
 static void host_tick(struct host *h)
 {
     h->has_tick = false;
+    host_watch_closing(h);
     for (int32_t i = 0; i < h->service->shard_count; i++) {
         struct shard *s = &h->shards[i];
-        if (s->deadline_ns && (!host_has_lease(h, i) || esi_clock_now_ns() >= s->deadline_ns)) {
+        if (s->deadline_ns && !host_has_lease(h, i))
+            host_kill_entities(h, i, KILLED_AT_LEASE_END);
+        else if (s->deadline_ns && esi_clock_now_ns() >= h->service->stalled_ns)
+            host_kill_entities(h, i, KILLED_WITHOUT_PROGRESS);
+        else if (s->deadline_ns && esi_clock_now_ns() >= s->deadline_ns)
             esi_list_remove(&s->in_waiting);
-            host_stop_entities(h, i, true);
-        }
         const es_atom holder = s->number ? (es_atom){0} : esi_route_holder(h->service, i);
         for (struct esi_entry *entry; holder.w && (entry = shard_first_pending(&h->directory->shards[i]));)
             host_forward(h, entry, holder);
@@ -332,6 +445,11 @@ static void host_on_entity_exit(struct host *h, struct esi_entry *entry, es_term
     entry->is_loading = false;
     h->shards[index].running--;
     h->service->active--;
+    const enum kill_cause cause = h->shards[index].kill_cause;
+    if (cause != NOT_KILLED)
+        h->killed_counts[cause] += es_is(reason, es_am_killed);
+    else if (h->shards[index].deadline_ns)
+        host_note_progress(h);
 
     shard_lock(shard);
     const bool has_served = entry->has_served;
@@ -349,6 +467,7 @@ static void host_on_entity_exit(struct host *h, struct esi_entry *entry, es_term
             es_print(key, sizeof key, entry->key->term);
             host_log(h, key, text, 0);
         }
+        entry->start_has_signalled = false;
         shard_lock(shard);
         if (esi_list_is_empty(&entry->requests))
             esi_entry_remove(shard, entry);
@@ -372,7 +491,10 @@ static void entity_relay_main(es_term start)
     es_term from = es_none(), request = es_none();
     const bool is_valid = es_match(start, ES_TUPLE(&address, &from, &request));
     esi_assert(is_valid);
-    esi_route_relay((struct esi_entities *)(uintptr_t)address, from, request);
+    if (esi_listing_is_call(request))
+        esi_listing_relay((struct esi_entities *)(uintptr_t)address, from, request);
+    else
+        esi_route_relay((struct esi_entities *)(uintptr_t)address, from, request);
 }
 
 /* A node that joins again has another creation, so its peers see another pid of this host. */
@@ -413,11 +535,12 @@ static void host_answer_leaver(struct host *h)
 static void host_on_call(struct host *h, es_term from, es_term request)
 {
     es_pid caller, pid;
-    const es_term kind = es_tuple_size(request) == 4 ? es_tuple_get(request, 0) : es_none();
     if (!es_match(from, ES_TUPLE(&caller, ES_ANY)))
         return;
-    if (es_is(kind, es_am_local) || es_is(kind, es_am_call) || es_is(kind, whereis)) {
+    if (esi_route_is_relayed(request) || esi_listing_is_call(request)) {
         host_relay(h, from, request);
+    } else if (es_is(request, format)) {
+        es_reply_to(from, esi_writers_can_migrate(h->service) ? ESI_ENTITIES_FORMAT : 1);
     } else if (es_is(request, leave) && !caller.node) {
         host_answer_leaver(h);
         h->leaver = es_keep(from);
@@ -453,7 +576,8 @@ static es_requests *host_notify_callers(struct host *h)
     MAP_EACH(node, &h->callers)
     {
         const es_name peer = ES_AT(h->service->host, (es_atom){node->key.a});
-        es_requests_add(requests, es_send_request(peer, ES_TUPLE(es_am_stopped, es_self())), 0);
+        const es_term notice = es_lend(ES_TUPLE(es_am_stopped, es_self()));
+        es_requests_add(requests, esi_remote_request_exempt(peer, notice), 0);
     }
     return requests;
 }
@@ -532,6 +656,8 @@ static void host_handle(struct host *h, es_term message)
         host_open(h, index, number);
     } else if (es_match(message, ES_TUPLE(es_am_close, &index, &number)) && (uint32_t)index < shard_count) {
         host_close(h, index, number);
+    } else if (es_match(message, ES_TUPLE(reload, &index)) && (uint32_t)index < shard_count) {
+        host_reload(h, index);
     } else if (es_is(message, es_am_tick)) {
         host_tick(h);
     } else if (es_match(message, ES_TUPLE(es_am_stop, h->parent))) {
@@ -542,6 +668,7 @@ static void host_handle(struct host *h, es_term message)
     if (!es_is_none(h->leaver))
         host_continue_leave(h, message);
     host_start_pending(h);
+    host_check(h);
 }
 
 /* The destructor. The callers that wait try again. */
@@ -563,6 +690,8 @@ static void host_clear(void *host)
                 esi_entry_remove(shard, ESI_CONTAINER_OF(shard->entries.root, struct esi_entry, by_key));
         shard_unlock(shard);
     }
+    h->killed_counts[KILLED_WITH_HOST] = h->service->active;
+    host_log_kills(h);
     h->service->active = 0;
     if (dropped > 0)
         es_log(ES_LOG_WARNING, "%s stops, and drops %lld messages that no entity has taken",

@@ -3,8 +3,10 @@
  * The service's process sends it
  *   {open, Shard, Number}    this node has the lease Number, as the record says already
  *   {close, Shard, Number}   start no more entities; let those that run finish their writes, and stop them. They
- *                            are killed when the lease ends, or after 5 s
+ *                            are killed when the lease ends, or when none has made progress for .shutdown_ms
  * and gets {closed, Shard, Number} when none is left. Only then it gives up the lease.
+ *
+ * A writer sends it {reload, Shard}: stop the entities, whose rows may have gone back in time.
  *
  * The local call `leave` precedes es_node_leave(). Until then the host carries out no more calls of other
  * nodes. It answers {ok, ok} when those under way are answered, and their nodes know that it has handled no

@@ -1,28 +1,30 @@
-/* route.c - see route.h. An attempt returns ES_ENOTFOUND if the request was certainly not handled, and may be
- * repeated. */
+/* route.c - brings a call or a message to the node and the queue of its entity, and names the outcome. An attempt
+ * returns ES_ENOTFOUND if the request was certainly not handled, and may be repeated. */
 #include "entity/server/route.h"
 
 #include <stdio.h>
 #include "base/uninterrupted.h"
 #include "cluster/conn/setup.h"
+#include "cluster/signal/send.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/call/route.h"
 #include "proc/node/outside.h"
 #include "proc/process/memory.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis);
+ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh, internal, pending, drop);
 
-enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100 };
+enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250 };
 
 struct call {
     struct esi_entity_address to;
     es_term request; /* none: it asks for the entity's pid */
     uint64_t deadline_ns;
-    bool is_relayed;
+    bool is_relayed, is_internal;
 };
 
 /* ---- names ---- */
@@ -82,8 +84,18 @@ static const char *submit_error_text(es_err error)
     return error == ES_ECLOSED ? "the service does not run on this node" : es_strerror(error);
 }
 
-es_atom esi_route_holder(const struct esi_entities *service, int32_t shard)
+/* Callers share the record's cache line, so they write it seldom. */
+static void service_note_use(struct esi_entities *service)
 {
+    if (service->use == ESI_USED || atomic_exchange(&service->use, ESI_USED) != ESI_IDLE)
+        return;
+    if (es_send(service->process, refresh) == ES_ENOMEM)
+        service->use = ESI_IDLE;
+}
+
+es_atom esi_route_holder(struct esi_entities *service, int32_t shard)
+{
+    service_note_use(service);
     const es_atom holder = {service->shards[shard].holder};
     return holder.w && !esi_node_is_here(holder) ? holder : (es_atom){0};
 }
@@ -95,6 +107,17 @@ static int64_t call_left_ms(const struct call *call)
     return call->deadline_ns == ESI_NO_DEADLINE ? ES_INFINITY : esi_ms_until(call->deadline_ns);
 }
 
+/* An entity exits with {not_done, Text} if a call of its own was not done. That says nothing of the call to it. */
+static es_err call_fail_with(const struct call *call, es_term reason, es_term *out)
+{
+    es_term text;
+    if (es_match(reason, ES_TUPLE(not_done, &text)))
+        *out = esi_keep_answer(es_lend(ES_TUPLE(unknown, text)));
+    else
+        *out = esi_keep_answer(reason);
+    return address_fail_with(&call->to, ES_ECLOSED, *out);
+}
+
 /* Takes `reason`. */
 static es_err call_explain(const struct call *call, uint64_t reference, es_term reason, es_term *out)
 {
@@ -104,10 +127,11 @@ static es_err call_explain(const struct call *call, uint64_t reference, es_term 
         error = ES_ENOTFOUND;
     } else if (es_match(reason, ES_TUPLE(not_done, &text, reference))) {
         error = address_fail_with(&call->to, ES_EBUSY, text);
+    } else if (es_match(reason, ES_TUPLE(unknown, &text, reference))) {
+        error = call_fail_with(call, es_lend(ES_TUPLE(unknown, text)), out);
     } else {
         const bool is_unknown = es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(unknown, ES_ANY)));
-        *out = esi_keep_answer(is_unknown ? es_tuple_get(reason, 1) : reason);
-        error = address_fail_with(&call->to, ES_ECLOSED, *out);
+        error = call_fail_with(call, is_unknown ? es_tuple_get(reason, 1) : reason, out);
     }
     es_drop(reason);
     return error;
@@ -126,17 +150,19 @@ static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
     struct esi_call wait = {.reference = esi_reference_any()};
     const es_ref alias = {.id = wait.reference, .pid = self->id};
     const es_literal from = ES_TUPLE(esi_process_pid(self), ES_CONS(es_am_alias, alias));
-    const es_term message = es_is_none(call->request)
-                                ? esi_entity_wake()
-                                : es_lend(ES_TUPLE(es_am_gen_call, from, call->request));
+    const es_term label = call->is_internal ? esi_entity_internal_label() : es_from_atom(es_am_gen_call);
+    const es_term message =
+        es_is_none(call->request) ? esi_entity_wake() : es_lend(ES_TUPLE(label, from, call->request));
     const struct esi_entity_request request = {self->id, wait.reference, call->deadline_ns};
-    const es_err refusal = esi_directory_submit(&call->to, request, message, true, &wait.server);
+    struct esi_entity_receipt receipt = {0};
+    const es_err refusal = esi_directory_submit(&call->to, request, message, true, &receipt);
     es_err error = refusal;
     if (refusal == ES_OK) {
+        wait.server = receipt.server;
         self->call = &wait;
         error = esi_call_await(self, &wait, call->deadline_ns);
     }
-    const bool is_withdrawn = error == ES_ETIMEOUT && esi_directory_withdraw(&call->to, wait.reference);
+    const bool is_withdrawn = error == ES_ETIMEOUT && esi_directory_withdraw(&call->to, &receipt);
     esi_leave();
 
     if (error == ES_OK) {
@@ -228,8 +254,35 @@ static es_err call_read_result(const struct call *call, es_term result, es_term 
         return address_fail(&call->to, ES_ETIMEOUT, "no answer in time");
     if (es_match(result, ES_TUPLE(not_done, &text)))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
-    *out = esi_keep_answer(es_match(result, ES_TUPLE(es_am_error, &value)) ? value : result);
-    return address_fail_with(&call->to, ES_ECLOSED, *out);
+    return call_fail_with(call, es_match(result, ES_TUPLE(es_am_error, &value)) ? value : result, out);
+}
+
+struct attempt {
+    const struct esi_entity_address *to;
+    es_atom node;
+};
+
+/* Another holder alone is no reason to give up: after an orderly move the answer may still be on its way. */
+static bool attempt_is_lost(const void *context)
+{
+    const struct attempt *attempt = context;
+    struct esi_entities *service = attempt->to->service;
+    service_note_use(service);
+    const uint64_t holder = service->shards[attempt->to->shard].holder;
+    if (!holder || holder == attempt->node.w)
+        return false;
+    for (int i = 0; i < ESI_LEASE_NODES_MAX; i++)
+        if (service->contacts[i] == attempt->node.w)
+            return false;
+    return true;
+}
+
+static es_err call_fail_as_lost(const struct call *call, es_atom node, es_term *out)
+{
+    char text[ESI_DETAIL_BYTES];
+    snprintf(text, sizeof text, "its holder %.128s has been replaced, and does not answer",
+             es_atom_text(node));
+    return call_fail_with(call, es_lend(ES_TUPLE(unknown, text)), out);
 }
 
 static es_err call_there(const struct call *call, es_atom node, es_term *out)
@@ -241,15 +294,20 @@ static es_err call_there(const struct call *call, es_atom node, es_term *out)
     /* The other node gives up a tenth earlier, so that its "not done" arrives in time. */
     const int64_t return_ms = left_ms / 10 < RETURN_MAX_MS ? left_ms / 10 : RETURN_MAX_MS;
     const es_literal limit = left_ms == ES_INFINITY ? ES_T(es_am_infinity) : ES_T(left_ms - return_ms);
-    const es_literal request = es_is_none(call->request)
-                                   ? ES_TUPLE(whereis, call->to.key, es_nil(), limit)
-                                   : ES_TUPLE(es_am_local, call->to.key, call->request, limit);
+    const es_literal request =
+        es_is_none(call->request)
+            ? ES_TUPLE(whereis, call->to.key, es_nil(), limit)
+            : ES_TUPLE(call->is_internal ? internal : es_am_local, call->to.key, call->request, limit);
     es_term result = es_none();
-    es_err error = es_try_call(host, request, left_ms, &result);
+    const struct attempt attempt = {&call->to, node};
+    const struct esi_call_watch watch = {attempt_is_lost, &attempt, WATCH_MS};
+    es_err error = esi_remote_call_watched(host, es_lend(request), left_ms, &watch, &result);
     if (error != ES_OK)
         peer_set(call->to.directory, node, ES_NO_PID, ES_NO_PID);
     if (error == ES_OK)
         error = call_read_result(call, result, out);
+    else if (error == ES_ENOTFOUND)
+        error = call_fail_as_lost(call, node, out);
     else if (error != ES_ECLOSED)
         address_fail(&call->to, error, error == ES_ETIMEOUT ? "no answer in time" : es_strerror(error));
     else if (es_is(result, es_am_noproc) || es_pid_equal(peer_get(call->to.directory, node).stopped, host))
@@ -305,11 +363,41 @@ static es_err route_call(es_term name, es_term label, es_term request, int64_t t
     return error;
 }
 
+es_err esi_route_call_internal(es_term entity, es_term request, int64_t timeout_ms, es_term *out)
+{
+    struct call call = {
+        .request = request, .deadline_ns = esi_deadline_in_ms(timeout_ms), .is_internal = true};
+    const es_err error = address_parse(
+        &call.to, es_lend(ES_TUPLE(es_am_via, es_tuple_get(entity, 0), es_tuple_get(entity, 1))));
+    return error == ES_OK ? call_anywhere(&call, out) : error;
+}
+
+/* Another node's router makes its own attempts. Other callers leave the search for the holder to this node. */
+static bool kind_is_of_router(es_term kind)
+{
+    return es_is(kind, es_am_local) || es_is(kind, whereis) || es_is(kind, internal);
+}
+
+static bool kind_is_of_operator(es_term kind)
+{
+    return es_is(kind, pending) || es_is(kind, drop);
+}
+
+bool esi_route_is_relayed(es_term call)
+{
+    const es_term kind = es_tuple_size(call) == 4 ? es_tuple_get(call, 0) : es_none();
+    return es_is(kind, es_am_call) || kind_is_of_router(kind) || kind_is_of_operator(kind);
+}
+
 void esi_route_relay(struct esi_entities *service, es_term from, es_term request)
 {
     const es_term kind = es_tuple_get(request, 0), limit = es_tuple_get(request, 3);
     struct call call = {.request = es_is(kind, whereis) ? es_none() : es_tuple_get(request, 2),
-                        .is_relayed = true};
+                        .is_relayed = true,
+                        .is_internal = es_is(kind, internal) || kind_is_of_operator(kind)};
+    const es_term drop_request = es_lend(ES_TUPLE(drop, es_tuple_get(request, 2)));
+    if (kind_is_of_operator(kind))
+        call.request = es_is(kind, drop) ? drop_request : kind;
     es_term answer = es_none();
     int64_t timeout_ms = ES_INFINITY;
     bool may_leave;
@@ -319,7 +407,7 @@ void esi_route_relay(struct esi_entities *service, es_term from, es_term request
     if (error == ES_OK) {
         call.deadline_ns = esi_deadline_in_ms(timeout_ms);
         error =
-            es_is(kind, es_am_call) ? call_anywhere(&call, &answer) : call_here(&call, &may_leave, &answer);
+            kind_is_of_router(kind) ? call_here(&call, &may_leave, &answer) : call_anywhere(&call, &answer);
     }
     if (error == ES_OK || error == ES_ECLOSED)
         es_must(es_reply_to(from, ES_TUPLE(error == ES_OK ? es_am_ok : es_am_error, answer)));
@@ -334,11 +422,12 @@ void esi_route_relay(struct esi_entities *service, es_term from, es_term request
 
 static es_err message_send(const struct esi_entity_address *to, es_term message, es_atom holder)
 {
-    uint64_t server;
+    struct esi_entity_receipt receipt;
     struct esi_process *self = esi_enter();
     const es_err error =
-        esi_directory_submit(to, (struct esi_entity_request){0}, message, holder.w != 0, &server);
+        esi_directory_submit(to, (struct esi_entity_request){0}, message, holder.w != 0, &receipt);
     if (self) {
+        esi_note_signal(self);
         esi_charge(self, 1);
         esi_leave();
     }

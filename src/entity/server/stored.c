@@ -1,95 +1,84 @@
-/* stored.c - see stored.h.
- *
- * Equal bytes do not prove an equal state: a new term may have the address of a dropped one. So the snapshot marks
- * the blocks of the state's terms, and puts them first on the process's memory list. A term never changes, and a
- * new block has no mark. The check thus takes no time for the size of a term. */
+/* stored.c - asks the writer for an entity's row, and gives it the next one when the state has changed. */
 #include "entity/server/stored.h"
 
-#include <string.h>
+#include <engset/stream.h>
+#include <sys/param.h>
+#include "base/assert.h"
 #include "entity/key.h"
 #include "entity/row.h"
 #include "entity/store/writer.h"
+#include "platform/clock.h"
 #include "proc/schedule/schedule.h"
-#include "term/struct.h"
 
-ES_ATOMS(not_done);
+ES_ATOMS(not_done, locked);
 
-/* An owned block has no other use for its `kind`. */
-static const struct esi_signal_kind mark = {.name = "stored"};
+enum { LOCK_PATIENCE_MS = 30000, LOCK_PAUSE_MS = 100 };
 
-static struct esi_message *block_at(struct esi_list *node)
-{
-    return ESI_CONTAINER_OF(node, struct esi_message, in_list);
-}
-
-struct marking {
-    struct esi_process *self;
-    int32_t count;
-};
-
-static es_err snapshot_mark(es_term *term, void *context)
-{
-    struct marking *marking = context;
-    const uintptr_t root = (uintptr_t)(term->w & ~(uint64_t)7);
-    ESI_LIST_EACH(it, &marking->self->memory)
-    {
-        struct esi_message *block = block_at(it);
-        if (block->state != ESI_BLOCK_OWNED || es_is_none(block->term))
-            continue;
-        if (root < (uintptr_t)block || root >= (uintptr_t)block + esi_message_block_bytes(block))
-            continue;
-        marking->count += block->kind != &mark;
-        block->kind = &mark;
-        esi_list_remove(it);
-        esi_list_push_front(&marking->self->memory, it);
-        return ES_OK;
-    }
-    return ES_ENOTFOUND;
-}
-
-static void snapshot_take(struct esi_stored *stored, void *state)
-{
-    memcpy(stored->bytes, state, stored->type->size);
-    struct marking marking = {esi_enter(), 0};
-    ESI_LIST_EACH(it, &marking.self->memory)
-    {
-        if (block_at(it)->kind == &mark)
-            block_at(it)->kind = NULL;
-    }
-    stored->is_suspect = esi_struct_each_term(stored->type, state, snapshot_mark, &marking) != ES_OK;
-    stored->marked_count = marking.count;
-    esi_leave();
-}
-
-static bool snapshot_is_current(const struct esi_stored *stored, const void *state)
-{
-    if (stored->is_suspect || memcmp(stored->bytes, state, stored->type->size) != 0)
-        return false;
-    if (stored->marked_count == 0)
-        return true;
-    int32_t count = 0;
-    struct esi_list *memory = &esi_enter()->memory;
-    for (struct esi_list *it = memory->next; it != memory && block_at(it)->kind == &mark; it = it->next)
-        count++;
-    esi_leave();
-    return count == stored->marked_count;
-}
-
-/* The writer answers within a bounded time. After ES_OK the caller owns `*answer`. */
-static es_err stored_ask(const struct esi_stored *stored, es_literal request, es_term *answer)
+/* The writer answers within a bounded time. After ES_OK the caller owns `*answer`.
+ *   ES_ETAKEN    not done, because of a lock
+ *   ES_ETIMEOUT  the outcome is unknown
+ *   others       not done */
+static es_err stored_ask_once(const struct esi_stored *stored, es_literal request, es_term *answer)
 {
     es_atom outcome;
     es_bin text;
     *answer = es_none();
     es_err error = es_try_call(esi_writer_of(stored->service, stored->shard), request, ES_INFINITY, answer);
-    if (error == ES_ECLOSED)
+    if (error == ES_ECLOSED) {
         error = es_fail(ES_ETIMEOUT, "the writer of the store has ended");
-    else if (error == ES_OK && es_match(*answer, ES_TUPLE(&outcome, &text)))
-        error = es_fail(es_atom_equal(outcome, not_done) ? ES_EBUSY : ES_ETIMEOUT, "%.*s", (int)text.size,
-                        (const char *)text.data);
+    } else if (error == ES_OK && es_match(*answer, ES_TUPLE(&outcome, &text))) {
+        error = ES_ETIMEOUT;
+        if (es_atom_equal(outcome, not_done))
+            error = ES_EBUSY;
+        else if (es_atom_equal(outcome, locked))
+            error = ES_ETAKEN;
+        es_fail(error, "%.*s", (int)text.size, (const char *)text.data);
+    }
     if (error != ES_OK)
         es_drop(*answer);
     return error;
+}
+
+/* It gives up when another attempt may end after the deadline, so that the caller learns "not done" in time. */
+static es_err stored_ask(const struct esi_stored *stored, es_literal request, uint64_t deadline_ns,
+                         es_term *answer)
+{
+    const uint64_t until_ns = MIN(deadline_ns, esi_deadline_in_ms(LOCK_PATIENCE_MS));
+    for (;;) {
+        const uint64_t begin_ns = esi_clock_now_ns();
+        const es_err error = stored_ask_once(stored, request, answer);
+        if (error != ES_ETAKEN)
+            return error;
+        const uint64_t attempt_ns = esi_clock_now_ns() - begin_ns;
+        if (esi_deadline_in_ms(LOCK_PAUSE_MS) + 2 * attempt_ns >= until_ns)
+            return error;
+        es_sleep(LOCK_PAUSE_MS);
+    }
+}
+
+static es_bin binary_bytes(es_term binary)
+{
+    es_bin bytes;
+    return es_get_bin(binary, &bytes) ? bytes : (es_bin){0};
+}
+
+static es_err stored_note_bad_row(const struct esi_stored *stored, enum esi_store_access access, es_err error)
+{
+    esi_health_note_bad_row(esi_writers_health(stored->service), access, binary_bytes(stored->key),
+                            es_last_detail());
+    return error;
+}
+
+uint64_t esi_stored_hash(const struct esi_stored *stored)
+{
+    return esi_entity_key_hash(binary_bytes(stored->key));
+}
+
+struct esi_extra *esi_stored_extra(struct esi_stored *stored)
+{
+    if (!stored->extra)
+        stored->extra = es_alloc(sizeof *stored->extra);
+    return stored->extra;
 }
 
 static es_term key_keep(es_term key)
@@ -100,35 +89,31 @@ static es_term key_keep(es_term key)
     return es_keep(es_bytes(bytes, (size_t)size));
 }
 
-static es_bin stored_row(const struct esi_stored *stored)
+static es_err stored_load(struct esi_stored *stored, void *state, int32_t *version, es_term *fields)
 {
-    es_bin row;
-    return es_get_bin(stored->row, &row) ? row : (es_bin){0};
-}
-
-es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version, es_term *fields)
-{
-    es_term answer, row = es_none();
-    stored->key = key_keep(key);
-    stored->bytes = es_alloc(stored->type->size);
-    *fields = es_none();
-    es_err error =
-        stored_ask(stored, ES_TUPLE(es_am_load, stored->shard, stored->number, stored->key), &answer);
+    es_term answer;
+    es_err error = stored_ask(stored, ES_TUPLE(es_am_load, stored->shard, stored->number, stored->key),
+                              ESI_NO_DEADLINE, &answer);
     if (error != ES_OK)
         return error;
-    const bool is_row = es_match(answer, ES_TUPLE(es_am_ok, &stored->row_version, &row));
+    const bool is_row = es_get_int64(es_tuple_get(answer, 1), &stored->row_version);
     esi_assert(is_row);
-    stored->row = stored->row_version ? es_keep(row) : es_none();
+    stored->row = stored->row_version ? es_keep(es_tuple_get(answer, 2)) : es_none();
+    es_get_int64(es_tuple_get(answer, 4), &stored->run);
+    const es_bin extra = binary_bytes(es_tuple_get(answer, 3));
+    if (extra.size)
+        error = esi_extra_decode(esi_stored_extra(stored), extra);
     es_drop(answer);
+    if (error == ES_OK && stored->row_version)
+        error = esi_row_decode(stored->type, binary_bytes(stored->row), state, version, fields);
+    if (error != ES_OK)
+        return stored_note_bad_row(stored, ESI_STORE_LOAD, error);
     if (!stored->row_version)
         return ES_OK;
-
-    error = esi_row_decode(stored->type, stored_row(stored), state, version, fields);
-    if (error != ES_OK)
-        return error;
-    snapshot_take(stored, state);
+    esi_health_note_success(esi_writers_health(stored->service), ESI_STORE_LOAD, true);
+    esi_snapshot_take(&stored->snapshot, stored->type, state);
     if (*version < stored->stored_version) {
-        stored->is_suspect = true; /* the row gets the new number, so that code_change runs once */
+        stored->snapshot.is_suspect = true; /* the row gets the new number, so that code_change runs once */
     } else {
         es_drop(*fields);
         *fields = es_none();
@@ -136,43 +121,130 @@ es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int3
     return ES_OK;
 }
 
-/* A missing row stands for the zeroed state. */
-static bool stored_has_row(const struct esi_stored *stored, es_term row)
+es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version, es_term *fields)
 {
-    if (stored->row_version)
-        return es_equal(row, stored->row);
+    const int64_t begin_ns = es_now_ns();
+    stored->key = key_keep(key);
+    stored->snapshot.bytes = es_alloc(stored->type->size);
+    *fields = es_none();
+    const es_err error = stored_load(stored, state, version, fields);
+    esi_health_count(esi_writers_health(stored->service), ESI_STORE_LOAD, begin_ns, error != ES_OK);
+    return error;
+}
+
+static bool stored_changes_extra(const struct esi_stored *stored)
+{
+    return stored->deletion == ESI_ROW_TO_DELETE || (stored->extra && stored->extra->has_changed);
+}
+
+static enum esi_row_format stored_format(const struct esi_stored *stored)
+{
+    return stored->extra && !esi_extra_is_empty(stored->extra) ? ESI_ROW_WITH_EXTRA : ESI_ROW_PLAIN;
+}
+
+static bool stored_is_zeroed_row(const struct esi_stored *stored, es_term row)
+{
     es_term empty = es_none();
     void *zeroed = es_alloc(stored->type->size);
-    const es_err error = esi_row_encode(stored->type, zeroed, stored->stored_version, (es_bin){0}, &empty);
+    const es_err error = esi_row_encode_as(stored_format(stored), stored->type, zeroed,
+                                           stored->stored_version, (es_bin){0}, &empty);
     const bool is_same = error == ES_OK && es_equal(row, empty);
     es_free(zeroed);
     es_drop(empty);
     return is_same;
 }
 
-es_err esi_stored_save(struct esi_stored *stored, void *state)
+/* Writes the next row, which the caller owns; none: there is to be no row. A missing row stands for the zeroed state.
+ * An entity with an alarm has a row, so that it is listed, and that an older Engset refuses it. */
+static es_err stored_next_row(const struct esi_stored *stored, const void *state, es_term *row)
 {
-    if (!stored->type || snapshot_is_current(stored, state))
-        return ES_EEXIST;
-    es_term row, answer;
-    es_err error = esi_row_encode(stored->type, state, stored->stored_version, stored_row(stored), &row);
+    *row = es_none();
+    if (stored->deletion == ESI_ROW_TO_DELETE)
+        return ES_OK;
+    const es_err error = esi_row_encode_as(stored_format(stored), stored->type, state, stored->stored_version,
+                                           binary_bytes(stored->row), row);
     if (error != ES_OK)
-        return error;
-    if (stored_has_row(stored, row))
-        error = ES_EEXIST;
+        return stored_note_bad_row(stored, ESI_STORE_COMMIT, error);
+    const bool has_alarm = stored->extra && stored->extra->alarm_ms;
+    if (!stored->row_version && !has_alarm && stored_is_zeroed_row(stored, *row)) {
+        es_drop(*row);
+        *row = es_none();
+    }
+    return ES_OK;
+}
+
+/* The row's version does not cover the record, which may exist without a row. So this write needs the run in which
+ * the record was loaded. */
+static es_err stored_ask_with_extra(struct esi_stored *stored, es_term row, uint64_t deadline_ns,
+                                    es_term *answer)
+{
+    struct esi_extra *extra = esi_stored_extra(stored);
+    const es_term data = esi_extra_encode(extra);
+    es_err error = ES_OK;
+    if (binary_bytes(data).size > ESI_ROW_BYTES_MAX)
+        error = es_fail(ES_ELIMIT, "its receipts would have more than %d bytes", ESI_ROW_BYTES_MAX);
+    else
+        error = stored_ask(stored,
+                           ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key,
+                                    stored->row_version, es_is_none(row) ? ES_T("") : ES_T(row),
+                                    ES_TUPLE(extra->has_changed, data, esi_extra_due_ms(extra), stored->run)),
+                           deadline_ns, answer);
+    es_drop(data);
+    return error;
+}
+
+/* Takes `row` and `answer`. */
+static void stored_on_written(struct esi_stored *stored, es_term row, es_term answer)
+{
+    es_drop(stored->row);
+    stored->row = row;
+    if (!es_match(answer, ES_TUPLE(es_am_ok, &stored->row_version)))
+        stored->row_version++;
+    es_drop(answer);
+    if (stored->extra)
+        stored->extra->has_changed = false;
+    if (stored->deletion == ESI_ROW_TO_DELETE)
+        stored->deletion = ESI_ROW_DELETED;
+}
+
+static enum esi_save stored_write(struct esi_stored *stored, const void *state, uint64_t deadline_ns)
+{
+    es_term row, answer;
+    es_err error = stored_next_row(stored, state, &row);
+    if (error != ES_OK)
+        return ESI_SAVE_REFUSED;
+    const bool is_same_row = es_is_none(row) || (stored->row_version && es_equal(row, stored->row));
+    if (is_same_row && !stored_changes_extra(stored)) {
+        es_drop(row);
+        return ESI_SAVE_UNCHANGED;
+    }
+    if (stored_changes_extra(stored))
+        error = stored_ask_with_extra(stored, row, deadline_ns, &answer);
     else
         error = stored_ask(
             stored,
             ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version, row),
-            &answer);
-    if (error == ES_OK) {
-        es_drop(stored->row);
-        stored->row = row;
-        stored->row_version++;
-    } else {
+            deadline_ns, &answer);
+    if (error != ES_OK) {
         es_drop(row);
+        return error == ES_ETIMEOUT ? ESI_SAVE_UNKNOWN : ESI_SAVE_REFUSED;
     }
-    if (error == ES_OK || error == ES_EEXIST)
-        snapshot_take(stored, state);
-    return error;
+    stored_on_written(stored, row, answer);
+    return ESI_SAVE_WRITTEN;
+}
+
+enum esi_save esi_stored_save(struct esi_stored *stored, void *state, uint64_t deadline_ns)
+{
+    if (!stored->type || stored->deletion == ESI_ROW_DELETED)
+        return ESI_SAVE_UNCHANGED;
+    if (!stored_changes_extra(stored) && esi_snapshot_is_current(&stored->snapshot, stored->type, state))
+        return ESI_SAVE_UNCHANGED;
+    const int64_t begin_ns = es_now_ns();
+    const enum esi_save outcome = stored_write(stored, state, deadline_ns);
+    const bool has_failed = outcome == ESI_SAVE_REFUSED || outcome == ESI_SAVE_UNKNOWN;
+    if (outcome != ESI_SAVE_UNCHANGED)
+        esi_health_count(esi_writers_health(stored->service), ESI_STORE_COMMIT, begin_ns, has_failed);
+    if (!has_failed)
+        esi_snapshot_take(&stored->snapshot, stored->type, state);
+    return outcome;
 }

@@ -3,6 +3,8 @@
 #ifndef ENTITY_SERVER_STORED_H
 #define ENTITY_SERVER_STORED_H
 
+#include "entity/extra.h"
+#include "entity/server/snapshot.h"
 #include "entity/shard/record.h"
 
 struct esi_stored {
@@ -14,22 +16,32 @@ struct esi_stored {
 
     es_term key, row; /* binaries; none: there is no row */
     int64_t row_version;
-    /* The snapshot of the durable state: its bytes, and the number of blocks with its terms. */
-    void *bytes;
-    int32_t marked_count;
-    bool is_suspect; /* only the encoded state can show whether it has changed */
+    struct esi_snapshot snapshot; /* of the durable state */
+    struct esi_extra *extra;      /* NULL: the entity has had none */
+    int64_t run;                  /* of the shard's fences, at the load: store/fences.h */
+    enum { ESI_ROW_STAYS, ESI_ROW_TO_DELETE, ESI_ROW_DELETED } deletion;
 };
+
+/* Returns .extra, and makes it if need be. A change to it is written with the next save. */
+struct esi_extra *esi_stored_extra(struct esi_stored *stored);
+
+/* Returns a hash of the key, for esi_health_note_repeated(). */
+uint64_t esi_stored_hash(const struct esi_stored *stored);
 
 /* Fills the zeroed `state`. For a row of an older version, `*fields` is the map for code_change, which the caller
  * owns, and `*version` is its number; otherwise it is none. */
 ES_CHECKED es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version,
                                   es_term *fields);
 
-/* Waits until `state` is durable.
- *   ES_OK        it has been written
- *   ES_EEXIST    it has not changed; no detail
- *   ES_ETIMEOUT  the outcome is unknown
- *   others       it is not written, and never will be */
-ES_CHECKED es_err esi_stored_save(struct esi_stored *stored, void *state);
+enum esi_save {
+    ESI_SAVE_WRITTEN,
+    ESI_SAVE_UNCHANGED,
+    ESI_SAVE_REFUSED, /* it is not written, and never will be */
+    ESI_SAVE_UNKNOWN,
+};
+
+/* Waits until `state` is durable. The last two outcomes have a detail. While another client has a lock it tries again,
+ * for at most 30 s, and not beyond `deadline_ns`. */
+enum esi_save esi_stored_save(struct esi_stored *stored, void *state, uint64_t deadline_ns);
 
 #endif

@@ -1,4 +1,4 @@
-/* holding.c - which shards this node holds: see holding.h.
+/* holding.c - follows the leases of this node, tells the host, and publishes the holder of each shard.
  *
  * The processes of one service send each other {shards, 1, Node, {Nodes, LeaseMs, Shards}, Body}, where 1 is the
  * version of the protocol. Each message may be lost. Body is
@@ -10,6 +10,7 @@
 
 #include <engset/cluster.h>
 #include <engset/logger.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
@@ -19,13 +20,13 @@
 #include "cluster/signal/urgent.h"
 #include "platform/clock.h"
 
-ES_ATOMS(shards, status, held, refused, closed);
+ES_ATOMS(shards, status, held, refused, closed, refresh);
 ES_ATOM(open_, "open");
 ES_ATOM(close_, "close");
 ES_ATOM(poll_, "poll");
 
-/* CLOSE_MS is how long entities have to stop. A supervisor waits for 5 s by default. */
-enum { PROTOCOL = 1, CLOSE_MS = 3000, REPEAT_LEASES = 12 };
+/* A failover takes two leases, so shards that have no holder after CUT_LEASES wait for something else. */
+enum { PROTOCOL = 1, REPEAT_LEASES = 12, IDLE_LEASES = 2, CUT_LEASES = 3 };
 
 #define SETTINGS(h) ES_TUPLE((h)->config.nodes, (h)->config.lease_ms, (h)->leases.shard_count)
 
@@ -67,6 +68,57 @@ bool esi_holding_is_voting(const struct esi_holding *h, int node)
     return h->is_voting[node] && es_now_ns() < h->heard_until_ns[node];
 }
 
+static bool holding_has_contact(const struct esi_holding *h, int node, int64_t now_ns)
+{
+    if (holding_is_voter(h))
+        return esi_leases_node_has(&h->leases, node, 0, now_ns);
+    return now_ns < h->heard_until_ns[node];
+}
+
+bool esi_holding_is_waking(const struct esi_holding *h)
+{
+    const int64_t now_ns = es_now_ns();
+    for (int node = 0; !holding_is_voter(h) && !h->is_idle && node < h->leases.node_count; node++)
+        if (holding_has_contact(h, node, now_ns) && now_ns >= h->current_until_ns[node])
+            return true;
+    return false;
+}
+
+/* A majority would have replaced a node that is down. So it still hears the node that is silent here. */
+bool esi_holding_is_cut_off(const struct esi_holding *h, char *text, size_t size)
+{
+    const int64_t now_ns = es_now_ns();
+    char names[100] = "";
+    if (!h->unheld || now_ns < h->quorate_since_ns + CUT_LEASES * h->leases.lease_ns)
+        return false;
+    for (int node = 0; node < h->leases.node_count; node++) {
+        const size_t used = strlen(names);
+        if (!holding_has_contact(h, node, now_ns))
+            snprintf(names + used, sizeof names - used, "%s%s", used ? " or " : "",
+                     es_atom_text(esi_holding_node(h, node)));
+    }
+    snprintf(
+        text, size,
+        "the link to %s seems to be cut while other nodes reach it, so calls from here fail for %d shards. "
+        "Repair the network between the two",
+        names, h->unheld);
+    return names[0] != '\0';
+}
+
+static void holding_check(const struct esi_holding *h) /* after each decision */
+{
+    int held_count = 0;
+    for (int shard = 0; shard < h->leases.shard_count; shard++) {
+        const struct esi_shard_lease *shared = &h->record->shards[shard];
+        held_count += shared->number != 0;
+        esi_check(shared->number <= h->record->latest);
+        esi_check(!h->shards[shard].is_closing || shared->number);
+        esi_check(!h->shards[shard].is_closing || !shared->holder);
+    }
+    esi_assert(held_count == h->held);
+    esi_check(!h->held || holding_is_voter(h) || !h->leases.node_count);
+}
+
 /* ---- one shard ---- */
 
 /* The order of the stores is that which esi_shard_is_held() needs. */
@@ -75,11 +127,8 @@ static void shard_follow(struct esi_holding *h, int shard, int64_t number, int64
 {
     struct esi_shard_lease *shared = &h->record->shards[shard];
     struct esi_held_shard *own = &h->shards[shard];
-    const bool closes = is_stopping && !own->close_by_ns;
-    if (closes)
-        own->close_by_ns = es_now_ns() + (int64_t)CLOSE_MS * ESI_NS_PER_MS;
-    if (own->close_by_ns)
-        expires_ns = MIN(expires_ns, own->close_by_ns);
+    const bool closes = is_stopping && !own->is_closing;
+    own->is_closing |= closes;
     if (shared->expires_ns != expires_ns)
         shared->expires_ns = expires_ns;
     if (!shared->number) {
@@ -96,11 +145,11 @@ static void shard_follow(struct esi_holding *h, int shard, int64_t number, int64
 
 static void shard_on_closed(struct esi_holding *h, int shard, int64_t number)
 {
-    if (shard < 0 || shard >= h->leases.shard_count || !h->shards[shard].close_by_ns ||
+    if (shard < 0 || shard >= h->leases.shard_count || !h->shards[shard].is_closing ||
         h->record->shards[shard].number != number)
         return;
     h->record->shards[shard].number = 0;
-    h->shards[shard].close_by_ns = 0;
+    h->shards[shard].is_closing = false;
     h->held--;
     if (holding_is_voter(h))
         esi_lease_on_stopped(&h->leases.shards[shard].lease, false, es_now_ns());
@@ -110,14 +159,24 @@ static void shard_on_closed(struct esi_holding *h, int shard, int64_t number)
 static void holding_publish(struct esi_holding *h, int64_t now_ns)
 {
     uint64_t names[ESI_LEASE_NODES_MAX] = {0};
-    for (int node = 0; node < MAX(h->leases.node_count, 1); node++)
-        names[node] = esi_holding_node(h, node).w;
+    const bool is_client = !holding_is_voter(h) && h->leases.node_count > 0;
+    int votes = 0;
+    for (int node = 0; node < MAX(h->leases.node_count, 1); node++) {
+        const uint64_t name = esi_holding_node(h, node).w;
+        const uint64_t contact = holding_has_contact(h, node, now_ns) ? name : 0;
+        if (h->record->contacts[node] != contact)
+            h->record->contacts[node] = contact;
+        names[node] = is_client && now_ns >= h->current_until_ns[node] ? 0 : name;
+        votes += esi_holding_is_voting(h, node);
+    }
+    if (!h->unheld || votes <= h->leases.node_count / 2)
+        h->quorate_since_ns = now_ns;
     if (!h->unheld)
         h->unheld_since_ns = now_ns;
     h->unheld = 0;
     for (int shard = 0; shard < h->leases.shard_count; shard++) {
         struct esi_held_shard *own = &h->shards[shard];
-        const uint64_t name = own->holder == ESI_LEASE_NO_NODE || own->close_by_ns ? 0 : names[own->holder];
+        const uint64_t name = own->holder == ESI_LEASE_NO_NODE || own->is_closing ? 0 : names[own->holder];
         if (h->record->shards[shard].holder != name)
             h->record->shards[shard].holder = name;
         if (own->holder == ESI_LEASE_NO_NODE) {
@@ -181,7 +240,7 @@ static int64_t decide_as_voter(struct esi_holding *h, bool is_resting, int64_t n
         const struct esi_lease *l = &h->leases.shards[shard].lease;
         const bool is_stopping = l->phase == ESI_LEASE_STOPPING;
         h->failed_moves += l->failed_moves;
-        lost += is_stopping && !h->shards[shard].close_by_ns && l->successor == ESI_LEASE_NO_NODE;
+        lost += is_stopping && !h->shards[shard].is_closing && l->successor == ESI_LEASE_NO_NODE;
         if (is_stopping || l->phase == ESI_LEASE_RUNNING)
             shard_follow(h, shard, l->claim, l->expires_ns, is_stopping);
         h->shards[shard].holder = esi_leases_holder(&h->leases, shard, now_ns);
@@ -194,14 +253,51 @@ static int64_t decide_as_voter(struct esi_holding *h, bool is_resting, int64_t n
     return next_ns;
 }
 
+/* A caller that comes between the two atomic steps makes the second fail. A later one sends `refresh`. */
+static void client_follow_use(struct esi_holding *h, int64_t now_ns)
+{
+    enum esi_use unused = ESI_UNUSED;
+    const bool was_idle = h->is_idle;
+    if (atomic_exchange(&h->record->use, ESI_UNUSED) == ESI_USED)
+        h->idle_ns = now_ns + IDLE_LEASES * h->leases.lease_ns;
+    h->is_idle = now_ns >= h->idle_ns && atomic_compare_exchange_strong(&h->record->use, &unused, ESI_IDLE);
+    if (h->is_idle) {
+        memset(h->current_until_ns, 0, sizeof h->current_until_ns);
+    } else if (was_idle) {
+        h->poll_ns = 0;
+        memset(h->dialed_ns, 0, sizeof h->dialed_ns);
+    }
+}
+
+static bool client_must_poll(const struct esi_holding *h, int64_t now_ns)
+{
+    if (!h->is_idle || now_ns >= h->idle_poll_ns)
+        return true;
+    for (int shard = 0; shard < h->leases.shard_count; shard++)
+        if (h->shards[shard].holder == ESI_LEASE_NO_NODE)
+            return true;
+    for (int node = 0; node < h->leases.node_count; node++)
+        if (now_ns < h->heard_until_ns[node] && h->heard_until_ns[node] != INT64_MAX) /* it owes an answer */
+            return true;
+    return false;
+}
+
+/* A node that has answered counts as heard until it leaves a poll without an answer. */
 static int64_t decide_as_client(struct esi_holding *h, int64_t now_ns)
 {
+    const int64_t period_ns = MIN(h->leases.lease_ns / 4, (int64_t)ESI_CLIENT_POLL_MS * ESI_NS_PER_MS);
+    client_follow_use(h, now_ns);
     for (struct esi_held_shard *own = h->shards; own < h->shards + h->leases.shard_count; own++)
         if (own->holder != ESI_LEASE_NO_NODE && now_ns >= h->heard_until_ns[own->holder])
             own->holder = ESI_LEASE_NO_NODE;
+    if (!client_must_poll(h, now_ns))
+        return h->idle_poll_ns;
     if (now_ns < h->poll_ns)
         return h->poll_ns;
-    h->poll_ns = now_ns + MIN(h->leases.lease_ns / 4, (int64_t)ESI_CLIENT_POLL_MS * ESI_NS_PER_MS);
+    h->poll_ns = now_ns + period_ns;
+    h->idle_poll_ns = now_ns + REPEAT_LEASES * h->leases.lease_ns;
+    for (int node = 0; node < h->leases.node_count; node++)
+        h->heard_until_ns[node] = MIN(h->heard_until_ns[node], now_ns + h->leases.lease_ns - period_ns);
     const bool has_joined = !es_atom_equal(es_node_name(), es_am_nonode_nohost);
     for (int to = 0; has_joined && to < h->leases.node_count; to++)
         holding_send_listed(h, to, ES_T(poll_), now_ns);
@@ -215,6 +311,7 @@ static void holding_take_position(struct esi_holding *h, int self, int64_t now_n
         h->packet = es_alloc((size_t)h->leases.shard_count * ESI_LEASES_ENTRY_BYTES_MAX);
     }
     h->leases.self = self;
+    memset(h->heard_until_ns, 0, sizeof h->heard_until_ns);
     memset(h->dialed_ns, 0, sizeof h->dialed_ns);
     /* A simulated machine draws the same numbers after each start. */
     const uint64_t incarnation = es_random() ^ esi_clock_wall_ns();
@@ -238,6 +335,7 @@ int64_t esi_holding_decide(struct esi_holding *h, int self, bool is_resting)
     else
         next_ns = decide_as_client(h, now_ns);
     holding_publish(h, now_ns);
+    holding_check(h);
     for (int to = 0; holding_is_voter(h) && !is_renamed && to < h->leases.node_count; to++) {
         const size_t size = to == self ? 0 : esi_leases_packet_for(&h->leases, to, h->packet);
         if (size)
@@ -293,7 +391,7 @@ static void holding_on_poll(struct esi_holding *h, es_atom client, int64_t now_n
 {
     uint8_t bits[ESI_SHARDS_MAX / 8] = {0};
     for (int shard = 0; shard < h->leases.shard_count; shard++)
-        if (h->shards[shard].holder == h->leases.self && !h->shards[shard].close_by_ns)
+        if (h->shards[shard].holder == h->leases.self && !h->shards[shard].is_closing)
             bits[shard / 8] |= (uint8_t)(1U << shard % 8);
     h->clients_until_ns = now_ns + h->leases.lease_ns;
     holding_send(h, client,
@@ -302,6 +400,8 @@ static void holding_on_poll(struct esi_holding *h, es_atom client, int64_t now_n
 
 static void holding_on_held(struct esi_holding *h, int from, const uint8_t *bits)
 {
+    h->current_until_ns[from] = es_now_ns() + h->leases.lease_ns;
+    h->heard_until_ns[from] = INT64_MAX;
     for (int shard = 0; shard < h->leases.shard_count; shard++) {
         if (bits[shard / 8] >> shard % 8 & 1)
             h->shards[shard].holder = from;
@@ -336,6 +436,10 @@ bool esi_holding_handle(struct esi_holding *h, es_term message)
     if (es_match(message, ES_TUPLE(closed, &shard, &number))) {
         shard_on_closed(h, shard, number);
         return true;
+    }
+    if (es_is(message, refresh)) {
+        h->idle_poll_ns = 0;
+        return h->is_idle && !holding_is_voter(h);
     }
     if (!es_match(message, ES_TUPLE(shards, PROTOCOL, &node, &settings, &body)))
         return false;

@@ -2,6 +2,8 @@
  * record, tells the host, and exchanges messages with the other nodes.
  *
  * A node is *alone* if the list is empty, a *voter* if it is in the list, and otherwise a *client*.
+ * A client polls the voters. When no caller has needed a holder for two leases it is *idle*: it publishes no holder,
+ * and polls only to keep its status. The message `refresh` makes it poll at once.
  * Call from: the service's process. */
 #ifndef ENTITY_SHARD_HOLDING_H
 #define ENTITY_SHARD_HOLDING_H
@@ -20,15 +22,19 @@ struct esi_holding {
 
     struct esi_leases leases; /* .self is ESI_LEASE_NO_NODE unless it is a voter */
     struct esi_held_shard {
-        int64_t close_by_ns; /* 0: it is not being closed */
-        int holder;          /* or ESI_LEASE_NO_NODE */
+        bool is_closing;
+        int holder; /* or ESI_LEASE_NO_NODE */
         int last_holder;
     } * shards;
     uint8_t *packet;
     int held, unheld; /* shards with a lease here, and without a known holder */
     int64_t unheld_since_ns, moves, failed_moves;
     int64_t dialed_ns[ESI_LEASE_NODES_MAX], heard_until_ns[ESI_LEASE_NODES_MAX];
-    int64_t poll_ns;                     /* when a client asks again */
+    int64_t quorate_since_ns;      /* shards have had no holder although a majority votes */
+    int64_t poll_ns, idle_poll_ns; /* when a client asks again, if it has a reason and if it has none */
+    int64_t idle_ns;               /* from when it is idle */
+    int64_t current_until_ns[ESI_LEASE_NODES_MAX]; /* callers may rely on that node's last answer */
+    bool is_idle;
     bool is_voting[ESI_LEASE_NODES_MAX]; /* as a client was told */
     int64_t clients_until_ns;            /* a client has asked lately */
     char mismatch[448];                  /* the last one, as text */
@@ -55,5 +61,11 @@ bool esi_holding_has_successor(const struct esi_holding *h);
 
 /* Returns whether `node` is in contact, and votes. */
 bool esi_holding_is_voting(const struct esi_holding *h, int node);
+
+/* Returns whether callers wait for the first answers of a client that was idle. */
+bool esi_holding_is_waking(const struct esi_holding *h);
+
+/* Returns whether shards stay out of reach because a link is cut, and then describes that in `text`. */
+bool esi_holding_is_cut_off(const struct esi_holding *h, char *text, size_t size);
 
 #endif

@@ -133,6 +133,7 @@ size_t esi_leases_packet_for(const struct esi_leases *l, int to, uint8_t *packet
     for (const struct esi_ranked_lease *r = l->shards; r < l->shards + l->shard_count; r++) {
         if (r->plan.receivers >> r->rank_of[to] & 1) {
             struct esi_lease_status status = esi_lease_status_for(&r->lease, &r->plan, r->rank_of[to]);
+            status.flags |= ESI_STATUS_KNOWS_FORMAT_2;
             size += entry_write(packet + size, &status, &before);
             before = status;
             has_status = true;
@@ -155,7 +156,9 @@ int64_t esi_leases_decide(struct esi_leases *l, bool is_resting, int64_t now_ns,
     for (struct esi_ranked_lease *r = l->shards; r < l->shards + l->shard_count; r++) {
         if (is_beat)
             r->lease.beat_ns = 0;
-        /* A drained node alone would keep a shard that has no successor. */
+        r->lease.is_impaired = l->is_impaired;
+        /* Rest as well as drain. A node that only drains keeps a shard until another can take it; this one must give
+         * up all. */
         esi_lease_drain(&r->lease, is_resting);
         r->lease.rest_until_ns = is_resting ? INT64_MAX : 0;
         r->plan = esi_lease_decide(&r->lease, now_ns, floor);
@@ -174,4 +177,10 @@ bool esi_leases_node_has(const struct esi_leases *l, int node, int64_t flags, in
 {
     const struct esi_ranked_lease *any = l->shards;
     return esi_lease_node_has(&any->lease, any->rank_of[node], flags, now_ns);
+}
+
+bool esi_leases_node_knows_format_2(const struct esi_leases *l, int node)
+{
+    const struct esi_ranked_lease *any = l->shards;
+    return any->lease.peers[any->rank_of[node]].status.flags & ESI_STATUS_KNOWS_FORMAT_2;
 }

@@ -22,6 +22,7 @@ struct esi_ranked_lease {
 struct esi_leases {
     int shard_count, node_count, self;
     int64_t lease_ns, beat_ns;
+    bool is_impaired; /* as in a lease; the caller may change it before each decision */
     struct esi_ranked_lease *shards;
 };
 
@@ -46,5 +47,8 @@ int esi_leases_holder(const struct esi_leases *l, int shard, int64_t now_ns);
 
 /* Returns whether `node` is this one or in contact with it, and has all `flags`, which concern the whole node. */
 bool esi_leases_node_has(const struct esi_leases *l, int node, int64_t flags, int64_t now_ns);
+
+/* Returns what the last status of another node has said, however long ago that was. */
+bool esi_leases_node_knows_format_2(const struct esi_leases *l, int node);
 
 #endif

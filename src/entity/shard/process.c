@@ -6,11 +6,13 @@
 #include <engset/logger.h>
 #include <engset/receive.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "entity/alarm/alarms.h"
 #include "entity/server/host.h"
-#include "entity/shard/holding.h"
+#include "entity/shard/outage.h"
 #include "entity/shard/spec.h"
 #include "entity/store/writer.h"
 #include "link/timer.h"
@@ -20,8 +22,8 @@
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(tick, decide, bad_service, status, drain, vacate, leave, kind, entities, nodes, voters, lease_ms,
-         is_drained, shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, starting_ms,
-         problem);
+         is_drained, shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, problem, refresh);
+ES_ATOMS(knew_format_2, store, is_failing, loads, commits);
 
 enum { LINGER_MS = 1000, STOP_MS = 10000, PREVIOUS_HOST_MS = 30000, WARN_LEASES = 3, WARN_AGAIN_MS = 60000 };
 
@@ -34,6 +36,7 @@ struct entities_behaviour {
 struct entities {
     struct entities_behaviour *about;
     struct esi_holding holding;
+    struct esi_outage outage;
     char *database; /* until the writers start. Never shown: it may have a password */
     bool has_writers, has_warned_of_nodes, is_drained, is_stopping;
     bool is_due;     /* `decide` is in the mailbox */
@@ -65,8 +68,10 @@ static es_err entities_start_writers(struct entities *s, int position)
     const int count = (int)es_tuple_size(s->holding.config.nodes);
     if (s->has_writers || !s->about->spec->stored_version || (count && position == ESI_LEASE_NO_NODE))
         return ES_OK;
-    const es_err error = esi_writers_start(s->holding.record, s->database, count ? count : 1);
+    es_err error = esi_writers_start(s->holding.record, s->database, count ? count : 1);
     s->has_writers = error == ES_OK;
+    if (error == ES_OK)
+        error = esi_alarms_start(s->holding.record);
     es_free(s->database);
     s->database = NULL;
     return error;
@@ -147,7 +152,10 @@ static void entities_decide(struct entities *s)
     if (error != ES_OK)
         es_exit(entities_refusal(s, error));
     entities_check_drain(s);
-    entities_set_timer(s, esi_holding_decide(&s->holding, position, s->is_drained || s->is_stopping));
+    entities_set_timer(s, esi_outage_decide(&s->outage, &s->holding));
+    s->holding.leases.is_impaired = esi_writers_lack_store(s->holding.record);
+    const bool is_resting = s->is_drained || s->is_stopping || s->outage.is_local;
+    entities_set_timer(s, esi_holding_decide(&s->holding, position, is_resting));
     entities_warn(s);
     entities_check_nodes(s);
     s->is_working = true;
@@ -163,6 +171,8 @@ static void entities_handle(struct entities *s, es_term message)
     } else if (es_is(message, decide)) {
         s->is_due = false;
         entities_decide(s);
+    } else if (esi_outage_handle(&s->outage, &s->holding, message, !s->is_drained && !s->is_stopping)) {
+        return; /* a node that lacks its store decides often anyway */
     } else if (esi_holding_handle(&s->holding, message) && !s->is_due) {
         s->is_due = true;
         ESI_RETRY(es_send(es_self(), decide));
@@ -221,14 +231,38 @@ static const char *entities_problem(const struct entities *s, char *text, size_t
         return s->holding.mismatch;
     if (s->has_writers && esi_writers_are_failing(s->holding.record, text, size))
         return text;
+    if (esi_holding_is_cut_off(&s->holding, text, size))
+        return text;
+    if (s->has_writers && esi_health_is_repeating(esi_writers_health(s->holding.record), text, size))
+        return text;
     return entities_lack_nodes(s, text, size) ? text : NULL;
+}
+
+/* Returns `undefined`, or a map that the caller owns. Loads and commits are {Count, Failures, Microseconds}. */
+static es_term entities_describe_store(const struct entities *s)
+{
+    enum { NS_PER_US = 1000 };
+    char text[ESI_STORE_TEXT_BYTES];
+    if (!s->has_writers)
+        return es_from_atom(es_am_undefined);
+    const struct esi_store_figures *all = esi_writers_health(s->holding.record)->figures;
+    int64_t figures[ESI_STORE_ACCESSES][3];
+    for (int access = 0; access < ESI_STORE_ACCESSES; access++) {
+        figures[access][0] = all[access].count;
+        figures[access][1] = all[access].failures;
+        figures[access][2] = all[access].time_ns / NS_PER_US;
+    }
+    const int64_t *load = figures[ESI_STORE_LOAD], *commit = figures[ESI_STORE_COMMIT];
+    const bool fails = esi_writers_are_failing(s->holding.record, text, sizeof text);
+    return es_keep(ES_MAP(is_failing, fails, loads, ES_TUPLE(load[0], load[1], load[2]), commits,
+                          ES_TUPLE(commit[0], commit[1], commit[2])));
 }
 
 static es_term entities_format_status(void *self, es_atom reason)
 {
     const struct entities *s = self;
     const struct esi_holding *h = &s->holding;
-    char text[ESI_DETAIL_BYTES];
+    char text[ESI_REPEATED_TEXT_BYTES];
     (void)reason;
     if (!h->shards)
         return es_from_atom(es_am_undefined);
@@ -236,12 +270,14 @@ static es_term entities_format_status(void *self, es_atom reason)
     const int64_t vacant_ms = h->unheld ? (es_now_ns() - h->unheld_since_ns) / ESI_NS_PER_MS : 0;
     const int64_t active = h->record->active;
     const es_term lists = entities_list_nodes(h);
+    const es_term store_map = entities_describe_store(s);
     const es_term map =
         es_keep(ES_MAP(kind, entities, nodes, es_tuple_get(lists, 0), voters, es_tuple_get(lists, 1), holders,
                        es_tuple_get(lists, 2), lease_ms, h->config.lease_ms, is_drained, s->is_drained,
                        shards, h->leases.shard_count, held, h->held, unheld, h->unheld, unheld_ms, vacant_ms,
                        number, h->record->latest, moves, h->moves, failed_moves, h->failed_moves, entities,
-                       active, starting_ms, 0, problem, cause ? ES_T(cause) : ES_T(es_am_undefined)));
+                       active, store, store_map, problem, cause ? ES_T(cause) : ES_T(es_am_undefined)));
+    es_drop(store_map);
     es_drop(lists);
     return map;
 }
@@ -272,13 +308,25 @@ static const char *entities_vacate(struct entities *s)
     return NULL;
 }
 
+static bool entities_saw_format_2(const struct entities *s, es_atom node)
+{
+    const int index = esi_service_node_index(&s->holding.config, node);
+    if (index == ESI_LEASE_NO_NODE || s->holding.leases.self == ESI_LEASE_NO_NODE)
+        return false;
+    return esi_leases_node_knows_format_2(&s->holding.leases, index);
+}
+
 static es_answer entities_call(void *self, es_term request, es_from from)
 {
     bool is_on = true;
+    es_atom node;
     if (es_is(request, status)) {
         const es_term map = entities_format_status(self, es_am_normal);
         ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_ok, map)));
         es_drop(map);
+        entities_handle(self, es_from_atom(refresh)); /* an idle client, for the next request */
+    } else if (es_match(request, ES_TUPLE(knew_format_2, &node))) {
+        ESI_RETRY(es_reply_to(from, entities_saw_format_2(self, node)));
     } else if (es_is(request, leave)) {
         const struct entities *s = self;
         ESI_RETRY(es_send(s->holding.host, ES_TUPLE(es_am_gen_call, from, leave)));
@@ -310,16 +358,28 @@ static void entities_serve_one(struct entities *s, int64_t timeout_ms)
     }
 }
 
-/* The successors may need this node's vote, and the host redirects the callers that do not know them yet. */
+/* The successors may need this node's vote, and the host redirects the callers that do not know them yet. The
+ * casts of a client that was idle wait for their holders. */
 static void entities_linger(struct entities *s)
 {
     const struct esi_holding *h = &s->holding;
     const uint64_t successors_ns = esi_deadline_in_ms(LINGER_MS);
     while (s->is_working && h->unheld && esi_holding_has_successor(h) && esi_ms_until(successors_ns))
         entities_serve_one(s, esi_ms_until(successors_ns));
+    while (s->is_working && (esi_holding_is_waking(h) || s->is_due) && esi_ms_until(successors_ns))
+        entities_serve_one(s, esi_ms_until(successors_ns));
     const uint64_t clients_ns = esi_deadline_in_ms(INT64_C(2) * ESI_CLIENT_POLL_MS);
     while (s->is_working && es_now_ns() < h->clients_until_ns && esi_ms_until(clients_ns))
         entities_serve_one(s, esi_ms_until(clients_ns));
+}
+
+/* The host limits the stop of the entities. This limit lies behind that one: a crash may have taken the message
+ * that would end the wait. */
+static bool entities_may_wait(const struct entities *s, uint64_t begun_ns)
+{
+    const uint64_t now_ns = esi_clock_now_ns();
+    const uint64_t from_ns = MAX(begun_ns, atomic_load(&s->holding.record->stalled_ns));
+    return now_ns < from_ns || now_ns - from_ns < (uint64_t)STOP_MS * ESI_NS_PER_MS;
 }
 
 /* After a failure the entities end with the host, and the leases run out. */
@@ -331,10 +391,9 @@ static void entities_terminate(void *self, es_term reason)
         return;
     s->is_stopping = true;
     entities_decide(s);
-    /* A crash may have taken the message that would end this wait. */
-    const uint64_t deadline_ns = esi_deadline_in_ms(STOP_MS);
-    while (s->is_working && (s->holding.held || s->is_due) && esi_ms_until(deadline_ns))
-        entities_serve_one(s, esi_ms_until(deadline_ns));
+    const uint64_t begun_ns = esi_clock_now_ns();
+    while (s->is_working && (s->holding.held || s->is_due) && entities_may_wait(s, begun_ns))
+        entities_serve_one(s, LINGER_MS);
     entities_linger(s);
     esi_host_stop(s->holding.host);
 }

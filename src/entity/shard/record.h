@@ -5,14 +5,22 @@
 #define ENTITY_SHARD_RECORD_H
 
 #include <engset/entity.h>
+#include "cluster/service/lease.h"
 
-enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8 };
+enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8, ESI_CLOSE_SLOTS = 512 };
 
 /* The service's process alone writes it. */
 struct esi_shard_lease {
     _Atomic(int64_t) number;     /* of the lease that this node has; it rises. 0: none */
     _Atomic(int64_t) expires_ns; /* of that lease, a time of es_now_ns(); INT64_MAX on one node */
     _Atomic(uint64_t) holder;    /* the word of the holder's name, as far as this node knows; 0: none */
+};
+
+/* Do callers ask for the holders? A caller stores the first value, and the process of a client the others. */
+enum esi_use {
+    ESI_USED,
+    ESI_UNUSED, /* since the last decision */
+    ESI_IDLE,   /* no holder is published until the process gets `refresh` */
 };
 
 struct esi_entities {
@@ -25,6 +33,16 @@ struct esi_entities {
     void *_Atomic directory;              /* the host's */
     void *_Atomic writers;                /* of writer.h */
     int64_t latest;                       /* the highest number of a lease; for the service's process alone */
+    _Atomic(enum esi_use) use;
+    _Atomic(uint64_t)
+        alarms; /* the pid of the process that wakes entities; 0: the store cannot have alarms */
+    _Atomic(bool) is_migrated;    /* the store is known to have format 2 */
+    _Atomic(uint64_t) stalled_ns; /* when the host kills the entities that stop, unless one makes progress */
+    _Atomic(uint64_t)
+        contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
+    /* An entity has called es_sensitive(true) here. A row does not record that, so it counts for all rows. */
+    _Atomic(bool) is_sensitive;
+    _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
     struct esi_entities *next;
     struct esi_shard_lease shards[];
 };

@@ -8,10 +8,14 @@
 #include "cluster/service/mistyped.h"
 #include "entity/row.h"
 #include "entity/shard/record.h"
+#include "supervise/spec.h"
 
 ES_ATOMS(database);
 
 enum { SHARDS_DEFAULT = 64 };
+
+_Static_assert(sizeof(es_entities_spec) == ESI_ENTITIES_SPEC_BYTES,
+               "a supervisor knows entities by this size");
 
 int32_t esi_entities_shard_count(const es_entities_spec *spec)
 {
@@ -32,6 +36,10 @@ es_err esi_entities_check(const es_entities_spec *spec)
         return es_fail(ES_EINVAL, ".shards must be from 0 to %d", ESI_SHARDS_MAX);
     if (spec->idle_ms < 0 && spec->idle_ms != ES_INFINITY)
         return es_fail(ES_EINVAL, ".idle_ms must be 0 or more, or ES_INFINITY");
+    if (spec->shutdown_ms < 0 && spec->shutdown_ms != ES_INFINITY)
+        return es_fail(ES_EINVAL, ".shutdown_ms must be 0 or more, or ES_INFINITY");
+    if (spec->active_max < 0)
+        return es_fail(ES_EINVAL, ".active_max must be 0 or more");
     if (spec->stored_version < 0)
         return es_fail(ES_EINVAL, ".stored_version must be 0 or more");
     if (!spec->stored_version && (spec->database || spec->store))
@@ -44,7 +52,7 @@ es_err esi_entities_check(const es_entities_spec *spec)
     return esi_row_check_type(spec_state(spec));
 }
 
-static es_err spec_check_change(const es_entities_spec *from, const es_entities_spec *to)
+static es_err spec_check_change(const es_entities_spec *from, const es_entities_spec *to, bool is_down)
 {
     const es_err error = esi_entities_check(to);
     if (error != ES_OK)
@@ -54,19 +62,38 @@ static es_err spec_check_change(const es_entities_spec *from, const es_entities_
                        esi_entities_shard_count(from), esi_entities_shard_count(to));
     if (!from->stored_version != !to->stored_version)
         return es_fail(ES_EINVAL, "only one of the two versions stores its states: use --restart");
-    return to->stored_version ? esi_row_check_change(spec_state(from), spec_state(to)) : ES_OK;
+    if (!to->stored_version)
+        return ES_OK;
+    return is_down ? esi_row_check_change(spec_state(to), spec_state(from))
+                   : esi_row_check_change(spec_state(from), spec_state(to));
 }
 
 /* Only the behaviour of ES_ENTITIES() has a size. An invalid specification has never run. */
-es_err esi_entities_check_change(const es_behaviour *from, const es_behaviour *to)
+static es_err behaviour_check_change(const es_behaviour *from, const es_behaviour *to, bool is_down)
 {
     if (!from->state_bytes != !to->state_bytes)
         return es_fail(ES_EINVAL, "%s cannot change between ES_SERVICE() and ES_ENTITIES(): use --restart",
                        from->name);
     if (!from->state_bytes || esi_entities_check(from->calls) == ES_EINVAL)
         return ES_OK;
-    const es_err error = spec_check_change(from->calls, to->calls);
+    const es_err error = spec_check_change(from->calls, to->calls, is_down);
     return error == ES_OK ? ES_OK : es_fail(error, "service %s: %s", from->name, es_last_detail());
+}
+
+es_err esi_entities_check_change(const es_behaviour *from, const es_behaviour *to)
+{
+    return behaviour_check_change(from, to, false);
+}
+
+es_err esi_entities_check_rollback(const es_behaviour *from, const es_behaviour *to)
+{
+    return behaviour_check_change(from, to, true);
+}
+
+bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server)
+{
+    const es_entities_spec *spec = service->calls;
+    return service->state_bytes && spec->server == server && spec->stored_version;
 }
 
 /* es_setting_text() would show a value that it refuses. */
@@ -90,7 +117,7 @@ es_err esi_entities_read_database(const es_entities_spec *spec, char **out)
     const es_err error = spec->settings ? es_application_env(spec->settings, database, &value) : ES_ENOTFOUND;
     *out = NULL;
     if (error == ES_ENOTFOUND) {
-        esi_setting_warn_if_mistyped(spec->settings, database);
+        esi_setting_warn_if_mistyped("services do", spec->settings, database);
         if (spec->database) {
             const size_t size = strlen(spec->database) + 1;
             *out = es_alloc(size);

@@ -11,6 +11,12 @@ ES_CHECKED es_err esi_entities_check(const es_entities_spec *spec);
 /* May a running service change from one version to the other? Each is an ES_ENTITIES() or an ES_SERVICE(). */
 ES_CHECKED es_err esi_entities_check_change(const es_behaviour *from, const es_behaviour *to);
 
+/* The same if `to` is the older version. Its arrays may be shorter. */
+ES_CHECKED es_err esi_entities_check_rollback(const es_behaviour *from, const es_behaviour *to);
+
+/* Is `service` an ES_ENTITIES() that stores the states of `server`? */
+bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server);
+
 /* Writes the address of the database to `*out`, which the caller owns; NULL: none is set. It may have a
  * password, so no error shows it. */
 ES_CHECKED es_err esi_entities_read_database(const es_entities_spec *spec, char **out);

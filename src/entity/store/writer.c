@@ -1,5 +1,5 @@
-/* writer.c - the processes of writer.h: their start, their connections, and what happens while the store is
- * down.
+/* writer.c - the processes that use a service's store: their start, their connections, and what happens while the
+ * store is down.
  *
  * An attempt to connect may take seconds. So while a writer is failing, esi_writer_of() returns another
  * process, which refuses each request at once. */
@@ -18,11 +18,13 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "entity/store/batch.h"
+#include "entity/store/identity.h"
+#include "entity/store/query.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(bad_service, not_done, first_open);
+ES_ATOMS(bad_service, not_done, locked, first_open, check, probe);
 
 enum {
     BACKOFF_MIN_MS = 25,
@@ -30,7 +32,10 @@ enum {
     RETRY_WITHIN_MS = 1000, /* a batch that fails so soon is tried on a new connection */
     LOG_INTERVAL_MS = 30000,
     UPGRADE_CHECK_MS = 250,
+    PROBE_MS = 1000,
 };
+
+enum { NO_PROBE = -2, ANY_SHARD = -1 };
 
 /* It stays until the node stops, as the record does. */
 struct writers {
@@ -38,6 +43,12 @@ struct writers {
     struct esi_entities *service;
     _Atomic(int32_t) count;
     _Atomic(uint64_t) targets[ESI_WRITERS_MAX]; /* pids: of each writer, or of `refuser` */
+    _Atomic(int64_t) store_id;
+    _Atomic(bool) can_migrate;
+    _Atomic(unsigned) lacking;  /* a bit for each writer whose last open has failed, or that has made none */
+    _Atomic(int64_t) probed_ns; /* when the last probe that has succeeded was begun; 0: never */
+    _Atomic(int64_t) next_probe_ns;
+    struct esi_store_health health;
 
     pthread_mutex_t lock; /* guards all below; no other lock is taken under it */
     es_pid parent;        /* the writers of an earlier one change nothing here */
@@ -57,7 +68,13 @@ struct writer {
     const es_store *store;
     const es_store *declared; /* .store of the last version that was seen */
     bool follows_spec, is_open;
+    bool must_check;     /* the store may have gone back in time, so this writer serves even an empty batch */
+    bool must_warn_rest; /* it has lost a connection, and the other writers do not know */
+    int32_t probe_shard; /* NO_PROBE, ANY_SHARD, or a shard that this node holds */
     void *connection;
+    struct esi_store_identity identity;
+    struct esi_fences *fences;
+    es_term query; /* {From, Call}, which waits for the end of the batch; none: none */
     struct esi_store_batch *batch;
     int64_t backoff_ms;
     char cause[ESI_STORE_TEXT_BYTES];
@@ -72,17 +89,69 @@ es_pid esi_writer_of(struct esi_entities *service, int32_t shard)
     return shared ? (es_pid){.id = shared->targets[shard % shared->count]} : ES_NO_PID;
 }
 
+/* Before the first open has succeeded, a writer lacks the store without failing. */
+static bool writers_are_down(struct writers *shared, char *text, size_t size)
+{
+    const uint32_t before = esi_uninterrupted_lock(&shared->lock);
+    const bool is_down = shared->failing || shared->lacking;
+    if (is_down)
+        snprintf(text, size, "%s", shared->cause);
+    esi_uninterrupted_unlock(&shared->lock, before);
+    return is_down;
+}
+
 bool esi_writers_are_failing(struct esi_entities *service, char *text, size_t size)
 {
     struct writers *shared = service->writers;
     if (!shared)
         return false;
-    const uint32_t before = esi_uninterrupted_lock(&shared->lock);
-    const bool is_failing = shared->failing != 0;
-    if (is_failing)
-        snprintf(text, size, "%s", shared->cause);
-    esi_uninterrupted_unlock(&shared->lock, before);
-    return is_failing;
+    return writers_are_down(shared, text, size) || esi_health_is_failing(&shared->health, text, size);
+}
+
+bool esi_writers_lack_store(const struct esi_entities *service)
+{
+    const struct writers *shared = service->writers;
+    return shared && shared->lacking;
+}
+
+int64_t esi_writers_store_id(const struct esi_entities *service)
+{
+    const struct writers *shared = service->writers;
+    return shared ? shared->store_id : 0;
+}
+
+bool esi_writers_can_migrate(const struct esi_entities *service)
+{
+    const struct writers *shared = service->writers;
+    return shared && shared->can_migrate;
+}
+
+struct esi_store_health *esi_writers_health(const struct esi_entities *service)
+{
+    struct writers *shared = service->writers;
+    return shared ? &shared->health : NULL;
+}
+
+static int32_t service_first_shard(const struct esi_entities *service)
+{
+    for (int32_t shard = 0; shard < service->shard_count; shard++)
+        if (service->shards[shard].number)
+            return shard;
+    return ANY_SHARD;
+}
+
+bool esi_writers_probe(struct esi_entities *service)
+{
+    struct writers *shared = service->writers;
+    const int64_t now_ns = es_now_ns();
+    const int64_t period_ns = PROBE_MS * (int64_t)ESI_NS_PER_MS;
+    const bool is_confirmed = shared->probed_ns && now_ns - shared->probed_ns < 2 * period_ns;
+    if (now_ns >= shared->next_probe_ns) {
+        const int32_t shard = service_first_shard(service);
+        shared->next_probe_ns = now_ns + period_ns;
+        ESI_RETRY(es_send(esi_writer_of(service, shard == ANY_SHARD ? 0 : shard), ES_TUPLE(probe, shard)));
+    }
+    return is_confirmed;
 }
 
 /* This and the next function run under the lock, and return whether to log the change. */
@@ -108,7 +177,7 @@ static bool writers_note_recovery(struct writers *shared, int32_t index, es_pid 
     return true;
 }
 
-static void writer_publish(const struct writer *w)
+static void writer_publish(const struct writer *w, bool is_down)
 {
     struct writers *shared = w->shared;
     const char *name = es_atom_text(shared->service->name);
@@ -117,13 +186,38 @@ static void writer_publish(const struct writer *w)
     bool is_news = false;
     const uint32_t before = esi_uninterrupted_lock(&shared->lock);
     if (es_pid_equal(shared->parent, w->parent))
-        is_news = w->is_open ? writers_note_recovery(shared, w->index, self)
-                             : writers_note_failure(shared, w->index, w->cause, now_ns);
+        is_news = is_down ? writers_note_failure(shared, w->index, w->cause, now_ns)
+                          : writers_note_recovery(shared, w->index, self);
     esi_uninterrupted_unlock(&shared->lock, before);
-    if (is_news && w->is_open)
-        es_log(ES_LOG_NOTICE, "service %s: is connected to its store again", name);
-    else if (is_news)
+    if (is_news && is_down)
         es_log(ES_LOG_ERROR, "service %s: cannot use its store, and keeps trying: %s", name, w->cause);
+    else if (is_news)
+        es_log(ES_LOG_NOTICE, "service %s: is connected to its store again", name);
+}
+
+/* A lock says nothing about the way to the store. */
+static void writer_publish_open(const struct writer *w, es_err error)
+{
+    struct writers *shared = w->shared;
+    const unsigned bit = 1U << w->index;
+    const uint32_t before = esi_uninterrupted_lock(&shared->lock);
+    const bool is_current = es_pid_equal(shared->parent, w->parent);
+    if (is_current && error == ES_OK)
+        shared->lacking &= ~bit;
+    else if (is_current && error != ES_ETAKEN)
+        shared->lacking |= bit;
+    if (is_current && error != ES_OK)
+        memcpy(shared->cause, w->cause, sizeof shared->cause);
+    esi_uninterrupted_unlock(&shared->lock, before);
+}
+
+/* The entities of an idle writer answer reads from memory, so each writer must find out now (I5). */
+static void writer_warn_rest(struct writer *w)
+{
+    w->must_warn_rest = false;
+    for (int32_t i = 0; i < w->shared->count; i++)
+        if (i != w->index)
+            ESI_RETRY(es_send((es_pid){.id = w->shared->targets[i]}, check));
 }
 
 /* ---- the connection ---- */
@@ -147,6 +241,7 @@ static void writer_close(struct writer *w)
 static es_err writer_try_open(struct writer *w)
 {
     const struct esi_entities *service = w->shared->service;
+    w->identity.may_create = w->shared->store_id == 0;
     es_err error = w->store->open(w->address, es_atom_text(service->name), service->shard_count,
                                   es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), &w->connection);
     if (error == ES_OK) {
@@ -157,6 +252,7 @@ static es_err writer_try_open(struct writer *w)
     w->is_open = error == ES_OK;
     if (!w->is_open)
         esi_store_cause(error, w->cause);
+    writer_publish_open(w, error);
     return error;
 }
 
@@ -168,6 +264,14 @@ static es_err writer_open(struct writer *w)
     return error;
 }
 
+/* A store without format 2 would ignore the alarms and the messages of a write. */
+static bool writer_can_use(const struct writer *w, const es_store *store)
+{
+    if (!store || !esi_store_is_complete(store))
+        return false;
+    return !w->shared->can_migrate || (store->migrate && store->list_due);
+}
+
 /* After an upgrade the old code closes its connection, and the new code opens one. */
 static void writer_follow_upgrade(struct writer *w)
 {
@@ -176,7 +280,7 @@ static void writer_follow_upgrade(struct writer *w)
     if (spec->store == w->declared)
         return;
     w->declared = spec->store;
-    if (w->follows_spec && w->declared && esi_store_is_complete(w->declared)) {
+    if (w->follows_spec && writer_can_use(w, w->declared)) {
         writer_close(w);
         w->store = w->declared;
     } else if (w->index == 0) {
@@ -195,11 +299,20 @@ static void writer_follow_upgrade(struct writer *w)
 static bool writer_receive(struct writer *w, int64_t timeout_ms)
 {
     es_term from, call;
+    esi_assert(es_is_none(w->query));
     es_receive {
-        es_case_call(from, &call)
-            esi_store_batch_add(w->batch, from, call);
+        es_case_call(from, &call) {
+            if (esi_store_is_query(call))
+                w->query = es_keep(ES_TUPLE(from, call));
+            else
+                esi_store_batch_add(w->batch, from, call);
+        }
         es_case(PARENT_DOWN(w->parent))
             es_exit(es_am_shutdown);
+        es_case(check)
+            w->must_check = true;
+        es_case(ES_TUPLE(probe, &w->probe_shard))
+            break;
         es_case(ES_ANY)
             break;
         es_after(timeout_ms)
@@ -208,41 +321,126 @@ static bool writer_receive(struct writer *w, int64_t timeout_ms)
     return true;
 }
 
-/* Refuses all requests until a connection is open. */
-static void writer_reconnect(struct writer *w)
+static void writer_drop_query(struct writer *w)
+{
+    es_drop(w->query);
+    w->query = es_none();
+}
+
+static void writer_refuse(struct writer *w, es_err error, const char *cause)
+{
+    esi_store_batch_refuse(w->batch, error, cause);
+    if (es_is_none(w->query))
+        return;
+    ESI_RETRY(
+        es_reply_to(es_tuple_get(w->query, 0), ES_TUPLE(error == ES_ETAKEN ? locked : not_done, cause)));
+    writer_drop_query(w);
+}
+
+/* Refuses all requests until a connection is open. After ES_ETAKEN their entities try again. */
+static void writer_reconnect(struct writer *w, es_err error)
 {
     do {
-        writer_publish(w);
+        writer_publish(w, error != ES_ETAKEN);
         const int64_t until_ns = es_deadline_in_ms(w->backoff_ms);
         w->backoff_ms = 2 * w->backoff_ms < BACKOFF_MAX_MS ? 2 * w->backoff_ms : BACKOFF_MAX_MS;
         do {
-            esi_store_batch_refuse(w->batch, w->cause);
+            writer_refuse(w, error, w->cause);
         } while (writer_receive(w, esi_ms_until((uint64_t)until_ns)));
         writer_follow_upgrade(w);
-    } while (writer_open(w) != ES_OK);
-    writer_publish(w);
+        error = writer_open(w);
+    } while (error != ES_OK);
+    writer_publish(w, false);
+}
+
+static struct esi_store_connection writer_connection(const struct writer *w)
+{
+    return (struct esi_store_connection){w->store, w->connection};
+}
+
+/* A raise shows that the store takes writes. A node that holds no shard can only read. */
+static es_err writer_probe(struct writer *w, int32_t shard)
+{
+    const int64_t begin_ns = es_now_ns();
+    es_err error;
+    if (shard == ANY_SHARD) {
+        error = esi_store_load_probe(w->shared->service, writer_connection(w));
+    } else {
+        esi_fences_invalidate(w->fences, shard);
+        esi_fences_want(w->fences, shard, w->shared->service->shards[shard].number);
+        error = esi_fences_update(w->fences, writer_connection(w));
+    }
+    if (error == ES_OK)
+        w->shared->probed_ns = begin_ns;
+    else
+        esi_store_cause(error, w->cause);
+    return error;
+}
+
+/* A query that fails, such as a migration without the right for it, is refused alone. The writer then connects again
+ * at once, and its other requests do not notice. */
+static es_err writer_serve_query(struct writer *w)
+{
+    const es_err error = esi_store_query_serve(w->shared->service, w->fences, writer_connection(w),
+                                               es_tuple_get(w->query, 0), es_tuple_get(w->query, 1));
+    if (error == ES_OK) {
+        writer_drop_query(w);
+        return ES_OK;
+    }
+    esi_store_cause(error, w->cause);
+    writer_refuse(w, error, w->cause);
+    return error;
+}
+
+static void writer_report_losses(struct writer *w)
+{
+    const int count = esi_fences_take_losses(w->fences);
+    if (count == 0)
+        return;
+    es_log(ES_LOG_ERROR,
+           "service %s: its store has gone back in time, as after a failover or a restore, and may have lost "
+           "answered "
+           "writes: the entities of %d shards load again",
+           es_atom_text(w->shared->service->name), count);
+    w->must_check = w->must_warn_rest = true;
 }
 
 static es_err writer_serve(struct writer *w)
 {
+    const int32_t probe_shard = w->probe_shard;
+    w->probe_shard = NO_PROBE;
     es_err error = w->is_open ? ES_OK : writer_open(w);
-    if (error == ES_OK)
-        error = esi_store_batch_serve(w->batch, w->store, w->connection, w->cause);
     if (error != ES_OK)
+        return error;
+    if (w->must_warn_rest)
+        writer_warn_rest(w);
+    if (w->must_check)
+        esi_fences_suspect(w->fences);
+    w->must_check = false;
+    error = esi_store_batch_serve(w->batch, writer_connection(w), w->cause);
+    if (error == ES_OK && !es_is_none(w->query))
+        error = writer_serve_query(w);
+    if (error == ES_OK && probe_shard != NO_PROBE)
+        error = writer_probe(w, probe_shard);
+    writer_report_losses(w);
+    if (error != ES_OK) {
         writer_close(w);
+        w->must_check = true;
+        w->must_warn_rest |= error != ES_ETAKEN;
+    }
     return error;
+}
+
+static bool writer_has_work(const struct writer *w)
+{
+    return !esi_store_batch_is_empty(w->batch) || w->must_check || w->probe_shard != NO_PROBE;
 }
 
 /* Before `upgrade --restart` a node gives up its shards. The new OS process then needs the file. */
 static bool writer_must_release(const struct writer *w)
 {
     const struct esi_entities *service = w->shared->service;
-    if (w->store->is_shared || !esi_version_hooks)
-        return false;
-    for (int32_t shard = 0; shard < service->shard_count; shard++)
-        if (service->shards[shard].number)
-            return false;
-    return true;
+    return !w->store->is_shared && esi_version_hooks && service_first_shard(service) == ANY_SHARD;
 }
 
 static ES_NORETURN void writer_loop(struct writer *w)
@@ -252,11 +450,12 @@ static ES_NORETURN void writer_loop(struct writer *w)
         const int64_t idle_ms = watches_upgrades ? UPGRADE_CHECK_MS : ES_INFINITY;
         bool has_more = true;
         esi_store_batch_begin(w->batch);
-        while (has_more && !esi_store_batch_is_full(w->batch))
-            has_more = writer_receive(w, esi_store_batch_is_empty(w->batch) ? idle_ms : 0);
+        while (has_more && !esi_store_batch_is_full(w->batch) && es_is_none(w->query))
+            has_more = writer_receive(w, writer_has_work(w) ? 0 : idle_ms);
         writer_follow_upgrade(w);
         if (writer_must_release(w)) {
-            esi_store_batch_refuse(w->batch, "this node has given up its shards");
+            writer_refuse(w, ES_ECLOSED, "this node has given up its shards");
+            w->must_check = false;
             writer_close(w);
             continue;
         }
@@ -264,10 +463,10 @@ static ES_NORETURN void writer_loop(struct writer *w)
         es_err error = writer_serve(w);
         if (error == ES_OK)
             w->backoff_ms = BACKOFF_MIN_MS;
-        else if (es_now_ns() < retry_until_ns)
+        else if (error != ES_ETAKEN && es_now_ns() < retry_until_ns)
             error = writer_serve(w);
         if (error != ES_OK)
-            writer_reconnect(w);
+            writer_reconnect(w, error);
     }
 }
 
@@ -281,7 +480,7 @@ static es_err writer_open_first(struct writer *w)
         es_case_call(from, first_open) {
             error = writer_try_open(w);
             if (error != ES_OK && error != ES_EINVAL && error != ES_ETAKEN)
-                writer_publish(w);
+                writer_publish(w, true);
             ESI_RETRY(es_reply_to(from, ES_TUPLE((int32_t)error, (const char *)w->cause)));
         }
     }
@@ -307,13 +506,20 @@ static void writer_main(es_term args)
     w->shared = (struct writers *)(uintptr_t)shared;
     w->store = (const es_store *)(uintptr_t)store;
     w->declared = w->follows_spec ? w->store : NULL;
-    w->batch = esi_store_batch_new(w->shared->service);
+    w->fences = esi_fences_new(w->shared->service, &w->shared->store_id);
+    w->batch = esi_store_batch_new(w->shared->service, w->fences, &w->shared->health);
+    w->identity = (struct esi_store_identity){
+        .service = w->shared->service->name, .address = w->address, .id = &w->shared->store_id};
+    esi_store_identity_use(&w->identity);
+    w->probe_shard = NO_PROBE;
+    w->query = es_none();
     w->backoff_ms = BACKOFF_MIN_MS;
     const uint32_t before = esi_uninterrupted_lock(&w->shared->lock);
     memcpy(w->address, w->shared->address, sizeof w->address);
     esi_uninterrupted_unlock(&w->shared->lock, before);
-    if (writer_open_first(w) != ES_OK)
-        writer_reconnect(w);
+    const es_err error = writer_open_first(w);
+    if (error != ES_OK)
+        writer_reconnect(w, error);
     writer_loop(w);
 }
 
@@ -329,7 +535,7 @@ static void refuser_main(struct writers *shared)
     for (;;) {
         es_receive {
             es_case_call(from, ES_ANY) {
-                esi_writers_are_failing(shared->service, cause, sizeof cause);
+                writers_are_down(shared, cause, sizeof cause);
                 ESI_RETRY(es_reply_to(from, ES_TUPLE(not_done, (const char *)cause)));
             }
             es_case(PARENT_DOWN(parent))
@@ -366,6 +572,7 @@ static struct writers *writers_new(struct esi_entities *service)
     shared->service = service;
     shared->count = 1;
     pthread_mutex_init(&shared->lock, NULL);
+    pthread_mutex_init(&shared->health.lock, NULL);
     shared->next = atomic_exchange(&all_writers, shared);
     return shared;
 }
@@ -383,6 +590,9 @@ static struct writers *writers_reset(struct esi_entities *service,
         shared->parent = self;
         shared->count = count;
         shared->failing = 0;
+        shared->lacking = (1U << count) - 1;
+        shared->store_id = 0;
+        snprintf(shared->cause, sizeof shared->cause, "it is still connecting to its store");
         memcpy(shared->address, address, sizeof shared->address);
         pthread_mutex_unlock(&shared->lock);
     }
@@ -446,6 +656,8 @@ es_err esi_writers_start(struct esi_entities *service, const char *database, int
     struct writers *shared = writers_reset(service, address, store->connections);
     if (!shared)
         return es_fail(ES_ENOMEM, "no memory for the writers");
+    shared->can_migrate = store->migrate && store->list_due;
+    service->is_migrated = false;
     error = writers_spawn(shared, store, pids);
     if (error == ES_OK)
         error = writers_await_open(pids, store->connections);

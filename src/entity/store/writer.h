@@ -5,11 +5,13 @@
  * I1  Before the first request under a lease, a writer raises the shard's fence, and then finds the lease held.
  * I2  It does so again after a commit with an unknown outcome, and after a write that was refused for its fence.
  * I3  A load sees each write that was asked for before it, unless that write will never be committed.
- * I4  Each request is answered within a bounded time, also while the store is down. */
+ * I4  Each request is answered within a bounded time, also while the store is down.
+ * I5  When one has lost its connection, all check that the store has not gone back in time: see fences.h. */
 #ifndef ENTITY_STORE_WRITER_H
 #define ENTITY_STORE_WRITER_H
 
 #include "entity/store/choose.h"
+#include "entity/store/health.h"
 
 /* Chooses the store for `database`, which may be NULL, and starts the writers, linked to the caller. They end
  * with it. It fails, with a detail, if the store refuses the service or cannot serve `node_count` nodes. A store
@@ -17,13 +19,37 @@
  * process. */
 ES_CHECKED es_err esi_writers_start(struct esi_entities *service, const char *database, int node_count);
 
-/* Returns whether a writer cannot reach the store, and then writes the cause to `text`. Any thread. */
+/* Returns whether the store is down, not yet open, or fails loads or commits, and then writes the cause to `text`.
+ * Any process. */
 bool esi_writers_are_failing(struct esi_entities *service, char *text, size_t size);
+
+/* Returns whether a writer has no connection, and has got none at its last attempt. Any thread. */
+bool esi_writers_lack_store(const struct esi_entities *service);
+
+/* Returns the id of the store (identity.h); 0: it has none, or is not known. Any thread. */
+int64_t esi_writers_store_id(const struct esi_entities *service);
+
+/* Lets a writer try the store, unless one has done so in the last second. Returns whether a trial has succeeded in the
+ * last two seconds. Does not wait. Process only. */
+bool esi_writers_probe(struct esi_entities *service);
+
+/* Returns whether the store can have format 2. Any thread. */
+bool esi_writers_can_migrate(const struct esi_entities *service);
+
+/* NULL: no writer has been started. Any thread. */
+struct esi_store_health *esi_writers_health(const struct esi_entities *service);
 
 /* Returns the writer of `shard`. It answers these calls, where Number is that of the shard's lease, and Key and
  * Row are binaries:
  *   {load, Shard, Number, Key}                 {ok, Version, Row} | {not_done, Text}; Version 0: there is no row
  *   {write, Shard, Number, Key, Version, Row}  ok | {not_done, Text} | {unknown, Text}; Version is the old one
+ *
+ * A store that has `migrate` answers a load with {ok, Version, Row, Extra, Run}: see es_store_extra and
+ * esi_fences_run(). In a migrated service a write is answered with {ok, NewVersion}, and may end with
+ * {HasChanged, Extra, DueMs, Run}. An empty Row then deletes the row. Unless Run is 0, the write is made only while
+ * that run lasts. query.h has the other calls.
+ *
+ * All may also get {locked, Text}: it was not done, because of another client's lock, and may be repeated.
  * Ask for each request: while the store is down, the pid is another. Any thread. */
 es_pid esi_writer_of(struct esi_entities *service, int32_t shard);
 

@@ -1,9 +1,12 @@
 /* lookup.c - finds the process of a name, reads the counts, and sends to the members of a group. */
+#include <engset/memory.h>
 #include <engset/registry.h>
 #include "base/uninterrupted.h"
 #include "link/known.h"
 #include "link/registry.h"
 #include "link/registry/store.h"
+#include "proc/process/memory.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "term/copy.h"
 
@@ -79,7 +82,64 @@ static bool member_next(uint64_t key_serial, uint64_t *cursor, uint64_t last, es
     return node && *cursor <= last;
 }
 
-/* Holds nothing while it sends, so the caller may yield or be killed between two members. */
+/* Holds no lock while it sends, so the caller may yield or be killed between two members. */
+static int64_t group_send(uint64_t key_serial, uint64_t last, es_pid except, es_term message)
+{
+    uint64_t cursor = 0;
+    int64_t count = 0;
+    for (es_pid to; member_next(key_serial, &cursor, last, &to);) {
+        if (es_pid_is_none(to) || es_pid_equal(to, except))
+            continue;
+        const es_err error = esi_send_pid(to, message);
+        if (error != ES_OK)
+            return error;
+        count++;
+    }
+    return count;
+}
+
+static void copy_free(void *copy)
+{
+    esi_enter();
+    esi_message_free(copy);
+    esi_leave();
+}
+
+/* Returns a copy of `message`, in which the long binaries of a literal have become shared ones. Unlike that of
+ * es_keep(), it does not count against the caller's memory limit. NULL: no memory. */
+static struct esi_message *copy_new(struct esi_process *self, es_term message)
+{
+    struct esi_message *copy = NULL;
+    if (esi_message_copy(message, &copy) != ES_OK)
+        return NULL;
+    if (esi_own(self, copy, copy_free) == ES_OK)
+        return copy;
+    esi_message_free(copy);
+    return NULL;
+}
+
+/* As group_send(), but copies the bytes of a literal once for all members, if there is memory for that. */
+static int64_t group_send_shared(uint64_t key_serial, uint64_t last, es_pid except, es_term message)
+{
+    struct esi_process *self = esi_enter();
+    if (!self) {
+        es_term kept = es_none();
+        const bool is_kept = esi_keep_try(message, &kept) == ES_OK;
+        const int64_t count = group_send(key_serial, last, except, is_kept ? kept : message);
+        es_drop(kept);
+        return count;
+    }
+    struct esi_message *copy = copy_new(self, message);
+    esi_leave();
+    const int64_t count = group_send(key_serial, last, except, copy ? copy->term : message);
+    if (copy) {
+        esi_disown(esi_enter(), copy, copy_free);
+        esi_message_free(copy);
+        esi_leave();
+    }
+    return count;
+}
+
 int64_t esi_registry_send_except(es_atom registry, es_term key, es_pid except, es_term message)
 {
     size_t words;
@@ -93,20 +153,13 @@ int64_t esi_registry_send_except(es_atom registry, es_term key, es_pid except, e
         return esi_registry_return(self, "registry_send", error);
     const uint64_t key_serial = esi_registry_key_serial(lookup.key);
     const uint64_t last = esi_registries.serial;
+    const bool has_several = lookup.key && lookup.key->entry_count > 1;
     esi_registries_unlock();
     esi_registry_return(self, "registry_send", ES_OK);
 
-    uint64_t cursor = 0;
-    int64_t count = 0;
-    for (es_pid to; member_next(key_serial, &cursor, last, &to);) {
-        if (es_pid_is_none(to) || es_pid_equal(to, except))
-            continue;
-        error = esi_send_pid(to, message);
-        if (error != ES_OK)
-            return error;
-        count++;
-    }
-    return count;
+    if (has_several && words >= ESI_SHARED_WORDS)
+        return group_send_shared(key_serial, last, except, message);
+    return group_send(key_serial, last, except, message);
 }
 
 int64_t esi_registry_send(es_atom registry, es_term key, es_term message)

@@ -4,7 +4,8 @@
  *
  * These threads have a descriptor table of their own. So they work when the program has used up its
  * descriptors, and a forked child inherits no socket. For the same reason they must not log or send, and no
- * descriptor of the node can wake them: they check for its stop every TICK_MS.
+ * descriptor of the node can wake them: they check for its stop every TICK_MS. They also end when a function of
+ * es_in_all_threads() has failed in them. The next listener inherits the new rights from the watchdog.
  *
  * If the OS refuses a thread for a connection, the listener serves that connection itself. If it refuses the
  * listener's, the main thread is the listener, with the node's descriptors, and also runs the queries. */
@@ -21,6 +22,7 @@
 #include "observe/attach/protocol.h"
 #include "observe/attach/session.h"
 #include "observe/query.h"
+#include "platform/all_threads.h"
 #include "platform/clock.h"
 #include "platform/random.h"
 #include "platform/sanitize.h"
@@ -45,7 +47,7 @@ static _Atomic(bool) has_main_thread, is_stopping;
 
 static bool listener_must_end(void)
 {
-    return is_stopping || (has_main_thread && esi_main_thread_is_needed());
+    return is_stopping || esi_all_threads_dismisses || (has_main_thread && esi_main_thread_is_needed());
 }
 
 static uint64_t deadline_after(uint64_t ms)
@@ -117,7 +119,7 @@ static bool attached_serve_one(const struct attached *a)
         return false;
     esi_session_ask(a->session, packet, esi_attach_restriction());
     while (!esi_session_take(a->session, TICK_MS, &packet))
-        if (socket_is_ready(a->fd, POLLHUP, 0))
+        if (esi_all_threads_dismisses || socket_is_ready(a->fd, POLLHUP, 0))
             return false;
     const bool is_sent = socket_send(a->fd, packet);
     free(packet.bytes);
@@ -131,6 +133,8 @@ static void attached_serve(const struct attached *a, int64_t *counted_ns)
     if (socket_send(a->fd, (struct esi_etf_packet){empty_map, sizeof empty_map}))
         while (!listener_must_end() && attached_serve_one(a))
             esi_query_count_cpu(counted_ns);
+    if (esi_all_threads_dismisses)
+        socket_refuse(a->fd, "the node has dropped privileges: attach again");
     esi_session_close(a->session);
     close(a->fd);
 }
@@ -139,6 +143,14 @@ static void attached_main(void *argument)
 {
     int64_t counted_ns = 0;
     attached_serve(argument, &counted_ns);
+}
+
+static bool attached_open_thread(struct attached *a)
+{
+    esi_all_threads_lock();
+    const es_err error = esi_thread_open(attached_main, a, "engset-socket", NULL, &a->thread);
+    esi_all_threads_unlock();
+    return error == ES_OK;
 }
 
 /* Returns NULL, or why the peer is refused. */
@@ -162,7 +174,7 @@ static const char *attached_start(struct attached all[ESI_WATCHERS_MAX], int fd,
                               : esi_session_open(name, ES_NO_PID, &a->session);
     if (refusal)
         return refusal;
-    if (has_main_thread || esi_thread_open(attached_main, a, "engset-socket", NULL, &a->thread) != ES_OK) {
+    if (has_main_thread || !attached_open_thread(a)) {
         attached_serve(a, counted_ns);
         a->session = NULL;
     }
@@ -177,8 +189,11 @@ static int listener_open(void)
     char name[ESI_THREAD_NAME_BYTES];
     struct sockaddr_un address;
     /* These tools assume that all threads have one descriptor table. */
-    if (!has_main_thread && !ESI_TSAN && !esi_valgrind_is_running())
+    if (!has_main_thread && !ESI_TSAN && !esi_valgrind_is_running()) {
+        esi_all_threads_lock();
         (void)esi_thread_unshare_descriptors(); /* else the table stays shared */
+        esi_all_threads_unlock();
+    }
     (void)snprintf(name, sizeof name, ESI_ATTACH_LISTENER "%08x", (unsigned)esi_random_u64());
     const socklen_t size = esi_attach_address(name, &address);
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -254,6 +269,7 @@ void esi_attach_listener_start(void)
 {
     if (has_main_thread || (has_thread && pthread_tryjoin_np(listener_thread.handle, NULL) != 0))
         return;
+    esi_all_threads_dismisses = false;
     has_thread = esi_thread_open(listener_main, NULL, "engset-listen", NULL, &listener_thread) == ES_OK;
     if (has_thread)
         return;

@@ -10,6 +10,7 @@
 #include "observe/descriptors.h"
 #include "observe/doctor/diagnose.h"
 #include "platform/proc_self.h"
+#include "platform/quota.h"
 #include "platform/stack.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/worker.h"
@@ -66,6 +67,44 @@ static void threads_check(struct esi_finding *finding, const es_node_info *node)
         "top", "");
 }
 
+static void memory_check(struct esi_finding *finding, const struct esi_quota_source *groups)
+{
+    enum { MIB = 1 << 20 };
+    const struct esi_quota_memory memory = esi_quota_memory(groups);
+    if (!esi_limit_is_near(memory.used_bytes, memory.limit_bytes) || !esi_finding_begin(finding, "limit"))
+        return;
+    esi_finding_print(finding,
+                      "The node's cgroup uses %" PRId64 " of the %" PRId64
+                      " MiB that it may have, without page cache.",
+                      memory.used_bytes / MIB, memory.limit_bytes / MIB);
+    esi_finding_end(
+        finding, 1,
+        "At the limit the kernel kills an OS process. Look for what holds the memory, or raise the "
+        "limit (memory.max).",
+        "top", "");
+}
+
+static void quota_print(struct esi_finding *finding, const char *before, int64_t millicores)
+{
+    if (millicores > 0)
+        esi_finding_print(finding, "%s%g", before, (double)millicores / 1000);
+    else
+        esi_finding_print(finding, "%sunlimited", before);
+}
+
+static void quota_check(struct esi_finding *finding, const struct esi_quota_source *groups, int schedulers)
+{
+    const int64_t before = MAX(esi_quota_start_millicores, 0), now = esi_quota_millicores(groups);
+    if (now < 0 || now == before || !esi_finding_begin_note(finding, "limit"))
+        return;
+    quota_print(finding, "Since the node started, its CPU quota has changed from ", before);
+    quota_print(finding, " to ", now);
+    esi_finding_print(finding, " cores. The number of schedulers stays %d.", schedulers);
+    esi_finding_end(finding, 1,
+                    "The node chooses that number at its start. Restart it if the number no longer fits.",
+                    "top", "");
+}
+
 void esi_doctor_report_limits(struct esi_finding *finding)
 {
     es_node_info node;
@@ -82,6 +121,9 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "ES_SPARE_THREADS.",
                 "top");
     threads_check(finding, &node);
+    const struct esi_quota_source groups = esi_quota_system();
+    memory_check(finding, &groups);
+    quota_check(finding, &groups, node.schedulers);
     size_t guards, guards_max;
     esi_stack_guard_counts(&guards, &guards_max);
     limit_check(finding, "stack guards, which vm.max_map_count limits", (int64_t)guards, (int64_t)guards_max,

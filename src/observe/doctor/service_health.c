@@ -41,7 +41,7 @@ static void service_report(struct esi_finding *finding, const struct esi_service
         return;
     esi_finding_add_living(finding, report->pid.id);
     esi_finding_print(finding, "The service %s %s.", report->name,
-                      lacks_holder || hangs ? "is not available" : "is at risk");
+                      lacks_holder || hangs || report->is_store_failing ? "is not available" : "is at risk");
     if (report->unheld > 0)
         service_print_unheld(finding, report);
     if (lacks_votes)

@@ -14,6 +14,7 @@
 #include "observe/queries.h"
 #include "observe/query/optional.h"
 #include "platform/proc_self.h"
+#include "platform/quota.h"
 #include "proc/fault/crash_history.h"
 #include "proc/node/counters.h"
 #include "proc/node/outside.h"
@@ -34,6 +35,16 @@ static void overview_put_os(struct esi_query *q)
     esi_put_int_if(q, "descriptors_max", limit.rlim_cur != RLIM_INFINITY, (int64_t)limit.rlim_cur);
     esi_put_int(q, "cpu_ns", cpu.tv_sec * ESI_NS_PER_S + cpu.tv_nsec);
     esi_put_int(q, "watching_cpu_ns", esi_query_cpu_ns());
+}
+
+static void overview_put_cgroup(struct esi_query *q)
+{
+    const struct esi_quota_source groups = esi_quota_system();
+    const struct esi_quota_memory memory = esi_quota_memory(&groups);
+    const int64_t millicores = esi_quota_millicores(&groups);
+    esi_put_int_if(q, "cgroup_memory_bytes", memory.limit_bytes > 0, memory.used_bytes);
+    esi_put_int_if(q, "cgroup_memory_max_bytes", memory.limit_bytes > 0, memory.limit_bytes);
+    esi_put_int_if(q, "cpu_quota_millicores", millicores > 0, millicores);
 }
 
 enum { STATM_BYTES = 128 };
@@ -125,6 +136,7 @@ void esi_answer_overview(struct esi_query *q)
     esi_put_int(q, "schedulers_busy_ns", esi_busy_time_ns());
     overview_put_sums(q);
     overview_put_os(q);
+    overview_put_cgroup(q);
     overview_put_memory(q, info.processes);
     esi_outside_leave();
 }

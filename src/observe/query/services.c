@@ -37,6 +37,17 @@ static void service_put_status(struct esi_query *q, const struct esi_service_rep
     esi_put_end(q);
 }
 
+static void service_put_store(struct esi_query *q, const struct esi_service_report *report)
+{
+    esi_put_bool(q, "is_store_failing", report->is_store_failing);
+    esi_put_int(q, "loads", report->loads.count);
+    esi_put_int(q, "load_failures", report->loads.failures);
+    esi_put_int(q, "load_us", report->loads.time_us);
+    esi_put_int(q, "commits", report->commits.count);
+    esi_put_int(q, "commit_failures", report->commits.failures);
+    esi_put_int(q, "commit_us", report->commits.time_us);
+}
+
 static const char *service_state(const struct esi_service_report *report)
 {
     if (!report->has_answered)
@@ -62,6 +73,8 @@ void esi_answer_services(struct esi_query *q)
         esi_put_nonempty(q, "problem", report->problem);
         if (report->has_answered)
             service_put_status(q, report);
+        if (report->has_entities)
+            service_put_store(q, report);
         esi_put_end(q);
     }
     esi_put_end(q);

@@ -2,12 +2,13 @@
 #include <string.h>
 #include "port/blocking.h"
 #include "port/cooperate/wait.h"
+#include "port/resolve.h"
 
 /* The job has copies of the arguments, because it may outlast the process. */
 struct lookup {
     char name[NI_MAXHOST], service[NI_MAXSERV];
-    struct addrinfo hints;
     bool has_service, has_hints;
+    struct addrinfo hints;
     struct addrinfo *answer;
     int error, code;
 };
@@ -27,6 +28,14 @@ static void lookup_release(void *block)
         freeaddrinfo(lookup->answer);
 }
 
+static void lookup_share(const void *from, void *to)
+{
+    const struct lookup *asked = from;
+    struct lookup *lookup = to;
+    lookup->error = asked->error ? asked->error : esi_addrinfo_copy(asked->answer, &lookup->answer);
+    lookup->code = asked->code;
+}
+
 static void lookup_wait(struct lookup *lookup)
 {
     struct esi_process *self = esi_library_wait_begin();
@@ -35,8 +44,11 @@ static void lookup_wait(struct lookup *lookup)
         return;
     }
     struct lookup *copy = esi_job_new(self, sizeof *copy, lookup_run, lookup_release);
-    if (copy)
+    if (copy) {
         *copy = *lookup;
+        /* getaddrinfo() reads the first four fields of the hints. */
+        esi_job_merge(copy, offsetof(struct lookup, hints.ai_addrlen), lookup_share);
+    }
     lookup->error = copy ? EAI_SYSTEM : EAI_MEMORY;
     lookup->code = EINTR;
     if (copy && esi_job_do(self, ESI_JOB_NAME, copy, ES_INFINITY) == ES_OK) {

@@ -21,6 +21,7 @@
 #include "proc/node/node.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 #include "term/compare.h"
@@ -250,6 +251,7 @@ static inline __attribute__((always_inline)) es_err call_and_wait(struct esi_pro
                                                                   es_term label, uint32_t tag,
                                                                   es_term request, int64_t timeout_ms)
 {
+    esi_note_signal(self);
     call->server = call_resolve(to);
     call->reference = esi_reference_any();
     if (__builtin_expect(!call->server, 0))
@@ -305,8 +307,10 @@ static __attribute__((noinline)) void say_failure(struct esi_process *self, es_e
                                                   const struct esi_call *call)
 {
     char whom[96];
-    if (error == ES_ETIMEOUT)
+    if (error == ES_ETIMEOUT) {
         esi_counters.call_timeouts++;
+        esi_timeout_count_add(call->server);
+    }
     if (error == ES_ETIMEOUT && !(self->origin & ESI_ORIGIN_MARKED))
         esi_timeout_history_add(self->id, call->server);
     if (esi_router_of(to))

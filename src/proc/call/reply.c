@@ -2,6 +2,7 @@
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
@@ -51,6 +52,7 @@ es_err esi_refuse_call(es_term from, es_term reason)
     const es_err deferred = reply_defer(es_tuple_get(from, 1), reason, true);
     if (deferred != ES_ENOTFOUND)
         return deferred;
+    esi_note_signal_here();
     if (!is_from_call(from, &pid, &ref) && !is_from_multi_call(from, &ref))
         return ES_OK; /* the caller is told when this process ends */
     if (ref.node) {
@@ -73,10 +75,13 @@ static inline __attribute__((always_inline)) es_err reply_reply(struct esi_proce
     es_pid pid;
     es_ref ref;
     es_term tag;
-    if (is_from_call(from, &pid, &ref))
+    if (is_from_call(from, &pid, &ref)) {
+        if (self)
+            esi_note_signal(self);
         return ref.node || is_passed_on(pid, ref)
                    ? esi_send_ref(ref, es_lend(ES_TUPLE(es_tuple_get(from, 1), term)))
                    : esi_call_answer(self, pid.id, ref.id, term, false);
+    }
     if (!es_match(from, ES_TUPLE(&pid, &tag)))
         return ES_EINVAL;
     const es_err deferred = reply_defer(tag, term, false);
@@ -85,6 +90,11 @@ static inline __attribute__((always_inline)) es_err reply_reply(struct esi_proce
     /* A caller of another node may add a label to the alias. Source: OTP gen:reply/2. */
     if (es_match(tag, ES_CONS(ES_CONS(es_am_alias, &ref), ES_ANY)) && ref.node)
         return esi_send_ref(ref, es_lend(ES_TUPLE(tag, term)));
+    if (pid.node && esi_remote_hooks.send_exempt) {
+        if (self)
+            esi_leave_here();
+        return esi_remote_hooks.send_exempt(es_lend(pid), es_lend(ES_TUPLE(tag, term)));
+    }
     return esi_send_pid(pid, es_lend(ES_TUPLE(tag, term)));
 }
 

@@ -1,7 +1,8 @@
-/* timeout_history.c - a ring of the last calls that have timed out. */
+/* timeout_history.c - a ring of the last calls that have timed out, and counts of them by server. */
 #include "proc/call/timeout_history.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 
@@ -9,6 +10,21 @@
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct esi_call_timeout ring[ESI_TIMEOUTS_KEPT];
 static size_t total;
+
+enum { COUNTS = 1021 }; /* a prime, so that all bits of an id choose the count */
+
+/* relaxed: a reader that depends on a count gets a signal from its writer first. */
+static _Atomic(uint32_t) counts[COUNTS];
+
+void esi_timeout_count_add(uint64_t server)
+{
+    atomic_fetch_add_explicit(&counts[server % COUNTS], 1, memory_order_relaxed);
+}
+
+uint32_t esi_timeout_count_get(uint64_t server)
+{
+    return atomic_load_explicit(&counts[server % COUNTS], memory_order_relaxed);
+}
 
 void esi_timeout_history_add(uint64_t caller, uint64_t server)
 {

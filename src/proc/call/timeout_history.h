@@ -18,4 +18,11 @@ void esi_timeout_history_add(uint64_t caller, uint64_t server);
 /* Copies them, newest first, and returns their number. A thread outside the runtime. */
 size_t esi_timeout_history_read(struct esi_call_timeout out[ESI_TIMEOUTS_KEPT]);
 
+/* Counts a request to `server` that was given up at its timeout. Any thread. */
+void esi_timeout_count_add(uint64_t server);
+
+/* Returns a number that changes with each such request to `server`, and with some to other processes. Any
+ * thread. */
+uint32_t esi_timeout_count_get(uint64_t server);
+
 #endif

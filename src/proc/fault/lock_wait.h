@@ -26,6 +26,7 @@ struct esi_runner {
     uint64_t id, name;
     void (*function)(void);
     struct esi_stack_span span;
+    bool is_in_section; /* of ES_BLOCKING */
 };
 
 /* Forgets all waits and ends. Call it after esi_module_kinds_start(), while no process runs. */

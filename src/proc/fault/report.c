@@ -770,6 +770,8 @@ static const char *long_run_hint(const struct esi_long_run *run)
     if (shortage == ESI_NO_THREAD_REFUSED)
         return "no thread is left for other processes; use ES_COOPERATE or es_cooperate(), or raise "
                "RLIMIT_NPROC or pids.max";
+    if (run->is_in_section)
+        return "processes that are bound to its thread wait for it; it could not move before its ES_BLOCKING";
     if (run->delays_others)
         return "processes that are bound to its thread wait for it; put ES_BLOCKING { } around this code";
     if (run->place && run->place[0])
@@ -781,6 +783,8 @@ static const char *long_run_hint(const struct esi_long_run *run)
 
 void esi_report_long_run(const struct esi_long_run *run)
 {
+    if (run->is_in_section && !run->delays_others && !esi_no_thread_now())
+        return;
     if (!esi_report_text_is_admitted())
         return;
     struct esi_report_text *r = esi_report_text_begin(ESI_LOG_WARNING, "E0120", run->id);

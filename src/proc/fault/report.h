@@ -60,9 +60,10 @@ struct esi_long_run {
     int moved_count;    /* processes that moved to a spare thread with its scheduler */
     int spare_count;    /* spare threads in use */
     bool delays_others; /* a process is ready that can run only in its thread */
+    bool is_in_section; /* of ES_BLOCKING */
 };
 
-/* Reports E0120, a warning. Call from: the watchdog's thread. */
+/* Reports E0120, a warning; not for ES_BLOCKING that delays no other process. Call from: the watchdog's thread. */
 void esi_report_long_run(const struct esi_long_run *run);
 
 /* Reports E0121: the process could not be ended and counts as ended; it keeps its thread for now. Call from:

@@ -8,17 +8,21 @@
  * tag begins behind the part already searched. A message is read once for each tag, not once in each receive.
  * The index remembers this for a few tags.
  *
- * The message of a monitor, {_, Ref, _, _, _}, is found by its reference alone. The first such search gives
- * the index a table from references to slots. An entry may refer to a message that was taken out; the slot
- * shows this. */
+ * The message of a monitor, {_, Ref, _, _, _}, and a reply, {Ref, _} or {[_|Ref], _}, are found by their
+ * reference alone. The first such search gives the index a table from references to slots. An entry may refer
+ * to a message that was taken out; the slot shows this. */
 #include "proc/mailbox/mailbox.h"
 
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "proc/mailbox/references.h"
+#include "proc/mailbox/skip.h"
 
 enum { INDEX_UNTIL = 32, KNOWN_TAGS = 16, SEARCHED_ONE_BY_ONE = 64 };
+
+/* In the table of references, in place of a slot: several messages have that key. */
+#define SEVERAL_SLOTS UINT64_MAX
 
 /* No slot below `until` that holds a message has `tag`. */
 struct absence {
@@ -35,7 +39,10 @@ struct esi_mailbox_index {
     struct absence known[KNOWN_TAGS]; /* a tag has one place here, see absence_of() */
     struct esi_references references;
     bool has_references; /* the table has the references of all messages */
-    bool has_twins;      /* two messages had the same reference: the table has only one of them */
+    struct {
+        uint64_t slot, reply, monitor;
+        uint32_t receive; /* its number */
+    } skip;               /* esi_mailbox_skip_prepare(); slot 0: none */
 };
 
 void esi_mailbox_init(struct esi_mailbox *mailbox)
@@ -79,7 +86,7 @@ static bool index_reserve(struct esi_mailbox_index *index)
     return true;
 }
 
-/* ---- the messages of monitors ---- */
+/* ---- replies, and the messages of monitors ---- */
 
 /* The reference in {_, Ref, _, _, _}; id 0: the message has another form. */
 static es_ref reference_in(const struct esi_message *message)
@@ -90,22 +97,54 @@ static es_ref reference_in(const struct esi_message *message)
     return (es_ref){0};
 }
 
+/* The keys of the table. A request has one reference for its reply and its monitor. */
+static uint64_t monitor_key(uint64_t id)
+{
+    return 2 * id;
+}
+
+static uint64_t reply_key(uint64_t id)
+{
+    return 2 * id + 1;
+}
+
+/* 0: the message is neither a reply nor that of a monitor. */
+static uint64_t key_of(const struct esi_message *message)
+{
+    if (es_tuple_size(message->term) != 2)
+        return monitor_key(reference_in(message).id);
+    es_term head, first = es_tuple_get(message->term, 0);
+    es_ref ref;
+    es_get_cons(first, &head, &first);
+    return es_get_ref(first, &ref) ? reply_key(ref.id) : 0;
+}
+
+/* The slot of the message with `key`; SEVERAL_SLOTS; `used`: there is none. The index has its table. */
+static uint64_t slot_of_key(const struct esi_mailbox_index *index, uint64_t key)
+{
+    const uint64_t *slot = key ? esi_references_find(&index->references, key) : NULL;
+    if (!slot)
+        return index->used;
+    if (*slot == SEVERAL_SLOTS)
+        return SEVERAL_SLOTS;
+    return index->tags[*slot] && key_of(index->messages[*slot]) == key ? *slot : index->used;
+}
+
 static void forget_references(struct esi_mailbox_index *index)
 {
     esi_references_fini(&index->references);
-    index->has_references = index->has_twins = false;
+    index->has_references = false;
+    index->skip.slot = 0;
 }
 
 /* Enters the reference of a slot's new message into the table. If there is no memory, the table is freed. */
 static void note_reference(struct esi_mailbox_index *index, uint64_t slot)
 {
-    uint64_t id = reference_in(index->messages[slot]).id;
-    if (!id)
+    const uint64_t key = key_of(index->messages[slot]);
+    if (!key)
         return;
-    const uint64_t *before = esi_references_find(&index->references, id);
-    if (before && index->tags[*before] && reference_in(index->messages[*before]).id == id)
-        index->has_twins = true;
-    else if (!esi_references_put(&index->references, id, slot))
+    const bool is_first = slot_of_key(index, key) == index->used;
+    if (!esi_references_put(&index->references, key, is_first ? slot : SEVERAL_SLOTS))
         forget_references(index);
 }
 
@@ -488,21 +527,54 @@ static struct esi_message *find_one_by_one(struct esi_mailbox *mailbox, es_ref m
     return NULL;
 }
 
+/* Returns the index with its table of references; NULL: the mailbox is short, or there is no memory. */
+static struct esi_mailbox_index *index_with_references(struct esi_mailbox *mailbox, int64_t *looked_at)
+{
+    if (mailbox->count > SEARCHED_ONE_BY_ONE)
+        esi_mailbox_build_index(mailbox);
+    struct esi_mailbox_index *index = mailbox->index;
+    *looked_at = index ? note_references(index) : 0;
+    return index && index->has_references ? index : NULL;
+}
+
 struct esi_message *esi_mailbox_find_down(struct esi_mailbox *mailbox, es_ref monitor, uint64_t *slot,
                                           int64_t *looked_at)
 {
     *slot = 0;
-    *looked_at = 0;
-    if (mailbox->count > SEARCHED_ONE_BY_ONE)
-        esi_mailbox_build_index(mailbox);
-    struct esi_mailbox_index *index = mailbox->index;
-    if (index)
-        *looked_at = note_references(index);
-    if (!index || !index->has_references || index->has_twins)
+    const struct esi_mailbox_index *index = index_with_references(mailbox, looked_at);
+    const uint64_t noted = index ? slot_of_key(index, monitor_key(monitor.id)) : SEVERAL_SLOTS;
+    if (noted == SEVERAL_SLOTS)
         return find_one_by_one(mailbox, monitor, looked_at);
-    const uint64_t *noted = esi_references_find(&index->references, monitor.id);
-    if (!noted || !index->tags[*noted] || !is_of_monitor(index->messages[*noted], monitor))
+    if (noted == index->used || !is_of_monitor(index->messages[noted], monitor))
         return NULL;
-    *slot = *noted;
-    return index->messages[*noted];
+    *slot = noted;
+    return index->messages[noted];
+}
+
+int64_t esi_mailbox_skip_prepare(struct esi_mailbox *mailbox, uint64_t reply, uint64_t monitor)
+{
+    int64_t looked_at = 0;
+    struct esi_mailbox_index *index = index_with_references(mailbox, &looked_at);
+    if (!index)
+        return looked_at;
+    const uint64_t reply_slot = slot_of_key(index, reply_key(reply));
+    const uint64_t monitor_slot = slot_of_key(index, monitor_key(monitor));
+    if (reply_slot == SEVERAL_SLOTS || monitor_slot == SEVERAL_SLOTS)
+        return looked_at;
+    index->skip.slot = reply_slot < monitor_slot ? reply_slot : monitor_slot;
+    index->skip.reply = reply;
+    index->skip.monitor = monitor;
+    index->skip.receive = mailbox->receives + 1;
+    return looked_at;
+}
+
+void esi_mailbox_skip(struct esi_mailbox *mailbox, struct esi_mailbox_cursor *cursor, uint64_t reference)
+{
+    struct esi_mailbox_index *index = mailbox->index;
+    const uint64_t slot = index->skip.slot;
+    index->skip.slot = 0;
+    /* The process may have been ended before that receive. This one is then a destructor's. */
+    const bool is_meant = reference == index->skip.reply || reference == index->skip.monitor;
+    if (is_meant && index->skip.receive == mailbox->receives && slot > cursor->slot)
+        cursor->slot = slot;
 }

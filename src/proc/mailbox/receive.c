@@ -19,6 +19,7 @@
 #include "proc/mailbox/hand.h"
 #include "proc/process/process.h"
 #include "proc/mailbox/quarantine.h"
+#include "proc/mailbox/skip.h"
 #include "proc/mailbox/typed.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -237,6 +238,7 @@ static __attribute__((noinline)) void receive_start(struct esi_process *self, st
     }
     struct esi_mailbox_cursor cursor;
     esi_mailbox_start(&self->mailbox, &cursor, rx->has_no_reference ? 0 : rx->reference);
+    esi_mailbox_skip(&self->mailbox, &cursor, rx->reference);
     rx->at = cursor.at;
     rx->slot = cursor.slot;
     rx->epoch = cursor.epoch;

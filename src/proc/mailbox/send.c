@@ -9,6 +9,7 @@
 #include "proc/process/misuse.h"
 #include "proc/process/process.h"
 #include "proc/mailbox/send.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/worker.h"
 #include "proc/fault/error_trace.h"
 #include "proc/mailbox/deliver.h"
@@ -152,6 +153,7 @@ static inline __attribute__((always_inline)) es_err send_local(struct esi_proces
 
 static inline es_err done(struct esi_process *self, es_err error)
 {
+    esi_note_signal(self);
     esi_charge(self, ESI_REDUCTIONS_A_SEND);
     esi_leave_here();
     return error;

@@ -11,6 +11,7 @@
 #include "proc/mailbox/send.h"
 #include "proc/process/misuse.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 
 struct asking_attachment {
@@ -178,6 +179,7 @@ es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
                         "the receiver has come to it");
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
         esi_badarg(self, "send_wait");
+    esi_note_signal(self);
     es_err error = send_wait_to(self, to, message, timeout_ms);
     if (error == ES_EINVAL)
         esi_misuse_term(self, "send_wait");

@@ -164,6 +164,8 @@ struct esi_remote_hooks {
      * connection. If much waits for it, a process waits at most `timeout_ms`; after that: ES_ETIMEOUT. Any
      * thread, outside the runtime. */
     es_err (*send)(es_term to, es_term message, int64_t timeout_ms);
+    /* The same for a pid of any node, and without a wait: for replies. */
+    es_err (*send_exempt)(es_term to, es_term message);
     /* es_send_priority() to an alias of another node. As `send`, but it never waits. */
     es_err (*send_priority)(es_ref to, es_term message);
     /* Sends a request to `to`, of which the calling process has the monitor `monitor`: only over the same

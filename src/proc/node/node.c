@@ -21,6 +21,7 @@
 #include "platform/clock.h"
 #include "platform/platform.h"
 #include "platform/poller.h"
+#include "platform/quota.h"
 #include "platform/random.h"
 #include "platform/sim.h"
 #include "proc/libc/layers.h"
@@ -137,6 +138,8 @@ static es_err make_schedulers(int count, uint64_t seed)
     if (!esi_node.schedulers)
         return ES_ENOMEM;
     esi_node.scheduler_count = count;
+    const struct esi_quota_source groups = esi_quota_system();
+    esi_quota_start_millicores = esi_node.is_sim ? -1 : esi_quota_millicores(&groups);
     const int cores = count > 1 ? esi_platform_cores() : 1;
     esi_node.spreads = node_number_from("ES_SPREAD", 0) != 0;
     esi_node.surplus_count = count > cores && !esi_node.spreads ? count - cores : 0;

@@ -14,6 +14,7 @@
 #include "base/shadow.h"
 #include "proc/process/charge.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
 #include "proc/call/held.h"
 #include "proc/mailbox/quarantine.h"
@@ -425,6 +426,7 @@ es_err es_give(es_pid to, void *memory)
     struct esi_message *block = take_from(self, seen, memory, "give", (uintptr_t)__builtin_return_address(0));
     if (__builtin_expect(to.node != 0, 0))
         return give_far(self, to, block);
+    esi_note_signal(self);
     esi_send_block(self, to.id, block);
     esi_charge(self, 1);
     esi_leave();

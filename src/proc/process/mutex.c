@@ -36,6 +36,7 @@ enum { WHOLE, ABANDONED };
 
 struct claim {
     struct claim *next; /* the queue is a circle; NULL: the claim is not in it; guarded by `guard` */
+    struct claim *previous;
     es_mutex *mutex;
     uint64_t owner;        /* pid id, or a thread's with THREAD_BIT */
     struct esi_park *park; /* a thread's; NULL: the owner is a process */
@@ -73,32 +74,29 @@ static void queue_push(es_mutex *mutex, struct claim *claim)
 {
     struct claim *last = mutex->waiters;
     claim->next = last ? last->next : claim;
-    if (last)
-        last->next = claim;
+    claim->previous = last ? last : claim;
+    claim->next->previous = claim;
+    claim->previous->next = claim;
     mutex->waiters = claim;
-}
-
-static struct claim *queue_pop(es_mutex *mutex)
-{
-    struct claim *last = mutex->waiters;
-    if (!last)
-        return NULL;
-    struct claim *first = last->next;
-    mutex->waiters = first == last ? NULL : last;
-    last->next = first->next;
-    first->next = NULL;
-    return first;
 }
 
 static void queue_remove(es_mutex *mutex, struct claim *claim)
 {
-    struct claim *before = mutex->waiters;
-    while (before->next != claim)
-        before = before->next;
-    before->next = claim->next;
+    claim->previous->next = claim->next;
+    claim->next->previous = claim->previous;
     if (mutex->waiters == claim)
-        mutex->waiters = before == claim ? NULL : before;
+        mutex->waiters = claim->previous == claim ? NULL : claim->previous;
     claim->next = NULL;
+}
+
+static struct claim *queue_pop(es_mutex *mutex)
+{
+    const struct claim *last = mutex->waiters;
+    if (!last)
+        return NULL;
+    struct claim *first = last->next;
+    queue_remove(mutex, first);
+    return first;
 }
 
 /* ---- taking and passing on ---- */

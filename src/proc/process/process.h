@@ -134,8 +134,9 @@ struct esi_process {
     /* Of the blocks that it owns and the messages that it holds. Other threads read it without
      * synchronisation. */
     int64_t memory_bytes;
-    int32_t budget;      /* reductions left in this turn */
-    uint16_t frame_refs; /* how many es_par have branches, which use its stack: hooks.h */
+    int32_t budget;             /* reductions left in this turn */
+    uint16_t frame_refs : 15;   /* how many es_par have branches, which use its stack: hooks.h */
+    uint16_t has_signalled : 1; /* signalled.h */
     uint16_t pin_count;
 
     /* read by all threads, written seldom */

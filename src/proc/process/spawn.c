@@ -10,7 +10,9 @@
 #include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/process/misuse.h"
+#include "proc/process/signalled.h"
 #include "proc/process/stack_quarantine.h"
+#include "proc/process/trapping.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/hibernate_time.h"
 #include "proc/schedule/quiet.h"
@@ -291,11 +293,16 @@ static __attribute__((noinline)) void spawn_note_watched(void (*function)(void),
         esi_watched_code.spawns++;
 }
 
-static inline uint8_t spawn_origin_of(esi_argument argument)
+/* Applies the high bits of esi_argument.kind. relaxed: esi_inbox_open() publishes both fields. */
+static inline void spawn_apply_kind(struct esi_process *p, int kind)
 {
-    if (__builtin_expect(argument.kind < ESI_KIND_MARKED, 1))
-        return 0;
-    return argument.kind & ESI_KIND_MARKED ? ESI_ORIGIN_MARKED | ESI_ORIGIN_MARKS : ESI_ORIGIN_NO_OPTIONS;
+    uint8_t origin = 0;
+    if (__builtin_expect(kind >= ESI_KIND_MARKED, 0)) {
+        origin = kind & ESI_KIND_MARKED ? ESI_ORIGIN_MARKED | ESI_ORIGIN_MARKS : ESI_ORIGIN_NO_OPTIONS;
+        if (kind & ESI_KIND_TRAPS)
+            atomic_fetch_or_explicit(&p->flags, ESI_FLAG_TRAPS, memory_order_relaxed);
+    }
+    atomic_store_explicit(&p->origin, origin, memory_order_relaxed);
 }
 
 /* `with` (may be NULL) is set up before the process runs. */
@@ -314,8 +321,7 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
         return spawn_refuse(self, ES_ELIMIT,
                             "as many processes exist as may (es_options.process_limit, ES_PROCESS_LIMIT)");
     init(p, function, 0);
-    /* relaxed: esi_inbox_open() publishes it. */
-    atomic_store_explicit(&p->origin, spawn_origin_of(argument), memory_order_relaxed);
+    spawn_apply_kind(p, argument.kind);
     argument.kind = (uint8_t)argument.kind;
     if (__builtin_expect(atomic_load_explicit(&esi_watched_code.size, memory_order_relaxed) != 0, 0))
         spawn_note_watched(function, argument);
@@ -358,8 +364,10 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
     }
     esi_probe(SPAWN, pid.id, p->parent, 0);
     count_spawned();
-    if (self)
+    if (self) {
+        esi_note_signal(self);
         esi_child_born(self, p);
+    }
     if (is_urgent && with && with->serving) /* relaxed: as below */
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_RESERVE, memory_order_relaxed);
     if (with && with->attachment) {

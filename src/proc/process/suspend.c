@@ -7,6 +7,7 @@
  * worker thread sees to it that a process with a suspend_count does not run. */
 #include "proc/call/call.h"
 #include "proc/process/process.h"
+#include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
 
 struct suspension {
@@ -180,6 +181,7 @@ es_err es_suspend(es_pid pid)
         return ES_ENOPROC;
     if (pid.node || es_pid_is_none(pid) || pid.id == self->id)
         esi_badarg(self, "suspend");
+    esi_note_signal(self);
     es_err error = suspend(self, pid.id);
     if (error != ES_OK)
         esi_fail(self, error, "suspend: %s", es_strerror(error));
@@ -207,6 +209,7 @@ es_err es_resume(es_pid pid)
     signal->kind = &resume_kind;
     signal->words[0] = self->id;
     signal->words[1] = 1;
+    esi_note_signal(self);
     esi_signal_send(pid.id, signal);
     esi_charge(self, 1);
     esi_leave();

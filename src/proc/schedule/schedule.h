@@ -42,8 +42,14 @@ void esi_end_turn(struct esi_process *self);
  * runtime. */
 static inline void esi_charge(struct esi_process *self, int reductions)
 {
+#if defined(__x86_64__) && defined(__GCC_ASM_FLAG_OUTPUTS__) && !defined(__clang_analyzer__)
+    bool is_used_up; /* two instructions; the compilers take five */
+    __asm__("subl %2, %0" : "+m"(self->budget), "=@ccle"(is_used_up) : "ir"(reductions));
+#else
     self->budget -= reductions;
-    if (__builtin_expect(self->budget <= 0, 0))
+    const bool is_used_up = self->budget <= 0;
+#endif
+    if (__builtin_expect(is_used_up, 0))
         esi_end_turn(self);
 }
 

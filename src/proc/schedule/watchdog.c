@@ -208,6 +208,7 @@ static void see_runner(struct esi_worker *w, void *seen)
     runner->id = p->id;
     runner->name = atomic_load_explicit(&p->name, memory_order_relaxed);
     runner->function = p->function;
+    runner->is_in_section = p->is_in_section;
     esi_hibernate_hold_off(p->fiber.stack);
     if (p->fiber.stack)
         runner->span =
@@ -231,6 +232,7 @@ static bool watchdog_describe(struct esi_worker *w, uint64_t ran_ns, struct esi_
         .ran_ms = (int64_t)(ran_ns / ESI_NS_PER_MS),
         .pc = atomic_load_explicit(&w->interrupted_at, memory_order_relaxed),
         .place = is_blocked ? place->bytes : NULL,
+        .is_in_section = runner.is_in_section,
         .delays_others = esi_worker_has_bound(w) && w->pinned_count > 0,
         .spare_count =
             atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) - esi_node.scheduler_count,

@@ -94,8 +94,10 @@ es_err esi_change_version_run(struct esi_changeover *change)
         return error;
     }
     esi_release_set_on_trial(!is_good);
+    const int64_t faults = change->to->crashes + esi_release_timeouts_of(change->to).count +
+                           esi_release_failures_of(change->to).count;
     if (is_good || esi_release_alarm() == ESI_ALARM_STUCK || esi_release_alarm() == ESI_ALARM_HEALTH ||
-        change->to->crashes + esi_release_timeouts_of(change->to).count == 0)
+        faults == 0)
         esi_release_end_alarm(ESI_ALARM_NONE);
     from->may_retire = change->to->may_retire = true;
     esi_promotion_reset();

@@ -27,6 +27,12 @@ static void fall_back_explain(const struct esi_version *bad, char reason[static 
                  "it has timed out %lld times in %.1f s, and version %s %lld times in %.1f s; last in ",
                  timeouts, (double)crashes.time_ns / ESI_NS_PER_S, esi_release_good(),
                  (long long)esi_release_good_timeouts().count, (double)good.time_ns / ESI_NS_PER_S);
+    else if (esi_release_alarm() == ESI_ALARM_FAILURES)
+        snprintf(reason, ESI_REFUSAL_BYTES,
+                 "it has failed %lld times in %.1f s, and version %s %lld times in %.1f s; last by %s",
+                 (long long)esi_release_failures_of(bad).count, (double)crashes.time_ns / ESI_NS_PER_S,
+                 esi_release_good(), (long long)esi_release_good_failures().count,
+                 (double)good.time_ns / ESI_NS_PER_S, es_atom_text(esi_release_last_failure()));
     else if (esi_release_alarm() == ESI_ALARM_INTENSITY && timeouts > 0)
         snprintf(reason, ESI_REFUSAL_BYTES,
                  "a supervisor would have given up, after %lld crashes and %lld timeouts",

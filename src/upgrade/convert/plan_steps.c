@@ -82,6 +82,22 @@ static es_err route_check_old_type(const struct search *s, const struct esi_chai
                    older->name, conversion->version, text, conversion->version);
 }
 
+static es_err route_refuse_state(void *to, const void *from, es_term extra)
+{
+    (void)to, (void)from, (void)extra;
+    return ES_EINVAL;
+}
+
+static bool version_stores(const struct esi_version *version, const struct esi_part *server)
+{
+    for (size_t i = 0; i < version->part_count; i++) {
+        const struct esi_part *part = version->parts[i];
+        if (part->kind == ESI_PART_SERVICE && esi_entities_stores(part->what, server->what))
+            return true;
+    }
+    return false;
+}
+
 static es_err route_add_link(const struct search *s, struct esi_route *route,
                              const struct esi_chain_link *link)
 {
@@ -94,14 +110,15 @@ static es_err route_add_link(const struct search *s, struct esi_route *route,
     struct esi_route_step *step = &route->steps[route->step_count++];
     step->convert = link->conversion->convert;
     step->to_bytes = route->is_down ? older->state_bytes : newer->state_bytes;
-    return step->convert || link->conversion->state_bytes ? route_check_old_type(s, link, older)
-                                                          : esi_fields_plan(link, older, newer, step);
-}
-
-static es_err route_refuse_state(void *to, const void *from, es_term extra)
-{
-    (void)to, (void)from, (void)extra;
-    return ES_EINVAL;
+    if (step->convert || link->conversion->state_bytes)
+        return route_check_old_type(s, link, older);
+    const es_err error = esi_fields_plan(link, older, newer, step);
+    if (error != ES_EINVAL || !version_stores(link->older, older) || !version_stores(link->newer, newer))
+        return error;
+    /* An entity takes its state from its row, where an array may grow: the check of its service decides. Only
+     * another process of the same server runs this step. */
+    step->convert = route_refuse_state;
+    return ES_OK;
 }
 
 static es_err route_find(const struct search *s, struct esi_route *route)
@@ -219,7 +236,8 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
         if (error == ES_OK && part->kind == ESI_PART_SUPERVISOR)
             error = route_check_supervisor(route);
         if (error == ES_OK && part->kind == ESI_PART_SERVICE)
-            error = esi_entities_check_change(part->what, same->what);
+            error = is_down ? esi_entities_check_rollback(part->what, same->what)
+                            : esi_entities_check_change(part->what, same->what);
     }
     if (error == ES_OK)
         error = routes_check_persistent(&s, from);

@@ -35,6 +35,20 @@ static bool report_has_verdict(const char *report, const char *key)
     return esi_layout_find(report, key, "same", text) || esi_layout_find(report, key, "differs", text);
 }
 
+/* A conversion moves the state. The node cannot see what a library keeps, but a pointer that the layout check
+ * cannot follow is usually the handle of one. */
+static void notes_on_move(const char *report, const char *key, const char *name)
+{
+    char text[ESI_LAYOUT_TEXT_BYTES];
+    if (!esi_layout_find(report, key, "unchecked", text))
+        return;
+    const char *member = text + strspn(text, "*");
+    esi_release_reply("  warning: the state of %s moves to a new address, and %.*s may belong to a library. "
+                      "If a library has the old address as the argument of a callback, it will use freed "
+                      "memory: give it a block of es_alloc() instead",
+                      name, (int)strcspn(member, " "), member);
+}
+
 void esi_warnings_on_state(const char *name, const struct esi_chain_link *link)
 {
     char state[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
@@ -44,6 +58,8 @@ void esi_warnings_on_state(const char *name, const struct esi_chain_link *link)
         esi_layout_find(report, "both", "absent", text))
         return; /* esi_warnings_on_data() has one line for all */
     notes_print_key(report, key, "the state of", name);
+    if (link->conversion)
+        notes_on_move(report, key, name);
     if (!report_has_verdict(report, key))
         esi_release_reply(
             "  not checked: the state of %s: it has no debug information in version %s: compile it with -g, "

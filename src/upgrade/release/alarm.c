@@ -1,4 +1,4 @@
-/* alarm.c - counts crashes and timeouts by version, and raises the alarm that starts a fall-back. */
+/* alarm.c - counts crashes, timeouts and failures by version, and raises the alarm that starts a fall-back. */
 #include "upgrade/release/alarm.h"
 
 #include <engset/link.h>
@@ -18,6 +18,7 @@ ES_ATOMS(wake_up);
 static _Atomic(bool) is_on_trial;
 static _Atomic(enum esi_alarm) alarm_state;
 static _Atomic(uint64_t) timed_out;      /* a pid id */
+static _Atomic(uint64_t) last_failure;   /* an atom */
 static _Atomic int64_t killing_until_ns; /* until then no supervisor gives up: the node kills its children */
 
 void esi_release_clear_alarm(void)
@@ -40,6 +41,11 @@ bool esi_release_is_on_trial(void)
 es_pid esi_release_last_timed_out(void)
 {
     return (es_pid){.id = timed_out};
+}
+
+es_atom esi_release_last_failure(void)
+{
+    return (es_atom){.w = last_failure};
 }
 
 enum esi_alarm esi_release_alarm(void)
@@ -139,6 +145,25 @@ void esi_release_timed_out(uint64_t server, bool is_call)
     timed_out = server;
     if (esi_verdict_crashes_too_often(esi_release_timeouts_of(version), esi_release_good_timeouts()))
         esi_release_raise_alarm(ESI_ALARM_TIMEOUTS);
+}
+
+static void alarm_count_failure(const struct esi_version *current, es_atom cause)
+{
+    esi_release_add_failure(current);
+    if (!is_on_trial)
+        return;
+    last_failure = cause.w ? cause.w : es_am_undefined.w;
+    if (esi_verdict_crashes_too_often(esi_release_failures_of(current), esi_release_good_failures()))
+        esi_release_raise_alarm(ESI_ALARM_FAILURES);
+}
+
+void es_release_count_failure(es_atom version, es_atom cause)
+{
+    esi_enter();
+    const struct esi_version *current = esi_version_current;
+    if (current && es_atom_equal(current->atom, version) && !esi_pause_is_recent())
+        alarm_count_failure(current, cause);
+    esi_leave();
 }
 
 void esi_release_kill(es_pid pid)

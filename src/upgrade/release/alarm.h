@@ -11,6 +11,7 @@ enum esi_alarm {
     ESI_ALARM_CRASHES,
     ESI_ALARM_INTENSITY,
     ESI_ALARM_TIMEOUTS,
+    ESI_ALARM_FAILURES, /* of es_release_count_failure() */
     ESI_ALARM_HANG,
     ESI_ALARM_HEALTH,
     ESI_ALARM_ASKED, /* by command, while a proxy runs */
@@ -30,6 +31,9 @@ bool esi_release_alarm_is_raised(void);
 
 /* Returns the last server that has had a timeout in a trial. */
 es_pid esi_release_last_timed_out(void);
+
+/* Returns the cause of the last failure that the program has counted in a trial. */
+es_atom esi_release_last_failure(void);
 
 /* Kills a process. For a while its supervisor does not give up. */
 void esi_release_kill(es_pid pid);

@@ -1,4 +1,4 @@
-/* rates.c - keeps the timeouts of each version, and the rates with which a trial compares them. */
+/* rates.c - keeps the timeouts and failures of each version, and the rates with which a trial compares them. */
 #include "upgrade/release/rates.h"
 
 #include <engset/event.h>
@@ -6,19 +6,26 @@
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 
-static _Atomic int64_t timeouts[ESI_VERSIONS]; /* by slot, since the version's `since_ns` */
+static _Atomic int64_t timeouts[ESI_VERSIONS],
+    failures[ESI_VERSIONS]; /* by slot, since the version's `since_ns` */
 static _Atomic(bool) has_good_rates;
-static _Atomic int64_t good_crashes, good_timeouts, good_time_ns;
+static _Atomic int64_t good_crashes, good_timeouts, good_failures, good_time_ns;
 
 void esi_release_begin_rates(struct esi_version *version)
 {
     timeouts[version - esi_versions] = 0;
+    failures[version - esi_versions] = 0;
     version->since_ns = esi_active_now_ns();
 }
 
 void esi_release_count_timeout(const struct esi_version *version)
 {
     timeouts[version - esi_versions]++;
+}
+
+void esi_release_add_failure(const struct esi_version *version)
+{
+    failures[version - esi_versions]++;
 }
 
 struct esi_crashes esi_release_crashes_of(const struct esi_version *version)
@@ -31,11 +38,17 @@ struct esi_crashes esi_release_timeouts_of(const struct esi_version *version)
     return (struct esi_crashes){timeouts[version - esi_versions], esi_release_crashes_of(version).time_ns};
 }
 
+struct esi_crashes esi_release_failures_of(const struct esi_version *version)
+{
+    return (struct esi_crashes){failures[version - esi_versions], esi_release_crashes_of(version).time_ns};
+}
+
 void esi_release_keep_good_rates(const struct esi_version *good)
 {
     has_good_rates = good != NULL;
     good_crashes = good ? good->crashes : 0;
     good_timeouts = good ? esi_release_timeouts_of(good).count : 0;
+    good_failures = good ? esi_release_failures_of(good).count : 0;
     good_time_ns = good ? esi_release_crashes_of(good).time_ns : 0;
 }
 
@@ -52,6 +65,11 @@ struct esi_crashes esi_release_good_crashes(void)
 struct esi_crashes esi_release_good_timeouts(void)
 {
     return (struct esi_crashes){good_timeouts, good_time_ns};
+}
+
+struct esi_crashes esi_release_good_failures(void)
+{
+    return (struct esi_crashes){good_failures, good_time_ns};
 }
 
 struct esi_version *esi_release_version_of(const void *function)

@@ -346,7 +346,8 @@ static bool fall_back_is_pending(void)
 {
     return change->phase == ESI_CHANGE_COMMITTED && !change->is_forced &&
            (esi_release_alarm() == ESI_ALARM_CRASHES || esi_release_alarm() == ESI_ALARM_INTENSITY ||
-            esi_release_alarm() == ESI_ALARM_TIMEOUTS || esi_release_alarm() == ESI_ALARM_HANG);
+            esi_release_alarm() == ESI_ALARM_TIMEOUTS || esi_release_alarm() == ESI_ALARM_FAILURES ||
+            esi_release_alarm() == ESI_ALARM_HANG);
 }
 
 /* Waits as long as members finish. One that is in a long callback is left behind. */

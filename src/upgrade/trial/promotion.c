@@ -1,8 +1,8 @@
 /* promotion.c - decides when a trial is passed.
  *
  * The version needs its trial time and its reductions, a health check that passes, and no recent timeout
- * beyond the rate of the known good version. Only finished work counts: the callbacks that run at that moment
- * must return. */
+ * or failure beyond the rate of the known good version. Only finished work counts: the callbacks that run at
+ * that moment must return. */
 #include "upgrade/trial/promotion.h"
 #include "platform/clock.h"
 
@@ -24,7 +24,8 @@ enum { HANG_MIN_MS = 5000, HANG_MAX_MS = 60000 };
 
 static struct {
     int64_t next_ns;
-    int64_t timeouts, quiet_ns; /* the count at the last check, and when the latest stops being recent */
+    int64_t timeouts, failures; /* the counts at the last check */
+    int64_t quiet_ns;           /* when the latest of them stops being recent */
     int64_t ready_ns;           /* since when it only waits for running callbacks; 0: not yet */
     bool has_warned;
 } promotion;
@@ -75,6 +76,11 @@ static void promotion_warn(es_pid pid)
     promotion.has_warned = true;
 }
 
+static bool promotion_is_delayed(struct esi_crashes now, int64_t last_count, struct esi_crashes good)
+{
+    return now.count > last_count && esi_verdict_rate_is_higher(now, good);
+}
+
 static bool promotion_is_due(const struct esi_version *version)
 {
     const int64_t hang_ns = promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
@@ -83,10 +89,12 @@ static bool promotion_is_due(const struct esi_version *version)
     esi_hang_check(hang_ns);
     esi_health_poll();
     const struct esi_crashes timeouts = esi_release_timeouts_of(version);
-    if (timeouts.count > promotion.timeouts &&
-        esi_verdict_rate_is_higher(timeouts, esi_release_good_timeouts()))
+    const struct esi_crashes failures = esi_release_failures_of(version);
+    if (promotion_is_delayed(timeouts, promotion.timeouts, esi_release_good_timeouts()) ||
+        promotion_is_delayed(failures, promotion.failures, esi_release_good_failures()))
         promotion.quiet_ns = now_ns + hang_ns;
     promotion.timeouts = timeouts.count;
+    promotion.failures = failures.count;
     if (now_ns < promotion.quiet_ns || !esi_health_is_good() || !promotion_has_time_and_work(version)) {
         promotion.ready_ns = 0;
         return false;

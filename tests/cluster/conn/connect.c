@@ -62,6 +62,21 @@ SHORT_STORY(what_is_sent_during_a_call_waits_for_its_end)
     EXPECT(reads_payload(fd, 1) && reads_payload(fd, 2));
 }
 
+/* With the higher priority, the exit signal reaches the connection process before that has run. */
+SHORT_STORY(what_is_sent_just_before_a_disconnect_is_written)
+{
+    struct esi_handshake h;
+    join();
+    const int listener = listen_as("peer");
+    es_set_priority(ES_PRIORITY_HIGH);
+    es_send(pid_there(), 1);
+    EXPECT(es_disconnect_node(peer_name) == ES_OK);
+    const int fd = take_call(listener, peer_name, &h);
+    admit(fd, &h, ESI_HANDSHAKE_OK);
+    EXPECT(reads_payload(fd, 1));
+    EXPECT(is_closed_within(fd, 100));
+}
+
 SHORT_STORY(a_call_that_fails_is_told_with_its_cause)
 {
     struct esi_handshake h;

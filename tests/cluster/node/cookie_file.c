@@ -111,6 +111,19 @@ CASE(the_log_warns_where_erlang_reads_another_cookie_or_none, 1, "")
     }
 }
 
+CASE(a_cookie_is_not_cut_at_a_zero_byte, 1, "")
+{
+    static const char files[][9] = {"\377\376a\0b\0\n\0", "a\0b\0c\0d\0", "\0a\0b\0c\0d", "abc\0defg"};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        (void)unlink("wide");
+        const int fd = open("wide", O_WRONLY | O_CREAT, 0400);
+        assert_int_equal(write(fd, files[i], sizeof files[i] - 1), sizeof files[i] - 1);
+        assert_int_equal(close(fd), 0);
+        assert_int_equal(esi_cookie_read("wide", cookie), ES_EINVAL);
+        assert_non_null(strstr(es_last_detail(), "UTF-16"));
+    }
+}
+
 static int enter_home(void **state)
 {
     (void)state;

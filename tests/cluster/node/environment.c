@@ -3,13 +3,13 @@
 #include "cluster/node/identity.h"
 #include "proc/node/hooks.h"
 
-/* The node gets `line` on its standard input, which stays open. */
-static void play_with_line(const char *line, void (*story)(void))
+/* The node gets the `size` bytes of `line` on its standard input, which stays open. */
+static void play_with_bytes(const char *line, size_t size, void (*story)(void))
 {
     int ends[2];
     const int input = dup(STDIN_FILENO);
     assert_int_equal(pipe(ends), 0);
-    assert_int_equal(write(ends[1], line, strlen(line)), strlen(line));
+    assert_int_equal(write(ends[1], line, size), size);
     assert_int_equal(dup2(ends[0], STDIN_FILENO), STDIN_FILENO);
     assert_int_equal(setenv("ENGSET_NODE", "stdin", 1), 0);
     choose_mapper_port();
@@ -19,6 +19,11 @@ static void play_with_line(const char *line, void (*story)(void))
     assert_int_equal(dup2(input, STDIN_FILENO), STDIN_FILENO);
     assert_int_equal(close(input) + close(ends[0]) + close(ends[1]), 0);
     story_check(status, line, 0);
+}
+
+static void play_with_line(const char *line, void (*story)(void))
+{
+    play_with_bytes(line, strlen(line), story);
 }
 
 static es_err try_join(es_join_options options)
@@ -65,6 +70,12 @@ static void names_what_is_wrong_with_the_line(void)
 {
     EXPECT(try_join((es_join_options){.cookie = "other"}) == ES_EINVAL);
     EXPECT(strstr(es_last_detail(), "name@host cookie") != NULL);
+}
+
+CASE(a_cookie_on_the_line_is_not_cut_at_a_zero_byte, 1, "")
+{
+    static const char line[] = "node@127.0.0.1 a\0b\0\n";
+    play_with_bytes(line, sizeof line - 1, names_what_is_wrong_with_the_line);
 }
 
 static void refuses_tls_and_leaves(void)

@@ -35,6 +35,17 @@ SHORT_STORY(the_name_of_a_caller_without_the_cookie_makes_no_atom)
     EXPECT(es_atom_find(name, strlen(name), &atom) != ES_OK);
 }
 
+SHORT_STORY(a_health_check_is_not_logged_but_a_cut_handshake_is)
+{
+    join();
+    es_close((int)call_node());
+    EXPECT(times_logged("refused") == 0);
+    const int fd = (int)call_node();
+    EXPECT(es_write(fd, "\0\20N", 3, in_ms(5000)) == 3);
+    es_close(fd);
+    EXPECT(times_logged("refused") == 1);
+}
+
 SHORT_STORY(the_cookie_is_never_sent)
 {
     struct esi_handshake sides[] = {

@@ -1,10 +1,23 @@
 module_tests += ['history/checker']
 
 if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.found()
-  foreach name, case : {'faults': 'no_answered_write_is_lost_and_no_read_is_stale', 'restart': 'a_rolling_restart_fails_no_call',
-    'upgrade': 'an_upgrade_by_restart_fails_no_call'}
-    test('entity/history/' + name, find_program('test_history.py'), args: [meson.project_build_root(), 'History.test_' + case],
+  # name: script, classes or test, further suites
+  history_tests = {
+    'faults': ['history', 'History.test_no_answered_write_is_lost_and_no_read_is_stale', []],
+    'restart': ['history', 'History.test_a_rolling_restart_fails_no_call', []],
+    'upgrade': ['history', 'History.test_an_upgrade_by_restart_fails_no_call', []],
+    'standby': ['history', 'Standby', []],
+    'pooler': ['history', 'Pooler', ['all']],
+    'auctions': ['auctions', 'Auctions', []],
+    'health': ['health', 'Health', []],
+    'released': ['released', ['Released', 'Features'], ['long']],
+  }
+  if 'sqlite' in store_deps
+    history_tests += {'page': ['page', 'Page', ['all']]}
+  endif
+  foreach name, row : history_tests
+    test('entity/history/' + name, find_program('test_' + row[0] + '.py'), args: [meson.project_build_root(), row[1]],
       depends: [engset_command, engset_node, engset_observe, engset_types, store_libraries],
-      suite: 'entity', env: test_env, timeout: 5 * test_timeout)
+      suite: ['entity'] + row[2], env: test_env, timeout: name == 'released' ? 3600 : 5 * test_timeout)
   endforeach
 endif

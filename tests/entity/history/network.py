@@ -1,4 +1,4 @@
-"""network.py - a network on loopback that can cut a node off, without root.
+"""network.py - a network on loopback that can cut a node from the others or from the database, without root.
 
 Each node has a port mapper of its own here, which gives it the port of a relay in place of that of another node."""
 import contextlib
@@ -30,12 +30,35 @@ def serve(handler, *arguments):
     return listener.getsockname()[1]
 
 
+def forward(reader, writer, *events):
+    with contextlib.suppress(OSError):
+        writer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        data = True
+        while data:
+            data = reader.recv(1 << 16)
+            for event in events:
+                event.wait()
+            writer.sendall(data)
+    with contextlib.suppress(OSError):
+        writer.shutdown(socket.SHUT_WR)
+
+
+def splice(connection, port, *events):
+    """Joins `connection` to a new one to `port`. Bytes pass only while all `events` are set."""
+    with socket.create_connection(('127.0.0.1', port)) as peer:
+        back = threading.Thread(target=forward, args=(peer, connection, *events), daemon=True)
+        back.start()
+        forward(connection, peer, *events)
+        back.join()
+
+
 class Network:
     def __init__(self, names):
         self.registered = {}
         self.creations = itertools.count(4)
         self.connected = {name: threading.Event() for name in names}  # while it is clear, that node's bytes wait
-        for event in self.connected.values():
+        self.reaches_database = {name: threading.Event() for name in names}  # the same, for its database_relay()
+        for event in *self.connected.values(), *self.reaches_database.values():
             event.set()
         self.relays = {pair: serve(self.relay, *pair) for pair in itertools.permutations(names, 2)}
         self.mappers = {name: serve(self.map_ports, name) for name in [*names, 'operator']}
@@ -63,22 +86,9 @@ class Network:
 
     def relay(self, connection, source, target):
         entry = self.registered.get(target)
-        if not entry:
-            return
-        with socket.create_connection(('127.0.0.1', entry[0])) as peer:
-            back = threading.Thread(target=self.forward, args=(peer, connection, source, target), daemon=True)
-            back.start()
-            self.forward(connection, peer, source, target)
-            back.join()
+        if entry:
+            splice(connection, entry[0], self.connected[source], self.connected[target])
 
-    def forward(self, reader, writer, *names):
-        with contextlib.suppress(OSError):
-            writer.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            data = True
-            while data:
-                data = reader.recv(1 << 16)
-                for name in names:
-                    self.connected[name].wait()
-                writer.sendall(data)
-        with contextlib.suppress(OSError):
-            writer.shutdown(socket.SHUT_WR)
+    def database_relay(self, name, port):
+        """Returns the port at which that node reaches the database's `port`."""
+        return serve(splice, port, self.reaches_database[name])

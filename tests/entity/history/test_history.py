@@ -1,99 +1,30 @@
 #!/usr/bin/env python3
 """test_history.py BUILD - clients append to 1,000 entities on three real nodes and a PostgreSQL, while all of these fail.
 
-Each fault happens once; with ES_ROUNDS_DIVISOR=1 they go on for five minutes. ES_TEST_SEED repeats their order.
-The node d is only a client. node.c records the calls of all nodes, and checks them."""
-import ctypes
-import mmap
+Each fault happens once. With ES_ROUNDS_DIVISOR=1 they go on for five minutes in each test, and the tests of a standby and of a
+pooler have the faults of the nodes too. ES_TEST_SEED repeats their order."""
+import contextlib
 import os
-import pathlib
 import random
-import re
-import shutil
 import signal
 import sys
 import time
+from subprocess import PIPE
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.path += [str(HERE.parents[1] / 'support'), str(HERE.parents[1] / 'upgrade')]
+from cluster import ALL, CALLS_PER_S, LISTED, PATIENCE_S, TIMEOUT_MS, Cluster, main
 import lease
 import postgres
-from network import Network
-from release_node import PATIENCE_S, Node, compiled, main
-import os_process
 import runner
 
-LISTED, ALL = 'abc', 'abcd'
-TIMEOUT_MS = 3000
-FAULTS_S = 300 / int(os.environ.get('ES_ROUNDS_DIVISOR', 100))
+DIVISOR = int(os.environ.get('ES_ROUNDS_DIVISOR', 100))
+FAULTS_S = 300 / DIVISOR
+IS_LONG = DIVISOR == 1
 SEED = int(os.environ.get('ES_TEST_SEED') or random.randrange(1 << 30))
 
 
-class Shared(ctypes.Structure):
-    """The beginning of struct shared in node.c."""
-    _fields_ = [(name, ctypes.c_uint32) for name in ('callers', 'timeout_ms', 'unknown', 'answered', 'not_done')]
-
-
-class History(Node):
-    lease_ms = lease.LEASES_MS[0]
-
-    def setUp(self):
-        super().setUp()
-        self.database = self.enterContext(postgres.Server())
-        self.network = Network(ALL)
-        self.env['ERL_EPMD_PORT'] = str(self.network.mappers['operator'])
-        with open(self.home / 'history', 'w+b') as file:
-            file.truncate(ctypes.sizeof(Shared))
-            self.shared = Shared.from_buffer(mmap.mmap(file.fileno(), 0))
-        for version in 1, 2:
-            self.build(version, str(HERE / 'node.c'))
-        self.version, self.nodes = 1, {}
-        for name in ALL:
-            shutil.copytree(self.home / 'app', self.home / name)
-            self.launch(name)
-        for name in LISTED:
-            self.await_vote(name)
-
-    def launch(self, name):
-        self.nodes[name] = self.run_release(name, '--name', f'{name}@127.0.0.1', '--set', f'app.lease_ms={self.lease_ms}',
-                                            '--set', f'app.database=<<"{self.database.uri}">>', version=self.version,
-                                            env={**self.env, 'ERL_EPMD_PORT': str(self.network.mappers[name])})
-
-    def end(self, name, how):
-        self.assertEqual(self.nodes[name].stop(how), 0 if how == signal.SIGTERM else -how, self.log())
-        self.soon(lambda: name not in self.network.registered)
-
-    def await_vote(self, name):
-        self.engset('services', f'{name}@127.0.0.1', '--wait', '--timeout', '50s')
-
-    def call(self, name, request, server='driver'):
-        return os_process.run(compiled('ask.c', package='engset'), f'{name}@127.0.0.1', server, request, str(3000 * PATIENCE_S), env=self.env,
-                              timeout=None).stdout.strip()
-
-    def await_shards(self, name):
-        """A fault of a node without shards would prove little."""
-        self.soon(lambda: re.search(r'\bheld ?=> ?[1-9]\d', self.call(name, 'status', 'service/lists')))
-
-    def await_all_entities(self):
-        self.assertEqual(self.call('d', 'read_all'), 'true', self.log())
-
-    def await_answers(self):
-        goal = self.shared.answered + 50
-        self.soon(lambda: self.shared.answered >= goal)
-
-    def start_calls(self, names, timeout_ms):
-        self.shared.timeout_ms = timeout_ms
-        self.shared.callers = sum(1 << ALL.index(name) for name in names)
-        self.await_answers()
-
-    def stop_calls(self):
-        self.shared.callers = 0
-        self.soon(lambda: all(self.call(name, 'pending') == '0' for name in ALL))
-        print(f'{self.shared.answered} calls answered, {self.shared.not_done} not done, {self.shared.unknown} unknown', flush=True)
-
-    def check_history(self):
-        if self.call('d', 'check') != 'true':
-            raise lease.Unsafe(self.log())
+class Faults(Cluster):
+    """A fault gets the name of a node that has shards, and returns when it is over."""
+    versions = [1, 2]
 
     def kill_node(self, name):
         start = time.monotonic()
@@ -135,10 +66,12 @@ class History(Node):
         self.soon(lambda: self.shared.not_done > refused)
         self.database.start()
 
-    def test_no_answered_write_is_lost_and_no_read_is_stale(self):
+    def node_faults(self):
+        return [self.kill_node, self.pause, self.cut_off, self.drain, self.upgrade]
+
+    def inject(self, faults):
         print(f'ES_TEST_SEED={SEED}')
         draw = random.Random(SEED)
-        faults = [self.kill_node, self.pause, self.cut_off, self.drain, self.upgrade, self.crash_database]
         self.start_calls(ALL, TIMEOUT_MS)
         start = time.monotonic()
         while time.monotonic() - start < FAULTS_S:
@@ -150,14 +83,17 @@ class History(Node):
                 self.await_vote(name)
                 self.await_answers()
         self.stop_calls()
-        for name in LISTED:  # so that the check reads the database
-            self.end(name, signal.SIGKILL)
-        for name in LISTED:
-            self.launch(name)
-        self.check_history()
+
+
+class History(Faults):
+    def test_no_answered_write_is_lost_and_no_read_is_stale(self):
+        self.start_with_database()
+        self.inject([*self.node_faults(), self.crash_database, self.cut_from_database])
+        self.check_stored_history()
 
     @lease.must_last
     def test_a_rolling_restart_fails_no_call(self):
+        self.start_with_database()
         self.start_calls('d', 1000 * PATIENCE_S)
         for name in LISTED:
             self.await_shards(name)
@@ -171,6 +107,7 @@ class History(Node):
 
     @lease.must_last
     def test_an_upgrade_by_restart_fails_no_call(self):
+        self.start_with_database()
         self.start_calls('d', 1000 * PATIENCE_S)
         self.await_shards('b')
         self.upgrade_by_restart('b@127.0.0.1', '2')
@@ -182,7 +119,90 @@ class History(Node):
         self.assertEqual((self.shared.not_done, self.shared.unknown), (0, 0), self.log())
 
 
+class Standby(Faults):
+    """The URI names two ports. The primary and its synchronous standby change places at each failover."""
+
+    def promote(self):
+        """The new primary commits nothing until it has a standby, too."""
+        old = self.database
+        self.standby.promote()
+        old.remove()
+        self.database = self.standby
+        self.standby = self.enterContext(postgres.Standby(self.database, old.port))
+
+    def fail_over(self, _):
+        self.database.stop(signal.SIGQUIT)
+        self.promote()
+
+    def fail_over_after(self, end_waits):
+        """The standby is away, so the failover loses each commit from then on. `end_waits()` makes these visible on the primary."""
+        self.standby.stop()
+        self.database.await_answer("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'", 't')
+        end_waits()
+        goal = self.outcomes() + 2 * CALLS_PER_S * len(ALL)
+
+        def have_calls_ended():
+            self.database.cancel_waiting_commits()
+            return self.outcomes() >= goal
+        self.soon(have_calls_ended)
+        self.database.stop(signal.SIGQUIT)
+        self.standby.start()
+        self.promote()
+
+    def fail_over_after_cancels(self, _):
+        self.fail_over_after(lambda: self.soon(self.database.cancel_waiting_commits))
+
+    def fail_over_after_crash(self, name):
+        self.fail_over_after(lambda: self.crash_database(name))
+
+    def test_a_promoted_standby_has_each_answered_write(self):
+        self.database = self.enterContext(postgres.Server(('-c', 'synchronous_standby_names=*')))
+        self.standby = self.enterContext(postgres.Standby(self.database))
+        self.start_nodes(lambda _: self.database.uri_of(ports=[self.database.port, self.standby.port]))
+        more = [*self.node_faults(), self.fail_over_after_crash] if IS_LONG else []
+        self.inject([self.fail_over, self.fail_over_after_cancels, *more])
+        self.check_stored_history()
+
+
+class Pooler(Faults):
+    """All connections of the nodes share two of the server."""
+
+    def kill_pooler(self, _):
+        refused = self.shared.not_done
+        self.pooler.stop()
+        self.soon(lambda: self.shared.not_done > refused)
+        self.pooler.start()
+
+    def settings_left(self):
+        """Each open transaction keeps one connection of the pool, so all are asked.
+
+        PgBouncer itself sets a few for each client. transaction_isolation keeps its source, but each transaction resets its value."""
+        query = ("BEGIN; SELECT string_agg(name, ' ') FROM pg_settings WHERE source = 'session' AND name NOT IN"
+                 " ('application_name', 'client_encoding', 'DateStyle', 'TimeZone', 'standard_conforming_strings', 'transaction_isolation');")
+        names = []
+        with contextlib.ExitStack() as clients:
+            for _ in range(self.pooler.size):
+                client = self.spawn(self.pooler.programs / 'psql', '-XAtq', '-v', 'ON_ERROR_STOP=1', self.pooler.uri, stdin=PIPE, stdout=PIPE)
+                clients.callback(client.communicate, timeout=PATIENCE_S)
+                print(query, file=client.stdin, flush=True)
+                line = client.stdout.readline()
+                self.assertTrue(line, self.log())
+                names += line.split()
+        return names
+
+    def test_transaction_pooling_loses_no_write_and_leaves_no_setting(self):
+        self.database = self.enterContext(postgres.Server())
+        self.pooler = self.enterContext(postgres.Pooler(self.database, 'transaction'))
+        self.start_nodes(lambda _: self.pooler.uri)
+        more = [*self.node_faults(), self.crash_database] if IS_LONG else [self.pause]
+        self.inject([self.kill_pooler, *more])
+        self.check_history()
+        self.assertEqual(self.settings_left(), [])
+        if IS_LONG:
+            self.check_stored_history()
+
+
 if __name__ == '__main__':
-    if not postgres.INITDB:
-        runner.skip('PostgreSQL is not installed')
+    if 'Pooler' in sys.argv[2:] and not postgres.PGBOUNCER:
+        runner.skip('PgBouncer is not installed')
     main()

@@ -68,6 +68,7 @@ TEST(after_any_failed_allocation_the_answer_is_true_and_the_key_works)
 /* ---- the start ---- */
 
 ES_ENTITIES(hasty, STORED, .idle_ms = -2);
+ES_ENTITIES(cramped, STORED, .active_max = -1);
 ES_ENTITIES(unnumbered, .server = &account_server, .stored_version = -1);
 
 static void expect_refusal(const es_behaviour *entities, const char *cause)
@@ -82,6 +83,7 @@ static void expect_refusal(const es_behaviour *entities, const char *cause)
 SHORT_STORY(a_start_that_is_refused_names_the_field)
 {
     expect_refusal(&hasty, ".idle_ms must be");
+    expect_refusal(&cramped, ".active_max must be");
     expect_refusal(&unnumbered, ".stored_version must be");
     es_must(esi_entities_open("bank", 2, &service));
     expect_refusal(&bank, ".shards is 1, but the service has run with 2");
@@ -129,6 +131,21 @@ SHORT_STORY(a_row_stays_if_it_cannot_be_replaced_converted_or_read)
     memcpy(rows[0].state, format_alone, sizeof format_alone);
     rows[0].state_size = sizeof format_alone;
     expect_not_done("lacks its version or its fields");
+}
+
+static es_answer account_borrow_part(account *self, es_term request, es_from from)
+{
+    (void)from;
+    self->text = es_tuple_get(request, 1);
+    return es_reply(0);
+}
+ES_SERVER(borrowing_server, account, .call = account_borrow_part, .state = ES_STATE(account));
+
+SHORT_STORY(a_part_of_the_request_is_not_stored_without_es_keep)
+{
+    bank_start();
+    spec.server = &borrowing_server;
+    expect_not_done("account.text is a term that the entity does not own");
 }
 
 SHORT_STORY(a_replaced_state_is_stored_and_an_invalid_one_is_not)

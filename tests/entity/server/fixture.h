@@ -23,7 +23,7 @@ static struct row {
     int64_t version;
 } rows[8];
 static _Atomic(bool) is_gated, is_down;
-static _Atomic(int) write_count, change_count;
+static _Atomic(int) write_count, change_count, shard_fence;
 
 static struct row *row_find(es_bin key)
 {
@@ -54,9 +54,9 @@ static void store_close(void *connection)
 static es_err store_raise(void *connection, const int32_t *shards, size_t count, int64_t deadline_ns,
                           int64_t *fences)
 {
-    (void)connection, (void)shards, (void)deadline_ns;
+    (void)connection, (void)deadline_ns;
     for (size_t i = 0; i < count; i++)
-        fences[i] = 1;
+        fences[i] = shards[i] < 0 || is_down ? 1 : ++shard_fence;
     return store_check();
 }
 
@@ -93,7 +93,13 @@ static es_err store_commit(void *connection, es_store_row *writes, size_t count,
     return outcome >= LOST_BEFORE ? es_fail(ES_ECLOSED, "the answer was lost") : ES_OK;
 }
 
-static const es_store store = {true, 1, store_open, store_close, store_raise, store_load, store_commit, {0}};
+static const es_store store = {.is_shared = true,
+                               .connections = 1,
+                               .open = store_open,
+                               .close = store_close,
+                               .raise_fences = store_raise,
+                               .load = store_load,
+                               .commit = store_commit};
 
 /* ---- the account ---- */
 
@@ -222,7 +228,7 @@ static inline void bank_start(void)
 {
     memset(rows, 0, sizeof rows);
     is_gated = is_down = false;
-    write_count = change_count = 0;
+    write_count = change_count = shard_fence = 0;
     spec = (es_entities_spec){.server = &account_server, .stored_version = 1, .store = &store};
     es_must(es_register(tester, es_self()));
     es_must(esi_entities_open("bank", 1, &service));

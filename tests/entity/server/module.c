@@ -5,15 +5,29 @@
 
 ES_ATOMS(add, who, crash);
 
+#ifndef ACTIVE_MAX
+#define ACTIVE_MAX 0
+#endif
+
 #ifndef BALANCE
 #define BALANCE int64_t
 #endif
 
-#if STORED == 1
+#if defined(SLOTS)
+typedef struct {
+    int64_t balance;
+    es_atom slots[SLOTS];
+} account;
+ES_STRUCT(account, balance, slots);
+#elif STORED == 1
 typedef struct {
     BALANCE balance;
 } account;
+#ifdef TRANSIENT
+ES_STRUCT(account, ES_TRANSIENT(balance));
+#else
 ES_STRUCT(account, balance);
+#endif
 #else
 typedef struct {
     int64_t changes, points, balance;
@@ -57,6 +71,6 @@ ES_SERVER(account_server, account, .call = account_call, .cast = account_cast, .
 #ifdef CONVERTS
 ES_CONVERT_FIELDS(account_server, "1");
 #endif
-ES_ENTITIES(accounts, .server = &account_server, .stored_version = STORED);
+ES_ENTITIES(accounts, .server = &account_server, .stored_version = STORED, .active_max = ACTIVE_MAX);
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "accounts", ES_START(accounts)}));
 ES_APPLICATION(app, .version = VERSION, .supervisor = &root);

@@ -94,7 +94,7 @@ STORY(a_read_fails_if_the_lease_ends_in_its_callback, "")
     const es_term callback = await_call(paused);
     service->shards[0].expires_ns = 0;
     es_reply_to(callback, 0);
-    EXPECT(call_ended(pause_, ES_EBUSY, es_nil()));
+    EXPECT(call_ended(pause_, ES_ECLOSED, ES_TUPLE(unknown, ES_ANY))); /* the callback has called the test */
 }
 
 STORY(each_callback_stores_its_change_and_a_read_stores_nothing, "")

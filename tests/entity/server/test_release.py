@@ -47,6 +47,35 @@ class Upgrade(release_node.Node):
         self.assertRegex(self.engset('upgrade', 'app', '2', status=1), r'(?s)service accounts.*balance')
         self.assertEqual(self.call(1, 'add'), '{ok,1}')
 
+    def test_an_array_grows_and_the_older_version_refuses_the_longer_rows(self) -> None:
+        self.build(1, MODULE, '-DSTORED=1', '-DSLOTS=4')
+        self.build(2, MODULE, '-DSTORED=1', '-DSLOTS=8', '-DCONVERTS')
+        self.start()
+        self.assertEqual([self.call(key, 'add') for key in (1, 2)], ['{ok,1}'] * 2)
+        self.engset('upgrade', 'app', '2')
+        self.assertEqual([self.call(1, 'get'), self.call(2, 'add')], ['{ok,1}', '{ok,2}'])
+        self.engset('rollback', 'app')
+        self.assertEqual(self.call(1, 'add'), '{ok,2}')
+        self.assertRegex(self.call(2, 'add'), r'(?s)not_done.*account\.slots')
+        self.engset('upgrade', 'app', '2', '--again')
+        self.assertEqual([self.call(key, 'get') for key in (1, 2)], ['{ok,2}'] * 2)
+
+    def test_a_field_becomes_transient_without_a_conversion_and_has_its_old_value_after_a_rollback(self) -> None:
+        self.build(1, MODULE, '-DSTORED=1', '-DACTIVE_MAX=5')
+        self.build(2, MODULE, '-DSTORED=1', '-DACTIVE_MAX=5', '-DTRANSIENT')
+        self.start()
+        self.assertEqual(self.call(1, 'add'), '{ok,1}')
+        self.engset('upgrade', 'app', '2')
+        self.assertEqual([self.call(1, request) for request in ('get', 'add', 'add')], ['{ok,0}', '{ok,1}', '{ok,2}'])
+        self.engset('rollback', 'app')
+        self.assertEqual(self.call(1, 'get'), '{ok,1}')
+
+    def test_an_array_does_not_shrink(self) -> None:
+        self.build(1, MODULE, '-DSTORED=1', '-DSLOTS=8')
+        self.build(2, MODULE, '-DSTORED=1', '-DSLOTS=4', '-DCONVERTS')
+        self.start()
+        self.assertIn('account.slots cannot shrink', self.engset('upgrade', 'app', '2', status=1))
+
     def test_an_interface_reaches_an_entity(self) -> None:
         self.engset('contract', '-o', str(self.home), str(HERE / 'room.contract'))
         self.build(1, str(HERE / 'rooms.c'), str(self.home / 'room.c'), f'-I{self.home}')

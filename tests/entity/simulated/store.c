@@ -50,6 +50,56 @@ SIMULATED_STORY(a_store_begins_empty_and_checks_each_write, "")
     STORE->close(connection);
 }
 
+enum { KEYS = 200 };
+
+/* The order of these keys is not that of their writes. */
+static void put(int number, int64_t version, es_store_extra extra)
+{
+    const uint8_t key = (uint8_t)(number * 77 % KEYS);
+    es_store_row row = row_of(0, version);
+    row.key = es_bytes(&key, 1);
+    row.extra = &extra;
+    extra.due_ms *= 1 + key / 2;
+    EXPECT_INT(STORE->commit(connection, &row, 1, INT64_MAX), ES_OK);
+    EXPECT_INT(row.result, ES_OK);
+}
+
+SIMULATED_STORY(a_migrated_store_deletes_rows_and_lists_rows_and_times_in_order, "")
+{
+    es_store_extra extra = {0};
+    es_store_row row = {.key = es_bytes("\0", 1), .extra = &extra};
+    EXPECT_INT(STORE->open("", "lists", SHARDS, INT64_MAX, &connection), ES_OK);
+    EXPECT_INT(STORE->load(connection, &row, 1, INT64_MAX), ES_OK);
+    EXPECT_INT(extra.is_migrated, false);
+    EXPECT_INT(STORE->migrate(connection, INT64_MAX), ES_OK);
+    for (int i = 0; i < KEYS; i++)
+        put(i, 0,
+            (es_store_extra){.has_changed = true, .data = es_bytes("x", 1), .due_ms = 1, .next_version = 7});
+    for (int i = 0; i < KEYS; i++) /* even keys lose their rows, odd ones their extras */
+        put(i, 7, (es_store_extra){.has_changed = i % 2, .next_version = i % 2 ? 8 : 0});
+    EXPECT_INT(STORE->load(connection, &row, 1, INT64_MAX), ES_OK);
+    EXPECT_INT(extra.is_migrated, true);
+    EXPECT_EQUAL(extra.data, "x");
+    EXPECT_INT(row.version, 0);
+
+    size_t count = 1;
+    row.key = es_bytes("", 0);
+    for (int key = 1; key <= KEYS + 1; key += 2) {
+        EXPECT_INT(STORE->list(connection, row.key, &row, &count, INT64_MAX), ES_OK);
+        EXPECT_INT(count ? row.key.data[0] : KEYS + 1, key);
+    }
+    es_store_due due = {0};
+    count = 1;
+    for (int key = 0; key <= KEYS; key += 2) {
+        EXPECT_INT(STORE->list_due(connection, SHARD, &due, &due, &count, INT64_MAX), ES_OK);
+        EXPECT_INT(count ? due.key.data[0] : KEYS, key);
+    }
+    count = 1;
+    EXPECT_INT(STORE->list_due(connection, 0, &(es_store_due){0}, &due, &count, INT64_MAX), ES_OK);
+    EXPECT_INT(count, 0);
+    STORE->close(connection);
+}
+
 static int outages, lost_answers, late_commits;
 
 static void counts_faults(void *unused)

@@ -135,13 +135,13 @@ static void creates_the_row(void)
     void *connection;
     const es_err error = store->open(address, "shared", SHARDS, soon(), &connection);
     if (error != ES_OK) {
-        EXPECT_IN(es_last_detail(), "another OS process");
+        EXPECT_INT(error, ES_ETAKEN);
         return;
     }
     const es_err result = row_write(connection, 1, 0);
     if (result == ES_OK)
         written_count++;
-    else if (result != ES_EBUSY)
+    else if (result != ES_EBUSY && result != ES_ETAKEN)
         EXPECT_INT(result, ES_EEXIST);
     store->close(connection);
 }
@@ -161,6 +161,44 @@ static void checks_a_new_key(void)
 REAL_STORY(one_of_the_connections_that_meet_at_a_new_key_writes_it, 1, "")
 {
     run_at_once(1, checks_a_new_key);
+}
+
+/* SQLite's own wait polls, and gives up at the deadline. A turn is waited for. */
+static void writes_without_time(void)
+{
+    char service[32];
+    snprintf(service, sizeof service, "turns%d", written_count++);
+    void *connection = connection_open(service);
+    const int64_t fence = fence_raise(connection);
+    for (int64_t version = 0; version < 100; version++) {
+        es_store_row row = {.fence = fence, .key = es_bytes("key", 3), .version = version};
+        EXPECT_INT(store->commit(connection, &row, 1, es_now_ns()), ES_OK);
+    }
+    store->close(connection);
+}
+
+static void opens_twice(void)
+{
+    void *second;
+    void *first = connection_open("restarted");
+    EXPECT_INT(store->open(address, "restarted", SHARDS, soon(), &second), ES_ETAKEN);
+    store->close(first);
+    store->close(connection_open("restarted"));
+}
+
+static void checks_turns(void)
+{
+    void *keeps_the_log = connection_open("idle"); /* the last close locks the whole file */
+    run_at_once(CALLERS, writes_without_time);
+    store->close(keeps_the_log);
+}
+
+REAL_STORY(services_take_turns_on_a_file_and_one_waits_for_its_own_earlier_connection, 1, "")
+{
+    if (store->is_shared)
+        return;
+    run_at_once(1, checks_turns);
+    run_at_once(1, opens_twice);
 }
 
 int main(int argc, char **argv)

@@ -54,11 +54,31 @@ class Driver:
     def load(self, *keys):
         """For each key (version, state), or the name of its result."""
         rows = [row.split(',') for row in self.call('load', *keys)]
-        return [(int(version), bytes.fromhex(state[1:])) if result == OK else result for result, version, state in rows]
+        return [(int(version), bytes.fromhex(state[1:])) if result == OK else result for result, version, state, *_ in rows]
 
     def commit(self, *rows):
         """A row is (shard, fence, key, version, state)."""
         return self.call('commit', *(field for row in rows for field in row))
+
+    def load_2(self, *keys):
+        """For each key (version, state, data), or the name of its result. The data is None in format 1."""
+        rows = [row.split(',') for row in self.call('load2', *keys)]
+        return [(int(version), bytes.fromhex(state[1:]), bytes.fromhex(data[1:]) if (migrated, data) != ('0', 'x') else None)
+                if result == OK else result for result, version, state, migrated, data in rows]
+
+    def write(self, key, version, next_version, state=b'', data=None, due_ms=0, shard=0, fence=1):
+        """Commits one row of a migrated service. Without `data` its extra stays."""
+        return self.call('commit2', shard, fence, key, version, state, next_version, int(data is not None), due_ms, data or b'')[0]
+
+    def list(self, after=b'', most=256):
+        """(key, version, state), or (key, the name of its result)."""
+        rows = [row.split(',') for row in self.call('list', after, most)]
+        return [(bytes.fromhex(key[1:]), *((int(version), bytes.fromhex(state[1:])) if result == OK else [result]))
+                for key, result, version, state in rows]
+
+    def list_due(self, shard=0, after=(0, b''), most=256):
+        rows = [row.split(',') for row in self.call('due', shard, *after, most)]
+        return [(int(due_ms), bytes.fromhex(key[1:])) for due_ms, key in rows]
 
     def close(self):
         if self.process.returncode is None:
@@ -70,8 +90,8 @@ class Driver:
         self.process.communicate()
 
 
-class Conformance:
-    """A subclass has STORE, REFUSALS, and for each test an empty database: .address, and .sql(), which runs a script there."""
+class Connections:
+    """A subclass has STORE, and for each test an empty database: .address, and .sql(), which runs a script there."""
 
     def driver(self):
         driver = Driver(self.STORE)
@@ -87,6 +107,10 @@ class Conformance:
         driver = self.open(**how)
         self.assertEqual(driver.raise_fences(0, 1, 2, 3), [1] * 4)
         return driver
+
+
+class Conformance(Connections):
+    """A subclass also has REFUSALS, and .locked()."""
 
     def test_a_row_that_was_written_survives_a_kill_and_so_does_its_fence(self):
         store = self.holder()

@@ -1,7 +1,9 @@
 /* counter.c - stored counters; each call adds 1. As a program, `counter KEY [DATABASE]` prints the new value,
- * or the error. With -DVERSION it is a module, whose server `front` passes each request on as a key. */
+ * or the error; with the key "-" it does so for each line of its input. A key that begins with "?" only reads the
+ * counter of the rest. With -DVERSION it is a module, whose server `front` passes each request on as a key. */
 #include <engset.h>
 #include <stdio.h>
+#include <string.h>
 
 typedef struct {
     int64_t count;
@@ -10,9 +12,10 @@ ES_STRUCT(counter, count);
 
 static es_answer counter_call(counter *self, es_term request, es_from from)
 {
-    (void)request;
+    int64_t step = 0;
     (void)from;
-    self->count++;
+    es_get_int64(request, &step);
+    self->count += step;
     return es_reply(self->count);
 }
 ES_SERVER(counter_server, counter, .call = counter_call, .state = ES_STATE(counter));
@@ -41,8 +44,11 @@ ES_ENTITIES(counters, .server = &counter_server, .stored_version = 1, .shards = 
 
 static es_answer front_call(counter *self, es_term key, es_from from)
 {
+    es_bin text;
     (void)from;
-    if (es_try_ask(ES_ENTITY("counters", key), 1, 60000, &self->count) != ES_OK)
+    const bool reads = es_get_bin(key, &text) && text.size > 0 && text.data[0] == '?';
+    const es_literal name = reads ? ES_T(es_bytes(text.data + 1, text.size - 1)) : ES_T(key);
+    if (es_try_ask(ES_ENTITY("counters", name), reads ? 0 : 1, 60000, &self->count) != ES_OK)
         return es_reply(es_last_detail());
     return es_reply(self->count);
 }
@@ -61,12 +67,30 @@ ES_APPLICATION(app, .supervisor = &root);
 ES_ATOM(front_name, "front");
 ES_ATOMS(database);
 
+static void count_lines(void)
+{
+    for (char line[64], *got;;) {
+        ES_BLOCKING {
+            got = fgets(line, sizeof line, stdin);
+        }
+        if (!got)
+            return;
+        es_fprint(stdout, es_call(front_name, es_bytes(line, strcspn(line, "\n")), ES_INFINITY));
+        putchar('\n');
+        fflush(stdout);
+    }
+}
+
 ES_MAIN(args)
 {
     es_must(es_application_load("app"));
     if (args.count > 2)
         es_must(es_application_set_env("app", database, args.values[2]));
     es_must(es_application_start("app", ES_START_TEMPORARY, ES_INFINITY, NULL));
+    if (strcmp(args.values[1], "-") == 0) {
+        count_lines();
+        return;
+    }
     printf("count=");
     es_fprint(stdout, es_call(front_name, args.values[1], ES_INFINITY));
 }

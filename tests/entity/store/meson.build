@@ -8,10 +8,26 @@ foreach name : stores.keys()
   test('entity/store/' + name, import('python').find_installation(), args: [files('test_' + name + '.py'), meson.project_build_root()],
     depends: [store_driver, store_counter, store_libraries], suite: 'entity', env: test_env, timeout: 300)
 endforeach
+store_sample = executable('sample', 'sample.c', dependencies: engset_dep, override_options: unoptimized)
+foreach name, store : {'Sqlite': 'sqlite', 'Postgres': 'postgres', 'Pooled': 'postgres'}
+  if store in store_deps
+    test('entity/store/format_2_' + name.to_lower(), import('python').find_installation(),
+      args: [files('test_format_2.py'), meson.project_build_root(), name],
+      depends: [store_driver, store_counter, store_sample, store_libraries], suite: 'entity', env: test_env, timeout: 300)
+  endif
+endforeach
 if 'sqlite' in store_deps and get_option('b_sanitize') == 'none'
   test('entity/store/upgrade', import('python').find_installation(), args: [files('test_upgrade.py'), meson.project_build_root()],
     depends: [store_libraries, engset_command, engset_node, engset_types], suite: 'entity', env: test_env, timeout: 300)
 endif
+
+foreach name, store : jansson.found() ? {'Sqlite': 'sqlite', 'Postgres': 'postgres', 'Pooled': 'postgres'} : {}
+  if store in store_deps
+    test('entity/store/service_' + name.to_lower(), import('python').find_installation(),
+      args: [files('test_service.py'), meson.project_build_root(), name],
+      depends: [store_counter, store_libraries, engset_command, engset_observe], suite: 'entity', env: test_env, timeout: 300)
+  endif
+endforeach
 
 # leftovers.h reads the runtime's own data, so this program has the objects of the stores and not their libraries.
 store_objects = []

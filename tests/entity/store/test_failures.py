@@ -51,7 +51,7 @@ class Sqlite(Failures, unittest.TestCase):
         store.call('timeout', 0)
         with self.connect() as database:
             database.execute('BEGIN EXCLUSIVE')
-            self.assertRaisesRegex(Failure, 'ES_EOS.*locked', store.call, 'open', 'counters', 4, self.address)
+            self.assertRaisesRegex(Failure, 'ES_ETAKEN.*locked', store.call, 'open', 'counters', 4, self.address)
         self.holder()
 
 

@@ -9,7 +9,7 @@ import sys
 import unittest
 
 import conformance
-from conformance import FENCED, LIMIT_S, MISSING, OK, REFUSED, Failure
+from conformance import FENCED, LIMIT_S, MISSING, OK, Failure
 
 sys.path.append(str(conformance.HERE.parents[1] / 'support'))
 import postgres
@@ -111,7 +111,7 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
         store = self.holder()
         store.commit((0, 1, b'a', 0, b'1'))
         with self.transaction('SELECT 1 FROM engset_rows FOR UPDATE'):
-            self.assertEqual(store.commit((0, 1, b'b', 0, b'2'), (0, 1, b'a', 1, b'2')), [OK, REFUSED])
+            self.assertEqual(store.commit((0, 1, b'b', 0, b'2'), (0, 1, b'a', 1, b'2')), [OK, 'ES_ETAKEN'])
 
     def test_a_commit_survives_a_crash_and_one_on_the_old_connection_is_not_done(self):
         store = self.holder()
@@ -144,6 +144,37 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
         with socket.socket() as closed:
             closed.bind(('127.0.0.1', 0))
             self.holder(address=self.address.replace('@', f'@127.0.0.1:{closed.getsockname()[1]},'))
+
+    def test_each_host_has_its_own_deadline_and_its_own_error(self):
+        node = self.driver()
+        with socket.create_server(('127.0.0.1', 0)) as silent:
+            address = self.server.uri_of(ports=[silent.getsockname()[1], self.server.port])
+            node.call('timeout', 0)
+            self.assertRaisesRegex(Failure, 'no answer in time; 127.0.0.1:.*"mistyped" does not exist',
+                                   node.call, 'open', 'counters', 4, address.removesuffix('postgres') + 'mistyped?connect_timeout=2')
+            node.call('timeout', 1000 * LIMIT_S)
+            node.call('open', 'counters', 4, address + '?connect_timeout=2')
+
+    def test_a_load_that_gets_no_lock_says_so(self):
+        store = self.holder()
+        with self.transaction('LOCK engset_rows; SELECT 1'):
+            self.assertRaisesRegex(Failure, 'ES_ETAKEN.*lock timeout', store.load, b'a')
+
+    def test_a_commit_or_a_raise_that_no_standby_has_confirmed_is_unknown(self):
+        """Also for a role that wants to hear no warnings."""
+        quiet = self.address + '?options=-cclient_min_messages%3Derror'
+        stores = self.holder(address=quiet), self.open(address=quiet)
+        self.server.require_standby()
+        self.addCleanup(self.server.require_standby, '')
+        for store, call in zip(stores, [('commit', 0, 1, b'a', 0, b'1'), ('raise', 0)]):
+            store.send(*call)
+            soon(lambda: self.server.cancel_waiting_commits() or select.select([store.process.stdout], [], [], 0)[0])
+            self.assertRaisesRegex(Failure, 'ES_ECLOSED.*no synchronous standby', store.receive)
+
+    def test_a_warning_of_a_trigger_does_no_harm(self):
+        store = self.holder()
+        self.sql(trigger("RAISE WARNING 'syncrep'"))
+        self.assertEqual(store.commit((0, 1, b'a', 0, b'1')), [OK])
 
     def test_a_user_needs_no_right_to_create_what_is_there(self):
         self.sql("CREATE USER clerk PASSWORD 'a@/?%'; GRANT USAGE ON SCHEMA public TO clerk")

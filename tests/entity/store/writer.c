@@ -4,8 +4,9 @@
 #include "entity/store/batch.h"
 #include "entity/store/writer.h"
 #include "expect.h"
+#include "ending.h"
 
-ES_ATOMS(not_done, unknown, bad_service);
+ES_ATOMS(not_done, unknown, locked, reload, bad_service);
 ES_ATOM(load_tag, "load");
 ES_ATOM(write_tag, "write");
 
@@ -17,9 +18,9 @@ static struct esi_entities *service;
 static struct mock {
     char calls[256]; /* "o r2 c3 l1 x ": open, raise, commit and load with their counts, close */
     int opens;
-    int64_t fences[SHARDS], versions[KEYS];
+    int64_t id, fences[SHARDS], versions[KEYS];
     es_err open_error, commit_error;
-    bool hangs, ends_lease_in_raise, loads_one, has_rival;
+    bool is_locked, refuses_all, hangs, ends_lease_in_raise, loads_one, has_rival;
 } mock;
 
 static void mock_note(char call, size_t count)
@@ -45,7 +46,9 @@ static es_err mock_open(const char *address, const char *name, int32_t shards, i
     *connection = &mock;
     if (mock.hangs)
         return mock_hang(deadline_ns);
-    return mock.open_error ? es_fail(mock.open_error, "no entry") : ES_OK;
+    EXPECT_INT(es_store_check_id("mirror.db", 77, "a second database behind this store"), ES_OK);
+    return mock.open_error ? es_fail(mock.open_error, "no entry")
+                           : es_store_check_id(address, mock.id, "the mock");
 }
 
 static void mock_close(void *connection)
@@ -101,14 +104,16 @@ static es_err mock_commit(void *connection, es_store_row *rows, size_t count, in
     es_sleep(COMMIT_MS);
     const es_err error = mock.commit_error;
     mock.commit_error = ES_OK;
-    if (error != ES_OK)
-        return es_fail(error, "no commit");
+    for (size_t i = 0; i < count && mock.is_locked; i++)
+        rows[i].result = ES_ETAKEN;
+    if (error != ES_OK || mock.is_locked)
+        return es_fail(mock.is_locked ? ES_EBUSY : error, "no commit");
     for (es_store_row *row = rows; row < rows + count; row++) {
         if (row->fence != mock.fences[row->shard])
             row->result = ES_ECLOSED;
         else if (row->version != mock.versions[row_key(row)])
             row->result = ES_EEXIST;
-        else if (row_key(row) == REFUSED_KEY)
+        else if (row_key(row) == REFUSED_KEY || mock.refuses_all)
             row->result = es_fail(ES_EINVAL, "a bad row");
         else
             mock.versions[row_key(row)]++;
@@ -116,13 +121,18 @@ static es_err mock_commit(void *connection, es_store_row *rows, size_t count, in
     return ES_OK;
 }
 
-static const es_store store = {false, 1, mock_open, mock_close, mock_raise, mock_load, mock_commit, {0}};
+static const es_store store = {.connections = 1,
+                               .open = mock_open,
+                               .close = mock_close,
+                               .raise_fences = mock_raise,
+                               .load = mock_load,
+                               .commit = mock_commit};
 
 static void set_up(const es_store *own)
 {
     static es_entities_spec spec;
     spec.store = own;
-    mock = (struct mock){0};
+    mock = (struct mock){.id = 1};
     es_must(esi_entities_open("shop", SHARDS, &service));
     service->spec = &spec;
     for (int shard = 0; shard < SHARDS; shard++) {
@@ -229,7 +239,7 @@ SIMULATED_STORY(a_commit_that_was_not_done_is_repeated_on_a_new_connection, "")
     start_with(ES_OK);
     mock.commit_error = ES_EBUSY;
     EXPECT_WRITTEN(send_write(0, 0));
-    EXPECT_CALLS("r1 c1 x o c1 ");
+    EXPECT_CALLS("r1 c1 x o r1 c1 ");
 }
 
 SIMULATED_STORY(writes_that_wait_share_a_commit_up_to_its_rows, "")
@@ -269,7 +279,7 @@ SIMULATED_STORY(a_row_that_is_refused_fails_alone, "")
     EXPECT_WRITTEN(send_write(4, 0));
     EXPECT_NOT_DONE(bad, "a bad row");
     EXPECT_NOT_DONE(stale, "the stored row has another version");
-    EXPECT_CALLS("r1 c3 ");
+    EXPECT_CALLS("r1 c3 l1 r1 "); /* another version makes it check the store */
 }
 
 SIMULATED_STORY(rows_that_a_load_leaves_are_loaded_next, "")
@@ -362,6 +372,154 @@ SIMULATED_STORY(the_writers_end_when_their_parent_returns, "")
     es_sleep(1000);
     EXPECT_CALLS("x ");
     EXPECT_INT(es_processes(NULL, 0), processes);
+}
+
+/* ---- locks, failures, and stores that are not what they were ---- */
+
+static bool is_failing(const char *expected)
+{
+    char cause[ESI_STORE_TEXT_BYTES];
+    if (!esi_writers_are_failing(service, cause, sizeof cause))
+        return false;
+    EXPECT_IN(cause, expected);
+    return true;
+}
+
+SIMULATED_STORY(a_lock_is_no_failure_of_the_store, "")
+{
+    start_with(ES_OK);
+    mock.is_locked = true;
+    for (int key = 0; key < 8; key++) {
+        EXPECT_EQUAL(answer(send_write(key, 0)), ES_TUPLE(locked, "no commit"));
+        EXPECT(!is_failing(""));
+        EXPECT(!esi_writers_lack_store(service));
+        es_sleep(600);
+    }
+}
+
+SIMULATED_STORY(writes_fail_when_three_keys_are_refused_and_none_is_written, "")
+{
+    start_with(ES_OK);
+    mock.refuses_all = true;
+    for (int i = 0; i < 6; i++)
+        EXPECT_NOT_DONE(send_write(i % 2, 0), "a bad row");
+    EXPECT(!is_failing(""));
+    EXPECT_NOT_DONE(send_write(2, 0), "a bad row");
+    EXPECT(is_failing("its writes fail: a bad row"));
+    EXPECT(!esi_writers_lack_store(service));
+    EXPECT_LOADED(send_load(0), 0);
+    EXPECT(is_failing("its writes fail"));
+    mock.refuses_all = false;
+    EXPECT_WRITTEN(send_write(0, 0));
+    EXPECT(!is_failing(""));
+}
+
+SIMULATED_STORY(writes_fail_after_the_second_failed_commit_until_half_a_minute_has_passed, "")
+{
+    start_with(ES_OK);
+    for (int i = 0; i < 2; i++) {
+        EXPECT(!is_failing(""));
+        mock.commit_error = ES_ECLOSED;
+        EXPECT_EQUAL(answer(send_write(0, 0)), ES_TUPLE(unknown, "no commit"));
+        es_sleep(1000);
+    }
+    EXPECT(is_failing("its writes fail: no commit"));
+    es_sleep(30000);
+    EXPECT(!is_failing(""));
+}
+
+/* The write is to the shard 3. */
+static void lose_connection(void)
+{
+    mock.commit_error = ES_ECLOSED;
+    EXPECT_EQUAL(answer(send_write(3, 0)), ES_TUPLE(unknown, "no commit"));
+    es_sleep(1000);
+}
+
+/* Returns a bit for each shard whose entities are to load again. */
+static int take_reloads(void)
+{
+    for (int shards = 0, shard;;) {
+        es_receive {
+            es_case(ES_TUPLE(reload, &shard))
+                shards |= 1 << shard;
+            es_after(0)
+                return shards;
+        }
+    }
+}
+
+SIMULATED_STORY(a_lost_write_or_fence_reloads_its_shard_and_no_other, "")
+{
+    start_with(ES_OK);
+    es_must(es_register(service->host, es_self()));
+    EXPECT_WRITTEN(send_write(0, 0));
+    EXPECT_WRITTEN(send_write(1, 0));
+    EXPECT_WRITTEN(send_write(1, 1));
+    EXPECT_LOADED(send_load(2), 0);
+    lose_connection();
+    EXPECT_INT(take_reloads(), 0);
+
+    mock.versions[1]--;
+    mock.fences[2]--;
+    lose_connection();
+    EXPECT_INT(take_reloads(), 1 << 1 | 1 << 2);
+    const int64_t fence = mock.fences[1];
+    EXPECT_LOADED(send_load(1), 1);
+    EXPECT_INT(mock.fences[1], fence + 1);
+    lose_connection();
+    EXPECT_INT(take_reloads(), 0);
+}
+
+SIMULATED_STORY(a_store_that_goes_back_under_an_open_connection_is_noticed_at_a_write, "")
+{
+    start_with(ES_OK);
+    es_must(es_register(service->host, es_self()));
+    EXPECT_WRITTEN(send_write(0, 0));
+    EXPECT_WRITTEN(send_write(1, 0));
+    mock.versions[0] = mock.versions[1] = 0;
+    EXPECT_NOT_DONE(send_write(0, 1), "the stored row has another version");
+    es_sleep(1);
+    EXPECT_INT(take_reloads(), 1 << 0 | 1 << 1);
+}
+
+SIMULATED_STORY(a_store_without_an_id_may_give_the_same_fence_again, "")
+{
+    set_up(&store);
+    mock.id = 0;
+    es_must(esi_writers_start(service, NULL, 1));
+    es_must(es_register(service->host, es_self()));
+    EXPECT_LOADED(send_load(0), 0);
+    mock.fences[0]--;
+    lose_connection();
+    EXPECT_INT(take_reloads(), 0);
+}
+
+SIMULATED_STORY(an_empty_or_foreign_store_is_refused_until_the_right_one_is_back, "")
+{
+    start_with(ES_OK);
+    mock.id = 0;
+    lose_connection();
+    EXPECT(is_failing("the mock is empty or gone"));
+    mock.id = 2;
+    es_sleep(1000);
+    EXPECT(is_failing("the mock is another store"));
+    EXPECT(esi_writers_lack_store(service));
+    mock.id = 1;
+    es_sleep(1000);
+    EXPECT(!esi_writers_lack_store(service));
+    EXPECT_WRITTEN(send_write(0, 0));
+}
+
+SIMULATED_STORY(a_probe_raises_a_fence_once_a_second_and_counts_for_two, "")
+{
+    start_with(ES_OK);
+    EXPECT(!esi_writers_probe(service));
+    es_sleep(900);
+    EXPECT(esi_writers_probe(service));
+    es_sleep(1200);
+    EXPECT_CALLS("r1 ");
+    EXPECT(!esi_writers_probe(service));
 }
 
 static void expect_refusal(const char *database, int nodes, const char *part)

@@ -108,6 +108,8 @@ static const char *service_check_ready(const json_t *service)
     const bool must_vote = esi_field_int(service, "majority") > 0 && !esi_field_is_true(service, "is_client");
     if (must_vote && !esi_field_is_true(service, "is_voter"))
         return "has no vote of this node";
+    if (esi_field_is_true(service, "is_store_failing"))
+        return "cannot use its store";
     return service_check_served(service);
 }
 

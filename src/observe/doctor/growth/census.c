@@ -154,6 +154,7 @@ static void census_count_tables(struct esi_ledger *ledger)
             continue;
         esi_ledger_add(ledger, ESI_LEAK_TABLES, process_owner(&process), process.id, 1);
         esi_ledger_add(ledger, ESI_FIGURE_KNOWN_BYTES, ESI_NODE_OWNER, 0, table->memory_bytes);
+        esi_ledger_add(ledger, ESI_FIGURE_TABLE_BYTES, ESI_NODE_OWNER, 0, table->memory_bytes);
         if (table->size >= ENTRIES_MIN)
             esi_ledger_add(ledger, ESI_LEAK_ENTRIES, (struct esi_owner){ESI_OWNER_TABLE, table->table.w},
                            process.id, table->size);

@@ -96,6 +96,10 @@ static void growth_decide(struct esi_leak_case *leak, int64_t processes_gained, 
         trend.ending = esi_trend_gain(samples) * due / samples[ESI_TREND_LAST];
     } else if (leak->leak == ESI_LEAK_MALLOC) {
         trend.explained = growth_explained_bytes(leak->ledger, is_resident);
+        /* A freed entry stays resident, and the new one may come from the malloc() arena of another thread. */
+        const struct esi_account *tables =
+            esi_ledger_get(leak->ledger, ESI_FIGURE_TABLE_BYTES, ESI_NODE_OWNER);
+        trend.replaced = is_resident ? tables->samples[ESI_TREND_LAST] : 0;
     }
     leak->verdict = esi_trend_decide(&trend);
 }

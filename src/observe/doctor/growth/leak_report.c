@@ -41,6 +41,7 @@ static const struct {
 static const char *const doubts[] = {
     [ESI_GROWTH_IN_USE] = "Most of them are in use or have a timeout, so the load may be rising",
     [ESI_GROWTH_SMALL] = "That is little so far",
+    [ESI_GROWTH_REPLACED] = "The tables hold more than that, and their replaced entries stay resident",
     [ESI_GROWTH_RECENT] = "The growth has just begun",
     [ESI_GROWTH_SLOWS] = "The growth slows down",
     [ESI_GROWTH_VARIES] = "The figure also falls at times",

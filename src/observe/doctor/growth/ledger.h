@@ -16,6 +16,7 @@ enum {
     ESI_FIGURE_REDUCTIONS,
     ESI_FIGURE_KNOWN_BYTES,   /* of processes, messages and tables */
     ESI_FIGURE_PROCESS_BYTES, /* the part of these that processes count */
+    ESI_FIGURE_TABLE_BYTES,   /* the part that tables count */
     ESI_FIGURE_CHUNK_BYTES,   /* the part that the pool counts and has not got from malloc() */
     ESI_FIGURES
 };

@@ -71,6 +71,8 @@ enum esi_growth esi_trend_decide(const struct esi_trend *trend)
         return ESI_GROWTH_NONE;
     if (held < bounds[trend->leak].held || gain < bounds[trend->leak].gain)
         return ESI_GROWTH_SMALL;
+    if (gain <= trend->explained + trend->replaced)
+        return ESI_GROWTH_REPLACED;
     const int64_t span_ms = trend->times_ms[ESI_TREND_LAST];
     if (2 * trend->in_use > gain || (2 * trend->ending > gain && span_ms < ESI_TREND_LONG_MS))
         return ESI_GROWTH_IN_USE;

@@ -28,6 +28,7 @@ struct esi_trend {
     const int64_t *samples, *times_ms; /* ESI_TREND_SAMPLES of each; the first time is 0 */
     int64_t processes_gained;
     int64_t explained; /* a gain that other figures account for */
+    int64_t replaced;  /* a gain that may be only the pages of replaced entries of tables */
     int64_t in_use;    /* the part of the gain that waits for a peer or a server */
     int64_t ending;    /* the part that works or has a timeout, and so may end by itself */
 };
@@ -37,6 +38,7 @@ enum esi_growth {
     ESI_GROWTH_NONE,
     ESI_GROWTH_IN_USE,
     ESI_GROWTH_SMALL,
+    ESI_GROWTH_REPLACED,
     ESI_GROWTH_RECENT,
     ESI_GROWTH_SLOWS,
     ESI_GROWTH_VARIES,

@@ -118,6 +118,11 @@ enum esi_severity esi_decide_accept_queue(int64_t before, int64_t queued, int64_
     return severity_of(before >= FEW && (queued >= before + FEW || queued > limit), before >= FEW);
 }
 
+enum esi_severity esi_decide_full_listener(int64_t waited_ms)
+{
+    return severity_of(waited_ms >= HOPELESS_MS, false);
+}
+
 enum esi_severity esi_decide_backoff(int64_t backoff_ms)
 {
     return severity_of(backoff_ms >= HOPELESS_MS, backoff_ms >= LONG_MS);

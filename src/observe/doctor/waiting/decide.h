@@ -66,6 +66,8 @@ enum esi_severity esi_decide_peer(int64_t stalled_ms, bool has_deadline, int64_t
 /* The connections that wait for accept(2) have gone from `before` to `queued`, and have never become fewer. */
 enum esi_severity esi_decide_accept_queue(int64_t before, int64_t queued, int64_t limit);
 
+enum esi_severity esi_decide_full_listener(int64_t waited_ms);
+
 enum esi_severity esi_decide_backoff(int64_t backoff_ms);
 
 /* `recent` of `count` timeouts at one server fall into the time watched. */

@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 #include <sys/param.h>
 #include "inspect/process.h"
+#include "listener/listener.h"
 #include "observe/doctor/waiting/checks.h"
 #include "observe/doctor/waiting/read_waits.h"
 #include "platform/poller.h"
@@ -151,9 +152,28 @@ void esi_peers_report(struct esi_wait_report *report, const struct esi_peer_samp
         peer_report(report, &samples->writes[i]);
 }
 
+static void peers_report_full_listeners(struct esi_wait_report *report)
+{
+    struct esi_finding *finding = report->finding;
+    struct esi_full_listener full[ESI_ACCEPT_QUEUES_MAX];
+    const size_t count = esi_listeners_full(full, ESI_ACCEPT_QUEUES_MAX);
+    for (size_t i = 0; i < count; i++) {
+        if (!esi_wait_report_begin(report, "backlog", esi_decide_full_listener(full[i].waited_ms),
+                                   full[i].id))
+            continue;
+        esi_wait_report_name(report, full[i].id);
+        esi_finding_print(finding,
+                          " is at its .max_connections, and clients have waited for at least %.1f s.",
+                          (double)full[i].waited_ms / 1000);
+        esi_finding_end(finding, 1, "Close idle connections after a timeout, or raise .max_connections.",
+                        "inspect", finding->culprits->number);
+    }
+}
+
 void esi_peers_report_unaccepted(struct esi_wait_report *report, const struct esi_peer_samples *samples)
 {
     struct esi_finding *finding = report->finding;
+    peers_report_full_listeners(report);
     for (size_t i = 0; i < samples->queue_count; i++) {
         const struct esi_accept_queue *queue = &samples->queues[i];
         const uint64_t owner = esi_descriptor_find(queue->fd)->owner;

@@ -5,6 +5,7 @@
 #include <time.h>
 #include "reader.h"
 #include "request.h"
+#include "trial.h"
 
 ES_COUNTER(http_requests_total, "Requests that were answered.", "status");
 ES_HISTOGRAM(http_request_seconds, (0.001, 0.005, 0.025, 0.1, 0.25, 1, 2.5),
@@ -34,6 +35,7 @@ typedef struct {
     es_term request;  /* in PHASE_ROUTE */
     es_pid process;   /* the one that runs it */
     int64_t start_ns; /* of that process */
+    es_atom version;  /* the current one at that time */
     bool is_head;     /* the method is HEAD */
     bool is_last;     /* the connection closes after this answer */
     bool is_draining; /* the next answer is the last */
@@ -171,6 +173,7 @@ static void request_start(connection *self)
                                       .memory_limit_bytes = REQUEST_MEMORY_BYTES,
                                       .counts_all_memory = true};
     self->start_ns = es_now_ns();
+    self->version = es_release_version();
     self->is_last = !self->reader.keeps_alive;
     self->request = reader_take(&self->reader);
     phase_enter(self, PHASE_ROUTE, self->limits.request_ms);
@@ -184,6 +187,9 @@ static void request_start(connection *self)
 static void request_on_exit(connection *self, es_term reason)
 {
     es_term answer;
+    /* A statement of SQLite stops by itself at the deadline, so the request may end before its kill. */
+    if (es_now_ns() >= self->deadline_ns)
+        trial_report_timeout(self->version, self->start_ns);
     const bool is_answered =
         es_match(reason, ES_TUPLE(es_am_shutdown, &answer)) && answer_write(self, answer);
     if (!is_answered) {
@@ -196,6 +202,7 @@ static void request_on_exit(connection *self, es_term reason)
 static void request_on_timeout(connection *self)
 {
     es_send_exit(self->process, es_am_kill);
+    trial_report_timeout(self->version, self->start_ns);
     request_log(self->request, ES_LOG_WARNING, es_from_atom(es_am_timeout));
     request_finish(self);
     answer_error(self, 503, "the request has exceeded its time limit");

@@ -76,6 +76,12 @@ static struct response item_delete(struct request *request)
     return (struct response){200, item_from_rows(database_query(request, sql, id))};
 }
 
+/* For a probe that restarts the service. It needs no database, which a restart would not repair. */
+static struct response live_get(struct request *request)
+{
+    return (struct response){204, NULL};
+}
+
 /* For a load balancer. The query answers with 503 if the database does not. */
 static struct response health_get(struct request *request)
 {
@@ -93,8 +99,7 @@ static struct response metrics_get(struct request *request)
 }
 
 const struct route routes[] = {
-    {"GET", "/health", health_get},      {"GET", "/metrics", metrics_get},
-    {"GET", "/items", items_list},       {"POST", "/items", items_create},
-    {"GET", "/items/*", item_get},       {"PUT", "/items/*", item_put},
-    {"DELETE", "/items/*", item_delete}, {0}, /* the end */
+    {"GET", "/live", live_get},    {"GET", "/health", health_get},      {"GET", "/metrics", metrics_get},
+    {"GET", "/items", items_list}, {"POST", "/items", items_create},    {"GET", "/items/*", item_get},
+    {"PUT", "/items/*", item_put}, {"DELETE", "/items/*", item_delete}, {0}, /* the end */
 };

@@ -46,8 +46,7 @@ static void worker_disconnect(worker_state *self)
     self->is_in_transaction = false;
 }
 
-/* Returns a Result. */
-static es_term worker_connect(worker_state *self, int64_t deadline_ns)
+static void worker_open(worker_state *self)
 {
     self->is_postgres = database_is_postgres();
     snprintf(self->version, sizeof self->version, "%s", VERSION);
@@ -59,7 +58,18 @@ static es_term worker_connect(worker_state *self, int64_t deadline_ns)
         es_exit(es_am_system_limit);
     }
     es_free(address);
-    return driver->prepare(self->connection, deadline_ns);
+}
+
+/* It runs no schema: that is a part of the version, and may be what takes too long. */
+bool database_answers(int64_t deadline_ns)
+{
+    worker_state probe = {0};
+    worker_open(&probe);
+    const es_term result = worker_driver(&probe)->run(probe.connection, "SELECT 1", es_nil(), deadline_ns);
+    const bool is_ok = es_match(result, ES_TUPLE(es_am_ok, ES_ANY));
+    es_drop(result);
+    worker_disconnect(&probe);
+    return is_ok;
 }
 
 /* Returns a Result. A query is never repeated: one that has failed may have changed the data. */
@@ -69,7 +79,8 @@ static es_term worker_run(worker_state *self, const char *sql, es_term parameter
         (strcmp(self->version, VERSION) != 0 || worker_driver(self)->is_lost(self->connection)))
         worker_disconnect(self);
     if (!self->connection) {
-        const es_term result = worker_connect(self, deadline_ns);
+        worker_open(self);
+        const es_term result = worker_driver(self)->prepare(self->connection, deadline_ns);
         if (!es_match(result, ES_TUPLE(es_am_ok, ES_ANY))) {
             worker_disconnect(self);
             return result;

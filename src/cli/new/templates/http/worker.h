@@ -16,6 +16,9 @@ extern const es_behaviour worker_server;
 /* Reads the setting `database`. If that names no database, the caller exits with {bad_setting, Text}. */
 bool database_is_postgres(void);
 
+/* True: a new connection has answered a query. The caller may have to be killed at `deadline_ns`. */
+bool database_answers(int64_t deadline_ns);
+
 /* The caller owns each Result until es_drop(). */
 struct driver {
     void *(*open)(const char *address); /* NULL: there is no memory. prepare() reports other errors */

@@ -8,4 +8,5 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
                            .memory_limit_bytes = 64 << 20,
                            .counts_all_memory = true}));
 
-ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .env = "#{limit => 1000000}");
+ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
+               .env = "#{limit => 1000000}");

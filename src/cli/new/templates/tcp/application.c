@@ -5,8 +5,8 @@ extern const es_behaviour connection_server;
 
 /* A client loses its connection if it takes no output for .send_timeout_ms, or exceeds another limit. */
 ES_LISTENER(listener, .server = &connection_server, .address = "127.0.0.1:7000", .setting = "listen",
-            .max_packet_bytes = 1024, .send_timeout_ms = 30000, .memory_limit_bytes = 32 << 20,
-            .counts_all_memory = true);
+            .socket_name = "web", .max_packet_bytes = 1024, .send_timeout_ms = 30000,
+            .memory_limit_bytes = 32 << 20, .counts_all_memory = true);
 
 /* After more than 5 restarts within 10 s the supervisor gives up, and the node ends. The crash of a connection
  * does not count. */
@@ -17,4 +17,5 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
                            .counts_all_memory = true},
                           {.id = "listener", ES_START(listener, .name = "listener")}));
 
-ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .env = "#{limit => 1000000}");
+ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
+               .env = "#{limit => 1000000}");

@@ -1,0 +1,384 @@
+/* extra.c - keeps an entity's alarm, outbox and receipts in memory, and encodes them. */
+#include "entity/extra.h"
+
+#include <engset/build.h>
+#include <engset/external.h>
+#include <engset/memory.h>
+#include <sys/param.h>
+#include "base/assert.h"
+
+ES_ATOMS(deliver, done, none, dropped, sensitive, unreadable, alarm_ms, alarm_attempts, messages, receipts);
+ES_ATOM(close_tag, "close");
+
+enum {
+    FORMAT = 1,
+    RETRY_MIN_MS = 1000,
+    RETRY_MAX_MS = 60000,
+    RETRY_DOUBLINGS_MAX = 6,
+    HOPELESS_ATTEMPTS = 3,
+    RECEIVERS_A_WAKE = 64,
+    MESSAGES_A_STEP = 32,
+};
+
+/* ---- lists of tuples, whose first element names an entity ---- */
+
+#define NOT_FOUND SIZE_MAX
+
+static size_t list_find(const es_queue *list, es_term name)
+{
+    for (size_t i = 0; i < es_queue_length(list); i++)
+        if (es_equal(es_tuple_get(es_queue_get(list, i), 0), name))
+            return i;
+    return NOT_FOUND;
+}
+
+static es_term *list_slot(es_queue *list, size_t index)
+{
+    esi_assert(index < list->length);
+    return &list->ring[(list->first + index) % list->capacity];
+}
+
+static void list_remove(es_queue *list, size_t index)
+{
+    const es_term removed = *list_slot(list, index);
+    for (; index + 1 < es_queue_length(list); index++)
+        *list_slot(list, index) = *list_slot(list, index + 1);
+    *list_slot(list, index) = removed;
+    es_drop(es_queue_pop_back(list));
+}
+
+/* `tuple` may have parts of the one that it replaces. NOT_FOUND appends it. */
+static void list_put(es_queue *list, size_t index, es_literal tuple)
+{
+    if (index == NOT_FOUND) {
+        es_queue_push(list, tuple);
+        return;
+    }
+    const es_term old = *list_slot(list, index);
+    *list_slot(list, index) = es_keep(tuple);
+    es_drop(old);
+}
+
+static void list_build(es_builder *builder, const es_queue *list)
+{
+    es_build_list(builder);
+    for (size_t i = 0; i < es_queue_length(list); i++)
+        es_build(builder, es_queue_get(list, i));
+    es_build_end(builder);
+}
+
+static bool list_read(es_queue *list, es_term elements, es_literal pattern)
+{
+    for (es_term element; es_get_cons(elements, &element, &elements);) {
+        if (!es_match(element, pattern))
+            return false;
+        es_queue_push(list, element);
+    }
+    return es_is_nil(elements);
+}
+
+/* ---- links and messages ---- */
+
+struct link {
+    es_term receiver, last; /* lent until the link is put again */
+    struct esi_retry retry;
+};
+
+static struct link link_at(const struct esi_extra *extra, size_t index)
+{
+    struct link link = {0};
+    const bool is_link =
+        es_match(es_queue_get(&extra->links, index),
+                 ES_TUPLE(&link.receiver, &link.last, &link.retry.attempts, &link.retry.at_ms));
+    esi_assert(is_link);
+    return link;
+}
+
+static void link_put(struct esi_extra *extra, size_t index, struct link link)
+{
+    list_put(&extra->links, index, ES_TUPLE(link.receiver, link.last, link.retry.attempts, link.retry.at_ms));
+    extra->has_changed = true;
+}
+
+static es_bin message_bytes(es_term message)
+{
+    es_bin bytes = {0};
+    es_get_bin(es_tuple_get(message, 2), &bytes);
+    return bytes;
+}
+
+/* The caller owns the result. */
+static es_term message_decode(es_term message)
+{
+    const es_bin bytes = message_bytes(message);
+    es_term term;
+    return es_binary_to_term(bytes.data, bytes.size, ES_NEW_ATOMS, &term) < 0 ? es_from_atom(unreadable)
+                                                                              : term;
+}
+
+static void message_remove(struct esi_extra *extra, size_t index)
+{
+    extra->message_bytes -= message_bytes(es_queue_get(&extra->messages, index)).size;
+    list_remove(&extra->messages, index);
+}
+
+/* The pause doubles with each attempt after the first. */
+static void retry_postpone(struct esi_retry *retry, int64_t now_ms)
+{
+    const int64_t doublings = MIN(MAX(retry->attempts - 1, 0), RETRY_DOUBLINGS_MAX);
+    retry->at_ms = now_ms + MIN((int64_t)RETRY_MIN_MS << doublings, RETRY_MAX_MS);
+}
+
+/* ---- the whole ---- */
+
+static bool extra_read(struct esi_extra *extra, es_term term)
+{
+    es_term message_list, link_list, receipt_list;
+    uint32_t attempts;
+    int64_t number;
+    es_bin bytes;
+    if (!es_match(term, ES_TUPLE(FORMAT, &extra->alarm_ms, &attempts, &extra->alarm_retry.at_ms,
+                                 &message_list, &link_list, &receipt_list)))
+        return false;
+    extra->alarm_retry.attempts = attempts;
+    if (!list_read(&extra->messages, message_list, ES_TUPLE(ES_TUPLE(&bytes, ES_ANY), ES_ANY, &bytes)) ||
+        !list_read(&extra->links, link_list,
+                   ES_TUPLE(ES_TUPLE(&bytes, ES_ANY), ES_ANY, &attempts, &number)) ||
+        !list_read(&extra->receipts, receipt_list, ES_TUPLE(ES_ANY, ES_ANY)))
+        return false;
+    for (size_t i = 0; i < es_queue_length(&extra->messages); i++)
+        extra->message_bytes += message_bytes(es_queue_get(&extra->messages, i)).size;
+    return extra->alarm_ms >= 0;
+}
+
+es_err esi_extra_decode(struct esi_extra *extra, es_bin bytes)
+{
+    es_term term = es_none();
+    const int64_t used = es_binary_to_term(bytes.data, bytes.size, ES_NEW_ATOMS, &term);
+    if (used == ES_ENOMEM || used == ES_ELIMIT)
+        return (es_err)used;
+    const bool is_valid = used == (int64_t)bytes.size && extra_read(extra, term);
+    es_drop(term);
+    return is_valid ? ES_OK
+                    : es_fail(ES_EINVAL, "its record in engset_extras is damaged, or needs a later Engset");
+}
+
+bool esi_extra_is_empty(const struct esi_extra *extra)
+{
+    return !extra->alarm_ms && es_queue_length(&extra->links) == 0 && es_queue_length(&extra->receipts) == 0;
+}
+
+es_term esi_extra_encode(const struct esi_extra *extra)
+{
+    if (esi_extra_is_empty(extra))
+        return es_keep(es_bytes("", 0));
+    es_builder *builder = es_builder_new();
+    es_build_tuple(builder);
+    es_build(builder, FORMAT);
+    es_build(builder, extra->alarm_ms);
+    es_build(builder, extra->alarm_retry.attempts);
+    es_build(builder, extra->alarm_retry.at_ms);
+    list_build(builder, &extra->messages);
+    list_build(builder, &extra->links);
+    list_build(builder, &extra->receipts);
+    es_build_end(builder);
+    const es_term term = es_builder_finish(builder);
+    const es_term bytes = es_term_to_binary(term, 0);
+    es_drop(term);
+    return bytes;
+}
+
+static int64_t alarm_due_ms(const struct esi_extra *extra)
+{
+    return extra->alarm_ms ? MAX(extra->alarm_ms, extra->alarm_retry.at_ms) : 0;
+}
+
+int64_t esi_extra_due_ms(const struct esi_extra *extra)
+{
+    int64_t due_ms = alarm_due_ms(extra);
+    for (size_t i = 0; i < es_queue_length(&extra->links); i++) {
+        const int64_t at_ms = MAX(link_at(extra, i).retry.at_ms, 1);
+        if (!due_ms || at_ms < due_ms)
+            due_ms = at_ms;
+    }
+    return due_ms;
+}
+
+es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
+{
+    es_builder *builder = es_builder_new();
+    es_build_list(builder);
+    for (size_t i = 0; i < es_queue_length(&extra->messages); i++) {
+        const es_term entry = es_queue_get(&extra->messages, i);
+        const size_t index = list_find(&extra->links, es_tuple_get(entry, 0));
+        const int64_t attempts = index == NOT_FOUND ? 0 : link_at(extra, index).retry.attempts;
+        const es_term message = is_sensitive ? es_from_atom(sensitive) : message_decode(entry);
+        es_build(builder, ES_TUPLE(es_tuple_get(entry, 0), attempts, message));
+        es_drop(message);
+    }
+    es_build_end(builder);
+    const es_term list = es_builder_finish(builder);
+    const es_term map = es_keep(ES_MAP(alarm_ms, extra->alarm_ms, alarm_attempts, extra->alarm_retry.attempts,
+                                       messages, list, receipts, es_queue_length(&extra->receipts)));
+    es_drop(list);
+    return map;
+}
+
+/* ---- the alarm ---- */
+
+/* The same time again keeps the back-off. */
+void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms)
+{
+    if (wall_ms == extra->alarm_ms)
+        return;
+    extra->alarm_ms = wall_ms;
+    extra->alarm_retry = (struct esi_retry){0};
+    extra->has_changed = true;
+}
+
+bool esi_extra_alarm_is_due(const struct esi_extra *extra, int64_t now_ms)
+{
+    return extra->alarm_ms && now_ms >= alarm_due_ms(extra);
+}
+
+void esi_extra_begin_alarm(struct esi_extra *extra, int64_t now_ms)
+{
+    extra->alarm_retry.attempts++;
+    retry_postpone(&extra->alarm_retry, now_ms);
+    extra->has_changed = true;
+}
+
+/* ---- the outbox ---- */
+
+es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number, es_bin message,
+                      int64_t now_ms)
+{
+    const size_t index = list_find(&extra->links, receiver);
+    const size_t link_count = es_queue_length(&extra->links) + (index == NOT_FOUND);
+    const size_t message_count = es_queue_length(&extra->messages) + 1;
+    if (MAX(link_count, message_count) > ESI_OUTBOX_MESSAGES_MAX ||
+        extra->message_bytes + message.size > ESI_OUTBOX_BYTES_MAX)
+        return es_fail(
+            ES_EFULL,
+            "the outbox is full: it would have %zu messages of %zu bytes for %zu receivers, and may have %d "
+            "and %d bytes. Post less, or see what holds them up with `engset entities`",
+            message_count, extra->message_bytes + message.size, link_count, ESI_OUTBOX_MESSAGES_MAX,
+            ESI_OUTBOX_BYTES_MAX);
+    struct link link = index == NOT_FOUND ? (struct link){.receiver = receiver, .retry.at_ms = now_ms}
+                                          : link_at(extra, index);
+    link.last = number;
+    link_put(extra, index, link);
+    es_queue_push(&extra->messages, ES_TUPLE(receiver, number, message));
+    extra->message_bytes += message.size;
+    return ES_OK;
+}
+
+es_term esi_outbox_due_receivers(const struct esi_extra *extra, int64_t now_ms)
+{
+    es_builder *builder = es_builder_new();
+    es_build_list(builder);
+    for (size_t i = 0, count = 0; i < es_queue_length(&extra->links) && count < RECEIVERS_A_WAKE; i++) {
+        const struct link link = link_at(extra, i);
+        if (link.retry.at_ms > now_ms)
+            continue;
+        es_build(builder, link.receiver);
+        count++;
+    }
+    es_build_end(builder);
+    return es_builder_finish(builder);
+}
+
+/* Returns whether there was one. */
+static bool outbox_remove_applied(struct esi_extra *extra, es_term receiver, es_term applied)
+{
+    for (bool is_any = false;; is_any = true) {
+        const size_t index = es_is_nil(applied) ? NOT_FOUND : list_find(&extra->messages, receiver);
+        if (index == NOT_FOUND ||
+            es_compare(es_tuple_get(es_queue_get(&extra->messages, index), 1), applied) > 0)
+            return is_any;
+        message_remove(extra, index);
+    }
+}
+
+static es_term outbox_step_deliver(const struct esi_extra *extra, struct link link)
+{
+    es_builder *builder = es_builder_new();
+    es_build_tuple(builder);
+    es_build(builder, deliver);
+    es_build(builder, link.retry.attempts);
+    es_build_list(builder);
+    for (size_t i = 0, count = 0; i < es_queue_length(&extra->messages) && count < MESSAGES_A_STEP; i++) {
+        const es_term message = es_queue_get(&extra->messages, i);
+        if (!es_equal(es_tuple_get(message, 0), link.receiver))
+            continue;
+        es_build(builder, ES_TUPLE(es_tuple_get(message, 1), es_tuple_get(message, 2)));
+        count++;
+    }
+    es_build_end(builder);
+    es_build_end(builder);
+    return es_builder_finish(builder);
+}
+
+es_term esi_outbox_next(struct esi_extra *extra, struct esi_outbox_report report, int64_t now_ms)
+{
+    const size_t index = list_find(&extra->links, report.receiver);
+    if (index == NOT_FOUND)
+        return es_from_atom(done);
+    struct link link = link_at(extra, index);
+    if (outbox_remove_applied(extra, report.receiver, report.applied))
+        link.retry.attempts = 0;
+    const bool has_messages = list_find(&extra->messages, report.receiver) != NOT_FOUND;
+    if (!has_messages && es_equal(link.last, report.closed)) {
+        list_remove(&extra->links, index);
+        extra->has_changed = true;
+        return es_from_atom(done);
+    }
+    link.retry.attempts += report.is_first;
+    retry_postpone(&link.retry, now_ms);
+    const es_term step = has_messages ? outbox_step_deliver(extra, link)
+                                      : es_keep(ES_TUPLE(close_tag, link.retry.attempts, link.last));
+    link_put(extra, index, link);
+    return step;
+}
+
+es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_ms)
+{
+    const size_t index = list_find(&extra->messages, receiver);
+    const size_t link_index = list_find(&extra->links, receiver);
+    if (link_index == NOT_FOUND)
+        return es_from_atom(none);
+    if (index == NOT_FOUND && link_at(extra, link_index).retry.attempts < HOPELESS_ATTEMPTS)
+        return es_from_atom(none);
+    if (index == NOT_FOUND) {
+        list_remove(&extra->links, link_index);
+        extra->has_changed = true;
+        return es_from_atom(dropped);
+    }
+    message_remove(extra, index);
+    struct link link = link_at(extra, link_index);
+    link.retry = (struct esi_retry){.at_ms = now_ms};
+    link_put(extra, link_index, link);
+    return es_from_atom(dropped);
+}
+
+/* ---- receipts ---- */
+
+es_term esi_receipt_get(const struct esi_extra *extra, es_term sender)
+{
+    const size_t index = list_find(&extra->receipts, sender);
+    return index == NOT_FOUND ? es_none() : es_tuple_get(es_queue_get(&extra->receipts, index), 1);
+}
+
+void esi_receipt_set(struct esi_extra *extra, es_term sender, es_term number)
+{
+    list_put(&extra->receipts, list_find(&extra->receipts, sender), ES_TUPLE(sender, number));
+    extra->has_changed = true;
+}
+
+void esi_receipt_close(struct esi_extra *extra, es_term sender, es_term number)
+{
+    const es_term receipt = esi_receipt_get(extra, sender);
+    if (!es_is_none(receipt) && es_compare(receipt, number) <= 0)
+        list_remove(&extra->receipts, list_find(&extra->receipts, sender));
+    extra->has_changed = true;
+}

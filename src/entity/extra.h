@@ -1,0 +1,89 @@
+/* entity/extra.h - what is stored beside an entity's row: its alarm, its outbox and its receipts. The format is in
+ * docs/reference/stored-state.md. It has no clock and sends nothing. Process only.
+ *
+ * An entity is named by {Service, Key}, where Service is a binary. Numbers of messages are ordered by es_compare().
+ *
+ * I1  The messages are in the order of their numbers.
+ * I2  Each message's receiver has a link. A link without messages waits until its receipt is gone. */
+#ifndef ENTITY_EXTRA_H
+#define ENTITY_EXTRA_H
+
+#include <engset/queue.h>
+
+enum { ESI_OUTBOX_MESSAGES_MAX = 1024, ESI_OUTBOX_BYTES_MAX = 1 << 20 };
+
+/* When an alarm or a delivery is tried again. Times are those of es_wall_ms(). */
+struct esi_retry {
+    int64_t attempts; /* that have begun since the last success */
+    int64_t at_ms;
+};
+
+/* All zero: there is nothing. */
+struct esi_extra {
+    int64_t alarm_ms; /* 0: none */
+    struct esi_retry alarm_retry;
+    es_queue messages; /* {Receiver, Number, Bytes} */
+    es_queue links;    /* {Receiver, NumberOfItsLastMessage, Attempts, RetryMs} */
+    es_queue receipts; /* {Sender, NumberOfItsLastMessage} */
+    size_t message_bytes;
+    bool has_changed; /* since it was loaded or written */
+};
+
+/* Fills the zeroed `extra`. ES_EINVAL, with a detail: the bytes cannot be read. */
+ES_CHECKED es_err esi_extra_decode(struct esi_extra *extra, es_bin bytes);
+
+/* Returns a binary that the caller owns. It is empty if there is nothing to store. */
+es_term esi_extra_encode(const struct esi_extra *extra);
+
+bool esi_extra_is_empty(const struct esi_extra *extra);
+
+/* Returns when the entity is to be woken; 0: never. */
+int64_t esi_extra_due_ms(const struct esi_extra *extra);
+
+/* Returns the map of the host's call `pending`, which the caller owns. `is_sensitive` hides the messages. */
+es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive);
+
+/* ---- the alarm ---- */
+
+void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms);
+bool esi_extra_alarm_is_due(const struct esi_extra *extra, int64_t now_ms);
+
+/* Counts an attempt, and sets the time of the next one. */
+void esi_extra_begin_alarm(struct esi_extra *extra, int64_t now_ms);
+
+/* ---- the outbox ---- */
+
+/* `number` is above all earlier ones. ES_EFULL, with a detail. */
+ES_CHECKED es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number, es_bin message,
+                                 int64_t now_ms);
+
+/* Returns a list of some receivers whose time has come, which the caller owns. */
+es_term esi_outbox_due_receivers(const struct esi_extra *extra, int64_t now_ms);
+
+/* What a courier reports. A number is [] if there is none. */
+struct esi_outbox_report {
+    es_term receiver;
+    es_term applied; /* the receiver has committed all messages up to this number */
+    es_term closed;  /* it has dropped its receipt, if that had at most this number */
+    bool is_first;   /* this is a new attempt */
+};
+
+/* Takes the report, and returns the courier's next step, which the caller owns:
+ *   {deliver, Attempts, [{Number, Bytes}]}, {close, Attempts, Number}, or `done`
+ * The first two set .has_changed in any case. */
+es_term esi_outbox_next(struct esi_extra *extra, struct esi_outbox_report report, int64_t now_ms);
+
+/* Removes the oldest message for `receiver`; or else its link, if the close has failed three times. That is for a
+ * receiver that is gone for good: a receipt there would stay. Returns the atom dropped, or none. */
+es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_ms);
+
+/* ---- receipts ---- */
+
+/* Returns the number of the receipt, which is lent until the next change; none: there is no receipt. */
+es_term esi_receipt_get(const struct esi_extra *extra, es_term sender);
+void esi_receipt_set(struct esi_extra *extra, es_term sender, es_term number);
+
+/* Drops the receipt, unless it is for a later message than `number`. Sets .has_changed in any case. */
+void esi_receipt_close(struct esi_extra *extra, es_term sender, es_term number);
+
+#endif

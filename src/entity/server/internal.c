@@ -1,0 +1,131 @@
+/* internal.c - answers the couriers, the process of the alarms, and the operator, for one entity.
+ *
+ * A token is a number of esi_internal_next_number(). A `close` voids the earlier tokens of its pair of entities. The
+ * service remembers that in a fixed table, by a hash of the pair; a collision only makes a courier begin again. The
+ * table need not be stored, since the end of the run voids all tokens. */
+#include "entity/server/internal.h"
+
+#include <engset/external.h>
+#include <stdatomic.h>
+#include "entity/key.h"
+#include "entity/server/migration.h"
+
+ES_ATOMS(wake, fetch, deliver, stale, pending, drop);
+ES_ATOM(open_tag, "open");
+ES_ATOM(close_tag, "close");
+
+/* One run is within one start of the service, so the counter need not outlast the record. */
+es_term esi_internal_next_number(const struct esi_stored *stored)
+{
+    const int64_t count = ++stored->service->number_count;
+    return es_keep(ES_TUPLE(stored->run, count));
+}
+
+/* ---- the receiver ---- */
+
+struct delivery {
+    es_term sender, number, token;
+    es_bin message;
+};
+
+enum verdict { DELIVERY_IS_NEW, DELIVERY_IS_DUPLICATE, DELIVERY_IS_STALE };
+
+static bool delivery_parse(struct delivery *d, es_term request)
+{
+    return es_match(request, ES_TUPLE(deliver, &d->sender, &d->number, &d->message, &d->token));
+}
+
+static _Atomic(int64_t) *pair_last_close(const struct esi_stored *stored, es_term sender)
+{
+    uint8_t key[ESI_KEY_BYTES_MAX];
+    const int64_t size = esi_entity_key_encode(es_tuple_get(sender, 1), key);
+    const uint64_t sender_hash = size > 0 ? esi_entity_key_hash(es_bytes(key, (size_t)size)) : 0;
+    return &stored->service->last_closes[(esi_stored_hash(stored) + 3 * sender_hash) % ESI_CLOSE_SLOTS];
+}
+
+static enum verdict delivery_check(const struct esi_stored *stored, const struct delivery *d)
+{
+    const es_term receipt = stored->extra ? esi_receipt_get(stored->extra, d->sender) : es_none();
+    int64_t count;
+    if (!es_is_none(receipt))
+        return es_compare(d->number, receipt) > 0 ? DELIVERY_IS_NEW : DELIVERY_IS_DUPLICATE;
+    if (!es_match(d->token, ES_TUPLE(stored->run, &count)) || count <= *pair_last_close(stored, d->sender))
+        return DELIVERY_IS_STALE;
+    return DELIVERY_IS_NEW;
+}
+
+bool esi_internal_needs_callback(const struct esi_stored *stored, es_term request)
+{
+    struct delivery d;
+    return delivery_parse(&d, request) && delivery_check(stored, &d) == DELIVERY_IS_NEW;
+}
+
+static es_term internal_refuse(const char *cause)
+{
+    return es_keep(ES_TUPLE(es_am_error, cause));
+}
+
+static es_term internal_open(const struct esi_stored *stored)
+{
+    if (esi_migration_ensure(stored, "the receiver of es_entity_post()") != ES_OK)
+        return internal_refuse(es_last_detail());
+    const es_term token = esi_internal_next_number(stored);
+    const es_term reply = es_keep(ES_TUPLE(es_am_ok, token));
+    es_drop(token);
+    return reply;
+}
+
+static es_term internal_deliver(struct esi_stored *stored, const struct delivery *d, es_term *cast)
+{
+    const enum verdict verdict = delivery_check(stored, d);
+    if (verdict == DELIVERY_IS_STALE)
+        return es_from_atom(stale);
+    if (verdict == DELIVERY_IS_DUPLICATE)
+        return es_from_atom(es_am_ok);
+    if (es_binary_to_term(d->message.data, d->message.size, ES_NEW_ATOMS, cast) < 0) {
+        *cast = es_none();
+        return internal_refuse("the message cannot be decoded");
+    }
+    esi_receipt_set(esi_stored_extra(stored), d->sender, d->number);
+    return es_from_atom(es_am_ok);
+}
+
+/* Entities that share the slot may run at the same time, so it only rises. */
+static es_term internal_close(struct esi_stored *stored, es_term sender, es_term number)
+{
+    _Atomic(int64_t) *last_close = pair_last_close(stored, sender);
+    const int64_t count = stored->service->number_count;
+    int64_t seen = *last_close;
+    while (seen < count && !atomic_compare_exchange_weak(last_close, &seen, count))
+        continue;
+    if (esi_migration_ensure(stored, "the receiver of es_entity_post()") != ES_OK)
+        return internal_refuse(es_last_detail());
+    esi_receipt_close(esi_stored_extra(stored), sender, number);
+    return es_from_atom(es_am_ok);
+}
+
+es_term esi_internal_handle(struct esi_stored *stored, es_term request, es_term *cast)
+{
+    struct esi_outbox_report report;
+    struct delivery delivery;
+    es_term name, number;
+    *cast = es_none();
+    if (!stored->type)
+        return internal_refuse("the entities of this service have no stored state");
+    if (es_is(request, wake))
+        return esi_outbox_due_receivers(esi_stored_extra(stored), es_wall_ms());
+    if (es_match(request,
+                 ES_TUPLE(fetch, &report.receiver, &report.applied, &report.closed, &report.is_first)))
+        return esi_outbox_next(esi_stored_extra(stored), report, es_wall_ms());
+    if (es_is(request, open_tag))
+        return internal_open(stored);
+    if (delivery_parse(&delivery, request))
+        return internal_deliver(stored, &delivery, cast);
+    if (es_match(request, ES_TUPLE(close_tag, &name, &number)))
+        return internal_close(stored, name, number);
+    if (es_is(request, pending))
+        return esi_extra_describe(esi_stored_extra(stored), stored->service->is_sensitive);
+    if (es_match(request, ES_TUPLE(drop, &name)))
+        return esi_outbox_drop(esi_stored_extra(stored), name, es_wall_ms());
+    return internal_refuse("this Engset does not know the request");
+}

@@ -1,0 +1,14 @@
+/* entity/server/migration.h - gives a service's store format 2, when an entity first needs that. */
+#ifndef ENTITY_SERVER_MIGRATION_H
+#define ENTITY_SERVER_MIGRATION_H
+
+#include "entity/server/stored.h"
+
+/* A host answers the call `format` with this. One of Engset 0.3.0 refuses that call. */
+enum { ESI_ENTITIES_FORMAT = 2 };
+
+/* Returns at once if the store is migrated. The detail of an error names `feature`. Errors as in engset/entity.h.
+ * Call from: the entity. */
+ES_CHECKED es_err esi_migration_ensure(const struct esi_stored *stored, const char *feature);
+
+#endif

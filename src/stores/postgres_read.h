@@ -1,0 +1,12 @@
+/* stores/postgres_read.h - `load`, `list` and `list_due` of libengset-postgres, as es_store describes them. */
+#ifndef STORES_POSTGRES_READ_H
+#define STORES_POSTGRES_READ_H
+
+#include <engset/store.h>
+
+es_err esi_pq_load(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
+es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *count, int64_t deadline_ns);
+es_err esi_pq_list_due(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
+                       size_t *count, int64_t deadline_ns);
+
+#endif

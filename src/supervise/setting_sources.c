@@ -1,0 +1,576 @@
+/* setting_sources.c - reads settings from the environment, the command line, files of settings and files of
+ * secrets. The application controller keeps them, so they outlast an upgrade. No message shows a value. */
+#include "supervise/setting_sources.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "base/text.h"
+#include "proc/process/memory.h"
+#include "proc/process/process.h"
+#include "proc/schedule/schedule.h"
+#include "supervise/application.h"
+#include "supervise/setting_syntax.h"
+#include "term/parse.h"
+
+struct reader {
+    const char *source;      /* begins each message: an option, a variable or a path */
+    const char *form;        /* of the option's value */
+    const char *application; /* whose .env is in `defaults`; NULL: none */
+    es_term defaults;        /* a map, or none */
+};
+
+/* NAME.KEY, and the text that is given for it. */
+struct assignment {
+    const char *application;
+    es_atom key;
+    const char *text;
+};
+
+/* ---- messages ---- */
+
+/* Not through the logger: the cause of a failed start goes to stderr too, and must stand after its warnings. */
+static __attribute__((format(printf, 2, 3))) void reader_warn(const struct reader *r, const char *format, ...)
+{
+    char raw[512], bytes[1024];
+    struct esi_text line;
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(raw, sizeof raw, format, arguments);
+    va_end(arguments);
+    esi_text_init(&line, bytes, sizeof bytes);
+    esi_text_printable(&line, r->source, strlen(r->source));
+    esi_text_str(&line, ": ");
+    esi_text_printable(&line, raw, strlen(raw));
+    fprintf(stderr, "engset: %s\n", bytes);
+}
+
+/* Fails with es_last_detail(), and names the setting. */
+static ES_NORETURN void reader_fail(const struct reader *r, const struct assignment *a)
+{
+    char what[512];
+    snprintf(what, sizeof what, "%s: %s.%s", r->source, a->application, es_atom_text(a->key));
+    esi_program_fail(what);
+}
+
+/* ---- keys ---- */
+
+/* The result is lent until the next call. A wrong .env counts as empty: the controller reports it. */
+static es_term reader_get_defaults(struct reader *r, const char *application)
+{
+    if (r->application && strcmp(r->application, application) == 0)
+        return r->defaults;
+    const es_application *about = esi_application_find(application);
+    es_drop(r->defaults);
+    r->application = application;
+    if (!about || !about->env || es_parse_term(about->env, &r->defaults) != ES_OK)
+        r->defaults = es_none();
+    return r->defaults;
+}
+
+static bool reader_has_default(struct reader *r, const struct assignment *a)
+{
+    const es_term defaults = reader_get_defaults(r, a->application);
+    return !es_is_none(defaults) && !es_is_none(es_map_get(defaults, es_from_atom(a->key)));
+}
+
+/* A key need not be in .env, so only one that is nearly there is suspect. */
+static void reader_warn_if_misspelt(struct reader *r, const struct assignment *a)
+{
+    const char *typed = es_atom_text(a->key);
+    es_term key, value;
+    es_atom known;
+    if (reader_has_default(r, a) || es_is_none(r->defaults))
+        return;
+    for (size_t i = 0; es_map_at(r->defaults, i, &key, &value); i++)
+        if (es_get_atom(key, &known) && esi_setting_is_misspelt(typed, es_atom_text(known))) {
+            reader_warn(r, "%s.%s has no default: did you mean %s.%s?", a->application, typed, a->application,
+                        es_atom_text(known));
+            return;
+        }
+}
+
+static void reader_set(struct reader *r, const struct assignment *a, es_term value)
+{
+    if (esi_application_set_env(a->application, a->key, value) != ES_OK)
+        esi_program_fail(r->source);
+    reader_warn_if_misspelt(r, a);
+}
+
+/* ---- values ---- */
+
+/* As es_parse_term(), by the rules of esi_parse_settings(). */
+static es_err settings_parse(const char *text, size_t length, es_term *out)
+{
+    struct esi_parse_result result;
+    *out = es_none();
+    esi_enter();
+    es_err error = esi_parse_settings(text, length, &result);
+    esi_leave();
+    if (error != ES_OK)
+        return es_fail(error, "error[%s]: term, line %zu, column %zu: %s", result.code, result.line,
+                       result.column, result.expected);
+    if (!es_is_none(result.term))
+        error = esi_keep_try(result.term, out);
+    esi_enter();
+    esi_parse_free(&result);
+    esi_leave();
+    return error == ES_OK ? ES_OK : es_fail(error, "%s", es_strerror(error));
+}
+
+/* Sets the term in a->text, or else that text as a binary. */
+static void value_set(struct reader *r, const struct assignment *a)
+{
+    const bool must_be_term = esi_setting_must_be_term(a->text);
+    es_term value;
+    es_err error = settings_parse(a->text, strlen(a->text), &value);
+    if (error == ES_OK && es_is_none(value))
+        error = es_fail(ES_ESYNTAX, "expected a term or a text");
+    if (error == ES_ENOMEM || (error != ES_OK && must_be_term))
+        reader_fail(r, a);
+    if (error != ES_OK) {
+        reader_set(r, a, es_lend(ES_T(a->text)));
+        return;
+    }
+    if (!must_be_term && strchr(a->text, '%'))
+        reader_warn(r, "%s.%s: %% begins a comment: put a text that has one into quotes", a->application,
+                    es_atom_text(a->key));
+    reader_set(r, a, value);
+    es_drop(value);
+}
+
+/* As value_set(), but a text loses neither a full stop at its end nor what follows a %. */
+static void value_set_from_variable(struct reader *r, const struct assignment *a)
+{
+    const bool would_be_cut = strchr(a->text, '%') || a->text[strlen(a->text) - 1] == '.';
+    if (would_be_cut && !esi_setting_must_be_term(a->text))
+        reader_set(r, a, es_lend(ES_T(a->text)));
+    else
+        value_set(r, a);
+}
+
+/* ---- files ---- */
+
+/* Reads a file, also a pipe, and adds a zero byte. It stops when it has more than ESI_SETTINGS_BYTES_MAX. */
+static char *file_read_whole(FILE *file, size_t *length)
+{
+    size_t room = 4096;
+    char *text = es_alloc(room);
+    for (*length = 0; (*length += fread(text + *length, 1, room - 1 - *length, file)) == room - 1 &&
+                      *length <= ESI_SETTINGS_BYTES_MAX;) {
+        char *larger = es_alloc(2 * room);
+        memcpy(larger, text, *length);
+        es_free(text);
+        text = larger;
+        room *= 2;
+    }
+    text[*length] = '\0';
+    return text;
+}
+
+static es_err file_fail(const char *path)
+{
+    char reason[128];
+    return es_fail(ES_EOS, "%s cannot be read: %s", path, strerror_r(*es_errno(), reason, sizeof reason));
+}
+
+/* A pipe is empty if its writer has failed, or if the OS process before a restart has read it. */
+static es_err file_check_length(FILE *file, size_t length)
+{
+    struct stat about;
+    if (length > ESI_SETTINGS_BYTES_MAX)
+        return es_fail(ES_ELIMIT, "it has more than 16 MiB: keep large data in files of their own");
+    if (length == 0 && fstat(fileno(file), &about) == 0 && S_ISFIFO(about.st_mode))
+        return es_fail(ES_EINVAL, "the pipe is empty: check its writer, or use a file");
+    return ES_OK;
+}
+
+/* The caller owns `*out` until es_free(). NULL: there is an error. Only the detail of ES_EOS names the path. */
+static es_err file_read(const char *path, size_t *length, char **out)
+{
+    FILE *file = fopen(path, "re");
+    *out = NULL;
+    if (!file)
+        return file_fail(path);
+    char *text = file_read_whole(file, length);
+    const es_err error = ferror(file) ? file_fail(path) : file_check_length(file, *length);
+    (void)fclose(file); /* opened for reading only: nothing to lose */
+    if (error == ES_OK)
+        *out = text;
+    else
+        es_free(text);
+    return error;
+}
+
+/* a->text is the path. */
+static void secret_set(struct reader *r, const struct assignment *a)
+{
+    size_t length = 0;
+    char *bytes;
+    es_bin secret;
+    if (file_read(a->text, &length, &bytes) != ES_OK || !bytes)
+        reader_fail(r, a);
+    const char *reason = esi_setting_find_secret(es_bytes(bytes, length), &secret);
+    const es_err error = reason ? es_fail(ES_EINVAL, "%s %s", a->text, reason)
+                                : esi_application_set_secret(a->application, a->key, secret);
+    explicit_bzero(bytes, length);
+    es_free(bytes);
+    if (error != ES_OK)
+        reader_fail(r, a);
+    reader_warn_if_misspelt(r, a);
+}
+
+/* ---- --config ---- */
+
+/* Refuses a text with a zero byte: the parser would stop there and ignore the rest. */
+static void config_refuse_zeros(const char *path, const char *text, size_t length)
+{
+    size_t line = 1, end = strlen(text);
+    if (end == length)
+        return;
+    for (size_t i = 0; i < end; i++)
+        line += text[i] == '\n';
+    es_fail(ES_ESYNTAX, "line %zu: there is a zero byte: this is UTF-16, or no text; save it as UTF-8", line);
+    esi_program_fail(path);
+}
+
+/* Returns the term of the file, which the caller owns; es_none(): it has none. */
+static es_term config_parse(const struct reader *r)
+{
+    static const char mark[] = "\xef\xbb\xbf"; /* some editors write it */
+    size_t length = 0;
+    char *text;
+    es_term all;
+    const es_err error = file_read(r->source, &length, &text);
+    if (!text)
+        esi_program_fail(error == ES_EOS ? "--config" : r->source);
+    config_refuse_zeros(r->source, text, length);
+    const size_t skipped = strncmp(text, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
+    if (settings_parse(text + skipped, length - skipped, &all) != ES_OK)
+        esi_program_fail(r->source);
+    if (length == 0) /* a failed export leaves such a file */
+        reader_warn(r, "the file is empty, and changes no setting");
+    else if (es_is_none(all))
+        reader_warn(r, "the file has only blanks and comments, and changes no setting%s",
+                    strstr(text, "%{") ? ": a map begins with #{, not with Elixir's %{" : "");
+    es_free(text);
+    return all;
+}
+
+static ES_NORETURN void config_refuse(const struct reader *r, const char *expected, es_term found)
+{
+    char shown[120];
+    es_print(shown, sizeof shown - 3, found);
+    char *rest = strpbrk(shown, ",\"'<"); /* a text may have a password */
+    if (rest)
+        memcpy(rest, "...", sizeof "...");
+    es_fail(ES_ESYNTAX, "expected %s, found %s", expected, shown);
+    esi_program_fail(r->source);
+}
+
+static es_atom config_get_atom(const struct reader *r, const char *expected, es_term found)
+{
+    char shown[120];
+    es_atom atom;
+    if (es_get_atom(found, &atom))
+        return atom;
+    esi_setting_print(shown, sizeof shown, found);
+    if (*shown != '"')
+        config_refuse(r, expected, found);
+    es_fail(ES_ESYNTAX, "expected %s, found %s: remove the quotes", expected, shown);
+    esi_program_fail(r->source);
+}
+
+static const char *config_get_application(const struct reader *r, es_term name)
+{
+    return es_atom_text(config_get_atom(r, "an application's name", name));
+}
+
+static es_atom config_get_key(const struct reader *r, es_term key)
+{
+    return config_get_atom(r, "a key, which is an atom", key);
+}
+
+/* Reads #{Name => #{Key => Value}}. */
+static void config_read_map(struct reader *r, es_term all)
+{
+    es_term name, settings, key, value;
+    for (size_t i = 0; es_map_at(all, i, &name, &settings); i++) {
+        const char *application = config_get_application(r, name);
+        if (!es_is_map(settings))
+            config_refuse(r, "its settings, #{Key => Value}", settings);
+        for (size_t j = 0; es_map_at(settings, j, &key, &value); j++)
+            reader_set(r, &(struct assignment){application, config_get_key(r, key), NULL}, value);
+    }
+}
+
+static bool config_is_pair_list(es_term list)
+{
+    es_term pair;
+    while (es_get_cons(list, &pair, &list))
+        if (es_tuple_size(pair) != 2)
+            return false;
+    return es_is_nil(list);
+}
+
+static int config_compare_atoms(const void *a, const void *b)
+{
+    const es_atom *left = a, *right = b;
+    return (left->w > right->w) - (left->w < right->w);
+}
+
+/* Erlang refuses a key that comes twice, and so does the parser of a map. */
+static void config_refuse_duplicates(const struct reader *r, const char *application, es_term pairs)
+{
+    es_atom *keys = es_alloc(((size_t)es_list_length(pairs) + 1) * sizeof *keys);
+    size_t count = 0;
+    for (es_term pair; es_get_cons(pairs, &pair, &pairs);)
+        keys[count++] = config_get_key(r, es_tuple_get(pair, 0));
+    qsort(keys, count, sizeof *keys, config_compare_atoms);
+    for (size_t i = 1; i < count; i++)
+        if (es_atom_equal(keys[i - 1], keys[i])) {
+            es_fail(ES_ESYNTAX, "it is set twice");
+            reader_fail(r, &(struct assignment){application, keys[i], NULL});
+        }
+    es_free(keys);
+}
+
+/* Reads {Name, [{Key, Value}]}. A sys.config also has settings for OTP's own applications. */
+static void config_read_entry(struct reader *r, es_term entry)
+{
+    es_term pairs = es_tuple_get(entry, 1), pair;
+    if (es_is_list(entry))
+        config_refuse(r, "{Application, [{Key, Value}]} (give an included file by its own --config)", entry);
+    if (es_tuple_size(entry) != 2 || !config_is_pair_list(pairs))
+        config_refuse(r, "{Application, [{Key, Value}]}", entry);
+    const char *application = config_get_application(r, es_tuple_get(entry, 0));
+    if (!esi_application_find(application)) {
+        reader_warn(r, "the program has no application %s, and ignores its settings", application);
+        return;
+    }
+    config_refuse_duplicates(r, application, pairs);
+    while (es_get_cons(pairs, &pair, &pairs))
+        reader_set(r, &(struct assignment){application, config_get_key(r, es_tuple_get(pair, 0)), NULL},
+                   es_tuple_get(pair, 1));
+}
+
+static void config_read(struct reader *r, const char *path)
+{
+    r->source = path;
+    const es_term all = config_parse(r);
+    if (es_is_none(all))
+        return;
+    if (es_is_map(all))
+        config_read_map(r, all);
+    else if (es_list_length(all) < 0)
+        config_refuse(r, "#{Application => #{Key => Value}}, or the list of a sys.config", all);
+    for (es_term rest = all, entry; es_get_cons(rest, &entry, &rest);)
+        config_read_entry(r, entry);
+    es_drop(all);
+}
+
+/* ---- the command line ---- */
+
+static ES_NORETURN void assignment_refuse(const struct reader *r, const char *text)
+{
+    const int shown = (int)strcspn(text, ":"); /* the rest of a URI may have a password */
+    es_fail(ES_ESYNTAX, "'%.*s%s' is not %s", shown, text, text[shown] ? "..." : "", r->form);
+    esi_program_fail(r->source);
+}
+
+/* Reads the NAME or KEY of `text` that is from `at` to below `end`. It is an atom as in a file, but needs no
+ * quotes. */
+static es_atom assignment_read_name(const struct reader *r, const char *text, const char *at, const char *end)
+{
+    es_term term;
+    es_atom name;
+    while (at < end && (unsigned char)*at <= ' ')
+        at++;
+    while (at < end && (unsigned char)end[-1] <= ' ')
+        end--;
+    const size_t length = (size_t)(end - at);
+    if (length == 0)
+        assignment_refuse(r, text);
+    if (!memchr(at, '%', length) && settings_parse(at, length, &term) == ES_OK && es_get_atom(term, &name))
+        return name;
+    if (es_atom_make(at, length, &name) != ES_OK) {
+        es_fail(ES_EINVAL, "'%.40s': NAME and KEY are atoms, of at most 255 characters in UTF-8", text);
+        esi_program_fail(r->source);
+    }
+    return name;
+}
+
+/* Reads NAME.KEY=TEXT. */
+static struct assignment assignment_read(const struct reader *r, const char *text)
+{
+    const char *dot = strchr(text, '.'), *equals = dot ? strchr(dot, '=') : NULL;
+    if (!equals)
+        assignment_refuse(r, text);
+    const es_atom name = assignment_read_name(r, text, text, dot);
+    return (struct assignment){es_atom_text(name), assignment_read_name(r, text, dot + 1, equals),
+                               equals + 1};
+}
+
+static void option_set(struct reader *r, const char *text)
+{
+    const struct assignment a = assignment_read(r, text);
+    value_set(r, &a);
+}
+
+static void option_set_env(struct reader *r, const char *text)
+{
+    struct assignment a = assignment_read(r, text);
+    const char *name = a.text;
+    if (!*name || name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_")]) {
+        es_fail(ES_EINVAL, "expected the name of a variable, without $");
+        reader_fail(r, &a);
+    }
+    a.text = secure_getenv(name);
+    if (a.text && *a.text)
+        value_set_from_variable(r, &a);
+    else
+        reader_warn(r, "the variable %s has no value, and does not change %s.%s", name, a.application,
+                    es_atom_text(a.key));
+}
+
+static void option_set_secret(struct reader *r, const char *text)
+{
+    const struct assignment a = assignment_read(r, text);
+    secret_set(r, &a);
+}
+
+/* Reads `argument` if it is an option of the library. Others are the program's. True: it has used `next`. */
+static bool option_read(struct reader *r, const char *argument, const char *next)
+{
+    static const struct {
+        const char *name, *form;
+        void (*read)(struct reader *r, const char *value);
+    } options[] = {
+        {"--set", "NAME.KEY=TERM", option_set},
+        {"--set-env", "NAME.KEY=VARIABLE", option_set_env},
+        {"--set-secret", "NAME.KEY=FILE", option_set_secret},
+        {"--config", "a file", config_read},
+    };
+    const size_t length = strcspn(argument, "=");
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+        if (length != strlen(options[i].name) || strncmp(argument, options[i].name, length) != 0)
+            continue;
+        const char *value = argument[length] ? argument + length + 1 : next;
+        r->source = options[i].name;
+        r->form = options[i].form;
+        if (!value || !*value) {
+            es_fail(ES_EINVAL, "%s is missing behind it", r->form);
+            esi_program_fail(r->source);
+        }
+        options[i].read(r, value);
+        return !argument[length];
+    }
+    return false;
+}
+
+/* ---- .reads_environment ---- */
+
+/* For a service `shop`, Kubernetes sets SHOP_SERVICE_HOST, SHOP_SERVICE_PORT*, SHOP_PORT=tcp://... and
+ * SHOP_PORT_80_TCP* in each pod. */
+static bool variable_is_of_kubernetes(const char *name, const char *value)
+{
+    char host[ESI_VARIABLE_BYTES + sizeof "_SERVICE_HOST"];
+    if (!secure_getenv("KUBERNETES_SERVICE_HOST"))
+        return false;
+    for (const char *at = strchr(name, '_'); at; at = strchr(at + 1, '_')) {
+        unsigned char digit;
+        const bool is_service = strcmp(at, "_SERVICE_HOST") == 0 || strstr(at, "_SERVICE_PORT") == at;
+        const bool is_address = strcmp(at, "_PORT") == 0 && strstr(value, "://");
+        const bool is_port = sscanf(at, "_PORT_%c", &digit) == 1 && digit >= '0' && digit <= '9';
+        snprintf(host, sizeof host, "%.*s_SERVICE_HOST", (int)(at - name), name);
+        if ((is_service || is_address || is_port) && secure_getenv(host))
+            return true;
+    }
+    return false;
+}
+
+static es_atom variable_make_key(const struct reader *r, const char *key, size_t length)
+{
+    es_atom atom;
+    if (es_atom_make(key, length, &atom) != ES_OK)
+        esi_program_fail(r->source);
+    return atom;
+}
+
+/* r->source is the name of the variable. */
+static void variable_read(struct reader *r, const char *application, const char *key)
+{
+    static const char suffix[] = "_file";
+    char plain[ESI_VARIABLE_BYTES];
+    const char *value = secure_getenv(r->source);
+    if (!value || !*value || variable_is_of_kubernetes(r->source, value))
+        return;
+    const size_t length = strlen(key);
+    struct assignment a = {application, variable_make_key(r, key, length), value};
+    const bool has_suffix = length > strlen(suffix) && strcmp(key + length - strlen(suffix), suffix) == 0;
+    if (!has_suffix || reader_has_default(r, &a)) {
+        value_set_from_variable(r, &a);
+        return;
+    }
+    a.key = variable_make_key(r, key, length - strlen(suffix));
+    snprintf(plain, sizeof plain, "%.*s", (int)(strlen(r->source) - strlen(suffix)), r->source);
+    const char *other = secure_getenv(plain);
+    if (other && *other && !variable_is_of_kubernetes(plain, other)) {
+        es_fail(ES_EINVAL, "%s sets it too: remove one of the two, or make it empty", plain);
+        reader_fail(r, &a);
+    }
+    secret_set(r, &a);
+}
+
+static void environment_read(struct reader *r, const char *application)
+{
+    char name[ESI_VARIABLE_BYTES], key[ESI_VARIABLE_BYTES];
+    r->source = name;
+    for (char **entry = environ; entry && *entry; entry++)
+        if (esi_setting_variable_key(*entry, application, name, key))
+            variable_read(r, application, key);
+    r->source = NULL;
+}
+
+/* A queue of applications, in which each stands once. */
+struct need {
+    const es_application *application;
+    struct need *next;
+};
+
+static void need_add(struct need **list, const es_application *application)
+{
+    while (*list && (*list)->application != application)
+        list = &(*list)->next;
+    if (*list || !application)
+        return;
+    *list = es_alloc(sizeof **list);
+    **list = (struct need){application, NULL};
+}
+
+static void environment_read_with_needs(struct reader *r, const es_application *application)
+{
+    struct need first = {application, NULL}, *all = &first;
+    for (const struct need *at = all; at; at = at->next) {
+        if (at->application->reads_environment)
+            environment_read(r, at->application->name);
+        for (const char *const *name = at->application->needs; name && *name; name++)
+            need_add(&all, esi_application_find(*name));
+    }
+    for (struct need *at = first.next, *next; at; at = next) {
+        next = at->next;
+        es_free(at);
+    }
+}
+
+void esi_settings_read(const es_application *application, es_args args)
+{
+    struct reader r = {.defaults = es_none()};
+    environment_read_with_needs(&r, application);
+    for (int i = 1; i < args.count; i++)
+        i += option_read(&r, args.values[i], i + 1 < args.count ? args.values[i + 1] : NULL);
+    es_drop(r.defaults);
+}

@@ -1,0 +1,131 @@
+/* setting_syntax.c - classifies values, keys, names of variables and files of secrets. It uses no locale. */
+#include "supervise/setting_syntax.h"
+
+#include <string.h>
+
+static bool text_starts_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+static char character_to_lower(char c)
+{
+    return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+}
+
+static char character_to_upper(char c)
+{
+    return (char)(c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c);
+}
+
+static bool character_is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+/* ---- values ---- */
+
+/* As for the parser, U+0080 to U+00A0 are blanks too. */
+static const char *value_skip_blanks(const char *at)
+{
+    for (;;) {
+        if ((unsigned char)at[0] == 0xc2 && (unsigned char)at[1] >= 0x80 && (unsigned char)at[1] <= 0xa0)
+            at += 2;
+        else if (*at && (unsigned char)*at <= ' ')
+            at++;
+        else
+            return at;
+    }
+}
+
+/* [::1]:80, or [fe80::1%eth0]:80. Each IPv6 address has at least two colons. */
+static bool value_is_ipv6_address(const char *value)
+{
+    if (*value != '[')
+        return false;
+    const char *end = value + 1 + strspn(value + 1, "0123456789abcdefABCDEF:.");
+    int colons = 0;
+    for (const char *at = value; at < end; at++)
+        colons += *at == ':';
+    if (*end == '%')
+        end += strcspn(end, "]");
+    return colons >= 2 && *end == ']';
+}
+
+bool esi_setting_must_be_term(const char *value)
+{
+    static const char *const starts[] = {"[", "{", "<<", "\"", "'", "%", "\u201c", "\u201e", "\u2018"};
+    value = value_skip_blanks(value);
+    if (!*value)
+        return true;
+    if (*value == '#') {
+        const char next = *value_skip_blanks(value + 1);
+        return next == '{' || next == '%';
+    }
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++)
+        if (text_starts_with(value, starts[i]))
+            return !value_is_ipv6_address(value);
+    return false;
+}
+
+/* ---- keys ---- */
+
+bool esi_setting_is_misspelt(const char *typed, const char *key)
+{
+    enum { SHORTEST = 4 }; /* shorter keys differ by one letter on purpose */
+    if (strlen(key) < SHORTEST || strcmp(typed, key) == 0)
+        return false;
+    while (*key && character_to_lower(*typed) == character_to_lower(*key)) {
+        typed++;
+        key++;
+    }
+    if (character_is_digit(*typed) || character_is_digit(*key))
+        return false;
+    if (!*typed)
+        return strlen(key) <= 1 || strcmp(key, "_ms") == 0;
+    if (strcmp(typed + 1, key) == 0) /* one character too many */
+        return true;
+    if (!*key)
+        return false;
+    if (strcmp(typed, key + 1) == 0 || strcmp(typed + 1, key + 1) == 0) /* one is missing, or wrong */
+        return true;
+    return typed[0] == key[1] && typed[1] == key[0] && strcmp(typed + 2, key + 2) == 0;
+}
+
+bool esi_setting_variable_key(const char *entry, const char *application,
+                              char name[static ESI_VARIABLE_BYTES], char key[static ESI_VARIABLE_BYTES])
+{
+    const size_t length = strcspn(entry, "="), prefix = strlen(application) + 1;
+    if (!entry[length] || length <= prefix || length >= ESI_VARIABLE_BYTES || entry[prefix - 1] != '_')
+        return false;
+    for (size_t i = 0; application[i]; i++)
+        if (entry[i] != character_to_upper(application[i]))
+            return false;
+    memcpy(name, entry, length);
+    name[length] = '\0';
+    for (size_t i = prefix; i <= length; i++)
+        key[i - prefix] = character_to_lower(name[i]);
+    return true;
+}
+
+/* ---- secrets ---- */
+
+static bool bytes_start_with(es_bin bytes, const char *start)
+{
+    return bytes.size >= strlen(start) && memcmp(bytes.data, start, strlen(start)) == 0;
+}
+
+const char *esi_setting_find_secret(es_bin file, es_bin *out)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+    const char *start = (const char *)file.data, *end = start + file.size;
+    if (bytes_start_with(file, "\xff\xfe") || bytes_start_with(file, "\xfe\xff") ||
+        memchr(start, 0, file.size))
+        return "is UTF-16, or no text: save it as UTF-8";
+    if (bytes_start_with(file, mark))
+        start += strlen(mark);
+    while (end > start && (end[-1] == '\n' || end[-1] == '\r'))
+        end--;
+    *out = es_bytes(start, (size_t)(end - start));
+    return out->size ? NULL : "is empty";
+}

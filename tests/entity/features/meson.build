@@ -1,0 +1,1 @@
+module_tests += ['features/alarm', 'features/delete', 'features/faults', 'features/migration', 'features/post', 'features/receipts']

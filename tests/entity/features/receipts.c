@@ -1,0 +1,198 @@
+/* receipts.c - the safeguards of a delivery. The test plays the couriers, which come late and meet rivals. */
+#include "entity/alarm/courier.h"
+#include "wallets.h"
+
+ES_ATOMS(fetch, deliver, stale, done);
+ES_ATOM(open_tag, "open");
+ES_ATOM(close_tag, "close");
+
+#define SENDER   ES_TUPLE("payers", 1)
+#define RECEIVER ES_TUPLE("payees", gift)
+
+/* Returns the reply, or the atom error. */
+static es_term internal(es_literal entity, es_literal request)
+{
+    es_term reply = es_none();
+    const es_err error =
+        esi_route_call_internal(es_lend(entity), es_lend(request), STORY_PATIENCE_MS, &reply);
+    return error == ES_OK ? reply : es_from_atom(es_am_error);
+}
+
+static void start_without_couriers(void)
+{
+    wallets_start();
+    es_suspend((es_pid){.id = record_of("payers")->alarms});
+}
+
+static void post_digit(int digit)
+{
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(gift), ES_TUPLE(add, digit))), ES_OK);
+}
+
+static es_term token_get(void)
+{
+    return es_tuple_get(internal(RECEIVER, ES_T(open_tag)), 1);
+}
+
+static es_term step_get(es_term applied, es_term closed)
+{
+    return internal(SENDER, ES_TUPLE(fetch, RECEIVER, applied, closed, es_am_true));
+}
+
+/* A courier that has fetched the first message. */
+struct courier {
+    es_term token, number, bytes;
+};
+
+static struct courier courier_begin(void)
+{
+    struct courier c = {.token = token_get()};
+    EXPECT(es_match(step_get(es_nil(), es_nil()),
+                    ES_TUPLE(deliver, ES_ANY, ES_CONS(ES_TUPLE(&c.number, &c.bytes), ES_ANY))));
+    return c;
+}
+
+static es_term courier_deliver(struct courier c)
+{
+    return internal(RECEIVER, ES_TUPLE(deliver, SENDER, c.number, c.bytes, c.token));
+}
+
+static void courier_close(struct courier c)
+{
+    EXPECT_EQUAL(internal(RECEIVER, ES_TUPLE(close_tag, SENDER, c.number)), es_am_ok);
+}
+
+/* Posts a message, and takes it through all steps. */
+static struct courier deliver_digit(int digit)
+{
+    post_digit(digit);
+    const struct courier c = courier_begin();
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    EXPECT(es_match(step_get(c.number, es_nil()), ES_TUPLE(close_tag, ES_ANY, c.number)));
+    courier_close(c);
+    EXPECT_EQUAL(step_get(c.number, c.number), done);
+    return c;
+}
+
+SIMULATED_STORY(a_receipt_stops_a_duplicate_and_outlives_the_row, "")
+{
+    start_without_couriers();
+    post_digit(1);
+    const struct courier c = courier_begin();
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 71);
+    EXPECT_INT(DO(PAYEE(gift), forget), ES_OK);
+    es_sleep(1000000);
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    EXPECT_INT(stored_of("payees", ES_T(gift)).version, 0);
+}
+
+SIMULATED_STORY(a_duplicate_after_the_close_has_a_void_token, "")
+{
+    start_without_couriers();
+    const struct courier c = deliver_digit(1);
+    EXPECT(!stored_of("payees", ES_T(gift)).has_extra);
+    EXPECT_EQUAL(courier_deliver(c), stale);
+    EXPECT_INT(DO(PAYEE(gift), forget), ES_OK);
+    EXPECT_EQUAL(courier_deliver(c), stale);
+    EXPECT_INT(stored_of("payees", ES_T(gift)).version, 0);
+}
+
+/* The close may have been on another node. */
+SIMULATED_STORY(a_token_ends_with_its_run, "")
+{
+    start_without_couriers();
+    post_digit(1);
+    const struct courier c = courier_begin();
+    wallets_stop();
+    es_sleep(1);
+    supervisor = es_start(&payees, 0);
+    EXPECT_EQUAL(courier_deliver(c), stale);
+}
+
+SIMULATED_STORY(a_holder_that_a_rival_has_overtaken_neither_applies_nor_fetches_nor_closes, "")
+{
+    start_without_couriers();
+    post_digit(1);
+    const struct courier c = courier_begin();
+    EXPECT_INT(DIGITS(PAYEE(gift)), 7);
+    rival_raises("payees");
+    EXPECT_EQUAL(courier_deliver(c), es_am_error);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 7);
+    rival_raises("payees");
+    EXPECT_EQUAL(internal(RECEIVER, ES_TUPLE(close_tag, SENDER, c.number)), es_am_error);
+    rival_raises("payers");
+    EXPECT_EQUAL(internal(SENDER, ES_TUPLE(fetch, RECEIVER, es_nil(), es_nil(), es_am_false)), es_am_error);
+}
+
+SIMULATED_STORY(numbers_rise_after_a_deletion_and_a_restart, "")
+{
+    start_without_couriers();
+    const struct courier old = deliver_digit(1);
+    EXPECT_INT(DO(PAYER(1), forget), ES_OK);
+    wallets_stop();
+    record_of("payers")->number_count = 0; /* as on another node */
+    wallets_restart();
+    es_suspend((es_pid){.id = record_of("payers")->alarms});
+    post_digit(2);
+    EXPECT_EQUAL(courier_deliver(courier_begin()), es_am_ok);
+    EXPECT_EQUAL(courier_deliver(old), es_am_ok);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 712);
+}
+
+SIMULATED_STORY(a_late_close_leaves_a_later_receipt_and_its_link, "")
+{
+    start_without_couriers();
+    const struct courier old = deliver_digit(1);
+    post_digit(2);
+    const struct courier c = courier_begin();
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    courier_close(old);
+    EXPECT_EQUAL(courier_deliver(courier_begin()), es_am_ok);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 712);
+    EXPECT(es_match(step_get(c.number, old.number), ES_TUPLE(close_tag, ES_ANY, c.number)));
+}
+
+SIMULATED_STORY(a_dropped_message_is_closed_too_and_cannot_follow_its_close, "")
+{
+    start_without_couriers();
+    post_digit(1);
+    const struct courier c = courier_begin();
+    EXPECT_TERM(internal(SENDER, ES_TUPLE(drop, RECEIVER)), "dropped");
+    EXPECT(es_match(step_get(es_nil(), es_nil()), ES_TUPLE(close_tag, ES_ANY, c.number)));
+    courier_close(c);
+    EXPECT_EQUAL(courier_deliver(c), stale);
+}
+
+/* The commit is that of the courier's first fetch. */
+static es_err commit_and_notify(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+{
+    store.commit = store_commit;
+    es_send(tester, fetch);
+    return store_commit(connection, rows, count, deadline_ns);
+}
+
+static void late_courier_main(void)
+{
+    esi_courier_run(record_of("payers"), es_lend(SENDER), es_lend(RECEIVER), 1);
+}
+
+SIMULATED_STORY(a_courier_that_gets_a_new_token_fetches_again, "")
+{
+    start_without_couriers();
+    post_digit(1);
+    store.commit = commit_and_notify;
+    es_must(es_register(tester, es_self()));
+    const es_pid late_courier = es_spawn(late_courier_main);
+    EXPECT(got(fetch));
+    es_suspend(late_courier);
+    const struct courier c = courier_begin();
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    EXPECT(es_match(step_get(c.number, es_nil()), ES_TUPLE(close_tag, ES_ANY, c.number)));
+    courier_close(c);
+    es_resume(late_courier);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 71);
+    EXPECT(!stored_of("payers", ES_T(1)).has_extra);
+}
