@@ -1,4 +1,5 @@
 /* cooperate_kills.c - proves what happens to a process that is killed while a named library waits. */
+#include <sys/syscall.h>
 #include "cooperating.h"
 #include "proc/node/node.h"
 
@@ -131,6 +132,36 @@ LIBRARY_STORY(a_process_that_computes_after_the_failure_is_ended)
     if (ESI_TSAN) /* it delivers a signal only in a call of libc */
         return;
     caller_kill(caller_start(computes_after_the_failure));
+}
+
+static _Atomic(bool) lacks_a_core;
+
+/* Replaces libc's function: to the watchdog, a thread whose clock stands waits for a core. */
+int clock_gettime(clockid_t clock, struct timespec *out)
+{
+    const int result = (int)syscall(SYS_clock_gettime, clock, out);
+    if (clock < 0 && lacks_a_core)
+        *out = (struct timespec){.tv_sec = 1};
+    return result;
+}
+
+static void waits_for_a_core_after_the_failure(void)
+{
+    EXPECT(LIB.ask(pair[0]) == ECONNRESET);
+    struct timespec start, now;
+    clock_gettime(CLOCK_MONOTONIC, &start);
+    do {
+        for (volatile int i = 0; i < 100000; i++)
+            continue;
+        clock_gettime(CLOCK_MONOTONIC, &now);
+    } while ((now.tv_sec - start.tv_sec) * 1000 + (now.tv_nsec - start.tv_nsec) / 1000000 < 50);
+}
+
+LIBRARY_STORY(a_process_that_waits_for_a_core_after_the_failure_goes_on)
+{
+    lacks_a_core = true;
+    expect_call_fails(waits_for_a_core_after_the_failure);
+    lacks_a_core = false;
 }
 
 static void exits_after_the_failure(void)

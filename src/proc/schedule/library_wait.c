@@ -17,9 +17,12 @@ enum { FAILURES_MAX = 32 };
 enum { REDUCTIONS_A_CALL = 10 };
 
 /* The process goes on as a killed one. If it computes for long, the watchdog ends it. relaxed: the watchdog reads
- * the flag again at each check. */
+ * both again at each check. */
 static void library_note_kill(struct esi_process *self)
 {
+    struct esi_worker *w = esi_worker_now();
+    const uint32_t slice = atomic_load_explicit(&w->slice, memory_order_relaxed);
+    atomic_store_explicit(&w->killed_slice, slice, memory_order_relaxed);
     atomic_fetch_or_explicit(&self->flags, ESI_FLAG_EXIT_SENT, memory_order_relaxed);
 }
 

@@ -345,6 +345,17 @@ static void strand(struct esi_worker *w, uint64_t ran_ns)
     esi_report_stranded(&run);
 }
 
+/* A killed process whose library call has failed goes on, to release what it holds. A wait for a core does not use
+ * up its time for that. It is still interrupted well before it would be stranded. */
+static bool watchdog_lets_finish(struct esi_worker *w, uint64_t waited_ns)
+{
+    if (atomic_load_explicit(&w->killed_slice, memory_order_relaxed) != w->seen_slice)
+        return false;
+    if (waited_ns >= STRAND_AFTER_NS / 2)
+        return false;
+    return used_ns(w->tid) - w->used_at_kill_ns < KILL_AFTER_NS && !seems_blocked(w);
+}
+
 static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t ran_ns)
 {
     if (!(atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT)) {
@@ -353,11 +364,12 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
     }
     if (!w->kill_since_ns) {
         w->kill_since_ns = dog.lived_ns;
+        w->used_at_kill_ns = used_ns(w->tid);
         w->must_end = false;
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
     }
     uint64_t waited = dog.lived_ns - w->kill_since_ns;
-    if (waited < KILL_AFTER_NS)
+    if (waited < KILL_AFTER_NS || watchdog_lets_finish(w, waited))
         return;
     /* An exit signal that is trapped or ignored must not interrupt a call. */
     w->must_end = w->must_end || esi_worker_must_end(w);

@@ -161,10 +161,11 @@ struct esi_worker {
     /* the process that left its stack; the next one to arrive does what it asked for */
     struct esi_process *leaving;
     struct esi_thread_use use;
-    int32_t budget_given;         /* the current process's budget at the beginning of its slice */
-    _Atomic(uint32_t) in_runtime; /* 0 only while user code runs. Pairs with `lost`: platform/barrier.h */
-    _Atomic(uint32_t) lost;       /* enum esi_lost */
-    _Atomic(uint32_t) slice;      /* grows with each process it runs */
+    int32_t budget_given;           /* the current process's budget at the beginning of its slice */
+    _Atomic(uint32_t) in_runtime;   /* 0 only while user code runs. Pairs with `lost`: platform/barrier.h */
+    _Atomic(uint32_t) lost;         /* enum esi_lost */
+    _Atomic(uint32_t) slice;        /* grows with each process it runs */
+    _Atomic(uint32_t) killed_slice; /* the last in which a killed process went on: library_wait.h */
     _Atomic(uint32_t) kill_tried; /* for the watchdog: the signal handler ran and could not leave the code */
     _Atomic(uintptr_t) interrupted_at; /* where the handler interrupted user code, for warnings */
     _Atomic(uint32_t) want_place;      /* the watchdog asks the handler only for the place */
@@ -191,7 +192,7 @@ struct esi_worker {
     uint64_t seen_since_ns, kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
     /* processor time; 0: no process asked in this slice whether the running one is alive */
     uint64_t used_when_asked_ns;
-    uint64_t used_at_kill_ns;      /* processor time at the last check for a kill */
+    uint64_t used_at_kill_ns;      /* processor time at the first check for a kill; if stranded, the last */
     uint64_t used_at_tick_ns;      /* processor time at the last tick that counted for a turn */
     uint64_t used_when_seen_ns;    /* and when this slice was first seen */
     uint64_t check_priority_at_ns; /* counted from then */
