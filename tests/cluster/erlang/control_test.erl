@@ -102,7 +102,7 @@ down_to_the_node(N) ->
     Members = fun() -> wire:rpc(W, pg, get_members, [watched]) end,
     [begin
          send(W, {6, Self, '', pg}, {'$gen_cast', {sync, Self, [{watched, [Self]}]}}),
-         [Self] = Members(),
+         node_test:is_soon([Self], Members),
          receive {Name, {19, Scope, Self, Ref}} -> Down(Scope, Ref) end,
          node_test:is_soon([], Members)
      end || Down <- [fun(To, Ref) -> send(W, {21, Self, To, Ref, some_reason}) end, fun(To, Ref) -> send(W, {28, Self, To, Ref}, some_reason) end]].

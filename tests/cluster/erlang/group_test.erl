@@ -164,7 +164,11 @@ pg_discover(N) ->
 pg_of_a_peer(N) ->
     ?W = wire:connect(N, []),
     [A, B] = lists:sort([wire:pid(W, 2), wire:pid(W, 3)]),
-    After = fun(Message) -> to_pg(W, Message), {members(W, g), members(W, h)} end,
+    After = fun(Message) ->
+        to_pg(W, Message),
+        not_joined = rpc(W, pg, leave, [g, wire:pid_of(W, echo)]), % a read does not wait for the scope; this does
+        {members(W, g), members(W, h)}
+    end,
     {[], []} = After({join, Self, g, A}), % of an unknown scope
     {[A], [B]} = After({'$gen_cast', {sync, Self, [{g, [A]}, {h, [B]}]}}),
     {[B], []} = After({'$gen_cast', {sync, Self, [{g, [B]}]}}),
