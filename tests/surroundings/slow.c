@@ -47,10 +47,14 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 
 /* ---------------------------------------------------------------- waiting, and working meanwhile */
 
+/* Each asks for another one: lookups of the same name share a thread. */
 static void asks_for_a_name(void)
 {
+    static _Atomic(int) count;
+    char name[32];
     es_address address;
-    EXPECT(es_resolve("silent.example", NULL, &address, 1, ES_INFINITY) == ES_EOS);
+    snprintf(name, sizeof name, "silent%d.example", ++count);
+    EXPECT(es_resolve(name, NULL, &address, 1, ES_INFINITY) == ES_EOS);
 }
 
 static void call_the_gate(void *unused)
