@@ -240,7 +240,8 @@ class Metrics(Case):
         self.assertEqual((values['engset_longest_mailbox_messages'], values['engset_processes']), (42, self.json('ps')['total']))
         self.assertEqual([metric['name'] for metric in self.json('metrics')['metrics']], list(values))
         described = (ROOT / 'docs/reference/observe.md').read_text().partition('## Metrics')[2].partition('### Metrics of services')[0]
-        self.assertEqual(set(re.findall(r'`(engset_\w+)', described)), set(values))
+        of_limits = {'engset_cgroup_memory_bytes', 'engset_cgroup_memory_max_bytes', 'engset_cpu_quota_cores'}  # test_confined.py
+        self.assertEqual(set(re.findall(r'`(engset_\w+)', described)), set(values) | of_limits)
 
 
 if __name__ == '__main__':

@@ -91,6 +91,9 @@ class Confined(unittest.TestCase):
         overview = query(pid, 'overview')
         self.assertEqual([overview[key] for key in ('cgroup_memory_bytes', 'cgroup_memory_max_bytes', 'cpu_quota_millicores')],
                          [55 << 20, 110 << 20, 2000])
+        metrics = {metric['name']: metric['value'] for metric in query(pid, 'metrics')['metrics']}
+        self.assertEqual([metrics['engset_' + name] for name in ('cgroup_memory_bytes', 'cgroup_memory_max_bytes', 'cpu_quota_cores')],
+                         [55 << 20, 110 << 20, 2])
 
     def filter(self, default, action, names):
         """Returns a function that installs a seccomp filter."""

@@ -93,6 +93,7 @@ class Services(Cluster):
         self.build(1, 'member.c')
         self.begin('--set', 'app.nodes=[]', names='a')
         described = re.findall(r'`(engset_\w+)', REFERENCE.read_text().partition('### Metrics of services')[2])
+        described = [name for name in described if not re.search('_(load|commit)', name)]  # of entities: entity/store/test_service.py
         self.assertCountEqual(re.findall(r'^(\w+)\{service="shop"\} \d', self.engset('metrics', 'a'), re.M), described)
 
     def test_the_list_of_nodes_shows_no_value_of_a_setting(self):

@@ -114,6 +114,8 @@ class Sqlite(Service):
         metrics = self.engset('metrics', self.node.pid)
         for line in 'problem 1', 'commits_total 6', 'commit_failures_total 5', 'loads_total 6', 'load_failures_total 0':
             self.assertIn('engset_service_' + line.replace(' ', '{service="counters"} '), metrics)
+        for name in 'load_seconds_total', 'commit_seconds_total':
+            self.assertIn(f'engset_service_{name}{{service="counters"}} ', metrics)
         self.assertGreater(self.status()['commit_us'], 0)
         self.assertIn('its writes fail', ' '.join(self.engset('doctor', self.node.pid, status=None).split()))
         self.assertIn('error', self.engset('services', self.node.pid, '--wait', '--timeout', '1s', status=1))
