@@ -100,6 +100,7 @@ REAL_STORY(a_state_that_shares_a_binary_is_refused_before_it_is_encoded, 1, "")
         es_build(builder, binary);
     es_build_end(builder);
     state->items[0] = es_builder_finish(builder);
+    es_shared_bin_release(binary);
     expect_refusal(state);
 }
 

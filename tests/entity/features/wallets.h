@@ -59,12 +59,18 @@ static inline es_answer wallet_init(wallet *self, es_term key)
     return es_ok();
 }
 
+/* Keeps the last 18 digits. */
+static inline int64_t digits_append(int64_t digits, int64_t digit)
+{
+    return digits % INT64_C(100000000000000000) * 10 + digit;
+}
+
 static inline es_err wallet_do(wallet *self, es_term step)
 {
     int64_t number;
     es_term to, message;
     if (es_match(step, ES_TUPLE(add, &number)))
-        self->digits = self->digits * 10 + number;
+        self->digits = digits_append(self->digits, number);
     if (es_is(step, crash) || (es_is(step, poison) && !world.is_poison_harmless))
         es_exit(ES_TUPLE(es_am_shutdown, crash));
     if (es_match(step, ES_TUPLE(set_alarm, &number)))
@@ -96,7 +102,7 @@ static inline es_answer wallet_info(wallet *self, es_term message)
 {
     EXPECT_EQUAL(message, alarm_tag);
     world.rang_ms[world.ring_count++ % 8] = es_wall_ms();
-    self->digits = self->digits * 10 + 9;
+    self->digits = digits_append(self->digits, 9);
     if (world.crashing_rings > 0) {
         world.crashing_rings--;
         es_exit(ES_TUPLE(es_am_shutdown, crash));
