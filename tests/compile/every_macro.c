@@ -21,7 +21,7 @@ typedef struct {
     es_term title;
     es_ref ref;
 } film;
-ES_STRUCT(film, ES_NESTED(frame, first), ES_NESTED(frame, more), title, ref);
+ES_STRUCT(film, ES_NESTED(frame, first), ES_NESTED(frame, more), title, ES_TRANSIENT(ref));
 
 /* ------------------------ terms, messages, processes */
 
@@ -371,6 +371,7 @@ void clusters(es_atom node, es_pid pid, es_term *out)
     es_pg_leave(get, put, pid);
     es_pg_members(get, put);
     es_pg_local_members(get, put);
+    es_pg_send(get, put, pid, 10);
 }
 
 #define main first_main /* a program has only one of the two */
@@ -419,6 +420,7 @@ ES_HISTOGRAM(frame_seconds, (0.1, 1), "Time of a frame.");
 void routes_and_counts(int key)
 {
     es_cast(ES_ENTITY("keyed_framers", key), 1);
+    es_must(es_entity_post(ES_ENTITY("keyed_framers", key), 1));
     es_cast(ES_SERVICE_NAME("framing"), 1);
     es_counter_add(frames_total("short"), 1);
     es_gauge_set(frames_waiting(), 1);
