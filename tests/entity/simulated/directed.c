@@ -13,11 +13,12 @@ enum {
 
 /* What happens to the next commit or call. */
 enum fault { NO_FAULT, ANSWER_IS_LOST, COMMIT_IS_LATE, COMMIT_OUTLIVES_NODE, PAUSE_IN_CALLBACK };
-enum command { NO_COMMAND, DIE, RESTART };
+enum command { NO_COMMAND, DIE, RESTART, READ_WITH_PAUSE };
 
 static struct world {
     enum fault fault;
     enum command commands[MACHINES];
+    int holder;        /* the machine of the last callback */
     es_store_row late; /* the write that is held back */
     char late_key[64], late_state[256];
     struct history history;
@@ -54,6 +55,7 @@ static es_err commit_late(void)
 
 static es_answer faulty_call(list *self, es_term request, es_from from)
 {
+    w->holder = es_simulated_machine();
     if (w->fault == PAUSE_IN_CALLBACK) {
         w->fault = NO_FAULT;
         machine_pause(2 * (int64_t)SETTLE_MS);
@@ -72,6 +74,15 @@ static es_pid node_start(void)
     return es_start(&root, 0);
 }
 
+/* Another caller appends at the successor during the pause. */
+static void read_with_pause(void)
+{
+    const struct operation *read = &w->history.operations[w->history.count];
+    w->fault = PAUSE_IN_CALLBACK;
+    if (client_operate(&w->history, KEY, false, 3 * (int64_t)SETTLE_MS) == ANSWERED)
+        REQUIRE_INT(read->length, 2);
+}
+
 static void machine(void *shared)
 {
     const int me = es_simulated_machine();
@@ -82,6 +93,10 @@ static void machine(void *shared)
         es_sleep(POLL_MS);
         if (w->commands[me] == DIE)
             machine_pause(FOR_EVER_MS);
+        if (w->commands[me] == READ_WITH_PAUSE) {
+            read_with_pause();
+            w->commands[me] = NO_COMMAND;
+        }
         if (w->commands[me] == RESTART) {
             REQUIRE_INT(es_stop_process(tree, es_am_shutdown, PATIENCE_MS), ES_OK);
             REQUIRE_INT(es_node_leave(PATIENCE_MS), ES_OK);
@@ -150,12 +165,20 @@ static void appends_at_the_successor(void)
 
 SCENARIO(a_read_after_a_pause_does_not_show_the_old_state)
 {
-    const struct operation *read = &w->history.operations[w->history.count];
-    w->fault = PAUSE_IN_CALLBACK;
     es_spawn_link(appends_at_the_successor);
-    if (client_operate(&w->history, KEY, false, 3 * (int64_t)SETTLE_MS) == ANSWERED)
-        REQUIRE_INT(read->length, 2);
+    read_with_pause();
     es_sleep(2 * (int64_t)SETTLE_MS);
+    REQUIRE_INT(read_length(), 2);
+}
+
+/* A remote caller gives up when the holder has been replaced. This one pauses with the holder, and gets its reply. */
+SCENARIO(a_local_read_after_a_pause_does_not_show_the_old_state)
+{
+    enum command *command = &w->commands[w->holder];
+    *command = READ_WITH_PAUSE;
+    appends_at_the_successor();
+    while (*command == READ_WITH_PAUSE)
+        es_sleep(POLL_MS);
     REQUIRE_INT(read_length(), 2);
 }
 
