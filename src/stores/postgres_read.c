@@ -34,11 +34,12 @@ enum { LOAD_IS_MIGRATED = SOURCE_COLUMNS, LOAD_VERSION, LOAD_FITS, LOAD_STATE, L
 
 /* With old statistics, or none, the planner would read all that follows a key, and sort it. An empty page is one row
  * whose key is NULL. */
-enum { PAGE_KEY = SOURCE_COLUMNS, PAGE_NUMBER, PAGE_STATE };
+enum { PAGE_KEY = SOURCE_COLUMNS, PAGE_NUMBER, PAGE_STATE, PAGE_NEEDS_STANDBY };
 #define SQL_PAGE SQL_BEGIN "SET LOCAL enable_sort = off;" SQL_SELECT
 #define SQL_LIST                                                                                       \
     SQL_PAGE                                                                                           \
-    "key, version, state FROM (SELECT) one LEFT JOIN (SELECT *,"                                       \
+    "key, version, state, current_setting('synchronous_standby_names') <> ''"                          \
+    " FROM (SELECT) one LEFT JOIN (SELECT *,"                                                          \
     " sum(length(state)) OVER (ORDER BY key ROWS UNBOUNDED PRECEDING) - length(state) AS bytes_before" \
     " FROM (SELECT key, version, state FROM engset_rows WHERE service = " SQL_NAME                     \
     " AND key > decode('%s', 'hex') ORDER BY key LIMIT %zu) r) page ON bytes_before < %d ORDER BY "    \
@@ -152,6 +153,21 @@ static es_err page_check(const struct esi_pq_connection *c, size_t *count)
     return result_check_source(c);
 }
 
+/* A commit whose wait for the synchronous standby was cancelled is visible, and a failover may lose it. A raise after
+ * the query is later in the log than all that the page shows. So a standby that confirms the raise has the page. */
+static es_err page_await_standby(struct esi_pq_connection *c, int64_t deadline_ns)
+{
+    struct esi_pq_session *session = &c->session;
+    es_bin parameters[2];
+    session->held = session->result;
+    session->result = NULL;
+    const es_err error = esi_pq_call(c, sql_raise_for_page, parameters, 2, deadline_ns);
+    PQclear(session->result);
+    session->result = session->held;
+    session->held = NULL;
+    return error;
+}
+
 es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *count, int64_t deadline_ns)
 {
     struct esi_pq_connection *c = connection;
@@ -161,6 +177,8 @@ es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *c
     es_free(key);
     if (error == ES_OK)
         error = page_check(c, count);
+    if (error == ES_OK && result_is_true(c, 0, PAGE_NEEDS_STANDBY))
+        error = page_await_standby(c, deadline_ns);
     for (size_t i = 0; error == ES_OK && i < *count; i++) {
         const int64_t version = esi_pq_number(esi_pq_field(c, i, PAGE_NUMBER), 0);
         rows[i] = (es_store_row){.result = version < 1 ? ES_EINVAL : ES_OK,

@@ -163,6 +163,8 @@ static const char sql_open[] = SQL_CALL("engset_open") ", $3::int8)";
 /* ---- the calls of the store ---- */
 
 static const char sql_raise[] = SQL_CALL("engset_raise") ", $3::int8[], '')";
+/* No entity has this shard, so its raise disturbs no holder. */
+static const char sql_raise_for_page[] = SQL_CALL("engset_raise") ", '{-2}', '')";
 static const char sql_write[] =
     SQL_CALL("engset_write") ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[], $7::bytea[], '', '')";
 

@@ -65,6 +65,7 @@ es_err esi_pq_open(struct esi_pq_session *session, const char *const *keywords, 
 void esi_pq_fini(struct esi_pq_session *session)
 {
     PQclear(session->result);
+    PQclear(session->held);
     PQfinish(session->connection);
     *session = (struct esi_pq_session){0};
 }

@@ -11,7 +11,8 @@ enum { ESI_PQ_PARAMETERS_MAX = 10 };
 /* All zero at first. */
 struct esi_pq_session {
     PGconn *connection;
-    PGresult *result;        /* of the last statement; it is valid until the next one */
+    PGresult *result; /* of the last statement; it is valid until the next one */
+    PGresult *held;   /* an earlier result, or NULL. It is here so that esi_pq_fini() frees it after a kill */
     bool has_missed_standby; /* that statement has committed, but has not waited for its standby */
 };
 

@@ -171,6 +171,27 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
             soon(lambda: self.server.cancel_waiting_commits() or select.select([store.process.stdout], [], [], 0)[0])
             self.assertRaisesRegex(Failure, 'ES_ECLOSED.*no synchronous standby', store.receive)
 
+    def test_a_page_shows_no_commit_that_no_standby_has(self):
+        """An empty page too, since a commit may delete a row."""
+        primary = self.enterContext(postgres.Server(('-c', 'synchronous_standby_names=*')))
+        standby = self.enterContext(postgres.Standby(primary))
+        calls = {self.holder(address=primary.uri): ('commit', 0, 1, b'a', 0, b'1'),
+                 self.open(address=primary.uri): ('list', b'', 1), self.open(address=primary.uri): ('list', b'a', 1)}
+        standby.stop()
+        for store, call in calls.items():
+            store.send(*call)
+            soon(lambda: primary.cancel_waiting_commits() or select.select([store.process.stdout], [], [], 0)[0])
+            self.assertRaisesRegex(Failure, 'ES_ECLOSED.*no synchronous standby', store.receive)
+        self.assertEqual(primary.ask('SELECT count(*) FROM engset_rows'), '1')
+        standby.start()
+        primary.await_answer('SELECT sync_state FROM pg_stat_replication', 'sync')
+        self.assertEqual(self.open(address=primary.uri).list(), [(b'a', 1, b'1')])
+
+    def test_a_page_costs_no_commit_without_a_synchronous_standby(self):
+        store = self.holder()
+        with self.transaction('LOCK engset_fences IN EXCLUSIVE MODE; SELECT 1'):
+            self.assertEqual(store.list(), [])
+
     def test_a_warning_of_a_trigger_does_no_harm(self):
         store = self.holder()
         self.sql(trigger("RAISE WARNING 'syncrep'"))
