@@ -18,7 +18,7 @@ enum {
     OPEN_MAX_MS = 5000,
     TIMEOUT_MS = 1000,
     IDLE_MS = 1500,
-    STOP_MS = 10000, /* how long a service that has crashed may take to end */
+    QUIET_FROM_MS = 28000, /* the faults and all deadlines are over */
     SETTLED_BY_MS = 200000
 };
 enum disturbance { PAUSE, RESTART, DISTURBANCES, DRAWS = 150 };
@@ -89,6 +89,8 @@ static void require_nothing_pending(es_atom host, int64_t key)
     es_drop(answer);
 }
 
+static bool is_checked;
+
 static void check(const struct market *market)
 {
     const int sales = market_check(market);
@@ -102,32 +104,36 @@ static void check(const struct market *market)
     totals->sales += sales;
     totals->accepted += market->accepted;
     totals->late += market->late;
+    is_checked = true;
 }
 
-/* No auction opens after its deadline, and a service that has crashed runs again by then. */
+/* No auction opens after its deadline. */
 static bool has_settled(void)
 {
-    if (now_ms() < FAULTS_UNTIL_MS + STOP_MS + LEASE_MS)
+    if (now_ms() < QUIET_FROM_MS)
         return false;
-    REQUIRE_INT(now_ms() < SETTLED_BY_MS, true);
     return !store_has_work("auctions", true) && !store_has_work("accounts", false);
 }
 
+/* A service that has crashed may take many seconds to end. So the restarts go on during the check. */
 static void machine(void *shared)
 {
     struct market *market = shared;
     const es_behaviour *const behaviours[] = {&auctions, &accounts};
     const bool is_listed = es_simulated_machine() > 0;
     es_pid services[] = {ES_NO_PID, ES_NO_PID};
+    bool is_checking = false;
     totals->power_cuts += now_ms() > FAULTS_FROM_MS;
     market->count = AUCTIONS;
     join();
-    for (;;) {
+    while (!is_checked) {
         for (int i = 0; i < 2; i++)
             if (!es_process_info(services[i], &(es_info){0}))
                 services[i] = es_start(behaviours[i], 0);
-        if (!is_listed && has_settled())
-            break;
+        if (!is_listed)
+            REQUIRE_INT(now_ms() < SETTLED_BY_MS, true);
+        if (!is_listed && !is_checking && has_settled())
+            is_checking = !es_pid_is_none(es_spawn_link(check, market));
         es_sleep((int64_t)(es_random() % INTERVAL_MS) * 2);
         if (now_ms() < CALLS_FROM_MS || now_ms() >= FAULTS_UNTIL_MS)
             continue;
@@ -136,7 +142,6 @@ static void machine(void *shared)
         else if (!is_listed)
             es_spawn(client, market);
     }
-    check(market);
 }
 
 static void check_auctions(long seeds, uint32_t faults)
