@@ -63,7 +63,8 @@ if jansson.found()
   test('observe/by_pid', observe_python, args: [files('test_by_pid.py'), observe_ask, observe_host, observe_static_host, troubled],
     kwargs: observe_test)
   if get_option('b_sanitize') == 'none'
-    test('observe/confined', observe_python, args: [files('test_confined.py'), observe_ask, observe_host], kwargs: observe_test)
+    test('observe/confined', observe_python, args: [files('test_confined.py'), engset_command, observe_ask, observe_host],
+      depends: engset_observe, kwargs: observe_test)
     test('observe/services', observe_python, args: [files('test_services.py'), meson.project_build_root()],
       depends: [engset_command, engset_node, engset_observe], kwargs: observe_test + {'timeout': 5 * test_timeout})
     test('observe/by_name', observe_python, args: [files('test_by_name.py'), meson.project_build_root()],

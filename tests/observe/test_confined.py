@@ -17,6 +17,7 @@ import procfs
 import runner
 
 UNIT = pathlib.Path(__file__).resolve().parents[2] / 'examples/deploy/greeter.service'
+ENGSET = os.path.abspath(sys.argv.pop(1))
 OWNER, OTHER = 61001, 61002
 NAMESPACES = ['unshare', '--pid', '--mount', '--net', '--mount-proc', '--kill-child']
 READ_ONLY = ['sh', '-c', 'mount -o remount,bind,ro / && mount -t tmpfs -o ro none /tmp && exec "$@"', 'sh']
@@ -91,9 +92,9 @@ class Confined(unittest.TestCase):
         overview = query(pid, 'overview')
         self.assertEqual([overview[key] for key in ('cgroup_memory_bytes', 'cgroup_memory_max_bytes', 'cpu_quota_millicores')],
                          [55 << 20, 110 << 20, 2000])
-        metrics = {metric['name']: metric['value'] for metric in query(pid, 'metrics')['metrics']}
-        self.assertEqual([metrics['engset_' + name] for name in ('cgroup_memory_bytes', 'cgroup_memory_max_bytes', 'cpu_quota_cores')],
-                         [55 << 20, 110 << 20, 2])
+        metrics = os_process.output(ENGSET, 'metrics', str(pid))
+        for line in f'cgroup_memory_bytes {55 << 20}', f'cgroup_memory_max_bytes {110 << 20}', 'cpu_quota_cores 2':
+            self.assertIn(f'\nengset_{line}\n', metrics)
 
     def filter(self, default, action, names):
         """Returns a function that installs a seccomp filter."""
