@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_confined.py ASK HOST - attaches as other users, into namespaces, and under the filter of the systemd unit."""
+"""test_confined.py ENGSET ASK HOST - attaches as other users, into namespaces, and under the filter of the systemd unit."""
 import ctypes
 import errno
 import os
