@@ -89,6 +89,7 @@ class Server:
         self.ask('SELECT pg_reload_conf()')
         self.await_answer('SHOW synchronous_standby_names', names)
         if names:
+            self.ask('CHECKPOINT')  # commits wait only once the checkpointer has read the setting
             self.await_answer("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'async'", '0')
 
     def cancel_waiting_commits(self):
