@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import select
 import shutil
 import signal
 import sqlite3
@@ -70,7 +71,8 @@ class Sqlite(Service):
         self.start(self.file)
         self.assertEqual(self.call('a'), 1)
         moved = self.file.rename(self.home / 'moved')
-        self.assertIn('is empty or gone', self.call('a'))
+        self.assertIsInstance(self.call('a'), str)
+        self.await_error('a', 'is empty or gone')
         self.assertFalse(self.file.exists())
         for log in self.home.glob('state.db-wal'):
             log.unlink()
@@ -100,7 +102,7 @@ class Sqlite(Service):
         self.await_error('b', 'is another store')
         (self.home / 'backup').replace(self.file)
         self.await_count('a', 1)
-        self.assertIn('has gone back in time', self.log())
+        self.soon(lambda: 'has gone back in time' in self.log())
 
     def test_the_tools_tell_when_writes_fail_but_not_of_one_bad_row(self):
         self.start(self.file)
@@ -176,10 +178,10 @@ class Postgres(Service):
         self.restore(dump)
         for key in 'abcdefgh':
             self.await_count(key, 1)
-        self.assertIn('has gone back in time', self.log())
+        self.soon(lambda: 'has gone back in time' in self.log())
 
     def test_a_call_waits_for_a_lock_and_the_service_has_no_problem(self):
-        self.start(self.server.uri)
+        self.start(self.server.uri + '?options=-clog_lock_waits%3Don%20-cdeadlock_timeout%3D100ms')
         for count, (lock, key) in enumerate([('engset_rows IN SHARE MODE', 'a'), ('engset_fences IN EXCLUSIVE MODE', 'a')], 1):
             self.assertEqual(self.call('?a'), count - 1)
             self.check_lock(lock, key, count)
@@ -188,9 +190,6 @@ class Postgres(Service):
     def check_lock(self, lock, key, count):
         def timeouts():
             return (self.server.folder / 'log').read_text().count('still waiting for')
-        self.server.ask('ALTER SYSTEM SET log_lock_waits = on')
-        self.server.ask("ALTER SYSTEM SET deadlock_timeout = '100ms'")
-        self.server.ask('SELECT pg_reload_conf()')
         with self.spawn(self.server.programs / 'psql', '-XAtq', self.server.uri, stdin=PIPE, stdout=PIPE) as psql:
             print(f'BEGIN; LOCK {lock}; SELECT 1;', file=psql.stdin, flush=True)
             psql.stdout.readline()
@@ -218,7 +217,7 @@ class Postgres(Service):
         self.addCleanup(self.server.require_standby, '')
         for key in 'a', '?a':
             self.send(key)
-            self.soon(self.server.cancel_waiting_commits)
+            self.soon(lambda: self.server.cancel_waiting_commits() or select.select([self.node.stdout], [], [], 0)[0])
             self.assertRegex(str(self.receive()), 'no synchronous standby|no answer from')
         self.server.require_standby('')
         self.await_count('a', 2)
