@@ -35,6 +35,7 @@ class Shared(ctypes.Structure):
 class Cluster(Node):
     """A test starts the nodes. `self.addresses` has the setting `database` of each."""
     lease_ms = lease.LEASES_MS[0]
+    patience_s = 3 * PATIENCE_S  # a store counts as failing for up to 30 s after its return, and a retry may pause for 60 s
     versions = [1]
     database = None
     module, service = 'node.c', 'lists'
@@ -74,7 +75,7 @@ class Cluster(Node):
         self.soon(lambda: name not in self.network.registered)
 
     def await_vote(self, name):
-        self.engset('services', f'{name}@127.0.0.1', '--wait', '--timeout', '50s')
+        self.engset('services', f'{name}@127.0.0.1', '--wait', '--timeout', f'{self.patience_s - 10}s')
 
     def call(self, name, request, server='driver'):
         return os_process.run(compiled('ask.c', package='engset'), f'{name}@127.0.0.1', server, request, str(3000 * PATIENCE_S), env=self.env,

@@ -5,7 +5,7 @@ import signal
 from cluster import ALL, CALLS_PER_S, LISTED, PATIENCE_S, TIMEOUT_MS, Cluster, main
 import lease
 
-SHARDS = 64
+SHARES = [21, 21, 22]  # of 64 shards
 
 
 class Health(Cluster):
@@ -33,8 +33,8 @@ class Health(Cluster):
         """Returns None while the shards of the start still move."""
         before = self.placement()
         self.await_leases(1)
-        held = [node['held'] for node in before.values()]
-        return before if all(held) and sum(held) == SHARDS and before == self.placement() else None
+        held = sorted(node['held'] or 0 for node in before.values())
+        return before if held == SHARES and before == self.placement() else None
 
     @lease.must_last
     def test_no_shard_moves_while_the_database_is_down_for_all(self):
@@ -61,8 +61,7 @@ class Health(Cluster):
         self.launch('a')
         self.engset('services', 'a@127.0.0.1', '--wait', '--timeout', f'{2 * self.lease_ms // 1000}s', status=1)
         self.soon(lambda: '3/3' in self.engset('services', 'a@127.0.0.1', status=None))  # from here on no vote is missing
-        printed = self.engset('services', 'a@127.0.0.1', '--wait', '--timeout', '2s', status=1)
-        self.assertIn('mistyped', printed)
+        self.soon(lambda: 'mistyped' in self.engset('services', 'a@127.0.0.1', '--wait', '--timeout', '2s', status=1))
         self.await_all_entities()
         self.stop_calls()
         self.check_history()

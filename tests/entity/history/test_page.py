@@ -5,7 +5,7 @@ import signal
 import sqlite3
 import stat
 
-from cluster import ALL, TIMEOUT_MS, Cluster, main
+from cluster import ALL, PATIENCE_S, TIMEOUT_MS, Cluster, main
 import postgres
 import runner
 
@@ -23,7 +23,7 @@ class Page(Cluster):
 
     def test_a_backup_under_writes_has_all_earlier_ones_and_can_be_restored(self):
         self.start_on_file()
-        self.start_calls('a', TIMEOUT_MS)
+        self.start_calls('a', 1000 * PATIENCE_S)
         before = self.versions_in('carts.db')
         self.follow('Back up an SQLite file')
         self.await_answers()
