@@ -50,6 +50,7 @@ class ByPid(unittest.TestCase):
             tell(node, 'restrict')
             if not os.path.exists(f'/proc/{node.pid}/task/{threads(node.pid).get("engset-socket")}/fd/99'):  # TSan has one table
                 self.assertRaises((QueryError, ConnectionError), connection.receive)
+                soon(lambda: not listener(node.pid))  # until its end, the old listener refuses each watcher
         self.answers(node)
 
     def refused(self, text, pid, **options):
