@@ -40,7 +40,7 @@ foreach name, needed : source_tests
     priority: name in ['aarch64', 'new_code', 'mistakes'] ? priority_long : 0,
     suite: 'source',
     env: test_env,
-    timeout: name in ['aarch64', 'new_code'] ? 1800 : 600) # these two compile most of the sources
+    timeout: name in ['aarch64', 'new_code'] ? 2700 : 600) # these two compile most of the sources
 endforeach
 test('source/fetch_content', python, args: [files('../package/test_fetch_content.py'), root],
   depends: no_build, suite: ['source', 'all'], env: test_env, priority: priority_long, timeout: 1800)
