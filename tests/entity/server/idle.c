@@ -175,10 +175,11 @@ STORY(calls_race_with_the_limit_and_each_runs_once, "")
     REPEAT_UNTIL(service->active == 1, es_sleep(1));
 }
 
-/* An entity that stops still counts as active, and its thread may be paused. So the bound has a wide margin. */
+/* An entity that stops still counts as active, and its thread may be paused. So the bound has a wide margin.
+ * With a sanitizer, the start of an entity takes up to a millisecond. */
 REAL_STORY(reads_of_unknown_keys_keep_few_entities, 100000, "")
 {
-    enum { READS = 100000, LIMIT = 100 };
+    enum { LIMIT = 100, PEAK_MAX = 10000, READS = (ESI_ASAN || ESI_TSAN ? 2 : 10) * PEAK_MAX };
     int64_t peak = 0;
     limited_start(LIMIT);
     for (int key = 0; key < READS; key++) {
@@ -187,7 +188,7 @@ REAL_STORY(reads_of_unknown_keys_keep_few_entities, 100000, "")
         peak = active > peak ? active : peak;
     }
     print_message("at most %lld entities were active\n", (long long)peak);
-    EXPECT_COMPARE(peak, <, READS / 10);
+    EXPECT_COMPARE(peak, <, PEAK_MAX);
     REPEAT_UNTIL(service->active == LIMIT, es_sleep(1));
     EXPECT_COMPARE(es_processes(NULL, 0), <, LIMIT + 20);
     EXPECT_INT(write_count, 0);
