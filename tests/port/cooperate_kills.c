@@ -1,17 +1,22 @@
 /* cooperate_kills.c - proves what happens to a process that is killed while a named library waits. */
 #include <sys/syscall.h>
 #include "cooperating.h"
+#include "proc/fault/fault.h"
 #include "proc/node/node.h"
 
 static void (*volatile calling)(void);
 static _Atomic(int) destructor_count;
 static _Atomic(bool) has_returned, has_outlived_a_wait;
 
-/* A destructor may call the library, which then blocks. */
+/* A destructor may call the library, which then blocks. If the thread has waited 10 ms for a core since the kill,
+ * the watchdog's signal would interrupt the sleep. So it is blocked, without the runtime's pthread_sigmask(). */
 static void destructor(void *resource)
 {
+    const uint64_t kill_signal = UINT64_C(1) << (esi_fault_kill_signal() - 1);
     (void)resource;
+    EXPECT(syscall(SYS_rt_sigprocmask, SIG_BLOCK, &kill_signal, NULL, sizeof kill_signal) == 0);
     EXPECT(LIB.usleep(100) == 0);
+    EXPECT(syscall(SYS_rt_sigprocmask, SIG_UNBLOCK, &kill_signal, NULL, sizeof kill_signal) == 0);
     destructor_count++;
 }
 
