@@ -139,13 +139,15 @@ static void read_plainly(void)
 /* The plain read begins later, so the report of the block would be due first. */
 static void watch_block(void)
 {
-    es_spawn_opt(ES_WITH(.label = "block"), read_in_block);
+    const es_pid block = es_spawn_opt(ES_WITH(.label = "block"), read_in_block);
     await(&has_begun);
     es_sleep(300);
-    es_spawn_opt(ES_WITH(.label = "slow"), read_plainly);
+    const es_pid slow = es_spawn_opt(ES_WITH(.label = "slow"), read_plainly);
     await(&is_reported);
     EXPECT(!is_block_reported);
     EXPECT(write(fds[1], "xx", 2) == 2);
+    wait_for_end(block);
+    wait_for_end(slow);
 }
 
 CASE(a_long_call_in_a_blocking_block_is_not_reported, 1, "")
