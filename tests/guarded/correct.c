@@ -324,15 +324,25 @@ CASE(in_a_child_of_fork, forks())
 
 /* ---- memory ---- */
 
-/* The pages of the module's variables become other memory. */
-static void unloads(void)
+/* Maps the page of a module's variables again. NULL: another thread was first, as a new one with its stacks. */
+static void *page_of_unloaded(void)
 {
     void *module = dlopen(getenv("MODULE"), RTLD_NOW);
     assert(module);
     void *page = (void *)((uintptr_t)dlsym(module, "module_array") & ~(uintptr_t)(getpagesize() - 1));
     dlclose(module);
-    assert(mmap(page, getpagesize(), PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE, -1, 0) ==
-           page);
+    void *mapped =
+        mmap(page, getpagesize(), PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED_NOREPLACE, -1, 0);
+    return mapped == page ? page : NULL;
+}
+
+/* The pages of the module's variables become other memory. */
+static void unloads(void)
+{
+    void *page = NULL;
+    for (int i = 0; i < 10 && !page; i++)
+        page = page_of_unloaded();
+    assert(page);
     fill(page, getpagesize());
     munmap(page, getpagesize());
 }
