@@ -76,6 +76,7 @@ test-all|linux-perf|cmd perf|optional|must find the symbols of each version in a
 test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work in a confined child
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|haproxy|cmd /usr/sbin/haproxy|optional|sends PROXY headers to a listener
+test-all|liblua5.4-dev|module lua5.4|optional|a library whose callers crash and must leak nothing
 test-all|libhiredis-dev|module hiredis|optional|a library that must wait without a thread
 test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
 test-all|wrk|cmd wrk|optional|the load in the tests of engset new --template http

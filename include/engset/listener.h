@@ -96,7 +96,8 @@ typedef struct es_listener_spec {
      * it is closed before init. See es_connection_addresses(). The listener trusts the header, so only the
      * proxy should be able to reach it. */
     bool proxy_protocol;
-    ESI_RESERVED(134);
+    bool owns_allocations; /* of each connection, as in es_spawn_options */
+    ESI_RESERVED(133);
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */

@@ -34,7 +34,8 @@ typedef struct es_pool_spec {
     int64_t queue_limit;
     size_t stack_size_bytes; /* of each worker, at most 64 MiB; 0: the node's default */
     bool blocks;             /* each worker runs as a server with `.blocks = true` (engset/server.h) */
-    ESI_RESERVED(135);
+    bool owns_allocations;   /* of each worker, as in es_spawn_options */
+    ESI_RESERVED(134);
 } es_pool_spec;
 
 /* The function that a pool's process runs. Process only. */

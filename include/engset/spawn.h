@@ -60,7 +60,10 @@ typedef struct es_spawn_options {
     /* The process is hibernated, as by es_hibernate(), when it has waited in a function for this time.
      * 0: es_options.hibernate_after_ms. ES_INFINITY: never, for a process whose local variables others use. */
     int32_t hibernate_after_ms;
-    ESI_RESERVED(64);
+    /* The end of the process releases what its code has got from malloc() and has opened: engset/memory.h. Implies
+     * .counts_all_memory. ES_EINVAL, and no process is spawned: the program lacks libengset-guarded. */
+    bool owns_allocations;
+    ESI_RESERVED(63);
 } es_spawn_options;
 
 typedef struct esi_argument {

@@ -136,7 +136,8 @@ typedef struct es_child_spec {
      * field. */
     size_t stack_size_bytes;
     bool counts_all_memory; /* as in es_spawn_options, for .memory_limit_bytes */
-    ESI_RESERVED(135);
+    bool owns_allocations;  /* as in es_spawn_options. It applies as the limits above do */
+    ESI_RESERVED(134);
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include "base/list.h"
 
 /* A call that the program has made. */
 struct esi_call_site {
@@ -34,6 +35,18 @@ enum esi_block_kind {
 };
 enum { ESI_OWNED_HEADER_BYTES = 64 };
 
+/* A process with .owns_allocations. The runtime makes it, and guarded/owner.h keeps the lists. */
+struct esi_allocations {
+    struct esi_list blocks, streams; /* oldest first */
+    uint64_t process;
+    /* Only the process uses the rest. */
+    int64_t admitted_bytes; /* it may allocate these before its memory limit is checked again */
+    bool is_suspended;      /* in ES_UNOWNED */
+    bool is_opening;        /* in a call of libc whose result it will own: each new block gets links */
+};
+
+enum esi_owned_kind { ESI_OWNED_NOTHING, ESI_OWNED_BLOCK, ESI_OWNED_FILE, ESI_OWNED_DIRECTORY };
+
 /* Any thread may call these. */
 struct esi_shadow {
     bool is_on;
@@ -52,6 +65,12 @@ struct esi_shadow {
     /* For memory that the program never sees: it needs no red zones. */
     void *(*alloc_unchecked)(size_t bytes);
     void (*free_unchecked)(void *block);
+    /* Only its process passes `owner`. disown() gives up what is at any address, and returns what that was.
+     * take_stream() gives up a stream, and returns it, or NULL. release_blocks() frees up to `count`; false: none is
+     * left. */
+    enum esi_owned_kind (*disown)(struct esi_allocations *owner, void *address);
+    void *(*take_stream)(struct esi_allocations *owner, enum esi_owned_kind *kind);
+    bool (*release_blocks)(struct esi_allocations *owner, int count);
 };
 
 extern struct esi_shadow esi_shadow __attribute__((visibility("hidden")));

@@ -8,27 +8,68 @@
 #include <unistd.h>
 #include "guarded/access.h"
 #include "guarded/violation.h"
-#include "guarded/heap.h"
+#include "guarded/owner.h"
+
+/* ---- for a process with .owns_allocations ---- */
+
+/* About the red zones of a small block. The limit is checked against the exact figure. */
+enum { OVERHEAD_BYTES = 128 };
+
+/* False, with errno: the memory limit refuses `size` more. An impossible size fails in the heap. */
+ESI_CHECK_INLINE bool malloc_admit(struct esi_allocations *owner, size_t size, bool may_end)
+{
+    if (size >> ESI_HEAP_SIZE_BITS)
+        return true;
+    owner->admitted_bytes -= (int64_t)size + OVERHEAD_BYTES;
+    if (owner->admitted_bytes >= 0 || esi_runtime.admit(size, may_end))
+        return true;
+    errno = ENOMEM;
+    return false;
+}
+
+ESI_CHECK_CODE void *esi_malloc_owned(struct esi_allocations *owner, size_t size)
+{
+    struct esi_heap_request request = {.size = size};
+    esi_runtime.find_site(__builtin_frame_address(0), &request.site);
+    malloc_admit(owner, size, true);
+    return esi_owner_alloc(owner, &request);
+}
+
+/* The caller may be the program, or code that allocates for itself. */
+static ESI_CHECK_CODE __attribute__((noinline)) void *
+malloc_in_owner(struct esi_allocations *owner, const void *frame, struct esi_heap_request *request)
+{
+    if (!esi_runtime.owner(frame)) {
+        request->has_links = owner->is_opening;
+        return esi_heap_alloc(request);
+    }
+    malloc_admit(owner, request->size, true);
+    return esi_owner_alloc(owner, request);
+}
+
+/* ---- new blocks ---- */
 
 /* Inline, so that the search for the site begins at the program's call. */
 ESI_CHECK_INLINE void *malloc_as(struct esi_heap_request request)
 {
-    esi_runtime.find_site(__builtin_frame_address(0), &request.site);
-    return esi_heap_alloc(&request);
+    const void *frame = __builtin_frame_address(0);
+    struct esi_allocations *owner = esi_runtime.find_site(frame, &request.site);
+    return owner ? malloc_in_owner(owner, frame, &request) : esi_heap_alloc(&request);
 }
 
 void *esi_malloc_for_runtime(size_t bytes, bool is_zeroed)
 {
-    return malloc_as(
-        (struct esi_heap_request){.size = bytes, .is_zeroed = is_zeroed, .kind = ESI_KIND_RUNTIME});
+    struct esi_heap_request request = {.size = bytes, .is_zeroed = is_zeroed, .kind = ESI_KIND_RUNTIME};
+    esi_runtime.find_site(__builtin_frame_address(0), &request.site);
+    return esi_heap_alloc(&request);
 }
 
-ESI_EXPORTED void *malloc(size_t size)
+ESI_EXPORTED ESI_CHECK_CODE void *malloc(size_t size)
 {
     return malloc_as((struct esi_heap_request){.size = size});
 }
 
-ESI_EXPORTED void *calloc(size_t count, size_t size)
+ESI_EXPORTED ESI_CHECK_CODE void *calloc(size_t count, size_t size)
 {
     return malloc_as((struct esi_heap_request){.size = esi_access_bytes(count, size), .is_zeroed = true});
 }
@@ -36,7 +77,7 @@ ESI_EXPORTED void *calloc(size_t count, size_t size)
 /* ---- aligned blocks ---- */
 
 /* As glibc's, it rounds the alignment up to a power of two. */
-ESI_EXPORTED void *memalign(size_t alignment, size_t size)
+ESI_EXPORTED ESI_CHECK_CODE void *memalign(size_t alignment, size_t size)
 {
     size_t power = 1;
     while (power < alignment && power <= SIZE_MAX / 2)
@@ -44,12 +85,12 @@ ESI_EXPORTED void *memalign(size_t alignment, size_t size)
     return malloc_as((struct esi_heap_request){.size = size, .alignment = power});
 }
 
-ESI_EXPORTED void *aligned_alloc(size_t alignment, size_t size)
+ESI_EXPORTED ESI_CHECK_CODE void *aligned_alloc(size_t alignment, size_t size)
 {
     return memalign(alignment, size);
 }
 
-ESI_EXPORTED int posix_memalign(void **out, size_t alignment, size_t size)
+ESI_EXPORTED ESI_CHECK_CODE int posix_memalign(void **out, size_t alignment, size_t size)
 {
     if (alignment < sizeof *out || (alignment & (alignment - 1)) != 0)
         return EINVAL;
@@ -60,12 +101,12 @@ ESI_EXPORTED int posix_memalign(void **out, size_t alignment, size_t size)
     return 0;
 }
 
-ESI_EXPORTED void *valloc(size_t size)
+ESI_EXPORTED ESI_CHECK_CODE void *valloc(size_t size)
 {
     return memalign((size_t)getpagesize(), size);
 }
 
-ESI_EXPORTED void *pvalloc(size_t size)
+ESI_EXPORTED ESI_CHECK_CODE void *pvalloc(size_t size)
 {
     const size_t page = (size_t)getpagesize();
     return memalign(page, esi_access_bytes(size / page + (size % page != 0), page));
@@ -83,7 +124,11 @@ static ESI_CHECK_CODE __attribute__((noinline, noreturn)) void free_fail(const c
 
 ESI_CHECK_INLINE void free_for(const char *function, void *block, const struct esi_call_site *site)
 {
-    if (!esi_heap_is_block(block) || !esi_heap_free(block, site))
+    if (!esi_heap_is_block(block))
+        free_fail(function, block);
+    const bool was_live =
+        esi_heap_has_links(block) ? esi_owner_free(block, site) : esi_heap_free(block, site);
+    if (!was_live)
         free_fail(function, block);
 }
 
@@ -100,17 +145,23 @@ ESI_EXPORTED ESI_CHECK_CODE void free(void *block)
 ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
 {
     struct esi_heap_request request = {.size = size};
-    esi_runtime.find_site(__builtin_frame_address(0), &request.site);
+    const void *frame = __builtin_frame_address(0);
+    struct esi_allocations *owner = esi_runtime.find_site(frame, &request.site);
     if (!block)
-        return esi_heap_alloc(&request);
+        return owner ? malloc_in_owner(owner, frame, &request) : esi_heap_alloc(&request);
     if (!esi_heap_is_block(block) || esi_heap_is_freed(block))
         free_fail("realloc", block);
-    if (esi_heap_resize(block, size))
+    const size_t old_size = esi_heap_size(block);
+    const bool has_links = esi_heap_has_links(block);
+    /* libc or another library may hold a lock here, so the limit ends only a process whose own code has called. */
+    const bool is_limited = owner && size > old_size && esi_owner_has(owner, block);
+    if (is_limited && !malloc_admit(owner, size - old_size, esi_runtime.owner(frame) != NULL))
+        return NULL;
+    if (has_links ? esi_owner_resize(block, size) : esi_heap_resize(block, size))
         return block;
     void *moved = NULL;
     if (size > 0) { /* as in glibc, 0 frees the block */
-        const size_t old_size = esi_heap_size(block);
-        moved = esi_heap_alloc(&request);
+        moved = has_links ? esi_owner_alloc_beside(block, &request) : esi_heap_alloc(&request);
         if (!moved)
             return NULL;
         memcpy(moved, block, size < old_size ? size : old_size);

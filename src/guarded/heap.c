@@ -1,7 +1,7 @@
 /* guarded/heap.c - see heap.h.
  *
- *     glibc's size | padding | header | the block | trailer | spare bytes
- *     left red zone                   |           | right red zone
+ *     glibc's size | padding | links, if any | header | the block | trailer | spare bytes
+ *     left red zone                                   |           | right red zone
  *
  * The trailer is written when the block is freed. So code without checks damages nothing if it overruns a block a
  * little, or writes to a freed one. */
@@ -17,7 +17,7 @@ void *esi_libc_calloc(size_t count, size_t bytes) __asm__("__libc_calloc");
 void *esi_libc_memalign(size_t alignment, size_t bytes) __asm__("__libc_memalign");
 
 enum {
-    SIZE_BITS = 47,
+    SIZE_BITS = ESI_HEAP_SIZE_BITS,
     SMALL_BYTES = 256,
     LARGE_BYTES = 256 << 10, /* such a block gives its pages back when it is freed */
     RIGHT_BYTES_MAX = 2048,
@@ -25,16 +25,20 @@ enum {
     GLIBC_HEADER_BYTES = sizeof(size_t),
 };
 
-enum state { STATE_LIVE, STATE_FREEING, STATE_FREED };
+#define SIZE_MASK ((UINT64_C(1) << SIZE_BITS) - 1)
+
+enum state { STATE_LIVE, STATE_FREEING, STATE_FREED, STATE_RELEASED };
 
 struct header {
     struct esi_call_site allocated;
-    uint64_t size : 48;
+    uint64_t size : SIZE_BITS;
+    uint64_t has_links : 1;
     uint64_t left_log2 : 6; /* the distance from glibc's block to ours */
     uint64_t kind : 2;
     _Atomic(uint8_t) state;
 };
-_Static_assert(sizeof(struct header) == 32, "a power of two, and a multiple of the alignment");
+_Static_assert(sizeof(struct header) == ESI_HEAP_HEADER_BYTES,
+               "a power of two, and a multiple of the alignment");
 
 struct trailer {
     struct esi_quarantined entry;
@@ -91,8 +95,8 @@ static void *heap_take(const struct esi_heap_request *request, size_t bytes)
 void *esi_heap_alloc(const struct esi_heap_request *request)
 {
     const size_t size = request->size;
-    const size_t left =
-        request->alignment > sizeof(struct header) ? request->alignment : sizeof(struct header);
+    const size_t ours = sizeof(struct header) + (request->has_links ? ESI_HEAP_LINKS_BYTES : 0);
+    const size_t left = request->alignment > ours ? request->alignment : ours;
     if (__builtin_expect(!esi_address_end, 0))
         esi_shadow_map();
     if ((size | left) >> SIZE_BITS) {
@@ -104,16 +108,19 @@ void *esi_heap_alloc(const struct esi_heap_request *request)
         return NULL;
     const uintptr_t start = base + left;
     *header_of((void *)start) = (struct header){.allocated = request->site,
-                                                .size = size & (UINT64_MAX >> 16),
+                                                .size = size & SIZE_MASK,
+                                                .has_links = request->has_links,
                                                 .left_log2 = __builtin_ctzl(left) & 63,
                                                 .kind = request->kind & 3};
+    if (request->has_links)
+        memset((void *)(start - ours), 0, ESI_HEAP_LINKS_BYTES);
     atomic_thread_fence(memory_order_release); /* esi_heap_find() reads the shadow, and then the header */
     esi_shadow_set(base - GLIBC_HEADER_BYTES, start, ESI_POISON_HEAP_LEFT);
     esi_shadow_set_behind(start + size, right_zone_end(start, size), ESI_POISON_HEAP_RIGHT);
     return (void *)start;
 }
 
-static size_t heap_release(void *block)
+static size_t heap_give_back(void *block)
 {
     const struct header *header = header_of(block);
     const uintptr_t start = (uintptr_t)block, base = start - ((size_t)1 << header->left_log2);
@@ -136,7 +143,7 @@ static void heap_drop_pages(uintptr_t start, size_t size)
     errno = saved_errno;
 }
 
-bool esi_heap_free(void *block, const struct esi_call_site *site)
+static inline bool heap_free_as(void *block, const struct esi_call_site *site, enum state final)
 {
     struct header *header = header_of(block);
     uint8_t state = STATE_LIVE;
@@ -149,12 +156,22 @@ bool esi_heap_free(void *block, const struct esi_call_site *site)
     struct trailer *trailer = trailer_of(start, size);
     *trailer = (struct trailer){.entry.block = block, .freed = *site};
     /* release: pairs with the acquire in heap_read(), which then reads the trailer. */
-    atomic_store_explicit(&header->state, STATE_FREED, memory_order_release);
+    atomic_store_explicit(&header->state, final, memory_order_release);
     esi_shadow_set(start, start + poisoned_bytes(size), ESI_POISON_FREED);
     if (size >= LARGE_BYTES)
         heap_drop_pages(start, size);
-    esi_quarantine_add(&trailer->entry, cost_of(header), header->kind != ESI_KIND_MALLOC, heap_release);
+    esi_quarantine_add(&trailer->entry, cost_of(header), header->kind != ESI_KIND_MALLOC, heap_give_back);
     return true;
+}
+
+bool esi_heap_free(void *block, const struct esi_call_site *site)
+{
+    return heap_free_as(block, site, STATE_FREED);
+}
+
+void esi_heap_release(void *block, uint64_t process)
+{
+    heap_free_as(block, &(struct esi_call_site){.process = process}, STATE_RELEASED);
 }
 
 bool esi_heap_resize(void *block, size_t size)
@@ -165,7 +182,7 @@ bool esi_heap_resize(void *block, size_t size)
     if (size <= SMALL_BYTES || size >> SIZE_BITS || capacity_of(size) != capacity_of(old_size))
         return false;
     esi_shadow_set((start + old_size) & ~(uintptr_t)(ESI_GRANULE - 1), right_zone_end(start, old_size), 0);
-    header->size = size & (UINT64_MAX >> 16);
+    header->size = size & SIZE_MASK;
     esi_shadow_set_behind(start + size, right_zone_end(start, size), ESI_POISON_HEAP_RIGHT);
     return true;
 }
@@ -173,6 +190,16 @@ bool esi_heap_resize(void *block, size_t size)
 bool esi_heap_is_freed(const void *block)
 {
     return atomic_load_explicit(&header_of(block)->state, memory_order_relaxed) != STATE_LIVE;
+}
+
+bool esi_heap_has_links(const void *block)
+{
+    return header_of(block)->has_links;
+}
+
+size_t esi_heap_footprint(const void *block)
+{
+    return ((size_t)1 << header_of(block)->left_log2) + capacity_of(header_of(block)->size);
 }
 
 size_t esi_heap_size(const void *block)
@@ -218,8 +245,9 @@ static void heap_read(uintptr_t start, struct esi_heap_block *out)
                                    .size = (size_t)header->size - hidden,
                                    .kind = header->kind,
                                    .is_freed = state != STATE_LIVE,
+                                   .is_released = state == STATE_RELEASED,
                                    .allocated = header->allocated};
-    if (state == STATE_FREED)
+    if (state == STATE_FREED || state == STATE_RELEASED)
         out->freed = trailer_of(start, header->size)->freed;
 }
 

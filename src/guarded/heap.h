@@ -4,7 +4,12 @@
 
 #include "guarded/shadow.h"
 
-enum { ESI_HEAP_ALIGNMENT = 16 };
+enum {
+    ESI_HEAP_SIZE_BITS = 47,
+    ESI_HEAP_ALIGNMENT = 16,
+    ESI_HEAP_HEADER_BYTES = 32,
+    ESI_HEAP_LINKS_BYTES = 32
+};
 
 void *esi_libc_malloc(size_t bytes) __asm__("__libc_malloc");
 void esi_libc_free(void *block) __asm__("__libc_free");
@@ -13,6 +18,7 @@ struct esi_heap_request {
     size_t size;
     size_t alignment; /* a power of two, or 0 */
     bool is_zeroed;   /* only without an alignment */
+    bool has_links;   /* ESI_HEAP_LINKS_BYTES of zeros stand before the header, for owner.h */
     enum esi_block_kind kind;
     struct esi_call_site site;
 };
@@ -32,11 +38,16 @@ ESI_CHECK_INLINE bool esi_heap_is_block(const void *block)
 /* Puts a block into the quarantine. False: it was freed before, and nothing is done. */
 bool esi_heap_free(void *block, const struct esi_call_site *site);
 
+/* The same, because its owner `process` has ended. */
+void esi_heap_release(void *block, uint64_t process);
+
 /* Changes the size of a live block. False: it must move. */
 bool esi_heap_resize(void *block, size_t size);
 
 bool esi_heap_is_freed(const void *block);
+bool esi_heap_has_links(const void *block);
 size_t esi_heap_size(const void *block);
+size_t esi_heap_footprint(const void *block); /* with the red zones. esi_heap_resize() does not change it */
 void esi_heap_set_kind(void *block, enum esi_block_kind kind);
 
 /* A block as the program sees it. */
@@ -45,6 +56,7 @@ struct esi_heap_block {
     size_t size;
     enum esi_block_kind kind;
     bool is_freed;
+    bool is_released; /* by esi_heap_release() */
     struct esi_call_site allocated, freed;
 };
 

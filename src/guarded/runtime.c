@@ -2,15 +2,24 @@
 #include "guarded/runtime.h"
 
 #include <dlfcn.h>
+#include <gnu/lib-names.h>
+#include <gnu/libc-version.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-static void early_find_site(const void *frame, struct esi_call_site *out)
+static struct esi_allocations *early_find_site(const void *frame, struct esi_call_site *out)
 {
     (void)frame;
     *out = (struct esi_call_site){0};
+    return NULL;
+}
+
+static struct esi_allocations *early_owner(const void *frame)
+{
+    (void)frame;
+    return NULL;
 }
 
 static uint64_t early_process(void)
@@ -35,6 +44,7 @@ static __attribute__((noreturn)) void early_fail(const struct esi_violation *vio
 }
 
 struct esi_guarded_runtime esi_runtime = {.find_site = early_find_site,
+                                          .owner = early_owner,
                                           .process = early_process,
                                           .closing = early_descriptor,
                                           .stack = early_stack,
@@ -51,12 +61,24 @@ void esi_guarded_refuse(const char *format, ...)
     _exit(1);
 }
 
+/* Before glibc 2.36, RTLD_NEXT gives the oldest version of a function, and a handle the current one. */
+static esi_function *next_find(const char *name)
+{
+    void *next = dlsym(RTLD_NEXT, name);
+    Dl_info found, libc;
+    if (!dladdr(next, &found) || !dladdr((void *)gnu_get_libc_version, &libc) ||
+        found.dli_fbase != libc.dli_fbase)
+        return (esi_function *)next;
+    void *handle = dlopen(LIBC_SO, RTLD_LAZY | RTLD_NOLOAD); /* libc is never unloaded */
+    return (esi_function *)(handle ? dlsym(handle, name) : next);
+}
+
 /* relaxed: each thread finds the same address. */
 esi_function *esi_next_function(_Atomic(esi_function *) *known, const char *name)
 {
     esi_function *function = atomic_load_explicit(known, memory_order_relaxed);
     if (!function) {
-        function = (esi_function *)dlsym(RTLD_NEXT, name);
+        function = next_find(name);
         atomic_store_explicit(known, function, memory_order_relaxed);
     }
     return function;

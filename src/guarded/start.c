@@ -10,6 +10,8 @@
 #include "guarded/violation.h"
 #include "guarded/heap.h"
 #include "guarded/allocator.h"
+#include "guarded/opening_calls.h"
+#include "guarded/owner.h"
 #include "guarded/quarantine.h"
 #include "guarded/stacks.h"
 
@@ -80,16 +82,22 @@ __attribute__((constructor)) static void guarded_start(void)
         .set_kind = start_set_kind,
         .alloc_unchecked = esi_libc_malloc,
         .free_unchecked = esi_libc_free,
+        .disown = esi_owner_disown,
+        .take_stream = esi_owner_take_stream,
+        .release_blocks = esi_owner_release_blocks,
     };
     esi_shadow_map();
     esi_malloc_start();
     esi_quarantine_start();
+    esi_owner_start();
+    esi_opening_calls_start();
     esi_stacks_start();
     const struct esi_guarded_runtime *runtime = esi_guarded_attach(&shadow, ES_VERSION_NUMBER);
     if (!runtime)
         esi_guarded_refuse("libengset-guarded and libengset are of different versions: install both of one");
     esi_runtime = *runtime;
     runtime->add_layer(&defined_layer);
+    runtime->add_layer(&esi_opening_layer);
     runtime->add_layer(&esi_guarded_wait_layer); /* first: the next one alone would hide the waits */
     runtime->add_layer(&esi_guarded_call_layer);
     runtime->add_layer(&esi_guarded_print_layer);

@@ -47,6 +47,11 @@ static void violation_block(struct esi_violation *out, uintptr_t address, const 
     out->events[1].name = block->kind == ESI_KIND_GIVEN ? "given" : "freed";
     out->events[1].site = block->freed;
     out->events[1].callee = block->kind == ESI_KIND_MALLOC ? (uintptr_t)free : 0;
+    if (!block->is_released)
+        return;
+    out->events[1] = (struct esi_violation_event){"released", block->freed, 0};
+    out->hint =
+        "that process had .owns_allocations, and has ended: allocate in ES_UNOWNED { }, or call es_disown()";
 }
 
 /* The compilers give literals names of their own, which C does not allow. */

@@ -23,6 +23,7 @@
 #include "port/address.h"
 #include "port/stream.h"
 #include "proc/fault/stack_hint.h"
+#include "proc/process/allocations.h"
 #include "proc/process/memory.h"
 #include "supervise/supervisor.h"
 
@@ -186,7 +187,8 @@ static es_pid listener_spawn(const struct listener *l, int fd, void (*function)(
                                       .message_limit = l->spec->message_limit,
                                       .memory_limit_bytes = l->spec->memory_limit_bytes,
                                       .stack_size_bytes = l->spec->stack_size_bytes,
-                                      .counts_all_memory = l->spec->counts_all_memory};
+                                      .counts_all_memory = l->spec->counts_all_memory,
+                                      .owns_allocations = l->spec->owns_allocations};
     const es_pid pid = esi_spawn_unmarked(&options, function, start);
     if (es_pid_is_none(pid)) {
         es_close(fd);
@@ -459,6 +461,8 @@ static es_err listener_check(const es_listener_spec *spec)
         return es_fail(ES_EINVAL, "a limit or a time is negative");
     if (spec->stack_size_bytes > ESI_STACK_MAX)
         return es_fail(ES_EINVAL, ESI_STACK_TOO_LARGE);
+    if (esi_allocations_are_refused(spec->owns_allocations))
+        return es_fail(ES_EINVAL, ESI_ALLOCATIONS_NEED_LIBRARY);
     return esi_connection_check(spec->server, spec->tls);
 }
 

@@ -79,6 +79,9 @@ int blocks(int (*call)(void))
     ES_BLOCKING {
         result = call();
     }
+    ES_UNOWNED {
+        result += call();
+    }
     ES_BLOCKING {
         ES_BLOCKING {
             result += call();

@@ -11,4 +11,28 @@ if has_guarded and cmocka.found()
   test('guarded/errors', executable('test_guarded_errors', 'errors.c', include_directories: test_support_include,
       dependencies: [engset_guarded_dep, cmocka], override_options: unoptimized),
     suite: 'guarded', env: test_env, timeout: test_timeout)
+
+  owning_libraries = []
+  foreach name, flags : {'named': ['-DIS_NAMED'], 'unnamed': []}
+    owning_libraries += shared_library('owning_' + name, 'owning_library.c', c_args: flags + '-fvisibility=default',
+      include_directories: [public_include, source_include])
+  endforeach
+  # Without the compiler's checks, a program only links the library.
+  unchecked_dep = declare_dependency(link_with: libengset_guarded, dependencies: engset_dep)
+  foreach name, runtime : {'owning': engset_guarded_dep, 'owning_unchecked': unchecked_dep}
+    test('guarded/' + name, executable('test_guarded_' + name, 'owning.c', include_directories: test_support_include,
+        link_with: owning_libraries, dependencies: [runtime, cmocka, threads], override_options: unoptimized),
+      suite: 'guarded', env: test_env, timeout: test_timeout)
+  endforeach
+
+  lua = dependency('lua5.4', required: false)
+  if lua.found() and jansson.found()
+    test('guarded/crashes', executable('test_guarded_crashes', 'crashes.c', include_directories: test_support_include,
+        c_args: '-DLUA_SONAME="liblua5.4.so.0"', dependencies: [engset_guarded_dep, cmocka, lua, jansson],
+        override_options: unoptimized),
+      suite: ['guarded', 'all'], env: test_env, timeout: 10 * test_timeout)
+  else
+    test('guarded/crashes', find_program('sh'), suite: ['guarded', 'all'],
+      args: ['-c', 'echo "skipped: liblua5.4-dev or libjansson-dev is not installed"; exit 77'])
+  endif
 endif

@@ -45,7 +45,7 @@ static const char *const charge_keys[ESI_CHARGE_KINDS] = {
     [ESI_CHARGE_GROUPS] = "groups",       [ESI_CHARGE_TIMERS] = "timers",
     [ESI_CHARGE_ALIASES] = "aliases",     [ESI_CHARGE_CHANNELS] = "channels",
     [ESI_CHARGE_RESOURCES] = "resources", [ESI_CHARGE_MONITORS] = "monitors",
-    [ESI_CHARGE_LINKS] = "links"};
+    [ESI_CHARGE_LINKS] = "links",         [ESI_CHARGE_MALLOC] = "malloc"};
 
 struct details {
     es_info info;

@@ -23,7 +23,7 @@ static inline __attribute__((always_inline)) struct esi_frame frame_first(const 
     return frame;
 }
 
-void esi_call_site_find(const void *record, struct esi_call_site *out)
+struct esi_allocations *esi_call_site_find(const void *record, struct esi_call_site *out)
 {
     struct esi_worker *w = esi_worker_here();
     const struct esi_process *self = esi_fault_process_of(w);
@@ -31,7 +31,7 @@ void esi_call_site_find(const void *record, struct esi_call_site *out)
     *out = (struct esi_call_site){.pcs = {esi_without_signature(((const uintptr_t *)record)[1])}};
     /* A stranded thread may outlive its node, and the table of modules. */
     if (!self || atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED)
-        return;
+        return NULL;
     out->process = self->id;
     const struct esi_stack_span stack = esi_span_of(self);
     for (int i = 0; i < FRAMES_MAX; i++) {
@@ -39,10 +39,11 @@ void esi_call_site_find(const void *record, struct esi_call_site *out)
         if (entry.kind == ESI_MODULE_MARKED)
             out->pcs[0] = frame.pc;
         if (!esi_frame_entry_step(&frame, entry, stack))
-            return;
+            break;
         if (entry.kind == ESI_MODULE_MARKED) {
             out->pcs[1] = frame.pc;
-            return;
+            break;
         }
     }
+    return self->extra ? self->extra->owner : NULL;
 }

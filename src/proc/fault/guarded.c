@@ -16,6 +16,7 @@
 #include "proc/libc/stdio_checks.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/node/fork.h"
+#include "proc/process/allocations.h"
 #include "term/print.h"
 
 static uint64_t guarded_process(void)
@@ -85,6 +86,10 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
 {
     static const struct esi_guarded_runtime runtime = {
         .find_site = esi_call_site_find,
+        .owner = esi_allocations_owner,
+        .admit = esi_allocations_admit,
+        .own_fd = esi_allocations_own_fd,
+        .charge = esi_allocations_charge,
         .process = guarded_process,
         .is_alive = guarded_is_alive,
         .closing = esi_closes_note,

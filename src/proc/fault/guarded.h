@@ -10,7 +10,16 @@
 
 /* Any thread may call these. */
 struct esi_guarded_runtime {
-    void (*find_site)(const void *frame, struct esi_call_site *out); /* call_site.h */
+    struct esi_allocations *(*find_site)(const void *frame, struct esi_call_site *out); /* call_site.h */
+    /* Returns who owns the result of the running check whose __builtin_frame_address(0) is `frame`, or NULL. Call
+     * from: a check. Async-signal-safe. */
+    struct esi_allocations *(*owner)(const void *frame);
+    /* Does the memory limit of the calling owner allow `bytes` more? If not and `may_end`, this ends the process.
+     * Call from: a check. */
+    bool (*admit)(size_t bytes, bool may_end);
+    /* The calling owner takes `fd`; with `only_again`, only if it has it already. False: it does not own it. */
+    bool (*own_fd)(int fd, bool only_again);
+    void (*charge)(uint64_t process, int64_t bytes); /* negative: a credit */
     /* The id of the calling process; 0 outside the runtime, and in a child of fork(). Async-signal-safe. */
     uint64_t (*process)(void);
     bool (*is_alive)(uint64_t process); /* call from: a process */

@@ -29,6 +29,7 @@ struct target {
     uint32_t receive_count;
     uint16_t par_count;
     bool is_in_section;
+    bool is_unowned; /* in ES_UNOWNED */
     /* An inner function has used the same buffer. It may have saved these bytes, to put them back. */
     bool is_overwritten;
     __jmp_buf contents;
@@ -137,6 +138,7 @@ static void target_add(struct esi_process *self, const void *buffer, uintptr_t s
         .receive_count = self->mailbox.receives,
         .par_count = self->frame_refs,
         .is_in_section = self->is_in_section,
+        .is_unowned = extra->owner && extra->owner->is_suspended,
     };
 }
 
@@ -158,6 +160,8 @@ static void jump_close_blocks(struct esi_process *self, const void *buffer, uint
         esi_receives_abandon(self, target->receive_count, sp);
     if (self->is_in_section && !target->is_in_section)
         esi_section_leave(self);
+    if (self->extra->owner)
+        self->extra->owner->is_suspended = target->is_unowned;
 }
 
 /* ---- the replacements ---- */

@@ -26,11 +26,22 @@ static void entry_resolve(struct esi_libc_entry *entry)
     entry->definition = esi_import_definition(entry->row->name);
 }
 
+/* By libengset-guarded, which then stands for libc. */
+static bool function_is_defined_by_us(const char *name)
+{
+    const struct esi_libc_entry *entry = esi_libc_find(name);
+    while (entry && entry->lower)
+        entry = entry->lower;
+    return entry && entry->layer->scope == ESI_SCOPE_DEFINED;
+}
+
 /* Returns the function with a va_list that a variadic replacement calls, or NULL. */
 static esi_function *entry_find_va_list(const struct esi_libc_entry *entry, esi_function *definition)
 {
     if (definition != esi_import_definition_below(LIBC_SO, entry->row->name))
         return NULL;
+    if (function_is_defined_by_us(entry->row->va_list_name))
+        return esi_import_definition(entry->row->va_list_name);
     return esi_import_definition_below(LIBC_SO, entry->row->va_list_name);
 }
 
@@ -138,7 +149,10 @@ static bool slot_leads_to_definition(const struct pass *pass, const struct esi_i
     /* These two scopes must have the call, also if a preloaded library defines the function. */
     if (pass->dso->is_executable || scope == ESI_SCOPE_ALL || scope == ESI_SCOPE_COOPERATING)
         return true;
-    return esi_import_definition_below(pass->dso->path, slot->name) == entry->definition;
+    esi_function *below = esi_import_definition_below(pass->dso->path, slot->name);
+    if (below == entry->definition)
+        return true;
+    return function_is_defined_by_us(slot->name) && below == esi_import_definition_below(LIBC_SO, slot->name);
 }
 
 static bool slot_redirect(struct pass *pass, const struct esi_import_slot *slot)

@@ -18,6 +18,7 @@ enum esi_charge_kind {
     ESI_CHARGE_ALIASES,
     ESI_CHARGE_CHANNELS,
     ESI_CHARGE_RESOURCES, /* the entries of es_own() */
+    ESI_CHARGE_MALLOC,    /* the blocks of .owns_allocations */
     ESI_CHARGE_STORED_KINDS,
     /* These are never charged: they follow from the counts in the control block. */
     ESI_CHARGE_MONITORS = ESI_CHARGE_STORED_KINDS,

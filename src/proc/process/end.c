@@ -9,6 +9,7 @@
  *   5  links and monitors are told: a process that hears of the end finds all of the above done
  *   6  waiting messages are freed and waiting signals are answered, in steps, so that no other process is
  *      held up */
+#include "base/shadow.h"
 #include "proc/process/end.h"
 
 #include <stdlib.h>
@@ -92,6 +93,8 @@ static void end_go_on(struct esi_process *self)
     self->is_faulted = false;
     self->was_interrupted = false;
     esi_abrupt_end_revoke(self);
+    if (self->extra && self->extra->owner)
+        self->extra->owner->is_suspended = false;
     if (self->is_in_section)
         esi_section_leave(self);
     esi_error_trace_free(self);

@@ -36,6 +36,11 @@ void esi_memory_drop(struct esi_process *self, es_term term);
  * behalf of `self`. */
 void esi_memory_check(struct esi_process *self);
 
+/* The two steps of that check, for a process that has `extra`. The first returns what its limit leaves, which may be
+ * negative; INT64_MAX: it has none, or ends already. The second dooms it for having `bytes`. */
+int64_t esi_memory_free_bytes(const struct esi_process *self);
+void esi_memory_doom(struct esi_process *self, int64_t bytes);
+
 /* Says that `function` was called in a thread that is no process, and ends the program. For functions that
  * cannot return an error. */
 ES_NORETURN void esi_needs_process(const char *function);

@@ -4,17 +4,29 @@
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
 
-static __attribute__((noinline)) void memory_check_limit(struct esi_process *self)
+int64_t esi_memory_free_bytes(const struct esi_process *self)
 {
+    if (!self->extra->memory_limit_bytes || self->is_doomed || self->is_ending)
+        return INT64_MAX;
     int64_t bytes = self->memory_bytes + esi_owned_table_bytes(self->id);
     if (esi_counts_all_memory(self))
         bytes += esi_charged_total_bytes(self->id);
-    if (bytes <= (int64_t)self->extra->memory_limit_bytes || self->is_doomed || self->is_ending)
-        return;
+    return (int64_t)self->extra->memory_limit_bytes - bytes;
+}
+
+void esi_memory_doom(struct esi_process *self, int64_t bytes)
+{
     self->is_faulted = true;
     self->extra->over_limit_bytes = bytes;
     esi_error_trace_note(self);
     esi_process_doom(self, es_from_atom(es_am_killed));
+}
+
+static __attribute__((noinline)) void memory_check_limit(struct esi_process *self)
+{
+    const int64_t free_bytes = esi_memory_free_bytes(self);
+    if (free_bytes < 0)
+        esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
 }
 
 void esi_memory_check(struct esi_process *self)

@@ -224,7 +224,7 @@ struct esi_spawn_limits {
     int64_t messages;
     es_limit_policy policy;
     size_t memory_bytes, stack_bytes;
-    bool counts_all_memory;
+    bool counts_all_memory, owns_allocations;
     bool is_used; /* a process has got them */
 };
 
@@ -263,6 +263,7 @@ struct esi_process_extra {
     struct esi_jump_targets *jump_targets; /* libc/jumps.h; of malloc(), or NULL */
     struct esi_map specifics;              /* specific.h */
     struct esi_stack *lent_stacks;         /* stack_quarantine.h; a chain through `next` */
+    struct esi_allocations *owner;         /* allocations.h; NULL: it does not own its allocations */
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

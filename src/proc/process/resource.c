@@ -11,6 +11,7 @@
 #include "platform/os.h"
 #include "proc/node/fork.h"
 #include "proc/node/hooks.h"
+#include "proc/process/allocations.h"
 #include "proc/process/charge.h"
 #include "proc/process/defer.h"
 #include "proc/schedule/schedule.h"
@@ -41,8 +42,10 @@ es_err es_disown(void *resource)
     struct esi_process *self = esi_enter_unscheduled();
     if (!self)
         return ES_ENOPROC;
-    es_err error =
-        esi_disown(self, resource, NULL) ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
+    const bool was_registered = esi_disown(self, resource, NULL);
+    const bool was_allocated = esi_allocations_disown(self, resource);
+    const es_err error =
+        was_registered || was_allocated ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
     esi_leave_unscheduled();
     return error;
 }
@@ -119,6 +122,8 @@ es_err esi_own_claim(struct esi_process *self, esi_claim claim)
     if (esi_fd_has_void_claims(fd))
         esi_disown_fd(self, fd); /* or a process that calls close(2) in a loop would collect them */
     esi_claim_set_owner(claim, self->id);
+    if (self->extra && self->extra->owner) /* a destructor or a stream may still need it: allocations.h */
+        return esi_own_last(self, (void *)(uintptr_t)claim, close_owned);
     return esi_own(self, (void *)(uintptr_t)claim, close_owned);
 }
 

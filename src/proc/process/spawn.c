@@ -7,6 +7,7 @@
 #include "base/probe.h"
 #include "platform/barrier.h"
 #include "platform/clock.h"
+#include "proc/process/allocations.h"
 #include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/process/misuse.h"
@@ -76,12 +77,13 @@ static void init(struct esi_process *p, void (*function)(void), uint64_t argumen
 /* Not 0: it does. No `||`, so that a spawn has one branch for all rare options. */
 static uint64_t needs_extra(const es_spawn_options *o)
 {
-    return o->stack_size_bytes | (uint64_t)o->message_limit | o->memory_limit_bytes | o->counts_all_memory;
+    return o->stack_size_bytes | (uint64_t)o->message_limit | o->memory_limit_bytes | o->counts_all_memory |
+           o->owns_allocations;
 }
 
 static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *o)
 {
-    if (o->hibernate_after_ms < ES_INFINITY)
+    if (o->hibernate_after_ms < ES_INFINITY || esi_allocations_are_refused(o->owns_allocations))
         return ES_EINVAL;
     esi_hibernate_time_set(p, o->hibernate_after_ms);
     if (o->hibernate_after_ms > 0)
@@ -94,7 +96,7 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
     extra->stack_size_bytes = (uint32_t)o->stack_size_bytes;
     extra->memory_limit_bytes = o->memory_limit_bytes;
     extra->limit_policy = (uint8_t)o->message_limit_policy;
-    if (o->counts_all_memory)
+    if (o->counts_all_memory || o->owns_allocations)
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_COUNTS_ALL, memory_order_relaxed);
     esi_memory_check(p); /* its argument counts already */
     if (o->message_limit) {
@@ -102,7 +104,7 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
         atomic_store_explicit(&p->limit_policy, (uint8_t)o->message_limit_policy, memory_order_relaxed);
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_LIMITED, memory_order_relaxed);
     }
-    return ES_OK;
+    return o->owns_allocations ? esi_allocations_begin(p) : ES_OK;
 }
 
 static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process *p, const es_spawn_options *o,
@@ -118,6 +120,7 @@ static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process 
     if (limits->stack_bytes)
         options.stack_size_bytes = limits->stack_bytes;
     options.counts_all_memory |= limits->counts_all_memory;
+    options.owns_allocations |= limits->owns_allocations;
     limits->is_used = true;
     return spawn_apply_limits(p, &options);
 }
@@ -153,6 +156,8 @@ spawn_refuse_options(struct esi_process *self, const char *function, const es_sp
 static void discard(struct esi_process *p)
 {
     p->serving.reference = 0;
+    if (p->extra && p->extra->owner)
+        esi_allocations_discard(p);
     esi_process_doom(p, es_from_atom(es_am_killed));
     esi_end_without_stack(p);
     esi_reason_free(p);
@@ -353,6 +358,8 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
         discard(p);
         if (self && o && o->hibernate_after_ms < ES_INFINITY)
             esi_misuse_badarg(self, "spawn", negative_time);
+        if (o && esi_allocations_are_refused(o->owns_allocations))
+            return spawn_refuse(self, ES_EINVAL, ESI_ALLOCATIONS_NEED_LIBRARY);
         if (self && error == ES_EINVAL)
             esi_misuse_badarg(self, "spawn",
                               "an option or the argument is not valid. "

@@ -1,0 +1,205 @@
+/* guarded/owner.c - see owner.h.
+ *
+ * I1  A block is on a list of an owner if and only if its links name that owner.
+ * I2  The lock of an owner guards its lists, and the links on them. No other lock is taken under it. The locks are
+ *     static, so a thread may take that of an owner that has just ended: it then finds that the links have changed.
+ * I3  A block never passes from one owner to another. */
+#include "guarded/owner.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+enum { LOCKS = 251 }; /* a prime, so that all bits of an address choose the lock */
+
+struct links {
+    struct esi_list in_owner;
+    _Atomic(struct esi_allocations *) owner;
+    enum esi_owned_kind kind;
+};
+_Static_assert(sizeof(struct links) <= ESI_HEAP_LINKS_BYTES, "they lie before the header");
+
+static struct {
+    _Alignas(64) pthread_mutex_t mutex;
+} locks[LOCKS];
+
+/* In a child of fork() a list may be half changed, and its lock held. Nothing is released there. */
+static bool is_abandoned;
+
+static void owner_in_child(void)
+{
+    for (int i = 0; i < LOCKS; i++) {
+        if (pthread_mutex_trylock(&locks[i].mutex) == 0)
+            pthread_mutex_unlock(&locks[i].mutex);
+        else
+            is_abandoned = true;
+    }
+}
+
+void esi_owner_start(void)
+{
+    if (pthread_atfork(NULL, NULL, owner_in_child) != 0)
+        esi_guarded_refuse("there is no memory to start a guarded build");
+}
+
+/* ---- the lists ---- */
+
+static pthread_mutex_t *lock_of(const struct esi_allocations *owner)
+{
+    return &locks[(uintptr_t)owner % LOCKS].mutex;
+}
+
+static struct links *links_of(const void *block)
+{
+    return (struct links *)((uintptr_t)block - ESI_HEAP_HEADER_BYTES - ESI_HEAP_LINKS_BYTES);
+}
+
+static void *block_of(struct esi_list *node)
+{
+    return (char *)ESI_CONTAINER_OF(node, struct links, in_owner) + ESI_HEAP_LINKS_BYTES +
+           ESI_HEAP_HEADER_BYTES;
+}
+
+/* Returns the owner of `block`, with its lock taken, or NULL. acquire: pairs with the release in links_remove(), after
+ * which the caller may free the block. */
+static struct esi_allocations *owner_lock_by_block(const void *block)
+{
+    _Atomic(struct esi_allocations *) *slot = &links_of(block)->owner;
+    struct esi_allocations *owner = atomic_load_explicit(slot, memory_order_acquire);
+    if (!owner || is_abandoned)
+        return NULL;
+    pthread_mutex_lock(lock_of(owner));
+    if (atomic_load_explicit(slot, memory_order_relaxed)) /* I3 */
+        return owner;
+    pthread_mutex_unlock(lock_of(owner));
+    return NULL;
+}
+
+/* Drops the lock, and adds `bytes` to the figure of the process. The owner may be gone afterwards. */
+static void owner_unlock(struct esi_allocations *owner, int64_t bytes)
+{
+    const uint64_t process = owner->process;
+    pthread_mutex_unlock(lock_of(owner));
+    esi_runtime.charge(process, bytes);
+    __asm__ volatile(""); /* no tail call: a kill spares the runtime only while this frame is its caller */
+}
+
+/* Each returns the bytes to be charged. The caller holds the lock. */
+static int64_t links_add(struct esi_allocations *owner, void *block, enum esi_owned_kind kind)
+{
+    struct links *links = links_of(block);
+    links->kind = kind;
+    esi_list_push_back(kind == ESI_OWNED_BLOCK ? &owner->blocks : &owner->streams, &links->in_owner);
+    atomic_store_explicit(&links->owner, owner, memory_order_relaxed); /* the program publishes the block */
+    return (int64_t)esi_heap_footprint(block);
+}
+
+static int64_t links_remove(void *block)
+{
+    struct links *links = links_of(block);
+    const size_t bytes = esi_heap_footprint(block);
+    esi_list_remove(&links->in_owner);
+    atomic_store_explicit(&links->owner, NULL, memory_order_release);
+    return -(int64_t)bytes;
+}
+
+/* ---- blocks ---- */
+
+static void owner_add(struct esi_allocations *owner, void *block, enum esi_owned_kind kind)
+{
+    pthread_mutex_lock(lock_of(owner));
+    owner_unlock(owner, links_add(owner, block, kind));
+}
+
+void *esi_owner_alloc(struct esi_allocations *owner, struct esi_heap_request *request)
+{
+    request->has_links = true;
+    void *block = esi_heap_alloc(request);
+    if (block)
+        owner_add(owner, block, ESI_OWNED_BLOCK);
+    return block;
+}
+
+static bool address_has_links(const void *address)
+{
+    return esi_heap_is_block(address) && esi_heap_has_links(address);
+}
+
+void esi_owner_adopt(struct esi_allocations *owner, void *block, enum esi_owned_kind kind)
+{
+    if (esi_owner_has(NULL, block))
+        owner_add(owner, block, kind);
+}
+
+/* relaxed: only the caller's process gives a block to its owner. */
+bool esi_owner_has(const struct esi_allocations *owner, const void *address)
+{
+    return address_has_links(address) &&
+           atomic_load_explicit(&links_of(address)->owner, memory_order_relaxed) == owner;
+}
+
+bool esi_owner_free(void *block, const struct esi_call_site *site)
+{
+    struct esi_allocations *owner = owner_lock_by_block(block);
+    if (owner)
+        owner_unlock(owner, links_remove(block));
+    return esi_heap_free(block, site);
+}
+
+/* The footprint stays. The lock keeps the end of the owner from reading a size that changes. */
+bool esi_owner_resize(void *block, size_t size)
+{
+    const struct esi_allocations *owner = owner_lock_by_block(block);
+    const bool is_resized = esi_heap_resize(block, size);
+    if (owner)
+        pthread_mutex_unlock(lock_of(owner));
+    return is_resized;
+}
+
+void *esi_owner_alloc_beside(void *block, struct esi_heap_request *request)
+{
+    request->has_links = true;
+    void *other = esi_heap_alloc(request);
+    struct esi_allocations *owner = other ? owner_lock_by_block(block) : NULL;
+    if (owner)
+        owner_unlock(owner, links_add(owner, other, ESI_OWNED_BLOCK));
+    return other;
+}
+
+/* ---- for the runtime ---- */
+
+enum esi_owned_kind esi_owner_disown(struct esi_allocations *owner, void *address)
+{
+    if (!esi_owner_has(owner, address) || !owner_lock_by_block(address))
+        return ESI_OWNED_NOTHING;
+    const enum esi_owned_kind kind = links_of(address)->kind;
+    owner_unlock(owner, links_remove(address));
+    return kind;
+}
+
+void *esi_owner_take_stream(struct esi_allocations *owner, enum esi_owned_kind *kind)
+{
+    pthread_mutex_lock(lock_of(owner));
+    struct esi_list *first = esi_list_first(&owner->streams);
+    void *stream = first ? block_of(first) : NULL;
+    if (stream)
+        *kind = links_of(stream)->kind;
+    owner_unlock(owner, stream ? links_remove(stream) : 0);
+    return stream;
+}
+
+/* The oldest go last, and so stay longest in the quarantine: a library makes its caches at its first use. The figure
+ * of the process ends with it, and needs no credit. */
+bool esi_owner_release_blocks(struct esi_allocations *owner, int count)
+{
+    for (int i = 0; i < count; i++) {
+        pthread_mutex_lock(lock_of(owner));
+        void *block = esi_list_is_empty(&owner->blocks) ? NULL : block_of(owner->blocks.prev);
+        if (block)
+            links_remove(block);
+        pthread_mutex_unlock(lock_of(owner));
+        if (!block)
+            return false;
+        esi_heap_release(block, owner->process);
+    }
+    return true;
+}

@@ -1,0 +1,230 @@
+/* proc/process/allocations.c - see allocations.h. */
+#include "proc/process/allocations.h"
+
+#include <dirent.h>
+#include <engset/memory.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdio_ext.h>
+#include <sys/param.h>
+#include <unistd.h>
+#include "proc/fault/facts.h"
+#include "proc/fault/module_kind.h"
+#include "proc/fault/panic.h"
+#include "proc/libc/check.h"
+#include "proc/node/fork.h"
+#include "proc/process/charge.h"
+#include "proc/process/end.h"
+#include "proc/process/memory.h"
+#include "proc/process/own.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
+
+/* Other memory of the process may grow between two checks, so it can exceed its limit by ADMITTED_BYTES_MAX. */
+enum { ADMITTED_BYTES_MAX = 16 << 10, RELEASED_AT_ONCE = 64 };
+
+/* ---- who owns what a call returns ---- */
+
+/* Returns the calling process if it has the option, and its own code runs. A stranded thread may outlive the
+ * table of modules. relaxed: this thread writes `in_runtime`, and `lost` is a hint. */
+static struct esi_process *allocations_self(void)
+{
+    struct esi_worker *w = esi_worker_here();
+    struct esi_process *self = esi_fault_process_of(w);
+    if (!self || atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED)
+        return NULL;
+    if (atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
+        return NULL;
+    return self->extra && self->extra->owner && !esi_fork_is_copy() ? self : NULL;
+}
+
+static bool code_may_own(uintptr_t return_address)
+{
+    const enum esi_module_kind kind = esi_module_kind_of(return_address - 1);
+    return kind == ESI_MODULE_MARKED || kind == ESI_MODULE_CONTAINED;
+}
+
+__attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const void *frame)
+{
+    const struct esi_process *self = allocations_self();
+    if (!self || self->extra->owner->is_suspended)
+        return NULL;
+    struct esi_frame caller = {.pc = esi_without_signature(((const uintptr_t *)frame)[1])};
+    if (esi_checks_hold(caller.pc)) {
+        caller = ESI_FRAME_OF_CALLER();
+        esi_frame_leave_checks(&caller, esi_span_of(self));
+    }
+    return code_may_own(caller.pc) ? self->extra->owner : NULL;
+}
+
+__attribute__((noinline)) void esi_allocations_note_accept(int fd)
+{
+    const struct esi_process *self = allocations_self();
+    if (!self || self->extra->owner->is_suspended)
+        return;
+    struct esi_frame caller = ESI_FRAME_OF_CALLER();
+    while (esi_module_kind_of(caller.pc - 1) == ESI_MODULE_RUNTIME) {
+        if (!esi_unwind_step(&caller, esi_span_of(self)))
+            return;
+    }
+    if (code_may_own(caller.pc))
+        esi_allocations_own_fd(fd, false);
+}
+
+/* A program that opens a standard descriptor again does so for all its processes. */
+bool esi_allocations_own_fd(int fd, bool only_again)
+{
+    struct esi_process *self = fd > STDERR_FILENO ? esi_enter_in_place() : NULL;
+    if (!self)
+        return false;
+    const int saved_errno = errno;
+    const bool is_owned = (!only_again || esi_owns_fd(self, fd)) && esi_own_fd(self, fd) == ES_OK;
+    errno = saved_errno;
+    esi_leave();
+    return is_owned;
+}
+
+/* ---- the memory limit ---- */
+
+void esi_allocations_charge(uint64_t process, int64_t bytes)
+{
+    if (bytes > 0)
+        esi_memory_charge(process, ESI_CHARGE_MALLOC, (size_t)bytes);
+    else
+        esi_memory_credit(process, ESI_CHARGE_MALLOC, (size_t)-bytes);
+}
+
+bool esi_allocations_admit(size_t bytes, bool may_end)
+{
+    struct esi_process *self = esi_enter_in_place();
+    if (!self)
+        return true;
+    const int64_t free_bytes = esi_memory_free_bytes(self) - (int64_t)bytes;
+    self->extra->owner->admitted_bytes = MIN(free_bytes, ADMITTED_BYTES_MAX);
+    esi_leave();
+    if (free_bytes >= 0 || !may_end)
+        return free_bytes >= 0;
+    self = esi_enter();
+    self->was_interrupted = true;
+    esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
+    esi_end_now(self);
+}
+
+/* ---- giving up ---- */
+
+static int stream_fd(void *stream, enum esi_owned_kind kind)
+{
+    return kind == ESI_OWNED_DIRECTORY ? dirfd(stream) : fileno_unlocked(stream);
+}
+
+bool esi_allocations_disown(struct esi_process *self, void *resource)
+{
+    struct esi_allocations *owner = self->extra ? self->extra->owner : NULL;
+    const enum esi_owned_kind kind = owner ? esi_shadow.disown(owner, resource) : ESI_OWNED_NOTHING;
+    if (kind == ESI_OWNED_FILE || kind == ESI_OWNED_DIRECTORY)
+        esi_disown_fd(self, stream_fd(resource, kind));
+    return kind != ESI_OWNED_NOTHING;
+}
+
+bool esi_unowned_begin(void)
+{
+    const struct esi_process *self = allocations_self();
+    if (!self)
+        return false;
+    const bool was_suspended = self->extra->owner->is_suspended;
+    self->extra->owner->is_suspended = true;
+    return was_suspended;
+}
+
+void esi_unowned_end(const bool *was_suspended)
+{
+    const struct esi_process *self = allocations_self();
+    if (self)
+        self->extra->owner->is_suspended = *was_suspended;
+}
+
+/* ---- the end ---- */
+
+static bool process_ends_in_order(const struct esi_process *self)
+{
+    const es_term reason = self->reason;
+    if (self->is_faulted || self->was_interrupted)
+        return false;
+    if (es_tuple_size(reason) == 2)
+        return es_is(es_tuple_get(reason, 0), es_am_shutdown);
+    return es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown);
+}
+
+/* Ends the claim to a stream's descriptor. False: the number is not that of its file any more. */
+static bool stream_take_fd(int fd)
+{
+    const esi_claim claim = esi_take_claim(esi_enter(), fd);
+    const bool is_open = claim && esi_claim_end_checked(claim);
+    esi_leave();
+    return is_open;
+}
+
+/* What cannot be closed safely leaks. exit() flushes it, so it keeps its buffer or loses its output. The buffer of
+ * a stream in memory may have been a local variable. */
+static void file_release(struct esi_allocations *owner, FILE *file, bool writes_output)
+{
+    const int fd = fileno_unlocked(file);
+    const bool has_fd = fd >= 0 && stream_take_fd(fd);
+    if (ftrylockfile(file) != 0) {
+        esi_shadow.disown(owner, file->_IO_buf_base);
+        return;
+    }
+    if (!has_fd || !writes_output)
+        __fpurge(file);
+    funlockfile(file);
+    if (has_fd || fd < 0)
+        (void)fclose(file); /* no code is left to take the error */
+}
+
+static void allocations_release(void *argument)
+{
+    struct esi_allocations *owner = argument;
+    struct esi_process *self = esi_enter();
+    const bool writes_output = process_ends_in_order(self);
+    esi_assert(self->extra->owner == owner);
+    self->extra->owner = NULL;
+    esi_leave();
+
+    enum esi_owned_kind kind;
+    for (void *stream; (stream = esi_shadow.take_stream(owner, &kind));) {
+        if (kind == ESI_OWNED_FILE)
+            file_release(owner, stream, writes_output);
+        else if (stream_take_fd(dirfd(stream)))
+            closedir(stream);
+    }
+
+    self = esi_enter();
+    while (esi_shadow.release_blocks(owner, RELEASED_AT_ONCE))
+        esi_charge(self, RELEASED_AT_ONCE);
+    esi_block_free(owner, sizeof *owner);
+    esi_leave();
+}
+
+es_err esi_allocations_begin(struct esi_process *p)
+{
+    esi_assert(esi_shadow_is_on());
+    struct esi_allocations *owner = esi_block_alloc(sizeof *owner);
+    if (!owner)
+        return ES_ENOMEM;
+    *owner = (struct esi_allocations){.process = p->id};
+    esi_list_init(&owner->blocks);
+    esi_list_init(&owner->streams);
+    const es_err error = esi_own(p, owner, allocations_release);
+    if (error == ES_OK)
+        p->extra->owner = owner;
+    else
+        esi_block_free(owner, sizeof *owner);
+    return error;
+}
+
+void esi_allocations_discard(struct esi_process *p)
+{
+    esi_disown(p, p->extra->owner, allocations_release);
+    esi_block_free(p->extra->owner, sizeof *p->extra->owner);
+    p->extra->owner = NULL;
+}

@@ -1,0 +1,37 @@
+/* proc/process/allocations.h - .owns_allocations: decides what belongs to such a process, and releases it at the
+ * end. libengset-guarded lists its blocks and streams (guarded/owner.h). Its descriptors are those of es_own_fd().
+ *
+ * One destructor releases the streams and blocks. It stands behind the program's destructors, and before all
+ * descriptors. */
+#ifndef PROC_PROCESS_ALLOCATIONS_H
+#define PROC_PROCESS_ALLOCATIONS_H
+
+#include "base/shadow.h"
+#include "proc/process/process.h"
+
+#define ESI_ALLOCATIONS_NEED_LIBRARY \
+    ".owns_allocations needs libengset-guarded: link the program with $(pkg-config --libs engset-guarded)"
+
+static inline bool esi_allocations_are_refused(bool owns_allocations)
+{
+    return owns_allocations && !esi_shadow_is_on();
+}
+
+/* Gives the option to `p`, which has `extra` and has not run. discard() takes it back. In the runtime. */
+ES_CHECKED es_err esi_allocations_begin(struct esi_process *p);
+void esi_allocations_discard(struct esi_process *p);
+
+/* Gives up a block or a stream. False: `self` does not own it. In the runtime. */
+bool esi_allocations_disown(struct esi_process *self, void *resource);
+
+/* For a cooperating accept() that has returned `fd`: its caller may own that. Outside the runtime. */
+void esi_allocations_note_accept(int fd);
+
+/* ---- for libengset-guarded: proc/fault/guarded.h ---- */
+
+struct esi_allocations *esi_allocations_owner(const void *frame);
+bool esi_allocations_admit(size_t bytes, bool may_end);
+bool esi_allocations_own_fd(int fd, bool only_again);
+void esi_allocations_charge(uint64_t process, int64_t bytes);
+
+#endif

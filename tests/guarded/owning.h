@@ -1,0 +1,17 @@
+/* owning.h - owning_library.c is built twice, without checks and without the mark. The tests name one of the two to
+ * es_contain(). */
+#ifndef TESTS_GUARDED_OWNING_H
+#define TESTS_GUARDED_OWNING_H
+
+#include <stdbool.h>
+
+void *named_allocate(void), *unnamed_allocate(void), *unnamed_duplicate(void);
+int named_open(void), unnamed_open(void), named_accept(int fd);
+
+/* Reads, and tries again after a signal. */
+void unnamed_insist(int fd);
+
+/* Does the shadow refuse the first byte of `block`? */
+bool unnamed_is_refused(const volatile void *block);
+
+#endif

@@ -1,0 +1,51 @@
+/* owning_library.c - see owning.h. The volatile variables keep the calls from being jumps. */
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+#define ES_NO_MARK
+#include "guarded/shadow.h"
+#include "owning.h"
+
+#ifdef IS_NAMED
+#define NAME(name) named_##name
+#else
+#define NAME(name) unnamed_##name
+#endif
+
+void *NAME(allocate)(void)
+{
+    void *volatile block = malloc(1);
+    return block;
+}
+
+int NAME(open)(void)
+{
+    const volatile int fd = open("/dev/null", O_RDONLY);
+    return fd;
+}
+
+#ifdef IS_NAMED
+int named_accept(int fd)
+{
+    const volatile int accepted = accept(fd, NULL, NULL);
+    return accepted;
+}
+#else
+void *unnamed_duplicate(void)
+{
+    char *volatile text = strdup("text");
+    return text;
+}
+
+void unnamed_insist(int fd)
+{
+    for (char byte; read(fd, &byte, 1) < 0;)
+        continue;
+}
+
+bool unnamed_is_refused(const volatile void *block)
+{
+    return (int8_t)*esi_shadow_of((uintptr_t)block) < 0;
+}
+#endif
