@@ -180,12 +180,18 @@ pkg.generate(
   libraries: ['-shared'] + module_link_args)
 if has_guarded
   specs_args = ['-specs=${specs}', '-Wno-unused-command-line-argument'] # clang ignores the first
+  # A configure script may link its probes with CFLAGS alone, and the checks call the library. Without it each
+  # probe would fail, and the script would take that for an answer.
+  # No plain -L: Meson drops one that is in CFLAGS from LDFLAGS, too.
+  probe_args = ['-Wl,-L${guarded_libdir},--push-state,--no-as-needed,-lengset-guarded,--pop-state']
+  # Meson's probes make clang's warning of an unused flag an error, in spite of -Wno. The specs let gcc accept this.
+  probe_args += '-Qunused-arguments'
   pkg.generate(
     name: 'engset-guarded',
     description: 'The guarded build: a heap overflow or a use after free ends only its process',
     requires: 'engset',
-    variables: ['specs=${prefix}/' + guarded_specs_dir / 'guarded.specs'],
-    uninstalled_variables: ['specs=' + guarded_specs],
-    extra_cflags: guarded_cflags + specs_args,
+    variables: ['specs=${prefix}/' + guarded_specs_dir / 'guarded.specs', 'guarded_libdir=${libdir}'],
+    uninstalled_variables: ['specs=' + guarded_specs, 'guarded_libdir=' + meson.current_build_dir()],
+    extra_cflags: guarded_cflags + specs_args + probe_args,
     libraries: [libengset_guarded, specs_args]) # for link-time optimisation
 endif

@@ -102,8 +102,10 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
                                    runtime, '-o', library)
     if status:
         return [str(said)]
+    # The flags also link the library of this machine.
+    flags = [flag for flag in guarded_tests.package(build, '--cflags', 'engset-guarded') if not flag.startswith('-Wl,')]
     # The emulator's own addresses would leave no room for the shadow.
-    programs = fault_tests.Build(COMPILER, guarded_tests.package(build, '--cflags', 'engset-guarded'), [str(library), str(runtime)],
+    programs = fault_tests.Build(COMPILER, flags, [str(library), str(runtime)],
                                  folder / 'guarded', [emulator, '-R', '512G', '-L', '/usr/aarch64-linux-gnu'])
     # It takes seconds to map the shadow, so the short run has a bug of each kind.
     is_short = os.environ.get('ES_ROUNDS_DIVISOR', '1') != '1'
