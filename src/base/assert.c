@@ -2,6 +2,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/abort.h"
 #include "base/assert.h"
 #include "base/last_message.h"
 
@@ -35,5 +36,5 @@ void esi_panic(const char *file, int line, const char *text)
     esi_last_write(bytes, length);
     if (!atomic_flag_test_and_set_explicit(&is_ending, memory_order_relaxed) && esi_panic_hook)
         esi_panic_hook(file, line, text);
-    abort();
+    esi_abort_node();
 }

@@ -1,4 +1,5 @@
 module_sources = files(
+  'abort.c',
   'alloc.c',
   'assert.c',
   'error.c',

@@ -15,6 +15,7 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "base/abort.h"
 #include "base/alloc.h"
 #include "base/memstream.h"
 #include "platform/os.h"
@@ -123,7 +124,7 @@ static int64_t work_do(struct esi_process *self, struct work *w)
 {
     es_err error = esi_job_do(self, w->kind, w, ES_INFINITY);
     if (error != ES_OK)
-        abort(); /* there is no deadline */
+        esi_abort_node(); /* there is no deadline */
     if (w->result < 0)
         *es_errno() = w->code;
     return w->result;

@@ -19,6 +19,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/auxv.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "base/alloc.h"
 #include "base/layout.h"
@@ -347,7 +348,7 @@ void esi_atoms_declare(es_atom *const *atoms, const char *const *names, size_t c
         if (err != ES_OK) {
             esi_last_printf("engset: cannot make the atom '%s': %s\n", names[i],
                             err == ES_ELIMIT ? "the table is full" : "no memory, or no UTF-8");
-            abort();
+            esi_abort_node();
         }
     }
 }

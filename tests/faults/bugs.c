@@ -34,6 +34,7 @@
 #define REPEATS BUG_REPEATS
 
 void unmarked_assert(int condition);
+void unmarked_abort(void);
 void unmarked_print(const char *text);
 
 ES_ATOMS(ping);
@@ -71,6 +72,7 @@ BUG(divide_by_zero, REPEATS, hundred / zero)
 BUG(assert_fails, REPEATS, (assert(zero), 0))
 BUG(aborts, REPEATS, zero ? 0 : (abort(), 0))
 BUG(assert_in_unmarked_file, REPEATS, (unmarked_assert(zero), 0))
+BUG(abort_in_unmarked_file, REPEATS, (unmarked_abort(), 0))
 
 /* ---- in functions of libc that hold no lock ---- */
 

@@ -26,7 +26,7 @@ SOURCES = ('bugs.c', 'neighbour.c', 'unmarked.c')
 ROWS = {
     'a bad pointer in marked code': 'read_null write_wild write_constant call_null',
     'a division by zero': 'divide_by_zero',
-    'a failed `assert()`, or `abort()`': 'assert_fails aborts assert_in_unmarked_file',
+    'a failed `assert()`, or `abort()`': 'assert_fails aborts assert_in_unmarked_file abort_in_unmarked_file',
     'a bad pointer given to `strlen`': 'strlen_null memcpy_null atoi_null memset_in_a_tail_call',
     'a bad pointer given to `snprintf`': 'snprintf_wild snprintf_to_null sprintf_to_constant sscanf_null sscanf_without_ampersand '
     'strdup_null strndup_wild strftime_null mktime_null inet_pton_null getenv_null readdir_null mutex_null',
@@ -73,6 +73,7 @@ WORDS = {
     'fclose_twice': 'no open stream', 'fclose_null': 'NULL pointer', 'recursion_with_fprintf': 'E0203', 'recursion_by_qsort': 'E0203',
     'recursion_in_library': 'stack overflow', 'overrun_in_par': 'other processes use', 'overrun_to_the_guard_in_par': 'other processes use',
     'fault_in_callback': 'in libfaults.so', 'overrun_in_callback': 'in libfaults.so',
+    'library_faults': 'es_contain("libfaults.so")', 'library_asserts': 'es_contain("libfaults.so")',
     'exits': '(crasher) called exit(3)', 'library_exits': 'in libfaults.so', 'contained_library_asserts': "assertion `condition' failed",
 }
 

@@ -57,6 +57,12 @@ def script_faults(script: pathlib.Path, coming: str) -> list[str]:
     return [] if shown == [f'es_unlisted@@{coming}', f'esi_unlisted@@{coming}'] else [f'{script.name} exports new functions as {shown}']
 
 
+def abort_faults(archive: pathlib.Path) -> list[str]:
+    """In a program with libengset.a, abort() ends only the calling process."""
+    callers = re.findall(r'([^/:\s]+): +U abort$', output('nm', '--print-file-name', '--undefined-only', archive), re.M)
+    return [f'{name} in {archive.name} calls abort(): call esi_abort_node()' for name in callers if name != 'base_abort.c.o']
+
+
 def main() -> None:
     root, build = source_tree.arguments()
     source_tree.have('cc', 'nm', 'objdump')
@@ -75,6 +81,7 @@ def main() -> None:
     for archive in archives:
         faults += [f'{archive.name} defines {name}, which a program may define too: make it static, or begin it with esi_'
                    for name in defined(archive) if not ALLOWED.match(name)]
+    faults += abort_faults(build / 'src/libengset.a')
     source_tree.verdict(faults, len(shared) + len(archives))
 
 

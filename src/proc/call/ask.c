@@ -5,6 +5,7 @@
 #include <engset/call.h>
 
 #include <stdlib.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/call/call.h"
 #include "proc/fault/error_trace.h"
@@ -116,7 +117,7 @@ static struct esi_process *enter_caller(void)
     if (!self) {
         esi_last_printf(
             "engset: es_ask() was called in a thread outside the runtime; es_try_ask() works there\n");
-        abort();
+        esi_abort_node();
     }
     return self;
 }

@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include "backtrace/demangle.h"
+#include "base/abort.h"
 #include "base/log.h"
 #include "base/uninterrupted.h"
 
@@ -101,7 +102,7 @@ void esi_cxx_set_terminate_hook(esi_cxx_terminate_hook *hook)
 static void cxx_on_terminate(void)
 {
     esi_cxx_terminate_hook *hook = atomic_load_explicit(&terminate_hook, memory_order_relaxed);
-    cxx_handler *otherwise = abort;
+    cxx_handler *otherwise = esi_abort_node;
     for (int i = cxx_count() - 1; i >= 0; i--) {
         const struct runtime *r = &runtimes[i];
         void *header = r->globals()->caught;

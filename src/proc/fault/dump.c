@@ -22,6 +22,7 @@
 #include "base/text.h"
 #include "platform/fiber.h"
 #include "platform/thread.h"
+#include "proc/fault/contain_hint.h"
 #include "proc/fault/dump.h"
 #include "proc/fault/stack_hint.h"
 #include "proc/libc/check.h"
@@ -448,6 +449,8 @@ static void dump_say(const struct esi_dump_cause *cause)
     } else if (dump.hibernated) {
         esi_text_str(line, "; hint: ");
         esi_hibernate_hint_append(line, dump.hibernated);
+    } else {
+        esi_contain_hint_append(line, cause->culprit);
     }
     if (dump.program_pc) {
         esi_text_str(line, "; the program was at ");

@@ -20,6 +20,7 @@ struct esi_dump_cause {
     int signo, code;
     uintptr_t address;
     struct esi_frame at;
+    uintptr_t culprit;   /* the code whose module has made the rule end the node: contain_hint.h. 0: none */
     const void *context; /* ucontext_t; NULL: none */
 };
 

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 #include "backtrace/import_call.h"
+#include "proc/fault/contain_hint.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/fortify.h"
 #include "proc/fault/leaf.h"
@@ -97,6 +98,8 @@ static void facts_find_refusal(struct esi_fault_found *found, struct esi_process
     struct esi_libc_call call;
     if (!esi_libc_call_find(found->at, esi_span_of(p), &call))
         return;
+    if (esi_contain_hint_is_abort(&call))
+        found->culprit = frame_place(call.caller);
     f->is_fortify = esi_fortify_has_refused(&call);
     f->is_wrong_free = !f->is_fortify && esi_wrong_free_find(p, &call);
     if (!f->is_fortify && !f->is_wrong_free)
@@ -187,6 +190,10 @@ struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, st
         facts_find_place(&found, span, knows_address);
     else
         facts_find_refusal(&found, p);
+    if (found.caller.pc)
+        found.culprit = frame_place(found.caller);
+    else if (info->si_code > 0)
+        found.culprit = frame_place(found.at);
     facts_leave_checks(&found, span);
     f->caller = found.caller.pc ? esi_module_kind_of(frame_place(found.caller)) : ESI_MODULE_NONE;
     if (f->is_overflow && frame_serves_library(found.caller.pc ? found.caller : found.at, span))

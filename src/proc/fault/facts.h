@@ -15,6 +15,7 @@ struct esi_fault_found {
     struct esi_frame caller; /* of libc, or of an address without code; its pc is 0 if it is not needed */
     struct esi_frame first;  /* where the report begins */
     uintptr_t callee;        /* in the function of libc, or the check, that the program has called; or 0 */
+    uintptr_t culprit; /* in the code that has faulted, misused a function without a lock, or aborted; or 0 */
     struct esi_stack *stack; /* on which the thread was; NULL: none of a process */
     uintptr_t address;
     bool is_return; /* a function has returned into the trap of overflow.h */

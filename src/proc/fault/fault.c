@@ -16,6 +16,7 @@
 #include <unistd.h>
 #include "backtrace/module.h"
 #include "backtrace/symbol.h"
+#include "base/abort.h"
 #include "base/assert.h"
 #include "base/last_message.h"
 #include "base/log.h"
@@ -24,6 +25,7 @@
 #include "base/uninterrupted.h"
 #include "platform/barrier.h"
 #include "platform/fiber.h"
+#include "proc/fault/contain_hint.h"
 #include "proc/process/defer.h"
 #include "proc/process/end.h"
 #include "proc/node/attach.h"
@@ -168,6 +170,8 @@ static void fault_end_node(const siginfo_t *info, const void *context, const str
                                    .address = found->address,
                                    .at = found->at,
                                    .context = context};
+    if (verdict->rule == ESI_RULE_OTHER || verdict->rule == ESI_RULE_ABORT)
+        cause.culprit = found->culprit;
     if (esi_dump_is_here())
         esi_dump_skip();
     if (!esi_dump_write(&cause)) {
@@ -499,7 +503,7 @@ __attribute__((noinline)) ES_NORETURN void es_abort(void)
 {
     struct esi_frame at = ESI_FRAME_OF_CALLER();
     leave_for_abort(&at, 0, ESI_FAULT_ABORT, "");
-    abort();
+    esi_abort_node();
 }
 
 __attribute__((noinline)) ES_NORETURN void esi_assert_failed(const char *condition, const char *file,
@@ -521,7 +525,7 @@ __attribute__((noinline)) ES_NORETURN void esi_assert_failed(const char *conditi
     leave_for_abort(&at, 0, ESI_FAULT_ABORT, text.bytes);
     bytes[text.length] = '\n';
     esi_last_write(bytes, text.length + 1);
-    abort();
+    esi_abort_node();
 }
 
 /* ---- an invariant of the runtime that does not hold ---- */
@@ -549,7 +553,7 @@ static void on_loss(void)
         .signo = SIGABRT,
         .at = ESI_FRAME_OF_CALLER()};
     esi_panic_write(&cause);
-    abort();
+    esi_abort_node();
 }
 
 /* ---- start and stop ---- */
@@ -568,6 +572,7 @@ es_err esi_fault_start(void)
     esi_lock_waits_start();
     esi_wrong_free_start();
     esi_fortify_start();
+    esi_contain_hint_start();
     esi_dump_start();
     esi_exit_call_start();
     esi_cxx_set_terminate_hook(esi_uncaught_end);

@@ -5,6 +5,7 @@
 #define ES_NO_MARK /* this file must not mark its module */
 #include <engset/mark.h>
 #include "backtrace/symbol.h"
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/fault/call_site.h"
 #include "proc/fault/facts.h"
@@ -61,10 +62,12 @@ static ES_NORETURN void guarded_end_node(const struct esi_violation *violation, 
     for (size_t i = 0; i < sizeof violation->events / sizeof *violation->events; i++)
         if (violation->events[i].name)
             guarded_say_event(&violation->events[i]);
-    const struct esi_dump_cause cause = {.text = violation->error, .rule = rule, .signo = SIGABRT, .at = at};
+    struct esi_dump_cause cause = {.text = violation->error, .rule = rule, .signo = SIGABRT, .at = at};
+    if (rule == ESI_RULE_OTHER)
+        cause.culprit = at.pc - 1;
     if (esi_panic_hook && !esi_fork_is_copy())
         esi_panic_write(&cause);
-    abort();
+    esi_abort_node();
 }
 
 static __attribute__((noinline, noreturn)) void guarded_fail(const struct esi_violation *violation)

@@ -31,6 +31,17 @@ static bool mark_is_libc(const struct esi_dso *dso)
     return esi_dso_holds(dso, gnu_get_libc_version());
 }
 
+/* An allocator or a sanitizer calls abort() when memory is damaged, and holds a lock. That must end the node. */
+static bool mark_checks_heap(const struct esi_dso *dso)
+{
+    const uint32_t before = esi_uninterrupted_begin();
+    const bool has_allocator = esi_dso_holds(dso, (const void *)esi_import_definition("malloc"));
+    const bool has_sanitizer =
+        esi_dso_holds(dso, (const void *)esi_import_definition("__sanitizer_set_death_callback"));
+    esi_uninterrupted_end(before);
+    return has_allocator || has_sanitizer;
+}
+
 void esi_mark_redirect(const void *address, unsigned scopes)
 {
     const struct esi_dso dso = mark_module_of(address);
@@ -65,7 +76,10 @@ void esi_module_mark(const void *address, unsigned flags)
     esi_cxx_find(mark_is_libc(&dso) ? NULL : dso.path);
     if (mark_is_libc(&dso))
         return;
-    esi_mark_redirect(address, ESI_SCOPE_BIT(ESI_SCOPE_ALL) | ESI_SCOPE_BIT(ESI_SCOPE_MARKED));
+    unsigned scopes = ESI_SCOPE_BIT(ESI_SCOPE_ALL) | ESI_SCOPE_BIT(ESI_SCOPE_MARKED);
+    if (!mark_checks_heap(&dso))
+        scopes |= ESI_SCOPE_BIT(ESI_SCOPE_CONTAINED);
+    esi_mark_redirect(address, scopes);
     if (!esi_layers_apply())
         esi_log(ESI_LOG_WARNING, "mprotect(2) was refused for a library: its locks are not counted, and "
                                  "es_cooperate() does not hold for it");

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include "base/abort.h"
 #include "base/log.h"
 #include "platform/context.h"
 #include "proc/fault/loader.h"
@@ -31,7 +32,7 @@ static void check_end(struct esi_frame at, struct esi_stack_span stack)
     struct esi_dump_cause cause = {
         .text = "a process's end", .rule = ESI_RULE_LOADER, .signo = SIGABRT, .at = at};
     esi_panic_write(&cause);
-    abort();
+    esi_abort_node();
 }
 
 __attribute__((noinline)) void esi_fault_check_end(const struct esi_process *self)

@@ -1,7 +1,7 @@
 /* proc/libc/aborts.c - see aborts.h. */
 #include "proc/libc/aborts.h"
 
-#include <stdlib.h>
+#include "base/abort.h"
 #include "proc/fault/facts.h"
 #include "proc/fault/fault.h"
 #include "proc/fault/panic.h"
@@ -19,11 +19,22 @@ static __attribute__((noinline)) void esi_stack_smashed(void)
         const struct esi_dump_cause cause = {
             .text = "stack smashing", .rule = ESI_RULE_OVERRUN, .signo = SIGABRT, .at = at};
         esi_panic_write(&cause);
-        abort();
+        esi_abort_node();
     }
     if (is_on_own_stack)
         esi_fault_raise(&at, ESI_FAULT_PROTECTOR);
     original_stack_chk_fail();
+}
+
+/* Another library comes here by a pointer, or by the stub of an executable that is not position-independent. It
+ * may hold a lock. */
+static __attribute__((noinline)) void esi_abort_called(void)
+{
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    const enum esi_module_kind caller = esi_module_kind_of(at.pc - 1);
+    if (caller == ESI_MODULE_MARKED || caller == ESI_MODULE_CONTAINED)
+        esi_fault_raise(&at, ESI_FAULT_ABORT);
+    esi_abort_node();
 }
 
 static const struct esi_import assert_rows[] = {
@@ -33,7 +44,7 @@ static const struct esi_import assert_rows[] = {
 };
 
 static const struct esi_import abort_rows[] = {
-    {.name = "abort", .replacement = es_abort},
+    {.name = "abort", .replacement = esi_abort_called, .original = &esi_abort_original},
     {.name = NULL},
 };
 

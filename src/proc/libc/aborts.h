@@ -8,8 +8,7 @@
 /* A failed assert(), and a frame that the stack protector finds overwritten. */
 extern const struct esi_layer esi_assert_layer;
 
-/* abort(). Not for a module with the mark: it may hold the runtime, whose abort() must end the node, and its
- * files that include engset.h call es_abort() anyway. */
+/* abort() in a file that does not include engset.h. The runtime's own is base/abort.h. */
 extern const struct esi_layer esi_abort_layer;
 
 #endif

@@ -18,7 +18,7 @@ enum esi_scope {
     ESI_SCOPE_DEFINED,     /* libengset-guarded defines the function, so the loader binds all modules to it */
     ESI_SCOPE_ALL,         /* each module but the sanitizers. All higher scopes imply it */
     ESI_SCOPE_MARKED,      /* it includes engset.h, or es_contain() names it */
-    ESI_SCOPE_CONTAINED,   /* es_contain() names it */
+    ESI_SCOPE_CONTAINED,   /* es_contain() names it, or it is marked and has no allocator or sanitizer */
     ESI_SCOPE_COOPERATING, /* it has ES_COOPERATE, or es_cooperate() names it */
     ESI_SCOPE_VERSION,     /* a version of a release. Implies ESI_SCOPE_MARKED */
     ESI_SCOPE_GUARDED,     /* compiled with the flags of engset-guarded */

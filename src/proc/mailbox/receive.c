@@ -11,6 +11,7 @@
 #include <engset/receive.h>
 
 #include <stdlib.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "base/assert.h"
 #include "platform/clock.h"
@@ -107,7 +108,7 @@ static inline __attribute__((always_inline)) struct esi_process *enter_receive(v
     if (!self) {
         esi_last_printf(
             "engset: es_receive in a thread that is no process; start one with es_run() or es_spawn()\n");
-        abort();
+        esi_abort_node();
     }
     return self;
 }

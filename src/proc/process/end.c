@@ -13,6 +13,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "backtrace/module.h"
 #include "base/assert.h"
@@ -190,7 +191,7 @@ ES_NORETURN void esi_exit(es_term reason)
     struct esi_process *self = esi_enter_here();
     if (!self) {
         esi_last_printf("engset: es_exit() was called in a thread that is no process\n");
-        abort();
+        esi_abort_node();
     }
     size_t words;
     if (!esi_term_is_word(reason) && !esi_term_flat_words(reason) &&

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "base/alloc.h"
 #include "base/shadow.h"
@@ -63,7 +64,7 @@ void esi_needs_process(const char *function)
     esi_last_printf(
         "engset: %s() was called in a thread that is no process; start one with es_run() or es_spawn()\n",
         function);
-    abort();
+    esi_abort_node();
 }
 
 /* ---- the memory list ---- */
@@ -202,7 +203,7 @@ void esi_no_term(struct esi_process *self, const char *function, es_err error)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     esi_last_printf("engset: es_%s() failed in a thread that is not a process: %s\n", function,
                     es_strerror(error));
-    abort();
+    esi_abort_node();
 }
 
 es_term esi_keep(es_term term)
@@ -463,7 +464,7 @@ static void drop_outside(struct esi_message *block, struct seen seen, es_term te
     if (seen.term != term.w || seen.owner != OUTSIDE || seen.state != ESI_BLOCK_OWNED) {
         esi_last_printf("engset: es_drop() in a thread that is no process: %p is no term that it keeps%s\n",
                         (void *)block, seen.state == ESI_BLOCK_FREED ? " (dropped before)" : "");
-        abort();
+        esi_abort_node();
     }
     esi_offheap_release(block->offheap);
     esi_block_become(block, ESI_BLOCK_FREED);

@@ -2,6 +2,7 @@
 #include "proc/process/misuse.h"
 
 #include <stdlib.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/fault/error_trace.h"
 #include "proc/process/process.h"
@@ -25,7 +26,7 @@ void esi_misuse(const char *function, const char *cause)
     if (self)
         esi_misuse_badarg(self, function, cause);
     esi_last_printf("engset: badarg in a thread outside the runtime: %s: %s\n", function, cause);
-    abort();
+    esi_abort_node();
 }
 
 void esi_misuse_with(struct esi_process *self, es_term reason, const char *cause)

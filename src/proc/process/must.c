@@ -1,6 +1,7 @@
 /* must.c - ends the caller of es_must() after an error. */
 #include <stdio.h>
 #include <stdlib.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/process/misuse.h"
 #include "proc/process/process.h"
@@ -18,7 +19,7 @@ void esi_must_failed(int64_t result, const char *expression, const char *file, i
     struct esi_process *self = esi_enter();
     if (!self) {
         esi_last_printf("engset: %s: %s: %s\n", cause, text, detail);
-        abort();
+        esi_abort_node();
     }
     es_atom name;
     if (es_atom_make(text, strlen(text), &name) != ES_OK)

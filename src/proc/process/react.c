@@ -1,6 +1,7 @@
 /* react.c - es_react(): from here on the process waits without a stack. The loop that calls its handler is
  * in worker.c. */
 #include <stdlib.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/process/end.h"
 #include "proc/process/process.h"
@@ -11,7 +12,7 @@ void es_react(es_next (*handler)(void *state, es_term message), void *state)
     struct esi_process *self = esi_enter();
     if (!self) {
         esi_last_printf("engset: es_react() was called in a thread that is no process\n");
-        abort();
+        esi_abort_node();
     }
     if (!handler)
         esi_badarg(self, "react");

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 #include <stdlib.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/fault/error_trace.h"
 #include "proc/process/process.h"
@@ -17,7 +18,7 @@ static ES_NORETURN void end_user(es_atom what, const char *why)
     struct esi_process *self = esi_enter();
     if (!self) {
         esi_last_printf("engset: %s in a thread outside the runtime: %s\n", es_atom_text(what), why);
-        abort();
+        esi_abort_node();
     }
     self->is_faulted = true;
     esi_error_trace_note(self);
