@@ -5,6 +5,9 @@ foreach way : has_guarded ? ['optimised', 'unoptimised', 'packaged', 'surroundin
     depends: libengset_guarded, suite: ['guarded', 'compiler'], env: test_env, timeout: 600)
 endforeach
 if has_guarded
+  test('guarded/libraries', import('python').find_installation(),
+    args: [files('test_libraries.py'), meson.project_build_root(), cc.get_id()],
+    depends: [libengset_guarded, libengset.get_static_lib()], suite: ['guarded', 'compiler'], env: test_env, timeout: 600)
   compiler_test_programs += libengset_guarded
 endif
 if has_guarded and cmocka.found()
