@@ -125,6 +125,8 @@ static inline void *esi_chan_end(void *chan, int end)
  *         es_free(rest); */
 ES_API void *es_chan_give(void *out, void *object) ESI_TAKES(2);
 ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_TAKES(2);
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wredundant-decls"
 #if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 11
 #define ESI_TO_CHANNELS __attribute__((malloc(es_chan_give, 2), malloc(es_chan_give_wait, 2)))
 #define ESI_GIVEN_BACK \
@@ -135,6 +137,7 @@ ES_API void *esi_new(const struct es_struct_descriptor *type) ESI_TO_CHANNELS;
 #endif
 ES_API void *es_chan_give(void *out, void *object) ESI_GIVEN_BACK;
 ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_GIVEN_BACK;
+#pragma GCC diagnostic pop
 
 /* Closes an end, or both ends of a whole channel. Closing the receiving end drops the buffered values. A
  * process that waits gets ES_ECLOSED. The reason is `normal`, or that of es_chan_close_with(). ES_ECLOSED: it

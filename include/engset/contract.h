@@ -281,10 +281,14 @@ static inline void esi_not_sent(int nothing, ...)
 
 /* For gcc: `function` takes an object of es_new() as its argument number `n`, as es_give() does. */
 #if defined(__GNUC__) && !defined(__clang__) && __GNUC__ >= 11
-#define ESI_TAKES_OBJECT(function, n)                                                  \
-    extern __typeof__(esi_new) esi_new __attribute__((malloc(function, n)));           \
-    extern __typeof__(es_chan_give) es_chan_give __attribute__((malloc(function, n))); \
-    extern __typeof__(es_chan_give_wait) es_chan_give_wait __attribute__((malloc(function, n)));
+/* clang-format off */
+#define ESI_TAKES_OBJECT(function, n)                                                            \
+    _Pragma("GCC diagnostic push") _Pragma("GCC diagnostic ignored \"-Wredundant-decls\"")       \
+    extern __typeof__(esi_new) esi_new __attribute__((malloc(function, n)));                     \
+    extern __typeof__(es_chan_give) es_chan_give __attribute__((malloc(function, n)));           \
+    extern __typeof__(es_chan_give_wait) es_chan_give_wait __attribute__((malloc(function, n))); \
+    _Pragma("GCC diagnostic pop")
+/* clang-format on */
 ESI_TAKES_OBJECT(esi_given, 1)
 #else
 #define ESI_TAKES_OBJECT(function, n)

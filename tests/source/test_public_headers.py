@@ -49,6 +49,7 @@ def header_jobs(tried: list[compilers.Compiler], language: str, headers: list[st
     jobs = [header_job(compiler, language, f'-std={standard}', names, first)
             for compiler in tried for standard in STANDARDS[language] for names in (headers, headers[::-1]) for first in (False, True)]
     if language == 'c':
+        jobs += [header_job(compiler, language, '-Wredundant-decls', headers, False) for compiler in tried]
         return jobs + [header_job(tried[0], language, '-std=c17', [header], False) for header in headers]
     jobs += [header_job(compiler, language, level, headers, False) for compiler in tried for level in LEVELS]
     return jobs + [header_job(compiler, language, '-std=c++17', [header], False) for compiler in tried[-1:] for header in headers]
