@@ -47,6 +47,10 @@ def test_start(build):
     expect(build.run(build.compile('behind', empty, *build.library, '-Wl,--no-as-needed', other)), 1, 'libother.so has another')
     expect(build.run(plain.compile('unchecked', empty, '-Wl,--no-as-needed', *(flag for flag in build.library if 'specs' not in flag))), 0,
            'none of its code has the checks')
+    alone = faults.Build(build.compiler, [flag for flag in build.flags if flag.startswith('-I')], build.library, build.folder)
+    twice = source('twice.c', '#include <engset.h>\nstatic void frees(void) { char *volatile p = malloc(1); free(p); free(p); }\n'
+                   'ES_MAIN() { es_ref r; es_spawn_monitor(&r, frees); es_receive { es_case(ES_ANY) {} } }')
+    expect(build.run(alone.compile('twice', twice, *build.library), ES_REPORTS='1'), 0, 'double free')
     module = build.compile('module.so', '-fPIC', '-shared', guarded.HERE / 'module.c', *build.library)
     loader = source('loader.c', '#include <dlfcn.h>\n#include <stdio.h>\nint main(int c, char **v) { dlopen(v[1], RTLD_NOW); puts(dlerror()); }')
     expect(build.run(plain.compile('loader', loader), module), 0, 'libengset-guarded.so')

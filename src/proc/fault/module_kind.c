@@ -217,9 +217,10 @@ static void warn_of_sanitizer(void)
                 "meson setup build-checked -Db_sanitize=%s -Db_lundef=false",
                 is_asan ? "AddressSanitizer" : "ThreadSanitizer", is_asan ? "address" : "thread");
     if (!is_warned && esi_shadow_is_on() && !esi_shadow.has_guarded_code())
-        esi_log(ESI_LOG_WARNING,
-                "this program is linked with libengset-guarded, but none of its code has the checks: "
-                "compile it with $(pkg-config --cflags engset-guarded), too");
+        esi_log(ESI_LOG_NOTICE,
+                "this program has the allocator of libengset-guarded, but none of its code has the checks: "
+                "to find "
+                "overflows and uses after free, compile it with $(pkg-config --cflags engset-guarded)");
     is_warned = true;
 }
 
