@@ -22,6 +22,7 @@ enum {
     LARGE_BYTES = 256 << 10, /* such a block gives its pages back when it is freed */
     RIGHT_BYTES_MAX = 2048,
     POISONED_BYTES_MAX = 4 << 20, /* of a freed block */
+    FILL_BYTE = 0xbe,             /* eight of them are no valid pointer */
     GLIBC_HEADER_BYTES = sizeof(size_t),
 };
 
@@ -89,7 +90,18 @@ static void *heap_take(const struct esi_heap_request *request, size_t bytes)
 {
     if (request->alignment > ESI_HEAP_ALIGNMENT)
         return esi_libc_memalign(request->alignment, bytes);
-    return request->is_zeroed ? esi_libc_calloc(1, bytes) : esi_libc_malloc(bytes);
+    if (request->is_zeroed || request->size >= LARGE_BYTES) /* calloc() touches no new page */
+        return esi_libc_calloc(1, bytes);
+    return esi_libc_malloc(bytes);
+}
+
+/* A new block of the program shows no old contents. The runtime writes its own blocks whole. */
+static void heap_fill(const struct esi_heap_request *request, void *block)
+{
+    const bool is_large = request->size >= LARGE_BYTES;
+    const bool is_zeroed = request->alignment <= ESI_HEAP_ALIGNMENT && (request->is_zeroed || is_large);
+    if (!is_zeroed && request->kind == ESI_KIND_MALLOC)
+        memset(block, is_large ? 0 : FILL_BYTE, request->size);
 }
 
 void *esi_heap_alloc(const struct esi_heap_request *request)
@@ -112,6 +124,7 @@ void *esi_heap_alloc(const struct esi_heap_request *request)
                                                 .has_links = request->has_links,
                                                 .left_log2 = __builtin_ctzl(left) & 63,
                                                 .kind = request->kind & 3};
+    heap_fill(request, (void *)start);
     if (request->has_links)
         memset((void *)(start - ours), 0, ESI_HEAP_LINKS_BYTES);
     atomic_thread_fence(memory_order_release); /* esi_heap_find() reads the shadow, and then the header */
@@ -182,6 +195,8 @@ bool esi_heap_resize(void *block, size_t size)
     if (size <= SMALL_BYTES || size >> SIZE_BITS || capacity_of(size) != capacity_of(old_size))
         return false;
     esi_shadow_set((start + old_size) & ~(uintptr_t)(ESI_GRANULE - 1), right_zone_end(start, old_size), 0);
+    if (size > old_size)
+        memset((char *)block + old_size, FILL_BYTE, size - old_size);
     header->size = size & SIZE_MASK;
     esi_shadow_set_behind(start + size, right_zone_end(start, size), ESI_POISON_HEAP_RIGHT);
     return true;

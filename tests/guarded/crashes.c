@@ -15,6 +15,8 @@ enum {
     PARTS = 10,
     AT_ONCE = 16,
     GROWTH_KIB_MAX = 20 << 10,
+    /* The first tenth of a short run does not fill the quarantines of all threads. A leak would be 250 MiB. */
+    SHORT_GROWTH_KIB_MAX = 64 << 10,
     ITEMS = 40,
     STEPS_MAX = 1000, /* a handler is sure to take more */
     NEIGHBOUR_ITEMS = 1000,
@@ -101,7 +103,8 @@ static void handler_main(es_term arguments)
 static void handler_start(unsigned *seed)
 {
     es_ref monitor;
-    const int fate = rand_r(seed) % COMPUTING_ONE_IN ? rand_r(seed) % FATE_KILLED_COMPUTING : FATE_KILLED_COMPUTING;
+    const int fate =
+        rand_r(seed) % COMPUTING_ONE_IN ? rand_r(seed) % FATE_KILLED_COMPUTING : FATE_KILLED_COMPUTING;
     const es_pid pid =
         es_spawn_opt(ES_WITH(.owns_allocations = true, .monitor = &monitor, .stack_size_bytes = 1 << 20),
                      handler_main, ES_TUPLE(es_self(), fate, 1 + rand_r(seed) % STEPS_MAX));
@@ -167,10 +170,10 @@ static void ends_leak_nothing(void)
     handlers_run(count * (PARTS - 1), items, &seed);
     descriptors_await(descriptors);
     const long last_kib = resident_kib();
-    print_message("%ld ends: resident KiB %ld -> %ld, descriptors %d -> %d\n", count * PARTS, first_kib, last_kib,
-                  descriptors, descriptors_open());
+    print_message("%ld ends: resident KiB %ld -> %ld, descriptors %d -> %d\n", count * PARTS, first_kib,
+                  last_kib, descriptors, descriptors_open());
     EXPECT(descriptors_open() <= descriptors);
-    EXPECT(last_kib - first_kib <= GROWTH_KIB_MAX);
+    EXPECT(last_kib - first_kib <= (rounds(ENDS) == ENDS ? GROWTH_KIB_MAX : SHORT_GROWTH_KIB_MAX));
     for (int i = 0; (size_t)i < json_array_size(items); i++)
         item_renew(items, i);
     json_decref(items);
@@ -180,7 +183,8 @@ CASE(crashes_and_kills_at_random_points_leak_nothing, rounds(ENDS), "")
 {
     size_t length = 0;
     for (int i = 0; i < ITEMS; i++)
-        length += (size_t)sprintf(document + length, "%c{\"id\": %d, \"tags\": [\"a\", \"b\", 1.5]}", i ? ',' : '[', i);
+        length += (size_t)sprintf(document + length, "%c{\"id\": %d, \"tags\": [\"a\", \"b\", 1.5]}",
+                                  i ? ',' : '[', i);
     document[length] = ']';
     json_object_seed(1);
     setenv("ES_REPORTS", "0", true);
