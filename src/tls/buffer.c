@@ -33,7 +33,7 @@ bool esi_tls_buffer_room(struct esi_tls_buffer *buffer, size_t more)
     wanted = (wanted + GRAIN - 1) / GRAIN * GRAIN;
     char *bytes;
     ES_UNOWNED
-    bytes = realloc(buffer->bytes, wanted);
+        bytes = realloc(buffer->bytes, wanted);
     if (!bytes)
         return false;
     buffer->bytes = bytes;
@@ -117,7 +117,7 @@ BIO *esi_tls_bio(struct esi_tls_buffer *in, struct esi_tls_buffer *out)
     pthread_once(&once, make_method);
     struct pair *pair;
     ES_UNOWNED
-    pair = malloc(sizeof *pair);
+        pair = malloc(sizeof *pair);
     BIO *bio = pair && method ? BIO_new(method) : NULL;
     if (!bio) {
         free(pair);

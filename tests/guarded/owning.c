@@ -154,7 +154,7 @@ static void lends_to_a_thread(void)
     EXPECT_INT(pthread_create(&thread, NULL, thread_resizes, NULL), 0);
     pthread_join(thread, NULL);
     ES_UNOWNED
-    blocks[0] = realloc(blocks[0], 50000);
+        blocks[0] = realloc(blocks[0], 50000);
 }
 
 REAL_STORY(any_thread_may_free_a_block_and_realloc_keeps_the_owner, 1, "")
@@ -168,10 +168,9 @@ REAL_STORY(any_thread_may_free_a_block_and_realloc_keeps_the_owner, 1, "")
 static void gives_up(void)
 {
     static jmp_buf target;
-    ES_UNOWNED
-    {
+    ES_UNOWNED {
         ES_UNOWNED
-        blocks[0] = strdup("inner");
+            blocks[0] = strdup("inner");
         es_sleep(1);
         blocks[1] = malloc(1);
         fds[0] = open("/dev/null", O_RDONLY);

@@ -529,6 +529,18 @@ SWEEP(esi_blocking_end, TAKES_NOTHING)
     TRY_VOID(esi_blocking_end(&is_outermost));
 }
 
+SWEEP(esi_unowned_begin, TAKES_NOTHING)
+{
+    const bool was_suspended = TRY(esi_unowned_begin());
+    esi_unowned_end(&was_suspended);
+}
+
+SWEEP(esi_unowned_end, TAKES_NOTHING)
+{
+    const bool was_suspended = esi_unowned_begin();
+    TRY_VOID(esi_unowned_end(&was_suspended));
+}
+
 SWEEP(es_hibernate, 0)
 {
     volatile int on_stack = 7;

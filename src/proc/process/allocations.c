@@ -110,21 +110,7 @@ bool esi_allocations_admit(size_t bytes, bool may_end)
     esi_end_now(self);
 }
 
-/* ---- giving up ---- */
-
-static int stream_fd(void *stream, enum esi_owned_kind kind)
-{
-    return kind == ESI_OWNED_DIRECTORY ? dirfd(stream) : fileno_unlocked(stream);
-}
-
-bool esi_allocations_disown(struct esi_process *self, void *resource)
-{
-    struct esi_allocations *owner = self->extra ? self->extra->owner : NULL;
-    const enum esi_owned_kind kind = owner ? esi_shadow.disown(owner, resource) : ESI_OWNED_NOTHING;
-    if (kind == ESI_OWNED_FILE || kind == ESI_OWNED_DIRECTORY)
-        esi_disown_fd(self, stream_fd(resource, kind));
-    return kind != ESI_OWNED_NOTHING;
-}
+/* ---- ES_UNOWNED ---- */
 
 bool esi_unowned_begin(void)
 {
@@ -175,8 +161,8 @@ static void file_release(struct esi_allocations *owner, FILE *file, bool writes_
         return;
     }
     if (!has_fd || !writes_output)
-        __fpurge(file);
-    funlockfile(file);
+        (void)__fpurge(file); /* it cannot fail */
+    (void)funlockfile(file);  /* nor can this */
     if (has_fd || fd < 0)
         (void)fclose(file); /* no code is left to take the error */
 }

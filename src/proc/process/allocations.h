@@ -21,9 +21,6 @@ static inline bool esi_allocations_are_refused(bool owns_allocations)
 ES_CHECKED es_err esi_allocations_begin(struct esi_process *p);
 void esi_allocations_discard(struct esi_process *p);
 
-/* Gives up a block or a stream. False: `self` does not own it. In the runtime. */
-bool esi_allocations_disown(struct esi_process *self, void *resource);
-
 /* For a cooperating accept() that has returned `fd`: its caller may own that. Outside the runtime. */
 void esi_allocations_note_accept(int fd);
 
