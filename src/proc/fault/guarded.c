@@ -5,6 +5,7 @@
 #define ES_NO_MARK /* this file must not mark its module */
 #include <engset/mark.h>
 #include "backtrace/symbol.h"
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/fault/call_site.h"
 #include "proc/fault/facts.h"
@@ -16,6 +17,7 @@
 #include "proc/libc/stdio_checks.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/node/fork.h"
+#include "proc/process/allocations.h"
 #include "term/print.h"
 
 static uint64_t guarded_process(void)
@@ -61,10 +63,12 @@ static ES_NORETURN void guarded_end_node(const struct esi_violation *violation, 
     for (size_t i = 0; i < sizeof violation->events / sizeof *violation->events; i++)
         if (violation->events[i].name)
             guarded_say_event(&violation->events[i]);
-    const struct esi_dump_cause cause = {.text = violation->error, .rule = rule, .signo = SIGABRT, .at = at};
+    struct esi_dump_cause cause = {.text = violation->error, .rule = rule, .signo = SIGABRT, .at = at};
+    if (rule == ESI_RULE_OTHER)
+        cause.culprit = at.pc - 1;
     if (esi_panic_hook && !esi_fork_is_copy())
         esi_panic_write(&cause);
-    abort();
+    esi_abort_node();
 }
 
 static __attribute__((noinline, noreturn)) void guarded_fail(const struct esi_violation *violation)
@@ -85,6 +89,10 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
 {
     static const struct esi_guarded_runtime runtime = {
         .find_site = esi_call_site_find,
+        .owner = esi_allocations_owner,
+        .admit = esi_allocations_admit,
+        .own_fd = esi_allocations_own_fd,
+        .charge = esi_allocations_charge,
         .process = guarded_process,
         .is_alive = guarded_is_alive,
         .closing = esi_closes_note,

@@ -9,10 +9,12 @@
  *   5  links and monitors are told: a process that hears of the end finds all of the above done
  *   6  waiting messages are freed and waiting signals are answered, in steps, so that no other process is
  *      held up */
+#include "base/shadow.h"
 #include "proc/process/end.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include "base/abort.h"
 #include "base/last_message.h"
 #include "backtrace/module.h"
 #include "base/assert.h"
@@ -92,6 +94,8 @@ static void end_go_on(struct esi_process *self)
     self->is_faulted = false;
     self->was_interrupted = false;
     esi_abrupt_end_revoke(self);
+    if (self->extra && self->extra->owner)
+        self->extra->owner->is_suspended = false;
     if (self->is_in_section)
         esi_section_leave(self);
     esi_error_trace_free(self);
@@ -190,7 +194,7 @@ ES_NORETURN void esi_exit(es_term reason)
     struct esi_process *self = esi_enter_here();
     if (!self) {
         esi_last_printf("engset: es_exit() was called in a thread that is no process\n");
-        abort();
+        esi_abort_node();
     }
     size_t words;
     if (!esi_term_is_word(reason) && !esi_term_flat_words(reason) &&

@@ -5,9 +5,12 @@
  * forgets it, before it ends. */
 #include "proc/process/own.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
+#include "base/shadow.h"
 #include "platform/os.h"
 #include "proc/node/fork.h"
 #include "proc/node/hooks.h"
@@ -36,13 +39,27 @@ es_err es_own(void *resource, void (*destructor)(void *resource))
     return error;
 }
 
+/* Gives up a block or a stream of .owns_allocations. False: `self` does not own it. */
+static bool allocation_disown(struct esi_process *self, void *resource)
+{
+    struct esi_allocations *owner = self->extra ? self->extra->owner : NULL;
+    const enum esi_owned_kind kind = owner ? esi_shadow.disown(owner, resource) : ESI_OWNED_NOTHING;
+    if (kind == ESI_OWNED_FILE)
+        esi_disown_fd(self, fileno_unlocked(resource));
+    if (kind == ESI_OWNED_DIRECTORY)
+        esi_disown_fd(self, dirfd(resource));
+    return kind != ESI_OWNED_NOTHING;
+}
+
 es_err es_disown(void *resource)
 {
     struct esi_process *self = esi_enter_unscheduled();
     if (!self)
         return ES_ENOPROC;
-    es_err error =
-        esi_disown(self, resource, NULL) ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
+    const bool was_registered = esi_disown(self, resource, NULL);
+    const bool was_allocated = allocation_disown(self, resource);
+    const es_err error =
+        was_registered || was_allocated ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
     esi_leave_unscheduled();
     return error;
 }
@@ -119,6 +136,8 @@ es_err esi_own_claim(struct esi_process *self, esi_claim claim)
     if (esi_fd_has_void_claims(fd))
         esi_disown_fd(self, fd); /* or a process that calls close(2) in a loop would collect them */
     esi_claim_set_owner(claim, self->id);
+    if (self->extra && self->extra->owner) /* a destructor or a stream may still need it: allocations.h */
+        return esi_own_last(self, (void *)(uintptr_t)claim, close_owned);
     return esi_own(self, (void *)(uintptr_t)claim, close_owned);
 }
 
