@@ -16,7 +16,7 @@ import sys
 
 import source_tree
 
-SINCE = '40949025'  # all before it has passed this test
+SINCE = '005a6a56'  # all before it has passed this test
 WARNINGS = ('-Wextra', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla')
 # Options of gcc in the list of commands that clang does not know.
 UNKNOWN = ('-Wno-unknown-warning-option', '-Wno-ignored-optimization-argument', '-Wno-unused-command-line-argument')
