@@ -137,6 +137,7 @@ ESI_EXPORTED ESI_CHECK_CODE void free(void *block)
     struct esi_call_site site;
     if (!block)
         return;
+    esi_heap_prefetch(block);
     esi_runtime.find_site(__builtin_frame_address(0), &site);
     free_for("free", block, &site);
 }
@@ -146,6 +147,8 @@ ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
 {
     struct esi_heap_request request = {.size = size};
     const void *frame = __builtin_frame_address(0);
+    if (block)
+        esi_heap_prefetch(block);
     struct esi_allocations *owner = esi_runtime.find_site(frame, &request.site);
     if (!block)
         return owner ? malloc_in_owner(owner, frame, &request) : esi_heap_alloc(&request);

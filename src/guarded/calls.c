@@ -31,12 +31,15 @@
     FORTIFIED(X, poll, writes(a, esi_access_bytes(b, sizeof(struct pollfd)))) \
     X(epoll_wait, writes(b, positive(c) * sizeof(struct epoll_event)))
 #define WAITING_AFTER(X) X(accept, opened((int)r)) X(accept4, opened((int)r))
+/* Each touches c bytes at a and at b, and parsers call it for a few bytes. */
+#define TWO_RANGES(X) \
+    X(memcpy, copies(a, b, c)) X(memmove, copies(a, b, c)) X(memcmp, reads(a, c); reads(b, c))
 #define CHECKED_BEFORE(X) \
     /* memory */ \
-    FORTIFIED(X, memcpy, copies(a, b, c)) FORTIFIED(X, memmove, copies(a, b, c)) FORTIFIED(X, mempcpy, copies(a, b, c)) \
+    X(__memcpy_chk, copies(a, b, c)) X(__memmove_chk, copies(a, b, c)) FORTIFIED(X, mempcpy, copies(a, b, c)) \
     FORTIFIED(X, memset, writes(a, c)) FORTIFIED(X, explicit_bzero, writes(a, b)) X(bzero, writes(a, b)) \
     X(bcopy, copies(b, a, c)) X(memccpy, copies(a, b, bytes_through(b, memchr((void *)b, (int)c, d), d))) \
-    X(memcmp, reads(a, c); reads(b, c)) X(bcmp, reads(a, c); reads(b, c)) X(__memcmpeq, reads(a, c); reads(b, c)) \
+    X(bcmp, reads(a, c); reads(b, c)) X(__memcmpeq, reads(a, c); reads(b, c)) \
     X(memrchr, reads(a, c)) X(memmem, reads(a, b); reads(c, d)) \
     /* strings */ \
     FORTIFIED(X, strcpy, writes(a, text(b, 1, SIZE_MAX) + 1)) FORTIFIED(X, stpcpy, writes(a, text(b, 1, SIZE_MAX) + 1)) \
@@ -257,6 +260,22 @@ ESI_CHECK_INLINE void opened_stream(word file)
     }
 CHECKED_BEFORE(REPLACEMENT_BEFORE)
 
+/* The fast path makes only a tail call, and so saves no register. */
+#define REPLACEMENT_OF_TWO_RANGES(name, checks)                                                      \
+    static esi_function *original_##name;                                                            \
+    static ESI_CHECK_CODE __attribute__((noinline)) word checked_long_##name(word a, word b, word c) \
+    {                                                                                                \
+        checks;                                                                                      \
+        return ((word(*)(word, word, word))original_##name)(a, b, c);                                \
+    }                                                                                                \
+    static ESI_CHECK_CODE word checked_##name(word a, word b, word c)                                \
+    {                                                                                                \
+        if (esi_access_is_plainly_allowed(a, c) && esi_access_is_plainly_allowed(b, c))              \
+            return ((word(*)(word, word, word))original_##name)(a, b, c);                            \
+        return checked_long_##name(a, b, c);                                                         \
+    }
+TWO_RANGES(REPLACEMENT_OF_TWO_RANGES)
+
 #define REPLACEMENT_AFTER(name, checks)                                                       \
     static esi_function *original_##name;                                                     \
     static ESI_CHECK_CODE word checked_##name(word a, word b, word c, word d, word e, word f) \
@@ -281,7 +300,7 @@ static ESI_CHECK_CODE void checked_makecontext(ucontext_t *context, void (*funct
 #define VFORK_ROW {"vfork", (esi_function *)fork, NULL, NULL},
 
 #define ROW(name, checks) {#name, (esi_function *)checked_##name, &original_##name, NULL},
-static const struct esi_import call_rows[] = {VFORK_ROW CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
+static const struct esi_import call_rows[] = {VFORK_ROW TWO_RANGES(ROW) CHECKED_BEFORE(ROW) CHECKED_AFTER(ROW)
                                                   ROW(makecontext, ){.name = NULL}};
 
 #define WAITING_REPLACEMENT_BEFORE(name, checks) REPLACEMENT_BEFORE(waiting_##name, checks)

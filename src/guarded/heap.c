@@ -1,4 +1,4 @@
-/* guarded/heap.c - see heap.h.
+/* guarded/heap.c - lays out blocks with their red zones, and keeps their shadow.
  *
  *     glibc's size | padding | links, if any | header | the block | trailer | spare bytes
  *     left red zone                                   |           | right red zone
@@ -159,13 +159,15 @@ static void heap_drop_pages(uintptr_t start, size_t size)
 static inline bool heap_free_as(void *block, const struct esi_call_site *site, enum state final)
 {
     struct header *header = header_of(block);
+    const size_t size = header->size,
+                 cost = cost_of(header); /* a read behind the exchange would wait for it */
+    const bool is_message = header->kind != ESI_KIND_MALLOC;
     uint8_t state = STATE_LIVE;
     /* relaxed: it only chooses one of two that free at once. */
     if (!atomic_compare_exchange_strong_explicit(&header->state, &state, STATE_FREEING, memory_order_relaxed,
                                                  memory_order_relaxed))
         return false;
     const uintptr_t start = (uintptr_t)block;
-    const size_t size = header->size;
     struct trailer *trailer = trailer_of(start, size);
     *trailer = (struct trailer){.entry.block = block, .freed = *site};
     /* release: pairs with the acquire in heap_read(), which then reads the trailer. */
@@ -173,7 +175,7 @@ static inline bool heap_free_as(void *block, const struct esi_call_site *site, e
     esi_shadow_set(start, start + poisoned_bytes(size), ESI_POISON_FREED);
     if (size >= LARGE_BYTES)
         heap_drop_pages(start, size);
-    esi_quarantine_add(&trailer->entry, cost_of(header), header->kind != ESI_KIND_MALLOC, heap_give_back);
+    esi_quarantine_add(&trailer->entry, cost, is_message, heap_give_back);
     return true;
 }
 

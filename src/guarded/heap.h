@@ -35,6 +35,16 @@ ESI_CHECK_INLINE bool esi_heap_is_block(const void *block)
            *esi_shadow_of(address) != ESI_POISON_HEAP_LEFT;
 }
 
+/* Loads what a free touches, while the caller does something else. Any address is safe. */
+ESI_CHECK_INLINE void esi_heap_prefetch(const void *block)
+{
+    enum { LINE_BYTES = 64 };
+    const uintptr_t start = (uintptr_t)block;
+    __builtin_prefetch((const void *)(start - 1), 1);          /* the header */
+    __builtin_prefetch((const void *)(start + LINE_BYTES), 1); /* the trailer of a small block */
+    __builtin_prefetch(esi_shadow_of(start), 1);
+}
+
 /* Puts a block into the quarantine. False: it was freed before, and nothing is done. */
 bool esi_heap_free(void *block, const struct esi_call_site *site);
 

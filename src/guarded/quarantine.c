@@ -1,10 +1,15 @@
-/* guarded/quarantine.c - see quarantine.h. */
+/* guarded/quarantine.c - keeps freed blocks in queues, one pair for each of 16 shards.
+ *
+ * A shard's lock is a spin lock, since few threads share one and each free() takes it. Its holder may wait for a lock
+ * of glibc's allocator; the others then yield. */
 #include "guarded/quarantine.h"
 
+#include <malloc.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include "guarded/runtime.h"
+#include "platform/spin.h"
 
 enum { MESSAGE_DIVISOR = 4 }; /* messages come and go so fast that their queue should fit in the cache */
 enum { SHARDS = 16, LIMIT_MB_MAX = 1 << 16 };
@@ -15,7 +20,7 @@ struct queue {
 };
 
 static struct shard {
-    _Alignas(64) pthread_mutex_t lock; /* guards the queues; glibc's allocator takes its locks under it */
+    _Alignas(64) struct esi_spin lock; /* guards the queues; glibc's allocator takes its locks under it */
     struct queue queues[2];
 } shards[SHARDS];
 
@@ -40,10 +45,10 @@ static void quarantine_in_parent(void)
 static void quarantine_in_child(void)
 {
     for (struct shard *shard = shards; shard < shards + SHARDS; shard++) {
-        if (pthread_mutex_trylock(&shard->lock) == 0)
-            pthread_mutex_unlock(&shard->lock);
+        if (esi_spin_try(&shard->lock))
+            esi_spin_unlock(&shard->lock);
         else
-            *shard = (struct shard){.lock = PTHREAD_MUTEX_INITIALIZER};
+            *shard = (struct shard){0};
     }
     is_forking = false;
 }
@@ -58,6 +63,9 @@ void esi_quarantine_start(void)
             esi_guarded_refuse("ES_QUARANTINE_MB must be a number from 1 to %d", LIMIT_MB_MAX);
         limit_bytes = (size_t)megabytes << 20;
     }
+    /* glibc's fast bins serve blocks that are still in the cache, which ours are not. Without them it joins free
+     * neighbours, and new blocks lie side by side. Bins of our own, by size, were no faster than that. */
+    (void)mallopt(M_MXFAST, 0); /* it only saves time */
     if (pthread_atfork(quarantine_before_fork, quarantine_in_parent, quarantine_in_child) != 0)
         esi_guarded_refuse("there is no memory to start a guarded build");
 }
@@ -72,8 +80,8 @@ void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool i
     const size_t limit = is_message ? limit_bytes / MESSAGE_DIVISOR : limit_bytes;
     entry->next = NULL;
     if (!is_forking)
-        pthread_mutex_lock(&shard->lock);
-    else if (pthread_mutex_trylock(&shard->lock) != 0)
+        esi_spin_lock(&shard->lock);
+    else if (!esi_spin_try(&shard->lock))
         return; /* its holder may be gone: the block leaks */
     if (queue->newest)
         queue->newest->next = entry;
@@ -87,17 +95,17 @@ void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool i
         __builtin_prefetch(oldest.next); /* it has left the cache, and the next call reads it */
         queue->bytes -= release(oldest.block);
     }
-    pthread_mutex_unlock(&shard->lock);
+    esi_spin_unlock(&shard->lock);
 }
 
 void esi_quarantine_lock_all(void)
 {
     for (int i = 0; i < SHARDS; i++)
-        pthread_mutex_lock(&shards[i].lock);
+        esi_spin_lock(&shards[i].lock);
 }
 
 void esi_quarantine_unlock_all(void)
 {
     for (int i = 0; i < SHARDS; i++)
-        pthread_mutex_unlock(&shards[i].lock);
+        esi_spin_unlock(&shards[i].lock);
 }

@@ -56,10 +56,12 @@ void esi_shadow_map(void)
 
 static void shadow_zero(uint8_t *at, const uint8_t *end)
 {
-    for (uint64_t words[4]; end - at >= (ptrdiff_t)sizeof words; at += sizeof words) {
-        memcpy(words, at, sizeof words);
-        if (words[0] | words[1] | words[2] | words[3])
-            memset(at, 0, sizeof words);
+    typedef uint64_t pair __attribute__((vector_size(16), aligned(1), may_alias));
+    for (; end - at >= 4 * (ptrdiff_t)sizeof(pair); at += 4 * sizeof(pair)) {
+        const pair *pairs = (const pair *)at;
+        const pair all = pairs[0] | pairs[1] | pairs[2] | pairs[3];
+        if (all[0] | all[1])
+            memset(at, 0, 4 * sizeof(pair));
     }
     for (; at < end; at++)
         if (*at)
