@@ -2,9 +2,12 @@
 
 The flags are those of BUILD's engset-guarded.pc.
 """
+import os
 import pathlib
+import re
 import resource
 import shutil
+import subprocess
 import sys
 import tempfile
 
@@ -22,6 +25,15 @@ WAYS = {
 
 def limit(kind, gib):
     return lambda: resource.setrlimit(kind, (gib << 30, gib << 30))
+
+
+def compile_with_library_alone(build):
+    """Runs the command of the page."""
+    page = (faults.ROOT / 'docs/how-to/guarded.md').read_text()
+    arguments = re.search(r'## The library alone\n.*?\ncc (.*?)\n', page, re.S)[1]
+    subprocess.run(f'{build.compiler} {arguments} -Wl,-rpath,{top}/src', shell=True, check=True, cwd=build.folder,
+                   env=os.environ | {'PKG_CONFIG_PATH': f'{top}/meson-uninstalled'})
+    return build.folder / 'greeter'
 
 
 def test_start(build):
@@ -47,10 +59,11 @@ def test_start(build):
     expect(build.run(build.compile('behind', empty, *build.library, '-Wl,--no-as-needed', other)), 1, 'libother.so has another')
     expect(build.run(plain.compile('unchecked', empty, '-Wl,--no-as-needed', *(flag for flag in build.library if 'specs' not in flag))), 0,
            'none of its code has the checks')
-    alone = faults.Build(build.compiler, [flag for flag in build.flags if flag.startswith('-I')], build.library, build.folder)
-    twice = source('twice.c', '#include <engset.h>\nstatic void frees(void) { char *volatile p = malloc(1); free(p); free(p); }\n'
-                   'ES_MAIN() { es_ref r; es_spawn_monitor(&r, frees); es_receive { es_case(ES_ANY) {} } }')
-    expect(build.run(alone.compile('twice', twice, *build.library), ES_REPORTS='1'), 0, 'double free')
+    source('greeter.c', '#include <engset.h>\nstatic void frees(void) { char *volatile p = malloc(1); free(p); free(p); }\n'
+           'ES_MAIN() { es_ref r; es_spawn_monitor(&r, frees); es_receive { es_case(ES_ANY) {} } }')
+    alone = build.run(compile_with_library_alone(build), ES_REPORTS='1')
+    expect(alone, 0, 'double free')
+    expect(alone, 0, 'none of its code has the checks')
     module = build.compile('module.so', '-fPIC', '-shared', guarded.HERE / 'module.c', *build.library)
     loader = source('loader.c', '#include <dlfcn.h>\n#include <stdio.h>\nint main(int c, char **v) { dlopen(v[1], RTLD_NOW); puts(dlerror()); }')
     expect(build.run(plain.compile('loader', loader), module), 0, 'libengset-guarded.so')
