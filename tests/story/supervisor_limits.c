@@ -1,4 +1,5 @@
 /* supervisor_limits.c - the limits in a child's specification, and the log of a spawn that fails. */
+#include <engset/listener.h>
 #include <engset/pool.h>
 #include "supervisor.h"
 #include "outcome.h"
@@ -148,6 +149,7 @@ LOGGED_STORY(a_spawn_that_fails_is_logged_once_a_second_with_its_line)
 }
 
 ES_POOL(owning_pool, .worker = &worker_server, .owns_allocations = true);
+ES_LISTENER(owning_listener, .server = &worker_server, .address = "127.0.0.1:0", .owns_allocations = true);
 ES_SUPERVISOR(owning_supervisor, ES_CHILDREN({.id = "a", ES_START(worker_server), .owns_allocations = true}));
 
 static void expect_start_names_the_library(const es_behaviour *behaviour)
@@ -166,6 +168,7 @@ STORY(owning_allocations_is_refused_without_the_guarded_library, "")
     EXPECT(es_last_error() == ES_EINVAL);
     EXPECT(strstr(es_last_detail(), "pkg-config --libs engset-guarded") != NULL);
     expect_start_names_the_library(&owning_pool);
+    expect_start_names_the_library(&owning_listener);
     expect_start_names_the_library(&owning_supervisor);
 }
 
