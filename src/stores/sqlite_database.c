@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <engset/memory.h>
 #include "stores/sqlite_schema.h"
 
 _Static_assert((int)STATEMENT_COUNT <= (int)ESI_SQLITE_STATEMENTS_MAX, "a connection has each statement");
@@ -215,7 +216,9 @@ static int database_copy_blob(struct esi_sqlite *c, sqlite3_stmt *statement, int
         return SQLITE_CORRUPT;
     const void *bytes = sqlite3_column_blob(statement, column);
     const size_t size = (size_t)sqlite3_column_bytes(statement, column);
-    struct esi_sqlite_copy *copy = bytes || size == 0 ? malloc(sizeof *copy + size) : NULL;
+    struct esi_sqlite_copy *copy;
+    ES_UNOWNED
+        copy = bytes || size == 0 ? malloc(sizeof *copy + size) : NULL;
     if (!copy)
         return SQLITE_NOMEM;
     if (size)
