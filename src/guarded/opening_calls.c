@@ -12,8 +12,9 @@
 #include "guarded/owner.h"
 
 /* clang-format off */
-/* The name, and what takes the result `r`. The arguments are a to f. Not here: dup2(), which opens no number;
- * popen(), open_memstream() and fopencookie(), whose fclose() waits, or uses what the process has left. */
+/* The name, what takes the result `r`, and what comes before the call. The arguments are a to f. Not here: dup2(),
+ * whose number the program chooses; popen(), open_memstream() and fopencookie(), whose fclose() waits, or uses what
+ * the process has left. */
 #define OPENING(X) \
     X(open, descriptor(r)) X(open64, descriptor(r)) X(__open_2, descriptor(r)) X(__open64_2, descriptor(r)) \
     X(openat, descriptor(r)) X(openat64, descriptor(r)) X(__openat_2, descriptor(r)) X(__openat64_2, descriptor(r)) \
@@ -28,7 +29,7 @@
     X(pipe, descriptor_pair(r, a)) X(pipe2, descriptor_pair(r, a)) X(socketpair, descriptor_pair(r, d)) \
     X(fopen, file(owner, r, false)) X(fopen64, file(owner, r, false)) X(fdopen, file(owner, r, true)) \
     X(tmpfile, file(owner, r, false)) X(tmpfile64, file(owner, r, false)) X(fmemopen, file(owner, r, false)) \
-    X(freopen, reopened(owner, r)) X(freopen64, reopened(owner, r)) \
+    X(freopen, reopened(owner, r), reopening(owner, c)) X(freopen64, reopened(owner, r), reopening(owner, c)) \
     X(opendir, directory(owner, r, false)) X(fdopendir, directory(owner, r, true)) \
     X(realpath, if (!b) block(owner, r)) X(canonicalize_file_name, block(owner, r)) \
     X(getcwd, if (!a) block(owner, r)) X(get_current_dir_name, block(owner, r)) \
@@ -93,6 +94,13 @@ static void directory(struct esi_allocations *owner, word stream, bool had_fd)
         esi_owner_adopt(owner, (void *)stream, ESI_OWNED_DIRECTORY);
 }
 
+/* If the call fails, libc closes the number, and another process may get it at once. */
+static void reopening(const struct esi_allocations *owner, word stream)
+{
+    if (esi_owner_has(owner, (void *)stream))
+        esi_runtime.closing(((const FILE *)stream)->_fileno);
+}
+
 /* The number has another file now. */
 static void reopened(const struct esi_allocations *owner, word stream)
 {
@@ -112,13 +120,14 @@ static void reopened(const struct esi_allocations *owner, word stream)
                   ?: esi_next_function(&next_##name, #name)))
 
 /* The first function is no check, so no kill comes between libc's call and the owner. */
-#define DEFINE_OPENING(name, takes)                                                    \
+#define DEFINE_OPENING(name, takes, ...)                                               \
     DECLARE(name)                                                                      \
     static __attribute__((noinline))                                                   \
     word owning_##name(struct esi_allocations *owner, const word *arguments)           \
     {                                                                                  \
         const word a = arguments[0], b = arguments[1], c = arguments[2];               \
         const word d = arguments[3], e = arguments[4], f = arguments[5];               \
+        __VA_ARGS__;                                                                   \
         owner->is_opening = true;                                                      \
         const word r = NEXT(name)(ARGUMENTS);                                          \
         owner->is_opening = false;                                                     \
@@ -128,9 +137,12 @@ static void reopened(const struct esi_allocations *owner, word stream)
     ESI_CHECK_CODE word defined_##name(PARAMETERS)                                     \
     {                                                                                  \
         struct esi_allocations *owner = esi_runtime.owner(__builtin_frame_address(0)); \
-        if (owner)                                                                     \
-            return owning_##name(owner, (const word[]){ARGUMENTS});                    \
-        return NEXT(name)(ARGUMENTS);                                                  \
+        if (!owner)                                                                    \
+            return NEXT(name)(ARGUMENTS);                                              \
+        const word r = owning_##name(owner, (const word[]){ARGUMENTS});                \
+        if (owner->admitted_bytes < 0)                                                 \
+            esi_runtime.admit(0, true);                                                \
+        return r;                                                                      \
     }
 OPENING(DEFINE_OPENING)
 

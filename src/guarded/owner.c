@@ -126,8 +126,10 @@ static bool address_has_links(const void *address)
 
 void esi_owner_adopt(struct esi_allocations *owner, void *block, enum esi_owned_kind kind)
 {
-    if (esi_owner_has(NULL, block))
-        owner_add(owner, block, kind);
+    if (!esi_owner_has(NULL, block))
+        return;
+    owner->admitted_bytes -= (int64_t)esi_heap_footprint(block);
+    owner_add(owner, block, kind);
 }
 
 /* relaxed: only the caller's process gives a block to its owner. */
@@ -176,11 +178,11 @@ enum esi_owned_kind esi_owner_disown(struct esi_allocations *owner, void *addres
     return kind;
 }
 
+/* The newest goes first, as in exit(). fclose() searches libc's list from there. */
 void *esi_owner_take_stream(struct esi_allocations *owner, enum esi_owned_kind *kind)
 {
     pthread_mutex_lock(lock_of(owner));
-    struct esi_list *first = esi_list_first(&owner->streams);
-    void *stream = first ? block_of(first) : NULL;
+    void *stream = esi_list_is_empty(&owner->streams) ? NULL : block_of(owner->streams.prev);
     if (stream)
         *kind = links_of(stream)->kind;
     owner_unlock(owner, stream ? links_remove(stream) : 0);

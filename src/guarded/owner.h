@@ -14,7 +14,8 @@ void esi_owner_start(void);
 /* As esi_heap_alloc(), for a block of `owner`. */
 void *esi_owner_alloc(struct esi_allocations *owner, struct esi_heap_request *request);
 
-/* `block` belongs to `owner` from now on, if libc has allocated it while `owner->is_opening`. */
+/* `block` belongs to `owner` from now on, if libc has allocated it while `owner->is_opening`. The caller checks the
+ * memory limit if `owner->admitted_bytes` is negative afterwards. */
 void esi_owner_adopt(struct esi_allocations *owner, void *block, enum esi_owned_kind kind);
 
 /* Is `address` a block of `owner`? Any address is safe. */

@@ -18,15 +18,29 @@ if has_guarded and cmocka.found()
   owning_libraries = []
   foreach name, flags : {'named': ['-DIS_NAMED'], 'unnamed': []}
     owning_libraries += shared_library('owning_' + name, 'owning_library.c', c_args: flags + '-fvisibility=default',
-      include_directories: [public_include, source_include])
+      include_directories: [public_include, source_include], override_options: 'optimization=2')
   endforeach
   # Without the compiler's checks, a program only links the library.
   unchecked_dep = declare_dependency(link_with: libengset_guarded, dependencies: engset_dep)
-  foreach name, runtime : {'owning': engset_guarded_dep, 'owning_unchecked': unchecked_dep}
-    test('guarded/' + name, executable('test_guarded_' + name, 'owning.c', include_directories: test_support_include,
-        link_with: owning_libraries, dependencies: [runtime, cmocka, threads], override_options: unoptimized),
+  owning_programs = {
+    'owning': ['owning.c', engset_guarded_dep],
+    'owning_unchecked': ['owning.c', unchecked_dep],
+    'owning_libc': ['owning_libc.c', engset_guarded_dep],
+    'owning_libc_unchecked': ['owning_libc.c', unchecked_dep],
+    'owning_races': ['owning_races.c', unchecked_dep],
+  }
+  foreach name, program : owning_programs
+    test('guarded/' + name, executable('test_guarded_' + name, program[0], include_directories: test_support_include,
+        link_with: owning_libraries, dependencies: [program[1], cmocka, threads], override_options: unoptimized),
       suite: 'guarded', env: test_env, timeout: test_timeout)
   endforeach
+  if openssl.found() and jansson.found() and 'sqlite' in store_deps
+    test('guarded/owning_modules', executable('test_guarded_owning_modules', 'owning_modules.c',
+        include_directories: test_support_include, c_args: '-DENGSET_COMMAND="@0@"'.format(engset_command.full_path()),
+        link_with: owning_libraries, override_options: unoptimized,
+        dependencies: [engset_guarded_dep, engset_tls_dep, store_deps['sqlite'], openssl, cmocka, threads]),
+      depends: [engset_command, engset_observe], suite: 'guarded', env: test_env, timeout: test_timeout)
+  endif
 
   lua = dependency('lua5.4', required: false)
   if lua.found() and jansson.found()

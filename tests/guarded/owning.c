@@ -9,38 +9,13 @@
 #include <setjmp.h>
 #include <sys/socket.h>
 #include <wchar.h>
-#include "expect.h"
-#include "owning.h"
+#include "owning_story.h"
 
 ES_ATOMS(ready, go, crash);
 
 static int *volatile nowhere;
 static void *volatile blocks[16];
 static int fds[16];
-
-static bool is_released(const volatile void *block)
-{
-    return unnamed_is_refused(block);
-}
-
-/* The watchdog may have opened a file of /proc with that number since. So these tests open other files. */
-static bool is_open(int fd)
-{
-    char link[32], target[64] = "";
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    return readlink(link, target, sizeof target - 1) > 0 && strncmp(target, "/proc", 5) != 0 &&
-           strncmp(target, "/sys", 4) != 0;
-}
-
-static es_pid start(void (*function)(void))
-{
-    return es_spawn_opt(ES_WITH(.owns_allocations = true), function);
-}
-
-static void run(void (*function)(void))
-{
-    wait_for_end(start(function));
-}
 
 /* ---- blocks ---- */
 
@@ -443,13 +418,6 @@ REAL_STORY(blocks_count_for_the_memory_limit, 1, "")
     expect_end_at_limit(grows_one_block, es_am_killed);
     EXPECT(allocated_count > 800 && allocated_count < 1050);
     expect_end_at_limit(reads_an_endless_line, es_am_normal);
-}
-
-static int64_t own_memory_bytes(void)
-{
-    es_info info;
-    EXPECT(es_process_info(es_self(), &info));
-    return info.memory_bytes;
 }
 
 static void measures(void)

@@ -8,6 +8,10 @@
 void *named_allocate(void), *unnamed_allocate(void), *unnamed_duplicate(void);
 int named_open(void), unnamed_open(void), named_accept(int fd);
 
+/* Each ends with a jump into libc, as optimised code does. */
+void *unnamed_jump_to_malloc(void);
+int unnamed_jump_to_pipe(int fds[2]);
+
 /* Reads, and tries again after a signal. */
 void unnamed_insist(int fd);
 

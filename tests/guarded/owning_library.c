@@ -38,6 +38,16 @@ void *unnamed_duplicate(void)
     return text;
 }
 
+void *unnamed_jump_to_malloc(void)
+{
+    return malloc(1);
+}
+
+int unnamed_jump_to_pipe(int fds[2])
+{
+    return pipe(fds);
+}
+
 void unnamed_insist(int fd)
 {
     for (char byte; read(fd, &byte, 1) < 0;)

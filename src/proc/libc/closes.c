@@ -28,19 +28,19 @@ static void closes_read_pid(void)
     own_pid = getpid();
 }
 
-static bool closes_are_ours(void)
+bool esi_closes_are_ours(void)
 {
     return !esi_thread_has_own_descriptors() && (own_pid == 0 || own_pid == getpid());
 }
 
 static bool closes_concern_owner(int fd)
 {
-    return esi_fd_is_claimed(fd) && closes_are_ours();
+    return esi_fd_is_claimed(fd) && esi_closes_are_ours();
 }
 
 static bool closes_concern_waiters(int fd)
 {
-    return esi_claim_hooks.is_awaited && esi_claim_hooks.is_awaited(fd) && closes_are_ours() &&
+    return esi_claim_hooks.is_awaited && esi_claim_hooks.is_awaited(fd) && esi_closes_are_ours() &&
            !esi_fork_is_copy();
 }
 

@@ -10,6 +10,9 @@ extern const struct esi_layer esi_close_layer;
 /* Call it after modules have got the layer. */
 void esi_closes_note_modules(void);
 
+/* Has the caller the descriptors of the node? A child of vfork() has not. Any thread; async-signal-safe. */
+bool esi_closes_are_ours(void);
+
 /* The caller is about to close `fd`. Any thread; async-signal-safe. */
 void esi_closes_note(int fd);
 

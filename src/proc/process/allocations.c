@@ -8,10 +8,13 @@
 #include <stdio_ext.h>
 #include <sys/param.h>
 #include <unistd.h>
+#include "backtrace/import_call.h"
+#include "platform/stack.h"
 #include "proc/fault/facts.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/libc/closes.h"
 #include "proc/node/fork.h"
 #include "proc/process/charge.h"
 #include "proc/process/end.h"
@@ -38,10 +41,23 @@ static struct esi_process *allocations_self(void)
     return self->extra && self->extra->owner && !esi_fork_is_copy() ? self : NULL;
 }
 
+/* A library's function that ends with `return pipe(fds)` leaves no frame. Only the program's call instruction shows
+ * it, and only if that names the function. */
+static bool call_leads_to_unnamed_library(uintptr_t return_address)
+{
+    const uintptr_t called = esi_import_called(return_address);
+    if (!called || esi_checks_hold(called))
+        return false;
+    const enum esi_module_kind kind = esi_module_kind_of(called);
+    return kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_NONE;
+}
+
 static bool code_may_own(uintptr_t return_address)
 {
     const enum esi_module_kind kind = esi_module_kind_of(return_address - 1);
-    return kind == ESI_MODULE_MARKED || kind == ESI_MODULE_CONTAINED;
+    if (kind != ESI_MODULE_MARKED && kind != ESI_MODULE_CONTAINED)
+        return false;
+    return !call_leads_to_unnamed_library(return_address);
 }
 
 __attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const void *frame)
@@ -71,10 +87,11 @@ __attribute__((noinline)) void esi_allocations_note_accept(int fd)
         esi_allocations_own_fd(fd, false);
 }
 
-/* A program that opens a standard descriptor again does so for all its processes. */
+/* A program that opens a standard descriptor again does so for all its processes. A child of vfork() has numbers
+ * of its own. */
 bool esi_allocations_own_fd(int fd, bool only_again)
 {
-    struct esi_process *self = fd > STDERR_FILENO ? esi_enter_in_place() : NULL;
+    struct esi_process *self = fd > STDERR_FILENO && esi_closes_are_ours() ? esi_enter_in_place() : NULL;
     if (!self)
         return false;
     const int saved_errno = errno;
@@ -150,6 +167,16 @@ static bool stream_take_fd(int fd)
     return is_open;
 }
 
+/* The process owns `fd` again, and fclose() leaves it open: another stream may have it, too. */
+static void file_detach(FILE *file, int fd)
+{
+    enum { NO_DESCRIPTOR = -2 }; /* as glibc's streams in memory have; -1 would mean closed */
+    if (!esi_allocations_own_fd(fd, false))
+        return;
+    (void)fflush(file); /* no code is left to take the error */
+    file->_fileno = NO_DESCRIPTOR;
+}
+
 /* What cannot be closed safely leaks. exit() flushes it, so it keeps its buffer or loses its output. The buffer of
  * a stream in memory may have been a local variable. */
 static void file_release(struct esi_allocations *owner, FILE *file, bool writes_output)
@@ -163,8 +190,16 @@ static void file_release(struct esi_allocations *owner, FILE *file, bool writes_
     if (!has_fd || !writes_output)
         (void)__fpurge(file); /* it cannot fail */
     (void)funlockfile(file);  /* nor can this */
+    if (has_fd)
+        file_detach(file, fd);
     if (has_fd || fd < 0)
-        (void)fclose(file); /* no code is left to take the error */
+        (void)fclose(file); /* as fflush() above */
+}
+
+/* The end has overwritten the frames of the process. */
+static bool file_buffer_is_gone(const struct esi_process *self, const FILE *file)
+{
+    return esi_stack_holds(self->fiber.stack, (uintptr_t)file->_IO_buf_base);
 }
 
 static void allocations_release(void *argument)
@@ -179,7 +214,7 @@ static void allocations_release(void *argument)
     enum esi_owned_kind kind;
     for (void *stream; (stream = esi_shadow.take_stream(owner, &kind));) {
         if (kind == ESI_OWNED_FILE)
-            file_release(owner, stream, writes_output);
+            file_release(owner, stream, writes_output && !file_buffer_is_gone(self, stream));
         else if (stream_take_fd(dirfd(stream)))
             closedir(stream);
     }
