@@ -35,6 +35,8 @@ enum esi_block_kind {
 };
 enum { ESI_OWNED_HEADER_BYTES = 64 };
 
+enum { ESI_KNOWN_CALLS = 7 }; /* a prime, since calls may be aligned */
+
 /* A process with .owns_allocations. The runtime makes it, and guarded/owner.h keeps the lists. */
 struct esi_allocations {
     struct esi_list blocks, streams; /* oldest first */
@@ -43,6 +45,8 @@ struct esi_allocations {
     int64_t admitted_bytes; /* it may allocate these before its memory limit is checked again */
     bool is_suspended;      /* in ES_UNOWNED */
     bool is_opening;        /* in a call of libc whose result it will own: each new block gets links */
+    /* Return addresses of calls that are the program's own. To decode one takes half the time of a malloc(). */
+    uintptr_t known_calls[ESI_KNOWN_CALLS];
 };
 
 enum esi_owned_kind { ESI_OWNED_NOTHING, ESI_OWNED_BLOCK, ESI_OWNED_FILE, ESI_OWNED_DIRECTORY };

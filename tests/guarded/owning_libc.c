@@ -38,7 +38,8 @@ REAL_STORY(what_libc_keeps_stays, 1, "")
 
 static void calls_jumping_library(void)
 {
-    blocks[0] = unnamed_jump_to_malloc();
+    for (int i = 0; i < 2; i++) /* the runtime remembers calls */
+        blocks[0] = unnamed_jump_to_malloc();
     EXPECT_INT(unnamed_jump_to_pipe(fds), 0);
 }
 

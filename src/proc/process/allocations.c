@@ -52,12 +52,16 @@ static bool call_leads_to_unnamed_library(uintptr_t return_address)
     return kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_NONE;
 }
 
-static bool code_may_own(uintptr_t return_address)
+static bool code_may_own(struct esi_allocations *owner, uintptr_t return_address)
 {
     const enum esi_module_kind kind = esi_module_kind_of(return_address - 1);
     if (kind != ESI_MODULE_MARKED && kind != ESI_MODULE_CONTAINED)
         return false;
-    return !call_leads_to_unnamed_library(return_address);
+    uintptr_t *known = &owner->known_calls[return_address % ESI_KNOWN_CALLS];
+    if (*known != return_address && call_leads_to_unnamed_library(return_address))
+        return false;
+    *known = return_address;
+    return true;
 }
 
 __attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const void *frame)
@@ -70,7 +74,7 @@ __attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const vo
         caller = ESI_FRAME_OF_CALLER();
         esi_frame_leave_checks(&caller, esi_span_of(self));
     }
-    return code_may_own(caller.pc) ? self->extra->owner : NULL;
+    return code_may_own(self->extra->owner, caller.pc) ? self->extra->owner : NULL;
 }
 
 __attribute__((noinline)) void esi_allocations_note_accept(int fd)
@@ -83,7 +87,7 @@ __attribute__((noinline)) void esi_allocations_note_accept(int fd)
         if (!esi_unwind_step(&caller, esi_span_of(self)))
             return;
     }
-    if (code_may_own(caller.pc))
+    if (code_may_own(self->extra->owner, caller.pc))
         esi_allocations_own_fd(fd, false);
 }
 
