@@ -72,6 +72,7 @@ struct esi_shadow {
     /* Only its process passes `owner`. disown() gives up what is at any address, and returns what that was.
      * take_stream() gives up a stream, and returns it, or NULL. release_blocks() frees up to `count`; false: none is
      * left. */
+    bool (*owns)(const struct esi_allocations *owner, const void *address);
     enum esi_owned_kind (*disown)(struct esi_allocations *owner, void *address);
     void *(*take_stream)(struct esi_allocations *owner, enum esi_owned_kind *kind);
     bool (*release_blocks)(struct esi_allocations *owner, int count);

@@ -82,6 +82,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .set_kind = start_set_kind,
         .alloc_unchecked = esi_libc_malloc,
         .free_unchecked = esi_libc_free,
+        .owns = esi_owner_has,
         .disown = esi_owner_disown,
         .take_stream = esi_owner_take_stream,
         .release_blocks = esi_owner_release_blocks,

@@ -35,11 +35,17 @@ if has_guarded and cmocka.found()
       suite: 'guarded', env: test_env, timeout: test_timeout)
   endforeach
   if openssl.found() and jansson.found() and 'sqlite' in store_deps
+    owning_versions = []
+    foreach version : ['1', '2']
+      owning_versions += shared_module('owning_' + version, 'owning_version.c', name_prefix: '', c_args: '-DVERSION=' + version,
+        dependencies: engset_module_dep, override_options: unoptimized)
+    endforeach
     test('guarded/owning_modules', executable('test_guarded_owning_modules', 'owning_modules.c',
-        include_directories: test_support_include, c_args: '-DENGSET_COMMAND="@0@"'.format(engset_command.full_path()),
+        include_directories: test_support_include,
+        c_args: ['-DENGSET_COMMAND="@0@"'.format(engset_command.full_path()), '-DMODULES="@0@"'.format(meson.current_build_dir())],
         link_with: owning_libraries, override_options: unoptimized,
         dependencies: [engset_guarded_dep, engset_tls_dep, store_deps['sqlite'], openssl, cmocka, threads]),
-      depends: [engset_command, engset_observe], suite: 'guarded', env: test_env, timeout: test_timeout)
+      depends: [engset_command, engset_observe, owning_versions], suite: 'guarded', env: test_env, timeout: test_timeout)
   endif
 
   lua = dependency('lua5.4', required: false)

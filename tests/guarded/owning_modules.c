@@ -1,4 +1,4 @@
-/* owning_modules.c - .owns_allocations together with TLS, stores, isolated children and `engset inspect`. */
+/* owning_modules.c - .owns_allocations together with TLS, stores, isolated children, upgrades and `engset inspect`. */
 #include <engset.h>
 #include <engset/store.h>
 #include <engset/tls.h>
@@ -8,7 +8,7 @@
 #include "bounds.h"
 #include "owning_story.h"
 
-ES_ATOMS(ready, crash, holder);
+ES_ATOMS(ready, crash, holder, blocks);
 
 enum { MIB = 1 << 20 };
 
@@ -196,6 +196,34 @@ REAL_STORY(inspect_shows_the_blocks_as_malloc, 1, "")
     const char *figure = strstr(text, "\"malloc\":");
     EXPECT_COMPARE(bytes, >=, MIB);
     EXPECT_INT(figure ? strtoll(strchr(figure, ':') + 1, NULL, 10) : -1, bytes);
+}
+
+/* ---- upgrades ---- */
+
+REAL_STORY(realloc_in_a_conversion_keeps_the_owner, 1, "")
+{
+    es_pid server;
+    int64_t owned, unowned, old_owned;
+    const char *make_release = "umask 022; for v in 1 2; do mkdir -p release/$v && (cd release/$v && "
+                               "cp '" MODULES "'/owning_$v.so . && sha256sum *.so >SHA256SUMS) || exit; done";
+    ES_BLOCKING
+        EXPECT_INT(system(make_release), 0);
+    EXPECT_INT(es_release_open(
+                   &(es_release_options){.folder = "release", .version = "1", .probe_ms = STORY_PATIENCE_MS}),
+               ES_OK);
+    EXPECT_INT(es_application_start("owning", ES_START_TEMPORARY, ES_INFINITY, NULL), ES_OK);
+    EXPECT(es_match(es_call(blocks, ready, ES_INFINITY), ES_TUPLE(&server, &old_owned, &unowned)));
+    EXPECT_INT(es_release_do(&(es_release_command){
+                   .verb = ES_RELEASE_UPGRADE, .version = "2", .timeout_ms = STORY_PATIENCE_MS}),
+               ES_OK);
+    EXPECT(es_match(es_call(blocks, ready, ES_INFINITY), ES_TUPLE(&server, &owned, &unowned)));
+    EXPECT_COMPARE(owned, !=, old_owned);
+    es_send_exit(server, es_am_kill);
+    wait_for_end(server);
+    EXPECT(is_released((void *)(intptr_t)owned));
+    EXPECT(!is_released((void *)(intptr_t)unowned));
+    ES_BLOCKING
+        EXPECT_INT(system("rm -r release"), 0);
 }
 
 static int enter_folder(void **state)

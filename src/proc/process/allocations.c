@@ -91,6 +91,13 @@ __attribute__((noinline)) void esi_allocations_note_accept(int fd)
         esi_allocations_own_fd(fd, false);
 }
 
+void esi_allocations_note_copy(const void *original, void *copy)
+{
+    const struct esi_process *self = allocations_self();
+    if (self && !esi_shadow.owns(self->extra->owner, original))
+        esi_shadow.disown(self->extra->owner, copy);
+}
+
 /* A program that opens a standard descriptor again does so for all its processes. A child of vfork() has numbers
  * of its own. */
 bool esi_allocations_own_fd(int fd, bool only_again)

@@ -24,6 +24,10 @@ void esi_allocations_discard(struct esi_process *p);
 /* For a cooperating accept() that has returned `fd`: its caller may own that. Outside the runtime. */
 void esi_allocations_note_accept(int fd);
 
+/* For a replacement of realloc() that has got `copy` from malloc(): the caller keeps it only if it owns `original`.
+ * Outside the runtime. */
+void esi_allocations_note_copy(const void *original, void *copy);
+
 /* ---- for libengset-guarded: proc/fault/guarded.h ---- */
 
 struct esi_allocations *esi_allocations_owner(const void *frame);
