@@ -1,4 +1,7 @@
-/* slab.c - allocates and frees channels, in slabs that hold nothing else. */
+/* slab.c - allocates and frees channels, in slabs that hold nothing else.
+ *
+ * A free channel is in the central list, or in the cache of a scheduler. A cache takes the central lock only to
+ * move a batch. */
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/param.h>
@@ -37,6 +40,16 @@ static struct {
     struct slab *trim_next;
     size_t trim_left; /* slabs that the trim may still release; 0: there is no trim */
 } stock;
+
+enum { CACHE_CHANNELS = 32, BATCH_CHANNELS = CACHE_CHANNELS / 2 };
+
+/* The holder of the scheduler uses it, and a trim empties it. */
+struct cache {
+    _Alignas(64) _Atomic(bool) is_taken; /* guards the rest. No thread waits for it */
+    int count;
+    struct esi_chan *channels[CACHE_CHANNELS]; /* the newest last */
+};
+static struct cache caches[ESI_SCHEDULERS_MAX];
 
 /* Makes the channels of a released slab free ones again. Under the lock. */
 static void slab_restore(struct slab *slab)
@@ -93,20 +106,95 @@ void esi_chan_each(void (*visit)(struct esi_chan *chan, void *context), void *co
         }
 }
 
-struct esi_chan *esi_chan_take_free(void)
+/* ---- the central list; under the lock ---- */
+
+static struct esi_chan *stock_take(void)
 {
-    struct esi_chan *chan = NULL;
-    pthread_mutex_lock(&lock);
     if (!stock.count && add_slab())
         stock.count = SLAB_CHANNELS;
-    if (stock.count) {
-        chan = ESI_CONTAINER_OF(esi_list_pop_front(&free_channels), struct esi_chan, waiting[0]);
-        if (--stock.count < stock.low)
-            stock.low = stock.count;
+    if (!stock.count)
+        return NULL;
+    if (--stock.count < stock.low)
+        stock.low = stock.count;
+    return ESI_CONTAINER_OF(esi_list_pop_front(&free_channels), struct esi_chan, waiting[0]);
+}
+
+static void stock_give(struct esi_chan *chan)
+{
+    esi_list_push_back(&free_channels, &chan->waiting[0]);
+    stock.count++;
+}
+
+/* ---- caches ---- */
+
+/* acquire: pairs with the release in cache_release(). */
+static bool cache_try(struct cache *cache)
+{
+    return !atomic_exchange_explicit(&cache->is_taken, true, memory_order_acquire);
+}
+
+static void cache_release(struct cache *cache)
+{
+    atomic_store_explicit(&cache->is_taken, false, memory_order_release);
+}
+
+/* NULL: the calling thread holds no scheduler, or a trim has the cache. */
+static struct cache *cache_take_own(void)
+{
+    const struct esi_worker *worker = esi_worker_self();
+    const struct esi_scheduler *scheduler =
+        worker ? atomic_load_explicit(&worker->holds, memory_order_relaxed) : NULL;
+    return scheduler && cache_try(&caches[scheduler->index]) ? &caches[scheduler->index] : NULL;
+}
+
+/* Gives the `count` oldest channels to the central list. Under the lock. */
+static void cache_drain(struct cache *cache, int count)
+{
+    esi_assert(count <= cache->count);
+    for (int i = 0; i < count; i++)
+        stock_give(cache->channels[i]);
+    cache->count -= count;
+    for (int i = 0; i < cache->count; i++)
+        cache->channels[i] = cache->channels[count + i];
+}
+
+struct esi_chan *esi_chan_take_free(void)
+{
+    struct cache *cache = cache_take_own();
+    struct esi_chan *chan;
+    if (cache && cache->count > 0) {
+        chan = cache->channels[--cache->count];
+    } else {
+        pthread_mutex_lock(&lock);
+        chan = stock_take();
+        while (cache && cache->count < BATCH_CHANNELS && stock.count > 0)
+            cache->channels[cache->count++] = stock_take();
+        pthread_mutex_unlock(&lock);
     }
-    pthread_mutex_unlock(&lock);
+    if (cache)
+        cache_release(cache);
     return chan;
 }
+
+static void chan_give_free(struct esi_chan *chan)
+{
+    struct cache *cache = cache_take_own();
+    if (!cache) {
+        pthread_mutex_lock(&lock);
+        stock_give(chan);
+        pthread_mutex_unlock(&lock);
+        return;
+    }
+    if (cache->count == CACHE_CHANNELS) {
+        pthread_mutex_lock(&lock);
+        cache_drain(cache, BATCH_CHANNELS);
+        pthread_mutex_unlock(&lock);
+    }
+    cache->channels[cache->count++] = chan;
+    cache_release(cache);
+}
+
+/* ---- channels ---- */
 
 /* A channel has no space for both its values and its maker. */
 struct buffer {
@@ -244,12 +332,8 @@ void esi_chan_unlock_and_free(struct esi_chan *chan)
     free_remains(&r);
     if (is_used_up)
         slab_retire_channel(chan);
-    if (!is_over || is_used_up)
-        return;
-    pthread_mutex_lock(&lock);
-    esi_list_push_back(&free_channels, &chan->waiting[0]);
-    stock.count++;
-    pthread_mutex_unlock(&lock);
+    else if (is_over)
+        chan_give_free(chan);
 }
 
 /* ---- trim ---- */
@@ -293,6 +377,17 @@ static void slab_release(struct slab *slab)
         esi_spin_unlock(&slab->first[--locked].lock);
 }
 
+/* Each channel in a cache would keep its slab. Under the lock. */
+static void slab_drain_caches(void)
+{
+    for (struct cache *cache = caches; cache < caches + esi_node.scheduler_count; cache++) {
+        if (!cache_try(cache))
+            continue;
+        cache_drain(cache, cache->count);
+        cache_release(cache);
+    }
+}
+
 /* Releases as many slabs as were not needed since the last trim, less a few. */
 static bool slab_trim(void)
 {
@@ -301,6 +396,8 @@ static bool slab_trim(void)
     if (!stock.trim_left) {
         stock.trim_left = MAX(stock.low / SLAB_CHANNELS, KEPT_SLABS) - KEPT_SLABS;
         stock.trim_next = slabs;
+        if (stock.trim_left)
+            slab_drain_caches();
         stock.low = stock.count;
     } else if (stock.trim_next) {
         if (!stock.trim_next->saved && stock.trim_next->usable == SLAB_CHANNELS)
