@@ -1,4 +1,8 @@
-/* group.c - local process groups: memberships in two maps, by group and by process, under one lock.
+/* group.c - local process groups: memberships in two partitioned maps, by group and by process.
+ *
+ * I1  A membership enters and leaves both maps with both locks held. That of the group is taken first, and
+ *     guards `times`. No other lock of link/ is taken under them.
+ * I2  The lock of the process is the one that link/known.h speaks of.
  *
  * Source: OTP pg, the half that knows this node only. */
 
@@ -8,6 +12,7 @@
 #include "base/list.h"
 #include "link/group.h"
 #include "link/known.h"
+#include "link/partition.h"
 #include "link/step.h"
 #include "proc/node/outside.h"
 #include "proc/process/charge.h"
@@ -20,29 +25,55 @@ struct membership {
     int64_t times;                    /* how often it joined, at least 1 */
 };
 
-static pthread_mutex_t lock =
-    PTHREAD_MUTEX_INITIALIZER; /* guards the rest; no other lock of link/ is taken under it */
-static struct esi_map by_group, by_process;
+struct partition {
+    _Alignas(64) pthread_mutex_t lock;
+    struct esi_map memberships;
+};
+static struct partition by_group[ESI_PARTITIONS], by_process[ESI_PARTITIONS];
 
-static struct membership *group_find(es_atom group, uint64_t id)
+/* False: no process has ever joined. seq_cst: as KNOWN in link/known.h. */
+static _Atomic(bool) is_used;
+
+static struct partition *partition_lock(struct partition *table, uint64_t number)
 {
-    struct esi_map_node *node = esi_map_find(&by_group, (struct esi_key){group.w, id});
+    struct partition *partition = &table[esi_partition_of(number)];
+    pthread_mutex_lock(&partition->lock);
+    return partition;
+}
+
+static void partition_unlock(struct partition *partition)
+{
+    pthread_mutex_unlock(&partition->lock);
+}
+
+/* ---- with the lock of `groups` ---- */
+
+static struct membership *membership_find(const struct partition *groups, es_atom group, uint64_t id)
+{
+    struct esi_map_node *node = esi_map_find(&groups->memberships, (struct esi_key){group.w, id});
     return node ? ESI_CONTAINER_OF(node, struct membership, in_groups) : NULL;
 }
 
-static void remove_membership(struct membership *m)
+static void membership_remove(struct partition *groups, struct membership *m)
 {
-    esi_memory_credit(m->in_processes.key.a, ESI_CHARGE_GROUPS, sizeof *m);
-    esi_map_remove(&by_group, &m->in_groups);
-    esi_map_remove(&by_process, &m->in_processes);
+    const uint64_t id = m->in_processes.key.a;
+    esi_memory_credit(id, ESI_CHARGE_GROUPS, sizeof *m);
+    esi_map_remove(&groups->memberships, &m->in_groups);
+    struct partition *processes = partition_lock(by_process, id);
+    esi_map_remove(&processes->memberships, &m->in_processes);
+    partition_unlock(processes);
     esi_free(m);
 }
 
-static es_err join(es_atom group, uint64_t id)
+/* With the lock of `processes` too. */
+static es_err membership_add(struct partition *groups, struct partition *processes, es_atom group,
+                             uint64_t id)
 {
+    if (!is_used)
+        is_used = true;
     if (!esi_known_alive(id))
         return ES_ENOPROC;
-    struct membership *m = group_find(group, id);
+    struct membership *m = membership_find(groups, group, id);
     if (m) {
         m->times++;
         return ES_OK;
@@ -52,10 +83,12 @@ static es_err join(es_atom group, uint64_t id)
         return ES_ENOMEM;
     m->times = 1;
     esi_memory_charge(id, ESI_CHARGE_GROUPS, sizeof *m);
-    esi_map_insert(&by_group, &m->in_groups, (struct esi_key){group.w, id});
-    esi_map_insert(&by_process, &m->in_processes, (struct esi_key){id, group.w});
+    esi_map_insert(&groups->memberships, &m->in_groups, (struct esi_key){group.w, id});
+    esi_map_insert(&processes->memberships, &m->in_processes, (struct esi_key){id, group.w});
     return ES_OK;
 }
+
+/* ---- without a lock ---- */
 
 es_err es_join(es_atom group, es_pid pid)
 {
@@ -64,9 +97,11 @@ es_err es_join(es_atom group, es_pid pid)
     if (!self && !esi_outside_enter())
         return ES_ECLOSED;
     if (esi_tag(group.w) == ESI_TAG_ATOM && !pid.node) {
-        pthread_mutex_lock(&lock);
-        error = join(group, pid.id);
-        pthread_mutex_unlock(&lock);
+        struct partition *groups = partition_lock(by_group, group.w);
+        struct partition *processes = partition_lock(by_process, pid.id);
+        error = membership_add(groups, processes, group, pid.id);
+        partition_unlock(processes);
+        partition_unlock(groups);
     }
     if (self) {
         esi_memory_enforce(self);
@@ -81,61 +116,71 @@ es_err es_leave(es_atom group, es_pid pid)
 {
     struct esi_process *self = esi_enter();
     es_err error = ES_ENOTFOUND;
-    pthread_mutex_lock(&lock);
-    struct membership *m = pid.node ? NULL : group_find(group, pid.id);
+    struct partition *groups = partition_lock(by_group, group.w);
+    struct membership *m = pid.node ? NULL : membership_find(groups, group, pid.id);
     if (m) {
         error = ES_OK;
         if (--m->times == 0)
-            remove_membership(m);
+            membership_remove(groups, m);
     }
-    pthread_mutex_unlock(&lock);
+    partition_unlock(groups);
     if (self)
         esi_leave();
     return error;
-}
-
-/* Between two steps of work under the lock. */
-static void group_pause(struct esi_process *self)
-{
-    pthread_mutex_unlock(&lock);
-    esi_step_done(self);
-    pthread_mutex_lock(&lock);
 }
 
 int64_t es_members(es_atom group, es_pid *pids, int64_t max)
 {
     struct esi_process *self = esi_enter();
     int64_t count = 0, visited = 0;
-    pthread_mutex_lock(&lock);
+    struct partition *groups = partition_lock(by_group, group.w);
     struct esi_key key = {group.w, 0};
-    for (struct esi_map_node *node; (node = esi_map_next_after(&by_group, key)) && node->key.a == group.w;) {
+    for (struct esi_map_node *node;
+         (node = esi_map_next_after(&groups->memberships, key)) && node->key.a == group.w;) {
         const struct membership *m = ESI_CONTAINER_OF(node, struct membership, in_groups);
         esi_assert(m->times > 0);
         key = node->key;
         /* A process that ends leaves its groups in steps. */
-        const int64_t times = esi_known_alive(key.b) ? m->times : 0;
+        const int64_t times = esi_known_is_alive(key.b) ? m->times : 0;
         for (int64_t i = count; i < count + times && i < max; i++)
             pids[i] = (es_pid){.id = key.b};
         count += times;
-        if (++visited % ESI_STEP_ENTRIES == 0)
-            group_pause(self);
+        if (++visited % ESI_STEP_ENTRIES == 0) {
+            partition_unlock(groups);
+            esi_step_done(self);
+            partition_lock(by_group, group.w);
+        }
     }
-    pthread_mutex_unlock(&lock);
+    partition_unlock(groups);
     if (self)
         esi_leave();
     return count;
 }
 
+/* Removes the process `id` from one of its groups. False: it is in none. */
+static bool group_forget_one(uint64_t id)
+{
+    struct partition *processes = partition_lock(by_process, id);
+    const struct esi_map_node *node = esi_map_next_after(&processes->memberships, (struct esi_key){id, 0});
+    const struct esi_key key = node ? node->key : (struct esi_key){0, 0};
+    partition_unlock(processes);
+    if (key.a != id)
+        return false;
+    const es_atom group = {key.b};
+    struct partition *groups = partition_lock(by_group, group.w);
+    struct membership *m =
+        membership_find(groups, group, id); /* NULL: an es_leave() came between the locks */
+    if (m)
+        membership_remove(groups, m);
+    partition_unlock(groups);
+    return true;
+}
+
 void esi_groups_forget(struct esi_process *self)
 {
-    uint64_t id = atomic_load_explicit(&self->id, memory_order_relaxed);
-    int64_t removed = 0;
-    pthread_mutex_lock(&lock);
-    for (struct esi_map_node *node;
-         (node = esi_map_next_after(&by_process, (struct esi_key){id, 0})) && node->key.a == id;) {
-        remove_membership(ESI_CONTAINER_OF(node, struct membership, in_processes));
-        if (++removed % ESI_STEP_ENTRIES == 0)
-            group_pause(self);
-    }
-    pthread_mutex_unlock(&lock);
+    if (!is_used)
+        return;
+    for (int64_t count = 1; group_forget_one(self->id); count++)
+        if (count % ESI_STEP_ENTRIES == 0)
+            esi_step_done(self);
 }

@@ -26,4 +26,13 @@ static inline struct esi_process *esi_known_alive(uint64_t id)
     return esi_process_is(p, id) ? p : NULL;
 }
 
+/* The same question about a process that has an entry already. It writes nothing, and needs no lock. */
+static inline bool esi_known_is_alive(uint64_t id)
+{
+    struct esi_process *p = esi_process_slot(id);
+    if (!p || atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_CLOSED)
+        return false;
+    return !esi_process_was_stranded(p) && esi_process_is(p, id);
+}
+
 #endif

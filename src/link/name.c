@@ -7,7 +7,9 @@
  * I1  A chunk is never removed. An entry is the id of the process that has the name, or 0.
  * I2  Under the lock: `name` of a process is its atom exactly if the atom's entry is its id.
  * I3  An entry's process is alive, or has not yet called forget(), see link/known.h. Ids are never used
- *     twice, so an old id that a thread read just before never means another process. */
+ *     twice, so an old id that a thread read just before never means another process.
+ * I4  A process that ends without a name takes no lock. While an entry may hold its id, it finds itself in
+ *     `candidate`, or after that its `name` set. */
 
 #include <engset/link.h>
 #include <pthread.h>
@@ -24,6 +26,10 @@ typedef _Atomic(uint64_t) entry;
 static entry *_Atomic chunks[CHUNKS];
 static pthread_mutex_t lock =
     PTHREAD_MUTEX_INITIALIZER; /* guards changes; no other lock of link/ is taken under it */
+
+/* The running process that gets a name now, or got the last one. Written under the lock. seq_cst: as KNOWN in
+ * link/known.h. */
+static _Atomic(uint64_t) candidate;
 
 static uint64_t number_of(es_atom name)
 {
@@ -79,9 +85,17 @@ static es_err name_give(es_atom name, struct esi_process *p)
 /* Frees the name of `p`. Under the lock. */
 static void name_take(es_atom name, struct esi_process *p)
 {
-    atomic_store_explicit(&p->name, 0, memory_order_relaxed);
     /* release: a thread that finds the name free (and may then take it) sees what the earlier owner did. */
     atomic_store_explicit(name_entry_of(name), 0, memory_order_release);
+    /* Last, for I4. release: pairs with the acquire in esi_name_forget(). */
+    atomic_store_explicit(&p->name, 0, memory_order_release);
+}
+
+/* Returns the process if it is alive; its end then waits for the lock. Under the lock. */
+static struct esi_process *name_admit(uint64_t id)
+{
+    atomic_store(&candidate, id);
+    return esi_known_alive(id);
 }
 
 static bool is_name(es_atom name)
@@ -102,6 +116,8 @@ es_err esi_name_give(es_atom name, struct esi_process *p)
 
 void esi_name_forget(struct esi_process *self)
 {
+    if (atomic_load(&candidate) != self->id && !atomic_load_explicit(&self->name, memory_order_acquire))
+        return;
     pthread_mutex_lock(&lock);
     uint64_t name = atomic_load_explicit(&self->name, memory_order_relaxed);
     if (name)
@@ -112,7 +128,7 @@ void esi_name_forget(struct esi_process *self)
 static es_err register_alive(es_atom name, uint64_t id)
 {
     pthread_mutex_lock(&lock);
-    struct esi_process *p = esi_known_alive(id);
+    struct esi_process *p = name_admit(id);
     es_err error = p ? name_give(name, p) : ES_ENOPROC;
     pthread_mutex_unlock(&lock);
     return error;
@@ -159,7 +175,7 @@ es_err esi_name_move(es_atom name, es_pid to)
     esi_enter();
     pthread_mutex_lock(&lock);
     uint64_t from = esi_name_find(name);
-    struct esi_process *p = esi_known_alive(to.id);
+    struct esi_process *p = name_admit(to.id);
     es_err error = ES_OK;
     if (!p) {
         error = ES_ENOPROC;
@@ -167,10 +183,10 @@ es_err esi_name_move(es_atom name, es_pid to)
         error = name_give(name, p);
     } else if (atomic_load_explicit(&p->name, memory_order_relaxed)) {
         error = from == to.id ? ES_OK : ES_ETAKEN;
-    } else { /* the orders are those of name_give() */
-        atomic_store_explicit(&esi_process_slot(from)->name, 0, memory_order_relaxed);
+    } else { /* the orders are those of name_give() and name_take() */
         atomic_store_explicit(&p->name, name.w, memory_order_relaxed);
         atomic_store_explicit(name_entry_of(name), to.id, memory_order_release);
+        atomic_store_explicit(&esi_process_slot(from)->name, 0, memory_order_release);
     }
     pthread_mutex_unlock(&lock);
     esi_leave();

@@ -24,7 +24,7 @@ uint64_t esi_registry_awaited(struct esi_process *p, uint32_t **cycle_mark);
  * free. ES_EINVAL, ES_ENOMEM. These three: the process itself, in the runtime. */
 ES_CHECKED es_err esi_registry_reserve(struct esi_process *self, es_term name,
                                        struct esi_registry_entry **out);
-es_err esi_registry_pass(struct esi_process *child, void *entry); /* always ES_OK */
+es_err esi_registry_pass(struct esi_process *child, void *reserved); /* always ES_OK */
 void esi_registry_cancel(struct esi_registry_entry *entry);
 
 /* The init of `self` has succeeded. It may yield. The process itself, in the runtime. */

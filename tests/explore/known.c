@@ -1,8 +1,10 @@
-/* known.c - a name that is given to a process while it ends (link/known.h, name.c): no entry outlives its process, and nobody has two. */
+/* known.c - a name or a group that is given to a process while it ends (link/known.h, name.c, group.c): no entry
+ * outlives its process, and no process has two names. */
 #include "explorer.h"
 #include "stage.h"
 
 #include <engset/link.h>
+#include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/schedule/enter.h"
 
@@ -31,6 +33,7 @@ static void end_bearer(void)
     esi_enter_here();
     esi_process_doom(bearer, es_from_atom(es_am_normal));
     esi_end_without_stack(bearer);
+    explore_expect(es_whereis(left).id != pid.id); /* its monitors have been told */
     esi_table_give(bearer);
 }
 
@@ -60,6 +63,52 @@ static void has_one_name(void)
     explore_expect(is_left == (given[0] == ES_OK) && is_right == (given[1] == ES_OK));
 }
 
+/* ------------------------------------------------------------ it has an entry already */
+
+static void set_up_named(void)
+{
+    set_up();
+    explore_expect(es_register(left, pid) == ES_OK);
+    explore_expect(es_register(right, esi_process_pid(giver)) == ES_OK);
+}
+
+static void take_left(void)
+{
+    es_unregister(left);
+}
+
+/* ------------------------------------------------------------ groups */
+
+/* The first charge adds a page, which has more words than the explorer can follow. */
+static void set_up_groups(void)
+{
+    set_up();
+    esi_memory_charge(giver->id, ESI_CHARGE_GROUPS, 1);
+}
+
+static void set_up_member(void)
+{
+    set_up_groups();
+    explore_expect(es_join(left, pid) == ES_OK);
+}
+
+static void join_right(void)
+{
+    esi_worker_become(stage_worker(1));
+    given[0] = es_join(right, pid);
+}
+
+static void leave_left(void)
+{
+    es_leave(left, pid);
+}
+
+static void no_membership_is_left(void)
+{
+    explore_expect(es_leave(left, pid) == ES_ENOTFOUND);
+    explore_expect(es_leave(right, pid) == ES_ENOTFOUND);
+}
+
 static const struct explore_script scripts[] = {
     {"no name outlives a process that ends while it is given",
      set_up,
@@ -67,6 +116,21 @@ static const struct explore_script scripts[] = {
      no_name_is_left,
      0},
     {"of two names that are given at once one is had", set_up, {give_left, give_right}, has_one_name, 0},
+    {"no name outlives a process that ends while it is taken",
+     set_up_named,
+     {end_bearer, take_left},
+     NULL,
+     0},
+    {"the node's first membership does not outlive its process",
+     set_up_groups,
+     {end_bearer, join_right},
+     no_membership_is_left,
+     0},
+    {"a process ends while it joins one group and leaves another",
+     set_up_member,
+     {end_bearer, join_right, leave_left},
+     no_membership_is_left,
+     0},
 };
 
 int main(int argc, char **argv)

@@ -86,8 +86,12 @@ static void holder_is_ready(void)
 
 static void nothing_is_left(void)
 {
-    explore_expect(!esi_registries.by_atom.root);
-    explore_expect(!esi_registries.starts.root);
+    for (int i = 0; i < ESI_PARTITIONS; i++) {
+        explore_expect(!esi_registries.partitions[i].by_hash.root);
+        explore_expect(!esi_registries.indexes[i].by_process.root);
+        explore_expect(!esi_registries.indexes[i].starts.root);
+    }
+    explore_expect(esi_registries_find(rooms.w)->key_count == 0);
 }
 
 static void all_found_it_free(void)
@@ -101,7 +105,10 @@ static void all_found_it_ready(void)
 {
     for (int i = 0; i < WAITERS; i++)
         explore_expect(results[i] == ES_OK);
-    explore_expect(!esi_registries.waiters.root);
+    struct esi_registry_lookup lookup;
+    explore_expect(esi_registries_lock_key(NAME, &lookup) == ES_OK);
+    explore_expect(!lookup.key->waiters.root);
+    esi_registries_unlock(lookup.hash);
 }
 
 /* ---- a waiter is killed ---- */
@@ -179,6 +186,14 @@ static void lists_keys(void)
     es_drop(keys);
 }
 
+static void lists_keys_of_holder(void)
+{
+    es_term keys = es_nil();
+    explore_expect(es_registry_keys(rooms, holder_pid, &keys) == ES_OK);
+    explore_expect(es_match(keys, ES_LIST(1, 2)) || holder_is_gone());
+    es_drop(keys);
+}
+
 static void counts_members(void)
 {
     const int64_t count = es_registry_member_count(rooms, 2);
@@ -195,6 +210,7 @@ static void set_up_rivals(void)
     stage_open(2, 2);
     rivals[0] = stage_process();
     rivals[1] = stage_process();
+    esi_memory_charge(rivals[0]->id, ESI_CHARGE_REGISTRY, 1); /* adds its page, as in set_up_charge() */
 }
 
 static void reserves(int number)
@@ -219,6 +235,31 @@ static void one_has_the_name(void)
     const int winner = results[1] == ES_OK;
     explore_expect(results[winner] == ES_OK);
     explore_expect(results[!winner] == ES_EEXIST);
+}
+
+static void registers(int number)
+{
+    stage_become(number, rivals[number]);
+    stage_worker(number)->in_runtime = 0;
+    explore_expect(es_registry_register(rooms, number) == ES_OK);
+}
+
+static void registers_0(void)
+{
+    registers(0);
+}
+
+static void registers_1(void)
+{
+    registers(1);
+}
+
+static void both_keys_count(void)
+{
+    es_term keys = es_nil();
+    explore_expect(es_registry_key_count(rooms) == 2);
+    explore_expect(es_registry_all_keys(rooms, &keys) == ES_OK);
+    explore_expect(es_list_length(keys) == 2);
 }
 
 /* ---- the memory that is charged to one process ---- */
@@ -258,6 +299,12 @@ static const struct explore_script scripts[] = {
      nothing_is_left,
      0},
     {"one of two processes gets a name", set_up_rivals, {reserves_0, reserves_1}, one_has_the_name, 0},
+    {"the first two keys make one registry", set_up_rivals, {registers_0, registers_1}, both_keys_count, 0},
+    {"the keys of a process that ends are read before they are freed",
+     set_up_member,
+     {holder_ends, lists_keys_of_holder},
+     nothing_is_left,
+     0},
     {"no charge or credit is lost",
      set_up_charge,
      {charges_and_credits, charges_and_credits},

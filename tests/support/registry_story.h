@@ -41,10 +41,18 @@ static inline void registry_story_run(void (*body)(void))
     while (registry_story_kill_others())
         es_sleep(1);
     EXPECT_NO_LEFTOVERS(before);
-    esi_registries_lock();
-    EXPECT(!esi_registries.by_atom.root); /* so there is no key, entry or waiter */
-    EXPECT(!esi_registries.starts.root);
-    esi_registries_unlock();
+    for (int i = 0; i < ESI_PARTITIONS; i++) {
+        struct esi_registry_partition *keys = &esi_registries.partitions[i];
+        struct esi_registry_index *index = &esi_registries.indexes[i];
+        pthread_mutex_lock(&keys->lock);
+        pthread_mutex_lock(&index->lock);
+        EXPECT(!keys->by_hash.root); /* so there is no entry or waiter */
+        EXPECT(!keys->by_registry.root);
+        EXPECT(!index->by_process.root);
+        EXPECT(!index->starts.root);
+        pthread_mutex_unlock(&index->lock);
+        pthread_mutex_unlock(&keys->lock);
+    }
 }
 
 /* `player` is play, play_real or the like. */

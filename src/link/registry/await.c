@@ -33,9 +33,10 @@ static void waiter_abandoned(void *resource)
     struct esi_registry_waiter *waiter = resource;
     const struct esi_process *self = esi_enter();
     esi_assert(waiter->process == self);
-    esi_registries_lock();
+    const uint64_t hash = esi_registry_key_hash(waiter->key);
+    esi_registries_lock(hash);
     waiter_free(waiter);
-    esi_registries_unlock();
+    esi_registries_unlock(hash);
     esi_leave();
 }
 
@@ -54,9 +55,9 @@ static es_err name_await(struct esi_registry_key *key, struct esi_process *self,
     esi_registry_waiter_add(waiter);
     es_err error = ES_EBUSY;
     while (error == ES_EBUSY && esi_clock_now_ns() < deadline_ns) {
-        esi_registries_unlock();
+        esi_registries_unlock(esi_registry_key_hash(key));
         esi_wait(self, deadline_ns);
-        esi_registries_lock();
+        esi_registries_lock(esi_registry_key_hash(key));
         error = name_poll(key, self, out);
     }
     esi_disown(self, waiter, waiter_abandoned);
@@ -77,7 +78,7 @@ es_err esi_registry_await(es_term name, uint64_t deadline_ns, es_pid *out)
     error = name_poll(lookup.key, self, &id);
     if (error == ES_EBUSY)
         error = name_await(lookup.key, self, deadline_ns, &id);
-    esi_registries_unlock();
+    esi_registries_unlock(lookup.hash);
     esi_registry_return(self, "start", error);
     if (error == ES_ETIMEOUT)
         return es_fail(error, "start: other callers were starting a process with this name, and none was "
@@ -90,20 +91,23 @@ es_err esi_registry_await(es_term name, uint64_t deadline_ns, es_pid *out)
 /* If `self` is killed between two steps, the remaining waiters wake each other. */
 static __attribute__((noinline)) void name_make_ready(struct esi_process *self)
 {
+    struct esi_registry_entry *entry = esi_registry_entry_starting(self);
+    if (!entry)
+        return;
+    const uint64_t hash = esi_registry_key_hash(entry->key);
     uint64_t cursor = 0;
-    esi_registries_lock();
-    const struct esi_registry_entry *entry = esi_registry_entry_ready(self);
-    const uint64_t key_serial = entry ? esi_registry_key_serial(entry->key) : 0;
     int64_t count = 0;
-    for (struct esi_process *p; (p = esi_registry_waiter_next(key_serial, &cursor));) {
+    esi_registries_lock(hash);
+    esi_registry_entry_ready(entry);
+    for (struct esi_process *p; (p = esi_registry_waiter_next(entry->key, &cursor));) {
         esi_wake(p);
         if (++count % ESI_STEP_ENTRIES == 0) {
-            esi_registries_unlock();
+            esi_registries_unlock(hash);
             esi_step_done(self);
-            esi_registries_lock();
+            esi_registries_lock(hash);
         }
     }
-    esi_registries_unlock();
+    esi_registries_unlock(hash);
 }
 
 void esi_registry_ready(struct esi_process *self)
@@ -122,9 +126,9 @@ uint64_t esi_registry_awaited(struct esi_process *p, uint32_t **cycle_mark)
     struct esi_registry_waiter *waiter = owned->resource;
     esi_assert(waiter->process == p);
     uint64_t id = 0;
-    esi_registries_lock();
+    esi_registries_lock(esi_registry_key_hash(waiter->key));
     const es_err error = name_poll(waiter->key, p, &id);
-    esi_registries_unlock();
+    esi_registries_unlock(esi_registry_key_hash(waiter->key));
     *cycle_mark = &waiter->cycle_mark;
     return error == ES_EBUSY ? id : 0;
 }

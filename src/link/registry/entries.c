@@ -16,7 +16,7 @@ static es_err entry_remove_own(const char *function, es_term term)
     const bool is_found = entry != NULL;
     if (is_found)
         esi_registry_entry_remove(entry);
-    esi_registries_unlock();
+    esi_registries_unlock(lookup.hash);
     return esi_registry_return(self, function, is_found ? ES_OK : ES_ENOTFOUND);
 }
 
@@ -34,7 +34,7 @@ static es_err name_add(struct esi_process *self, es_term name, enum esi_registry
         error = ES_EEXIST;
     else
         error = esi_registry_entry_add(&lookup, self, state, out);
-    esi_registries_unlock();
+    esi_registries_unlock(lookup.hash);
     return error;
 }
 
@@ -59,20 +59,23 @@ es_err esi_registry_reserve(struct esi_process *self, es_term name, struct esi_r
     return name_add(self, name, ESI_REGISTRY_RESERVED, out);
 }
 
-es_err esi_registry_pass(struct esi_process *child, void *entry)
+es_err esi_registry_pass(struct esi_process *child, void *reserved)
 {
-    esi_registries_lock();
+    struct esi_registry_entry *entry = reserved;
+    const uint64_t hash = esi_registry_key_hash(entry->key);
+    esi_registries_lock(hash);
     esi_registry_entry_pass(entry, child);
-    esi_registries_unlock();
+    esi_registries_unlock(hash);
     return ES_OK;
 }
 
 void esi_registry_cancel(struct esi_registry_entry *entry)
 {
-    esi_registries_lock();
+    const uint64_t hash = esi_registry_key_hash(entry->key);
+    esi_registries_lock(hash);
     esi_assert(entry->state == ESI_REGISTRY_RESERVED);
     esi_registry_entry_remove(entry);
-    esi_registries_unlock();
+    esi_registries_unlock(hash);
 }
 
 /* ---- groups ---- */
@@ -88,7 +91,7 @@ static es_err member_add(struct esi_process *self, es_term group, struct esi_mes
     error = entry ? ES_EEXIST : esi_registry_entry_add(&lookup, self, ESI_REGISTRY_READY, &entry);
     if (entry)
         esi_registry_entry_swap(entry, value);
-    esi_registries_unlock();
+    esi_registries_unlock(lookup.hash);
     return error;
 }
 
@@ -114,27 +117,11 @@ es_err esi_registry_leave(es_atom registry, es_term key)
 
 /* ---- the end of a process ---- */
 
-/* True: there may be more. */
-static __attribute__((noinline)) bool entries_forget_step(uint64_t id)
-{
-    uint64_t cursor = 0;
-    int count = 0;
-    esi_registries_lock();
-    for (; count < ESI_STEP_ENTRIES; count++) {
-        struct esi_map_node *node = esi_registries_next(&esi_registries.entries_by_process, id, &cursor);
-        if (!node)
-            break;
-        esi_registry_entry_remove(ESI_CONTAINER_OF(node, struct esi_registry_entry, by_process));
-    }
-    esi_registries_unlock();
-    return count == ESI_STEP_ENTRIES;
-}
-
 void esi_registry_forget(struct esi_process *self)
 {
     if (!esi_registries_may_know(self))
         return;
     esi_assert(self->is_ending); /* so no kill cuts the steps short */
-    while (entries_forget_step(self->id))
+    while (esi_registry_entries_remove_step(self->id))
         esi_step_done(self);
 }

@@ -20,7 +20,7 @@ static es_err name_find(es_term name, uint64_t *out)
         return error;
     const struct esi_registry_entry *entry = esi_registry_entry_first(lookup.key);
     *out = entry && entry->state != ESI_REGISTRY_RESERVED ? esi_registry_entry_process(entry) : 0;
-    esi_registries_unlock();
+    esi_registries_unlock(lookup.hash);
     return *out ? ES_OK : ES_ENAME;
 }
 
@@ -45,10 +45,8 @@ es_pid esi_registry_whereis(es_atom registry, es_term key)
 int64_t es_registry_key_count(es_atom registry)
 {
     struct esi_process *self = esi_enter();
-    esi_registries_lock();
     const struct esi_registry *found = esi_registries_find(es_from_atom(registry).w);
-    const int64_t count = found ? found->key_count : 0;
-    esi_registries_unlock();
+    const int64_t count = found ? atomic_load(&found->key_count) : 0;
     esi_registry_return(self, "registry_key_count", ES_OK);
     return count;
 }
@@ -62,40 +60,55 @@ int64_t esi_registry_member_count(es_atom registry, es_term key)
     if (error != ES_OK)
         return esi_registry_return(self, "registry_member_count", error);
     const int64_t count = lookup.key ? lookup.key->entry_count : 0;
-    esi_registries_unlock();
+    esi_registries_unlock(lookup.hash);
     esi_registry_return(self, "registry_member_count", ES_OK);
     return count;
 }
 
 /* ---- sending ---- */
 
-/* Moves `*cursor` to the next entry of a group. False: there is none whose serial is at most `last`. `*out`
- * is ES_NO_PID for a member that is ending. Outside the runtime. */
-static bool member_next(uint64_t key_serial, uint64_t *cursor, uint64_t last, es_pid *out)
+enum { BATCH_MEMBERS = 32 };
+
+/* The members of a group, which a send reads in batches. */
+struct recipients {
+    struct esi_key key_id;
+    uint64_t cursor, last; /* serials; a newer member than `last` is left out */
+    es_pid except;
+    int count;
+    uint64_t ids[BATCH_MEMBERS];
+};
+
+/* Reads the next batch. With the lock. */
+static void recipients_read(struct recipients *r, const struct esi_registry_key *key)
 {
-    const uint32_t before = esi_uninterrupted_lock(&esi_registries.lock);
-    struct esi_map_node *node = esi_registries_next(&esi_registries.entries_by_key, key_serial, cursor);
-    const uint64_t id =
-        node ? esi_registry_entry_process(ESI_CONTAINER_OF(node, struct esi_registry_entry, by_key)) : 0;
-    *out = (es_pid){.id = esi_known_alive(id) ? id : 0};
-    esi_uninterrupted_unlock(&esi_registries.lock, before);
-    return node && *cursor <= last;
+    for (r->count = 0; r->count < BATCH_MEMBERS; r->count++) {
+        const struct esi_registry_entry *entry = esi_registry_entry_next(key, &r->cursor);
+        if (!entry || r->cursor > r->last)
+            return;
+        r->ids[r->count] = esi_registry_entry_process(entry);
+    }
 }
 
-/* Holds no lock while it sends, so the caller may yield or be killed between two members. */
-static int64_t group_send(uint64_t key_serial, uint64_t last, es_pid except, es_term message)
+/* Holds no lock while it sends, so the caller may yield or be killed between two members. Outside the runtime. */
+static int64_t group_send(struct recipients *r, es_term message)
 {
-    uint64_t cursor = 0;
-    int64_t count = 0;
-    for (es_pid to; member_next(key_serial, &cursor, last, &to);) {
-        if (es_pid_is_none(to) || es_pid_equal(to, except))
-            continue;
-        const es_err error = esi_send_pid(to, message);
-        if (error != ES_OK)
-            return error;
-        count++;
+    for (int64_t count = 0;;) {
+        for (int i = 0; i < r->count; i++) {
+            const es_pid to = {.id = r->ids[i]};
+            if (es_pid_equal(to, r->except) || !esi_known_is_alive(to.id))
+                continue;
+            const es_err error = esi_send_pid(to, message);
+            if (error != ES_OK)
+                return error;
+            count++;
+        }
+        if (r->count < BATCH_MEMBERS)
+            return count;
+        const uint32_t before = esi_uninterrupted_begin();
+        recipients_read(r, esi_registries_lock_id(r->key_id));
+        esi_registries_unlock(r->key_id.a);
+        esi_uninterrupted_end(before);
     }
-    return count;
 }
 
 static void copy_free(void *copy)
@@ -119,19 +132,19 @@ static struct esi_message *copy_new(struct esi_process *self, es_term message)
 }
 
 /* As group_send(), but copies the bytes of a literal once for all members, if there is memory for that. */
-static int64_t group_send_shared(uint64_t key_serial, uint64_t last, es_pid except, es_term message)
+static int64_t group_send_shared(struct recipients *r, es_term message)
 {
     struct esi_process *self = esi_enter();
     if (!self) {
         es_term kept = es_none();
         const bool is_kept = esi_keep_try(message, &kept) == ES_OK;
-        const int64_t count = group_send(key_serial, last, except, is_kept ? kept : message);
+        const int64_t count = group_send(r, is_kept ? kept : message);
         es_drop(kept);
         return count;
     }
     struct esi_message *copy = copy_new(self, message);
     esi_leave();
-    const int64_t count = group_send(key_serial, last, except, copy ? copy->term : message);
+    const int64_t count = group_send(r, copy ? copy->term : message);
     if (copy) {
         esi_disown(esi_enter(), copy, copy_free);
         esi_message_free(copy);
@@ -151,15 +164,18 @@ int64_t esi_registry_send_except(es_atom registry, es_term key, es_pid except, e
         error = esi_registries_lock_key(group, &lookup);
     if (error != ES_OK)
         return esi_registry_return(self, "registry_send", error);
-    const uint64_t key_serial = esi_registry_key_serial(lookup.key);
-    const uint64_t last = esi_registries.serial;
-    const bool has_several = lookup.key && lookup.key->entry_count > 1;
-    esi_registries_unlock();
+    struct recipients r; /* `ids` is not cleared */
+    r.key_id = lookup.key ? lookup.key->by_hash.key : (struct esi_key){0, 0};
+    r.cursor = 0;
+    r.last = lookup.key ? lookup.key->last_serial : 0;
+    r.except = except;
+    recipients_read(&r, lookup.key);
+    esi_registries_unlock(lookup.hash);
     esi_registry_return(self, "registry_send", ES_OK);
 
-    if (has_several && words >= ESI_SHARED_WORDS)
-        return group_send_shared(key_serial, last, except, message);
-    return group_send(key_serial, last, except, message);
+    if (r.count > 1 && words >= ESI_SHARED_WORDS)
+        return group_send_shared(&r, message);
+    return group_send(&r, message);
 }
 
 int64_t esi_registry_send(es_atom registry, es_term key, es_term message)

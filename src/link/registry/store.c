@@ -1,9 +1,11 @@
 /* store.c - keeps the maps and counts of the registries, and the invariants of store.h. */
 #include "link/registry/store.h"
 
+#include <stdlib.h>
 #include <sys/auxv.h>
 #include "base/alloc.h"
 #include "link/known.h"
+#include "link/step.h"
 #include "proc/process/charge.h"
 #include "proc/schedule/schedule.h"
 #include "term/compare.h"
@@ -11,7 +13,10 @@
 
 enum { REDUCTIONS_A_CALL = 4 };
 
-struct esi_registries esi_registries = {.lock = PTHREAD_MUTEX_INITIALIZER};
+struct esi_registries esi_registries;
+
+/* Chains that only grow, at their heads. seq_cst. */
+static _Atomic(struct esi_registry *) registries_by_atom[ESI_PARTITIONS];
 
 /* Keeps clients from choosing keys that collide. */
 static uint64_t store_secret[2];
@@ -37,17 +42,7 @@ struct esi_map_node *esi_registries_next(const struct esi_map *map, uint64_t a, 
     return node;
 }
 
-/* ---- the lock ---- */
-
-void esi_registries_lock(void)
-{
-    pthread_mutex_lock(&esi_registries.lock);
-}
-
-void esi_registries_unlock(void)
-{
-    pthread_mutex_unlock(&esi_registries.lock);
-}
+/* ---- the locks ---- */
 
 es_err esi_registries_lock_key(es_term term, struct esi_registry_lookup *out)
 {
@@ -58,17 +53,25 @@ es_err esi_registries_lock_key(es_term term, struct esi_registry_lookup *out)
     es_err error = esi_scan_digest(term, store_secret, &words, &out->hash);
     if (error != ES_OK)
         return error;
-    esi_registries_lock();
+    esi_registries_lock(out->hash);
+    const struct esi_map *keys = &esi_registry_partition(out->hash)->by_hash;
     struct esi_map_node *node;
-    while (!out->key && (node = esi_registries_next(&esi_registries.keys_by_hash, out->hash, &cursor))) {
+    while (!out->key && (node = esi_registries_next(keys, out->hash, &cursor))) {
         struct esi_registry_key *key = ESI_CONTAINER_OF(node, struct esi_registry_key, by_hash);
         if (esi_compare_try(term, key->copy->term, true, &has_failed) == 0)
             out->key = key;
     }
     if (!has_failed)
         return ES_OK;
-    esi_registries_unlock();
+    esi_registries_unlock(out->hash);
     return ES_ENOMEM;
+}
+
+struct esi_registry_key *esi_registries_lock_id(struct esi_key id)
+{
+    esi_registries_lock(id.a);
+    struct esi_map_node *node = esi_map_find(&esi_registry_partition(id.a)->by_hash, id);
+    return node ? ESI_CONTAINER_OF(node, struct esi_registry_key, by_hash) : NULL;
 }
 
 es_err esi_registry_return(struct esi_process *self, const char *function, es_err error)
@@ -87,31 +90,45 @@ es_err esi_registry_return(struct esi_process *self, const char *function, es_er
 
 /* ---- registries ---- */
 
+static struct esi_registry *registry_find_in(struct esi_registry *chain, uint64_t atom)
+{
+    while (chain && chain->atom != atom)
+        chain = chain->next;
+    return chain;
+}
+
 struct esi_registry *esi_registries_find(uint64_t atom)
 {
-    struct esi_map_node *node = esi_map_find(&esi_registries.by_atom, (struct esi_key){atom, 0});
-    return node ? ESI_CONTAINER_OF(node, struct esi_registry, by_atom) : NULL;
+    return registry_find_in(registries_by_atom[esi_partition_of(atom)], atom);
 }
 
+/* Not esi_alloc(): a registry outlives a simulated world, whose injected faults must not depend on earlier
+ * worlds. */
 static struct esi_registry *registry_find_or_add(uint64_t atom)
 {
-    struct esi_registry *registry = esi_registries_find(atom);
-    if (registry)
-        return registry;
-    registry = esi_alloc_zeroed(1, sizeof *registry);
-    if (registry)
-        store_insert(&esi_registries.by_atom, &registry->by_atom, atom, 0);
-    return registry;
+    _Atomic(struct esi_registry *) *head = &registries_by_atom[esi_partition_of(atom)];
+    for (;;) {
+        struct esi_registry *chain = atomic_load(head);
+        struct esi_registry *registry = registry_find_in(chain, atom);
+        if (registry)
+            return registry;
+        registry = calloc(1, sizeof *registry);
+        if (!registry)
+            return NULL;
+        registry->atom = atom;
+        registry->next = chain;
+        if (atomic_compare_exchange_strong(head, &chain, registry))
+            return registry;
+        free(registry);
+    }
 }
 
-static void registry_free_if_empty(struct esi_registry *registry)
+static void registry_note_partition(struct esi_registry *registry, unsigned partition)
 {
-    uint64_t cursor = 0;
-    if (registry->key_count > 0 ||
-        esi_registries_next(&esi_registries.keys_by_registry, registry->by_atom.key.a, &cursor))
-        return;
-    esi_map_remove(&esi_registries.by_atom, &registry->by_atom);
-    esi_free(registry);
+    _Atomic(uint64_t) *word = &registry->partitions[partition / 64];
+    const uint64_t bit = UINT64_C(1) << partition % 64;
+    if (!(atomic_load(word) & bit))
+        atomic_fetch_or(word, bit);
 }
 
 /* ---- keys ---- */
@@ -125,9 +142,11 @@ static struct esi_registry_key *key_new(const struct esi_registry_lookup *lookup
     key->registry = registry_find_or_add(atom);
     if (!key->registry)
         goto free_copy;
-    const uint64_t serial = ++esi_registries.serial;
-    store_insert(&esi_registries.keys_by_hash, &key->by_hash, lookup->hash, serial);
-    store_insert(&esi_registries.keys_by_registry, &key->by_registry, atom, serial);
+    registry_note_partition(key->registry, esi_partition_of(lookup->hash));
+    struct esi_registry_partition *partition = esi_registry_partition(lookup->hash);
+    const uint64_t serial = atomic_fetch_add(&esi_registries.serial, 1) + 1;
+    store_insert(&partition->by_hash, &key->by_hash, lookup->hash, serial);
+    store_insert(&partition->by_registry, &key->by_registry, atom, serial);
     return key;
 
 free_copy:
@@ -140,12 +159,11 @@ free_key:
 static void key_count_entries(struct esi_registry_key *key, int more)
 {
     if (key->entry_count == 0)
-        key->registry->key_count++;
+        atomic_fetch_add(&key->registry->key_count, 1);
     key->entry_count += more;
     if (key->entry_count == 0)
-        key->registry->key_count--;
+        atomic_fetch_sub(&key->registry->key_count, 1);
     esi_assert(key->entry_count >= 0);
-    esi_assert(key->entry_count <= key->refs);
 }
 
 /* I5. Only one waiter can start the next process, so one is woken. It wakes the next when it leaves. A
@@ -153,7 +171,7 @@ static void key_count_entries(struct esi_registry_key *key, int more)
 static void key_wake_first(const struct esi_registry_key *key)
 {
     uint64_t cursor = 0;
-    for (struct esi_process *p; (p = esi_registry_waiter_next(esi_registry_key_serial(key), &cursor));) {
+    for (struct esi_process *p; (p = esi_registry_waiter_next(key, &cursor));) {
         const bool is_suspended = p->state == ES_STATE_SUSPENDED;
         esi_wake(p);
         if (!is_suspended)
@@ -161,38 +179,46 @@ static void key_wake_first(const struct esi_registry_key *key)
     }
 }
 
-static void key_unref(struct esi_registry_key *key)
+static void key_free_if_unused(struct esi_registry_key *key)
 {
-    esi_assert(key->refs > 0);
-    if (--key->refs > 0)
+    if (key->entries.root || key->waiters.root)
         return;
     esi_assert(key->entry_count == 0);
-    esi_map_remove(&esi_registries.keys_by_hash, &key->by_hash);
-    esi_map_remove(&esi_registries.keys_by_registry, &key->by_registry);
-    registry_free_if_empty(key->registry);
+    struct esi_registry_partition *partition = esi_registry_partition(esi_registry_key_hash(key));
+    esi_map_remove(&partition->by_hash, &key->by_hash);
+    esi_map_remove(&partition->by_registry, &key->by_registry);
     esi_message_free(key->copy);
     esi_free(key);
 }
 
 /* ---- entries ---- */
 
+struct esi_registry_entry *esi_registry_entry_next(const struct esi_registry_key *key, uint64_t *cursor)
+{
+    struct esi_map_node *node = key ? esi_registries_next(&key->entries, 0, cursor) : NULL;
+    return node ? ESI_CONTAINER_OF(node, struct esi_registry_entry, by_key) : NULL;
+}
+
 struct esi_registry_entry *esi_registry_entry_first(const struct esi_registry_key *key)
 {
-    const uint64_t serial = esi_registry_key_serial(key);
     uint64_t cursor = 0;
-    struct esi_map_node *node;
-    while ((node = esi_registries_next(&esi_registries.entries_by_key, serial, &cursor))) {
-        struct esi_registry_entry *entry = ESI_CONTAINER_OF(node, struct esi_registry_entry, by_key);
-        if (esi_known_alive(esi_registry_entry_process(entry)))
+    for (struct esi_registry_entry *entry; (entry = esi_registry_entry_next(key, &cursor));)
+        if (esi_known_is_alive(esi_registry_entry_process(entry)))
             return entry;
-    }
     return NULL;
 }
 
 struct esi_registry_entry *esi_registry_entry_find(const struct esi_registry_key *key, uint64_t id)
 {
-    struct esi_map_node *node =
-        esi_map_find(&esi_registries.entries_by_process, (struct esi_key){id, esi_registry_key_serial(key)});
+    if (!key || !key->entries.root)
+        return NULL;
+    /* A name seldom has another entry, so this saves the second lock. */
+    struct esi_registry_entry *root = ESI_CONTAINER_OF(key->entries.root, struct esi_registry_entry, by_key);
+    if (esi_registry_entry_process(root) == id)
+        return root;
+    struct esi_registry_index *index = esi_registry_index_lock(id);
+    struct esi_map_node *node = esi_map_find(&index->by_process, (struct esi_key){id, key->by_hash.key.b});
+    esi_registry_index_unlock(index);
     return node ? ESI_CONTAINER_OF(node, struct esi_registry_entry, by_process) : NULL;
 }
 
@@ -208,15 +234,28 @@ static size_t entry_bytes(const struct esi_registry_entry *entry)
 static void entry_assign(struct esi_registry_entry *entry, struct esi_process *p)
 {
     atomic_fetch_or_explicit(&p->flags, ESI_FLAG_KNOWN, memory_order_relaxed);
-    store_insert(&esi_registries.entries_by_process, &entry->by_process, p->id,
-                 esi_registry_key_serial(entry->key));
     esi_memory_charge(p->id, ESI_CHARGE_REGISTRY, entry_bytes(entry));
+    struct esi_registry_index *index = esi_registry_index_lock(p->id);
+    store_insert(&index->by_process, &entry->by_process, p->id, entry->key->by_hash.key.b);
+    if (entry->state == ESI_REGISTRY_STARTING)
+        store_insert(&index->starts, &entry->in_starts, p->id, 0);
+    esi_registry_index_unlock(index);
+}
+
+/* With the lock of `index`; that of the key is not needed (I2). The entry keeps the id of its process. */
+static void index_remove(struct esi_registry_index *index, struct esi_registry_entry *entry)
+{
+    esi_map_remove(&index->by_process, &entry->by_process);
+    if (entry->state == ESI_REGISTRY_STARTING)
+        esi_map_remove(&index->starts, &entry->in_starts);
+    esi_memory_credit(esi_registry_entry_process(entry), ESI_CHARGE_REGISTRY, entry_bytes(entry));
 }
 
 static void entry_unassign(struct esi_registry_entry *entry)
 {
-    esi_memory_credit(esi_registry_entry_process(entry), ESI_CHARGE_REGISTRY, entry_bytes(entry));
-    esi_map_remove(&esi_registries.entries_by_process, &entry->by_process);
+    struct esi_registry_index *index = esi_registry_index_lock(esi_registry_entry_process(entry));
+    index_remove(index, entry);
+    esi_registry_index_unlock(index);
 }
 
 es_err esi_registry_entry_add(const struct esi_registry_lookup *lookup, struct esi_process *self,
@@ -231,31 +270,59 @@ es_err esi_registry_entry_add(const struct esi_registry_lookup *lookup, struct e
         esi_free(entry);
         return ES_ENOMEM;
     }
-    entry->key->refs++;
     entry->state = state;
     if (state == ESI_REGISTRY_READY)
         key_count_entries(entry->key, 1);
-    const uint64_t serial = ++esi_registries.serial;
-    store_insert(&esi_registries.entries_by_key, &entry->by_key, esi_registry_key_serial(entry->key), serial);
+    store_insert(&entry->key->entries, &entry->by_key, 0, ++entry->key->last_serial);
     entry_assign(entry, self);
-    atomic_store_explicit(&esi_registries.is_used, true, memory_order_relaxed);
+    /* relaxed: see esi_registries_may_know(). The load spares the cache line a write. */
+    if (!atomic_load_explicit(&esi_registries.is_used, memory_order_relaxed))
+        atomic_store_explicit(&esi_registries.is_used, true, memory_order_relaxed);
     *out = entry;
     return ES_OK;
+}
+
+/* `entry` has left the index. */
+static void entry_free(struct esi_registry_entry *entry)
+{
+    esi_map_remove(&entry->key->entries, &entry->by_key);
+    if (entry->state != ESI_REGISTRY_RESERVED)
+        key_count_entries(entry->key, -1);
+    key_wake_first(entry->key);
+    key_free_if_unused(entry->key);
+    if (entry->value)
+        esi_message_free(entry->value);
+    esi_free(entry);
 }
 
 void esi_registry_entry_remove(struct esi_registry_entry *entry)
 {
     entry_unassign(entry);
-    esi_map_remove(&esi_registries.entries_by_key, &entry->by_key);
-    if (entry->state == ESI_REGISTRY_STARTING)
-        esi_map_remove(&esi_registries.starts, &entry->in_starts);
-    if (entry->state != ESI_REGISTRY_RESERVED)
-        key_count_entries(entry->key, -1);
-    key_wake_first(entry->key);
-    key_unref(entry->key);
-    if (entry->value)
-        esi_message_free(entry->value);
-    esi_free(entry);
+    entry_free(entry);
+}
+
+/* Not inlined: its caller may move to another thread between two calls. */
+__attribute__((noinline)) bool esi_registry_entries_remove_step(uint64_t id)
+{
+    struct esi_registry_entry *entries[ESI_STEP_ENTRIES];
+    uint64_t cursor = 0;
+    int count = 0;
+    struct esi_registry_index *index = esi_registry_index_lock(id);
+    for (; count < ESI_STEP_ENTRIES; count++) {
+        struct esi_map_node *node = esi_registries_next(&index->by_process, id, &cursor);
+        if (!node)
+            break;
+        entries[count] = ESI_CONTAINER_OF(node, struct esi_registry_entry, by_process);
+        index_remove(index, entries[count]);
+    }
+    esi_registry_index_unlock(index);
+    for (int i = 0; i < count; i++) { /* by I2 no other thread frees them */
+        const uint64_t hash = esi_registry_key_hash(entries[i]->key);
+        esi_registries_lock(hash);
+        entry_free(entries[i]);
+        esi_registries_unlock(hash);
+    }
+    return count == ESI_STEP_ENTRIES;
 }
 
 void esi_registry_entry_swap(struct esi_registry_entry *entry, struct esi_message **value)
@@ -273,41 +340,44 @@ void esi_registry_entry_pass(struct esi_registry_entry *entry, struct esi_proces
 {
     esi_assert(entry->state == ESI_REGISTRY_RESERVED);
     entry_unassign(entry);
-    entry_assign(entry, child);
     entry->state = ESI_REGISTRY_STARTING;
-    store_insert(&esi_registries.starts, &entry->in_starts, child->id, 0);
+    entry_assign(entry, child);
     key_count_entries(entry->key, 1);
 }
 
-struct esi_registry_entry *esi_registry_entry_ready(struct esi_process *self)
+struct esi_registry_entry *esi_registry_entry_starting(const struct esi_process *self)
 {
-    struct esi_map_node *node = esi_map_take(&esi_registries.starts, (struct esi_key){self->id, 0});
-    if (!node)
-        return NULL;
-    struct esi_registry_entry *entry = ESI_CONTAINER_OF(node, struct esi_registry_entry, in_starts);
+    struct esi_registry_index *index = esi_registry_index_lock(self->id);
+    struct esi_map_node *node = esi_map_find(&index->starts, (struct esi_key){self->id, 0});
+    esi_registry_index_unlock(index);
+    return node ? ESI_CONTAINER_OF(node, struct esi_registry_entry, in_starts) : NULL;
+}
+
+void esi_registry_entry_ready(struct esi_registry_entry *entry)
+{
     esi_assert(entry->state == ESI_REGISTRY_STARTING);
+    struct esi_registry_index *index = esi_registry_index_lock(esi_registry_entry_process(entry));
+    esi_map_remove(&index->starts, &entry->in_starts);
     entry->state = ESI_REGISTRY_READY;
-    return entry;
+    esi_registry_index_unlock(index);
 }
 
 /* ---- waiters ---- */
 
 void esi_registry_waiter_add(struct esi_registry_waiter *waiter)
 {
-    const uint64_t serial = ++esi_registries.serial;
-    store_insert(&esi_registries.waiters, &waiter->by_key, esi_registry_key_serial(waiter->key), serial);
-    waiter->key->refs++;
+    store_insert(&waiter->key->waiters, &waiter->by_key, 0, ++waiter->key->last_serial);
 }
 
 void esi_registry_waiter_remove(struct esi_registry_waiter *waiter)
 {
-    esi_map_remove(&esi_registries.waiters, &waiter->by_key);
+    esi_map_remove(&waiter->key->waiters, &waiter->by_key);
     key_wake_first(waiter->key);
-    key_unref(waiter->key);
+    key_free_if_unused(waiter->key);
 }
 
-struct esi_process *esi_registry_waiter_next(uint64_t key_serial, uint64_t *cursor)
+struct esi_process *esi_registry_waiter_next(const struct esi_registry_key *key, uint64_t *cursor)
 {
-    struct esi_map_node *node = esi_registries_next(&esi_registries.waiters, key_serial, cursor);
+    struct esi_map_node *node = key ? esi_registries_next(&key->waiters, 0, cursor) : NULL;
     return node ? ESI_CONTAINER_OF(node, struct esi_registry_waiter, by_key)->process : NULL;
 }
