@@ -1,5 +1,16 @@
 /* connection_table.c - maps each node to its connection process. There are few nodes, so the table is an
- * array under a lock. */
+ * array under a lock.
+ *
+ * The path of a message does not take that lock. It finds two records of an entry in hash tables: the route by
+ * the node, and the traffic by the connection process.
+ *
+ * I1  A chain only grows, at its head, until no process exists. A record with `conn` 0 is free for another
+ *     entry of that chain. Only the holder of the table's lock writes a head, `conn` or `node`.
+ * I2  `node` changes only while `conn` is 0. So a reader that finds one `conn` before and after it has the pair.
+ * I3  The `conn` of a traffic record changes under that record's lock too. So bytes that are counted late never
+ *     count for a later connection.
+ *
+ * All atomic operations are seq_cst. */
 #include "cluster/conn/connection_table.h"
 
 #include <pthread.h>
@@ -8,85 +19,175 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/uninterrupted.h"
+#include "link/partition.h"
 #include "platform/clock.h"
+#include "platform/spin.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 #include "term/atom.h"
 
+struct route {
+    struct route *next;
+    _Atomic(uint64_t) conn, node;
+};
+
+struct counts {
+    int64_t queued_bytes, in_bytes, out_bytes;
+    bool has_failed;
+};
+
+struct traffic {
+    struct traffic *next;
+    _Atomic(uint64_t) conn;
+    char apart[56];
+    struct esi_spin lock; /* guards `counts` */
+    struct counts counts;
+    char apart_from_next[56];
+};
+
 struct entry {
     es_atom node;
     es_pid conn, urgent_sender;
-    bool is_up, is_visible, is_given_up, has_failed, is_urgent_up;
-    int64_t queued_bytes;
+    bool is_up, is_visible, is_given_up, is_urgent_up;
     uint64_t flags;
-    int64_t up_ns, in_bytes, out_bytes;
+    int64_t up_ns;
+    struct route *route;
+    struct traffic *traffic;
 };
 
-/* Guards the list. No other lock is taken while it is held. */
+/* Guards the list. Only the lock of a traffic record is taken while it is held. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct entry *entries;
 static size_t entry_count, entry_capacity;
 
-/* A cache of recent lookups. Readers take no lock; writers hold the lock. An entry may be stale, but only if
- * its process has ended. */
-static struct {
-    _Atomic(uint64_t) node; /* 0: none */
-    _Atomic(uint64_t) conn;
-} recent[64];
+static _Atomic(struct route *) routes[ESI_PARTITIONS];
+static _Atomic(struct traffic *) traffics[ESI_PARTITIONS];
 
-static void recent_set(es_atom node, uint64_t conn)
+/* ---- without the table's lock ---- */
+
+es_pid esi_conn_table_find(es_atom node)
 {
-    size_t at = esi_atom_index(node) % (sizeof recent / sizeof *recent);
-    /* release: a thread that reads the new connection process sees the 0, or the new node, afterwards. */
-    atomic_store_explicit(&recent[at].node, 0, memory_order_release);
-    atomic_store_explicit(&recent[at].conn, conn, memory_order_release);
-    atomic_store_explicit(&recent[at].node, conn ? node.w : 0, memory_order_release);
+    if (esi_home.w)
+        node = esi_home;
+    for (const struct route *route = routes[esi_partition_of(node.w)]; route; route = route->next) {
+        const uint64_t conn = route->conn;
+        if (conn && route->node == node.w && route->conn == conn && !esi_process_has_ended(conn))
+            return (es_pid){.id = conn};
+    }
+    return ES_NO_PID;
 }
 
-/* Returns the id of the connection process; 0: a cache miss. */
-static uint64_t recent_find(es_atom node)
+/* Adds `more` to the counts of `conn`, and returns the sums; zeros if it has no entry. */
+static struct counts traffic_add(uint64_t conn, struct counts more)
 {
-    size_t at = esi_atom_index(node) % (sizeof recent / sizeof *recent);
-    /* acquire: pairs with the releases in recent_set(). The node is read again, since both may have
-     * changed. */
-    if (atomic_load_explicit(&recent[at].node, memory_order_acquire) != node.w)
-        return 0;
-    uint64_t conn = atomic_load_explicit(&recent[at].conn, memory_order_acquire);
-    bool is_same = atomic_load_explicit(&recent[at].node, memory_order_acquire) == node.w;
-    return is_same && !esi_process_has_ended(conn) ? conn : 0;
+    struct counts sums = {0};
+    struct traffic *traffic = conn ? traffics[esi_partition_of(conn)] : NULL;
+    while (traffic && traffic->conn != conn)
+        traffic = traffic->next;
+    if (!traffic)
+        return sums;
+    const uint32_t before = esi_uninterrupted_begin();
+    esi_spin_lock(&traffic->lock);
+    if (traffic->conn == conn) { /* I3 */
+        traffic->counts.queued_bytes += more.queued_bytes;
+        traffic->counts.in_bytes += more.in_bytes;
+        traffic->counts.out_bytes += more.out_bytes;
+        traffic->counts.has_failed |= more.has_failed;
+        sums = traffic->counts;
+    }
+    esi_spin_unlock(&traffic->lock);
+    esi_uninterrupted_end(before);
+    return sums;
 }
 
-/* The caller holds the lock. Also removes the entries of processes that have ended: a process that was
- * killed, or ran out of memory, has not called esi_conn_table_drop(). */
+static struct counts traffic_read(uint64_t conn)
+{
+    return traffic_add(conn, (struct counts){0});
+}
+
+void esi_conn_table_fail(uint64_t conn)
+{
+    traffic_add(conn, (struct counts){.has_failed = true});
+}
+
+bool esi_conn_table_has_failed(uint64_t conn)
+{
+    return traffic_read(conn).has_failed;
+}
+
+int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes)
+{
+    return traffic_add(conn, (struct counts){.queued_bytes = bytes}).queued_bytes;
+}
+
+void esi_conn_table_add_traffic(uint64_t conn, int64_t in_bytes, int64_t out_bytes)
+{
+    traffic_add(conn, (struct counts){.in_bytes = in_bytes, .out_bytes = out_bytes});
+}
+
+/* ---- the caller holds the table's lock ---- */
+
+/* Returns a free record in the chain of `node`; NULL: no memory. */
+static struct route *route_find_free(es_atom node)
+{
+    _Atomic(struct route *) *head = &routes[esi_partition_of(node.w)];
+    for (struct route *route = *head; route; route = route->next)
+        if (!route->conn)
+            return route;
+    struct route *route = esi_alloc_zeroed(1, sizeof *route);
+    if (!route)
+        return NULL;
+    route->next = *head;
+    *head = route;
+    return route;
+}
+
+/* Returns a free record in the chain of `conn`; NULL: no memory. */
+static struct traffic *traffic_find_free(uint64_t conn)
+{
+    _Atomic(struct traffic *) *head = &traffics[esi_partition_of(conn)];
+    for (struct traffic *traffic = *head; traffic; traffic = traffic->next)
+        if (!traffic->conn)
+            return traffic;
+    struct traffic *traffic = esi_alloc_zeroed(1, sizeof *traffic);
+    if (!traffic)
+        return NULL;
+    esi_spin_init(&traffic->lock);
+    traffic->next = *head;
+    *head = traffic;
+    return traffic;
+}
+
+static void traffic_assign(struct traffic *traffic, uint64_t conn)
+{
+    esi_spin_lock(&traffic->lock);
+    traffic->conn = conn;
+    traffic->counts = (struct counts){0};
+    esi_spin_unlock(&traffic->lock);
+}
+
+static void entry_remove(struct entry *entry)
+{
+    esi_assert(entry->route->conn == entry->conn.id);
+    entry->route->conn = 0;
+    traffic_assign(entry->traffic, 0);
+    *entry = entries[--entry_count];
+}
+
+/* Also removes the entries of processes that have ended: a process that was killed, or ran out of memory, has
+ * not called esi_conn_table_drop(). */
 static struct entry *entry_of(es_atom node)
 {
     for (size_t i = entry_count; i-- > 0;)
         if (esi_process_has_ended(entries[i].conn.id))
-            entries[i] = entries[--entry_count];
+            entry_remove(&entries[i]);
     for (size_t i = 0; i < entry_count; i++)
         if (es_atom_equal(entries[i].node, node))
             return &entries[i];
     return NULL;
 }
 
-es_pid esi_conn_table_find(es_atom node)
-{
-    if (esi_home.w)
-        node = esi_home;
-    es_pid conn = {recent_find(node), 0, 0};
-    if (conn.id)
-        return conn;
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    struct entry *entry = entry_of(node);
-    if (entry) {
-        conn = entry->conn;
-        recent_set(node, conn.id);
-    }
-    esi_uninterrupted_unlock(&lock, before);
-    return conn;
-}
-
-static struct entry *entry_add(es_atom node)
+static struct entry *entry_add(es_atom node, es_pid conn)
 {
     if (entry_count == entry_capacity) {
         size_t capacity = entry_capacity ? 2 * entry_capacity : 16;
@@ -96,20 +197,26 @@ static struct entry *entry_add(es_atom node)
         entries = larger;
         entry_capacity = capacity;
     }
+    struct route *route = route_find_free(node);
+    struct traffic *traffic = route ? traffic_find_free(conn.id) : NULL;
+    if (!traffic)
+        return NULL;
+    traffic_assign(traffic, conn.id); /* first, so that a sender that finds the route can count its bytes */
+    route->node = node.w;
+    route->conn = conn.id;
     esi_assert(entry_count < entry_capacity);
-    entries[entry_count] = (struct entry){.node = node};
+    entries[entry_count] = (struct entry){.node = node, .conn = conn, .route = route, .traffic = traffic};
     return &entries[entry_count++];
 }
+
+/* ---- these take the table's lock ---- */
 
 es_pid esi_conn_table_claim(es_atom node, es_pid conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct entry *entry = entry_of(node);
-    if (!entry) {
-        entry = entry_add(node);
-        if (entry)
-            entry->conn = conn;
-    }
+    if (!entry)
+        entry = entry_add(node, conn);
     es_pid now = entry ? entry->conn : ES_NO_PID;
     esi_uninterrupted_unlock(&lock, before);
     return now;
@@ -189,44 +296,6 @@ es_atom esi_conn_table_node(uint64_t conn)
     return node;
 }
 
-void esi_conn_table_fail(uint64_t conn)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    struct entry *entry = entry_by_id(conn);
-    if (entry)
-        entry->has_failed = true;
-    esi_uninterrupted_unlock(&lock, before);
-}
-
-bool esi_conn_table_has_failed(uint64_t conn)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    const struct entry *entry = entry_by_id(conn);
-    bool has_failed = entry && entry->has_failed;
-    esi_uninterrupted_unlock(&lock, before);
-    return has_failed;
-}
-
-int64_t esi_conn_table_add_bytes(uint64_t conn, int64_t bytes)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    struct entry *entry = entry_by_id(conn);
-    int64_t queued_bytes = entry ? entry->queued_bytes += bytes : 0;
-    esi_uninterrupted_unlock(&lock, before);
-    return queued_bytes;
-}
-
-void esi_conn_table_add_traffic(uint64_t conn, int64_t in_bytes, int64_t out_bytes)
-{
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    struct entry *entry = entry_by_id(conn);
-    if (entry) {
-        entry->in_bytes += in_bytes;
-        entry->out_bytes += out_bytes;
-    }
-    esi_uninterrupted_unlock(&lock, before);
-}
-
 static bool entry_has_urgent_sender(const struct entry *entry)
 {
     return entry->urgent_sender.id && !esi_process_has_ended(entry->urgent_sender.id);
@@ -237,9 +306,11 @@ struct esi_conn_urgent esi_conn_table_urgent(es_atom node)
     struct esi_conn_urgent urgent = {0};
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct entry *e = entry_of(node);
-    if (e)
+    if (e) {
+        const struct counts c = traffic_read(e->conn.id);
         urgent = (struct esi_conn_urgent){
-            .conn = e->conn, .flags = e->flags, .in_bytes = e->in_bytes, .out_bytes = e->out_bytes};
+            .conn = e->conn, .flags = e->flags, .in_bytes = c.in_bytes, .out_bytes = c.out_bytes};
+    }
     if (e && entry_has_urgent_sender(e)) {
         urgent.sender = e->urgent_sender;
         urgent.is_up = e->is_urgent_up;
@@ -268,9 +339,11 @@ size_t esi_conn_table_read(struct esi_conn_snapshot *out, size_t max)
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (size_t i = 0; i < entry_count && count < max; i++) {
         const struct entry *e = &entries[i];
-        if (strchr(es_atom_text(e->node), '@') && !esi_process_has_ended(e->conn.id))
-            out[count++] = (struct esi_conn_snapshot){e->node,  e->conn,     e->is_up,     e->is_visible,
-                                                      e->up_ns, e->in_bytes, e->out_bytes, e->queued_bytes};
+        if (!strchr(es_atom_text(e->node), '@') || esi_process_has_ended(e->conn.id))
+            continue;
+        const struct counts c = traffic_read(e->conn.id);
+        out[count++] = (struct esi_conn_snapshot){e->node,  e->conn,    e->is_up,    e->is_visible,
+                                                  e->up_ns, c.in_bytes, c.out_bytes, c.queued_bytes};
     }
     esi_uninterrupted_unlock(&lock, before);
     return count;
@@ -280,10 +353,8 @@ void esi_conn_table_drop(es_atom node, es_pid conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
     struct entry *entry = entry_of(node);
-    if (entry && es_pid_equal(entry->conn, conn)) {
-        recent_set(node, 0);
-        *entry = entries[--entry_count];
-    }
+    if (entry && es_pid_equal(entry->conn, conn))
+        entry_remove(entry);
     esi_uninterrupted_unlock(&lock, before);
 }
 
@@ -303,8 +374,16 @@ es_pid esi_conn_table_any(es_atom *node)
 
 void esi_conn_table_clear(void)
 {
-    for (size_t i = 0; i < sizeof recent / sizeof *recent; i++)
-        atomic_store_explicit(&recent[i].node, 0, memory_order_relaxed); /* no other thread runs */
+    for (size_t i = 0; i < ESI_PARTITIONS; i++) {
+        for (struct route *route; (route = routes[i]);) {
+            routes[i] = route->next;
+            esi_free(route);
+        }
+        for (struct traffic *traffic; (traffic = traffics[i]);) {
+            traffics[i] = traffic->next;
+            esi_free(traffic);
+        }
+    }
     esi_free(entries);
     entries = NULL;
     entry_count = entry_capacity = 0;
