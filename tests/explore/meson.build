@@ -28,6 +28,8 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'door': [],
     'metrics': [],
     'known': [],
+    'connections': [],
+    'chan_cache': [],
     'registry': runs_processes,
     'alive': ['esi_ask_until'],
     'chan': runs_processes,
@@ -52,9 +54,11 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'timers': {'timer-alive': 'link/timer.c', 'timer-lock': 'link/timer.c'},
     'alias': {'alias-once': 'link/alias.c'},
     'metrics': {'series-again': 'metrics/registry.c'},
-    'known': {'known-lock': 'link/name.c'},
+    'known': {'known-lock': 'link/name.c', 'name-candidate': 'link/name.c', 'group-unused': 'link/group.c'},
+    'connections': {'traffic-late': 'cluster/conn/connection_table.c', 'route-pair': 'cluster/conn/connection_table.c'},
+    'chan_cache': {'cache-taken': 'chan/slab.c'},
     'registry': {'registry-next': 'link/registry/store.c', 'registry-ending': 'link/registry/store.c',
-      'registry-poll': 'link/registry/await.c', 'registry-listing': 'link/registry/listing.c'},
+      'registry-poll': 'link/registry/await.c', 'registry-listing': 'link/registry/listing.c', 'registry-index': 'link/registry/listing.c'},
     'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-payload': 'chan/process_init_exit.c'},
     'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_count.c'},
     'door': {'door-order': 'proc/node/outside.c', 'door-keeper': 'proc/node/outside.c'},
@@ -64,6 +68,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   explored_modules = files('../../src/port/descriptor.c', '../../src/port/fd.c', '../../src/port/file_hold.c', '../../src/port/nonblocking.c', '../../src/port/pause.c', '../../src/port/stream_state.c')
   explored_modules += files('../../src/listener/notifier.c', '../../src/port/edge.c')
   explored_modules += files('../../src/metrics/declaration.c', '../../src/metrics/registry.c')
+  explored_modules += files('../../src/cluster/conn/connection_table.c')
   # No program links these large files. The linker tells if one comes to need them.
   not_explored = ['compress.c', 'decode.c', 'encode.c', 'external.c', 'loop.c', 'node.c', 'react.c', 'send_wait.c',
     'suspend.c', 'waiter.c']
