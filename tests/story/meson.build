@@ -119,6 +119,11 @@ module_compiler_tests += 'pair'
 module_tests += ['registry', 'registry_bounds', 'turns', 'pair']
 module_thread_tests += ['registry', 'registry_bounds', 'turns']
 
+module_tests += ['independent', 'partitions']
+module_thread_tests += 'partitions'
+module_needs += {'independent': declare_dependency(
+  link_args: '-Wl,--wrap=pthread_mutex_lock,--wrap=pthread_rwlock_rdlock,--wrap=pthread_rwlock_wrlock')}
+
 module_tests += ['thread_exit', 'thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
 module_compiler_tests += 'blocking_block'
 module_thread_tests += ['thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
