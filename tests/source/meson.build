@@ -46,7 +46,7 @@ test('source/fetch_content', python, args: [files('../package/test_fetch_content
   depends: no_build, suite: ['source', 'all'], env: test_env, priority: priority_long, timeout: 1800)
 tls_sample = openssl.found() ? ['--tls', libengset_tls.get_static_lib()] : []
 test('source/doc_samples', python,
-  args: [files('doc-samples'), '--library', libengset.get_static_lib(), tls_sample],
+  args: [files('doc-samples'), '--library', libengset.get_static_lib(), '--engset', engset_command, tls_sample],
   suite: 'source', env: test_env, timeout: 600)
 test('source/reference', python, args: [files('../../scripts/reference'), '--check'], depends: no_build, suite: 'source', env: test_env)
 # Calls between files go in one direction. The objects are those of the library.
