@@ -167,7 +167,7 @@ ESI_INLINE void esi_table_op_read_lock(struct esi_table_op *op, bool will_write)
 /* `entry`, which may be NULL, is freed if the caller ends here. */
 ESI_INLINE void esi_table_op_lock(struct esi_table_op *op, struct esi_entry *entry)
 {
-    esi_shard_lock(op->shard, op->scheduler == ESI_NO_SCHEDULER ? 0 : UINT64_C(1) << op->scheduler);
+    esi_shard_lock(op->shard, op->scheduler == ESI_NO_SCHEDULER ? 0 : esi_shard_bit(op->scheduler));
     const char *refusal = esi_table_op_refusal(op, true);
     if (refusal) {
         esi_shard_unlock(op->shard);

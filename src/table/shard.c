@@ -26,10 +26,11 @@ void esi_shard_admit_reader(struct esi_shard *shard, int scheduler)
 {
     esi_shard_read_unlock(scheduler); /* the holder of the lock may wait for that */
     esi_spin_lock(&shard->lock);
-    /* relaxed: the next writer takes the lock first. release: as in esi_shard_read_unlock(), for a writer of the
-     * shard that this scheduler read before. */
+    /* relaxed: I1. The first release pairs with esi_shard_read_lock() of a scheduler that shares the bit, and so
+     * never takes the lock. The second is as in esi_shard_read_unlock(), for a writer of the shard that this
+     * scheduler read before. */
     const uint64_t readers = atomic_load_explicit(&shard->readers, memory_order_relaxed);
-    atomic_store_explicit(&shard->readers, readers | UINT64_C(1) << scheduler, memory_order_relaxed);
+    atomic_store_explicit(&shard->readers, readers | esi_shard_bit(scheduler), memory_order_release);
     atomic_store_explicit(&esi_shard_announcements[scheduler].shard, shard, memory_order_release);
     esi_spin_unlock(&shard->lock);
 }
@@ -50,17 +51,26 @@ void esi_shard_unlock_unscheduled(void)
     unscheduled_shard = NULL;
 }
 
+static void shard_await_reader(struct esi_shard *shard, int scheduler)
+{
+    struct esi_shard_announcement *announcement = &esi_shard_announcements[scheduler];
+    for (unsigned spins = 0; atomic_load_explicit(&announcement->shard, memory_order_seq_cst) == shard;
+         spins++) {
+        if (spins < SPINS_BEFORE_YIELD)
+            esi_platform_relax();
+        else
+            sched_yield();
+    }
+}
+
 void esi_shard_await_readers(struct esi_shard *shard)
 {
     for (uint64_t readers = atomic_exchange_explicit(&shard->readers, 0, memory_order_seq_cst); readers;
          readers &= readers - 1) {
-        struct esi_shard_announcement *announcement = &esi_shard_announcements[__builtin_ctzll(readers)];
-        for (unsigned spins = 0; atomic_load_explicit(&announcement->shard, memory_order_seq_cst) == shard;
-             spins++) {
-            if (spins < SPINS_BEFORE_YIELD)
-                esi_platform_relax();
-            else
-                sched_yield();
-        }
+        int scheduler = __builtin_ctzll(readers);
+        do {
+            shard_await_reader(shard, scheduler);
+            scheduler += ESI_SHARD_READER_BITS;
+        } while (scheduler < esi_node.scheduler_count);
     }
 }

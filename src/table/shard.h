@@ -3,6 +3,7 @@
  * A writer takes `lock`. So does the first reader of each scheduler after a write, and it sets the scheduler's bit in
  * `readers`. Later readers of that scheduler only announce the shard in the scheduler's own cache line, and check the
  * bit. A writer clears the bits, and waits until those schedulers no longer announce the shard.
+ * Schedulers whose indexes differ by a multiple of 64 share a bit.
  *
  * I1  Only the holder of `lock` writes `readers`.
  * I2  A reader writes its announcement and then reads `readers`; a writer writes `readers` and then reads the
@@ -35,7 +36,13 @@ struct esi_shard {
     struct esi_shard_contents contents;
     int64_t counted_bytes; /* what the table's owner is charged for it */
 };
-_Static_assert(ESI_SCHEDULERS_MAX <= 64, "`readers` has a bit for each scheduler");
+
+enum { ESI_SHARD_READER_BITS = 64 };
+
+ESI_INLINE uint64_t esi_shard_bit(int scheduler)
+{
+    return UINT64_C(1) << (unsigned)scheduler % ESI_SHARD_READER_BITS;
+}
 
 /* Two lines each: processors fetch lines in pairs. */
 struct esi_shard_announcement {
@@ -58,7 +65,8 @@ ESI_INLINE void esi_shard_read_lock(struct esi_shard *shard, int scheduler)
         return;
     }
     atomic_store_explicit(&esi_shard_announcements[scheduler].shard, shard, memory_order_seq_cst);
-    if (__builtin_expect(!(atomic_load_explicit(&shard->readers, memory_order_seq_cst) >> scheduler & 1), 0))
+    const uint64_t readers = atomic_load_explicit(&shard->readers, memory_order_seq_cst);
+    if (__builtin_expect(!(readers & esi_shard_bit(scheduler)), 0))
         esi_shard_admit_reader(shard, scheduler);
 }
 
@@ -71,11 +79,13 @@ ESI_INLINE void esi_shard_read_unlock(int scheduler)
         atomic_store_explicit(&esi_shard_announcements[scheduler].shard, NULL, memory_order_release);
 }
 
-/* `own` is the bit of the caller's scheduler, which cannot read meanwhile, or 0. relaxed: I1. */
+/* `own` is the bit of the caller's scheduler, which cannot read meanwhile, or 0. It counts only if no
+ * schedulers share a bit. relaxed: I1. */
 ESI_INLINE void esi_shard_lock(struct esi_shard *shard, uint64_t own)
 {
     esi_spin_lock(&shard->lock);
-    if (atomic_load_explicit(&shard->readers, memory_order_relaxed) & ~own)
+    const uint64_t readers = atomic_load_explicit(&shard->readers, memory_order_relaxed);
+    if (readers && (readers != own || esi_node.scheduler_count > ESI_SHARD_READER_BITS))
         esi_shard_await_readers(shard);
 }
 

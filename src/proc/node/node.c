@@ -129,7 +129,11 @@ static int count_schedulers(const es_options *options)
     int64_t count = options && options->schedulers ? options->schedulers : esi_node_default_schedulers();
     if (count <= 0)
         count = esi_platform_cores();
-    return count > ESI_SCHEDULERS_MAX ? ESI_SCHEDULERS_MAX : (int)count;
+    if (count <= ESI_SCHEDULERS_MAX)
+        return (int)count;
+    esi_log(ESI_LOG_WARNING, "the node starts %d schedulers instead of %lld: that is the limit",
+            ESI_SCHEDULERS_MAX, (long long)count);
+    return ESI_SCHEDULERS_MAX;
 }
 
 static es_err make_schedulers(int count, uint64_t seed)

@@ -23,7 +23,7 @@
 #include "proc/schedule/poll_spin.h"
 #include "proc/schedule/runq.h"
 
-enum { ESI_SCHEDULERS_MAX = 64, ESI_BUDGET = 4000 };
+enum { ESI_SCHEDULERS_MAX = 256, ESI_BUDGET = 4000 };
 
 /* In place of an index, for the holder of a lock whose thread has lost its scheduler. */
 enum { ESI_NO_SCHEDULER = -1 };
