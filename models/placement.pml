@@ -156,7 +156,7 @@ inline step(k)
     fi
 }
 
-/* spread_work(), and the bounds */
+/* spread.c, and the bounds */
 inline tick()
 {
     for (i : 0 .. 1) {

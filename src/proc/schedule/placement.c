@@ -201,6 +201,13 @@ void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, 
         placement_measure_from(s, now_ns);
     }
     placement_move(p, &s->placement, now_ns);
+    uint32_t wake_mask = HINT_GET(p->wake_mask);
+    /* The victim's process runs for long, so its last decision is out of date. Those behind it may be alike. */
+    if (esi_scheduler_starves(victim)) {
+        HINT_SET(s->placement.state, ESI_PLACEMENT_SHARES);
+        wake_mask = 0;
+    }
+    HINT_SET(s->placement.wake_mask, wake_mask);
 }
 
 /* A hint: another thread may write the field now. A worker's memory stays as long as the node runs. */

@@ -23,29 +23,35 @@ bool esi_scheduler_end_idle(struct esi_scheduler *s)
     return true;
 }
 
-/* Wakes the worker that holds a sleeping scheduler: from the poller, or from its park. */
-void esi_scheduler_rouse(struct esi_scheduler *s)
+/* Wakes the worker that holds a sleeping scheduler: from the poller, or from its park. False: it is awake. */
+static bool rouse(struct esi_scheduler *s)
 {
     if (!esi_scheduler_end_idle(s))
-        return;
+        return false;
     struct esi_worker *holder = atomic_load_explicit(&s->holder, memory_order_acquire);
     if (atomic_load_explicit(&esi_node.polling, memory_order_seq_cst) == (uint32_t)s->index + 1)
         esi_poller_interrupt(esi_node.poller);
     if (holder)
         esi_park_wake(&holder->park);
+    return true;
+}
+
+void esi_scheduler_rouse(struct esi_scheduler *s)
+{
+    rouse(s);
 }
 
 void esi_rouse_one(void)
 {
     if (!atomic_load_explicit(&esi_node.idle_count, memory_order_seq_cst))
         return;
-    for (int i = 0; i < esi_node.scheduler_count; i++)
+    for (int i = 0; i < esi_node.scheduler_count; i++) {
+        struct esi_scheduler *s = &esi_node.schedulers[i];
         /* seq_cst: in the single total order this read comes after that of idle_count, and a scheduler that
-         * announced itself is in it too. */
-        if (atomic_load_explicit(&esi_node.schedulers[i].is_idle, memory_order_seq_cst)) {
-            esi_scheduler_rouse(&esi_node.schedulers[i]);
+         * announced itself is in it too. Another thread may wake that one first, for other work. */
+        if (atomic_load_explicit(&s->is_idle, memory_order_seq_cst) && rouse(s))
             return;
-        }
+    }
 }
 
 bool esi_rouse_is_useful(void)
@@ -54,13 +60,40 @@ bool esi_rouse_is_useful(void)
     return atomic_load_explicit(&esi_node.idle_count, memory_order_seq_cst) > esi_node.surplus_count;
 }
 
+/* S2 of steal.h. seq_cst: pairs with search_end_spinning() there. */
+static bool rouse_is_needed(void)
+{
+    return esi_rouse_is_useful() && !atomic_load_explicit(&esi_node.spinning, memory_order_seq_cst);
+}
+
 /* ---- queues ---- */
+
+/* relaxed: a hint. */
+static bool rouse_is_due_for(struct esi_scheduler *s)
+{
+    const uint32_t waiting = (uint32_t)esi_scheduler_waiting(s);
+    if (!waiting)
+        return false;
+    return waiting > atomic_load_explicit(&s->placement.wake_mask, memory_order_relaxed) ||
+           esi_scheduler_starves(s);
+}
+
+void esi_rouse_for_waiting(void)
+{
+    if (!rouse_is_needed())
+        return;
+    for (int i = 0; i < esi_node.scheduler_count; i++)
+        if (rouse_is_due_for(&esi_node.schedulers[i])) {
+            esi_rouse_one();
+            return;
+        }
+}
 
 /* The queue has grown by `count` to `length`. Wakes one scheduler for each ESI_WAKE_NS of work. relaxed: a hint. */
 static void rouse_for(struct esi_scheduler *s, int32_t count, int32_t length)
 {
     const uint32_t mask = atomic_load_explicit(&s->placement.wake_mask, memory_order_relaxed);
-    if (((uint32_t)length & mask) < (uint32_t)count && esi_rouse_is_useful())
+    if (((uint32_t)length & mask) < (uint32_t)count && rouse_is_needed())
         esi_rouse_one();
 }
 
@@ -229,8 +262,9 @@ static __attribute__((noinline)) void runnable_bypass_next(struct esi_scheduler 
         esi_runq_push(s, p);
         return;
     }
-    /* release: pairs with esi_shared_next_take(). This thread has put `before` there, or has got the scheduler since. */
-    struct esi_process *before = atomic_exchange_explicit(&s->shared_next, p, memory_order_release);
+    /* seq_cst: S2 of steal.h; it also pairs with esi_shared_next_take(). This thread has put `before` there, or has
+     * got the scheduler since. */
+    struct esi_process *before = atomic_exchange_explicit(&s->shared_next, p, memory_order_seq_cst);
     if (before && s->is_gathering)
         esi_list_push_back(&s->woken, &before->in_queue);
     else if (before)

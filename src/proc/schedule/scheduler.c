@@ -12,10 +12,10 @@
 #include "platform/platform.h"
 #include "platform/poller.h"
 #include "platform/sim.h"
-#include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/schedule/busy_time.h"
 #include "proc/schedule/placement.h"
+#include "proc/schedule/poll.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/quiet.h"
 #include "proc/schedule/schedule.h"
@@ -253,7 +253,7 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
     }
     s->has_given_turn = false;
     if (!p)
-        p = esi_steal(s);
+        p = esi_search(s);
     if (!p && !(p = pop_pinned(w)))
         return NULL;
 fresh:
@@ -266,39 +266,10 @@ fresh:
 
 /* ---------------------------------------------------------------- sleeping */
 
-static int poll_until(struct esi_scheduler *s, uint64_t deadline_ns)
-{
-    struct esi_poll_event events[64];
-    int count = esi_poller_wait(esi_node.poller, deadline_ns, events, 64);
-    atomic_store_explicit(&esi_node.polls, esi_node.polls + 1, memory_order_relaxed);
-    if (count > 1) /* so that a wake-up for these processes goes to another scheduler */
-        esi_scheduler_end_idle(s);
-    struct esi_gathering gathering;
-    esi_events_gather(&gathering);
-    for (int i = 0; i < count; i++)
-        esi_descriptor_hooks.ready(events[i].tag, events[i].ready);
-    if (esi_descriptor_hooks.polled)
-        esi_descriptor_hooks.polled();
-    esi_events_queue(&gathering);
-    return count;
-}
-
-/* One worker at a time: if another one sleeps in the poller, a read here would take away the events that must
- * wake it, the interrupt too. That worker receives all events anyway. */
-void esi_poll_now(struct esi_scheduler *s)
-{
-    uint32_t nobody = 0;
-    if (!atomic_compare_exchange_strong_explicit(&esi_node.polling, &nobody, (uint32_t)s->index + 1,
-                                                 memory_order_seq_cst, memory_order_relaxed))
-        return;
-    poll_until(s, 0);
-    atomic_store_explicit(&esi_node.polling, 0, memory_order_seq_cst);
-}
-
 /* Simulated, with nothing to run: a descriptor is ready, or the time advances to the next event. */
 static void sleep_simulated(struct esi_scheduler *s)
 {
-    if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed) && poll_until(s, 0) > 0)
+    if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed) && esi_poll_until(s, 0) > 0)
         return;
     if (!go_on_in_time(s))
         esi_node_stuck();
@@ -332,7 +303,7 @@ static int scheduler_wait_in_poller(struct esi_scheduler *s, uint64_t since_ns, 
 {
     bool spins = s->poll_spin.is_on;
     while (atomic_load_explicit(&s->is_idle, memory_order_seq_cst)) {
-        const int count = poll_until(s, spins ? 0 : deadline_ns);
+        const int count = esi_poll_until(s, spins ? 0 : deadline_ns);
         if (count || !spins)
             return count;
         spins = esi_clock_now_ns() < sooner(since_ns + ESI_POLL_SPIN_NS, deadline_ns);
@@ -351,7 +322,7 @@ void esi_scheduler_sleep(struct esi_worker *w)
     if (esi_scheduler_waiting(s) || s->next)
         return;
     esi_busy_time_note(s->index, false, now_ns);
-    struct esi_process *stolen = esi_steal_patiently(w, now_ns);
+    struct esi_process *stolen = esi_search_patiently(w, now_ns);
     if (stolen) {
         s->next = stolen;
         const uint64_t stolen_ns = esi_clock_now_ns();
@@ -418,5 +389,5 @@ void esi_scheduler_resume(struct esi_worker *w)
     esi_scheduler_end_idle(s);
     const uint64_t awake_ns = fire_timers_now(s);
     esi_busy_time_note(s->index, true, awake_ns);
-    poll_until(s, 0);
+    esi_poll_until(s, 0);
 }

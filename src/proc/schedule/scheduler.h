@@ -59,12 +59,12 @@ static inline struct esi_process *esi_shared_next_take(struct esi_scheduler *s)
     return atomic_exchange_explicit(&s->shared_next, NULL, memory_order_acquire);
 }
 
-/* Returns how many processes wait where another thread can take them. seq_cst: see runq_count(). A process in the
- * slot that is missed has a holder that is awake. Any thread. */
+/* Returns how many processes wait where another thread can take them. seq_cst: see runq_count(), and S2 of
+ * steal.h. Any thread. */
 static inline int32_t esi_scheduler_waiting(struct esi_scheduler *s)
 {
     return atomic_load_explicit(&s->runq.length, memory_order_seq_cst) +
-           (atomic_load_explicit(&s->shared_next, memory_order_relaxed) != NULL);
+           (atomic_load_explicit(&s->shared_next, memory_order_seq_cst) != NULL);
 }
 
 /* Calls esi_placement_update(), and acts on the decision. The holder. */
@@ -96,6 +96,9 @@ void esi_rouse_one(void);
  * awake. The watchdog wakes one all the same for a holder that does not come back. Any thread. */
 bool esi_rouse_is_useful(void);
 
+/* Wakes a sleeping scheduler if enough work waits in some queue, and no scheduler spins. Any thread. */
+void esi_rouse_for_waiting(void);
+
 /* Sleeps until it is woken, until there are events, or until the wheel's next timer. The holder. */
 void esi_scheduler_sleep(struct esi_worker *worker);
 
@@ -105,10 +108,6 @@ void esi_scheduler_sleep(struct esi_worker *worker);
  * and reports the descriptors that are ready. The driver. */
 uint64_t esi_scheduler_pause(struct esi_worker *worker);
 void esi_scheduler_resume(struct esi_worker *worker);
-
-/* Reads the poller without waiting and wakes the processes whose descriptors are ready. Does nothing if
- * another worker is in the poller. The holder. */
-void esi_poll_now(struct esi_scheduler *scheduler);
 
 /* Takes `p` out of the queue. Each other process that the search passes costs one of `*steps`. False: it was
  * not found. Any thread. */

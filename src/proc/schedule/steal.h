@@ -1,14 +1,26 @@
-/* proc/schedule/steal.h - takes processes from other schedulers, as far as placement.h allows it. */
+/* proc/schedule/steal.h - a scheduler without work searches for some: in the poller, then on the other schedulers.
+ *
+ * The poller goes first. A request that waits in the kernel belongs to no core yet, while a steal moves a process.
+ *
+ * S1  A scheduler begins to *spin*, that is to search again and again, only while less than half of those that are
+ *     awake do. More would slow the busy ones down, whose queues they read.
+ * S2  A queue that grows wakes no scheduler while one spins. So the last one that stops spinning reads all queues,
+ *     and wakes one if work waits. Both sides write and then read, with seq_cst.
+ * S3  A thief wakes one scheduler for the work that it queues, and one if work waits anywhere. So the number
+ *     of schedulers that work on a burst doubles with each wake-up.
+ *
+ * Model: models/search.pml. Source: "Worker thread parking/unparking" in Go's runtime/proc.go. */
 #ifndef PROC_SCHEDULE_STEAL_H
 #define PROC_SCHEDULE_STEAL_H
 
 #include "proc/schedule/worker.h"
 
-/* Returns the first stolen process, and queues the others on `s`. NULL: there is none to steal. The holder. */
-struct esi_process *esi_steal(struct esi_scheduler *s);
+/* Searches once. Returns a process to run, and puts the others that it finds into the queue; NULL: there is none.
+ * The holder. */
+struct esi_process *esi_search(struct esi_scheduler *s);
 
-/* As esi_steal(), before the worker sleeps. If the scheduler lives on the processes of one that shares, it tries
- * for about as long as a wake-up takes, or until it has work of its own. */
-struct esi_process *esi_steal_patiently(struct esi_worker *w, uint64_t now_ns);
+/* Spins for a short time, if the scheduler has stolen since it last slept: a sleep and a wake-up would take
+ * longer than the wait for the next process. The holder. */
+struct esi_process *esi_search_patiently(struct esi_worker *w, uint64_t now_ns);
 
 #endif

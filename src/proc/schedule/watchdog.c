@@ -69,6 +69,7 @@
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
+#include "proc/schedule/spread.h"
 #include "proc/schedule/stranded.h"
 
 /* Where one process blocks, others follow, each on the scheduler that the one before had. So after the hand-over
@@ -558,31 +559,6 @@ static void watchdog_check_stranded(uint64_t now)
     dog.check_stranded_at_ns = next_ns;
 }
 
-/* Wakes a sleeping scheduler if a queue is not empty: the holder of that queue cannot see its backlog while
- * it computes. */
-static bool spread_work(void)
-{
-    bool has_work = false;
-    for (int i = 0; i < esi_node.scheduler_count; i++) {
-        struct esi_scheduler *s = &esi_node.schedulers[i];
-        atomic_store_explicit(&s->ticked, 1, memory_order_relaxed);
-        uint32_t picks = atomic_load_explicit(&s->picks, memory_order_relaxed);
-        uint32_t before = atomic_exchange_explicit(&s->seen_picks, picks, memory_order_relaxed);
-        atomic_store_explicit(&s->is_starving, picks == before, memory_order_seq_cst);
-        /* A scheduler that has had time to sleep needs no help. */
-        const bool has_slept = atomic_load_explicit(&s->has_slept, memory_order_relaxed) &&
-                               atomic_exchange_explicit(&s->has_slept, false, memory_order_relaxed);
-        if (!esi_scheduler_waiting(s))
-            continue;
-        has_work = true;
-        if (picks == before
-                ? esi_scheduler_has_backlog(s)
-                : !has_slept && esi_placement_state(s) != ESI_PLACEMENT_KEEPS && esi_rouse_is_useful())
-            esi_rouse_one();
-    }
-    return has_work;
-}
-
 /* The worker that slept in the poller may have been woken and compute now. Workers that sleep in their parks
  * would sleep on, and no thread would see a descriptor become ready until that process comes back, or loses
  * its scheduler after 10 ms. So if no worker was in the poller for a whole tick, one of the sleeping ones is
@@ -609,7 +585,7 @@ static bool look_at_all(void)
         dog.tick_ns = now;
     atomic_store_explicit(&esi_node.coarse_ns, now, memory_order_relaxed);
     dog.needs_slow_ticks = false;
-    bool is_busy = spread_work();
+    bool is_busy = esi_spread_at_tick();
     see_to_the_poller();
     esi_free_threads_start();
     for (int i = 0; i < esi_worker_slots(); i++) {
@@ -645,6 +621,12 @@ static void watchdog_check_quickly(void)
 static void watchdog_pause(uint64_t pause_ns)
 {
     const uint64_t tick_ns = esi_active_promise(esi_clock_now_ns() + pause_ns);
+    if (esi_spread_wants_second_check()) {
+        /* Quick checks keep their pace, and find a blocked holder anyway. */
+        if (!dog.quick_checks && esi_park_wait(&dog.park, esi_clock_now_ns() + ESI_WAKE_NS))
+            return;
+        esi_spread_check_again(!dog.quick_checks);
+    }
     while (dog.quick_checks && esi_clock_now_ns() < tick_ns) {
         if (esi_park_wait(&dog.park, esi_clock_now_ns() + QUICK_NS))
             return;

@@ -93,6 +93,7 @@ struct esi_scheduler {
     struct esi_random random;
     struct esi_placement placement;
     struct esi_poll_spin poll_spin;
+    uint64_t poll_after_ns;        /* until then its search leaves the poller out: steal.c */
     pthread_spinlock_t wheel_lock; /* guards the wheel and the tables of its timers: proc/schedule/timer.h */
     struct esi_wheel wheel;
     _Atomic(uint64_t) wheel_next_ns;     /* a lower bound, for sleeping; written under the lock */
@@ -318,7 +319,7 @@ struct esi_node {
     _Atomic(uint32_t) polls;
 
     _Alignas(64) _Atomic(int32_t) idle_count;
-    _Atomic(int32_t) spinning; /* schedulers that wait for something to steal */
+    _Atomic(int32_t) spinning; /* schedulers that search again and again: steal.h */
 
     struct esi_pool pool;
     _Atomic(int32_t) worker_count, spare_count, stranded_count;
