@@ -26,6 +26,7 @@ module_tests = [
   'placement',
   'quiet',
   'runq',
+  'search',
   'sharing_trial',
   'suspend',
 ]
