@@ -3,6 +3,7 @@
  * Senders send blocks in order, each a message, a signal, or a signal that may go straight, as it comes. Of messages and of what may go straight
  * the sender first tries to wake: who does holds the receiver, puts the block into its mailbox and then queues it; else it is pushed. A signal
  * that is pushed sets its flag behind that. The
+ * sender that has woken the receiver may keep it in its next slot, and append further messages (proc/mailbox/stream.h). The
  * receiver takes the inbox whole, and looks at one block a slice, so that what it took may outlast its slice. The word's parts as in
  * inbox_park.pml.
  *
@@ -10,12 +11,17 @@
  * twice or runs twice; no wake-up is lost.
  * BUG=1  the message is put into the mailbox before the wake: another may have woken the receiver, and it runs
  * BUG=2  the receiver is queued before the message is in its mailbox
- * BUG=3  it parks with blocks taken and not looked at: nobody wakes it for them, and what goes past them overtakes */
+ * BUG=3  it parks with blocks taken and not looked at: nobody wakes it for them, and what goes past them overtakes
+ * BUG=4  a sender appends although blocks are in the inbox
+ * BUG=5  a sender appends to a receiver in a queue, which any thread can take */
 #define EMPTY   1
 #define WAITING 2
 #define CHAIN   3
 #ifndef BUG
 #define BUG 0
+#endif
+#if BUG == 4
+#define N 3
 #endif
 #ifndef N
 #define N 2
@@ -54,7 +60,7 @@ inline push(sender, number)
 proctype Sender(byte me)
 {
     byte i = 0;
-    bool won, is_direct, is_signal;
+    bool won, is_direct, is_signal, holds;
     do
     :: i < N ->
         atomic {
@@ -66,6 +72,8 @@ proctype Sender(byte me)
             fi
         };
         if
+        :: is_direct && !is_signal && (holds || (BUG == 5 && is_queued)) && (word == EMPTY || BUG == 4) && empty(taken) ->
+            arrive(me, i); won = true
         :: is_direct ->
 #if BUG == 1
             if
@@ -81,7 +89,7 @@ proctype Sender(byte me)
 #else
             wake();
             if
-            :: won -> arrive(me, i); make_runnable()
+            :: won -> arrive(me, i); holds = true
             :: else
             fi
 #endif
@@ -101,7 +109,8 @@ proctype Sender(byte me)
         :: else
         fi;
         atomic { i++; is_direct = false; is_signal = false; won = false }
-    :: else -> break
+    :: holds -> atomic { holds = false; make_runnable() }
+    :: i == N && !holds -> break
     od
 }
 

@@ -3,7 +3,7 @@ models = {
   'inbox_park': ['BUG'],
   'alt': ['BUG=1', 'BUG=2', 'BUG=3'],
   'changeover': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
-  'direct': ['BUG=1', 'BUG=2', 'BUG=3'],
+  'direct': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'entity': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7', 'BUG=8', 'BUG=9', 'BUG=10', 'BUG=11', 'BUG=12'],
   'file_hold': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'remote_link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
@@ -18,9 +18,10 @@ models = {
   'par': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'placement': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'restart': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
+  'search': ['BUG=1', 'BUG=2', 'BUG=3'],
   'sleep': ['BUG=1', 'BUG=2', 'BUG=3'],
   'steal': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7', 'BUG=8'],
-  'table_lock': ['BUG=1', 'BUG=2', 'BUG=3'],
+  'table_lock': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
 }
 model_check = find_program('check.sh')
 foreach name, bugs : models

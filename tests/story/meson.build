@@ -6,7 +6,7 @@ module_tests += ['misuse', 'misuse_report', 'snapshot', 'owned', 'receivers', 'r
 module_tests += ['struct_fields', 'binary_memory', 'binary', 'queue', 'charges', 'crash_history', 'must']
 module_tests += ['supervisor_spec', 'supervisor_answer', 'application_start', 'server_answer', 'task_time']
 module_tests += ['application_end', 'long_run', 'terms', 'priority', 'poll_spin']
-module_tests += ['abandoned', 'fan_out']
+module_tests += ['abandoned', 'fan_out', 'batches']
 module_compiler_tests = ['stale', 'receive', 'send', 'call', 'spawn', 'schedule', 'crash_fault', 'crash_resources', 'loop', 'limits', 'report', 'sweep']
 # The rounding mode is changed by a function of libm.
 module_needs = {'limits': cc.find_library('m', required: false)}
@@ -113,7 +113,7 @@ test('story/stale_unoptimised', executable('test_story_stale_unoptimised', 'stal
 module_tests += ['application_settings', 'supervisor_limits']
 
 module_tests += 'trim'
-module_thread_tests += ['trim', 'poll_spin']
+module_thread_tests += ['trim', 'poll_spin', 'batches']
 
 module_compiler_tests += 'pair'
 module_tests += ['registry', 'registry_bounds', 'turns', 'pair']

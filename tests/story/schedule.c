@@ -436,7 +436,7 @@ static void stands_by(void)
 /* Sends for more than a turn. */
 static void floods(es_pid to)
 {
-    for (int i = 0; i < 1500; i++)
+    for (int i = 0; i < 2500; i++)
         es_send(to, i);
 }
 

@@ -65,8 +65,10 @@ static enum whose whose(uintptr_t frame)
         return PUBLIC;
     if (strncmp(symbol.function, "es_", 3) != 0 && strncmp(symbol.function, "esi_", 4) != 0)
         return USERS;
-    /* esi_rx_next() may have jumped to a static function, which then has its frame. */
-    return symbol.is_global || strncmp(symbol.function, "esi_rx_", 7) == 0 ? PUBLIC : RUNTIMES;
+    /* esi_rx_next() and esi_send_pid() may have jumped to a static function, which then has their frame. */
+    if (strncmp(symbol.function, "esi_rx_", 7) == 0 || strncmp(symbol.function, "esi_tx_", 7) == 0)
+        return PUBLIC;
+    return symbol.is_global ? PUBLIC : RUNTIMES;
 }
 
 int esi_error_trace_first_of_user(const struct esi_error_trace *trace)

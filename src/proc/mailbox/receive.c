@@ -21,6 +21,7 @@
 #include "proc/process/process.h"
 #include "proc/mailbox/quarantine.h"
 #include "proc/mailbox/skip.h"
+#include "proc/mailbox/stream.h"
 #include "proc/mailbox/typed.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -117,8 +118,7 @@ static inline __attribute__((always_inline)) struct esi_process *enter_receive(v
  * need not enter the runtime to do so. */
 static inline bool may_be_out(struct esi_process *self, struct esi_message *message)
 {
-    return self->mailbox.messages.next == &message->in_list && !self->mailbox.index &&
-           message != self->mailbox.marker_message && !message->is_counted && !message->has_priority;
+    return self->mailbox.messages.next == &message->in_list && esi_stream_only_unlinks(self, message);
 }
 
 static inline void receive_take_out(struct esi_process *self, struct esi_rx *rx, struct esi_message *message)
@@ -395,15 +395,64 @@ static inline __attribute__((always_inline)) bool receive_first_round(struct esi
     return receive_show(self, rx, message);
 }
 
-/* The round after START. */
-static __attribute__((noinline)) bool esi_rx_first(struct esi_rx *rx)
+/* The round after START, in the runtime. */
+static __attribute__((noinline)) bool esi_rx_first(struct esi_rx *rx, struct esi_process *self)
 {
-    struct esi_process *self = enter_receive();
     esi_charge(self, 1);
     receive_begin(self, rx);
     if (!receive_first_round(self, rx))
         return esi_rx_round(self, rx);
     esi_leave_here();
+    return true;
+}
+
+/* As esi_rx_first(), if the process takes one message after the other. False: it is not that simple. */
+static inline __attribute__((always_inline)) bool
+receive_from_stream(struct esi_worker *w, struct esi_process *self, struct esi_rx *rx)
+{
+    struct esi_list *first = self->mailbox.messages.next;
+    if (first == &self->mailbox.messages || self->budget <= 1 || must_heed(self) || !w->scheduler)
+        return false;
+    struct esi_message *message = ESI_CONTAINER_OF(first, struct esi_message, in_list);
+    if (message->state == ESI_BLOCK_SHOWN || message->is_typed || !may_be_out(self, message))
+        return false;
+    const es_term term = message->term;
+    const uint32_t number = self->mailbox.receives + 1, epoch = self->mailbox.epoch;
+    const int32_t budget = self->budget;
+    if (!esi_stream_advance(self, &w->scheduler->pool, message))
+        return false;
+    self->budget = budget - 1;
+    self->mailbox.receives = number;
+    message->receive = rx;
+    rx->process = self;
+    rx->tag_count = -1;
+    rx->deadline_ns = ESI_NO_DEADLINE;
+    rx->number = number;
+    rx->at = first;
+    rx->slot = 0;
+    rx->epoch = epoch;
+    rx->looked = 1;
+    rx->is_out = true;
+    rx->message = message;
+    rx->cur = term;
+    rx->pass = ESI_RX_SHOW;
+    return true;
+}
+
+static __attribute__((noinline)) bool esi_rx_enter(struct esi_rx *rx)
+{
+    return esi_rx_first(rx, enter_receive());
+}
+
+static __attribute__((noinline)) bool esi_rx_start(struct esi_rx *rx)
+{
+    struct esi_worker *w = esi_worker_now();
+    struct esi_process *self = esi_stream_enter(w);
+    if (__builtin_expect(!self, 0))
+        return esi_rx_enter(rx);
+    if (!receive_from_stream(w, self, rx))
+        return esi_rx_first(rx, self);
+    esi_stream_leave(w);
     return true;
 }
 
@@ -436,7 +485,7 @@ static __attribute__((noinline)) bool esi_rx_search(struct esi_rx *rx)
 bool esi_rx_next(struct esi_rx *rx)
 {
     if (rx->pass == ESI_RX_START)
-        return esi_rx_first(rx);
+        return esi_rx_start(rx);
     if (rx->pass == ESI_RX_ARM)
         return esi_rx_wait(rx);
     if (rx->pass == ESI_RX_DONE || rx->pass == ESI_RX_TIMEOUT)

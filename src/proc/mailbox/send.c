@@ -9,6 +9,7 @@
 #include "proc/process/misuse.h"
 #include "proc/process/process.h"
 #include "proc/mailbox/send.h"
+#include "proc/mailbox/stream.h"
 #include "proc/process/signalled.h"
 #include "proc/schedule/worker.h"
 #include "proc/fault/error_trace.h"
@@ -124,15 +125,24 @@ void esi_send_uncounted(uint64_t to, struct esi_message *message)
         esi_message_free(message);
 }
 
-static __attribute__((noinline)) es_err send_any_term(struct esi_process *self, uint64_t to, es_term term)
+static inline __attribute__((always_inline)) es_err send_copy(struct esi_process *self, es_term term,
+                                                              struct esi_message **out)
 {
-    struct esi_message *message;
-    es_err error = esi_message_copy_behind(0, term, &message);
+    const es_err error = esi_message_copy_behind(0, term, out);
     if (error == ES_EINVAL && self)
         esi_misuse_term(self, "send");
     if (error != ES_OK)
-        return esi_fail(self, error, "send: %s",
-                        error == ES_EINVAL ? "a pattern cannot be sent" : es_strerror(error));
+        esi_fail(self, error, "send: %s",
+                 error == ES_EINVAL ? "a pattern cannot be sent" : es_strerror(error));
+    return error;
+}
+
+static __attribute__((noinline)) es_err send_any_term(struct esi_process *self, uint64_t to, es_term term)
+{
+    struct esi_message *message;
+    const es_err error = send_copy(self, term, &message);
+    if (error != ES_OK)
+        return error;
     send_block_at(self, esi_process_slot(to), to, message);
     return ES_OK;
 }
@@ -188,7 +198,9 @@ static __attribute__((noinline)) es_err send_pid_from_outside(es_pid to, es_term
     return to.node ? send_far(es_lend(to), message) : error;
 }
 
-es_err esi_send_pid(es_pid to, es_term message)
+/* esi_send_pid() jumps to the functions with the prefix esi_tx_. User code is then the next frame, which a crash report
+ * knows by that prefix: proc/fault/error_trace.c. */
+static __attribute__((noinline)) es_err esi_tx_any(es_pid to, es_term message)
 {
     struct esi_process *self = esi_enter_here();
     if (__builtin_expect(!self, 0))
@@ -198,6 +210,110 @@ es_err esi_send_pid(es_pid to, es_term message)
         return send_far(es_lend(to), message);
     }
     return done(self, send_local(self, to.id, message));
+}
+
+static __attribute__((noinline)) es_err esi_tx_block(struct esi_process *self, struct esi_process *p,
+                                                     uint64_t to, struct esi_message *block)
+{
+    send_block_at(self, p, to, block);
+    return done(self, ES_OK);
+}
+
+/* The process in the next slot has a batch. The sender gives way if that one then gets a turn of its own:
+ * next_gets_a_turn() in scheduler.c. The reductions that it has left do not count as used. */
+static __attribute__((noinline)) es_err esi_tx_end_batch(struct esi_worker *w, struct esi_process *self)
+{
+    const struct esi_scheduler *s = w->scheduler;
+    if (!s->has_given_turn && s->next->priority >= self->priority && s->next->priority != ES_PRIORITY_LOW) {
+        w->budget_given -= self->budget;
+        self->budget = 0;
+    }
+    return done(self, ES_OK);
+}
+
+static __attribute__((noinline)) es_err esi_tx_end_turn(struct esi_process *self)
+{
+    return done(self, ES_OK);
+}
+
+/* The receiver has gone to sleep, or has ended, just before the push. */
+static __attribute__((noinline)) es_err esi_tx_end_race(struct esi_process *self, struct esi_process *p,
+                                                        struct esi_message *block, enum esi_push pushed)
+{
+    if (pushed == ESI_PUSH_WAKE)
+        esi_make_runnable(p, true);
+    else
+        esi_message_free(block);
+    return done(self, ES_OK);
+}
+
+/* As done(). */
+static inline __attribute__((always_inline)) es_err
+send_end_stream(struct esi_worker *w, struct esi_process *self, int32_t reductions)
+{
+    if (__builtin_expect(self->budget <= reductions, 0))
+        return esi_tx_end_turn(self);
+    self->budget -= reductions;
+    esi_note_signal(self);
+    esi_stream_leave(w);
+    return ES_OK;
+}
+
+/* Does the message only have to reach a process that is awake? relaxed: as in send_untraced_at(); the tap is not
+ * called. */
+static inline bool send_is_stream(struct esi_process *p, uint64_t to)
+{
+    if (esi_inbox_is_waiting(&p->inbox) || atomic_load_explicit(&esi_tap, memory_order_relaxed))
+        return false;
+    return !(atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAGS_HEEDED_BY_SENDERS) &&
+           esi_process_is(p, to);
+}
+
+/* `w` holds a scheduler. All other cases end in a jump, so that a stream (stream.h) saves few registers. */
+static inline __attribute__((always_inline)) es_err send_stream(struct esi_worker *w,
+                                                                struct esi_process *self,
+                                                                struct esi_process *p, uint64_t to,
+                                                                struct esi_message *block)
+{
+    if (!send_is_stream(p, to))
+        return esi_tx_block(self, p, to, block);
+    struct esi_scheduler *s = w->scheduler;
+    block->to = to;
+    if (s->next == p && esi_stream_append(p, block)) {
+        if (__builtin_expect(p->mailbox.count == ESI_STREAM_BATCH, 0))
+            return esi_tx_end_batch(w, self);
+        return send_end_stream(w, self, ESI_REDUCTIONS_AN_APPEND);
+    }
+    const enum esi_push pushed = esi_inbox_push(&p->inbox, block);
+    if (__builtin_expect(pushed != ESI_PUSH_DONE, 0))
+        return esi_tx_end_race(self, p, block, pushed);
+    s->placement.receiver = p;
+    return send_end_stream(w, self, ESI_REDUCTIONS_A_SEND);
+}
+
+/* The term is not flat, or the cache has no block ready. */
+static __attribute__((noinline)) es_err esi_tx_term(struct esi_process *self, struct esi_process *p,
+                                                    uint64_t to, es_term message)
+{
+    struct esi_message *block;
+    const es_err error = send_copy(self, message, &block);
+    if (error != ES_OK)
+        return done(self, error);
+    struct esi_worker *w = esi_worker_now();
+    return w->scheduler ? send_stream(w, self, p, to, block) : esi_tx_block(self, p, to, block);
+}
+
+es_err esi_send_pid(es_pid to, es_term message)
+{
+    struct esi_worker *w = esi_worker_now();
+    struct esi_process *self = esi_stream_enter(w), *p = esi_process_slot(to.id);
+    if (__builtin_expect(!self || !p || to.node, 0))
+        return esi_tx_any(to, message);
+    esi_process_prefetch(p);
+    struct esi_message *block = esi_message_copy_flat(0, message);
+    if (__builtin_expect(!block, 0))
+        return esi_tx_term(self, p, to.id, message);
+    return send_stream(w, self, p, to.id, block); /* the block is from the cache of a scheduler */
 }
 
 es_err esi_send_tagged(es_pid to, es_atom tag, es_term message)

@@ -283,6 +283,41 @@ static inline int signal_append_plain(struct esi_process *self, int limit)
     return count;
 }
 
+/* Reverses the plain messages at the front of `turning`, at most `limit`, and returns their number. They get both
+ * their links on the way. So if they are all that was taken, they join the mailbox without a second pass, and
+ * `turning` and `taken` are NULL. Only if signal_only_appends(). */
+static inline int signal_turn_plain(struct esi_process *self, int limit)
+{
+    const uint64_t id = atomic_load_explicit(&self->id, memory_order_relaxed);
+    struct esi_message *const newest = self->turning, *block = newest, *newer = NULL;
+    size_t bytes = 0;
+    int count = 0;
+    while (block && count < limit && signal_is_plain(block, id)) {
+        esi_check(block->state == ESI_BLOCK_SENT);
+        struct esi_message *older = block->next;
+        block->in_list.next = (struct esi_list *)newer; /* the same memory as `next` */
+        block->in_list.prev = (struct esi_list *)older;
+        bytes += block->size_bytes;
+        count++;
+        newer = block;
+        block = older;
+    }
+    self->turning = block;
+    if (block) {
+        self->taken = newer;
+        return count;
+    }
+    struct esi_list *list = &self->mailbox.messages;
+    newer->in_list.prev = list->prev;
+    list->prev->next = &newer->in_list;
+    newest->in_list.next = list;
+    list->prev = &newest->in_list;
+    self->mailbox.count += count;
+    self->memory_bytes += (int64_t)bytes;
+    return count;
+}
+_Static_assert(offsetof(struct esi_message, in_list.next) == 0, "a link is the address of its block");
+
 /* Reversing a block only moves a pointer. Handling a block costs one reduction. */
 enum { TURNS_A_REDUCTION = 16 };
 
@@ -330,6 +365,7 @@ enum { FLAGS_OF_SIGNALS = ESI_FLAG_SIGNALS | ESI_FLAG_EXIT_SENT | ESI_FLAG_UNTOL
 static __attribute__((noinline)) bool signal_take(struct esi_process *self, int budget)
 {
     uint32_t held = 0;
+    int turned = 0;
     if (!self->taken && !self->turning) {
         if (__builtin_expect(atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_BEHIND, 0))
             note_caught_up(self);
@@ -350,9 +386,15 @@ static __attribute__((noinline)) bool signal_take(struct esi_process *self, int 
             return true;
         }
         self->turning = newest;
+        if (signal_only_appends(self))
+            turned = signal_turn_plain(self, budget);
+        if (!self->turning) {
+            self->budget -= turned;
+            return true;
+        }
     }
     if (self->turning) {
-        int allowed = budget * TURNS_A_REDUCTION, steps = turn(self, allowed);
+        int allowed = budget * TURNS_A_REDUCTION, steps = turn(self, allowed - turned);
         if (allowed - steps >= BEHIND_FROM)
             note_behind(self);
         if (self->turning) {

@@ -191,7 +191,7 @@ void esi_scheduler_look_around(struct esi_scheduler *s)
 static bool next_gets_a_turn(struct esi_scheduler *s)
 {
     return !s->has_given_turn && s->next->priority != ES_PRIORITY_LOW && esi_runq_has_no_higher(&s->runq) &&
-           esi_inbox_has_any(&s->next->inbox);
+           (s->next->mailbox.count > 1 || esi_inbox_has_any(&s->next->inbox));
 }
 
 static struct esi_process *pick_next(struct esi_scheduler *s)

@@ -19,6 +19,8 @@
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/no_stack.h"
 #include "proc/node/hooks.h"
+#include "proc/mailbox/hand.h"
+#include "proc/mailbox/stream.h"
 #include "proc/node/node.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/rules.h"
@@ -39,20 +41,44 @@ static void **process_main(void *argument)
     return esi_end_at_top(self); /* its frames are gone, so no es_defer() function can be left */
 }
 
+/* As esi_hand_over(), without a call for a plain message. */
+static inline es_term react_take(struct esi_process *self, struct esi_message *message)
+{
+    if (message->is_typed || !esi_stream_only_unlinks(self, message))
+        return esi_hand_over(self, message);
+    esi_list_remove(&message->in_list);
+    self->mailbox.count--;
+    esi_message_hold(self, message);
+    self->hand = message;
+    return message->term;
+}
+
+/* Likewise for esi_hand_done(). */
+static inline void react_release(struct esi_process *self)
+{
+    struct esi_message *message = self->hand;
+    if (!message || message->is_typed) {
+        esi_hand_done(self);
+        return;
+    }
+    self->hand = NULL;
+    esi_message_release(self, message);
+}
+
 /* Passes one message to the handler of a process that waits without a stack. */
 static void react_once(struct esi_process *self)
 {
     struct esi_message *message =
         ESI_CONTAINER_OF(esi_list_first(&self->mailbox.messages), struct esi_message, in_list);
-    es_term term = esi_hand_over(self, message);
+    es_term term = react_take(self, message);
     if (es_is_none(term))
         esi_end_with(self, es_from_atom(es_am_system_limit));
     es_next (*handler)(void *, es_term) = self->react;
     void *state = self->react_state;
-    esi_leave();
+    esi_leave_here();
     es_next next = handler(state, term);
-    self = esi_enter();
-    esi_hand_done(self);
+    self = esi_enter_here();
+    react_release(self);
     if (next == ES_STOP) {
         esi_process_doom(self, es_from_atom(es_am_normal));
         esi_end_now(self);
