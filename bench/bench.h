@@ -33,7 +33,13 @@ benchmark table_lookup, table_lookup_bin, table_lookup_1m, table_overwrite, tabl
 
 benchmark shape_pairs, shape_pipeline, shape_farm, shape_phases, shape_channels, shape_par; /* shapes.c */
 
-benchmark late_200us, late_50ms; /* lateness.c */
+benchmark stream_scatter, stream_lanes; /* streams.c */
+benchmark barber_shop;                  /* savina/barber.c */
+
+benchmark late_200us, late_50ms, late_50ms_preempt; /* lateness.c */
+
+/* As work(), compiled with engset-preempt. preempted_work.c. */
+void preempted_work(int64_t iterations);
 
 /* The name of the benchmark that runs. */
 const char *benchmark_name(void);

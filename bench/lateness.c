@@ -15,13 +15,15 @@ static int64_t clock_ns(void)
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
 }
 
+static void (*compute)(int64_t iterations) = work;
+
 static void compute_in_bursts(es_term argument)
 {
     int64_t burst_ns;
     expect(es_match(argument, &burst_ns));
     for (;;) {
         for (const int64_t end_ns = clock_ns() + burst_ns; clock_ns() < end_ns;)
-            work(2000);
+            compute(2000);
         es_send(es_self(), again);
         es_receive
             es_case(again) {
@@ -58,4 +60,10 @@ double late_200us(int64_t count)
 double late_50ms(int64_t count)
 {
     return lateness(count, 8, 50000000, "late_50ms_median");
+}
+
+double late_50ms_preempt(int64_t count)
+{
+    compute = preempted_work;
+    return lateness(count, 8, 50000000, "late_50ms_preempt_median");
 }

@@ -11,11 +11,12 @@ ei = cc.find_library('ei', dirs: '/usr/lib/erlang/usr/lib', required: false)
 if ei.found()
   ei = declare_dependency(dependencies: ei, compile_args: ['-DHAS_EI', '-isystem/usr/lib/erlang/usr/include'])
 endif
+preempted_work = static_library('preempted_work', 'preempted_work.c', dependencies: engset_preempt_dep)
 engset_bench = executable('engset-bench', question_contract,
   'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'terms.c',
   'behaviours.c', 'channels.c', 'tables.c', 'cluster.c',
-  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'shapes.c', 'lateness.c',
-  dependencies: [engset_dep, ei])
+  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'savina/barber.c', 'shapes.c', 'streams.c', 'lateness.c',
+  link_with: [preempted_work, libengset_preempt], dependencies: [engset_dep, ei])
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were
 # accepted. They hold for what most people get, gcc with -O2 and nothing else, so only that build compares.
