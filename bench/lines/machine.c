@@ -7,7 +7,6 @@
 
 #include <asm/prctl.h>
 #include <semaphore.h>
-#include <setjmp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +26,7 @@ int __real_sem_post(sem_t *);
 long __real_syscall(long, ...);
 
 static struct core {
-    jmp_buf resume;
+    void *resume[5];   /* for the compiler's jumps: the library replaces those of libc, and checks them */
     ucontext_t *start; /* NULL: it has begun */
     void *(*run)(void *);
     void *argument;
@@ -48,7 +47,7 @@ void machine_fail(const char *why)
     _exit(2);
 }
 
-static void machine_enter(struct core *core)
+static __attribute__((noinline)) void machine_enter(struct core *core)
 {
     if (has_fsgsbase)
         __asm__ volatile("wrfsbase %0" : : "r"(core->thread_pointer) : "memory");
@@ -56,7 +55,7 @@ static void machine_enter(struct core *core)
         __real_syscall(SYS_arch_prctl, ARCH_SET_FS, core->thread_pointer);
     if (core->start)
         setcontext(core->start);
-    _longjmp(core->resume, 1);
+    __builtin_longjmp(core->resume, 1);
 }
 
 /* The running core goes on at `until_ns`, or sooner if it is woken. */
@@ -77,7 +76,7 @@ static void machine_wait_until(uint64_t until_ns)
     machine_core = first;
     machine_now_ns = first_ns;
     machine_turn_ends_ns = second_ns + AHEAD_NS;
-    if (&cores[first] != self && !_setjmp(self->resume))
+    if (&cores[first] != self && !__builtin_setjmp(self->resume))
         machine_enter(&cores[first]);
 }
 
