@@ -2,6 +2,7 @@
 #include "entity/server/directory.h"
 
 #include "base/alloc.h"
+#include "base/uninterrupted.h"
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
 #include "proc/node/hooks.h"
@@ -31,6 +32,7 @@ static struct esi_directory *directory_new(int32_t shard_count)
         return NULL;
     d->shard_count = shard_count;
     pthread_mutex_init(&d->peers_lock, NULL);
+    pthread_mutex_init(&d->hosting.lock, NULL);
     esi_idle_queue_init(&d->idle);
     for (int32_t i = 0; i < shard_count; i++) {
         pthread_mutex_init(&d->shards[i].lock, NULL);
@@ -50,7 +52,7 @@ struct esi_directory *esi_directory_open(struct esi_entities *service)
     return service->directory;
 }
 
-/* Each host has removed its entries. */
+/* Each shard host has removed its entries. */
 static void directories_free(void)
 {
     while (directories) {
@@ -59,6 +61,7 @@ static void directories_free(void)
         for (int32_t i = 0; i < d->shard_count; i++)
             pthread_mutex_destroy(&d->shards[i].lock);
         pthread_mutex_destroy(&d->peers_lock);
+        pthread_mutex_destroy(&d->hosting.lock);
         esi_idle_queue_fini(&d->idle);
         esi_free(d);
     }
@@ -205,7 +208,7 @@ static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry 
     es_err error = ES_OK;
     receipt->server = entry && entry->pid ? entry->pid : shard->host;
     if (!entry && esi_list_is_empty(&shard->pending))
-        error = esi_message_copy(es_lend(ES_T(to->shard)), note);
+        error = esi_message_copy(es_from_atom(es_am_start), note);
     else if (entry && entry->spare_wakes > 0)
         entry->spare_wakes--;
     else if (entry && entry->pid)
@@ -246,7 +249,7 @@ es_err esi_directory_submit(const struct esi_entity_address *to, struct esi_enti
     pthread_mutex_unlock(&shard->lock);
 
     if (note && !esi_signal_push(out->server, note))
-        esi_message_free(note); /* the host finds the request when it learns of that end */
+        esi_message_free(note); /* the shard host finds the request when it learns of that end */
     if (error != ES_OK)
         esi_message_free(block);
     return error;
@@ -279,7 +282,22 @@ uint64_t esi_directory_whereis(const struct esi_entity_address *to)
     return pid;
 }
 
+es_pid esi_directory_shard_host(struct esi_directory *directory, int32_t shard)
+{
+    const uint32_t before = esi_uninterrupted_lock(&directory->shards[shard].lock);
+    const es_pid pid = {.id = directory->shards[shard].host};
+    esi_uninterrupted_unlock(&directory->shards[shard].lock, before);
+    return pid;
+}
+
 /* ---- entities ---- */
+
+/* With the lock held. An entity takes only the requests that waited when it was asked to stop. */
+static void shard_note_progress(const struct esi_directory_shard *shard)
+{
+    if (shard->has_progress && !*shard->has_progress)
+        *shard->has_progress = true;
+}
 
 struct esi_entry *esi_entry_attach(struct esi_directory_shard *shard, struct esi_key id, uint64_t pid,
                                    int64_t *wakes)
@@ -305,6 +323,7 @@ struct esi_entry *esi_entry_attach(struct esi_directory_shard *shard, struct esi
 void esi_entry_unref(struct esi_directory_shard *shard, struct esi_entry *entry)
 {
     pthread_mutex_lock(&shard->lock);
+    shard_note_progress(shard);
     entry_unref(entry);
     pthread_mutex_unlock(&shard->lock);
 }
@@ -327,7 +346,7 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
     } else if (error == ES_OK) {
         request_unlink_first(shard, entry, block);
         entry->has_served = true;
-        shard->taken_count++;
+        shard_note_progress(shard);
     }
     pthread_mutex_unlock(&shard->lock);
     if (error != ES_OK)

@@ -3,8 +3,8 @@
  * A request waits in the entry of its key, and the mailbox gets only a wake-up message. So requests survive their
  * entity, and one that is still in its entry was certainly not handled.
  *
- * I1  A key has at most one entry, and an entry at most one process. The host alone removes entries.
- * I2  A request leaves its entry once: the entity takes it, its caller withdraws it, or the host removes it.
+ * I1  A key has at most one entry, and an entry at most one process. The shard host alone removes entries.
+ * I2  A request leaves its entry once: the entity takes it, its caller withdraws it, or the shard host removes it.
  * I3  A shard that is not open gets no calls. Its other messages wait until it opens or has a holder.
  * I4  A call that was not withdrawn is in its entry exactly if its serial number is above `calls_left_until`.
  *
@@ -35,23 +35,70 @@ struct esi_entry {
     uint64_t pid;               /* of the process that is attached; 0: none */
     bool has_served;            /* that process has taken a request */
     _Atomic(bool) expects_wake; /* relaxed: a hint, which the entity reads without the lock */
-    /* The process may have signalled others before its first request. The host reads it after the process's end. */
+    /* The process may have signalled others before its first request. The shard host reads it after the process's end. */
     _Atomic(bool) start_has_signalled;
     struct esi_message *key; /* never changes */
-    /* The host's own, without the lock. */
+    /* The shard host's own, without the lock. */
     struct esi_map_node by_pid;
     bool is_loading;
+};
+
+/* A shard host in the queue of hosting.h. */
+struct esi_permit_waiter {
+    struct esi_permit_waiter *next;
+    uint64_t pid;
+};
+
+/* Where the calls for a shard of another node go: route.c. */
+struct esi_shard_route {
+    es_atom node;
+    es_pid host, connection; /* as in `peers` of the directory at `peers_version` */
+    uint64_t peers_version;
+    es_pid shard_host;     /* ES_NO_PID: it is not known */
+    uint64_t queued_count; /* `host` has queued those of the first so many of `sent_count` that went to it */
+    bool has_asked;        /* for `shard_host` */
 };
 
 struct esi_directory_shard {
     pthread_mutex_t lock;
     struct esi_map entries;
     struct esi_list pending; /* the entries without a process */
-    uint64_t host;           /* 0: none runs. It gets the shard's index when `pending` stops being empty */
+    uint64_t host; /* the shard host; 0: none runs. It gets `start` when `pending` stops being empty */
     uint64_t serial;
-    uint64_t taken_count; /* of requests, by entities */
-    int64_t number;       /* of the lease under which the shard is open; 0: it is not */
+    int64_t number; /* of the lease under which the shard is open; 0: it is not */
     size_t backlog_bytes;
+    _Atomic(bool)
+        *has_progress; /* an entity sets it when it takes a request, or ends; NULL: there is no need */
+    struct esi_shard_route route;
+    /* Without the lock. */
+    _Atomic(uint64_t) sent_count; /* of messages to the hosts of other nodes; it rises after the send */
+    struct esi_permit_waiter waiter;
+};
+
+enum { ESI_LOADING_MAX = 1024 }; /* each has a stack */
+
+enum esi_kill_cause {
+    ESI_NOT_KILLED,
+    ESI_KILLED_AT_LEASE_END,
+    ESI_KILLED_WITHOUT_PROGRESS,
+    ESI_KILLED_WITH_HOST,
+    ESI_KILL_CAUSES,
+};
+
+/* See hosting.h and relays.h. */
+struct esi_hosting {
+    _Atomic(uint64_t) host;             /* written with the lock held */
+    _Atomic(uint32_t) leaving_creation; /* of the node, when it last began to give up its name; 0: never */
+    _Atomic(bool) has_lost_relay, has_progress;
+    _Atomic(int64_t) killing_count; /* of the shards that wait for entities that they have killed */
+    _Atomic(int64_t) killed_counts[ESI_KILL_CAUSES]; /* that are not yet in the log, as the next two */
+    _Atomic(int64_t) dropped_count, unlogged_count;
+    _Atomic(uint64_t) next_log_ns;
+    /* Each start or call writes one of these. The fields around them keep them from those that each one reads. */
+    _Atomic(int64_t) load_demand, relay_count;
+    pthread_mutex_t lock; /* guards the rest */
+    int64_t member_count, spare_permits;
+    struct esi_permit_waiter *first_waiter, *last_waiter;
 };
 
 /* The host of another node. */
@@ -65,9 +112,11 @@ struct esi_directory {
     struct esi_directory *next;
     int32_t shard_count;
     _Atomic(bool) is_stopping;
-    pthread_mutex_t peers_lock; /* guards `peers`; no other lock is held */
+    pthread_mutex_t peers_lock;      /* guards `peers`; no other lock is held */
+    _Atomic(uint64_t) peers_version; /* rises, with that lock held, when a `pid` is set */
     struct esi_peer_host peers[ESI_PEERS_MAX];
     struct esi_idle_queue idle;
+    struct esi_hosting hosting;
     struct esi_directory_shard shards[];
 };
 
@@ -82,7 +131,7 @@ struct esi_entity_address {
 
 /* Where a request was queued. */
 struct esi_entity_receipt {
-    uint64_t server;           /* the entity's id, or the host's if no entity runs */
+    uint64_t server;           /* the entity's id, or the shard host's if no entity runs */
     struct esi_message *block; /* valid only while I4 says so */
     uint64_t serial;
 };
@@ -91,6 +140,12 @@ static inline struct esi_entity_request *esi_request_of(struct esi_message *bloc
 {
     return (struct esi_entity_request *)block->words;
 }
+
+#define ESI_MAP_EACH(node, map) \
+    for (struct esi_map_node *node = esi_map_first(map); node; node = esi_map_next_after(map, node->key))
+
+/* Returns the shard host; ES_NO_PID: none runs. Any thread, outside the runtime. */
+es_pid esi_directory_shard_host(struct esi_directory *directory, int32_t shard);
 
 /* The wake-up message. As a call, it asks for the entity's pid. */
 es_term esi_entity_wake(void);
@@ -139,7 +194,7 @@ struct esi_message *esi_entry_take(struct esi_directory_shard *shard, struct esi
 /* The start of the entry's process has succeeded, although it has taken no request. */
 void esi_entry_note_served(struct esi_directory_shard *shard, struct esi_entry *entry);
 
-/* ---- for the host, with the lock held ---- */
+/* ---- for the shard host, with the lock held ---- */
 
 /* Takes the oldest request; NULL: none. */
 struct esi_message *esi_entry_pop(struct esi_directory_shard *shard, struct esi_entry *entry);

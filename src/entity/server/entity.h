@@ -1,6 +1,6 @@
 /* entity/server/entity.h - the process of an entity: a server whose replies wait for its store and its lease.
  *
- * It sends its host {loaded, Pid} before init. Besides the reasons of its server, it ends with {shutdown, Cause}:
+ * It sends its shard host {loaded, Pid} before init. Besides the reasons of its server, it ends with {shutdown, Cause}:
  *   idle, moved, upgrade, deleted   another process may take the requests that wait
  *   {unknown, Text}                 its state is not, or may not be, the stored one */
 #ifndef ENTITY_SERVER_ENTITY_H

@@ -1,4 +1,5 @@
-/* entity/server/host.h - the process that starts and stops the entities of one service on this node.
+/* entity/server/host.h - the process that has the entities of one service on this node. Its shard hosts
+ * (shard_host.h) start and stop them.
  *
  * The service's process sends it
  *   {open, Shard, Number}    this node has the lease Number, as the record says already

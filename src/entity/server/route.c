@@ -16,7 +16,7 @@
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh, internal, pending, drop);
+ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh, internal, pending, drop, locate);
 
 enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250 };
 
@@ -209,6 +209,7 @@ static void peer_set(struct esi_directory *directory, es_atom node, es_pid pid, 
 {
     const uint32_t before = esi_uninterrupted_lock(&directory->peers_lock);
     struct esi_peer_host *peer = peer_find(directory, node);
+    directory->peers_version++;
     peer->pid = pid;
     peer->connection = connection;
     esi_uninterrupted_unlock(&directory->peers_lock, before);
@@ -224,9 +225,8 @@ void esi_route_note_stopped(struct esi_directory *directory, es_pid host)
 
 /* A request goes only to a host that has answered over the present connection. So a node that is down already
  * leaves no doubt about it. ES_NO_PID: there is none. */
-static es_pid peer_reach(const struct call *call, es_atom node)
+static es_pid peer_reach(const struct call *call, es_atom node, es_pid connection)
 {
-    const es_pid connection = esi_connection_to(node);
     struct esi_peer_host peer = peer_get(call->to.directory, node);
     if (!es_pid_is_none(peer.pid) && es_pid_equal(peer.connection, connection))
         return peer.pid;
@@ -236,6 +236,114 @@ static es_pid peer_reach(const struct call *call, es_atom node)
         return ES_NO_PID;
     peer_set(call->to.directory, node, peer.pid, connection);
     return peer.pid;
+}
+
+/* ---- the route of a shard ---- */
+
+static bool route_leads_to(const struct esi_shard_route *route, es_pid host, es_pid connection)
+{
+    return es_pid_equal(route->host, host) && es_pid_equal(route->connection, connection);
+}
+
+/* Returns a copy, and notes that the caller asks for the shard host if none has. Its host is ES_NO_PID if the node is
+ * not reached. It takes the lock of the peers only after a change of theirs. */
+static struct esi_shard_route route_find(const struct call *call, es_atom node)
+{
+    struct esi_directory_shard *shard = &call->to.directory->shards[call->to.shard];
+    const es_pid connection = esi_connection_to(node);
+    const uint64_t version = call->to.directory->peers_version;
+    uint32_t before = esi_uninterrupted_lock(&shard->lock);
+    struct esi_shard_route route = shard->route;
+    esi_uninterrupted_unlock(&shard->lock, before);
+    if (route.node.w == node.w && route.peers_version == version &&
+        es_pid_equal(route.connection, connection))
+        return route;
+
+    const es_pid host = peer_reach(call, node, connection);
+    if (es_pid_is_none(host))
+        return (struct esi_shard_route){0};
+    before = esi_uninterrupted_lock(&shard->lock);
+    if (!route_leads_to(&shard->route, host, connection))
+        shard->route = (struct esi_shard_route){.node = node, .host = host, .connection = connection};
+    shard->route.peers_version = version;
+    route = shard->route;
+    shard->route.has_asked = true;
+    esi_uninterrupted_unlock(&shard->lock, before);
+    return route;
+}
+
+/* Without memory the calls stay with the host. */
+static void route_ask_for_shard_host(const struct call *call, es_pid host)
+{
+    const es_pid asker = {.id = call->to.directory->hosting.host};
+    if (asker.id)
+        esi_send_exempt(es_lend(host), es_lend(ES_TUPLE(locate, call->to.shard, asker)));
+}
+
+void esi_route_note_located(struct esi_directory_shard *shard, es_pid host, es_pid shard_host)
+{
+    const uint32_t before = esi_uninterrupted_lock(&shard->lock);
+    if (es_pid_equal(shard->route.host, host))
+        shard->route.shard_host = shard_host;
+    esi_uninterrupted_unlock(&shard->lock, before);
+}
+
+/* The host of `used` has answered a call that followed `sent_count` messages. */
+static void route_note_queued(struct esi_directory_shard *shard, const struct esi_shard_route *used,
+                              uint64_t sent_count)
+{
+    const uint32_t before = esi_uninterrupted_lock(&shard->lock);
+    if (route_leads_to(&shard->route, used->host, used->connection) && shard->route.queued_count < sent_count)
+        shard->route.queued_count = sent_count;
+    esi_uninterrupted_unlock(&shard->lock, before);
+}
+
+/* ---- senders whose messages may still wait at a host ---- */
+
+static void sender_ended(struct esi_process *self, struct esi_attachment *mark, es_term reason)
+{
+    (void)self, (void)reason;
+    esi_attachment_free(mark, sizeof *mark);
+}
+
+static uint64_t sender_mark_id(const struct esi_entity_address *to, es_atom node)
+{
+    return (uint64_t)esi_atom_index(to->service->host) << 32 | esi_atom_index(node);
+}
+
+/* A thread outside the runtime needs no mark: it is not the sender of its calls. */
+static es_err sender_mark(const struct esi_entity_address *to, es_atom node)
+{
+    static const struct esi_attachment_kind kind = {"entity casts", ESI_ATTACHMENT_ENTITY_CASTS,
+                                                    sender_ended};
+    struct esi_process *self = esi_enter();
+    if (!self)
+        return ES_OK;
+    struct esi_attachment *mark = esi_attachment_find(self, kind.order, sender_mark_id(to, node));
+    if (!mark) {
+        mark = esi_attachment_new(sizeof *mark);
+        if (mark)
+            esi_attachment_insert(self, mark, &kind, sender_mark_id(to, node));
+    }
+    esi_leave();
+    return mark ? ES_OK : address_fail(to, ES_ENOMEM, es_strerror(ES_ENOMEM));
+}
+
+static bool sender_is_marked(const struct esi_entity_address *to, es_atom node)
+{
+    const bool is_marked =
+        esi_attachment_find(esi_enter(), ESI_ATTACHMENT_ENTITY_CASTS, sender_mark_id(to, node));
+    esi_leave();
+    return is_marked;
+}
+
+static void sender_unmark(const struct esi_entity_address *to, es_atom node)
+{
+    struct esi_attachment *mark =
+        esi_attachment_take(esi_enter(), ESI_ATTACHMENT_ENTITY_CASTS, sender_mark_id(to, node));
+    if (mark)
+        esi_attachment_free(mark, sizeof *mark);
+    esi_leave();
 }
 
 /* ---- a call on another node ---- */
@@ -287,7 +395,14 @@ static es_err call_fail_as_lost(const struct call *call, es_atom node, es_term *
 
 static es_err call_there(const struct call *call, es_atom node, es_term *out)
 {
-    const es_pid host = peer_reach(call, node);
+    struct esi_directory_shard *shard = &call->to.directory->shards[call->to.shard];
+    const struct esi_shard_route route = route_find(call, node);
+    const es_pid host = route.host;
+    if (!es_pid_is_none(host) && !route.has_asked)
+        route_ask_for_shard_host(call, host);
+    const uint64_t sent_count = shard->sent_count;
+    const bool follows_message = route.queued_count < sent_count || sender_is_marked(&call->to, node);
+    const es_pid server = follows_message || es_pid_is_none(route.shard_host) ? host : route.shard_host;
     const int64_t left_ms = call_left_ms(call);
     if (es_pid_is_none(host) || left_ms == 0)
         return ES_ENOTFOUND;
@@ -301,7 +416,11 @@ static es_err call_there(const struct call *call, es_atom node, es_term *out)
     es_term result = es_none();
     const struct attempt attempt = {&call->to, node};
     const struct esi_call_watch watch = {attempt_is_lost, &attempt, WATCH_MS};
-    es_err error = esi_remote_call_watched(host, es_lend(request), left_ms, &watch, &result);
+    es_err error = esi_remote_call_watched(server, es_lend(request), left_ms, &watch, &result);
+    if (error == ES_OK && follows_message) {
+        route_note_queued(shard, &route, sent_count);
+        sender_unmark(&call->to, node);
+    }
     if (error != ES_OK)
         peer_set(call->to.directory, node, ES_NO_PID, ES_NO_PID);
     if (error == ES_OK)
@@ -420,6 +539,15 @@ void esi_route_relay(struct esi_entities *service, es_term from, es_term request
 
 /* ---- other messages ---- */
 
+static es_err message_send_there(const struct esi_entity_address *to, es_term message, es_atom holder)
+{
+    es_err error = sender_mark(to, holder);
+    if (error == ES_OK)
+        error = es_send(ES_AT(to->service->host, holder), ES_TUPLE(es_am_send, to->key, message));
+    to->directory->shards[to->shard].sent_count++;
+    return error;
+}
+
 static es_err message_send(const struct esi_entity_address *to, es_term message, es_atom holder)
 {
     struct esi_entity_receipt receipt;
@@ -432,7 +560,7 @@ static es_err message_send(const struct esi_entity_address *to, es_term message,
         esi_leave();
     }
     if (error == ES_ENOTFOUND)
-        return es_send(ES_AT(to->service->host, holder), ES_TUPLE(es_am_send, to->key, message));
+        return message_send_there(to, message, holder);
     return error == ES_OK ? ES_OK
                           : address_fail(to, error == ES_ELIMIT || error == ES_ECLOSED ? ES_EBUSY : error,
                                          submit_error_text(error));

@@ -14,7 +14,12 @@
  *   format                          the highest format of a store that this node knows
  *   {stopped, Pid}                  ok; that host has answered each call that it has handled
  * and send it {send, Key, Message}. A Result is {ok, Reply}, {error, Reason}, {not_done, Text}, `timeout`, or, but
- * for `call`, `moved`. */
+ * for `call`, `moved`.
+ *
+ * A router also sends the host {locate, Shard, Asker}. Asker is its own host, and gets {located, Shard, Host, Pid};
+ * a host of 0.3.0 sends nothing. The router then makes its calls for that shard to Pid, the shard host. Messages still
+ * go to the host, and no call may overtake one. So after a message the calls go to the host too, until one is
+ * answered. A connection keeps only the order of each sender's signals, so the sender waits for an answer of its own. */
 #ifndef ENTITY_SERVER_ROUTE_H
 #define ENTITY_SERVER_ROUTE_H
 
@@ -34,6 +39,9 @@ es_err esi_route_accept(struct esi_entities *service, es_term key, es_term messa
 
 /* Notes {stopped, Pid}. Process only. */
 void esi_route_note_stopped(struct esi_directory *directory, es_pid host);
+
+/* Notes {located, Shard, Host, Pid}. Process only. */
+void esi_route_note_located(struct esi_directory_shard *shard, es_pid host, es_pid shard_host);
 
 /* Returns the other node that holds `shard`; w is 0 if none is known. An idle client then finds out. Any thread,
  * outside the runtime. */

@@ -29,7 +29,6 @@ struct esi_entities {
     es_atom host;    /* likewise, of the process that starts the entities */
     int32_t shard_count;
     const es_entities_spec *_Atomic spec; /* of the current version */
-    _Atomic(int64_t) active;              /* the entities that run here; the host writes it */
     void *_Atomic directory;              /* the host's */
     void *_Atomic writers;                /* of writer.h */
     int64_t latest;                       /* the highest number of a lease; for the service's process alone */
@@ -42,8 +41,11 @@ struct esi_entities {
         contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
     /* An entity has called es_sensitive(true) here. A row does not record that, so it counts for all rows. */
     _Atomic(bool) is_sensitive;
-    _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
     struct esi_entities *next;
+    _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
+    /* The entities that run here. Each start writes it, so it has no cache line in common with what calls read. */
+    _Atomic(int64_t) active;
+    char rest_of_line[56];
     struct esi_shard_lease shards[];
 };
 

@@ -97,7 +97,7 @@ SIMULATED_STORY(a_caller_that_gives_up_before_the_start_withdraws_only_its_reque
 {
     bank_start();
     let_all_come_to_rest();
-    gives_up_between_patient_callers(host, 0);
+    gives_up_between_patient_callers(esi_directory_shard_host(service->directory, 0), 0);
 }
 
 SIMULATED_STORY(a_caller_that_gives_up_in_a_load_or_a_write_withdraws_only_its_request, "")

@@ -1,6 +1,6 @@
 module_tests += ['server/replies', 'server/requests', 'server/remote', 'server/callers', 'server/remote_callers', 'server/errors']
-module_tests += ['server/signals', 'server/fields', 'server/idle']
-module_thread_tests += ['server/replies', 'server/requests', 'server/callers', 'server/idle']
+module_tests += ['server/signals', 'server/fields', 'server/idle', 'server/shard_hosts']
+module_thread_tests += ['server/replies', 'server/requests', 'server/callers', 'server/idle', 'server/shard_hosts']
 if get_option('b_sanitize') == 'none' and 'sqlite' in store_deps
   foreach subject, suites : {'Upgrade': ['entity'], 'Erlang': ['entity', 'erlang']}
     test('entity/server/' + subject.to_lower(), find_program('test_release.py'), args: [meson.project_build_root(), subject],

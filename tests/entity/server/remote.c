@@ -5,7 +5,7 @@
 ES_ATOMS(get, slow, hang);
 ES_ATOM(host, "service/counters/host");
 
-enum { KEYS = 12, CASTS = 50 };
+enum { KEYS = 12, CASTS = 50, SUSPENDED_MS = 3000 };
 
 typedef struct {
     int64_t count;
@@ -83,6 +83,78 @@ SIMULATED_CLUSTER_STORY(a_node_that_stops_fails_no_call_under_way)
         es_send(callers[i], es_am_stop);
         EXPECT(got_exit(callers[i], es_am_normal));
     }
+}
+
+/* ---- calls that pass no common process ---- */
+
+static void suspender_main(void)
+{
+    EXPECT_INT(es_suspend(es_whereis(host)), ES_OK);
+    es_sleep(SUSPENDED_MS); /* its end resumes the host */
+}
+
+static void suspends_its_host(void)
+{
+    es_spawn(suspender_main);
+    es_sleep(1);
+}
+
+/* The answers about the shard hosts come before those of the calls. */
+static void learns_all_routes(void)
+{
+    for (int key = 0; key < 5 * KEYS; key++)
+        EXPECT_INT(es_try_ask(ES_ENTITY("counters", -1 - key), get, PATIENCE_MS, 0), ES_OK);
+    es_sleep(100);
+}
+
+SIMULATED_CLUSTER_STORY(calls_start_entities_while_the_hosts_of_their_nodes_are_suspended)
+{
+    cluster_start();
+    es_cast(ES_ENTITY("counters", -1), 1);
+    learns_all_routes();
+    on_all_listed(suspends_its_host);
+    for (int key = 0; key < KEYS; key++)
+        EXPECT_INT(es_try_ask(ES_ENTITY("counters", key), es_am_add, SUSPENDED_MS / 10, 1), ES_OK);
+}
+
+static void expects_the_cast(es_term start)
+{
+    EXPECT_INT(es_try_ask(ES_ENTITY("counters", es_tuple_get(start, 1)), get, PATIENCE_MS, 1), ES_OK);
+    es_send(es_tuple_get(start, 0), es_am_done);
+}
+
+SIMULATED_CLUSTER_STORY(no_call_overtakes_a_cast_that_waits_at_the_host)
+{
+    cluster_start();
+    learns_all_routes();
+    on_all_listed(suspends_its_host);
+    EXPECT_INT(es_cast(ES_ENTITY("counters", 1), 0), ES_OK);
+    es_spawn_link(expects_the_cast, ES_TUPLE(es_self(), 1));
+    expects_the_cast(es_lend(ES_TUPLE(es_self(), 1)));
+    EXPECT(got(es_am_done));
+    EXPECT(got(es_am_done));
+}
+
+static void calls_and_reports(es_term test)
+{
+    EXPECT_INT(es_try_ask(ES_ENTITY("counters", 1), get, PATIENCE_MS, ES_ANY), ES_OK);
+    es_send(test, es_am_done);
+}
+
+/* The call of another process passes the fragments of the cast, and so its answer says nothing of that. */
+SIMULATED_CLUSTER_STORY(no_call_overtakes_a_long_cast_of_its_caller)
+{
+    static const char bytes[1 << 20];
+    cluster_start();
+    learns_all_routes();
+    EXPECT_INT(es_cast(ES_ENTITY("counters", 1), es_bytes(bytes, sizeof bytes)), ES_OK);
+    es_spawn_link(calls_and_reports, es_self());
+    EXPECT(got(es_am_done));
+    on_all_listed(suspends_its_host);
+    const int64_t begin_ns = es_now_ns();
+    EXPECT_INT(es_try_ask(ES_ENTITY("counters", 1), get, PATIENCE_MS, 0), ES_OK);
+    const int64_t waited_ms = (es_now_ns() - begin_ns) / 1000000; /* of simulated time */
+    EXPECT(waited_ms > SUSPENDED_MS / 2);
 }
 
 int main(void)
