@@ -433,6 +433,22 @@ es_err esi_link_spawn(struct esi_process *self, struct esi_process *child)
     return ES_OK;
 }
 
+es_err esi_link_spawn_for(struct esi_process *child, uint64_t other)
+{
+    struct esi_message *own = link_new(0);
+    if (!own)
+        return ES_ENOMEM;
+    struct esi_message *signal = link_new(child->id);
+    if (!signal) {
+        esi_message_free(own);
+        return ES_ENOMEM;
+    }
+    esi_attachment_insert(child, esi_attached_begin(own), &link_attachment, other);
+    signal->kind = &link_kind;
+    esi_signal_send(other, signal);
+    return ES_OK;
+}
+
 void esi_link_spawn_undo(struct esi_process *self, struct esi_process *child)
 {
     struct link *ours = link_to(self, child->id), *theirs = link_to(child, self->id);

@@ -8,7 +8,11 @@
  * nothing was done. */
 ES_CHECKED es_err esi_link_spawn(struct esi_process *self, struct esi_process *child);
 
-/* Removes that link on both sides, if it exists, without a signal: the child will not be started. */
+/* Links `child`, which was not started yet, and the local process `other`, which gets a signal. ES_ENOMEM: nothing was
+ * done. */
+ES_CHECKED es_err esi_link_spawn_for(struct esi_process *child, uint64_t other);
+
+/* Removes the link of esi_link_spawn() on both sides, if it exists, without a signal: the child will not be started. */
 void esi_link_spawn_undo(struct esi_process *self, struct esi_process *child);
 
 /* Returns the other process of an attachment of the order LINK; none if the link is being removed. On behalf

@@ -445,7 +445,8 @@ static void connection_open(const struct esi_connection_options *options)
     c->max_packet_bytes = options->max_packet_bytes;
     c->max_queued_bytes = options->max_queued_bytes;
     c->descriptor = esi_descriptor_find(options->fd);
-    esi_connection_await_socket();
+    if (!options->has_socket)
+        esi_connection_await_socket();
     esi_connection_handshake(c, options);
     c->generation = c->descriptor->generation;
     c->notifier = esi_notifier_open(c->descriptor->fd, c);

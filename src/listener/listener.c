@@ -1,6 +1,7 @@
 /* listener.c - a supervisor that also accepts connections: see engset/listener.h.
  *
- * It waits neither for a client nor for the start of a child, so it is always between two messages soon. */
+ * It waits neither for a client nor for the start of a child, so it is always between two messages soon. While
+ * many clients wait, it leaves them to acceptors (acceptor.h), and only keeps its list of children. */
 #include "listener/listener.h"
 
 #include <engset/link.h>
@@ -15,6 +16,7 @@
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "link/timer.h"
+#include "listener/acceptor.h"
 #include "listener/connection.h"
 #include "listener/socket.h"
 #include "platform/clock.h"
@@ -40,6 +42,7 @@ enum {
     SHUTDOWN_MS = 1000,
     PAUSE_MS = 100,
     ACCEPTS_A_TURN = 64,
+    ACCEPTS_ALONE = 4, /* after so many in one turn it starts an acceptor */
 };
 
 /* Measures how long the clients of a full listener wait. The kernel's queue is first in, first out. So until the
@@ -58,6 +61,7 @@ struct listener {
     es_child_spec child;
     struct esi_listener_socket socket;
     struct esi_notifier *notifier;
+    struct esi_acceptors acceptors;
     /* The linked processes of linger.c, by the id of their pid. They are no servers, so they are no children. */
     struct esi_map lingering;
     int64_t lingering_count;
@@ -160,10 +164,11 @@ static void listener_publish(struct listener *l)
     esi_leave();
 }
 
-/* A destructor. */
-static void listener_unpublish(void *resource)
+/* A destructor. It runs before the socket is closed. */
+static void listener_clear(void *resource)
 {
     struct listener *l = resource;
+    esi_acceptors_stop(&l->acceptors);
     queue_watch_stop(&l->watch);
     connection_count -= l->published_count;
 }
@@ -180,15 +185,36 @@ int64_t esi_listeners_accepted(void)
 
 /* ---- the processes of connections ---- */
 
+static es_spawn_options listener_spawn_options(const struct listener *l)
+{
+    return (es_spawn_options){.message_limit = l->spec->message_limit,
+                              .memory_limit_bytes = l->spec->memory_limit_bytes,
+                              .stack_size_bytes = l->spec->stack_size_bytes,
+                              .counts_all_memory = l->spec->counts_all_memory,
+                              .owns_allocations = l->spec->owns_allocations};
+}
+
+static struct esi_connection_options listener_connection_options(const struct listener *l, int fd)
+{
+    const es_listener_spec *spec = l->spec;
+    return (struct esi_connection_options){
+        .server = spec->server,
+        .transport = spec->tls ? spec->tls->transport() : NULL,
+        .tls_context = l->socket.tls_context,
+        .handshake_ms = spec->handshake_ms ?: HANDSHAKE_MS,
+        .send_timeout_ms = spec->send_timeout_ms,
+        .max_packet_bytes = spec->max_packet_bytes ?: ESI_PACKET_MAX_DEFAULT,
+        .max_queued_bytes = spec->max_queued_bytes ?: MAX_QUEUED_BYTES,
+        .fd = fd,
+        .has_proxy = spec->proxy_protocol,
+    };
+}
+
 /* Starts a linked process that gets `fd`. ES_NO_PID: that has failed, and `fd` is closed. */
 static es_pid listener_spawn(const struct listener *l, int fd, void (*function)(es_term), es_literal start)
 {
-    const es_spawn_options options = {.link = true,
-                                      .message_limit = l->spec->message_limit,
-                                      .memory_limit_bytes = l->spec->memory_limit_bytes,
-                                      .stack_size_bytes = l->spec->stack_size_bytes,
-                                      .counts_all_memory = l->spec->counts_all_memory,
-                                      .owns_allocations = l->spec->owns_allocations};
+    es_spawn_options options = listener_spawn_options(l);
+    options.link = true;
     const es_pid pid = esi_spawn_unmarked(&options, function, start);
     if (es_pid_is_none(pid)) {
         es_close(fd);
@@ -208,18 +234,7 @@ static es_pid listener_spawn(const struct listener *l, int fd, void (*function)(
 /* False: memory or processes are lacking, and `fd` is closed. */
 static bool listener_serve(struct listener *l, int fd)
 {
-    const es_listener_spec *spec = l->spec;
-    const struct esi_connection_options options = {
-        .server = spec->server,
-        .transport = spec->tls ? spec->tls->transport() : NULL,
-        .tls_context = l->socket.tls_context,
-        .handshake_ms = spec->handshake_ms ?: HANDSHAKE_MS,
-        .send_timeout_ms = spec->send_timeout_ms,
-        .max_packet_bytes = spec->max_packet_bytes ?: ESI_PACKET_MAX_DEFAULT,
-        .max_queued_bytes = spec->max_queued_bytes ?: MAX_QUEUED_BYTES,
-        .fd = fd,
-        .has_proxy = spec->proxy_protocol,
-    };
+    const struct esi_connection_options options = listener_connection_options(l, fd);
     struct esi_child_list *children = &l->supervisor->children;
     struct esi_child *child = esi_child_list_add(children, &l->child, es_none(), es_nil());
     accepted_count++;
@@ -234,6 +249,36 @@ static bool listener_serve(struct listener *l, int fd)
     else
         esi_child_go(children, child, ESI_CHILD_UP, pid);
     return !es_pid_is_none(pid);
+}
+
+/* Makes a child of a connection that an acceptor has started. */
+static void listener_adopt(struct listener *l, es_pid pid)
+{
+    if (l->acceptors.reserved == 0)
+        return;
+    struct esi_child_list *children = &l->supervisor->children;
+    struct esi_child *child = esi_child_list_add(children, &l->child, es_none(), es_nil());
+    l->acceptors.reserved--;
+    accepted_count++;
+    queue_watch_count_accept(&l->watch, l->socket.fd);
+    if (child)
+        esi_child_go(children, child, ESI_CHILD_UP, pid);
+    else
+        ESI_RETRY(es_send_exit(pid, es_am_kill));
+}
+
+/* Afterwards only the listener accepts, and each connection is its child. */
+static void listener_stop_acceptors(struct listener *l)
+{
+    es_pid pid;
+    esi_acceptors_stop(&l->acceptors);
+    while (l->acceptors.reserved > 0)
+        es_receive {
+            es_case(ES_TUPLE(socket_accepted, &pid))
+                listener_adopt(l, pid);
+            es_after(0)
+                l->acceptors.reserved = 0; /* a crash has taken one */
+        }
 }
 
 static void listener_linger(struct listener *l, int fd, es_term output)
@@ -278,20 +323,37 @@ static void listener_stop_lingering(struct listener *l)
 
 /* ---- accepting ---- */
 
-static bool listener_is_at_limit(const struct listener *l)
+static int64_t listener_free_slots(const struct listener *l)
 {
     const int64_t limit = l->socket.max_connections ?: l->spec->max_connections ?: MAX_CONNECTIONS;
-    return limit != ES_INFINITY && listener_count(l) >= limit;
+    return limit == ES_INFINITY ? INT64_MAX : limit - listener_count(l) - l->acceptors.reserved;
 }
 
+static bool listener_may_accept(const struct listener *l)
+{
+    return !l->is_draining && !l->is_paused && !l->is_suspended;
+}
+
+static bool listener_start_acceptor(struct listener *l)
+{
+    if (esi_acceptors_are_enough(&l->acceptors))
+        return false;
+    const struct esi_accept_plan plan = {l->socket.fd, listener_spawn_options(l),
+                                         listener_connection_options(l, -1), l->supervisor->args};
+    return esi_acceptors_start(&l->acceptors, &plan, listener_free_slots(l));
+}
+
+/* While acceptors run it does nothing: the end of the last one begins the next turn. */
 static void listener_accept(struct listener *l, bool was_paused)
 {
-    if (l->is_draining || l->is_paused || l->is_suspended)
+    if (!listener_may_accept(l) || l->acceptors.count > 0)
         return;
     esi_assert(l->socket.fd >= 0);
     esi_notifier_arm(l->notifier);
     for (int i = 0; i < ACCEPTS_A_TURN; i++) {
-        l->is_full = listener_is_at_limit(l);
+        l->is_full = listener_free_slots(l) <= 0;
+        if (i == ACCEPTS_ALONE && listener_start_acceptor(l))
+            return;
         if (l->is_full) {
             queue_watch_start(&l->watch, l->socket.fd, 0);
             esi_enter();
@@ -321,12 +383,26 @@ static void listener_accept(struct listener *l, bool was_paused)
     esi_notifier_fire(l->notifier);
 }
 
+/* The number of acceptors doubles while each finds enough clients. */
+static void listener_on_other_exit(struct listener *l, es_pid pid)
+{
+    const enum esi_acceptor_end end = esi_acceptors_on_exit(&l->acceptors, pid);
+    if (end == ESI_NO_ACCEPTOR) {
+        listener_forget_lingering(l, pid);
+        return;
+    }
+    if (end == ESI_ACCEPTOR_USED_ALL && listener_may_accept(l) && listener_start_acceptor(l))
+        listener_start_acceptor(l);
+    listener_accept(l, false);
+}
+
 /* ---- draining ---- */
 
 static void listener_drain(struct listener *l)
 {
     if (l->is_draining)
         return;
+    listener_stop_acceptors(l);
     l->is_draining = true;
     queue_watch_stop(&l->watch);
     esi_notifier_watch(l->notifier, ESI_IN, false);
@@ -378,11 +454,13 @@ static bool listener_call(struct listener *l, es_term request, es_from from)
         esi_address_text(&l->socket.address, text);
         ESI_RETRY(es_reply_to(from, es_bytes(text, strlen(text))));
     } else if (es_is(request, suspend) || es_is(request, resume)) {
+        listener_stop_acceptors(l);
         l->is_suspended = es_is(request, suspend);
         queue_watch_stop(&l->watch);
         ESI_RETRY(es_reply_to(from, es_am_ok));
         listener_accept(l, false);
     } else if (es_is(request, reload)) {
+        listener_stop_acceptors(l);
         listener_reload(l, from);
         listener_accept(l, false); /* its limit may be higher */
     } else if (es_is(request, socket_drain) && is_retired) {
@@ -396,13 +474,24 @@ static bool listener_call(struct listener *l, es_term request, es_from from)
     return true;
 }
 
-static es_next listener_handle(void *gen, es_term message)
+static es_next listener_handle(void *block, es_term message)
 {
+    struct esi_gen *gen = block;
     struct listener *l = *listener_slot(gen);
     es_term from, content;
     es_pid pid;
     int fd;
-    if (esi_is_notification(message)) {
+    if (es_match(message, ES_TUPLE(socket_accepted, &pid))) {
+        listener_adopt(l, pid);
+    } else if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, &content))) {
+        struct esi_child *child = esi_child_list_by_pid(&l->supervisor->children, pid);
+        if (child && !gen->more) /* no trace needs the message */
+            esi_sup_child_ended(gen, l->supervisor, child, content);
+        else
+            esi_supervisor_kind.handle(gen, message);
+        if (!child)
+            listener_on_other_exit(l, pid);
+    } else if (esi_is_notification(message)) {
         listener_accept(l, false);
     } else if (es_is(message, accept_again)) {
         l->is_paused = false;
@@ -411,12 +500,10 @@ static es_next listener_handle(void *gen, es_term message)
         listener_linger(l, fd, content);
     } else if (!es_match(message, ES_TUPLE(es_am_gen_call, &from, &content)) ||
                !listener_call(l, content, from)) {
-        if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, ES_ANY)))
-            listener_forget_lingering(l, pid);
         esi_supervisor_kind.handle(gen, message);
-        if (l->is_full && !listener_is_at_limit(l))
-            listener_accept(l, false);
     }
+    if (l->is_full && listener_free_slots(l) > 0)
+        listener_accept(l, false);
     listener_publish(l);
     return ES_CONTINUE;
 }
@@ -495,6 +582,7 @@ static es_err listener_prepare(struct esi_gen *gen, struct esi_move *move)
 static void listener_commit(struct esi_gen *gen, struct esi_move *move)
 {
     struct listener *l = *listener_slot(gen);
+    esi_acceptors_stop(&l->acceptors); /* they start the old server */
     gen->behaviour = move->route->to->what;
     listener_describe(l, gen->behaviour);
     esi_notifier_fire(l->notifier); /* its limit may be higher */
@@ -529,7 +617,7 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
     if (error == ES_OK)
         error = es_join(all_listeners, es_self());
     if (error == ES_OK)
-        error = es_own(l, listener_unpublish);
+        error = es_own(l, listener_clear);
     if (error == ES_ENOMEM)
         es_exit(es_am_system_limit);
     if (error != ES_OK) {

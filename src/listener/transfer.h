@@ -18,6 +18,7 @@ struct esi_connection_options {
     size_t max_packet_bytes, max_queued_bytes;
     int fd;
     bool has_proxy;
+    bool has_socket; /* the process owns `fd` from its start */
 };
 
 /* The fields that a connection needs only with TLS, with a PROXY header, or once output has had to wait. */

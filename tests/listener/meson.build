@@ -1,4 +1,4 @@
-module_tests = ['connection', 'flow', 'listener', 'options', 'proxy', 'stored']
+module_tests = ['acceptors', 'connection', 'flow', 'listener', 'options', 'proxy', 'stored']
 module_thread_tests = module_tests
 module_tests += ['idle']
 

@@ -59,6 +59,8 @@ static void record_add(uint64_t owner, struct esi_stack *stack, uint32_t orphan_
 
 void esi_first_child_born(struct esi_process *self, struct esi_process *child)
 {
+    if (child->parent != self->id) /* `self` spawns only for another process, and lends nothing */
+        return;
     _Atomic(uint64_t) *_Atomic *chunk =
         &esi_child_counts[esi_process_place(self->id) / ESI_CHILD_COUNTS_A_CHUNK];
     if (!*chunk) {
