@@ -494,6 +494,11 @@ OPERATION(call_of_a_running_entity, .prepare_node = starts_entities)
     CALL(ES_ENTITY("things", c->id), ping);
 }
 
+OPERATION(start_of_an_entity, .prepare_node = starts_entities)
+{
+    CALL(ES_ENTITY("things", ES_TUPLE(c->id, c->turn)), ping);
+}
+
 /* ---- the cluster ---- */
 
 static const char payload[200];

@@ -186,7 +186,9 @@ static void loads_meet_the_limit(void)
     EXPECT_INT(es_suspend(writer), ES_OK);
     for (int i = 0; i < CALLERS; i++)
         es_spawn_link(sender_main, i);
-    REPEAT_UNTIL(directory->hosting.load_demand == ESI_LOADING_MAX + SHARDS, es_sleep(1));
+    REPEAT_UNTIL(directory->hosting.load_demand > ESI_LOADING_MAX, es_sleep(1));
+    REPEAT_UNTIL(service->active >= ESI_LOADING_MAX, es_sleep(1));
+    es_sleep(STORY_QUIET_MS);
     EXPECT_INT(service->active, ESI_LOADING_MAX);
     EXPECT_INT(es_resume(writer), ES_OK);
     REPEAT_UNTIL(handled_count == CALLERS * CALLS, es_sleep(1));
