@@ -34,6 +34,13 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
     timeout: 300)
 endif
 
+# What 16 and 64 simulated cores gain. The script compiles the library once more, so that it reports each access.
+if (cc.get_id() == 'gcc' and host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
+    and not get_option('b_coverage') and not get_option('tests').disabled() and not meson.is_subproject())
+  test('bench/gains', find_program('../scripts/moved-lines'), args: ['--gains', '--build', meson.current_build_dir() / 'gains'],
+    suite: ['bench', 'all'], priority: priority_long, timeout: 1800)
+endif
+
 executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])
 executable('engset-bench-blocking', 'blocking.c', dependencies: engset_dep)
 executable('engset-bench-queues', 'queues.c', question_contract, dependencies: engset_dep)

@@ -2,7 +2,8 @@
  *
  * All threads of the program take turns in one OS thread. Each has a clock of its own, and the one whose clock
  * is earliest runs. So a run does not depend on the real machine or on its load, and repeats exactly.
- * machine.c has the threads, system.c replaces libc's calls that wait, caches.c counts the moved lines. */
+ * machine.c has the threads, system.c replaces libc's calls that wait, caches.c counts the moved lines,
+ * sockets.c has the clients of a listener. */
 #ifndef LINES_MACHINE_H
 #define LINES_MACHINE_H
 
@@ -17,6 +18,7 @@ enum { MACHINE_CORES_MAX = 128 };
 
 /* The simulated costs. They decide the order of the threads and what the schedulers read from the clock. */
 enum { ACCESS_NS = 1, MOVE_NS = 50, PAUSE_NS = 40, SYSTEM_CALL_NS = 500, WAKE_UP_NS = 20000 };
+enum { SEND_NS = 3000, RECV_NS = 700, ACCEPT_NS = 2000 };
 
 /* The running core, its clock, and the time at which it must let another core go on. */
 extern int machine_core;
@@ -53,6 +55,17 @@ _Noreturn void machine_fail(const char *why);
 
 /* The library calls this in place of the instruction `pause`. */
 void system_pause(void);
+
+/* A descriptor may have become ready: the cores that sleep in a poller check theirs. */
+void system_announce_event(void);
+
+/* ---- sockets.c ---- */
+
+#define SOCKETS_PATH "listener" /* of a Unix socket, in the current directory */
+
+/* Starts clients that each send one byte to SOCKETS_PATH, wait for one, and repeat that: over a new connection if
+ * `reconnects`. */
+void sockets_start_clients(bool reconnects);
 
 /* ---- caches.c ---- */
 

@@ -227,13 +227,18 @@ static long system_futex(const uint32_t *word, int operation, uint32_t value, co
     return -1;
 }
 
-/* The only event here is the poller's interrupt, which is a write(). */
 static const char event_key;
 
+void system_announce_event(void)
+{
+    machine_wake(&event_key, INT_MAX);
+}
+
+/* The poller's interrupt is a write(). */
 WRAP(ssize_t, write, int fd, const void *bytes, size_t size)
 {
     machine_spend(SYSTEM_CALL_NS);
-    machine_wake(&event_key, INT_MAX);
+    system_announce_event();
     return __real_write(fd, bytes, size);
 }
 
