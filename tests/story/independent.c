@@ -15,6 +15,7 @@
 #include <unistd.h>
 #include "bounds.h"
 #include "expect.h"
+#include "proc/schedule/worker.h"
 
 ES_ATOMS(ping, done, quit, users, topics, cache, sink, room);
 
@@ -32,6 +33,8 @@ static _Atomic(bool) is_counting;
 
 static void lock_count(const void *lock, const void *caller)
 {
+    if (!esi_worker_self()) /* the watchdog takes a lock at each tick, so its count is one of time */
+        return;
     for (size_t i = (uintptr_t)lock / 8 % LOCK_SLOTS; is_counting; i = (i + 1) % LOCK_SLOTS) {
         const void *there = NULL;
         if (atomic_compare_exchange_strong(&locks[i].lock, &there, lock) || there == lock) {
