@@ -71,11 +71,15 @@ STORY(entities_start_and_end_while_the_host_is_suspended, "")
     EXPECT_INT(es_resume(host), ES_OK);
 }
 
+/* A shard host of the old host may still be ending. */
 static bool service_is_new(es_pid old_host)
 {
     const es_pid host = es_whereis(record_of("counters")->host);
-    return !es_pid_is_none(host) && !es_pid_equal(host, old_host) &&
-           !es_pid_is_none(esi_directory_shard_host(record_of("counters")->directory, SHARDS - 1));
+    const es_pid shard_host = esi_directory_shard_host(record_of("counters")->directory, SHARDS - 1);
+    es_info info;
+    if (es_pid_is_none(shard_host) || es_pid_equal(host, old_host))
+        return false;
+    return es_process_info(shard_host, &info) && es_pid_equal(info.parent, host);
 }
 
 STORY(calls_race_with_kills_of_hosts_and_none_runs_twice, "")
@@ -112,7 +116,7 @@ STORY(a_suspended_shard_host_does_not_hold_up_the_next_start, "")
     REPEAT_UNTIL(service_is_new(host), es_sleep(1));
     for (int key = 0; key < 20 * SHARDS; key++)
         es_ask(ES_ENTITY("counters", key), add, STORY_PATIENCE_MS, 0);
-    EXPECT_INT(service->active, INT64_C(20) * SHARDS);
+    REPEAT_UNTIL(service->active == INT64_C(20) * SHARDS, es_sleep(1));
 }
 
 /* ---- the limit of loads ---- */
