@@ -1,4 +1,4 @@
-/* guarded/allocator.c - see allocator.h. */
+/* guarded/allocator.c - defines malloc(), free() and the related functions for the whole OS process. */
 #include "guarded/allocator.h"
 
 #include <dlfcn.h>

@@ -1,4 +1,4 @@
-/* guarded/opening_calls.c - see opening_calls.h.
+/* guarded/opening_calls.c - gives what libc opens or allocates to a caller that has .owns_allocations.
  *
  * The functions take only integers and pointers, in at most six registers, as those of calls.c. */
 #include "guarded/opening_calls.h"

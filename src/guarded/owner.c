@@ -1,4 +1,4 @@
-/* guarded/owner.c - see owner.h.
+/* guarded/owner.c - lists the blocks and streams of each process that has .owns_allocations.
  *
  * I1  A block is on a list of an owner if and only if its links name that owner.
  * I2  The lock of an owner guards its lists, and the links on them. No other lock is taken under it. The locks are

@@ -1,5 +1,6 @@
-/* buffer.c - see buffer.h. Unlike memory of es_alloc(), a buffer is not zeroed, and an upgrade does not search it
- * for pointers. */
+/* buffer.c - a queue of bytes in the memory of a connection's process.
+ *
+ * Unlike memory of es_alloc(), a buffer is not zeroed, and an upgrade does not search it for pointers. */
 #include "listener/buffer.h"
 
 #include <string.h>

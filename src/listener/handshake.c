@@ -1,4 +1,4 @@
-/* handshake.c - see handshake.h. */
+/* handshake.c - reads the PROXY header and sets up TLS, before a connection's server starts. */
 #include "listener/handshake.h"
 
 #include <stdio.h>

@@ -1,4 +1,6 @@
-/* notifier.c - see notifier.h. The descriptor's lock guards `message`: events are delivered under it. */
+/* notifier.c - turns the next event of a descriptor into a message.
+ *
+ * The descriptor's lock guards `message`: events are delivered under it. */
 #include "listener/notifier.h"
 
 #include "link/timer.h"

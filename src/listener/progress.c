@@ -1,4 +1,4 @@
-/* progress.c - see progress.h. */
+/* progress.c - measures for how long a client has taken no output. */
 #include "listener/progress.h"
 
 #include <engset/listener.h>

@@ -1,4 +1,4 @@
-/* proxy_header.c - see proxy_header.h. */
+/* proxy_header.c - parses the header of the PROXY protocol, versions 1 and 2. */
 #include "listener/proxy_header.h"
 
 #include <arpa/inet.h>

@@ -1,4 +1,4 @@
-/* socket.c - see socket.h. */
+/* socket.c - opens a listener's socket and TLS context. */
 #include "listener/socket.h"
 
 #include <engset/application.h>

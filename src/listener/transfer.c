@@ -1,4 +1,4 @@
-/* transfer.c - see transfer.h. */
+/* transfer.c - reads and writes the data of a connection, and never waits. */
 #include "listener/transfer.h"
 
 #include <errno.h>

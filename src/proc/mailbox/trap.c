@@ -1,4 +1,4 @@
-/* trap.c - see trap.h. */
+/* trap.c - makes the use of an object that was given away or freed fault, with ES_POISON=1. */
 #include "proc/mailbox/trap.h"
 
 #include <pthread.h>

@@ -1,4 +1,5 @@
-/* proc/process/allocations.c - see allocations.h. */
+/* proc/process/allocations.c - decides what a process with .owns_allocations owns, and releases it at the
+ * end. */
 #include "proc/process/allocations.h"
 
 #include <dirent.h>

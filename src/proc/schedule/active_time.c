@@ -1,4 +1,4 @@
-/* proc/schedule/active_time.c - see active_time.h. */
+/* proc/schedule/active_time.c - a clock that stands while the whole program is paused. */
 #include "proc/schedule/active_time.h"
 
 #include "base/uninterrupted.h"

@@ -1,4 +1,4 @@
-/* proc/schedule/blocked_calls.c - see blocked_calls.h. */
+/* proc/schedule/blocked_calls.c - counts the calls in which blocked threads lose their schedulers. */
 #include "proc/schedule/blocked_calls.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
-/* proc/schedule/blocking_section.c - see blocking_section.h. */
+/* proc/schedule/blocking_section.c - ES_BLOCKING: a process keeps its thread, and gives its scheduler
+ * away. */
 #include "proc/schedule/blocking_section.h"
 
 #include <engset/blocking.h>

@@ -1,4 +1,4 @@
-/* busy_time.c - see busy_time.h.
+/* busy_time.c - measures the time in which schedulers have work.
  *
  * A scheduler's account is one word with one writer, so all accesses to it are relaxed. Its lowest bit says
  * whether the scheduler is busy. The other bits are the busy time while it is idle, and the clock less the busy

@@ -1,4 +1,4 @@
-/* deadline.c - see deadline.h. */
+/* deadline.c - computes and converts the deadlines that programs pass. */
 #include "proc/schedule/deadline.h"
 
 #include <engset/node.h>

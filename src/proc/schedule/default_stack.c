@@ -1,4 +1,4 @@
-/* default_stack.c - see default_stack.h. */
+/* default_stack.c - keeps the size of the stack of each process that asks for none. */
 #include "proc/schedule/default_stack.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* no_stack.c - see no_stack.h. */
+/* no_stack.c - reports that stacks run short, and that a process has got none. */
 #include "proc/schedule/no_stack.h"
 
 #include "base/log.h"

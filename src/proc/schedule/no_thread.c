@@ -1,4 +1,6 @@
-/* no_thread.c - see no_thread.h. A log handler that cannot start its thread writes in the watchdog's. */
+/* no_thread.c - reports that a hand-over has found no thread for a scheduler.
+ *
+ * A log handler that cannot start its thread writes in the watchdog's. */
 #include "proc/schedule/no_thread.h"
 
 #include "base/assert.h"

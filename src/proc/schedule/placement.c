@@ -1,4 +1,4 @@
-/* placement.c - see placement.h. */
+/* placement.c - decides whether other cores may take a scheduler's processes. */
 #include "proc/schedule/placement.h"
 
 #include "proc/schedule/sharing_trial.h"

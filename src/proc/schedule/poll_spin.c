@@ -1,4 +1,4 @@
-/* poll_spin.c - see poll_spin.h. */
+/* poll_spin.c - decides whether a scheduler reads the poller for a moment before it sleeps. */
 #include "proc/schedule/poll_spin.h"
 
 /* A try has succeeded after PROVEN_ROUNDS. It ends after SPIN_ROUNDS_MOST, since the traffic may change. */

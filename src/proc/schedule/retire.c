@@ -1,4 +1,4 @@
-/* proc/schedule/retire.c - see retire.h. */
+/* proc/schedule/retire.c - takes a worker thread out of service that is unfit for further processes. */
 #include "proc/schedule/retire.h"
 
 #include "base/log.h"

@@ -1,4 +1,4 @@
-/* sharing_trial.c - see sharing_trial.h. */
+/* sharing_trial.c - measures whether a node gets more work done when its schedulers share. */
 #include "proc/schedule/sharing_trial.h"
 
 #include <stdbool.h>

@@ -1,4 +1,4 @@
-/* steal.c - see steal.h. */
+/* steal.c - takes processes from other schedulers, as far as placement.h allows it. */
 #include "proc/schedule/steal.h"
 
 #include "base/probe.h"

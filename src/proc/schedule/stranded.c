@@ -1,4 +1,5 @@
-/* proc/schedule/stranded.c - see stranded.h. */
+/* proc/schedule/stranded.c - lets a stranded process end when its code comes back, and its thread serve
+ * again. */
 #include "proc/schedule/stranded.h"
 
 #include <unistd.h>

@@ -1,5 +1,6 @@
-/* thread_settings.c - see thread_settings.h. Outside a process the three public functions do the same as
- * those of the C library. */
+/* thread_settings.c - keeps a process's signal mask and locale when it changes threads.
+ *
+ * Outside a process the three public functions do the same as those of the C library. */
 #include <errno.h>
 #include <locale.h>
 #include <signal.h>

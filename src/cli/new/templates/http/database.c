@@ -1,4 +1,6 @@
-/* database.c - see database.h. It runs in the request's process, which borrows a worker from the pool. */
+/* database.c - runs the queries of a request.
+ *
+ * It runs in the request's process, which borrows a worker from the pool. */
 #include "database.h"
 #include "worker.h"
 

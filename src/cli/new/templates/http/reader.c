@@ -1,4 +1,4 @@
-/* reader.c - see reader.h. */
+/* reader.c - collects one request after the other from the bytes of a client. */
 #include "reader.h"
 #include <ctype.h>
 #include <string.h>

@@ -1,4 +1,6 @@
-/* worker.c - see worker.h. A worker connects at its first query, so the service also starts without its database. */
+/* worker.c - a server that has one connection to the database.
+ *
+ * A worker connects at its first query, so the service also starts without its database. */
 #include <string.h>
 #include "worker.h"
 
