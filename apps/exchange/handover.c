@@ -1,4 +1,4 @@
-/* exchange/handover.c - see handover.h. */
+/* exchange/handover.c - tells how far a handover by `engset upgrade --restart` has come. */
 #include "handover.h"
 #include "exchange.h"
 

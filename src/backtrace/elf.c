@@ -1,4 +1,4 @@
-/* backtrace/elf.c - see elf.h. */
+/* backtrace/elf.c - opens an ELF file, checks its headers, and reads its sections into memory. */
 #include "backtrace/elf.h"
 
 #include <elf.h>

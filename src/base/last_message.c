@@ -1,4 +1,4 @@
-/* base/last_message.c - see last_message.h. */
+/* base/last_message.c - writes to stderr why the program ends, and gives up if nobody reads. */
 #include "base/last_message.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* base/log_frame.c - see log_frame.h. */
+/* base/log_frame.c - frames the log's lines on stderr for a program that reads them. */
 #include "base/log_frame.h"
 
 #include <stdatomic.h>

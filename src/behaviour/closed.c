@@ -1,5 +1,7 @@
-/* closed.c - see closed.h. There is one entry for each address range that a closed module had. A module that
- * is loaded again mostly gets the same range. */
+/* closed.c - remembers the addresses of the modules that dlclose() has unmapped.
+ *
+ * There is one entry for each address range that a closed module had. A module that is loaded again mostly
+ * gets the same range. */
 #include "behaviour/closed.h"
 
 #include <engset/behaviour.h>

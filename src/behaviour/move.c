@@ -1,4 +1,4 @@
-/* move.c - see move.h. */
+/* move.c - moves the process of a behaviour to another version of its code, and back. */
 #include "behaviour/move.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* part.c - see part.h. */
+/* part.c - finds the parts that modules declare, and their current versions. */
 #include "behaviour/part.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* why.c - see why.h. */
+/* why.c - adds an exit reason to the detail of an error. */
 #include "behaviour/why.h"
 
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* guarded_release.c - see guarded_release.h. */
+/* guarded_release.c - searches the versions of a release folder for a file that needs libengset-guarded. */
 #include "cli/guarded_release.h"
 
 #include <dirent.h>

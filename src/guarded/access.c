@@ -1,4 +1,5 @@
-/* guarded/access.c - see access.h. */
+/* guarded/access.c - checks a range against the shadow, and ends the process if it may not use a byte of
+ * it. */
 #include "guarded/access.h"
 
 #include "guarded/descriptors.h"

@@ -1,4 +1,4 @@
-/* guarded/descriptors.c - see descriptors.h.
+/* guarded/descriptors.c - records who opens and closes each descriptor, to find a second close().
  *
  * All accesses are relaxed. A close is noted before its system call, and an open after its own, so the kernel orders
  * them. A hand-over is noted before the message is sent. */

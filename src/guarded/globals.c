@@ -1,4 +1,4 @@
-/* guarded/globals.c - see globals.h. */
+/* guarded/globals.c - poisons the red zones behind global variables, and finds the variable at an address. */
 #include "guarded/globals.h"
 
 #include <pthread.h>

@@ -1,4 +1,5 @@
-/* guarded/runtime.c - see runtime.h. */
+/* guarded/runtime.c - holds the table of libengset's functions, and finds the functions that this library
+ * hides. */
 #include "guarded/runtime.h"
 
 #include <dlfcn.h>

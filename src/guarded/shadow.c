@@ -1,4 +1,4 @@
-/* guarded/shadow.c - see shadow.h. */
+/* guarded/shadow.c - reserves the address space of the shadow, and clears parts of it. */
 #include "guarded/shadow.h"
 
 #include <errno.h>

@@ -1,4 +1,5 @@
-/* guarded/stacks.c - see stacks.h. */
+/* guarded/stacks.c - clears the red zones of frames that never return, and finds the local variable at an
+ * address. */
 #include "guarded/stacks.h"
 
 #include <dlfcn.h>

@@ -1,4 +1,4 @@
-/* guarded/start.c - see start.h. */
+/* guarded/start.c - starts the library when it is loaded, and takes in each guarded module. */
 #include "guarded/start.h"
 
 #include <stdatomic.h>

@@ -1,4 +1,4 @@
-/* guarded/violation.c - see violation.h. */
+/* guarded/violation.c - describes a forbidden access or free for the crash report. */
 #include "guarded/violation.h"
 
 #include <inttypes.h>

@@ -1,4 +1,6 @@
-/* declaration.c - see declaration.h. The rules are those of the text format of Prometheus. */
+/* declaration.c - checks, copies and compares the declarations of metrics.
+ *
+ * The rules are those of the text format of Prometheus. */
 #include "metrics/declaration.h"
 
 #include <math.h>

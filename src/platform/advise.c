@@ -1,4 +1,4 @@
-/* platform/advise.c - see advise.h. */
+/* platform/advise.c - calls madvise(2) for many ranges in one system call. */
 #include "platform/advise.h"
 
 #include <errno.h>

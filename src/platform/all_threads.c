@@ -1,4 +1,4 @@
-/* all_threads.c - see all_threads.h.
+/* all_threads.c - runs a function once in each thread, while all others stand still.
  *
  * Each other thread gets a signal, and waits in its handler. Threads of libraries often block all signals. glibc
  * lets none block the signal with which it carries out setuid(), so this file borrows that one. glibc sends it

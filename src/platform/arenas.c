@@ -1,4 +1,4 @@
-/* platform/arenas.c - see arenas.h. */
+/* platform/arenas.c - returns the free memory of malloc() to the kernel, in a thread of its own. */
 #include "platform/arenas.h"
 
 #include <malloc.h>

@@ -1,4 +1,4 @@
-/* module_address.c - see module_address.h. */
+/* module_address.c - translates an address for another OS process of the same program, and back. */
 #include "platform/module_address.h"
 
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* priority.c - see priority.h. */
+/* priority.c - lowers the priority of a thread that computes for long, and restores it. */
 #include "platform/priority.h"
 
 #include <errno.h>

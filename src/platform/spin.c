@@ -1,4 +1,4 @@
-/* spin.c - see spin.h. */
+/* spin.c - the slow path of a spin lock: waits until the lock is free. */
 #include "platform/spin.h"
 
 #include <sched.h>

@@ -1,4 +1,4 @@
-/* platform/stack_protect.c - see stack_protect.h. */
+/* platform/stack_protect.c - changes the protection of the used pages of a stopped stack. */
 #include "platform/stack_protect.h"
 
 #include <sys/mman.h>

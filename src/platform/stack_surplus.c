@@ -1,4 +1,5 @@
-/* platform/stack_surplus.c - see stack_surplus.h. */
+/* platform/stack_surplus.c - gives the pages of closed stacks back to the kernel, at once or after a
+ * delay. */
 #include "platform/stack_surplus.h"
 
 #include <pthread.h>

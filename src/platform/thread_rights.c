@@ -1,4 +1,4 @@
-/* thread_rights.c - see thread_rights.h. */
+/* thread_rights.c - reads the privileges of a thread from /proc, in a form that can be compared. */
 #include "platform/thread_rights.h"
 
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* adopt.c - see adopt.h. */
+/* adopt.c - finds out what kind of descriptor the program has opened itself. */
 #include "port/adopt.h"
 
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* child_arguments.c - see child_arguments.h. */
+/* child_arguments.c - removes the program's arguments and environment from the server of children. */
 #include "port/child_arguments.h"
 
 #include <stdint.h>

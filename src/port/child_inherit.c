@@ -1,4 +1,4 @@
-/* child_inherit.c - see child_inherit.h. */
+/* child_inherit.c - reads the attributes and privileges that a child program would inherit now. */
 #include "port/child_inherit.h"
 
 #include <stdio.h>

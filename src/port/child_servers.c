@@ -1,4 +1,4 @@
-/* child_servers.c - see child_servers.h. */
+/* child_servers.c - selects the server that starts the next child, and replaces it when needed. */
 #include "port/child_servers.h"
 
 #include <errno.h>

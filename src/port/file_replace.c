@@ -1,4 +1,4 @@
-/* file_replace.c - see file_replace.h.
+/* file_replace.c - replaces the contents of a file for es_file_write_all().
  *
  * The data is written to a new file in the same directory, which is synced and renamed over the old one.
  * rename(2) would also replace a symbolic link, a device or a FIFO. So a symbolic link is followed first, and

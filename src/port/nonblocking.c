@@ -1,4 +1,4 @@
-/* nonblocking.c - see nonblocking.h. */
+/* nonblocking.c - makes a system call that must not block on a descriptor that may. */
 #include "port/nonblocking.h"
 
 #include <errno.h>

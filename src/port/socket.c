@@ -1,4 +1,4 @@
-/* socket.c - see socket.h. */
+/* socket.c - creates a socket for an address. */
 #include "port/socket.h"
 
 #include <errno.h>

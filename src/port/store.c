@@ -1,4 +1,4 @@
-/* store.c - see store.h. */
+/* store.c - keeps sockets by name: those of es_socket_store(), of listeners and of systemd. */
 #include "port/store.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* proxied.c - see proxied.h: the requests, and the supervisor's answers. */
+/* proxied.c - the requests of a proxy to the supervisor of its service, and the answers. */
 #include "supervise/proxied.h"
 
 #include <engset/link.h>

@@ -1,4 +1,6 @@
-/* snapshot.c - see snapshot.h. The order of locks: cursor_lock, table_lock, the lock of a list of children. */
+/* snapshot.c - lets other threads read the node's supervisors, their children and the last restarts.
+ *
+ * The order of locks: cursor_lock, table_lock, the lock of a list of children. */
 #include "supervise/snapshot.h"
 
 #include "base/uninterrupted.h"

@@ -1,4 +1,4 @@
-/* avl.c - see avl.h. */
+/* avl.c - rebalances an AVL tree after an insertion or a removal. */
 #include "table/avl.h"
 
 #include <stddef.h>

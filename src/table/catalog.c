@@ -1,4 +1,4 @@
-/* catalog.c - see catalog.h. */
+/* catalog.c - finds the node's tables without a lock, and counts their memory for their owners. */
 #include "table/catalog.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* entry.c - see entry.h. */
+/* entry.c - makes, frees and compares the entries of a table. */
 #include "table/entry.h"
 
 #include "base/shadow.h"

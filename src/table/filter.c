@@ -1,4 +1,4 @@
-/* filter.c - see filter.h. */
+/* filter.c - matches stored entries in place, with the patterns of a key and a value. */
 #include "table/filter.h"
 
 #include "base/assert.h"

@@ -1,4 +1,6 @@
-/* hash.c - see hash.h. Only a segment of depth 0 has fewer than 2^BITS_MAX slots. */
+/* hash.c - keeps the entries of one shard of a set, by extendible hashing.
+ *
+ * Only a segment of depth 0 has fewer than 2^BITS_MAX slots. */
 #include "table/hash.h"
 
 #include "base/assert.h"

@@ -1,4 +1,4 @@
-/* loan.c - see loan.h. */
+/* loan.c - keeps the copies into which the variables of a lookup point. */
 #include "table/loan.h"
 
 #include "proc/mailbox/block.h"

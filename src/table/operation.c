@@ -1,4 +1,4 @@
-/* operation.c - see operation.h. */
+/* operation.c - the steps that all calls share which read or write entries. */
 #include "table/operation.h"
 
 #include "term/binary.h"

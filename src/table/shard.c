@@ -1,4 +1,4 @@
-/* shard.c - see shard.h. */
+/* shard.c - locks a part of a table, so that its readers write no shared memory. */
 #include "table/shard.h"
 
 #include <sched.h>

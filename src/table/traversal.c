@@ -1,4 +1,4 @@
-/* traversal.c - see traversal.h. */
+/* traversal.c - finds the entries that match two patterns, in steps of bounded work. */
 #include "table/traversal.h"
 
 #include "proc/mailbox/block.h"

@@ -1,4 +1,4 @@
-/* tree.c - see tree.h. */
+/* tree.c - keeps the entries of an ordered set or a bag in AVL trees. */
 #include "table/tree.h"
 
 #include "base/assert.h"

@@ -1,4 +1,6 @@
-/* scan.c - see scan.h. Source of the hash: Aumasson and Bernstein, "SipHash: a fast short-input PRF".
+/* scan.c - checks, measures and hashes a term of the program in one pass.
+ *
+ * Source of the hash: Aumasson and Bernstein, "SipHash: a fast short-input PRF".
  *
  * Its input is the term in prefix order, with a length before all contents. No such input is the beginning of
  * another, so SipHash's padding is left out. */

@@ -1,5 +1,7 @@
-/* pem.c - see pem.h. For such files OpenSSL reports only that there is "no start line". OpenSSL itself
- * accepts PEM after a byte order mark of UTF-8. */
+/* pem.c - recognises files with certificates and keys that are not in PEM format.
+ *
+ * For such files OpenSSL reports only that there is "no start line". OpenSSL itself accepts PEM after a byte
+ * order mark of UTF-8. */
 #include "tls/pem.h"
 
 #include <fcntl.h>

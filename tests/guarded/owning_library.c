@@ -1,4 +1,4 @@
-/* owning_library.c - see owning.h. The volatile variables keep the calls from being jumps. */
+/* owning_library.c - allocates and opens. The volatile variables keep the calls from being jumps. */
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/socket.h>

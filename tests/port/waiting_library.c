@@ -1,4 +1,4 @@
-/* waiting_library.c - see waiting_library.h. LIBRARY is the name of its function. */
+/* waiting_library.c - a library that waits as client libraries do. LIBRARY is the name of its function. */
 #include "waiting_library.h"
 
 #include <ctype.h>

@@ -1,4 +1,4 @@
-/* exchange/calls.c - see calls.h. */
+/* exchange/calls.c - keeps all calls in the store, finds their owners, and counts their crashes. */
 #include "calls.h"
 #include <engset/release.h>
 #include "exchange.h"

@@ -1,4 +1,4 @@
-/* exchange/victims.c - see victims.h. */
+/* exchange/victims.c - chooses processes that work for a call, and makes them crash by a bug. */
 #include "victims.h"
 #include "exchange.h"
 

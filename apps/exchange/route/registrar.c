@@ -1,4 +1,4 @@
-/* registrar.c - see registrar.h. */
+/* registrar.c - answers REGISTER, and keeps where the telephones of a number are reached. */
 #include "registrar.h"
 
 #include <string.h>

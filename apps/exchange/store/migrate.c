@@ -1,4 +1,4 @@
-/* migrate.c - see migrate.h. */
+/* migrate.c - turns the dialogs of the store's format 1 into calls. */
 #include "migrate.h"
 #include <engset/release.h>
 #include "calls.h"

@@ -1,4 +1,4 @@
-/* join.c - see join.h. */
+/* join.c - joins a cluster, with the files of `engset certs` or without encryption. */
 #include "cli/node/join.h"
 
 #include <engset.h>

@@ -1,4 +1,6 @@
-/* members.c - see members.h. docs/reference/release-folder.md has the remote calls. */
+/* members.c - finds the nodes that run an application, and asks for their versions.
+ *
+ * docs/reference/release-folder.md has the remote calls. */
 #include "cli/node/members.h"
 
 #include <engset.h>

@@ -1,4 +1,4 @@
-/* platform/sim/cluster.c - see cluster.h.
+/* platform/sim/cluster.c - runs simulated machines as OS processes that take turns under one clock.
  *
  * A letter is copied to the box of its receiver, and from there to an event of the receiver's world when that
  * machine next has the turn. */

@@ -1,4 +1,5 @@
-/* proc/fault/abrupt_end.c - see abrupt_end.h. */
+/* proc/fault/abrupt_end.c - remembers the last processes that have ended without returning from their
+ * frames. */
 #include "proc/fault/abrupt_end.h"
 
 #include "platform/context.h"

@@ -1,5 +1,6 @@
-/* crash_history.c - see crash_history.h. Reasons are printed, and addresses get their names, when they are read.
- * So a crash stays cheap. */
+/* crash_history.c - keeps the last crashes of the node, in static memory.
+ *
+ * Reasons are printed, and addresses get their names, when they are read. So a crash stays cheap. */
 #include "proc/fault/crash_history.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* proc/fault/cxx_runtime.c - see cxx_runtime.h.
+/* proc/fault/cxx_runtime.c - finds the C++ runtimes of the program, and moves their state out of a thread.
  *
  * The runtime that the program was linked with is found by weak references. They also work in a static link,
  * and they make the linker export these symbols from an executable that has libstdc++ in it. The runtime of a

@@ -1,4 +1,6 @@
-/* proc/fault/exit_call.c - see exit_call.h. An exit handler sees the calls of all libraries, and of err(3). */
+/* proc/fault/exit_call.c - reports which process has ended the program by exit() with a failure.
+ *
+ * An exit handler sees the calls of all libraries, and of err(3). */
 #include "proc/fault/exit_call.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* proc/fault/facts.c - see facts.h. */
+/* proc/fault/facts.c - gathers the facts about a signal, by which fault_rules.h decides. */
 #include "proc/fault/facts.h"
 
 #include <unistd.h>

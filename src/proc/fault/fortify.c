@@ -1,4 +1,4 @@
-/* proc/fault/fortify.c - see fortify.h.
+/* proc/fault/fortify.c - recognises the SIGABRT by which a check of _FORTIFY_SOURCE refuses a call.
  *
  * Two things are read from the callers of abort(). One of them must be a check, because the allocator and
  * the stack protector also abort. The outermost must be known to hold no lock, because a libc that was itself

@@ -1,4 +1,4 @@
-/* proc/fault/guarded.c - see guarded.h. */
+/* proc/fault/guarded.c - the functions that the runtime offers to the library of a guarded build. */
 #include "proc/fault/guarded.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* proc/fault/libc_code.c - see libc_code.h. */
+/* proc/fault/libc_code.c - finds functions of libc by their names, and the call by which code entered
+ * libc. */
 #include "proc/fault/libc_code.h"
 
 #include <dlfcn.h>

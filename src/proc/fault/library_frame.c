@@ -1,4 +1,4 @@
-/* proc/fault/library_frame.c - see library_frame.h.
+/* proc/fault/library_frame.c - finds a function of a library among the callers of a process's code.
  *
  * Each es_exit() and each kill asks, and unwinding costs about a thousand instructions a frame. So the frames
  * of stacks without a library are remembered, by return address. A stack that consists of such frames is

@@ -1,4 +1,4 @@
-/* proc/fault/lock_wait.c - see lock_wait.h. */
+/* proc/fault/lock_wait.c - finds the processes that wait for a lock which an ended process may have held. */
 #include "proc/fault/lock_wait.h"
 
 #include <fcntl.h>

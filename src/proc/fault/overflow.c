@@ -1,4 +1,5 @@
-/* proc/fault/overflow.c - see overflow.h. */
+/* proc/fault/overflow.c - lets a call finish on the stack's reserve, where an overflow must not end the
+ * process. */
 #include "proc/fault/overflow.h"
 
 #include <ucontext.h>

@@ -1,4 +1,4 @@
-/* proc/fault/stack_hint.c - see stack_hint.h.
+/* proc/fault/stack_hint.c - tells a process whose stack has overflowed how to get a larger one.
  *
  * relaxed, for all accesses to `origin` and `flags`: a parent writes the bits before it spawns a child. */
 #include "proc/fault/stack_hint.h"

@@ -1,4 +1,5 @@
-/* proc/fault/unlocked.c - see unlocked.h. */
+/* proc/fault/unlocked.c - lists the functions of libc that hold no lock while they follow their caller's
+ * pointers. */
 #include "proc/fault/unlocked.h"
 
 #include <stddef.h>

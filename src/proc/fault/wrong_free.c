@@ -1,4 +1,4 @@
-/* proc/fault/wrong_free.c - see wrong_free.h.
+/* proc/fault/wrong_free.c - recognises the SIGABRT by which glibc's free() refuses memory of the runtime.
  *
  * Two words are looked for in the frames of libc. The address of glibc's message, which it has passed to
  * writev(), shows which check has failed, and so that no lock is held. The address of the supposed mapping

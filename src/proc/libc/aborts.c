@@ -1,4 +1,4 @@
-/* proc/libc/aborts.c - see aborts.h. */
+/* proc/libc/aborts.c - replaces the functions by which code gives up, so that they end only their process. */
 #include "proc/libc/aborts.h"
 
 #include "base/abort.h"

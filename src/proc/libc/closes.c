@@ -1,5 +1,7 @@
-/* proc/libc/closes.c - see closes.h. A signal handler or a child of fork() may call the replacements, so they take
- * no lock. */
+/* proc/libc/closes.c - replaces the functions that close a descriptor, so that its owner does not close it
+ * again.
+ *
+ * A signal handler or a child of fork() may call the replacements, so they take no lock. */
 #include "proc/libc/closes.h"
 
 #include <dirent.h>

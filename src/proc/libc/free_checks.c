@@ -1,4 +1,4 @@
-/* proc/libc/free_checks.c - see free_checks.h. */
+/* proc/libc/free_checks.c - replaces free() and realloc(), to refuse an address on the caller's stack. */
 #include "proc/libc/free_checks.h"
 
 #include "platform/stack.h"

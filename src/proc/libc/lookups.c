@@ -1,5 +1,6 @@
-/* proc/libc/lookups.c - see lookups.h. Each replacement calls the function with _r, and doubles the buffer until
- * the entry fits, as libc does. */
+/* proc/libc/lookups.c - gives each process its own result of a lookup of a user, a group or a host.
+ *
+ * Each replacement calls the function with _r, and doubles the buffer until the entry fits, as libc does. */
 #include "proc/libc/lookups.h"
 
 #include <errno.h>

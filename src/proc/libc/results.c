@@ -1,4 +1,4 @@
-/* proc/libc/results.c - see results.h.
+/* proc/libc/results.c - gives each process memory for the results that libc keeps in static variables.
  *
  * The caller may be code that does not expect its thread to change, so nothing here calls esi_enter(). Its
  * thread may therefore have lost its scheduler, and must not use the scheduler's cache of blocks. */

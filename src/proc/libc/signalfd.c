@@ -1,4 +1,4 @@
-/* proc/libc/signalfd.c - see signalfd.h.
+/* proc/libc/signalfd.c - replaces signalfd(), to warn a process whose descriptor will not get its signals.
  *
  * The descriptor gets only the signals that all threads block, and a process cannot block one in the thread that
  * started the node. */

@@ -1,4 +1,5 @@
-/* proc/libc/sort.c - see sort.h. */
+/* proc/libc/sort.c - replaces qsort(), to end a process whose stack has run out in it at the next
+ * comparison. */
 #include "proc/libc/sort.h"
 
 #include <stdlib.h>

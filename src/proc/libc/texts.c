@@ -1,4 +1,6 @@
-/* proc/libc/texts.c - see texts.h. Each replacement calls the function of libc, and copies its result. */
+/* proc/libc/texts.c - gives each process its own result of inet_ntoa(), strerror() and strsignal().
+ *
+ * Each replacement calls the function of libc, and copies its result. */
 #include "proc/libc/texts.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* proc/libc/times.c - see times.h. */
+/* proc/libc/times.c - gives each process its own result of localtime(), gmtime(), asctime() and ctime(). */
 #include "proc/libc/times.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* proc/libc/tokens.c - see tokens.h.
+/* proc/libc/tokens.c - replaces strtok(), so that each process has its own position.
  *
  * A process that begins a string has a position of its own from then on, and so has a thread outside the
  * runtime. libc's strtok() still cuts each token, so that libc's position follows the latest call. A caller

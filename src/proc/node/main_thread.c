@@ -1,4 +1,4 @@
-/* main_thread.c - see main_thread.h. */
+/* main_thread.c - lends the thread that waits in es_run(), for work that finds no new thread. */
 #include "proc/node/main_thread.h"
 
 #include <pthread.h>

@@ -1,4 +1,4 @@
-/* os_signal.c - see os_signal.h.
+/* os_signal.c - turns OS signals into messages.
  *
  * Worker threads block the signals, so the handler interrupts no process. The watchdog unblocks a signal that has
  * had a subscriber, because all threads of the program may block it. */

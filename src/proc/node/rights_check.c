@@ -1,4 +1,4 @@
-/* rights_check.c - see rights_check.h.
+/* rights_check.c - logs an error if the node's threads differ in their privileges.
  *
  * It compares the worker threads and the first thread with the watchdog's. The program's other threads may differ
  * on purpose. A program gives up its rights at its start, so the checks become rarer as the node gets older. */

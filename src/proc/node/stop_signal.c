@@ -1,5 +1,6 @@
-/* stop_signal.c - see stop_signal.h. It installs handlers instead of SIG_IGN, because child programs would
- * inherit SIG_IGN. */
+/* stop_signal.c - handles the OS signals that would end a running node.
+ *
+ * It installs handlers instead of SIG_IGN, because child programs would inherit SIG_IGN. */
 #include "proc/node/stop_signal.h"
 
 #include <errno.h>

@@ -1,4 +1,6 @@
-/* fd_claim.c - see fd_claim.h. All accesses are seq_cst.
+/* fd_claim.c - decides whether a descriptor that a process owns is still the one that it took.
+ *
+ * All accesses are seq_cst.
  *
  * I1  A claim is stored before its file, and the file is read before the claim ends. So a claim that ends as valid
  *     has not seen the file of a later one. */

@@ -1,4 +1,4 @@
-/* misuse.c - see misuse.h. */
+/* misuse.c - ends a process that calls a function wrongly, with a report that names the cause. */
 #include "proc/process/misuse.h"
 
 #include <stdlib.h>

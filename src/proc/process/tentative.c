@@ -1,4 +1,6 @@
-/* tentative.c - see tentative.h. The list of a process's memory is in the order in which it got the blocks. */
+/* tentative.c - keeps or takes back the changes that a process has made to its memory.
+ *
+ * The list of a process's memory is in the order in which it got the blocks. */
 #include "proc/process/tentative.h"
 
 #include "proc/call/held.h"

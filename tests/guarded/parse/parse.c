@@ -1,4 +1,4 @@
-/* parse.c - see parse.h. */
+/* parse.c - a parser that stands for a library by others, and knows nothing of Engset. */
 #include "parse.h"
 
 #include <assert.h>
