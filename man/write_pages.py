@@ -83,10 +83,11 @@ def command_page(engset: str) -> str:
 # ---- section 3 ----
 
 def library_pages(headers: list[pathlib.Path]) -> dict[str, str]:
-    read = runpy.run_path(str(ROOT / 'scripts/reference'))['read']
+    reference = runpy.run_path(str(ROOT / 'scripts/reference'))
+    public = {name for header in headers for item in reference['read'](header)[1] if item[0] == 'entry' for name in item[2]}
     pages: dict[str, str] = {}
     for header in headers:
-        about, items = read(header)[:2]
+        about, items = reference['read'](header)[:2]
         overview = f'engset-{header.stem}'
         synopsis = '.SH SYNOPSIS\n' + literal(f'#include <engset/{header.name}>')
         body = f'{synopsis}.SH DESCRIPTION\n{prose(about[:1].upper() + about[1:])}'
@@ -96,9 +97,13 @@ def library_pages(headers: list[pathlib.Path]) -> dict[str, str]:
                 continue
             names = [name for name in entry[0] if name not in pages and name.startswith(('es_', 'ES_'))]
             if names:
-                own = synopsis + literal('\n'.join(entry[1])) + f'.SH DESCRIPTION\n{prose(text)}'
+                declarations = '\n'.join(entry[1])
+                notation = [(word, reference['NOTATION'][word].replace('`', '')) for word in reference['notation_of'](declarations)]
+                own = synopsis + literal(declarations) + tagged(notation) + f'.SH DESCRIPTION\n{prose(text)}'
+                mentioned = dict.fromkeys(re.findall(r'\b(?:es|ES)_\w+(?=\()', text))
+                related = [f'{name}(3)' for name in mentioned if name in public and name not in entry[0]]
                 pages |= dict.fromkeys(names, f'.so man3/{names[0]}.3\n')
-                pages[names[0]] = page(names, 3, summary_of(text), own, [f'{overview}(3)', 'engset(7)'])
+                pages[names[0]] = page(names, 3, summary_of(text), own, [*related, f'{overview}(3)', 'engset(7)'])
                 body += tagged([(', '.join(f'{name}(3)' for name in names), summary_of(text))])
         pages[overview] = page([overview], 3, summary_of(about), body, ['engset(7)'])
     return pages
@@ -114,7 +119,8 @@ def main() -> None:
     out.mkdir()
     for name, text in library_pages(headers).items():
         (out / f'{name}.3').write_text(text)
-    pathlib.Path(sys.argv[3]).write_text(f'{out}: ' + ' '.join(os.path.relpath(header).replace(' ', '\\ ') for header in headers) + '\n')
+    inputs = [*headers, ROOT / 'scripts/reference', ROOT / 'scripts/macro_forms.py']
+    pathlib.Path(sys.argv[3]).write_text(f'{out}: ' + ' '.join(os.path.relpath(file).replace(' ', '\\ ') for file in inputs) + '\n')
 
 
 if __name__ == '__main__':

@@ -18,6 +18,7 @@ source_tests = {
   'new_code': [],             # clang-tidy, more warnings and types, in lines that are new
   'third_party': [],          # files of other projects are unchanged, and have their licences
   'results': [],              # the end of a test run counts what ran
+  'macro_forms': [],          # each public macro has a typed form in the reference, and the compiler agrees
   'links': [],                # no page points to a file that is not there
   'replaced': [],             # what a newcomer reads uses no name that has a better replacement
   'site': [],                 # the site builds; its search and its diagrams work in a browser
