@@ -8,7 +8,7 @@ extra_css: [docs/site.css]
 theme:
   name: material
   font: false # it would come from the network
-  features: [navigation.indexes, navigation.footer, content.code.copy]
+  features: [toc.integrate, navigation.footer, content.code.copy] # one sidebar leaves the width to code
   palette:
     - media: '(prefers-color-scheme: light)'
       scheme: default
@@ -16,9 +16,7 @@ theme:
     - media: '(prefers-color-scheme: dark)'
       scheme: slate
       toggle: {icon: material/weather-sunny, name: Light colours}
-plugins:
-  - search:
-      separator: '[\s\-,.:;!?=\[\](){}"/*]+' # a name of C is one word
+plugins: [search] # for its box; the hooks replace its index and its worker
 markdown_extensions:
   - pymdownx.highlight
   - pymdownx.superfences

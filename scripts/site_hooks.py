@@ -2,12 +2,16 @@
 
 The site has README.md, docs/, and all that their links reach, each at its path in the repository. A source file becomes
 a page, and a folder a list of its files. The navigation follows the index pages, from docs/README.md down.
+Each public name in code becomes a link to the reference. docs/search.js does the search, with an index that is written here.
 A warning fails the build: a broken link or anchor, a picture from the network, or a page of docs/ that no index lists.
 """
+import html
 import json
 import logging
 import posixpath
 import re
+import shutil
+import warnings
 from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
@@ -19,6 +23,16 @@ INDEX = 'README.md'
 PICTURES = ('.png', '.svg')
 FENCE = re.compile(r'(^ *```.*?^ *```$)', re.S | re.M)
 CODE = r'`[^`]+`'
+REFERENCE = 'docs/reference'
+# What a page counts in the search; the first pattern that matches. Lists of pages and histories mention everything.
+SEARCH_WEIGHTS = {
+    r'CHANGELOG.*|docs/(\w+/|how-to/)?README.md': 0.4,
+    r'docs/decisions/.*|(apps|bench|clients|models|src|tests)/.*|CONTRIBUTING.md': 0.7,
+    r'docs/reference/(which-function|environment).md': 1.4,  # these answer a question in one place
+    r'docs/(how-to|tutorial)/.*': 1.15,
+    r'docs/reference/engset.*|examples/.*': 0.9,
+    r'.*': 1,
+}
 
 log = logging.getLogger('mkdocs.site_hooks')
 
@@ -33,6 +47,7 @@ class Site:
         self.folders: set[str] = set()
         self.listed: set[str] = set()  # the pages in the navigation
         self.pending: list[tuple[str, str]] = []  # a page, and text for it whose links are not followed yet
+        self.names: dict[str, str] = {}  # a public name -> the URL of its entry in the reference
 
     def collect(self, paths: list[str]) -> None:
         for path in paths:
@@ -40,6 +55,14 @@ class Site:
         while self.pending:
             page, text = self.pending.pop(0)
             self.pages[page] += self.convert(page, text)
+
+    def collect_names(self) -> None:
+        """Takes them from the links that scripts/reference has written."""
+        for path, text in self.pages.items():
+            if not path.startswith(REFERENCE):
+                continue
+            for name, page, anchor in re.findall(r'\[`?(\w+)(?:\(\))?`?\]\((engset[\w-]*(?=\.md#)|notation)\.md([^)]*)\)', text):
+                self.names.setdefault(name, f'{REFERENCE}/{page}.html{anchor}')
 
     def add(self, path: str) -> str:
         """Returns the path that the file or folder has in the site."""
@@ -176,15 +199,56 @@ def check_links() -> None:
                 log.warning(f'{page.file.src_uri}: {link} is not in the site')
 
 
-def keep_sources_out_of_search(file: Path) -> None:
-    written = {url for url, page in rendered.items() if not is_source(page)}
+def link_names(content: str, url: str) -> str:
+    """Links the public names in code. Headings and links stay as they are."""
+    def name(found: re.Match[str]) -> str:
+        target = site.names.get(found[0])
+        is_notation = not found[0].startswith(('es_', 'ES_'))
+        if not target or is_notation and not url.startswith(f'{REFERENCE}/engset'):
+            return found[0]
+        return f'<a href="{posixpath.relpath(target, posixpath.dirname(url) or ".")}">{found[0]}</a>'
+
+    def code(found: re.Match[str]) -> str:
+        return re.sub(r'\b(?:es_|[A-Z]{2})\w+', name, found[0]) if found[0].startswith('<code') else found[0]
+
+    return re.sub(r'<h\d.*?</h\d>|<a .*?</a>|<code>.*?</code>', code, content, flags=re.S)
+
+
+def plain(content: str) -> str:
+    content = re.sub(r'<a class="headerlink".*?</a>', '', content)
+    return ' '.join(html.unescape(re.sub(r'<[^>]*>', '', content)).split())
+
+
+def search_entries(url: str, page: Any) -> list[dict[str, Any]]:
+    """One entry for each heading, as docs/search.js reads them. The first stands for the page."""
+    weight = next(weight for pattern, weight in SEARCH_WEIGHTS.items() if re.fullmatch(pattern, page.file.src_uri))
+    entries: list[dict[str, Any]] = []
+    for anchor, heading, body in re.findall(r'<h\d id="([^"]*)">(.*?)</h\d>(.*?)(?=<h\d id=|\Z)', page.content, re.S):
+        location = f'{url}#{anchor}' if entries else url
+        terms = re.findall(r'<(?:em|strong|tr>\s*<td[^>]*)>(.*?)</(?:em|strong|td)>', body, re.S)
+        names = [name for name, target in site.names.items() if target == location]
+        entries.append({'location': location, 'title': plain(heading), 'text': plain(body), 'terms': plain(' . '.join(terms)),
+                        'names': ' '.join(names), 'weight': weight})
+    return entries
+
+
+def replace_search(folder: Path) -> None:
+    """Sources stay out of the search."""
+    file = folder / 'search/search_index.json'
     index = json.loads(file.read_text('utf-8'))
-    index['docs'] = [entry for entry in index['docs'] if urlsplit(entry['location']).path in written]
+    index['docs'] = [entry for url, page in rendered.items() if not is_source(page) for entry in search_entries(url, page)]
     file.write_text(json.dumps(index), 'utf-8')
+    workers = list(folder.glob('assets/javascripts/workers/search*.js'))
+    if not workers:
+        log.warning('the theme has no worker for the search that docs/search.js could replace')
+    for worker in workers:
+        shutil.copyfile(site.root / 'docs/search.js', worker)
 
 
 def on_config(config: Any) -> None:
     config.mdx_configs['toc']['slugify'] = forge_anchor
+    # A template of Material 8 has such a sequence, and MkDocs would print a traceback for it.
+    warnings.filterwarnings('ignore', 'invalid escape sequence', DeprecationWarning)
     # Sources are not in the navigation, and MkDocs would list them all.
     logging.getLogger('mkdocs.structure.nav').setLevel(logging.WARNING)
 
@@ -195,6 +259,7 @@ def on_files(files: Files, config: Any) -> Files:
     rendered.clear()
     manual = [f'docs/{file.src_uri}' for file in files.documentation_pages()]
     site.collect([INDEX, *manual])
+    site.collect_names()
     config.nav = site.top_navigation()
     for page in sorted(set(manual) - site.listed):
         log.warning(f'{page}: the {INDEX} of its folder does not list it')
@@ -208,6 +273,12 @@ def on_page_read_source(page: Any, config: Any) -> str:
     return site.pages[page.file.src_uri]
 
 
+def on_page_content(content: str, page: Any, config: Any, files: Files) -> str:
+    # The second of two equal headings gets the anchor NAME-1 on a forge, and NAME_1 here. Both work.
+    content = re.sub(r'<h\d id="([^"]+)_1">', r'<a id="\1-1"></a>\g<0>', content)
+    return link_names(content, page.url)
+
+
 def on_page_context(context: Any, page: Any, config: Any, nav: Navigation) -> None:
     """The whole navigation is larger than most sources, so they get only the home page and the contents."""
     if is_source(page):
@@ -216,4 +287,4 @@ def on_page_context(context: Any, page: Any, config: Any, nav: Navigation) -> No
 
 def on_post_build(config: Any) -> None:
     check_links()
-    keep_sources_out_of_search(Path(config.site_dir, 'search/search_index.json'))
+    replace_search(Path(config.site_dir))

@@ -28,6 +28,9 @@ FIRST_RESULTS = {
     'es_ask': 'docs/reference/engset-call.html',
     'timeout': 'docs/reference/which-function.html',
     'libpq': 'docs/how-to/blocking-calls.html',
+    'ES_SCHEDULERS': 'docs/reference/environment.html',
+    'ES_WITH': 'docs/reference/engset-spawn.html',  # its heading has no space for it
+    'use after free': 'docs/how-to/guarded.html',
 }
 
 
@@ -53,6 +56,7 @@ class Browser(unittest.TestCase):
             site = cls.enterClassContext(tempfile.TemporaryDirectory())
             status, output = build(ROOT, site)
             assert status == 0, output
+            assert 'File "' not in output, output  # a traceback
         server = cls.enterClassContext(http.server.ThreadingHTTPServer(('127.0.0.1', 0), functools.partial(Handler, directory=site)))
         threading.Thread(target=server.serve_forever).start()
         cls.addClassCleanup(server.shutdown)
@@ -90,7 +94,8 @@ class Browser(unittest.TestCase):
                 self.browser.evaluate('document.forms.search.query.focus(); document.forms.search.query.select()')
                 self.browser.call('Input.insertText', text=word)
                 self.browser.call('Input.dispatchKeyEvent', type='keyUp')
-                self.wait(f'document.querySelector(".md-search-result__item mark")?.textContent.toLowerCase().includes("{word}")')
+                self.wait(f'[...document.querySelectorAll(".md-search-result__item mark")]'
+                          f'.some(mark => mark.textContent.toLowerCase().includes("{word.lower().split()[-1]}"))')
                 self.wait_until_shown(first)
                 self.screenshot(f'search-{word}-{width}')
                 self.assertEqual(self.browser.evaluate(f'{first}.pathname'), f'/{page}')
@@ -109,6 +114,25 @@ class Browser(unittest.TestCase):
                 self.assertLessEqual(self.browser.evaluate(f'{image}.getBoundingClientRect().right'), width, name)
             self.assertEqual(self.browser.evaluate('document.documentElement.scrollWidth'), width)
 
+    def test_a_wide_window_cuts_off_no_code_and_no_table_and_a_narrow_one_no_page(self):
+        cut_off = '''[...document.querySelectorAll("article pre > code, article .md-typeset__scrollwrap")]
+            .filter(it => it.scrollWidth > it.clientWidth).map(it => it.textContent.slice(0, 80))'''
+        for page in ('index.html', 'bench/index.html', 'docs/reference/engset-spawn.html'):
+            with self.subTest(page=page):
+                self.open(page)
+                self.wait('!document.querySelector("article > table")')  # the theme wraps each
+                self.browser.emulate(1280, 'light')
+                self.assertEqual(self.browser.evaluate(cut_off), [])
+                self.browser.emulate(400, 'light')
+                self.assertEqual(self.browser.evaluate('document.documentElement.scrollWidth'), 400)
+
+    def test_a_name_in_code_leads_to_its_typed_form(self):
+        self.open('docs/reference/engset-spawn.html')
+        link = self.browser.evaluate('[...document.querySelectorAll("pre a")].find(it => it.textContent == "ES_TUPLE").href')
+        self.open(link.removeprefix(self.address))
+        form = self.browser.evaluate('document.querySelector(":target").nextElementSibling.textContent')
+        self.assertIn('es_literal ES_TUPLE(VALUE element, ...);', form)
+
     def test_a_link_to_an_example_shows_its_source(self):
         self.open('examples/index.html')
         link = self.browser.evaluate('''document.querySelector('a[href*="processes/hello.c"]').pathname''')
@@ -125,7 +149,7 @@ class Browser(unittest.TestCase):
 class Build(unittest.TestCase):
     def test_each_fault_is_named_and_fails_the_build(self):
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for path in ('mkdocs.yml', 'scripts/site_hooks.py', 'docs/site.css'):
+        for path in ('mkdocs.yml', 'scripts/site_hooks.py', 'docs/site.css', 'docs/search.js'):
             (root / path).parent.mkdir(exist_ok=True)
             shutil.copy(ROOT / path, root / path)
         (root / 'README.md').write_text('# Home\n[a](gone.c) [b](docs/README.md#gone) ![c](http://127.0.0.1/c.png) [d](#home)\n')
