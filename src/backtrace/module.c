@@ -11,6 +11,7 @@
 #include <string.h>
 #include "backtrace/origin.h"
 #include "base/alloc.h"
+#include "base/fnv.h"
 #include "platform/dso.h"
 
 struct range {
@@ -226,10 +227,7 @@ bool esi_module_holds(const struct esi_module *module, uintptr_t address)
 
 uint64_t esi_phdrs_hash(const void *phdrs, size_t bytes)
 {
-    uint64_t hash = 0xcbf29ce484222325; /* FNV-1a */
-    for (const uint8_t *at = phdrs; bytes > 0; bytes--)
-        hash = (hash ^ *at++) * 0x100000001b3;
-    return hash;
+    return esi_fnv(phdrs, bytes);
 }
 
 bool esi_modules_loader(uintptr_t *start, uintptr_t *end)

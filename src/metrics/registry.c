@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include "base/assert.h"
+#include "base/fnv.h"
 #include "base/uninterrupted.h"
 #include "metrics/cells.h"
 #include "metrics/label.h"
@@ -35,9 +36,7 @@ static void key_init(struct key *key, const struct esi_family *family, const cha
     for (size_t i = 0; i < family->declared.label_count; i++)
         size +=
             1 + esi_label_copy(key->bytes + size, ESI_METRIC_TEXT_MAX, values[i] ? values[i] : "", SIZE_MAX);
-    uint64_t hash = (uintptr_t)family;
-    for (size_t i = 0; i < size; i++)
-        hash = (hash ^ (uint8_t)key->bytes[i]) * UINT64_C(0x100000001b3);
+    const uint64_t hash = esi_fnv_add((uintptr_t)family, key->bytes, size);
     key->bucket = (uint32_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> (64 - BUCKET_BITS));
     key->size = (uint32_t)size;
 }

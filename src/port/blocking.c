@@ -19,6 +19,7 @@
 #include <string.h>
 #include <time.h>
 #include "base/alloc.h"
+#include "base/fnv.h"
 #include "base/map.h"
 #include "platform/clock.h"
 #include "platform/thread.h"
@@ -384,10 +385,7 @@ void *esi_job_new(struct esi_process *self, size_t bytes, void (*run)(void *), v
 void esi_job_merge(void *block, size_t question_bytes, void (*share)(const void *from, void *to))
 {
     struct job *job = job_of(block);
-    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
-    for (size_t i = 0; i < question_bytes; i++)
-        hash = (hash ^ (uint8_t)job->block[i]) * UINT64_C(0x100000001b3);
-    job->by_question.key = (struct esi_key){hash, question_bytes};
+    job->by_question.key = (struct esi_key){esi_fnv(job->block, question_bytes), question_bytes};
     job->question_bytes = question_bytes;
     job->share = share;
 }

@@ -8,12 +8,12 @@
 #include <sys/stat.h>
 #include <fcntl.h>
 #include <unistd.h>
+#include "base/fnv.h"
 
-/* FNV-1a. Two different sets of rights have the same hash in 1 of 2^64 cases. */
+/* Two different sets of rights have the same hash in 1 of 2^64 cases. */
 static void child_inherit_add(uint64_t *hash, const void *bytes, size_t size)
 {
-    for (size_t i = 0; i < size; i++)
-        *hash = (*hash ^ ((const unsigned char *)bytes)[i]) * UINT64_C(0x100000001b3);
+    *hash = esi_fnv_add(*hash, bytes, size);
 }
 
 static void add_number(uint64_t *hash, uint64_t number)
@@ -82,7 +82,7 @@ void esi_inherit_now(struct esi_inherited *out)
         "/proc/thread-self/ns/user",
         "/proc/thread-self/ns/uts",
     };
-    *out = (struct esi_inherited){.rights = UINT64_C(0xcbf29ce484222325), .umask = -1};
+    *out = (struct esi_inherited){.rights = ESI_FNV_OF_NOTHING, .umask = -1};
     bool is_known = child_inherit_read_lines("/proc/thread-self/status", child_inherit_take_line, out);
     child_inherit_read_lines("/proc/thread-self/cgroup", take_cgroup, out); /* a kernel may have none */
     for (size_t i = 0; i < sizeof places / sizeof *places; i++)

@@ -12,6 +12,7 @@
 #include <engset/memory.h>
 #include <engset/release.h>
 #include <engset/stream.h>
+#include "base/fnv.h"
 #include "stores/common.h"
 
 enum { LOCK_WAIT_MS = 2000, LOCK_POLL_MS = 10, TURN_COUNT = 251 };
@@ -24,13 +25,10 @@ static es_mutex turns[TURN_COUNT];
 static pthread_mutex_t holders_lock = PTHREAD_MUTEX_INITIALIZER;
 static struct esi_sqlite_file *holders;
 
-/* FNV-1a. Other versions of Engset compute the same. */
+/* Other versions of Engset compute the same. */
 static uint64_t text_hash(const char *text)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
-    for (; *text; text++)
-        hash = (hash ^ (uint8_t)*text) * UINT64_C(0x100000001b3);
-    return hash;
+    return esi_fnv(text, strlen(text));
 }
 
 /* ---- the state of the files ---- */

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/fail.h"
+#include "base/fnv.h"
 #include "supervise/spec.h"
 #include "behaviour/retry.h"
 #include "proc/process/memory.h"
@@ -60,11 +61,11 @@ void esi_partitions_renew(struct esi_supervisor *s, const es_behaviour *behaviou
 static uint64_t hash_binary(es_term binary)
 {
     uint8_t bytes[64];
-    uint64_t hash = 14695981039346656037u; /* FNV-1a */
-    for (size_t i = 0, size = esi_binary_size(binary.w); i < size; i++) {
-        if (i % sizeof bytes == 0)
-            esi_binary_read(binary.w, i, bytes, size - i < sizeof bytes ? size - i : sizeof bytes);
-        hash = (hash ^ bytes[i % sizeof bytes]) * 1099511628211u;
+    uint64_t hash = ESI_FNV_OF_NOTHING;
+    for (size_t i = 0, size = esi_binary_size(binary.w); i < size; i += sizeof bytes) {
+        const size_t count = size - i < sizeof bytes ? size - i : sizeof bytes;
+        esi_binary_read(binary.w, i, bytes, count);
+        hash = esi_fnv_add(hash, bytes, count);
     }
     return hash ^ hash >> 32;
 }

@@ -2,6 +2,7 @@ module_tests = [
   'alloc',
   'assert',
   'error',
+  'fnv',
   'heap',
   'list',
   'log',

@@ -212,6 +212,23 @@ STORY(a_negative_key_has_a_partition, "")
         EXPECT(!es_pid_is_none(es_partition(&parts_sup, keys[i])));
 }
 
+STORY(a_binary_has_the_partition_that_it_had_in_earlier_releases, "")
+{
+    static const struct {
+        size_t size;
+        int partition;
+    } keys[] = {{0, 1}, {1, 3}, {7, 3}, {63, 2}, {64, 1}, {65, 2}, {127, 2}, {128, 3}, {129, 0}, {200, 2}};
+    uint8_t bytes[200];
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)(i * 37 + 200);
+    begin();
+    (void)up_with(&parts_sup);
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        const es_pid expected = es_partition(&parts_sup, keys[i].partition);
+        EXPECT(es_pid_equal(es_partition(&parts_sup, es_bytes(bytes, keys[i].size)), expected));
+    }
+}
+
 STORY(many_children_are_shared_among_supervisors_by_their_keys, "SUP-10")
 {
     enum { CHILDREN = 40 };

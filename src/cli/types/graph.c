@@ -1,9 +1,11 @@
 /* graph.c - hashes a type, and finds the pointers that keep a state from moving. */
 #include "cli/types/graph.h"
 
+#include <endian.h>
 #include <err.h>
 #include <search.h>
 #include <stdlib.h>
+#include "base/fnv.h"
 
 static int address_compare(const void *a, const void *b)
 {
@@ -33,8 +35,8 @@ struct hasher {
 
 static void hasher_add(struct hasher *h, uint64_t word)
 {
-    for (int i = 0; i < 64; i += 8)
-        h->hash = (h->hash ^ (word >> i & 0xff)) * UINT64_C(0x100000001b3);
+    const uint64_t bytes = htole64(word);
+    h->hash = esi_fnv_add(h->hash, &bytes, sizeof bytes);
 }
 
 static void hasher_add_type(struct hasher *h, Dwarf_Die type)
@@ -72,7 +74,7 @@ static void hasher_add_type(struct hasher *h, Dwarf_Die type)
 
 uint64_t esi_type_hash(Dwarf_Die type)
 {
-    struct hasher h = {UINT64_C(0xcbf29ce484222325), NULL};
+    struct hasher h = {ESI_FNV_OF_NOTHING, NULL};
     hasher_add_type(&h, type);
     return h.hash;
 }

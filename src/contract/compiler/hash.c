@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include "base/fnv.h"
 #include "contract/compiler/hash.h"
 
 static void __attribute__((format(printf, 2, 3))) hash_add(uint64_t *hash, const char *format, ...)
@@ -12,13 +13,12 @@ static void __attribute__((format(printf, 2, 3))) hash_add(uint64_t *hash, const
     const int length = vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     assert((size_t)length < sizeof text);
-    for (const char *c = text; *c; c++) /* FNV-1a */
-        *hash = (*hash ^ (unsigned char)*c) * UINT64_C(0x100000001b3);
+    *hash = esi_fnv_add(*hash, text, (size_t)length);
 }
 
 uint64_t esi_hash_enum(const struct esi_enum *enumeration)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    uint64_t hash = ESI_FNV_OF_NOTHING;
     for (unsigned i = 0; i < enumeration->value_count; i++)
         hash_add(&hash, "%s,", enumeration->values[i].text);
     return hash;
@@ -45,7 +45,7 @@ static void hash_type(uint64_t *hash, const struct esi_type *type)
 
 uint64_t esi_hash_contract(const struct esi_contract *contract)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    uint64_t hash = ESI_FNV_OF_NOTHING;
     hash_add(&hash, "%s %u;", contract->name.text, (unsigned)contract->version);
     if (contract->base)
         hash_add(&hash, "%" PRIx64 ";", contract->base->hash);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include "backtrace/symbol_name.h"
 #include "backtrace/unwind.h"
+#include "base/fnv.h"
 #include "observe/queries.h"
 #include "observe/query/processes.h"
 #include "observe/stack.h"
@@ -41,15 +42,6 @@ struct profile {
     struct profiled_thread *threads; /* by the index of the worker */
 };
 
-/* FNV-1a */
-static uint64_t hash_of(const void *bytes, size_t size)
-{
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
-    for (size_t i = 0; i < size; i++)
-        hash = (hash ^ ((const uint8_t *)bytes)[i]) * UINT64_C(0x100000001b3);
-    return hash;
-}
-
 /* Processes without a name or a label count together, by their function. */
 static void stack_from_sample(const struct esi_sample *sample, struct stack *out)
 {
@@ -70,8 +62,8 @@ static void stack_from_sample(const struct esi_sample *sample, struct stack *out
     for (int i = 0; i < out->backtrace.count; i++)
         out->backtrace.pcs[i] = sample->starts[i];
     out->node.key =
-        (struct esi_key){hash_of(out->process, text.length),
-                         hash_of(out->backtrace.pcs, (size_t)out->backtrace.count * sizeof(uintptr_t))};
+        (struct esi_key){esi_fnv(out->process, text.length),
+                         esi_fnv(out->backtrace.pcs, (size_t)out->backtrace.count * sizeof(uintptr_t))};
 }
 
 static void profile_add(struct profile *profile, const struct esi_sample *sample)

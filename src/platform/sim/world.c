@@ -1,6 +1,7 @@
 /* platform/sim/world.c - see world.h. */
 #include "platform/sim/world.h"
 
+#include "base/fnv.h"
 #include "base/list.h"
 #include "base/random.h"
 #include "platform/clock.h"
@@ -66,10 +67,7 @@ void esi_sim_note(uint64_t value)
 
 void esi_sim_note_bytes(const void *bytes, size_t size)
 {
-    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
-    for (size_t i = 0; i < size; i++)
-        hash = (hash ^ ((const unsigned char *)bytes)[i]) * UINT64_C(0x100000001b3);
-    esi_sim_note(hash ^ size);
+    esi_sim_note(esi_fnv(bytes, size) ^ size);
 }
 
 uint64_t esi_sim_trace_hash(void)

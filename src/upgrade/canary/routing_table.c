@@ -11,6 +11,7 @@
  *     when it has answered a call of the caller, and until the caller sends it something again.
  * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are
  *     `calling`. */
+#include "base/fnv.h"
 #include "upgrade/canary/routing_table.h"
 #include "base/assert.h"
 
@@ -134,9 +135,7 @@ void esi_routing_table_read(enum esi_side side, struct esi_side_counts *out)
 
 static uint64_t hash_bytes(const void *data, size_t size)
 {
-    uint64_t hash = 14695981039346656037u; /* FNV-1a */
-    for (size_t i = 0; i < size; i++)
-        hash = (hash ^ ((const uint8_t *)data)[i]) * 1099511628211u;
+    const uint64_t hash = esi_fnv(data, size);
     return hash ^ hash >> 32;
 }
 
