@@ -31,15 +31,23 @@ static _Atomic int kind;
 static _Atomic size_t guard_limit;
 static _Atomic size_t guard_count; /* current guards by mprotect */
 
+long esi_kernel_mappings_max(void)
+{
+    long mappings = -1;
+    FILE *file = fopen("/proc/sys/vm/max_map_count", "re");
+    if (!file)
+        return -1;
+    if (fscanf(file, "%ld", &mappings) != 1)
+        mappings = -1;
+    (void)fclose(file); /* was only read */
+    return mappings;
+}
+
 static size_t limit_from_kernel(void)
 {
-    long mappings = 65530; /* the kernel's own default */
-    FILE *file = fopen("/proc/sys/vm/max_map_count", "re");
-    if (file) {
-        if (fscanf(file, "%ld", &mappings) != 1 || mappings < 0)
-            mappings = 65530;
-        (void)fclose(file); /* was only read */
-    }
+    long mappings = esi_kernel_mappings_max();
+    if (mappings < 0)
+        mappings = 65530; /* the kernel's own default */
     /* Each guard costs two mappings: itself, and the stack that it separates from its neighbour. */
     size_t others = mappings > 4 * MAPPINGS_FOR_OTHERS ? MAPPINGS_FOR_OTHERS : (size_t)mappings / 4;
     return ((size_t)mappings - others) / 2;

@@ -1,6 +1,6 @@
 /* platform/stack_guard.h - memory around a stack that faults when touched.
  *
- * For stack.c and stack_slab.c. stack.h has the functions about guards for other modules. */
+ * The guards are for stack.c and stack_slab.c. stack.h has the functions about guards for other modules. */
 #ifndef PLATFORM_STACK_GUARD_H
 #define PLATFORM_STACK_GUARD_H
 
@@ -8,6 +8,9 @@
 #include <stddef.h>
 #include <sys/uio.h>
 #include "platform/stack.h"
+
+/* Returns vm.max_map_count; negative: it cannot be read. Any thread. */
+long esi_kernel_mappings_max(void);
 
 /* Makes an access to [low, low + bytes), whole pages, fault. `*costs_mapping`: whether the guard counts
  * against the limit. ES_ELIMIT: no mappings left for it; nothing changed. Any thread. */

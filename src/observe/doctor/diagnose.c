@@ -31,7 +31,8 @@ static int64_t series_min(const struct esi_series *series)
 }
 
 /* Returns the steady part of the growth: the smallest rise from three samples to the next three, for the whole
- * time. That allows for noise, and leaves out one step or a burst. 0: the series does not grow. */
+ * time. That allows for noise, and leaves out one step or a burst. 0: the series does not grow.
+ * growth/trend.c has a weaker test, which allows a sample below the highest of the part before. */
 static int64_t series_growth(const struct esi_series *series)
 {
     int64_t before = series->baseline, rise = INT64_MAX;

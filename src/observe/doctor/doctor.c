@@ -1,7 +1,16 @@
-/* doctor.c - the query `doctor`: takes samples, has them diagnosed, and puts the result into sentences. */
+/* doctor.c - the query `doctor`: takes samples, has them diagnosed, and puts the result into sentences.
+ *
+ * The node keeps running while it is sampled, so a process that a rule names may have ended by the time of the
+ * report. The order of doctor_report() is that of the findings: a cause stands before what piles up behind it.
+ *
+ * A new rule gets its kind in kinds.h, and its place by what it reads:
+ *   the samples of one process   a diagnosis in diagnose.c, and a row of `diagnoses`
+ *   samples of its own           a set of rules (rules.h), in `rule_sets`
+ *   the node at the end          a function that doctor_report() calls */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "observe/doctor/blocks_often.h"
 #include "observe/doctor/crash_loops.h"
 #include "observe/doctor/growth/growth.h"
@@ -93,7 +102,8 @@ static void cycles_report(struct esi_finding *finding, struct esi_cycle **cycles
         size_t equal = 1;
         while (i + equal < count && cycle_key(cycles[i]) == cycle_key(cycles[i + equal]))
             equal++;
-        equal = equal > UNFOLDED_MAX ? equal : 1;
+        if (equal <= UNFOLDED_MAX)
+            equal = 1;
         cycle_report(finding, cycles[i], equal);
         i += equal;
     }
@@ -167,10 +177,21 @@ static void suspect_print(struct esi_finding *finding, const struct esi_suspect 
     }
 }
 
+static void suspects_print_bound(struct esi_finding *finding, const struct esi_suspect *suspects,
+                                 size_t count)
+{
+    size_t shown = 0;
+    for (size_t i = 0; i < count && shown < UNFOLDED_MAX; i++)
+        if (esi_finding_print_bound(finding, suspects[i].id))
+            shown++;
+}
+
 /* Reports `count` equal suspects as one finding. */
 static void suspect_report(struct esi_finding *finding, const struct esi_sampling *sampling,
                            const struct esi_suspect *first, size_t count)
 {
+    esi_assert(count > 0);
+    esi_assert(first->diagnosis < sizeof diagnoses / sizeof *diagnoses);
     if (!first->diagnosis || !esi_finding_begin(finding, diagnoses[first->diagnosis].kind))
         return;
     for (size_t i = 0; i < MIN(count, ESI_CULPRITS_MAX); i++)
@@ -191,9 +212,8 @@ static void suspect_report(struct esi_finding *finding, const struct esi_samplin
     const char *advice = NULL;
     if (first->diagnosis == ESI_DIAGNOSIS_BLOCKED)
         advice = esi_finding_print_cause_of(finding, first->id);
-    for (size_t i = 0, shown = 0;
-         esi_diagnosis_holds_thread(first->diagnosis) && i < count && shown < UNFOLDED_MAX; i++)
-        shown += esi_finding_print_bound(finding, first[i].id);
+    if (esi_diagnosis_holds_thread(first->diagnosis))
+        suspects_print_bound(finding, first, count);
     esi_finding_end(finding, count, advice ? advice : diagnoses[first->diagnosis].advice, "inspect",
                     culprits->number);
 }
@@ -222,7 +242,8 @@ static void suspects_report(struct esi_finding *finding, struct esi_sampling *sa
         size_t equal = 1;
         while (i + equal < count && suspect_compare_groups(&suspects[i], &suspects[i + equal]) == 0)
             equal++;
-        equal = equal > UNFOLDED_MAX ? equal : 1;
+        if (equal <= UNFOLDED_MAX)
+            equal = 1;
         if (esi_diagnosis_holds_thread(suspects[i].diagnosis) == hold_threads)
             suspect_report(finding, sampling, &suspects[i], equal);
         i += equal;
@@ -288,9 +309,6 @@ static bool skipped_read(struct esi_query *query, uint64_t *skipped)
 static void doctor_report(struct esi_finding *finding, struct esi_sampling *sampling, void **states,
                           int64_t duration_ms)
 {
-    static const char *const kinds[] = {"deadlock",   "lock",    "blocked", "blocking",
-                                        "spinning",   "mailbox", "memory",  "stranded",
-                                        "crash_loop", "limit",   "service"};
     for (size_t i = 0; i < sampling->suspect_count; i++)
         suspect_excuse(&sampling->suspects[i], finding);
     esi_suspects_diagnose(sampling->suspects, sampling->suspect_count, sampling->processes_gained);
@@ -301,8 +319,9 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_lock_waits(finding, sampling);
     for (size_t i = 0; rule_sets[i]; i++) {
         rule_sets[i]->report(states[i], finding, sampling);
-        /* Their waiters are counted now. What piles up behind them is named later. */
-        if (rule_sets[i] == &esi_waiting_rules)
+        /* The finding about a process that blocks or spins says how many wait for it, so it cannot come
+         * earlier. It must not come later: the next findings may be its effects. */
+        if (rule_sets[i]->counts_waiters)
             suspects_report(finding, sampling, true);
     }
     suspects_report(finding, sampling, false);
@@ -311,8 +330,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_crash_loops(finding);
     esi_doctor_report_limits(finding);
     esi_doctor_report_services(finding);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        esi_finding_examine(finding, kinds[i]);
+    esi_finding_examine(finding, ESI_KINDS_OF_DOCTOR);
     esi_findings_close(finding);
 }
 

@@ -30,9 +30,15 @@ bool esi_finding_is_skipped(const struct esi_finding *finding, const char *kind)
     return finding->skipped & kind_bit(kind);
 }
 
-void esi_finding_examine(struct esi_finding *finding, const char *kind)
+void esi_finding_examine(struct esi_finding *finding, const char *kinds)
 {
-    finding->examined |= kind_bit(kind) & ~finding->skipped;
+    for (const char *at = kinds; *at; at += strspn(at, " ")) {
+        const size_t length = strcspn(at, " ");
+        const uint64_t bit = esi_doctor_kind_find(at, length);
+        esi_assert(bit);
+        finding->examined |= bit & ~finding->skipped;
+        at += length;
+    }
 }
 
 static bool finding_begin(struct esi_finding *finding, const char *kind, bool is_note)

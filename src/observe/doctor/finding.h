@@ -36,8 +36,8 @@ struct esi_finding {
 /* Has the command left the rule out? */
 bool esi_finding_is_skipped(const struct esi_finding *finding, const char *kind);
 
-/* Records that the rule has been applied, unless it is skipped. */
-void esi_finding_examine(struct esi_finding *finding, const char *kind);
+/* Records that these rules have been applied, unless they are skipped. Spaces stand between the kinds. */
+void esi_finding_examine(struct esi_finding *finding, const char *kinds);
 
 /* Begins a finding. False: the kind is skipped; or there are enough of it, and this one counts as omitted. The
  * caller has asked esi_doctor_is_expected(). */

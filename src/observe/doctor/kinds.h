@@ -5,13 +5,15 @@
 #include <stdint.h>
 #include <string.h>
 
-#define ESI_KINDS_OF_GROWTH "timers monitors table processes descriptors atoms threads malloc"
+/* One space stands between two kinds. The first list has the rules that doctor.c runs itself, and each of the
+ * others those of a folder. */
+#define ESI_KINDS_OF_DOCTOR \
+    "deadlock lock blocked blocking spinning mailbox memory stranded crash_loop limit service"
+#define ESI_KINDS_OF_WAITING "bottleneck backlog no_reply pool init backoff peer timeouts overload errors"
+#define ESI_KINDS_OF_GROWTH  "timers monitors table processes descriptors atoms threads malloc"
 
-/* At most 64, with one space between two. */
-#define ESI_DOCTOR_KINDS                                                                \
-    "deadlock lock blocked blocking spinning mailbox memory stranded crash_loop limit " \
-    "service bottleneck backlog no_reply pool init backoff peer timeouts overload "     \
-    "errors " ESI_KINDS_OF_GROWTH
+/* At most 64. */
+#define ESI_DOCTOR_KINDS ESI_KINDS_OF_DOCTOR " " ESI_KINDS_OF_WAITING " " ESI_KINDS_OF_GROWTH
 
 /* Returns the bit that stands for the `length` bytes at `kind` in a set of kinds; 0: there is no such kind. */
 static inline uint64_t esi_doctor_kind_find(const char *kind, size_t length)
@@ -21,7 +23,8 @@ static inline uint64_t esi_doctor_kind_find(const char *kind, size_t length)
         const size_t known = strcspn(at, " ");
         if (known == length && memcmp(at, kind, length) == 0)
             return bit;
-        at += known + (at[known] == ' ');
+        at += known;
+        at += strspn(at, " ");
     }
     return 0;
 }

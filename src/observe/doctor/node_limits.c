@@ -12,6 +12,7 @@
 #include "platform/proc_self.h"
 #include "platform/quota.h"
 #include "platform/stack.h"
+#include "platform/stack_guard.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/worker.h"
 #include "term/atom.h"
@@ -27,20 +28,10 @@ static int64_t mappings_count(void)
     int64_t count = 0;
     char line[256];
     while (fgets(line, sizeof line, file))
-        count += strchr(line, '\n') != NULL;
+        if (strchr(line, '\n'))
+            count++;
     (void)fclose(file); /* was only read */
     return count;
-}
-
-static int64_t mappings_limit(void)
-{
-    FILE *file = fopen("/proc/sys/vm/max_map_count", "re");
-    if (!file)
-        return 0;
-    char line[32];
-    const int64_t limit = fgets(line, sizeof line, file) ? strtoll(line, NULL, 10) : 0;
-    (void)fclose(file); /* was only read */
-    return limit;
 }
 
 static void limit_check(struct esi_finding *finding, const char *what, int64_t used, int64_t limit,
@@ -130,7 +121,7 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "A process that gets no stack ends with system_limit. Raise vm.max_map_count, or wait in "
                 "es_react() or in a server, which keep no stack.",
                 "tree");
-    const int64_t mappings = mappings_count(), mappings_max = mappings_limit();
+    const int64_t mappings = mappings_count(), mappings_max = esi_kernel_mappings_max();
     if (mappings_max - mappings < MAPPINGS_FREE_MIN)
         limit_check(finding, "memory mappings", mappings, mappings_max,
                     "Look for mmap() without munmap(), or raise vm.max_map_count.", "metrics");

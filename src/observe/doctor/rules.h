@@ -14,6 +14,7 @@ struct esi_rules {
      * may clear the diagnosis of a suspect that it explains better. */
     void (*report)(void *state, struct esi_finding *finding, struct esi_sampling *sampling);
     void (*end)(void *state);
+    bool counts_waiters; /* its report finds out how many processes wait for each suspect */
 };
 
 #endif

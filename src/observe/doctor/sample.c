@@ -265,10 +265,12 @@ static void suspect_sample_thread(struct esi_suspect *suspect, struct history *h
     struct thread_state state = {.tid = tid, .suspect = suspect};
     esi_proc_files_read(thread_state_read, &state);
     const int64_t cpu_ns = esi_thread_cpu_ns(tid);
-    if (state.state == ESI_THREAD_UNKNOWN)
-        suspect->blocked_samples += cpu_ns >= 0 && cpu_ns == history->last_cpu_ns;
-    else
-        suspect->blocked_samples += state.state == ESI_THREAD_BLOCKED;
+    bool is_blocked = state.state == ESI_THREAD_BLOCKED;
+    if (state.state ==
+        ESI_THREAD_UNKNOWN) /* then a thread that has used no processor time counts as blocked */
+        is_blocked = cpu_ns >= 0 && cpu_ns == history->last_cpu_ns;
+    if (is_blocked)
+        suspect->blocked_samples++;
     history->last_cpu_ns = cpu_ns;
     if (!is_first_turn)
         return;

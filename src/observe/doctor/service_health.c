@@ -73,7 +73,9 @@ void esi_doctor_report_services(struct esi_finding *finding)
     if (esi_finding_is_skipped(finding, "service") || esi_doctor_is_expected_by_any("service"))
         return;
     struct esi_service_reports *reports = esi_service_reports_new(finding->query, es_nil());
-    for (size_t i = 0; reports && i < reports->count; i++)
+    if (!reports)
+        return;
+    for (size_t i = 0; i < reports->count; i++)
         service_report(finding, &reports->all[i]);
     free(reports);
 }

@@ -9,14 +9,23 @@
 
 enum { EVENTS_READ_MAX = 256 };
 
+/* Returns the logger with that id, or else the first of those with the fewest errors. */
+static struct esi_logger *loggers_find(struct esi_logger loggers[static ESI_LOGGERS_MAX], uint64_t id)
+{
+    struct esi_logger *rarest = loggers;
+    for (struct esi_logger *logger = loggers; logger < loggers + ESI_LOGGERS_MAX; logger++) {
+        if (logger->id == id)
+            return logger;
+        if (logger->errors < rarest->errors)
+            rarest = logger;
+    }
+    return rarest;
+}
+
 /* Replaces the rarest logger if `id` is new, so a frequent one stays: Metwally's Space-Saving. */
 static void errors_count(struct esi_error_samples *samples, uint64_t id, const char *text)
 {
-    struct esi_logger *logger = samples->loggers;
-    for (struct esi_logger *other = logger; other < samples->loggers + ESI_LOGGERS_MAX && logger->id != id;
-         other++)
-        if (other->id == id || other->errors < logger->errors)
-            logger = other;
+    struct esi_logger *logger = loggers_find(samples->loggers, id);
     logger->id = id;
     logger->errors++;
     const int length = snprintf(logger->text, sizeof logger->text, "%s", text);

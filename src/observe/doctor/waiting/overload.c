@@ -19,7 +19,8 @@ static int64_t runnable_count(int64_t max)
     int64_t count = 0;
     uint64_t cursor = 0;
     for (struct esi_process *p; count < max && (p = esi_table_next(&cursor));)
-        count += process_is_runnable(p);
+        if (process_is_runnable(p))
+            count++;
     return count;
 }
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "inspect/process.h"
 #include "observe/doctor/waiting/call_state.h"
 #include "observe/doctor/waiting/checks.h"
@@ -74,7 +75,9 @@ static void queue_add(struct queue *queue, const struct esi_wait_edge *edge,
         return;
     }
     facts->waiters++;
-    facts->departed -= edge->is_old; /* queues_count_before() adds all */
+    /* queues_count_before() counts each earlier waiter as departed. One that still waits has not departed. */
+    if (edge->is_old)
+        facts->departed--;
     if (edge->age_ms >= ESI_SLOW_WAIT_MS && (!queue->newest || edge->age_ms < queue->newest->age_ms))
         queue->newest = edge;
     if (queue->oldest && edge->age_ms <= facts->longest_ms)
@@ -109,6 +112,8 @@ static void queues_offer(struct queues *queues, int64_t weights[QUEUES_MAX], con
     }
     weights[i] = weight;
     queues->all[i] = *queue;
+    if (i + 1 < queues->count)
+        esi_assert(weights[i] >= weights[i + 1]);
 }
 
 static void queues_count_before(struct queues *queues, const struct esi_wait_edges *before)

@@ -35,7 +35,8 @@ int64_t esi_wait_report_waiters(const struct esi_wait_report *report, uint64_t i
 {
     int64_t count = 0;
     for (size_t i = 0; i < report->graph.count; i++)
-        count += report->graph.edges[i].end == id && esi_edge_is_waiter(&report->graph.edges[i]);
+        if (report->graph.edges[i].end == id && esi_edge_is_waiter(&report->graph.edges[i]))
+            count++;
     return count;
 }
 

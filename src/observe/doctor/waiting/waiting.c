@@ -2,6 +2,7 @@
 #include "observe/doctor/waiting/waiting.h"
 
 #include <stdlib.h>
+#include "observe/doctor/kinds.h"
 #include "observe/doctor/waiting/checks.h"
 #include "observe/doctor/waiting/read_waits.h"
 
@@ -37,8 +38,6 @@ static bool waiting_step(void *state, int step, int64_t elapsed_ms)
 
 static void waiting_report(void *state, struct esi_finding *finding, struct esi_sampling *sampling)
 {
-    static const char *const kinds[] = {"bottleneck", "backlog", "no_reply", "pool",     "init",
-                                        "backoff",    "peer",    "timeouts", "overload", "errors"};
     struct waiting *waiting = state;
     struct esi_wait_report *report = &waiting->report;
     report->finding = finding;
@@ -56,8 +55,7 @@ static void waiting_report(void *state, struct esi_finding *finding, struct esi_
     esi_backlogs_report(report);
     esi_peers_report_unaccepted(report, &waiting->peers);
     esi_errors_report(report, &waiting->errors);
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        esi_finding_examine(finding, kinds[i]);
+    esi_finding_examine(finding, ESI_KINDS_OF_WAITING);
 }
 
 static void waiting_end(void *state)
@@ -68,4 +66,10 @@ static void waiting_end(void *state)
     free(waiting);
 }
 
-const struct esi_rules esi_waiting_rules = {waiting_begin, waiting_step, waiting_report, waiting_end};
+const struct esi_rules esi_waiting_rules = {
+    .begin = waiting_begin,
+    .step = waiting_step,
+    .report = waiting_report,
+    .end = waiting_end,
+    .counts_waiters = true,
+};
