@@ -36,5 +36,7 @@ ESI_CHECK_CODE void esi_guarded_bytes(const void *bytes, size_t size)
 ESI_CHECK_CODE size_t esi_access_room(uintptr_t address, size_t bytes_max)
 {
     const size_t reach = esi_shadow_reach(address);
-    return reach > 0 ? esi_shadow_allowed(address, bytes_max < reach ? bytes_max : reach) : bytes_max;
+    if (reach == 0)
+        return bytes_max;
+    return esi_shadow_allowed(address, bytes_max < reach ? bytes_max : reach);
 }

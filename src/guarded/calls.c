@@ -21,93 +21,199 @@
 #include "guarded/descriptors.h"
 
 /* clang-format off */
-/* The arguments are a to f. FORTIFIED also lists __NAME_chk, whose first arguments are the same. */
+/* A row has a function and its checks. The function's first argument is a, its second b, and so on to f: the row
+ * of memset(a, b, c) says that it writes c bytes at a. The checks are defined below the tables.
+ * FORTIFIED also lists __NAME_chk, whose first arguments are the same. */
 #define FORTIFIED(X, name, checks) X(name, checks) X(__##name##_chk, checks)
 #define WAITING_BEFORE(X) \
-    FORTIFIED(X, read, inputs(a, b, c)) FORTIFIED(X, recv, inputs(a, b, c)) FORTIFIED(X, recvfrom, inputs(a, b, c)) \
-    X(write, outputs(a, b, c)) X(send, outputs(a, b, c)) X(sendto, outputs(a, b, c)) \
-    X(readv, uses(a); vector(b, positive(c), true)) X(writev, uses(a); vector(b, positive(c), false)) \
-    X(recvmsg, uses(a); message(b, true)) X(sendmsg, uses(a); message(b, false)) \
+    FORTIFIED(X, read, inputs(a, b, c)) \
+    FORTIFIED(X, recv, inputs(a, b, c)) \
+    FORTIFIED(X, recvfrom, inputs(a, b, c)) \
+    X(write, outputs(a, b, c)) \
+    X(send, outputs(a, b, c)) \
+    X(sendto, outputs(a, b, c)) \
+    X(readv, uses(a); vector(b, positive(c), true)) \
+    X(writev, uses(a); vector(b, positive(c), false)) \
+    X(recvmsg, uses(a); message(b, true)) \
+    X(sendmsg, uses(a); message(b, false)) \
     FORTIFIED(X, poll, writes(a, esi_access_bytes(b, sizeof(struct pollfd)))) \
     X(epoll_wait, writes(b, positive(c) * sizeof(struct epoll_event)))
-#define WAITING_AFTER(X) X(accept, opened((int)r)) X(accept4, opened((int)r))
+#define WAITING_AFTER(X) \
+    X(accept, opened((int)r)) \
+    X(accept4, opened((int)r))
 /* Each touches c bytes at a and at b, and parsers call it for a few bytes. */
 #define TWO_RANGES(X) \
-    X(memcpy, copies(a, b, c)) X(memmove, copies(a, b, c)) X(memcmp, reads(a, c); reads(b, c))
+    X(memcpy, copies(a, b, c)) \
+    X(memmove, copies(a, b, c)) \
+    X(memcmp, reads(a, c); reads(b, c))
 #define CHECKED_BEFORE(X) \
     /* memory */ \
-    X(__memcpy_chk, copies(a, b, c)) X(__memmove_chk, copies(a, b, c)) FORTIFIED(X, mempcpy, copies(a, b, c)) \
-    FORTIFIED(X, memset, writes(a, c)) FORTIFIED(X, explicit_bzero, writes(a, b)) X(bzero, writes(a, b)) \
-    X(bcopy, copies(b, a, c)) X(memccpy, copies(a, b, bytes_through(b, memchr((void *)b, (int)c, d), d))) \
-    X(bcmp, reads(a, c); reads(b, c)) X(__memcmpeq, reads(a, c); reads(b, c)) \
-    X(memrchr, reads(a, c)) X(memmem, reads(a, b); reads(c, d)) \
+    X(__memcpy_chk, copies(a, b, c)) \
+    X(__memmove_chk, copies(a, b, c)) \
+    FORTIFIED(X, mempcpy, copies(a, b, c)) \
+    FORTIFIED(X, memset, writes(a, c)) \
+    FORTIFIED(X, explicit_bzero, writes(a, b)) \
+    X(bzero, writes(a, b)) \
+    X(bcopy, copies(b, a, c)) \
+    X(memccpy, copies(a, b, bytes_through(b, memchr((void *)b, (int)c, d), d))) \
+    X(bcmp, reads(a, c); reads(b, c)) \
+    X(__memcmpeq, reads(a, c); reads(b, c)) \
+    X(memrchr, reads(a, c)) \
+    X(memmem, reads(a, b); reads(c, d)) \
     /* strings */ \
-    FORTIFIED(X, strcpy, writes(a, text(b, 1, SIZE_MAX) + 1)) FORTIFIED(X, stpcpy, writes(a, text(b, 1, SIZE_MAX) + 1)) \
-    FORTIFIED(X, strncpy, text(b, 1, c); writes(a, c)) FORTIFIED(X, stpncpy, text(b, 1, c); writes(a, c)) \
-    FORTIFIED(X, strcat, appends(a, b, 1, SIZE_MAX)) FORTIFIED(X, strncat, appends(a, b, 1, c)) \
+    FORTIFIED(X, strcpy, writes(a, text(b, 1, SIZE_MAX) + 1)) \
+    FORTIFIED(X, stpcpy, writes(a, text(b, 1, SIZE_MAX) + 1)) \
+    FORTIFIED(X, strncpy, text(b, 1, c); writes(a, c)) \
+    FORTIFIED(X, stpncpy, text(b, 1, c); writes(a, c)) \
+    FORTIFIED(X, strcat, appends(a, b, 1, SIZE_MAX)) \
+    FORTIFIED(X, strncat, appends(a, b, 1, c)) \
     FORTIFIED(X, strlcpy, writes(a, least(text(b, 1, SIZE_MAX) + 1, c))) \
     FORTIFIED(X, strlcat, writes(a, least(text(a, 1, c) + text(b, 1, SIZE_MAX) + 1, c))) \
-    X(strcmp, compares(a, b, SIZE_MAX, false)) X(strncmp, compares(a, b, c, false)) \
-    X(strcasecmp, compares(a, b, SIZE_MAX, true)) X(strncasecmp, compares(a, b, c, true)) \
-    X(strdup, text(a, 1, SIZE_MAX)) X(strndup, text(a, 1, b)) X(strrchr, text(a, 1, SIZE_MAX)) \
-    X(strtok_r, if (a) reads(a, 1)) X(strsep, if (*(word *)a) reads(*(word *)a, 1)) \
-    X(atoi, reads(a, 1)) X(atol, reads(a, 1)) X(strtol, reads(a, 1)) X(strtoul, reads(a, 1)) X(strtoll, reads(a, 1)) \
-    X(strtoull, reads(a, 1)) X(__isoc23_strtol, reads(a, 1)) X(__isoc23_strtoul, reads(a, 1)) \
-    X(__isoc23_strtoll, reads(a, 1)) X(__isoc23_strtoull, reads(a, 1)) \
-    X(strftime, writes(a, b)) X(inet_ntop, writes(c, (unsigned)d)) X(strerror_r, writes(b, c)) \
+    X(strcmp, compares(a, b, SIZE_MAX, false)) \
+    X(strncmp, compares(a, b, c, false)) \
+    X(strcasecmp, compares(a, b, SIZE_MAX, true)) \
+    X(strncasecmp, compares(a, b, c, true)) \
+    X(strdup, text(a, 1, SIZE_MAX)) \
+    X(strndup, text(a, 1, b)) \
+    X(strrchr, text(a, 1, SIZE_MAX)) \
+    X(strtok_r, if (a) reads(a, 1)) \
+    X(strsep, if (*(word *)a) reads(*(word *)a, 1)) \
+    X(atoi, reads(a, 1)) \
+    X(atol, reads(a, 1)) \
+    X(strtol, reads(a, 1)) \
+    X(strtoul, reads(a, 1)) \
+    X(strtoll, reads(a, 1)) \
+    X(strtoull, reads(a, 1)) \
+    X(__isoc23_strtol, reads(a, 1)) \
+    X(__isoc23_strtoul, reads(a, 1)) \
+    X(__isoc23_strtoll, reads(a, 1)) \
+    X(__isoc23_strtoull, reads(a, 1)) \
+    X(strftime, writes(a, b)) \
+    X(inet_ntop, writes(c, (unsigned)d)) \
+    X(strerror_r, writes(b, c)) \
     /* wide strings */ \
-    FORTIFIED(X, wmemcpy, copies(a, b, wide(c))) FORTIFIED(X, wmemmove, copies(a, b, wide(c))) \
-    FORTIFIED(X, wmemset, writes(a, wide(c))) X(wmemcmp, reads(a, wide(c)); reads(b, wide(c))) \
+    FORTIFIED(X, wmemcpy, copies(a, b, wide(c))) \
+    FORTIFIED(X, wmemmove, copies(a, b, wide(c))) \
+    FORTIFIED(X, wmemset, writes(a, wide(c))) \
+    X(wmemcmp, reads(a, wide(c)); reads(b, wide(c))) \
     FORTIFIED(X, wcscpy, writes(a, wide(text(b, WIDE, SIZE_MAX) + 1))) \
     FORTIFIED(X, wcsncpy, text(b, WIDE, c); writes(a, wide(c))) \
-    FORTIFIED(X, wcscat, appends(a, b, WIDE, SIZE_MAX)) FORTIFIED(X, wcsncat, appends(a, b, WIDE, c)) \
-    X(wcslen, text(a, WIDE, SIZE_MAX)) X(wcsnlen, text(a, WIDE, b)) X(wcsdup, text(a, WIDE, SIZE_MAX)) \
+    FORTIFIED(X, wcscat, appends(a, b, WIDE, SIZE_MAX)) \
+    FORTIFIED(X, wcsncat, appends(a, b, WIDE, c)) \
+    X(wcslen, text(a, WIDE, SIZE_MAX)) \
+    X(wcsnlen, text(a, WIDE, b)) \
+    X(wcsdup, text(a, WIDE, SIZE_MAX)) \
     /* system calls */ \
-    WAITING_BEFORE(X) FORTIFIED(X, pread, inputs(a, b, c)) FORTIFIED(X, pread64, inputs(a, b, c)) \
-    X(pwrite, outputs(a, b, c)) X(pwrite64, outputs(a, b, c)) \
-    FORTIFIED(X, getcwd, if (a) writes(a, b)) FORTIFIED(X, gethostname, writes(a, b)) \
-    FORTIFIED(X, readlink, writes(b, c)) X(getrandom, writes(a, b)) \
-    X(stat, writes(b, sizeof(struct stat))) X(fstat, inputs(a, b, sizeof(struct stat))) \
-    X(stat64, writes(b, sizeof(struct stat))) X(fstat64, inputs(a, b, sizeof(struct stat))) \
-    X(fcntl, uses(a)) X(fcntl64, uses(a)) X(ioctl, uses(a)) X(lseek, uses(a)) X(lseek64, uses(a)) X(fsync, uses(a)) \
-    X(setsockopt, outputs(a, d, (unsigned)e)) X(shutdown, uses(a)) \
+    WAITING_BEFORE(X) \
+    FORTIFIED(X, pread, inputs(a, b, c)) \
+    FORTIFIED(X, pread64, inputs(a, b, c)) \
+    X(pwrite, outputs(a, b, c)) \
+    X(pwrite64, outputs(a, b, c)) \
+    FORTIFIED(X, getcwd, if (a) writes(a, b)) \
+    FORTIFIED(X, gethostname, writes(a, b)) \
+    FORTIFIED(X, readlink, writes(b, c)) \
+    X(getrandom, writes(a, b)) \
+    X(stat, writes(b, sizeof(struct stat))) \
+    X(fstat, inputs(a, b, sizeof(struct stat))) \
+    X(stat64, writes(b, sizeof(struct stat))) \
+    X(fstat64, inputs(a, b, sizeof(struct stat))) \
+    X(fcntl, uses(a)) \
+    X(fcntl64, uses(a)) \
+    X(ioctl, uses(a)) \
+    X(lseek, uses(a)) \
+    X(lseek64, uses(a)) \
+    X(fsync, uses(a)) \
+    X(setsockopt, outputs(a, d, (unsigned)e)) \
+    X(shutdown, uses(a)) \
     X(close, esi_descriptor_check_close((int)a); closes(a)) \
     X(mlockall, if ((int)a & MCL_CURRENT) a |= MCL_ONFAULT) /* or the whole shadow would get pages */ \
-    X(munmap, unmaps(a, b)) X(pthread_mutex_unlock, passes()) \
+    X(munmap, unmaps(a, b)) \
+    X(pthread_mutex_unlock, passes()) \
     /* the runtime */ \
-    X(es_read, inputs(a, b, c)) X(es_read_exactly, inputs(a, b, c)) X(es_read_packet, inputs(a, b, c)) \
-    X(es_write, outputs(a, b, c)) X(es_write_packet, outputs(a, b, c)) \
-    X(es_recvfrom, inputs(a, b, c)) X(es_sendto, outputs(a, b, c)) \
-    X(es_file_read, inputs(a, b, c)) X(es_file_pread, inputs(a, b, c)) \
-    X(es_file_write, outputs(a, b, c)) X(es_file_pwrite, outputs(a, b, c)) X(es_file_write_all, reads(b, c)) \
-    X(es_tls_read, writes(b, c)) X(es_tls_read_exactly, writes(b, c)) X(es_tls_write, reads(b, c)) \
-    X(es_connection_writev, pieces(a, b, 2)) X(esi_connection_write, pieces(a, b, 3)) \
-    X(es_print, writes(a, b)) X(es_address_print, writes(b, c)) X(es_blocking, writes(b, c)) \
-    X(esi_pack, if (a) writes(a, b); passes()) X(esi_unpack, reads(a, b)) X(es_binary_to_term, reads(a, b)) \
-    X(es_atom_make, reads(a, b)) X(es_atom_find, reads(a, b)) X(es_shared_bin_make, reads(a, b)) \
-    X(esi_chan_send_as, if (b) reads(b, (uint32_t)d); passes()) X(esi_chan_recv_as, if (b) writes(b, (uint32_t)d)) \
-    X(esi_chan_send, passes()) X(esi_alt_add, passes()) X(esi_talk_post, passes()) X(es_fd_give, passes()) \
-    X(es_mutex_unlock, passes()) X(es_barrier_sync, passes()) \
-    X(es_own_fd, uses(a)) X(es_wait_fd, uses(a)) X(es_active, uses(a)) X(es_close, closes(a)) \
-    X(es_socket_store, text(a, 1, SIZE_MAX); uses(b)) X(es_socket_remove, text(a, 1, SIZE_MAX)) \
+    X(es_read, inputs(a, b, c)) \
+    X(es_read_exactly, inputs(a, b, c)) \
+    X(es_read_packet, inputs(a, b, c)) \
+    X(es_write, outputs(a, b, c)) \
+    X(es_write_packet, outputs(a, b, c)) \
+    X(es_recvfrom, inputs(a, b, c)) \
+    X(es_sendto, outputs(a, b, c)) \
+    X(es_file_read, inputs(a, b, c)) \
+    X(es_file_pread, inputs(a, b, c)) \
+    X(es_file_write, outputs(a, b, c)) \
+    X(es_file_pwrite, outputs(a, b, c)) \
+    X(es_file_write_all, reads(b, c)) \
+    X(es_tls_read, writes(b, c)) \
+    X(es_tls_read_exactly, writes(b, c)) \
+    X(es_tls_write, reads(b, c)) \
+    X(es_connection_writev, pieces(a, b, 2)) \
+    X(esi_connection_write, pieces(a, b, 3)) \
+    X(es_print, writes(a, b)) \
+    X(es_address_print, writes(b, c)) \
+    X(es_blocking, writes(b, c)) \
+    X(esi_pack, if (a) writes(a, b); passes()) \
+    X(esi_unpack, reads(a, b)) \
+    X(es_binary_to_term, reads(a, b)) \
+    X(es_atom_make, reads(a, b)) \
+    X(es_atom_find, reads(a, b)) \
+    X(es_shared_bin_make, reads(a, b)) \
+    X(esi_chan_send_as, if (b) reads(b, (uint32_t)d); passes()) \
+    X(esi_chan_recv_as, if (b) writes(b, (uint32_t)d)) \
+    X(esi_chan_send, passes()) \
+    X(esi_alt_add, passes()) \
+    X(esi_talk_post, passes()) \
+    X(es_fd_give, passes()) \
+    X(es_mutex_unlock, passes()) \
+    X(es_barrier_sync, passes()) \
+    X(es_own_fd, uses(a)) \
+    X(es_wait_fd, uses(a)) \
+    X(es_active, uses(a)) \
+    X(es_close, closes(a)) \
+    X(es_socket_store, text(a, 1, SIZE_MAX); uses(b)) \
+    X(es_socket_remove, text(a, 1, SIZE_MAX)) \
     X(es_wait_fds, writes(a, esi_access_bytes(b, sizeof(struct pollfd))))
 
 /* `r` is the result. */
 #define CHECKED_AFTER(X) \
-    X(strlen, reads(a, r + 1)) X(strnlen, reads(a, r < b ? r + 1 : r)) \
-    X(memchr, reads(a, bytes_through(a, (void *)r, c))) X(strchrnul, reads(a, r - a + 1)) \
-    X(strchr, found(a, r, 1)) X(strpbrk, found(a, r, 1)) X(strspn, reads(a, r + 1)) X(strcspn, reads(a, r + 1)) \
-    X(strstr, found(a, r, text(b, 1, SIZE_MAX))) X(strcasestr, found(a, r, text(b, 1, SIZE_MAX))) \
-    X(open, opened((int)r)) X(open64, opened((int)r)) X(openat, opened((int)r)) X(openat64, opened((int)r)) \
-    X(creat, opened((int)r)) X(creat64, opened((int)r)) X(mkstemp, opened((int)r)) X(mkstemp64, opened((int)r)) \
-    X(dup, opened((int)r)) X(dup2, opened((int)r)) X(dup3, opened((int)r)) \
-    X(socket, opened((int)r)) WAITING_AFTER(X) \
-    X(eventfd, opened((int)r)) X(epoll_create1, opened((int)r)) X(timerfd_create, opened((int)r)) \
-    X(pipe, opened_pair(r, a)) X(pipe2, opened_pair(r, a)) X(socketpair, opened_pair(r, d)) \
-    X(fopen, opened_stream(r)) X(fopen64, opened_stream(r)) \
-    X(es_accept, opened(r)) X(es_connect, opened(r)) X(es_listen, opened(r)) X(es_udp_open, opened(r)) \
-    X(es_connect_from, opened(r)) X(es_socket_retrieve, opened(r)) \
-    X(es_file_open, opened(r)) X(es_pipe, opened_pair(r, a)) X(es_stream_pair, opened_pair(r, a))
+    X(strlen, reads(a, r + 1)) \
+    X(strnlen, reads(a, r < b ? r + 1 : r)) \
+    X(memchr, reads(a, bytes_through(a, (void *)r, c))) \
+    X(strchrnul, reads(a, r - a + 1)) \
+    X(strchr, found(a, r, 1)) \
+    X(strpbrk, found(a, r, 1)) \
+    X(strspn, reads(a, r + 1)) \
+    X(strcspn, reads(a, r + 1)) \
+    X(strstr, found(a, r, text(b, 1, SIZE_MAX))) \
+    X(strcasestr, found(a, r, text(b, 1, SIZE_MAX))) \
+    X(open, opened((int)r)) \
+    X(open64, opened((int)r)) \
+    X(openat, opened((int)r)) \
+    X(openat64, opened((int)r)) \
+    X(creat, opened((int)r)) \
+    X(creat64, opened((int)r)) \
+    X(mkstemp, opened((int)r)) \
+    X(mkstemp64, opened((int)r)) \
+    X(dup, opened((int)r)) \
+    X(dup2, opened((int)r)) \
+    X(dup3, opened((int)r)) \
+    X(socket, opened((int)r)) \
+    WAITING_AFTER(X) \
+    X(eventfd, opened((int)r)) \
+    X(epoll_create1, opened((int)r)) \
+    X(timerfd_create, opened((int)r)) \
+    X(pipe, opened_pair(r, a)) \
+    X(pipe2, opened_pair(r, a)) \
+    X(socketpair, opened_pair(r, d)) \
+    X(fopen, opened_stream(r)) \
+    X(fopen64, opened_stream(r)) \
+    X(es_accept, opened(r)) \
+    X(es_connect, opened(r)) \
+    X(es_listen, opened(r)) \
+    X(es_udp_open, opened(r)) \
+    X(es_connect_from, opened(r)) \
+    X(es_socket_retrieve, opened(r)) \
+    X(es_file_open, opened(r)) \
+    X(es_pipe, opened_pair(r, a)) \
+    X(es_stream_pair, opened_pair(r, a))
 /* clang-format on */
 
 typedef uintptr_t word;
@@ -239,7 +345,9 @@ ESI_CHECK_INLINE void pieces(word address, size_t count, size_t piece_words)
 
 ESI_CHECK_INLINE void opened_pair(word error, word fds)
 {
-    for (int i = 0; i < 2 && (int)error == 0; i++)
+    if ((int)error != 0)
+        return;
+    for (int i = 0; i < 2; i++)
         opened(((const int *)fds)[i]);
 }
 

@@ -36,7 +36,9 @@ static struct record *record_of(int64_t fd)
 
 static struct call *record_find_closer(struct record *record, uint64_t process)
 {
-    for (struct call *closer = record->closers; process && closer < record->closers + CLOSERS; closer++)
+    if (!process)
+        return NULL;
+    for (struct call *closer = record->closers; closer < record->closers + CLOSERS; closer++)
         if (LOAD(closer->process) == process)
             return closer;
     return NULL;

@@ -4,13 +4,24 @@
  *     left red zone                                   |           | right red zone
  *
  * The trailer is written when the block is freed. So code without checks damages nothing if it overruns a block a
- * little, or writes to a freed one. */
+ * little, or writes to a freed one.
+ *
+ * I1  The distance from glibc's block to ours is a power of two, so the header keeps only its logarithm.
+ * I2  The capacity follows from the size, and has space for the trailer. So a block changes its size in place
+ *     only if its capacity stays.
+ * I3  A block goes from LIVE through FREEING to FREED or RELEASED, once. Only the thread that has set FREEING
+ *     writes the trailer. So of two frees at the same time, one is reported.
+ * I4  glibc gets a block back only from the quarantine, under the lock of a shard, and with a cleared shadow.
+ *     So a search that holds all these locks reads no header that is gone.
+ *
+ * No assertion tests a header or a trailer: code without checks may have overwritten it. */
 #include "guarded/heap.h"
 
 #include <errno.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
 #include <unistd.h>
+#include "base/assert.h"
 #include "guarded/quarantine.h"
 
 void *esi_libc_calloc(size_t count, size_t bytes) __asm__("__libc_calloc");
@@ -40,6 +51,7 @@ struct header {
 };
 _Static_assert(sizeof(struct header) == ESI_HEAP_HEADER_BYTES,
                "a power of two, and a multiple of the alignment");
+_Static_assert(ESI_HEAP_LINKS_BYTES == ESI_HEAP_HEADER_BYTES, "I1: their sum is a power of two");
 
 struct trailer {
     struct esi_quarantined entry;
@@ -88,8 +100,11 @@ static size_t cost_of(const struct header *header)
 
 static void *heap_take(const struct esi_heap_request *request, size_t bytes)
 {
-    if (request->alignment > ESI_HEAP_ALIGNMENT)
+    if (request->alignment > ESI_HEAP_ALIGNMENT) {
+        esi_assert((request->alignment & (request->alignment - 1)) == 0); /* I1 */
+        esi_assert(!request->is_zeroed);
         return esi_libc_memalign(request->alignment, bytes);
+    }
     if (request->is_zeroed || request->size >= LARGE_BYTES) /* calloc() touches no new page */
         return esi_libc_calloc(1, bytes);
     return esi_libc_malloc(bytes);
@@ -199,6 +214,7 @@ bool esi_heap_resize(void *block, size_t size)
     esi_shadow_set((start + old_size) & ~(uintptr_t)(ESI_GRANULE - 1), right_zone_end(start, old_size), 0);
     if (size > old_size)
         memset((char *)block + old_size, FILL_BYTE, size - old_size);
+    esi_assert(esi_granule_up(size) + sizeof(struct trailer) <= capacity_of(size)); /* I2 */
     header->size = size & SIZE_MASK;
     esi_shadow_set_behind(start + size, right_zone_end(start, size), ESI_POISON_HEAP_RIGHT);
     return true;

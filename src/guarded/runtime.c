@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include "base/assert.h"
 
 static struct esi_allocations *early_find_site(const void *frame, struct esi_call_site *out)
 {
@@ -60,6 +61,14 @@ void esi_guarded_refuse(const char *format, ...)
     va_end(arguments);
     (void)fprintf(stderr, "engset: %s\n", sentence); /* the status tells it, too */
     _exit(1);
+}
+
+/* For esi_assert() in this library, since libengset does not export its own. */
+void esi_panic(const char *file, int line, const char *text)
+{
+    /* If this fails, the signal still tells it. */
+    (void)fprintf(stderr, "engset: broken invariant at %s:%d: %s\n", file, line, text);
+    abort();
 }
 
 /* Before glibc 2.36, RTLD_NEXT gives the oldest version of a function, and a handle the current one. */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <wchar.h>
+#include "base/assert.h"
 #include "guarded/access.h"
 #include "guarded/calls.h"
 
@@ -37,10 +38,11 @@ ESI_CHECK_INLINE size_t conversion_item_bytes(char letter, const char *modifier,
     const bool is_plain = modifier_length == 0;
     if (strchr("sc[", letter))
         return is_plain ? 1 : sizeof(wchar_t);
-    if (strchr("aAeEfFgG", letter))
-        return is_plain                                     ? sizeof(float)
-               : modifier[0] == 'l' && modifier_length == 1 ? sizeof(double)
-                                                            : sizeof(long double);
+    if (strchr("aAeEfFgG", letter)) {
+        if (is_plain)
+            return sizeof(float);
+        return modifier[0] == 'l' && modifier_length == 1 ? sizeof(double) : sizeof(long double);
+    }
     if (letter == 'p' || (!is_plain && modifier[0] != 'h'))
         return sizeof(long);
     return sizeof(int) >> modifier_length;
@@ -56,13 +58,15 @@ static ESI_CHECK_CODE bool conversion_read(const char *at, struct conversion *ou
         at += strspn(at, digits) + 1;
     }
     out->is_stored = *at != '*' && *at != '%';
-    at += *at == '*';
+    if (*at == '*')
+        at++;
     out->width_start = at;
     at += strspn(at, digits);
     out->width_end = at;
     out->width = at > out->width_start ? strtoul(out->width_start, NULL, 10) : 0;
     out->is_allocated = *at == 'm';
-    at += out->is_allocated;
+    if (out->is_allocated)
+        at++;
     const size_t modifier_length = strspn(at, "hljztLq");
     out->letter = at[modifier_length];
     if (modifier_length > 2 || !out->letter || !strchr("diouxXaAeEfFgGsc[pn%", out->letter))
@@ -70,7 +74,8 @@ static ESI_CHECK_CODE bool conversion_read(const char *at, struct conversion *ou
     out->item_bytes = conversion_item_bytes(out->letter, at, modifier_length);
     at += modifier_length + 1;
     if (out->letter == '[') {
-        at += *at == '^';
+        if (*at == '^')
+            at++;
         at = *at ? strchr(at + 1, ']') : NULL; /* a ] at the start is a member */
         if (!at)
             return false;
@@ -102,6 +107,7 @@ static ESI_CHECK_CODE void scan_limit(struct scan *scan, const struct conversion
     scan->length += (size_t)snprintf(scan->format + scan->length, FORMAT_BYTES - scan->length, "%.*s%zu",
                                      (int)(c->width_start - scan->rest), scan->rest, limit.count);
     scan->rest = c->width_end;
+    esi_assert(scan->length + strlen(scan->rest) < FORMAT_BYTES); /* scan_prepare() appends the rest */
     scan->limits[scan->limit_count++] = limit;
 }
 
@@ -139,7 +145,8 @@ static ESI_CHECK_CODE const char *scan_prepare(struct scan *scan, const char *fo
         if (!c.is_stored || position > ARGUMENTS_MAX)
             continue;
         next_position++;
-        number += c.letter != 'n';
+        if (c.letter != 'n') /* the result of scanf() does not count %n */
+            number++;
         scan_check_target(scan, &c, scan_target(arguments, position), number);
     }
     if (scan->limit_count == 0)

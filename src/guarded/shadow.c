@@ -45,10 +45,10 @@ void esi_shadow_map(void)
     const void *mapped = shadow_reserve(start, bytes);
     if (mapped != start)
         shadow_refuse(bytes, mapped == MAP_FAILED ? errno : EEXIST);
-    /* The check of a wild pointer into the shadow faults, by the first call. The others only save memory. */
+    /* Protect the shadow of the shadow, so that the check of a wild pointer into the shadow faults. */
     (void)mprotect(esi_shadow_of((uintptr_t)start), bytes / ESI_GRANULE, PROT_NONE);
-    (void)madvise(start, bytes, MADV_DONTDUMP);   /* as said */
-    (void)madvise(start, bytes, MADV_NOHUGEPAGE); /* as said */
+    (void)madvise(start, bytes, MADV_DONTDUMP);   /* it only keeps a core file small */
+    (void)madvise(start, bytes, MADV_NOHUGEPAGE); /* it only saves memory */
     esi_address_end = end;
     esi_high_memory.start = (uintptr_t)esi_shadow_of(end);
     esi_high_memory.bytes = end - (uintptr_t)getpagesize() - esi_high_memory.start;

@@ -169,6 +169,14 @@ ESI_CHECK_INLINE uintptr_t frame_search(uintptr_t address)
     return at;
 }
 
+/* Returns how many bytes `address` lies before or behind a variable. */
+ESI_CHECK_INLINE size_t variable_distance(uintptr_t address, uintptr_t start, size_t size)
+{
+    if (address < start)
+        return start - address;
+    return address - start < size ? 0 : address - start - size;
+}
+
 /* A frame begins with a magic number and the address of a text: the number of its variables, and for each the
  * offset, the size, the length of the name, and "name:line". It is a check, since the frame may be another thread's,
  * and gone. */
@@ -185,9 +193,7 @@ ESI_CHECK_CODE bool esi_stacks_find(uintptr_t address, struct esi_variable *out)
         const size_t length = strtoul(at, &at, 10);
         const char *name = at + 1;
         const size_t name_length = strcspn(name, ": ");
-        const size_t distance = address < start          ? start - address
-                                : address - start < size ? 0
-                                                         : address - start - size;
+        const size_t distance = variable_distance(address, start, size);
         at += 1 + length;
         if (distance >= nearest)
             continue;
