@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "port/descriptor.h"
 #include "port/fd.h"
 #include "port/file_hold.h"
@@ -98,6 +99,7 @@ static bool cooperate_take_thread(struct esi_process *self)
 
 static enum esi_waited waiting_wait(struct esi_waiting *waiting, struct esi_process *self)
 {
+    esi_check(waiting->futile_count <= FUTILE_MAX);
     if (!waiting->is_rare && waiting->futile_count < FUTILE_MAX) {
         waiting_await_event(waiting, self);
         return ESI_WAITED_RETRY;

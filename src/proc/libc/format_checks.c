@@ -34,7 +34,8 @@ ESI_CHECK_INLINE int reader_peek(const struct reader *r)
 ESI_CHECK_INLINE bool reader_take(struct reader *r, int wanted)
 {
     const bool is_there = reader_peek(r) == wanted;
-    r->at += is_there ? r->unit : 0;
+    if (is_there)
+        r->at += r->unit;
     return is_there;
 }
 
@@ -114,7 +115,9 @@ ESI_CHECK_INLINE enum type printf_type(int letter, enum length length)
     case 'a': case 'A': case 'e': case 'E': case 'f': case 'F': case 'g': case 'G': /* clang-format on */
         return length == LENGTH_LONGEST ? TYPE_LONG_DOUBLE : TYPE_DOUBLE;
     case 's':
-        return length == LENGTH_PLAIN ? TYPE_TEXT : length == LENGTH_LONG ? TYPE_WIDE : TYPE_UNKNOWN;
+        if (length == LENGTH_PLAIN)
+            return TYPE_TEXT;
+        return length == LENGTH_LONG ? TYPE_WIDE : TYPE_UNKNOWN;
     case 'n':
         return TYPE_COUNT;
     case 'm':

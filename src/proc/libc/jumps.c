@@ -59,7 +59,9 @@ static bool target_is_restored(const struct target *target)
 
 static struct target *target_find(struct esi_jump_targets *targets, const void *buffer)
 {
-    for (size_t i = 0; targets && i < targets->count; i++) {
+    if (!targets)
+        return NULL;
+    for (size_t i = 0; i < targets->count; i++) {
         struct target *target = &targets->all[i];
         if (target->buffer == buffer && (!target->is_overwritten || target_is_restored(target)))
             return target;

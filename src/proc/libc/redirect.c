@@ -1,9 +1,17 @@
-/* proc/libc/redirect.c - chooses the replacement for each slot of a module. */
+/* proc/libc/redirect.c - chooses the replacement for each slot of a module.
+ *
+ * A module may be redirected several times, also by several threads, as it enters further scopes. So:
+ *
+ * I1  A slot only moves to a replacement of a higher scope. A later pass never undoes an earlier one.
+ * I2  A replacement's `*original` is set before a slot leads to it, since another thread may call it at once.
+ * I3  A slot that the loader has bound to another definition than the program's stays as it is. The
+ *     replacement would call the wrong function. */
 #include "proc/libc/redirect.h"
 
 #include <dlfcn.h>
 #include <gnu/lib-names.h>
 #include <string.h>
+#include "base/assert.h"
 #include "base/uninterrupted.h"
 #include "platform/import_uses.h"
 
@@ -176,6 +184,8 @@ static bool slot_redirect(struct pass *pass, const struct esi_import_slot *slot)
         return true;
     if (!entry_link(entry, entry->definition) || !entry->row->replacement)
         return true;
+    if (present)
+        esi_assert(entry->layer->scope > present->layer->scope); /* I1 */
     return esi_import_store(pass->dso, slot, now, entry->row->replacement);
 }
 
