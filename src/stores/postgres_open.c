@@ -2,6 +2,7 @@
  * those of the service. It also migrates them. */
 #include "stores/postgres_open.h"
 
+#include <assert.h>
 #include <endian.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,6 +21,8 @@ enum { NS_PER_MS = 1000000 };
 es_err esi_pq_call(struct esi_pq_connection *c, const char *sql, es_bin *parameters, int count,
                    int64_t deadline_ns)
 {
+    assert(count >= 2);
+    assert(count <= ESI_PQ_PARAMETERS_MAX);
     parameters[0] = es_bytes(c->service, strlen(c->service));
     parameters[1] = es_bytes(c->server, strlen(c->server));
     return esi_pq_run(&c->session, sql, parameters, count, deadline_ns);
@@ -32,6 +35,8 @@ es_err esi_pq_run_formatted(struct esi_pq_connection *c, int64_t deadline_ns, co
     const size_t size = (size_t)vsnprintf(NULL, 0, format, arguments) + 1;
     va_end(arguments);
     char *sql = es_alloc(size);
+    /* The callers put the name into the text as hex digits, which need no quoting. */
+    assert(strlen(c->service_hex) == 2 * strlen(c->service));
     va_start(arguments, format);
     vsnprintf(sql, size, format, arguments);
     va_end(arguments);
@@ -157,6 +162,7 @@ static es_err open_register(struct esi_pq_connection *c, int32_t shards, int64_t
 
 static es_err open_create_id(struct esi_pq_connection *c, int64_t deadline_ns)
 {
+    assert(c->id == 0); /* a service keeps its id for ever */
     const es_err error =
         esi_pq_run_formatted(c, deadline_ns, SQL_CREATE_ID, c->service_hex, store_new_id(), c->service_hex);
     if (error != ES_OK)

@@ -4,6 +4,7 @@
  * in hex digits, and a cursor makes their results binary. */
 #include "stores/postgres_read.h"
 
+#include <assert.h>
 #include <string.h>
 #include <engset/memory.h>
 #include <engset/stream.h>
@@ -63,6 +64,7 @@ static char *keys_to_hex(const es_store_row *rows, size_t count)
             *end++ = ',';
         end = esi_pq_put_hex(end, rows[i].key);
     }
+    assert((size_t)(end - text) < size_bytes); /* es_alloc() has zeroed the byte that ends the text */
     return text;
 }
 
@@ -93,11 +95,13 @@ static es_err load_run(struct esi_pq_connection *c, const char *keys, bool with_
 {
     const char *name = c->service_hex;
     es_err error;
-    if (with_extras)
+    if (with_extras) {
+        assert(c->is_migrated); /* only a migration creates engset_extras */
         error =
             esi_pq_run_formatted(c, deadline_ns, SQL_LOAD_2, name, name, STORE_LOAD_BYTES, keys, name, name);
-    else
+    } else {
         error = esi_pq_run_formatted(c, deadline_ns, SQL_LOAD_1, name, name, STORE_LOAD_BYTES, keys, name);
+    }
     if (error == ES_OK)
         error = result_check_source(c);
     if (error == ES_OK)
@@ -159,6 +163,7 @@ static es_err page_await_standby(struct esi_pq_connection *c, int64_t deadline_n
 {
     struct esi_pq_session *session = &c->session;
     es_bin parameters[2];
+    assert(!session->held); /* or that result would leak */
     session->held = session->result;
     session->result = NULL;
     const es_err error = esi_pq_call(c, sql_raise_for_page, parameters, 2, deadline_ns);

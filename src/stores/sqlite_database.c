@@ -1,6 +1,11 @@
-/* sqlite_database.c - runs the statements of sqlite_schema.h in transactions. */
+/* sqlite_database.c - runs the statements of sqlite_schema.h in transactions.
+ *
+ * I1  A statement is prepared before its use: those for extras only when the service has format 2.
+ * I2  A row is written in the transaction that has read its fence. Otherwise a node that has lost the shard
+ *     could write after its successor has loaded the row. */
 #include "stores/sqlite_database.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,6 +44,7 @@ static int database_run(struct esi_sqlite *c, const char *text)
 /* Without a row the number is 0. */
 static int database_step_to_number(struct esi_sqlite *c, sqlite3_stmt *statement, int64_t *out)
 {
+    assert(statement); /* I1 */
     *out = sqlite3_step(statement) == SQLITE_ROW ? sqlite3_column_int64(statement, 0) : 0;
     return database_note(c, sqlite3_reset(statement));
 }
@@ -247,6 +253,7 @@ static int row_note_result(es_store_row *row, int code)
 static int database_load_extra(struct esi_sqlite *c, es_store_row *row)
 {
     sqlite3_stmt *statement = c->statements[LOAD_EXTRA];
+    assert(statement); /* I1 */
     statement_bind(statement, 2, row->key);
     const int found = sqlite3_step(statement);
     const int code = database_note(
@@ -371,6 +378,7 @@ static int database_write_state(struct esi_sqlite *c, es_store_row *row)
     const enum statement kind = row_statement(row->version, next_version);
     sqlite3_stmt *statement = c->statements[kind];
     int64_t is_absent;
+    assert(!sqlite3_get_autocommit(c->database)); /* I2 */
     statement_bind(statement, 2, row->key);
     if (row->version)
         sqlite3_bind_int64(statement, 3, row->version);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/assert.h"
 #include "base/text.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
@@ -41,6 +42,7 @@ static __attribute__((format(printf, 2, 3))) void reader_warn(const struct reade
     va_start(arguments, format);
     vsnprintf(raw, sizeof raw, format, arguments);
     va_end(arguments);
+    esi_assert(r->source);
     esi_text_init(&line, bytes, sizeof bytes);
     esi_text_printable(&line, r->source, strlen(r->source));
     esi_text_str(&line, ": ");
@@ -145,6 +147,7 @@ static void value_set(struct reader *r, const struct assignment *a)
 /* As value_set(), but a text loses neither a full stop at its end nor what follows a %. */
 static void value_set_from_variable(struct reader *r, const struct assignment *a)
 {
+    esi_assert(a->text[0]); /* an empty variable sets nothing */
     const bool would_be_cut = strchr(a->text, '%') || a->text[strlen(a->text) - 1] == '.';
     if (would_be_cut && !esi_setting_must_be_term(a->text))
         reader_set(r, a, es_lend(ES_T(a->text)));
@@ -167,6 +170,7 @@ static char *file_read_whole(FILE *file, size_t *length)
         text = larger;
         room *= 2;
     }
+    esi_assert(*length < room);
     text[*length] = '\0';
     return text;
 }
@@ -229,6 +233,7 @@ static void secret_set(struct reader *r, const struct assignment *a)
 static void config_refuse_zeros(const char *path, const char *text, size_t length)
 {
     size_t line = 1, end = strlen(text);
+    esi_assert(end <= length);
     if (end == length)
         return;
     for (size_t i = 0; i < end; i++)
@@ -387,6 +392,7 @@ static es_atom assignment_read_name(const struct reader *r, const char *text, co
 {
     es_term term;
     es_atom name;
+    esi_assert(at <= end);
     while (at < end && (unsigned char)*at <= ' ')
         at++;
     while (at < end && (unsigned char)end[-1] <= ' ')

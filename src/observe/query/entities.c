@@ -1,12 +1,16 @@
 /* entities.c - the query `entities`, for one page of rows or one entity, and the action `entity_drop`.
  *
  * A process does the work, and leaves texts for the reply. A row does not record whether its entity calls
- * es_sensitive(). So a watcher that may not act gets no states, and no entity is started for it. */
+ * es_sensitive(). So a watcher that may not act gets no states, and no entity is started for it.
+ *
+ * I1  A page gets a further row or message only while job_has_space(), so all its texts fit.
+ * I2  Offset 0 of the texts is unused, and each text ends below `text_size`. */
 #include <engset/logger.h>
 #include <engset/proc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/assert.h"
 #include "base/log.h"
 #include "entity/key.h"
 #include "entity/server/listing.h"
@@ -75,6 +79,8 @@ static bool job_has_space(const struct job *job)
 static uint32_t job_add_text(struct job *job, const char *text)
 {
     const uint32_t offset = job->text_size;
+    esi_assert(offset > 0);                              /* I2 */
+    esi_assert(offset + ESI_DETAIL_BYTES <= TEXT_BYTES); /* I1 */
     job->text_size +=
         (uint32_t)snprintf(job->text + offset, ESI_DETAIL_BYTES, "%.*s", ESI_DETAIL_BYTES - 1, text) + 1;
     return offset;
@@ -82,6 +88,7 @@ static uint32_t job_add_text(struct job *job, const char *text)
 
 static uint32_t job_add_term(struct job *job, es_term term, size_t size_max)
 {
+    esi_assert(job->text_size + size_max <= TEXT_BYTES); /* I1 */
     char *text = job->text + job->text_size;
     const int64_t length = es_print(text, size_max, term);
     if (length < 0)
@@ -104,6 +111,7 @@ static uint32_t job_add_state(struct job *job, const struct esi_listing *listing
 
 static void job_add_row(struct job *job, const struct esi_listing *listing, es_bin encoded, es_term stored)
 {
+    esi_assert(job->row_count < ESI_LISTING_ROWS_MAX);
     struct row *row = &job->rows[job->row_count++];
     const es_term key = esi_entity_key_decode(encoded);
     row->key = job_add_term(job, es_is_none(key) ? es_lend(encoded) : key, TERM_BYTES);
@@ -163,6 +171,8 @@ static es_err job_look_up(struct job *job, const struct esi_listing *listing, es
 {
     es_term page = es_nil(), row;
     size_t size = key.size;
+    esi_assert(size > 0);
+    esi_assert(size <= sizeof job->position);
     memcpy(job->position, key.data, size);
     if (job->position[size - 1] == 0)
         size--;
@@ -338,6 +348,8 @@ static struct job *job_perform(struct esi_query *q, es_term operands)
 
 static void job_put_text(struct esi_query *q, const char *key, const struct job *job, uint32_t offset)
 {
+    if (offset)
+        esi_assert(offset < job->text_size); /* I2 */
     esi_put_text(q, key, offset ? job->text + offset : NULL);
 }
 
