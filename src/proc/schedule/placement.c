@@ -210,11 +210,13 @@ void esi_placement_stole(struct esi_scheduler *s, struct esi_scheduler *victim, 
     HINT_SET(s->placement.wake_mask, wake_mask);
 }
 
-/* A hint: another thread may write the field now. A worker's memory stays as long as the node runs. */
-static __attribute__((noinline, no_sanitize("thread"))) struct esi_worker *
-placement_worker_of(const struct esi_process *p)
+/* A hint: other threads may write both fields now, and the worker may be new. Its memory stays as long as the node
+ * runs. */
+static __attribute__((noinline, no_sanitize("thread"))) struct esi_scheduler *
+placement_scheduler_of(const struct esi_process *p)
 {
-    return ((const volatile struct esi_process *)p)->last_worker;
+    const struct esi_worker *worker = ((const volatile struct esi_process *)p)->last_worker;
+    return worker ? *(struct esi_scheduler *const volatile *)(uintptr_t)&worker->holds : NULL;
 }
 
 struct esi_scheduler *esi_placement_of_sender(struct esi_scheduler *s, uint64_t now_ns)
@@ -224,8 +226,7 @@ struct esi_scheduler *esi_placement_of_sender(struct esi_scheduler *s, uint64_t 
     s->placement.has_sent_away = false;
     if (!receiver)
         return s;
-    struct esi_worker *worker = placement_worker_of(receiver);
-    struct esi_scheduler *other = worker ? HINT_GET(worker->holds) : NULL;
+    struct esi_scheduler *other = placement_scheduler_of(receiver);
     if (!other || other == s)
         return s;
     if (esi_placement_state(s) == ESI_PLACEMENT_SHARES) {
