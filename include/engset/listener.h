@@ -174,6 +174,9 @@ ES_API ES_CHECKED es_err es_connection_addresses(es_address *peer, es_address *l
 /* Returns the connection's es_tls, only for es_tls_info_get(). NULL: it is not encrypted. */
 ES_API struct es_tls *es_connection_tls(void);
 
+/* For libengset-http: src/listener/protocol.h. Any thread. */
+ES_API const struct esi_protocol_host *esi_protocol_host(void);
+
 ES_END_DECLS
 
 #ifndef __cplusplus

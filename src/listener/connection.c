@@ -29,11 +29,21 @@ static struct esi_connection_calls connection_callbacks(const es_behaviour *serv
     return calls->connection();
 }
 
-es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
+static struct esi_protocol *connection_protocol(const struct esi_connection *c)
+{
+    return c->extra ? c->extra->protocol : NULL;
+}
+
+static bool connection_is_server(const es_behaviour *server)
 {
     const struct esi_part *part = server ? esi_part_of(server) : NULL;
-    if (!part || part->kind != ESI_PART_SERVER ||
-        !((const struct esi_server_calls *)server->calls)->connection)
+    return part && part->kind == ESI_PART_SERVER &&
+           ((const struct esi_server_calls *)server->calls)->connection;
+}
+
+es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
+{
+    if (!connection_is_server(server))
         return es_fail(ES_EINVAL, ".server must be an ES_SERVER()");
     const struct esi_connection_calls has = connection_callbacks(server);
     if (has.framing < ES_PACKET_RAW || has.framing > ES_PACKET_LINE || has.framing == 3)
@@ -81,7 +91,8 @@ static bool connection_frame(struct esi_connection *c, struct esi_gen *gen,
     size_t size = input.size < limit ? input.size : limit;
     if (input.size == 0)
         return false;
-    if (has->framing) {
+    struct esi_protocol *protocol = connection_protocol(c);
+    if (has->framing && !protocol) {
         const struct esi_stream stream = {.packet = (es_packet_type)has->framing,
                                           .packet_max = limit,
                                           .bytes = (char *)c->input.bytes,
@@ -92,9 +103,10 @@ static bool connection_frame(struct esi_connection *c, struct esi_gen *gen,
             c->failure = max_packet_bytes;
         return error == ES_OK || (error == ES_ENOTFOUND && c->is_at_end && has->framing == ES_PACKET_LINE);
     }
-    if (has->frame) {
+    if (has->frame || protocol) {
         connection_note_event(c, frame, input);
-        const int64_t result = has->frame(esi_gen_state(gen), input);
+        const int64_t result =
+            protocol ? protocol->calls->frame(protocol, input) : has->frame(esi_gen_state(gen), input);
         size = (size_t)result;
         if (result < 0)
             c->failure = bad_packet;
@@ -120,6 +132,30 @@ static void connection_notify(struct esi_gen *gen, es_atom event, es_answer (*ca
     gen->at = ESI_AT_INFO;
     esi_server_kind.after(gen, callback ? ESI_CALLBACK(esi_server_blocks(gen), callback(esi_gen_state(gen)))
                                         : es_stop(es_am_normal));
+}
+
+static void connection_notify_closed(struct esi_connection *c, struct esi_gen *gen,
+                                     const struct esi_connection_calls *has)
+{
+    c->is_closed = true;
+    connection_note_event(c, closed, (es_bin){0});
+    connection_notify(gen, closed, has->closed);
+    if (connection_protocol(c))
+        esi_gen_stop(gen, es_from_atom(es_am_normal));
+}
+
+static void connection_take_packet(struct esi_connection *c, struct esi_gen *gen,
+                                   const struct esi_connection_calls *has, es_bin bytes)
+{
+    struct esi_protocol *protocol = connection_protocol(c);
+    const enum esi_protocol_event event =
+        protocol ? protocol->calls->packet(protocol, &bytes) : ESI_PROTOCOL_PACKET;
+    if (event == ESI_PROTOCOL_CLOSED) {
+        connection_notify_closed(c, gen, has);
+    } else if (event == ESI_PROTOCOL_PACKET && has->packet) {
+        connection_note_event(c, packet, bytes);
+        connection_deliver(gen, has, bytes);
+    }
 }
 
 static bool connection_is_half_full(const struct esi_connection *c)
@@ -148,16 +184,13 @@ static bool connection_receive(struct esi_connection *c, struct esi_gen *gen,
         struct esi_packet found;
         if (connection_frame(c, gen, has, &found)) {
             c->input.start += found.whole;
-            connection_note_event(c, packet, es_bytes(found.data, found.size));
-            connection_deliver(gen, has, es_bytes(found.data, found.size));
+            connection_take_packet(c, gen, has, es_bytes(found.data, found.size));
         } else if (c->failure.w || (!c->is_at_end && !esi_connection_may_read(c))) {
             return true;
         } else if (c->is_at_end) {
             if (connection_owes_sent(c, gen))
                 return true; /* the turn after `sent` comes here again */
-            c->is_closed = true;
-            connection_note_event(c, closed, (es_bin){0});
-            connection_notify(gen, closed, has->closed);
+            connection_notify_closed(c, gen, has);
             return true;
         } else if (has_read) {
             return false;
@@ -242,7 +275,7 @@ static void connection_check_progress(struct esi_connection *c, const struct esi
 static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
                             const struct esi_connection_calls *has)
 {
-    const bool reads = has->packet && !c->is_closed;
+    const bool reads = (has->packet || connection_protocol(c)) && !c->is_closed;
     esi_notifier_arm(c->notifier);
     esi_notifier_watch(c->notifier, ESI_IN, reads && esi_connection_has_socket(c));
     c->is_held_back = reads && !connection_receive(c, gen, has);
@@ -281,6 +314,61 @@ static ES_NORETURN void connection_fail(const struct esi_connection *c, struct e
     esi_gen_stop(gen, es_lend(ES_TUPLE(es_am_shutdown, c->failure)));
 }
 
+static void connection_take_framing(const struct esi_gen *gen)
+{
+    struct esi_connection *c = esi_connection_self();
+    const int framing = connection_protocol(c) ? ES_PACKET_RAW : connection_callbacks(gen->behaviour).framing;
+    c->header_bytes = (uint8_t)esi_packet_header_size((es_packet_type)framing);
+}
+
+static void connection_init(struct esi_gen *gen, es_term args)
+{
+    connection_take_framing(gen);
+    const struct esi_server_calls *calls = gen->behaviour->calls;
+    esi_server_blocks_update(gen);
+    gen->kind->after(gen, ESI_CALLBACK(esi_server_blocks(gen), calls->init(esi_gen_state(gen), args)));
+}
+
+/* Makes the process one of `server`. */
+static struct esi_gen *connection_open_server(const es_behaviour *server, const struct esi_gen_kind *kind)
+{
+    struct esi_gen *gen = esi_gen_open(server, kind);
+    esi_process_set_function(esi_enter(), (void (*)(void))gen->behaviour->main);
+    esi_leave();
+    return gen;
+}
+
+/* Replaces the server by that of the protocol, and returns the new block. No terminate hook may run while the
+ * process has none. */
+static struct esi_gen *connection_change_server(struct esi_gen *old, struct esi_protocol *protocol)
+{
+    const struct esi_gen_kind *kind = old->kind;
+    struct esi_process *self = esi_enter();
+    self->has_terminate_hook = false;
+    self->memory_bytes -= (int64_t)(old->bytes + (old->more ? sizeof *old->more : 0));
+    esi_gen_forget(self);
+    self->react_state = NULL;
+    esi_leave();
+    struct esi_gen *gen = connection_open_server(protocol->server, kind);
+    protocol->server = NULL;
+    esi_gen_has_terminate_hook(true); /* the protocol tells the client of a crash in init */
+    connection_init(gen, protocol->args);
+    esi_gen_ready(gen);
+    return gen;
+}
+
+static void connection_drain(const struct esi_connection *c, struct esi_gen *gen)
+{
+    const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
+    struct esi_protocol *protocol = connection_protocol(c);
+    if (protocol && !has.drain)
+        esi_gen_stop(gen, es_from_atom(es_am_shutdown));
+    if (protocol)
+        protocol->calls->drain(protocol);
+    if (has.drain)
+        connection_notify(gen, drain, has.drain);
+}
+
 static es_next connection_handle(void *block, es_term message)
 {
     struct esi_gen *gen = block;
@@ -291,10 +379,13 @@ static es_next connection_handle(void *block, es_term message)
         connection_turn(c, gen, &has);
     } else {
         connection_extend_idle_time(c, gen, message);
-        if (!is_new || !es_is(message, socket_drain))
+        struct esi_protocol *protocol = connection_protocol(c);
+        if (is_new && es_is(message, socket_drain))
+            connection_drain(c, gen);
+        else if (!is_new || !protocol || !protocol->calls->info(protocol, message))
             esi_server_kind.handle(gen, message);
-        else if (connection_callbacks(gen->behaviour).drain)
-            connection_notify(gen, drain, connection_callbacks(gen->behaviour).drain);
+        if (!protocol && connection_protocol(c))
+            gen = connection_change_server(gen, connection_protocol(c));
         if (!c->is_blocked)
             esi_connection_send(c);
     }
@@ -351,7 +442,9 @@ static void connection_linger(const struct esi_connection *c, es_pid listener)
     static const struct esi_signal_kind kind = {
         .name = "linger", .arrive = linger_arrive, .nobody = linger_drop};
     const int fd = c->descriptor->fd;
-    const es_term message = es_lend(ES_TUPLE(socket_linger, fd, esi_buffer_get(&c->output)));
+    const bool awaits_close = c->extra && c->extra->awaits_close;
+    const es_term message =
+        es_lend(ES_TUPLE(socket_linger, fd, ES_TUPLE(esi_buffer_get(&c->output), awaits_close)));
     struct esi_message *signal;
     if (es_pid_is_none(listener) || es_active(fd, 0) != ES_OK)
         return;
@@ -375,18 +468,15 @@ static void connection_terminate(struct esi_gen *gen, es_term reason)
         c->failure = (es_atom){0};
     if (gen->phase != ESI_GEN_NEW)
         esi_server_kind.terminate(gen, reason);
+    struct esi_protocol *protocol = connection_protocol(c);
+    if (protocol)
+        protocol->calls->terminate(protocol, reason);
     const bool is_orderly = es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown) ||
                             es_match(reason, ES_TUPLE(es_am_shutdown, ES_ANY));
     if (!is_orderly && c->event)
         connection_report_event(c);
     if (!esi_connection_finish(c, is_orderly))
         connection_linger(c, esi_gen_parent(gen));
-}
-
-static void connection_take_framing(const struct esi_gen *gen)
-{
-    esi_connection_self()->header_bytes =
-        (uint8_t)esi_packet_header_size((es_packet_type)connection_callbacks(gen->behaviour).framing);
 }
 
 /* The new version may find a packet in the input that waits. */
@@ -463,13 +553,63 @@ void esi_connection_main(es_term start)
     memcpy(options, bytes.data, sizeof *options);
     args = connection_keep_args(start, args);
     connection_open(options);
-    struct esi_gen *gen = esi_gen_open(options->server, &connection_kind);
+    struct esi_gen *gen = connection_open_server(options->server, &connection_kind);
     es_free(options);
-    esi_process_set_function(esi_enter(), (void (*)(void))gen->behaviour->main);
-    esi_leave();
-    connection_take_framing(gen);
-    const struct esi_server_calls *calls = gen->behaviour->calls;
-    esi_server_blocks_update(gen);
-    connection_after(gen, ESI_CALLBACK(esi_server_blocks(gen), calls->init(esi_gen_state(gen), args)));
+    connection_init(gen, args);
     esi_gen_up(gen);
+}
+
+/* ---- for a protocol ---- */
+
+static const es_behaviour *host_server(void)
+{
+    return esi_gen_self()->behaviour;
+}
+
+static void host_become(struct esi_protocol *protocol)
+{
+    struct esi_connection *c = esi_connection_self();
+    esi_assert(!connection_protocol(c));
+    esi_assert(!c->event);
+    esi_connection_extra(c)->protocol = protocol;
+}
+
+static struct esi_protocol *host_protocol(void)
+{
+    const struct esi_connection *c = esi_notifier_context();
+    return c ? connection_protocol(c) : NULL;
+}
+
+static void host_stop(es_term reason)
+{
+    esi_gen_stop(esi_gen_self(), reason);
+}
+
+static bool host_is_held_back(void)
+{
+    const struct esi_connection *c = esi_connection_self();
+    return c->is_blocked || c->is_paused;
+}
+
+static void host_set_send_timeout(int64_t timeout_ms)
+{
+    esi_connection_self()->send_timeout_ms = timeout_ms;
+}
+
+static void host_await_close(void)
+{
+    esi_connection_extra(esi_connection_self())->awaits_close = true;
+}
+
+const struct esi_protocol_host *esi_protocol_host(void)
+{
+    static const struct esi_protocol_host host = {.is_server = connection_is_server,
+                                                  .server = host_server,
+                                                  .become = host_become,
+                                                  .protocol = host_protocol,
+                                                  .stop = host_stop,
+                                                  .is_held_back = host_is_held_back,
+                                                  .set_send_timeout = host_set_send_timeout,
+                                                  .await_close = host_await_close};
+    return &host;
 }

@@ -2,7 +2,9 @@
  *
  *   to a child       '$socket_given'                  it owns its descriptor, and may begin
  *                    '$socket_drain'                  for the callback drain
- *   to the listener  {'$socket_linger', Fd, Output}   a server has stopped, and has given its descriptor back */
+ *   to the listener  {'$socket_linger', Fd, Output}   a server has stopped, and has given its descriptor back
+ *
+ * Output is {Bytes, AwaitsClose}: see protocol.h. */
 #ifndef LISTENER_CONNECTION_H
 #define LISTENER_CONNECTION_H
 

@@ -14,7 +14,7 @@ struct lingering {
     es_bin output;
     struct esi_progress progress;
     bool is_shut_down; /* the socket has all output, and its end */
-    bool has_input;    /* the client has sent more */
+    bool has_input;    /* the client has sent more, or is expected to */
     bool is_at_end;    /* the client sends no more */
 };
 
@@ -64,7 +64,7 @@ void esi_linger_main(es_term start)
     struct lingering l = {.fd = -1};
     int64_t linger_ms, send_timeout_ms, pause_ms = 1;
     esi_connection_await_socket();
-    if (!es_match(start, ES_TUPLE(&l.fd, &l.output, &linger_ms, &send_timeout_ms)))
+    if (!es_match(start, ES_TUPLE(&l.fd, ES_TUPLE(&l.output, &l.has_input), &linger_ms, &send_timeout_ms)))
         es_exit(es_am_badarg);
     const int64_t deadline_ns = es_deadline_in_ms(linger_ms);
     const int64_t end_ns = deadline_ns == ES_INFINITY ? INT64_MAX : deadline_ns;

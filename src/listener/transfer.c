@@ -176,6 +176,8 @@ bool esi_connection_finish(struct esi_connection *c, bool is_complete)
     esi_connection_send(c);
     if (c->is_blocked || c->is_at_end)
         return !c->is_blocked;
+    if (c->extra && c->extra->awaits_close && !c->failure.w)
+        return false;
     const int64_t count = es_read(c->descriptor->fd, &byte, 1, 0);
     if (count >= 0 || count == ES_ECLOSED)
         return count <= 0;

@@ -7,6 +7,7 @@
 #include "listener/buffer.h"
 #include "listener/notifier.h"
 #include "listener/progress.h"
+#include "listener/protocol.h"
 #include "listener/proxy_header.h"
 #include "listener/tls_transport.h"
 
@@ -20,7 +21,7 @@ struct esi_connection_options {
     bool has_proxy;
 };
 
-/* The fields that a connection needs only with TLS, with a PROXY header, or once output has had to wait. */
+/* The fields that a connection needs only with TLS, a PROXY header or a protocol, or once output has had to wait. */
 struct esi_connection_extra {
     const struct esi_tls_transport *transport;
     es_tls *tls;                    /* NULL: not encrypted */
@@ -29,6 +30,8 @@ struct esi_connection_extra {
     struct esi_progress progress;
     int64_t check_ns;       /* the next check of `progress`; a notification comes then */
     int64_t idle_delivered; /* esi_progress_delivered() when the idle time last ran out; INT64_MIN: never */
+    struct esi_protocol *protocol; /* NULL: none */
+    bool awaits_close;             /* see protocol.h */
 };
 
 struct esi_connection {

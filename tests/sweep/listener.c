@@ -58,6 +58,7 @@ SWEEP_SERVER(es_connection_printf, es_connection_printf("%5000d", 1))
 SWEEP_SERVER(es_connection_flush, EXPECT(es_connection_flush() == 0))
 SWEEP_SERVER(es_connection_pause, es_connection_pause(true))
 SWEEP_SERVER(es_connection_fd, EXPECT(es_connection_fd() >= 0))
+SWEEP_SERVER(esi_protocol_host, EXPECT(esi_protocol_host()))
 SWEEP_SERVER(es_connection_tls, EXPECT(!es_connection_tls()))
 SWEEP_SERVER(es_connection_addresses,
              EXPECT(es_connection_addresses(NULL, &(es_address){.length = 0}) == ES_OK))

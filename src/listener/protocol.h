@@ -1,0 +1,52 @@
+/* listener/protocol.h - what libengset-http needs of a listener: a protocol between the socket and a server.
+ *
+ * A connection begins with one server. That one may hand the process over to another server, and leave a protocol
+ * in front of it, as WebSocket is after HTTP. The protocol sees the input and the messages first. Its state is no
+ * part of the server's, so no upgrade converts it.
+ *
+ * All functions run in the connection's process, outside the runtime, unless noted. Both libraries are of one
+ * version. */
+#ifndef LISTENER_PROTOCOL_H
+#define LISTENER_PROTOCOL_H
+
+#include <engset/listener.h>
+
+/* What a packet means for the server. */
+enum esi_protocol_event {
+    ESI_PROTOCOL_NOTHING,
+    ESI_PROTOCOL_PACKET, /* its callback `packet` runs */
+    ESI_PROTOCOL_CLOSED, /* its callback `closed` runs, and then it stops */
+};
+
+/* The first member of a protocol's state, which is memory of es_alloc(). */
+struct esi_protocol {
+    const struct esi_protocol_calls *calls;
+    const es_behaviour *server; /* NULL: it has begun. Until then this pointer keeps its version loaded */
+    es_term args;               /* of its init */
+};
+
+struct esi_protocol_calls {
+    int64_t (*frame)(struct esi_protocol *protocol, es_bin input); /* as the callback of that name */
+    /* May change the bytes of `*packet`, and replaces it by what the server gets. */
+    enum esi_protocol_event (*packet)(struct esi_protocol *protocol, es_bin *packet);
+    bool (*info)(struct esi_protocol *protocol, es_term message); /* false: the message is for the server */
+    void (*drain)(struct esi_protocol *protocol);                 /* before the server's callback */
+    void (*terminate)(struct esi_protocol *protocol, es_term reason); /* after the server's callback */
+};
+
+struct esi_protocol_host {
+    bool (*is_server)(const es_behaviour *behaviour); /* is it an ES_SERVER()? Any process */
+    const es_behaviour *(*server)(void);              /* the one that the connection runs now */
+    /* When the caller, a callback `call`, `cast` or `info`, has returned, the process becomes protocol->server. The
+     * terminate of the old server does not run. The new one stops with `shutdown` in place of a missing `drain`. */
+    void (*become)(struct esi_protocol *protocol);
+    struct esi_protocol *(*protocol)(void); /* NULL: the caller has none. Any process */
+    void (*stop)(es_term reason);           /* as es_stop(); does not return */
+    bool (*is_held_back)(void);             /* input is not read now, or output waits */
+    void (*set_send_timeout)(int64_t timeout_ms);
+    /* The client may still be sending. After the server's end the connection is half-closed, and its input is
+     * dropped until the client closes or .linger_ms is over. A close would reset it, and lose the last output. */
+    void (*await_close)(void);
+};
+
+#endif
