@@ -12,6 +12,10 @@ fs = import('fs')
 pkg = import('pkgconfig')
 threads = dependency('threads')
 openssl = dependency('openssl', version: '>=3.0', required: get_option('tls'))
+# llhttp is a library on most systems. Debian 12 has only its sources.
+llhttp = dependency('libllhttp', method: 'pkg-config', required: get_option('http').disabled() ? get_option('http') : false)
+has_http = get_option('http').require(llhttp.found() or fs.exists('/usr/share/llhttp/llhttp.c'),
+  error_message: 'install libllhttp-dev, or on Debian 12 node-llhttp').allowed()
 is_main_project = not meson.is_subproject()
 
 # What every object of ours is compiled with. No frame pointers: reports go by the compiler's tables, and each message passes a dozen functions

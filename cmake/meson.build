@@ -17,6 +17,7 @@ foreach name : ['engsetConfig.cmake', 'engsetConfigVersion.cmake']
     'BINDIR': get_option('bindir'),
     'INCLUDEDIR': get_option('includedir'),
     'CFLAGS': ';'.join(consumer_cflags),
+    'HAS_HTTP': has_http ? 'TRUE' : 'FALSE',
     'HAS_GUARDED': has_guarded ? 'TRUE' : 'FALSE',
     'GUARDED_CFLAGS': has_guarded ? ';'.join(guarded_cflags) : '',
     'GUARDED_SPECS': has_guarded ? guarded_specs_dir / 'guarded.specs' : '',

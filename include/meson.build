@@ -1,3 +1,6 @@
 install_headers('engset.h')
 # A header without its library is of no use.
-install_subdir('engset', install_dir: get_option('includedir'), exclude_files: openssl.found() ? [] : ['tls.h'])
+install_subdir('engset', install_dir: get_option('includedir'), exclude_files: [
+  openssl.found() ? [] : 'tls.h',
+  has_http ? [] : 'http.h',
+])

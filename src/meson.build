@@ -157,6 +157,7 @@ foreach name, store : stores
 endforeach
 
 subdir('tls')
+subdir('http')
 subdir('cli')
 subdir('gdb')
 

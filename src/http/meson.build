@@ -1,0 +1,36 @@
+# libengset-http: a separate library on top of the public interface and listener/protocol.h. README.md names its files.
+http_both = []
+if has_http
+  if not llhttp.found()
+    llhttp_include = include_directories('/usr/share/include/llhttp', is_system: true)
+    llhttp = declare_dependency(
+      include_directories: llhttp_include,
+      link_whole: static_library('llhttp',
+        '/usr/share/llhttp/api.c', '/usr/share/llhttp/http.c', '/usr/share/llhttp/llhttp.c',
+        include_directories: llhttp_include,
+        c_args: [consumer_cflags, '-DLLHTTP_STRICT_MODE=1', '-w'],
+        pic: true))
+  endif
+  http_version_script = meson.current_source_dir() / 'engset-http.map'
+  libengset_http = both_libraries('engset-http',
+    files('answer.c', 'condition.c', 'connection.c', 'file.c', 'frame.c', 'head.c', 'process.c', 'reader.c', 'request.c',
+      'route.c', 'site.c', 'stream.c', 'switch.c', 'text.c', 'trial.c'),
+    include_directories: [public_include, source_include],
+    c_args: consumer_cflags,
+    dependencies: [llhttp, threads],
+    link_with: libengset.get_shared_lib(),
+    link_args: ['-Wl,--version-script=' + http_version_script, '-Wl,-z,relro', '-Wl,-z,now'],
+    link_depends: http_version_script,
+    version: library_version,
+    install: true)
+  http_both = [libengset_http.get_shared_lib(), libengset_http.get_static_lib()]
+  engset_http_dep = declare_dependency(link_with: libengset_http.get_shared_lib(), dependencies: engset_dep)
+  meson.override_dependency('engset-http', engset_http_dep)
+  pkg.generate(
+    libraries: libengset_http.get_shared_lib(),
+    name: 'engset-http',
+    filebase: 'engset-http',
+    description: 'HTTP, WebSocket and server-sent events for Engset',
+    requires: 'engset',
+    requires_private: llhttp.type_name() == 'pkgconfig' ? 'libllhttp' : [])
+endif

@@ -1,0 +1,227 @@
+/* reader.c - parses a request by llhttp, and adds the checks that llhttp lacks.
+ *
+ * llhttp has no limits, and knows nothing of Host. Its version 8 also accepts a CR or LF alone, a folded line and
+ * an empty name, with which a proxy may see the request end elsewhere. So the lines are checked first, and llhttp
+ * gets the head in one piece. */
+#include "http/reader.h"
+
+#include <assert.h>
+#include "http/text.h"
+
+static const char invalid[] = "the request is not valid HTTP/1.1";
+
+/* The first refusal counts. */
+static void reader_refuse(struct esi_http_reader *r, int status, const char *error)
+{
+    if (r->status)
+        return;
+    r->status = status;
+    r->error = error;
+}
+
+/* Checks the next byte of a head, a chunk's line or a trailer. */
+static inline void reader_check(struct esi_http_reader *r, uint8_t byte)
+{
+    if (byte <= ' ' || byte == 0x7f || r->last_byte == '\r') {
+        const bool is_blank = byte == ' ' || byte == '\t';
+        const bool is_half_line_end = (r->last_byte == '\r') != (byte == '\n');
+        if (is_half_line_end || (is_blank && r->last_byte == '\n') ||
+            (!is_blank && byte != '\r' && byte != '\n'))
+            reader_refuse(r, 400, invalid);
+    }
+    r->last_byte = byte;
+    if (++r->line_bytes > ESI_HTTP_HEAD_BYTES_MAX)
+        reader_refuse(r, 431, "the URL and the headers have more than 32768 bytes");
+}
+
+/* ---- the parser's callbacks ---- */
+
+/* Of one call of esi_http_reader_body(). */
+struct chunks {
+    struct esi_http_reader *reader;
+    const uint8_t *unchecked;
+    uint8_t *content_end;
+};
+
+static void chunks_check(struct chunks *chunks, const uint8_t *end)
+{
+    while (chunks->unchecked < end && !chunks->reader->status)
+        reader_check(chunks->reader, *chunks->unchecked++);
+}
+
+static int reader_on_head(llhttp_t *parser)
+{
+    struct esi_http_reader *r = parser->data;
+    r->keeps_alive = llhttp_should_keep_alive(parser);
+    if (parser->flags & F_CHUNKED)
+        r->body_bytes = ESI_HTTP_CHUNKED;
+    else if (parser->content_length <= INT64_MAX)
+        r->body_bytes = (int64_t)parser->content_length;
+    else
+        reader_refuse(r, 413, "the body is too large");
+    parser->upgrade = 0; /* a route decides that */
+    return 0;
+}
+
+static int reader_on_body(llhttp_t *parser, const char *bytes, size_t size)
+{
+    struct chunks *chunks = parser->data;
+    chunks_check(chunks, (const uint8_t *)bytes);
+    if (chunks->reader->status)
+        return -1;
+    assert(chunks->content_end <= (const uint8_t *)bytes);
+    memmove(chunks->content_end, bytes, size);
+    chunks->content_end += size;
+    chunks->unchecked += size;
+    chunks->reader->line_bytes = 0;
+    chunks->reader->last_byte = 0;
+    return 0;
+}
+
+static int reader_on_end(llhttp_t *parser)
+{
+    (void)parser;
+    return HPE_PAUSED;
+}
+
+/* ---- the head ---- */
+
+struct esi_http_head esi_http_head_split(es_bin head)
+{
+    struct esi_http_head parts;
+    parts.version = esi_http_split(&head, '\n');
+    parts.lines = head;
+    parts.method = esi_http_split(&parts.version, ' ');
+    parts.query = esi_http_split(&parts.version, ' ');
+    parts.path = esi_http_split(&parts.query, '?');
+    const bool may_have_scheme = parts.path.size > 0 && parts.path.data[0] != '/';
+    const uint8_t *scheme_end = may_have_scheme ? memmem(parts.path.data, parts.path.size, "://", 3) : NULL;
+    if (scheme_end) {
+        const uint8_t *host = scheme_end + 3, *end = parts.path.data + parts.path.size;
+        const uint8_t *slash = memchr(host, '/', (size_t)(end - host));
+        parts.path = slash ? es_bytes(slash, (size_t)(end - slash)) : esi_http_text("/");
+    }
+    return parts;
+}
+
+static bool reader_is_printable(es_bin text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] <= ' ' || text.data[i] > '~')
+            return false;
+    return true;
+}
+
+static void reader_check_line(struct esi_http_reader *r, const struct esi_http_head *head)
+{
+    const es_bin version = head->version;
+    const bool is_asterisk = esi_http_is(head->path, "*") && esi_http_is(head->method, "OPTIONS");
+    if (version.size != strlen("HTTP/1.1\r") || memcmp(version.data, "HTTP/", strlen("HTTP/")) != 0)
+        reader_refuse(r, 400, invalid);
+    else if (!esi_http_is(version, "HTTP/1.1\r") && !esi_http_is(version, "HTTP/1.0\r"))
+        reader_refuse(r, 505, "the version of HTTP must be 1.1 or 1.0");
+    else if (esi_http_is(head->method, "CONNECT"))
+        reader_refuse(r, 501, "the server does not know this method");
+    else if (head->path.size == 0 || (head->path.data[0] != '/' && !is_asterisk))
+        reader_refuse(r, 400, "the path of the URL must begin with a slash");
+    else if (!reader_is_printable(head->path) || !reader_is_printable(head->query))
+        reader_refuse(r, 400, "the URL is not valid: percent-encode what is not printable ASCII");
+    else if (esi_http_has_zero(head->path) || esi_http_has_zero(head->query))
+        reader_refuse(r, 400, "the URL has a zero byte");
+    r->is_old = esi_http_is(version, "HTTP/1.0\r");
+}
+
+static bool reader_is_host(es_bin host)
+{
+    for (size_t i = 0; i < host.size; i++)
+        if (strchr("\"#/<>?@\\^`{|}", host.data[i]))
+            return false;
+    return reader_is_printable(host);
+}
+
+static void reader_check_headers(struct esi_http_reader *r, es_bin lines)
+{
+    int hosts = 0, codings = 0;
+    for (es_bin name, value; esi_http_next_header(&lines, &name, &value);) {
+        if (name.size == 0 || name.data[name.size - 1] <= ' ') { /* also a line without a colon */
+            reader_refuse(r, 400, invalid);
+        } else if (esi_http_is(name, "Host")) {
+            hosts += reader_is_host(value) ? 1 : 2;
+        } else if (esi_http_is(name, "Transfer-Encoding")) {
+            if (++codings > 1 || r->is_old || r->body_bytes != ESI_HTTP_CHUNKED)
+                reader_refuse(r, 400, invalid);
+            if (!esi_http_is(value, "chunked"))
+                reader_refuse(r, 501, "Transfer-Encoding must be chunked");
+        } else if (esi_http_is(name, "Expect")) {
+            if (!esi_http_is(value, "100-continue"))
+                reader_refuse(r, 417, "Expect must be 100-continue");
+            r->expects_continue = !r->is_old && r->body_bytes != 0;
+        }
+    }
+    if (hosts > 1 || (hosts == 0 && !r->is_old))
+        reader_refuse(r, 400, "the request must have one valid Host");
+}
+
+static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
+{
+    static const llhttp_settings_t callbacks = {.on_headers_complete = reader_on_head,
+                                                .on_body = reader_on_body,
+                                                .on_message_complete = reader_on_end};
+    const struct esi_http_head head = esi_http_head_split(bytes);
+    reader_check_line(r, &head);
+    if (r->status)
+        return;
+    llhttp_init(&r->parser, HTTP_REQUEST, &callbacks);
+    r->parser.data = r;
+    const llhttp_errno_t result = llhttp_execute(&r->parser, (const char *)bytes.data, bytes.size);
+    r->parser.data = NULL;
+    if (result == HPE_INVALID_METHOD && esi_http_is_token(head.method))
+        reader_refuse(r, 501, "the server does not know this method");
+    if (result != (r->body_bytes ? HPE_OK : HPE_PAUSED))
+        reader_refuse(r, 400, invalid);
+    reader_check_headers(r, head.lines);
+    if (!r->status)
+        r->head_bytes = bytes.size;
+    r->line_bytes = 0;
+}
+
+void esi_http_reader_head(struct esi_http_reader *r, es_bin input)
+{
+    assert(!r->head_bytes);
+    while (r->line_bytes < input.size && !r->status) {
+        reader_check(r, input.data[r->line_bytes]);
+        const size_t size = r->line_bytes;
+        if (r->last_byte == '\n' && !r->status && (size == 2 || input.data[size - 3] == '\n')) {
+            reader_parse_head(r, es_bytes(input.data, size));
+            return;
+        }
+    }
+    if (r->status == 431 && !memchr(input.data, '\n', ESI_HTTP_HEAD_BYTES_MAX))
+        r->status = 414;
+}
+
+/* ---- the body ---- */
+
+size_t esi_http_reader_body(struct esi_http_reader *r, uint8_t *bytes, size_t size, size_t *content_bytes)
+{
+    assert(r->head_bytes);
+    assert(r->body_bytes != 0);
+    if (r->body_bytes != ESI_HTTP_CHUNKED) {
+        *content_bytes = size < (uint64_t)r->body_bytes ? size : (size_t)r->body_bytes;
+        r->body_bytes -= (int64_t)*content_bytes;
+        return *content_bytes;
+    }
+    struct chunks chunks = {r, bytes, bytes};
+    r->parser.data = &chunks;
+    const llhttp_errno_t result = llhttp_execute(&r->parser, (const char *)bytes, size);
+    r->parser.data = NULL;
+    if (result == HPE_PAUSED)
+        size = (size_t)((const uint8_t *)llhttp_get_error_pos(&r->parser) - bytes);
+    else if (result != HPE_OK)
+        reader_refuse(r, 400, invalid);
+    chunks_check(&chunks, bytes + size);
+    if (result == HPE_PAUSED && !r->status)
+        r->body_bytes = 0;
+    *content_bytes = (size_t)(chunks.content_end - bytes);
+    return size;
+}

@@ -1,0 +1,55 @@
+/* site.c - makes a listener from the description of ES_HTTP(), and checks that description. */
+#include "http/connection.h"
+#include "http/frame.h"
+#include "http/reader.h"
+#include "http/route.h"
+#include "http/stream.h"
+
+ES_ATOM(listen_failed, "listen");
+
+enum { LINGER_MS = 2000, STACK_BYTES_MAX = 64 << 20, MESSAGE_BYTES_MAX = 1 << 30 };
+
+static es_err site_check(const es_http_spec *spec)
+{
+    if (spec->request_ms < ES_INFINITY || spec->client_ms < ES_INFINITY || spec->ping_ms < ES_INFINITY)
+        return es_fail(ES_EINVAL, "a time is negative");
+    if (spec->stack_size_bytes > STACK_BYTES_MAX)
+        return es_fail(ES_EINVAL, ".stack_size_bytes must be at most 64 MiB");
+    if (spec->message_bytes_max > MESSAGE_BYTES_MAX)
+        return es_fail(ES_EINVAL, ".message_bytes_max must be at most 1 GiB");
+    if (spec->listener.max_queued_bytes > 0 && spec->listener.max_queued_bytes < ESI_HTTP_QUEUED_BYTES_MIN)
+        return es_fail(ES_EINVAL, ".listener.max_queued_bytes must be at least 128 KiB");
+    for (const es_http_route *route = spec->routes; route && route->pattern; route++) {
+        const char *error = route->function ? esi_http_route_error(route->pattern) : "it has no function";
+        if (error)
+            return es_fail(ES_EINVAL, "the route \"%s\" is invalid: %s", route->pattern, error);
+    }
+    return ES_OK;
+}
+
+/* A listener without a server refuses an upgrade. */
+void esi_http_prepare(struct esi_http_site *site)
+{
+    const size_t frame_bytes = esi_http_message_bytes_max(site->spec) + ESI_FRAME_HEADER_MAX;
+    const size_t request_bytes = ESI_HTTP_HEAD_BYTES_MAX + ESI_HTTP_PIECE_BYTES;
+    es_listener_spec *listener = &site->listener;
+    site->calls = esi_http_connection_calls;
+    *listener = site->spec->listener;
+    listener->server = site->connection;
+    listener->max_packet_bytes = frame_bytes > request_bytes ? frame_bytes : request_bytes;
+    listener->linger_ms = listener->linger_ms ?: LINGER_MS;
+    listener->drain_ms = listener->drain_ms ?: ES_INFINITY;
+    listener->send_timeout_ms = ES_INFINITY; /* each connection sets its own */
+    if (site_check(site->spec) != ES_OK) {
+        es_log(ES_LOG_ERROR, "%s: %s", site->connection->name, es_last_detail());
+        listener->server = NULL;
+    }
+}
+
+void esi_http_main(const struct esi_http_site *site, const es_behaviour *listener, es_term args)
+{
+    if (site_check(site->spec) != ES_OK)
+        es_exit(ES_TUPLE(listen_failed, es_last_detail()));
+    esi_http_limits_read(site->spec); /* a wrong setting fails here, and not in each connection */
+    esi_listener_main(listener, args);
+}

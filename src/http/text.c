@@ -1,0 +1,268 @@
+/* text.c - reads and writes the small texts of HTTP. No function depends on the locale. */
+#include "http/text.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <time.h>
+
+static uint8_t text_lower(uint8_t byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
+}
+
+static bool text_is_digit(uint8_t byte)
+{
+    return byte >= '0' && byte <= '9';
+}
+
+static void text_skip(es_bin *text, size_t count)
+{
+    assert(count <= text->size);
+    *text = es_bytes(text->data + count, text->size - count);
+}
+
+bool esi_http_is(es_bin text, const char *word)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (!word[i] || text_lower(text.data[i]) != text_lower((uint8_t)word[i]))
+            return false;
+    return !word[text.size];
+}
+
+bool esi_http_is_token(es_bin text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] <= ' ' || text.data[i] > '~' || strchr("\"(),/:;<=>?@[\\]{}", text.data[i]))
+            return false;
+    return text.size > 0;
+}
+
+/* Returns the size of the character at the start of `text`, or 0: the table of RFC 3629, section 4. */
+static size_t text_character_size(es_bin text)
+{
+    const uint8_t first = text.data[0];
+    if (first < 0x80)
+        return 1;
+    const size_t size = first < 0xe0 ? 2 : 3 + (size_t)(first >= 0xf0);
+    if (first < 0xc2 || first > 0xf4 || size > text.size)
+        return 0;
+    for (size_t i = 1; i < size; i++)
+        if ((text.data[i] & 0xc0) != 0x80)
+            return 0;
+    const uint8_t second = text.data[1];
+    const bool is_overlong = (first == 0xe0 && second < 0xa0) || (first == 0xf0 && second < 0x90);
+    const bool is_no_character = (first == 0xed && second > 0x9f) || (first == 0xf4 && second > 0x8f);
+    return is_overlong || is_no_character ? 0 : size;
+}
+
+bool esi_http_is_utf8(es_bin text)
+{
+    while (text.size > 0) {
+        uint64_t word = UINT64_MAX;
+        if (text.size >= sizeof word)
+            memcpy(&word, text.data, sizeof word);
+        const size_t size = word & UINT64_C(0x8080808080808080) ? text_character_size(text) : sizeof word;
+        if (size == 0)
+            return false;
+        text_skip(&text, size);
+    }
+    return true;
+}
+
+/* ---- headers and lists ---- */
+
+es_bin esi_http_split(es_bin *rest, char separator)
+{
+    const uint8_t *found = rest->size ? memchr(rest->data, separator, rest->size) : NULL;
+    const es_bin first = es_bytes(rest->data, found ? (size_t)(found - rest->data) : rest->size);
+    text_skip(rest, first.size + (found ? 1 : 0));
+    return first;
+}
+
+static bool text_is_space(uint8_t byte)
+{
+    return byte == ' ' || byte == '\t' || byte == '\r';
+}
+
+es_bin esi_http_trim(es_bin text)
+{
+    while (text.size > 0 && text_is_space(text.data[0]))
+        text_skip(&text, 1);
+    while (text.size > 0 && text_is_space(text.data[text.size - 1]))
+        text.size--;
+    return text;
+}
+
+bool esi_http_next_header(es_bin *lines, es_bin *name, es_bin *value)
+{
+    es_bin line = esi_http_split(lines, '\n');
+    if (line.size <= 1)
+        return false;
+    *name = esi_http_split(&line, ':');
+    *value = esi_http_trim(line);
+    return true;
+}
+
+bool esi_http_list_has(es_bin list, const char *word)
+{
+    while (list.size > 0)
+        if (esi_http_is(esi_http_trim(esi_http_split(&list, ',')), word))
+            return true;
+    return false;
+}
+
+int64_t esi_http_take_number(es_bin *text)
+{
+    int64_t number = -1;
+    for (; text->size > 0 && text_is_digit(text->data[0]); text_skip(text, 1)) {
+        const int digit = text->data[0] - '0';
+        if (number < 0)
+            number = digit;
+        else
+            number = number > (INT64_MAX - digit) / 10 ? INT64_MAX : number * 10 + digit;
+    }
+    return number;
+}
+
+/* ---- percent-encoding ---- */
+
+/* -1: it is no such digit. */
+static int text_hex_value(uint8_t byte)
+{
+    if (text_is_digit(byte))
+        return byte - '0';
+    byte = text_lower(byte);
+    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
+}
+
+char esi_http_decode_next(es_bin *text)
+{
+    const uint8_t *at = text->data;
+    if (at[0] == '%' && text->size >= 3 && text_hex_value(at[1]) >= 0 && text_hex_value(at[2]) >= 0) {
+        text_skip(text, 3);
+        return (char)(text_hex_value(at[1]) * 16 + text_hex_value(at[2]));
+    }
+    text_skip(text, 1);
+    return (char)at[0];
+}
+
+static char text_decode_plus(es_bin *text, char plus)
+{
+    if (text->data[0] != '+')
+        return esi_http_decode_next(text);
+    text_skip(text, 1);
+    return plus;
+}
+
+void esi_http_decode(es_bin text, char plus, char *out)
+{
+    while (text.size > 0)
+        *out++ = text_decode_plus(&text, plus);
+    *out = '\0';
+}
+
+bool esi_http_has_zero(es_bin text)
+{
+    return text.size > 0 && (memchr(text.data, 0, text.size) || memmem(text.data, text.size, "%00", 3));
+}
+
+static bool text_decodes_to(es_bin text, const char *name)
+{
+    for (; text.size > 0; name++)
+        if (!*name || text_decode_plus(&text, ' ') != *name)
+            return false;
+    return !*name;
+}
+
+bool esi_http_find_pair(es_bin pairs, const char *name, es_bin *value)
+{
+    while (pairs.size > 0) {
+        *value = esi_http_split(&pairs, '&');
+        if (text_decodes_to(esi_http_split(value, '='), name))
+            return true;
+    }
+    return false;
+}
+
+bool esi_http_find_cookie(es_bin cookies, const char *name, es_bin *value)
+{
+    while (cookies.size > 0) {
+        es_bin pair = esi_http_split(&cookies, ';');
+        const es_bin key = esi_http_trim(esi_http_split(&pair, '='));
+        if (key.size != strlen(name) || memcmp(key.data, name, key.size) != 0)
+            continue;
+        *value = esi_http_trim(pair);
+        if (value->size >= 2 && value->data[0] == '"' && value->data[value->size - 1] == '"')
+            *value = es_bytes(value->data + 1, value->size - 2);
+        return true;
+    }
+    return false;
+}
+
+/* ---- dates ---- */
+
+static const char days[] = "SunMonTueWedThuFriSat", months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
+
+void esi_http_date_print(int64_t time_s, char out[static ESI_HTTP_DATE_BYTES])
+{
+    const int64_t last_s = 253402300799; /* the end of the year 9999 */
+    time_t time = time_s < last_s ? time_s : last_s;
+    struct tm parts = {0};
+    if (time < 0)
+        time = 0;
+    gmtime_r(&time, &parts);
+    const int length =
+        snprintf(out, ESI_HTTP_DATE_BYTES, "%.3s, %02d %.3s %d %02d:%02d:%02d GMT",
+                 &days[3 * (size_t)parts.tm_wday], parts.tm_mday, &months[3 * (size_t)parts.tm_mon],
+                 parts.tm_year + 1900, parts.tm_hour, parts.tm_min, parts.tm_sec);
+    assert(length < ESI_HTTP_DATE_BYTES);
+}
+
+static int text_number_at(es_bin text, size_t offset, size_t size)
+{
+    es_bin digits = es_bytes(text.data + offset, size);
+    return (int)esi_http_take_number(&digits);
+}
+
+/* The date is valid if it prints as `text`. */
+bool esi_http_date_parse(es_bin text, int64_t *time_s)
+{
+    char printed[ESI_HTTP_DATE_BYTES];
+    if (text.size != strlen("Sun, 06 Nov 1994 08:49:37 GMT"))
+        return false;
+    const char *month = memmem(months, strlen(months), text.data + 8, 3);
+    struct tm parts = {.tm_mday = text_number_at(text, 5, 2),
+                       .tm_mon = month ? (int)(month - months) / 3 : 0,
+                       .tm_year = text_number_at(text, 12, 4) - 1900,
+                       .tm_hour = text_number_at(text, 17, 2),
+                       .tm_min = text_number_at(text, 20, 2),
+                       .tm_sec = text_number_at(text, 23, 2)};
+    *time_s = timegm(&parts);
+    esi_http_date_print(*time_s, printed);
+    return memcmp(printed, text.data, text.size) == 0;
+}
+
+/* ---- errors ---- */
+
+const char *esi_http_error_body(const char *text, bool is_json, char out[static ESI_HTTP_ERROR_BODY_BYTES])
+{
+    es_bin rest = esi_http_text(text);
+    assert(rest.size < ESI_HTTP_ERROR_BYTES);
+    char *to = stpcpy(out, is_json ? "{\"error\":\"" : "");
+    while (rest.size > 0) {
+        const uint8_t byte = rest.data[0];
+        const size_t size = text_character_size(rest);
+        if (size == 0) { /* the text may quote any bytes of the client */
+            *to++ = '?';
+        } else if (is_json && byte < ' ') {
+            to += snprintf(to, sizeof "\\u0000", "\\u%04x", byte);
+        } else {
+            if (is_json && (byte == '"' || byte == '\\'))
+                *to++ = '\\';
+            to = mempcpy(to, rest.data, size);
+        }
+        text_skip(&rest, size ?: 1);
+    }
+    stpcpy(to, is_json ? "\"}\n" : "\n");
+    return is_json ? "application/json" : "text/plain; charset=utf-8";
+}
