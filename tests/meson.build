@@ -92,6 +92,9 @@ if cmocka.found()
     dependencies_beside += {'tls': [declare_dependency(link_with: libengset_tls.get_static_lib()), openssl]}
     folders_beside += 'tls'
   endif
+  if has_http
+    folders_beside += 'http'
+  endif
   foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'fuzz', 'cli', 'dashboard', 'seeded']
     module_tests = []
     module_thread_tests = []

@@ -110,6 +110,15 @@ if jansson.found()
     'seconds': 2,
   }}
 endif
+if has_http
+  fuzz_of += {'http': {
+    'sources': files('../../src/http/condition.c', '../../src/http/frame.c', '../../src/http/reader.c', '../../src/http/route.c',
+      '../../src/http/text.c', '../../src/base/utf8.c'),
+    'include': [public_include, source_include],
+    'dependencies': llhttp,
+    'seconds': 5,
+  }}
+endif
 fuzz_osip = dependency('libosip2', required: get_option('sip'))
 if fuzz_osip.found()
   fuzz_of += {'sip': {

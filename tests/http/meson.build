@@ -1,0 +1,14 @@
+# libengset-http, as the versions of an application under `engset run`. tests/fuzz has its parsers.
+site_modules = []
+foreach version : ['1', '2', '3', '4']
+  site_modules += shared_module('site_' + version, 'site.c',
+    c_args: [test_args, outline_args, '-DVERSION=' + version, '-DHAS_TLS=@0@'.format(openssl.found().to_int())],
+    dependencies: [engset_module_dep, engset_http_dep, openssl.found() ? engset_tls_dep : []],
+    override_options: unoptimized)
+endforeach
+foreach name : ['wire', 'streams'] + (libdw.found() ? ['release'] : [])
+  test('http/' + name, find_program('test_' + name + '.py'),
+    args: [meson.project_build_root(), name == 'release' ? site_modules : site_modules[0]],
+    depends: [engset_command, engset_node, name == 'release' ? engset_types : []],
+    suite: 'http', env: test_env, timeout: 3 * test_timeout)
+endforeach
