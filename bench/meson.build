@@ -70,3 +70,7 @@ foreach version : ['1', '2', '3']
   shared_module('upgrade_' + version, 'upgrade_module.c', name_prefix: '', c_args: ['-DNUMBER=' + version, '-DVERSION="@0@"'.format(version)],
     dependencies: engset_module_dep, build_by_default: false)
 endforeach
+
+if has_http
+  executable('engset-bench-web', 'web.c', dependencies: [engset_dep, engset_http_dep])
+endif

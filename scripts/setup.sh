@@ -17,6 +17,7 @@ build|ninja-build|cmd ninja|required|runs the build
 build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson and the demo run on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
+build|libllhttp-dev|llhttp|optional|HTTP and WebSocket: libengset-http
 build|libsqlite3-dev|file /usr/include/sqlite3.h|optional|entities in a file: libengset-sqlite
 build|libpq-dev|module libpq|optional|entities in PostgreSQL: libengset-postgres
 build|libjansson-dev|file /usr/include/jansson.h|optional|the subcommands that watch a running node
@@ -27,7 +28,6 @@ test|libcmocka-dev|file /usr/include/cmocka.h|required|the test framework
 test|netbase|file /etc/services|required|the names of services, which a test looks up
 test|iproute2|cmd ip|optional|makes the networks in which the tests of clusters run
 test|netcat-openbsd|cmd nc|optional|the client in the README of engset new --template tcp
-test|libllhttp-dev|llhttp|optional|parses HTTP in engset new --template http
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
 test|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
@@ -81,6 +81,7 @@ test-all|libhiredis-dev|module hiredis|optional|a library that must wait without
 test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
 test-all|wrk|cmd wrk|optional|the load in the tests of engset new --template http
 test-all|curl|cmd curl|optional|the client in the README of engset new --template http
+test-all|python3-websockets|file /usr/lib/python3/dist-packages/websockets|optional|a client in the tests of libengset-http
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 coverage|clang|cmd clang|required|compiles the counters into the code
@@ -98,9 +99,9 @@ bench|libpq-dev|module libpq|optional|a library whose calls are measured
 bench|postgresql|postgres|optional|the database of entities, and pgbench to compare with
 bench|libhiredis-dev|module hiredis|optional|a library whose calls are measured
 bench|libcurl4-openssl-dev|module libcurl|optional|a library whose calls are measured
-bench|libllhttp-dev|llhttp|optional|parses HTTP in engset new --template http
-bench|wrk|cmd wrk|optional|the load on the template http
+bench|wrk|cmd wrk|optional|the load on libengset-http
 bench|golang-go|cmd go|optional|Go, to compare with
+bench|golang-github-gorilla-websocket-dev|file /usr/share/gocode/src/github.com/gorilla/websocket|optional|Go's WebSocket, to compare with
 bench|cargo|cmd cargo|optional|builds the benchmarks of Tokio
 bench|librust-tokio-dev|file /usr/share/doc/librust-tokio-dev|optional|Tokio, to compare with
 tools|iproute2|cmd ip|required|starts the loopback interface of a network namespace
@@ -111,6 +112,7 @@ tools|erlang-wx|file /var/lib/dpkg/info/erlang-wx.list|required|the windows of o
 bare|mmdebstrap|cmd mmdebstrap|required|makes a bare Debian in a folder
 bare|git|cmd git|required|puts the sources there
 package|libssl-dev|file /usr/include/openssl/ssl.h|required|the package libengset-tls
+package|libllhttp-dev|llhttp|required|the package libengset-http
 package|libsqlite3-dev|file /usr/include/sqlite3.h|required|the package libengset-sqlite
 package|libpq-dev|module libpq|required|the package libengset-postgres
 package|libdw-dev|file /usr/include/elfutils/libdw.h|required|the package engset

@@ -93,6 +93,7 @@ if cmocka.found()
     folders_beside += 'tls'
   endif
   if has_http
+    dependencies_beside += {'http': declare_dependency(link_with: libengset_http.get_static_lib())}
     folders_beside += 'http'
   endif
   foreach folder : module_names + folders_beside + ['story', 'surroundings', 'sweep', 'torture', 'interop', 'fuzz', 'cli', 'dashboard', 'seeded']

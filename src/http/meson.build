@@ -3,12 +3,20 @@ http_both = []
 if has_http
   if not llhttp.found()
     llhttp_include = include_directories('/usr/share/include/llhttp', is_system: true)
+    llhttp_sources = ['/usr/share/llhttp/api.c', '/usr/share/llhttp/http.c', '/usr/share/llhttp/llhttp.c']
+    # Its functions get our prefix, so that a program with libengset-http.a may have another llhttp.
+    llhttp_names = configuration_data()
+    foreach call : run_command('grep', '-ohE', '\\<llhttp_\\w+\\(', llhttp_sources, check: true).stdout().split()
+      llhttp_names.set(call.strip('('), 'esi_' + call.strip('('))
+    endforeach
+    configure_file(output: 'llhttp_names.h', configuration: llhttp_names)
+    llhttp_args = ['-include', meson.current_build_dir() / 'llhttp_names.h']
     llhttp = declare_dependency(
       include_directories: llhttp_include,
-      link_whole: static_library('llhttp',
-        '/usr/share/llhttp/api.c', '/usr/share/llhttp/http.c', '/usr/share/llhttp/llhttp.c',
+      compile_args: llhttp_args,
+      link_whole: static_library('llhttp', llhttp_sources,
         include_directories: llhttp_include,
-        c_args: [consumer_cflags, '-DLLHTTP_STRICT_MODE=1', '-w'],
+        c_args: [consumer_cflags, llhttp_args, '-DLLHTTP_STRICT_MODE=1', '-w'],
         pic: true))
   endif
   http_version_script = meson.current_source_dir() / 'engset-http.map'
@@ -31,6 +39,5 @@ if has_http
     name: 'engset-http',
     filebase: 'engset-http',
     description: 'HTTP, WebSocket and server-sent events for Engset',
-    requires: 'engset',
-    requires_private: llhttp.type_name() == 'pkgconfig' ? 'libllhttp' : [])
+    requires: 'engset')
 endif

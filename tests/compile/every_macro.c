@@ -2,6 +2,7 @@
  * tests/source/test_public_headers.py checks that no compiler warns, and that no macro is missing here. */
 #include <engset.h>
 #include <engset/contract.h>
+#include <engset/http.h>
 #include <engset/interface.h>
 #include <engset/tls.h>
 
@@ -414,6 +415,18 @@ es_err writes(es_pid listener, es_address *at, es_bin bytes, es_term term)
         return es_listener_resume(listener);
     return es_listener_address(listener, at);
 }
+
+static void answers(es_http *request)
+{
+    es_http_write(request, es_http_body(request));
+    if (es_websocket_text("text") || es_websocket_binary(ES_BINARY("a", "b")) ||
+        es_http_event("name", NULL, "data"))
+        es_http_websocket(request, &framer, 1);
+    if (es_http_query(request, "events"))
+        es_http_events(request, &framer, ES_TUPLE(ok, 1));
+    es_http_reply(request, 200, NULL, "text");
+}
+ES_HTTP(web_door, .listener = {.setting = "web"}, ES_ROUTES({"GET /{name}", answers}, {"/", answers}));
 
 ES_ENTITIES(keyed_framers, .server = &framer, .stored_version = 1);
 ES_COUNTER(frames_total, "Frames.", "kind");

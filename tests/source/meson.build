@@ -33,6 +33,9 @@ source_tests = {
   'static_tls': [libengset_preempt],  # a version of an application can be loaded any number of times
   'consumers': [libengset.get_shared_lib(), libengset.get_static_lib(), libengset_preempt, tls_both, store_libraries, engset_command, engset_node, engset_node_guarded, engset_observe, engset_types, man_pages],
 }
+foreach name : ['exports', 'symbols', 'sweeps', 'ignored', 'consumers']
+  source_tests += {name: source_tests[name] + http_both}
+endforeach
 foreach name, needed : source_tests
   test('source/' + name, python,
     args: [files('test_' + name + '.py'), root, build, cc.get_id()],

@@ -2,7 +2,7 @@
 
 Installs this build into a folder of its own and builds tests/source/consumer there with plain cc and pkg-config,
 shared and static, with CMake, and with Meson's dependency(). Each result must run. examples/processes/hello.c, once it is there,
-is built the same ways; libengset-tls, if it was built, with pkg-config and CMake; both from the build alone, too. A program with a
+is built the same ways; libengset-tls and libengset-http, if they were built, with pkg-config and CMake; both from the build alone, too. A program with a
 contract is built with make, CMake and Meson, and so are the versions of a module, which the installed command runs,
 and a guarded program.
 The sources must also configure with every optional feature off; `scripts/test.sh minimal` builds them so, as a subproject.
@@ -28,12 +28,12 @@ target_link_libraries(shared PRIVATE engset::engset)
 add_executable(static {source})
 target_link_libraries(static PRIVATE engset::static)
 """
-CMAKE_TLS = """
+CMAKE_BESIDE = """
 cmake_minimum_required(VERSION 3.16)
 project(consumer C)
 find_package(engset 0.1 REQUIRED)
-add_executable(secured {source})
-target_link_libraries(secured PRIVATE engset::tls)
+add_executable(program {source})
+target_link_libraries(program PRIVATE engset::{name})
 """
 MESON = """
 project('consumer', 'c')
@@ -139,19 +139,19 @@ def check_meson(source, temp, env, libraries):
     must('Meson', folder / 'b' / 'consumer', env=dict(env, LD_LIBRARY_PATH=libraries))
 
 
-def check_tls(source, temp, env, libraries):
-    """libengset-tls by pkg-config, and by CMake beside engset::engset."""
-    flags = must('pkg-config engset-tls', 'pkg-config', '--cflags', '--libs', 'engset-tls', env=env).split()
-    program = temp / 'plain-tls'
-    must('plain cc with engset-tls', 'cc', '-Wall', '-Wextra', '-Werror', source, *flags, '-o', program, env=env)
-    must('program with engset-tls', program, env=dict(env, LD_LIBRARY_PATH=libraries))
-    folder = temp / 'cmake-tls'
+def check_beside(name, source, temp, env, libraries):
+    """libengset-NAME by pkg-config, and by CMake beside engset::engset."""
+    flags = must(f'pkg-config engset-{name}', 'pkg-config', '--cflags', '--libs', f'engset-{name}', env=env).split()
+    program = temp / f'plain-{name}'
+    must(f'plain cc with engset-{name}', 'cc', '-Wall', '-Wextra', '-Werror', source, *flags, '-o', program, env=env)
+    must(f'program with engset-{name}', program, env=dict(env, LD_LIBRARY_PATH=libraries))
+    folder = temp / f'cmake-{name}'
     folder.mkdir()
-    (folder / 'CMakeLists.txt').write_text(CMAKE_TLS.format(source=source))
+    (folder / 'CMakeLists.txt').write_text(CMAKE_BESIDE.format(source=source, name=name))
     where = f'-Dengset_DIR={libraries}/cmake/engset'
     must('CMake', 'cmake', '-G', 'Ninja', '-S', folder, '-B', folder / 'b', where, env=env)
     must('CMake', 'cmake', '--build', folder / 'b', env=env)
-    must('CMake engset::tls', folder / 'b' / 'secured', env=dict(env, LD_LIBRARY_PATH=libraries))
+    must(f'CMake engset::{name}', folder / 'b' / 'program', env=dict(env, LD_LIBRARY_PATH=libraries))
 
 
 def check_contracts(root, temp, env, libraries):
@@ -242,8 +242,8 @@ def check_uninstalled(root, build, temp, env):
     """From the build, without installing: pkg-config takes NAME-uninstalled.pc by itself."""
     env = {k: v for k, v in env.items() if k != 'PKG_CONFIG_SYSROOT_DIR'}
     env.update(PKG_CONFIG_PATH=str(build / 'meson-uninstalled'))
-    libraries = f'{build}/src:{build}/src/tls'
-    for name, source in (('engset', 'consumer.c'), ('engset-tls', 'consumer_tls.c')):
+    libraries = f'{build}/src:{build}/src/tls:{build}/src/http'
+    for name, source in (('engset', 'consumer.c'), ('engset-tls', 'consumer_tls.c'), ('engset-http', 'consumer_http.c')):
         if not (build / 'meson-uninstalled' / f'{name}-uninstalled.pc').exists():
             continue
         flags = must(f'pkg-config {name}', 'pkg-config', '--cflags', '--libs', name, env=env).split()
@@ -282,10 +282,10 @@ def main():
                     check(source, work, env, libraries)
                 except Failed as fault:
                     faults.append(str(fault))
-        if list((temp / 'root').rglob('engset-tls.pc')):
+        for beside in (each for each in ('tls', 'http') if (found[0].parent / f'engset-{each}.pc').exists()):
             looked_at += 1
             try:
-                check_tls(root / 'tests' / 'source' / 'consumer_tls.c', temp, env, libraries)
+                check_beside(beside, root / 'tests' / 'source' / f'consumer_{beside}.c', temp, env, libraries)
             except Failed as fault:
                 faults.append(str(fault))
         has_guarded = (found[0].parent / 'engset-guarded.pc').exists()

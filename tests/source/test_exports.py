@@ -1,5 +1,5 @@
 """test_exports.py - libengset.so shows what the public headers declare with ES_API, and nothing else; so does libengset-tls.so, if it
-was built, with engset/tls.h. The library of a store shows that store.
+was built, with engset/tls.h, and libengset-http.so with engset/http.h. The library of a store shows that store.
 
 Every exported name starts with es_ or esi_ (the second for what public inline functions and macros call), and
 every ES_API function is there. The headers are read after the preprocessor, so macros that declare count too.
@@ -54,6 +54,11 @@ if __name__ == '__main__':
         shown |= shown_by_tls
     else:
         faults_of_tls, promised = [], {name for name in promised if not is_of_tls(name)}
+    http = build / 'src' / 'http' / 'libengset-http.so'
+    if http.exists():
+        shown |= exported(http)
+    else:
+        promised = {name for name in promised if not re.match(r'esi?_(http|websocket)_', name)}
     for store in 'sqlite', 'postgres':
         library = build / 'src' / f'libengset-{store}.so'
         if library.exists():

@@ -33,7 +33,10 @@ if __name__ == '__main__':
     tls = build / 'src' / 'tls' / 'libengset-tls.so'
     if tls.exists():
         shown |= exported(tls)
-    table = rows(top, [OF_ITS_OWN] if tls.exists() else [OF_ITS_OWN, 'tls.c'])
+    http = build / 'src' / 'http' / 'libengset-http.so'
+    if http.exists():
+        shown |= exported(http)
+    table = rows(top, [OF_ITS_OWN] + [name for name, library in (('tls.c', tls), ('http.c', http)) if not library.exists()])
     faults = [f'{name} is exported, but has no row in tests/sweep' for name in sorted(shown - set(table))]
     faults += [f'{name} has a row in tests/sweep/{table[name][0]}, but is not exported' for name in sorted(set(table) - shown)]
     faults += [f'{name} has rows in {", ".join(where)}' for name, where in sorted(table.items()) if len(where) > 1]

@@ -74,7 +74,7 @@ def main() -> None:
     coming = 'ENGSET_' + version.rpartition('.')[0]
     # The names of libengset-guarded take the place of libc's and the sanitizer's, and with a version they would not.
     faults = version_faults(root, [library for library in shared if 'guarded' not in library.name], coming)
-    for script in ('src/engset.map', 'src/tls/engset-tls.map'):
+    for script in ('src/engset.map', 'src/tls/engset-tls.map', 'src/http/engset-http.map'):
         faults += script_faults(root / script, coming)
     for library in shared:
         faults += file_faults(library)

@@ -10,6 +10,9 @@ sweep_names += 'listener'
 if openssl.found()
   sweep_names += 'tls'
 endif
+if has_http
+  sweep_names += 'http'
+endif
 sweep_names += 'service'
 foreach name : sweep_names
   program = executable('test_sweep_' + name, name + '.c',
@@ -17,7 +20,7 @@ foreach name : sweep_names
     c_args: [test_args, outline_args],
     link_args: test_link_args,
     override_options: ['optimization=0'],
-    dependencies: [module_dependencies[module_names[-1]], cmocka, name == 'tls' ? dependencies_beside['tls'] : []])
+    dependencies: [module_dependencies[module_names[-1]], cmocka, dependencies_beside.get(name, [])])
   test('sweep/' + name, program, suite: 'sweep', env: test_env, timeout: test_timeout)
   # With AddressSanitizer the pools' blocks are malloc's anyway.
   if get_option('b_sanitize') == 'none'

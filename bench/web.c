@@ -1,0 +1,70 @@
+/* web.c - how many requests and pushes does libengset-http serve, and in how much memory? It is the server that
+ * scripts/bench-http measures. peers/go/http/main.go has the same routes. */
+#include <engset.h>
+#include <engset/http.h>
+
+ES_ATOMS(room, push);
+
+enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30 };
+
+static void hello_get(es_http *request)
+{
+    es_http_reply(request, 200, "text/plain", ES_BINARY("hello, ", es_http_param(request, "name")));
+}
+
+static es_answer member_init(int *self, es_term args)
+{
+    (void)self, (void)args;
+    es_must(es_join(room, es_self()));
+    return es_ok();
+}
+
+static es_answer member_info(int *self, es_term message)
+{
+    es_bin text;
+    (void)self;
+    if (!es_match(message, ES_TUPLE(push, &text)))
+        return es_unknown(message);
+    es_websocket_text(text);
+    return es_ok();
+}
+ES_SERVER(member_server, int, .init = member_init, .info = member_info);
+
+static void socket_get(es_http *request)
+{
+    es_http_websocket(request, &member_server, 0);
+}
+
+static void push_post(es_http *request)
+{
+    const es_bin text = es_http_body(request);
+    const int64_t capacity = es_members(room, NULL, 0);
+    es_pid *members = es_alloc((size_t)capacity * sizeof *members);
+    const int64_t count = es_members(room, members, capacity);
+    for (int64_t i = 0; i < count && i < capacity; i++)
+        es_send(members[i], ES_TUPLE(push, text));
+    es_http_reply(request, 204, NULL, "");
+}
+
+static void data_put(es_http *request)
+{
+    char *piece = es_alloc(PIECE_BYTES);
+    while (es_http_read(request, piece, PIECE_BYTES) > 0) {
+    }
+    es_http_reply(request, 204, NULL, "");
+}
+
+static void data_get(es_http *request)
+{
+    const es_bin piece = es_bytes(es_alloc(PIECE_BYTES), PIECE_BYTES);
+    es_http_begin(request, 200, "application/octet-stream");
+    for (int i = 0; i < DOWNLOAD_BYTES / PIECE_BYTES; i++)
+        es_http_write(request, piece);
+}
+
+ES_HTTP(web, .listener = {.setting = "listen", .max_connections = ES_INFINITY},
+        ES_ROUTES({"GET /hello/{name}", hello_get}, {"GET /socket", socket_get}, {"POST /push", push_post},
+                  {"PUT /data", data_put}, {"GET /data", data_get}));
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
+ES_APPLICATION(bench, .supervisor = &root);
+ES_APPLICATION_MAIN(bench);
