@@ -143,7 +143,8 @@ ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char 
 /* Answers, and ends the process as es_exit() does. `status` is from 200 to 599, and `type` is the Content-Type or
  * NULL. `body` is a string, an es_bin, an ES_BINARY(), or a term that is a binary. Another status, or a second
  * answer, ends the process with {badarg, http_reply}. Process only. */
-#define es_http_reply(request, status, type, body) esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
+#define es_http_reply(request, status, type, body) \
+    esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
 #endif
 
 /* As es_http_reply(), with an error text that is formatted as by printf(3), and cut at 500 bytes. See
@@ -236,7 +237,8 @@ struct esi_http_site {
     ESI_RESERVED(64);
 };
 ES_API void esi_http_prepare(struct esi_http_site *site);
-ES_API ES_NORETURN void esi_http_main(const struct esi_http_site *site, const es_behaviour *listener, es_term args);
+ES_API ES_NORETURN void esi_http_main(const struct esi_http_site *site, const es_behaviour *listener,
+                                      es_term args);
 ES_API ES_NORETURN void esi_http_request_main(const struct esi_http_site *site, es_term args);
 
 ES_END_DECLS
@@ -259,40 +261,40 @@ ES_END_DECLS
 /* Defines `const es_behaviour web`, a listener (engset/listener.h) that speaks HTTP. The other arguments are the
  * fields of es_http_spec. Write it at file scope. An invalid pattern or limit fails its start with {listen, Text},
  * and refuses an upgrade. */
-#define ES_HTTP(web, ...)                                                                                    \
-    static const es_http_spec web##_spec = {__VA_ARGS__};                                                    \
-    static struct esi_http_site esi_http_site_##web;                                                         \
-    static void web##_main(es_term args);                                                                    \
-    static void web##_connection_main(es_term args);                                                         \
-    const es_behaviour web = {#web, web##_main, 2 * sizeof(void *), &esi_http_site_##web.listener, {0}};     \
-    static const es_behaviour web##_connection = {                                                           \
-        #web "_connection", web##_connection_main, sizeof(uintptr_t), &esi_http_site_##web.calls, {0}};      \
-    static const struct {                                                                                    \
-        const struct es_struct_descriptor *state;                                                            \
-        void (*code_change)(void);                                                                           \
-    } web##_connection_has = {NULL, NULL};                                                                   \
-    ESI_PART_OF(web, ESI_PART_SUPERVISOR)                                                                    \
-    ESI_PART_WITH_STATE(web##_connection, ESI_PART_SERVER, uintptr_t)                                        \
-    ESI_CLOSES(web)                                                                                          \
-    static void web##_main(es_term args)                                                                     \
-    {                                                                                                        \
-        esi_http_main(&esi_http_site_##web, &web, args);                                                     \
-    }                                                                                                        \
-    static void web##_connection_main(es_term args)                                                          \
-    {                                                                                                        \
-        esi_server_main(&web##_connection, args);                                                            \
-    }                                                                                                        \
-    static void web##_request(es_term args)                                                                  \
-    {                                                                                                        \
-        esi_http_request_main(&esi_http_site_##web, args);                                                   \
-    }                                                                                                        \
-    __attribute__((constructor(200))) static void web##_prepare(void)                                        \
-    {                                                                                                        \
-        esi_http_site_##web.spec = &web##_spec;                                                              \
-        esi_http_site_##web.connection = &web##_connection;                                                  \
-        esi_http_site_##web.request = web##_request;                                                         \
-        esi_http_prepare(&esi_http_site_##web);                                                              \
-    }                                                                                                        \
+#define ES_HTTP(web, ...)                                                                                \
+    static const es_http_spec web##_spec = {__VA_ARGS__};                                                \
+    static struct esi_http_site esi_http_site_##web;                                                     \
+    static void web##_main(es_term args);                                                                \
+    static void web##_connection_main(es_term args);                                                     \
+    const es_behaviour web = {#web, web##_main, 2 * sizeof(void *), &esi_http_site_##web.listener, {0}}; \
+    static const es_behaviour web##_connection = {                                                       \
+        #web "_connection", web##_connection_main, sizeof(uintptr_t), &esi_http_site_##web.calls, {0}};  \
+    static const struct {                                                                                \
+        const struct es_struct_descriptor *state;                                                        \
+        void (*code_change)(void);                                                                       \
+    } web##_connection_has = {NULL, NULL};                                                               \
+    ESI_PART_OF(web, ESI_PART_SUPERVISOR)                                                                \
+    ESI_PART_WITH_STATE(web##_connection, ESI_PART_SERVER, uintptr_t)                                    \
+    ESI_CLOSES(web)                                                                                      \
+    static void web##_main(es_term args)                                                                 \
+    {                                                                                                    \
+        esi_http_main(&esi_http_site_##web, &web, args);                                                 \
+    }                                                                                                    \
+    static void web##_connection_main(es_term args)                                                      \
+    {                                                                                                    \
+        esi_server_main(&web##_connection, args);                                                        \
+    }                                                                                                    \
+    static void web##_request(es_term args)                                                              \
+    {                                                                                                    \
+        esi_http_request_main(&esi_http_site_##web, args);                                               \
+    }                                                                                                    \
+    __attribute__((constructor(200))) static void web##_prepare(void)                                    \
+    {                                                                                                    \
+        esi_http_site_##web.spec = &web##_spec;                                                          \
+        esi_http_site_##web.connection = &web##_connection;                                              \
+        esi_http_site_##web.request = web##_request;                                                     \
+        esi_http_prepare(&esi_http_site_##web);                                                          \
+    }                                                                                                    \
     _Static_assert(1, "")
 #endif
 #endif

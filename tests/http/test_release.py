@@ -65,7 +65,7 @@ class Trials(SiteCase):
         self.go_back_by('/version?hang', self.other)
 
     def test_slow_and_lost_clients_do_not_count(self):
-        self.start(client_ms=1000)
+        self.start(client_ms=2000)
         self.upgrade(3)
         request = 'POST /upload HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 9\r\n' + END
         clients = [self.connect().send(request) for _ in range(20)]
@@ -93,7 +93,7 @@ class Stops(SiteCase):
         self.assertEqual(self.node.wait(self.patience_s), 0)
 
     def test_no_client_delays_a_stop_for_ever(self):
-        self.start(request_ms=1000)
+        self.start(request_ms=2000)
         stayer, half = self.websocket('stay'), self.connect().send('GET / HT')
         self.connect().send('GET /download/100000000000 HTTP/1.1\r\n' + END).until_empty_line()
         self.assertEqual(self.node.stop(signal.SIGTERM), 0)

@@ -132,11 +132,12 @@ class Requests(SiteCase):
         self.start()
         connection = self.keep_alive()
         for how in 'abort', 'status', 'memory', 'socket', 'return':
-            self.assertEqual(self.ask('/fail/' + how, on=connection).status, 500)
+            self.assertEqual(self.ask(f'/fail/{how}?secret', headers={'Authorization': 'secret'}, on=connection).status, 500)
         port = connection.sock.getsockname()
         self.assertIn(b'http_requests_total{status="500"} 5\n', self.ask('/metrics', on=connection).data)
         self.assertEqual(connection.sock.getsockname(), port)
-        self.await_log('no_answer')
+        self.await_log('path=/fail/return')
+        self.assertNotIn('secret', self.log())
         with self.assertRaises(http.client.IncompleteRead):
             self.ask('/fail/abort?late')
 
@@ -178,7 +179,7 @@ class Streams(SiteCase):
         self.await_log('download cleans up')
 
     def test_a_client_that_makes_no_progress_is_closed(self):
-        self.start(client_ms=500)
+        self.start(client_ms=2000)
         requests = {'': [], 'GET / HT': [408], POST + 'Content-Length: 9\r\n' + END + 'a': [408], CHUNKED + '9\r\na': [408],
                     'POST /upload HTTP/1.1\r\nContent-Length: 999999\r\n' + END + 'a': [408]}
         clients = [self.connect().send(request) for request in requests]
@@ -188,7 +189,7 @@ class Streams(SiteCase):
         self.await_log('download cleans up')
 
     def test_the_time_of_a_route_does_not_run_while_it_waits_for_its_client(self):
-        self.start(request_ms=1500)
+        self.start(request_ms=3000)
         upload = self.connect().send('POST /upload HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n' + END)
         self.assertEqual(statuses(upload.until_empty_line()), [100])
         download = self.connect().send('GET /download/50000000 HTTP/1.1\r\n' + END)

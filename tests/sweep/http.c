@@ -1,6 +1,7 @@
 /* http.c - the sweep over engset/http.h. An allocation fails during a whole connection: in the client, the listener,
  * the connection or the request. The listener then serves the next client, or has ended with system_limit. */
 #include <engset/http.h>
+#include "expect.h"
 #include "sweep.h"
 
 static void (*action)(es_http *request);
