@@ -5,7 +5,7 @@
 
 ES_ATOMS(room, push);
 
-enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30 };
+enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30, MEMBERS_MAX = 10000 };
 
 static void hello_get(es_http *request)
 {
@@ -38,10 +38,9 @@ static void socket_get(es_http *request)
 static void push_post(es_http *request)
 {
     const es_bin text = es_http_body(request);
-    const int64_t capacity = es_members(room, NULL, 0);
-    es_pid *members = es_alloc((size_t)capacity * sizeof *members);
-    const int64_t count = es_members(room, members, capacity);
-    for (int64_t i = 0; i < count && i < capacity; i++)
+    es_pid *members = es_alloc(MEMBERS_MAX * sizeof *members);
+    const int64_t count = es_members(room, members, MEMBERS_MAX);
+    for (int64_t i = 0; i < count && i < MEMBERS_MAX; i++)
         es_send(members[i], ES_TUPLE(push, text));
     es_http_reply(request, 204, NULL, "");
 }
