@@ -61,8 +61,9 @@ enum {
     ESI_PART_POOL,
     ESI_PART_HANDLER,
     ESI_PART_FUNCTION,
-    ESI_PART_FROM, /* a conversion from `version` */
-    ESI_PART_BACK  /* one back to it */
+    ESI_PART_FROM,   /* a conversion from `version` */
+    ESI_PART_BACK,   /* one back to it */
+    ESI_PART_PREPARE /* es_err (void), which an upgrade calls before any process changes over */
 };
 struct es_struct_descriptor;
 struct esi_part {

@@ -7,6 +7,7 @@ module_sources = files(
   'command/commands.c',
   'command/fall_back.c',
   'command/handler.c',
+  'command/prepare.c',
   'command/promote.c',
   'command/purge.c',
   'command/request.c',

@@ -6,6 +6,7 @@
 #include "supervise/application.h"
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
+#include "upgrade/command/prepare.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
@@ -111,6 +112,8 @@ static es_err upgrade_execute(const struct esi_release_request *request)
         return error;
     to->may_retire |= !was_loaded;
     error = upgrade_check(to, command->unchecked);
+    if (error == ES_OK && !command->dry_run)
+        error = esi_prepare_version(to);
     if (error == ES_OK && !command->dry_run)
         error = upgrade_prepare_record(to->name);
     if (error != ES_OK)
