@@ -74,7 +74,7 @@ void esi_pq_fini(struct esi_pq_session *session)
 
 /* A server that has closed the connection reads nothing more. To notice that first saves an unknown
  * outcome. */
-static bool session_is_closed(const struct esi_pq_session *session)
+bool esi_pq_is_closed(const struct esi_pq_session *session)
 {
     struct pollfd socket = {.fd = PQsocket(session->connection), .events = POLLRDHUP};
     return socket.fd < 0 || poll(&socket, 1, 0) > 0;
@@ -96,7 +96,7 @@ static bool session_send(const struct esi_pq_session *session, const char *sql, 
     return PQsendQueryParams(session->connection, sql, count, NULL, values, sizes, formats, BINARY);
 }
 
-static es_err session_await_result(const struct esi_pq_session *session, int64_t deadline_ns)
+es_err esi_pq_await_result(const struct esi_pq_session *session, int64_t deadline_ns)
 {
     for (;;) {
         const int unsent = PQflush(session->connection);
@@ -142,12 +142,12 @@ es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin 
     PQclear(session->result);
     session->result = NULL;
     session->has_missed_standby = false;
-    if (session_is_closed(session))
+    if (esi_pq_is_closed(session))
         return session_fail(ES_EBUSY, "the server has closed the connection");
     if (!session_send(session, sql, parameters, count))
         return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
     for (;;) {
-        const es_err error = session_await_result(session, deadline_ns);
+        const es_err error = esi_pq_await_result(session, deadline_ns);
         PGresult *result = error == ES_OK ? PQgetResult(session->connection) : NULL;
         if (session->has_missed_standby) {
             PQclear(result);

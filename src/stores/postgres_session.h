@@ -21,6 +21,12 @@ ES_CHECKED es_err esi_pq_open(struct esi_pq_session *session, const char *const 
                               const char *const *values, int64_t deadline_ns);
 void esi_pq_fini(struct esi_pq_session *session);
 
+/* Returns whether the server has closed the connection. Does not wait. */
+bool esi_pq_is_closed(const struct esi_pq_session *session);
+
+/* Sends what libpq holds, and waits until PQgetResult() would not wait. ES_ETIMEOUT, ES_ECLOSED. */
+ES_CHECKED es_err esi_pq_await_result(const struct esi_pq_session *session, int64_t deadline_ns);
+
 /* Runs `sql` in one round trip. With parameters, they and the result are binary; without, `sql` may be several
  * statements, which are one transaction. After ES_OK a commit is as durable as the server's settings ask.
  *   ES_ETAKEN  it has had no effect, because of another client's lock
