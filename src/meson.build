@@ -156,6 +156,7 @@ foreach name, store : stores
   endif
 endforeach
 
+subdir('sql')
 subdir('tls')
 subdir('cli')
 subdir('gdb')

@@ -141,6 +141,9 @@ if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
   subdir('gdb')
 endif
 subdir('boundary')
+if has_sql and not get_option('tests').disabled()
+  subdir('sql')
+endif
 if thread_test_programs.length() > 0
   alias_target('thread_tests', thread_test_programs)
 endif

@@ -24,3 +24,14 @@ foreach name : sweep_names
     test('sweep/' + name + ' counted', program, suite: 'sweep', env: counted_env, timeout: test_timeout)
   endif
 endforeach
+
+if has_sql
+  test('sweep/sql', executable('test_sweep_sql', 'sql.c',
+      include_directories: [source_include, test_support_include],
+      c_args: [test_args, outline_args],
+      link_args: test_link_args,
+      override_options: ['optimization=0'],
+      link_with: libengset_sql.get_static_lib(),
+      dependencies: [module_dependencies[module_names[-1]], cmocka, sql_needs]),
+    suite: 'sweep', env: test_env, timeout: test_timeout)
+endif

@@ -1,0 +1,167 @@
+/* engset/sql.h - queries of SQLite and PostgreSQL from any process, with a pool and migrations.
+ *
+ * This header is not part of engset.h. It belongs to a library of its own, libengset-sql.so (pkg-config
+ * engset-sql), which uses SQLite and libpq.
+ *
+ *     ES_SQL(database, .address = "shop.db", .setting = "database", ES_MIGRATIONS(
+ *         {1, .sql = "CREATE TABLE items (name TEXT PRIMARY KEY, price DECIMAL(10, 2))"}));
+ *     ES_SUPERVISOR(root, ES_CHILDREN({.id = "database", ES_START(database)}));       // without .name
+ *
+ *     es_must(es_sql_query(&database, 1000, &rows, "SELECT price FROM items WHERE name = $1", "tea"));
+ *
+ * Parameters and results are terms. Each of these comes back from a column of its type:
+ *
+ *   term                          type of the column
+ *   ES_SQL_NULL                   any
+ *   true, false                   BOOLEAN
+ *   an integer of 64 bits         INTEGER, BIGINT
+ *   a float                       DOUBLE PRECISION
+ *   a binary, such as a string    TEXT. It is UTF-8 without a zero byte
+ *   ES_SQL_BLOB(bytes)            BYTEA
+ *   ES_SQL_DECIMAL("19.99")       DECIMAL, NUMERIC
+ *   ES_SQL_TIME(microseconds)     TIMESTAMPTZ, TIMESTAMP. It counts from 1970-01-01 00:00 UTC
+ *   ES_SQL_JSON("[1]")            JSON, JSONB
+ *
+ * A column of another type gives its text. docs/how-to/sql.md says what SQLite cannot tell. The library does not
+ * run in a simulated world. C only. */
+#ifndef ENGSET_SQL_H
+#define ENGSET_SQL_H
+
+#include <engset/behaviour.h>
+
+ES_BEGIN_DECLS
+
+/* ------------------------ the database */
+
+/* One change of the tables. It runs once in each database, as one transaction. Never change or renumber one that
+ * has run. */
+typedef struct es_sql_migration {
+    int64_t number;                /* positive, and greater than that of the one before */
+    const char *sql;               /* statements with `;` between them */
+    const char *sqlite, *postgres; /* these replace `sql` on that database */
+    ESI_RESERVED(32);
+} es_sql_migration;
+
+/* Describes a database. A field that is 0 has its default. The fields are read at the start; an upgrade reads only
+ * the last three. */
+typedef struct es_sql_spec {
+    const char *address; /* a URI that begins with postgresql://, or the path of an SQLite file */
+    const char *setting; /* a setting of the application that replaces `address`, if it is set */
+    int size;            /* the number of connections; 0: 16. Each is opened at its first query */
+    int64_t queue_limit; /* how many callers may wait for one; 0: 1,000; negative: none */
+    /* A transaction that has no statement for this time is rolled back, with an error in the log; 0: 15,000. */
+    int64_t transaction_idle_ms;
+    size_t result_bytes_max; /* of the rows of one query; 0: 64 MiB */
+    int64_t migration_ms;    /* the time limit of all migrations that are due; 0: 600,000 */
+    const es_sql_migration *migrations;
+    int64_t migration_count;
+    ESI_RESERVED(128);
+} es_sql_spec;
+
+/* The function that the process of ES_SQL() runs, and the one that an upgrade calls. Process only. */
+ES_API ES_NORETURN void esi_sql_main(const es_behaviour *database);
+ES_API es_err esi_sql_prepare(const es_behaviour *database);
+
+/* ------------------------ queries */
+
+/* As es_sql_query(), with the parameters as a list. */
+ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeout_ms, const char *sql,
+                                    es_term parameters, es_term *rows);
+
+#ifndef __cplusplus
+/* Runs one statement. The further arguments are bound to $1, $2 and so on. Writes a list to `*rows` (may be NULL),
+ * which the caller owns until es_drop(). Each row is a map from the names of the columns to their values:
+ *
+ *     for (es_term row, rest = rows; es_get_cons(rest, &row, &rest);)
+ *         if (es_match(row, ES_MAP("name", &name, "price", ES_SQL_DECIMAL(&price))))    // es_bin name, price
+ *
+ * After "BEGIN" the caller keeps its connection until "COMMIT" or "ROLLBACK". After an error in a transaction only
+ * "ROLLBACK" succeeds, also to a savepoint; "COMMIT" then rolls back and fails. A process that ends in a
+ * transaction rolls it back, with an error in the log.
+ *
+ * `timeout_ms` (ES_INFINITY: no limit) includes the wait for a connection. No statement is repeated.
+ *   ES_ERANGE    a value is invalid, or does not fit its column
+ *   ES_EEXIST    the statement violates a constraint
+ *   ES_EINVAL    the statement or a parameter is wrong, or the transaction has failed before
+ *   ES_ELIMIT    the rows exceed .result_bytes_max. The statement may have taken effect
+ *   ES_EFULL     too many callers wait for a connection
+ *   ES_EBUSY     it has had no effect, and may succeed later: the database cannot be reached, is full, or has
+ *                found a deadlock
+ *   ES_ETIMEOUT  the statement is stopped, but may have taken effect
+ *   ES_ECLOSED   the connection is lost, or `database` does not run. The statement may have taken effect
+ *   ES_ENOMEM
+ *
+ * es_last_detail() has the database's own words, which may quote data. Process only. */
+#define es_sql_query(database, timeout_ms, rows, sql, ...) \
+    es_sql_run((database), (timeout_ms), (sql), esi_lend(ES_LIST(__VA_ARGS__)), (rows))
+#endif
+
+/* Returns whether the caller has begun a transaction in `database`, and has not ended it. Process only. */
+ES_API bool es_sql_is_in_transaction(const es_behaviour *database);
+
+/* Checks that the database answers, on a new connection: so it also succeeds while slow queries fill the pool. It
+ * suits .probe of engset/http.h. ES_EBUSY, ES_ETIMEOUT: it does not. ES_ECLOSED, ES_ENOMEM, ES_ELIMIT. Process only. */
+ES_API ES_CHECKED es_err es_sql_ping(const es_behaviour *database, int64_t timeout_ms);
+
+/* ------------------------ values */
+
+ES_API char *esi_sql_to_json(es_term term);
+#ifndef __cplusplus
+/* Returns `x` as JSON, which the caller owns until es_free(), or until it ends. `x` is a value, or lists and maps
+ * of values, such as rows.
+ *
+ * A float has the fewest digits that give it back, and a decimal is a number. A time is a string of RFC 3339 in
+ * UTC, and a blob one of base64. In a binary each byte that is not UTF-8 becomes U+FFFD. The keys of a map are
+ * binaries or atoms, and come in the order of terms. For another term, or more than 32 levels, the caller exits
+ * with {badarg, sql_to_json}, and without memory with system_limit. Process only. */
+#define es_sql_to_json(x) esi_sql_to_json(esi_lend(ES_T(x)))
+#endif
+
+ES_END_DECLS
+
+#ifndef __cplusplus
+#include <engset/strict.h>
+
+ES_ATOM(esi_sql_null, "null");
+ES_ATOM(esi_sql_blob, "blob");
+ES_ATOM(esi_sql_decimal, "decimal");
+ES_ATOM(esi_sql_time, "time");
+ES_ATOM(esi_sql_json, "json");
+
+/* The atom null, and the tuples {blob, Bytes}, {decimal, Text}, {time, Microseconds} and {json, Text}: for literals
+ * and for patterns. A time is in the years 1 to 9999. A decimal comes back without an exponent, and without zeros at
+ * the end of its fraction. A float that is not finite comes back as the atom infinity, neg_infinity or nan. */
+#define ES_SQL_NULL               esi_sql_null
+#define ES_SQL_BLOB(bytes)        ES_TUPLE(esi_sql_blob, bytes)
+#define ES_SQL_DECIMAL(text)      ES_TUPLE(esi_sql_decimal, text)
+#define ES_SQL_TIME(microseconds) ES_TUPLE(esi_sql_time, microseconds)
+#define ES_SQL_JSON(text)         ES_TUPLE(esi_sql_json, text)
+
+/* In ES_SQL(): the migrations, as {1, .sql = "…"}, {2, .sqlite = "…", .postgres = "…"}. */
+#define ES_MIGRATIONS(...)                                 \
+    .migrations = (const es_sql_migration[]){__VA_ARGS__}, \
+    .migration_count = sizeof((const es_sql_migration[]){__VA_ARGS__}) / sizeof(es_sql_migration)
+
+/* Defines `const es_behaviour database`. The other arguments are the fields of es_sql_spec. Write it at file scope.
+ * Its process registers itself under that name.
+ *
+ * Its start runs the migrations that are due, and fails with {sql, Text} if one fails, or if a field is invalid.
+ * If PostgreSQL cannot be reached it starts, and runs them before the first query. An upgrade runs the new
+ * migrations before any process changes over, and is refused if one fails. A rollback undoes none. */
+#define ES_SQL(database, ...)                                                                  \
+    static const es_sql_spec database##_spec = {__VA_ARGS__};                                  \
+    static void database##_main(es_term args);                                                 \
+    const es_behaviour database = {#database, database##_main, 0, &database##_spec, {0}};      \
+    static es_err database##_prepare(void)                                                     \
+    {                                                                                          \
+        return esi_sql_prepare(&database);                                                     \
+    }                                                                                          \
+    static ESI_PART(esi_part_of_##database, .kind = ESI_PART_PREPARE, .name = #database,       \
+                    .what = (const void *)(uintptr_t)database##_prepare)                       \
+        ESI_CLOSES(database) static void database##_main(es_term args __attribute__((unused))) \
+    {                                                                                          \
+        esi_sql_main(&database);                                                               \
+    }                                                                                          \
+    _Static_assert(1, "")
+#endif
+#endif

@@ -1,0 +1,335 @@
+/* database.c - the process of ES_SQL(). It runs the migrations, starts the pool, and lets workers connect.
+ *
+ *     call  describe                  {Address, Migrations}
+ *     cast  {prepared, Migrations}    an upgrade has run these
+ *
+ * sql/worker.h has the other messages. This process, the pool and the workers run only code of the library, and keep
+ * no pointer into the program. So no upgrade touches them, and their timeouts count against no version. */
+#include "sql/migrate.h"
+#include "sql/worker.h"
+
+ES_ATOMS(sql, describe, prepared, ping);
+
+enum { SIZE = 16, QUEUE_LIMIT = 1000, IDLE_MS = 15000, RESULT_BYTES_MAX = 64 << 20, MIGRATION_MS = 600000 };
+enum { CONNECT_MS = 10000 };
+
+typedef struct {
+    char *address;
+    size_t result_bytes_max;
+    int64_t idle_ms, migration_ms;
+    es_term migrations; /* [{Number, Sql}] of the newest version that has run */
+    bool is_migrated;
+} database;
+
+/* ---- jobs: work with a connection of its own ---- */
+
+static es_err job_work(struct esi_sql_connection *connection, es_term work, int64_t deadline_ns)
+{
+    if (es_is(work, ping))
+        return connection->driver->run_script(connection, "SELECT 1", deadline_ns);
+    return esi_sql_migrate(connection, work, deadline_ns);
+}
+
+static void job_main(es_term args)
+{
+    es_pid parent;
+    es_bin text;
+    es_term work;
+    int64_t deadline_ns;
+    if (!es_match(args, ES_TUPLE(&parent, &text, &work, &deadline_ns)))
+        es_exit(es_am_badarg);
+    const char *address = esi_sql_string(text);
+    const bool is_server = esi_sql_driver_of(address) == &esi_sql_postgres;
+    const int64_t connected_ns = is_server ? esi_sql_deadline_in_ms(CONNECT_MS) : deadline_ns;
+    struct esi_sql_connection *connection;
+    es_err error = esi_sql_open(address, RESULT_BYTES_MAX,
+                                connected_ns < deadline_ns ? connected_ns : deadline_ns, &connection);
+    if (error == ES_OK) {
+        error = job_work(connection, work, deadline_ns);
+        esi_sql_close(connection);
+    } else if (error == ES_EBUSY && is_server) {
+        error = ES_ENOTFOUND;
+    }
+    es_must(es_send(parent, ES_TUPLE(es_self(), (int)error, es_last_detail())));
+}
+
+/* `work` is a list of migrations, or `ping`. ES_ENOTFOUND: the server cannot be reached. The caller's stack may be
+ * too small for it, so it runs in a linked process. */
+static es_err job_run(const char *address, es_term work, int64_t timeout_ms)
+{
+    if (es_is_nil(work) && esi_sql_driver_of(address) == &esi_sql_postgres)
+        return ES_OK;
+    const es_pid job = es_spawn_opt(ES_WITH(.link = true, .stack_size_bytes = ESI_SQL_STACK_BYTES), job_main,
+                                    ES_TUPLE(es_self(), address, work, esi_sql_deadline_in_ms(timeout_ms)));
+    if (es_pid_is_none(job))
+        return es_last_error();
+    int error = ES_OK;
+    es_bin detail;
+    es_receive {
+        es_case(ES_TUPLE(job, &error, &detail))
+            if (error != ES_OK)
+                es_fail((es_err)error, "%.*s", (int)detail.size, (const char *)detail.data);
+        es_case(ES_TUPLE(es_am_EXIT, job, ES_ANY))
+            error = es_fail(ES_ECLOSED, "the process with the connection has ended");
+    }
+    es_unlink(job);
+    es_receive { /* for a caller that traps exits */
+        es_case(ES_TUPLE(es_am_EXIT, job, ES_ANY)) {
+        }
+        es_after(0) {
+        }
+    }
+    return (es_err)error;
+}
+
+/* ---- migrations as terms ---- */
+
+static int64_t spec_migration_ms(const es_sql_spec *spec)
+{
+    return spec->migration_ms ? spec->migration_ms : MIGRATION_MS;
+}
+
+/* Writes [{Number, Sql}] for the database of `address`, which the caller owns. */
+static es_err spec_list_migrations(const es_sql_spec *spec, const char *address, es_term *out)
+{
+    const bool is_sqlite = esi_sql_driver_of(address) == &esi_sql_sqlite;
+    es_builder *list = es_builder_new();
+    es_build_list(list);
+    for (int64_t i = 0; i < spec->migration_count; i++) {
+        const es_sql_migration *migration = &spec->migrations[i];
+        const char *own = is_sqlite ? migration->sqlite : migration->postgres;
+        const char *fault = own || migration->sql ? NULL : "has no statements for this database";
+        if (migration->number <= (i > 0 ? migration[-1].number : 0))
+            fault = "must have a positive number, and a greater one than the one before";
+        if (fault) {
+            es_builder_free(list);
+            return es_fail(ES_EINVAL, "migration %lld %s", (long long)migration->number, fault);
+        }
+        es_build(list, ES_TUPLE(migration->number, own ? own : migration->sql));
+    }
+    es_build_end(list);
+    *out = es_builder_finish(list);
+    return ES_OK;
+}
+
+static bool migrations_have(es_term migrations, es_term number)
+{
+    for (es_term migration; es_get_cons(migrations, &migration, &migrations);)
+        if (es_equal(es_tuple_get(migration, 0), number))
+            return true;
+    return false;
+}
+
+static bool migrations_are_among(es_term migrations, es_term known)
+{
+    for (es_term migration; es_get_cons(migrations, &migration, &migrations);)
+        if (!migrations_have(known, es_tuple_get(migration, 0)))
+            return false;
+    return true;
+}
+
+/* ---- the pool ---- */
+
+static void pool_main(es_term args);
+static const es_behaviour pool_behaviour = {.name = "sql_pool", .main = pool_main};
+
+/* As ES_POOL() does, with a description that lives as long as the process. */
+static void pool_main(es_term args)
+{
+    es_pool_spec *spec = es_alloc(sizeof *spec);
+    es_behaviour *behaviour = es_alloc(sizeof *behaviour);
+    es_term name;
+    if (!es_match(args, ES_TUPLE(&name, &spec->size, &spec->queue_limit)))
+        es_exit(es_am_badarg);
+    const size_t size = (size_t)es_print(NULL, 0, name) + 1;
+    char *text = es_alloc(size);
+    es_print(text, size, name);
+    spec->args = text;
+    spec->worker = &esi_sql_worker;
+    spec->stack_size_bytes = ESI_SQL_STACK_BYTES;
+    *behaviour = pool_behaviour;
+    behaviour->calls = spec;
+    esi_pool_main(behaviour, args);
+}
+
+/* The pool of the process before this one may still wait for its workers. */
+static es_err pool_start(es_atom name, int size, int64_t queue_limit)
+{
+    es_atom pool_name;
+    es_pid pool;
+    const es_err error = esi_sql_pool_name(es_atom_text(name), &pool_name);
+    if (error != ES_OK)
+        return error;
+    if (!es_pid_is_none(es_whereis(pool_name)))
+        (void)es_stop_process(pool_name, es_am_shutdown, ES_INFINITY); /* it ends in any case */
+    return es_try_start(ES_WITH(.name = es_atom_text(pool_name), .link = true), &pool_behaviour,
+                        ES_TUPLE(name, size, queue_limit), &pool, NULL);
+}
+
+/* ---- the server ---- */
+
+static es_err database_migrate(database *self)
+{
+    const es_err error =
+        self->is_migrated ? ES_OK : job_run(self->address, self->migrations, self->migration_ms);
+    self->is_migrated = error == ES_OK;
+    return error;
+}
+
+static es_err database_read_address(database *self, const es_sql_spec *spec)
+{
+    const es_atom application = es_application_of(es_self());
+    es_atom key;
+    es_term value = es_none();
+    if (spec->setting && application.w &&
+        es_must(es_atom_make(spec->setting, strlen(spec->setting), &key)) == ES_OK &&
+        es_application_env(es_atom_text(application), key, &value) != ES_ENOTFOUND)
+        self->address = es_setting_text(es_atom_text(application), spec->setting);
+    else
+        self->address = esi_sql_string(esi_sql_bytes(spec->address ? spec->address : ""));
+    const bool is_set = !es_is_none(value);
+    es_drop(value);
+    if (esi_sql_driver_of(self->address))
+        return ES_OK;
+    return es_fail(ES_EINVAL,
+                   "%s.%s must begin with postgresql://, or be the path of an SQLite file without : and =",
+                   is_set ? es_atom_text(application) : "", is_set ? spec->setting : "address");
+}
+
+static es_err database_start(database *self, const es_behaviour *behaviour)
+{
+    const es_sql_spec *spec = behaviour->calls;
+    es_atom name;
+    es_must(es_atom_make(behaviour->name, strlen(behaviour->name), &name));
+    if (!es_pid_equal(es_whereis(name), es_self()) && es_register(name, es_self()) != ES_OK)
+        return es_fail(ES_ETAKEN, "its process cannot get the name %s: start it once, and without .name",
+                       behaviour->name);
+    if (spec->size < 0)
+        return es_fail(ES_EINVAL, ".size must not be negative");
+    self->result_bytes_max = spec->result_bytes_max ? spec->result_bytes_max : RESULT_BYTES_MAX;
+    self->idle_ms = spec->transaction_idle_ms ? spec->transaction_idle_ms : IDLE_MS;
+    self->migration_ms = spec_migration_ms(spec);
+    es_err error = database_read_address(self, spec);
+    if (error == ES_OK)
+        error = spec_list_migrations(spec, self->address, &self->migrations);
+    if (error == ES_OK)
+        error = database_migrate(self);
+    if (error == ES_ENOTFOUND)
+        es_log(ES_LOG_WARNING, "sql: %s is not available, so its migrations wait: %s", behaviour->name,
+               es_last_detail());
+    else if (error != ES_OK)
+        return error;
+    const int64_t queue_limit = spec->queue_limit < 0 ? 0 : spec->queue_limit;
+    return pool_start(name, spec->size ? spec->size : SIZE, spec->queue_limit ? queue_limit : QUEUE_LIMIT);
+}
+
+/* The argument is the address of the behaviour. */
+static es_answer database_init(database *self, es_term args)
+{
+    uintptr_t address;
+    if (!es_match(args, &address))
+        return es_stop(es_am_badarg);
+    const es_err error = database_start(self, (const es_behaviour *)address);
+    return error == ES_OK ? es_ok() : es_stop(ES_TUPLE(sql, es_last_detail()));
+}
+
+static es_answer database_on_connect(database *self, int64_t deadline_ns)
+{
+    if (es_now_ns() >= deadline_ns)
+        return es_reply("the time is over"); /* such requests pile up behind a server that does not answer */
+    const es_err error = database_migrate(self);
+    if (error == ES_OK)
+        return es_reply(ES_TUPLE(self->address, self->result_bytes_max, self->idle_ms));
+    if (error == ES_ENOTFOUND)
+        return es_reply(es_last_detail());
+    return es_stop_reply(ES_TUPLE(sql, es_last_detail()), es_last_detail());
+}
+
+static es_answer database_call(database *self, es_term request, es_from from)
+{
+    int64_t deadline_ns;
+    (void)from;
+    if (es_match(request, ES_TUPLE(es_am_connect, &deadline_ns)))
+        return database_on_connect(self, deadline_ns);
+    if (es_is(request, describe))
+        return es_reply(ES_TUPLE(self->address, self->migrations));
+    return es_unknown(request);
+}
+
+static es_answer database_cast(database *self, es_term message)
+{
+    es_term migrations;
+    if (!es_match(message, ES_TUPLE(prepared, &migrations)))
+        return es_unknown(message);
+    es_drop(self->migrations);
+    self->migrations = es_keep(migrations);
+    self->is_migrated = true;
+    return es_noreply();
+}
+
+ES_SERVER(esi_sql_database, database, .init = database_init, .call = database_call, .cast = database_cast);
+
+void esi_sql_main(const es_behaviour *behaviour)
+{
+    esi_server_main(&esi_sql_database, es_keep((uintptr_t)behaviour));
+}
+
+/* ---- in other processes ---- */
+
+/* The caller owns `*address` until es_free(), and `*migrations` until es_drop(). ES_ECLOSED: it does not run. */
+static es_err database_describe(const es_behaviour *behaviour, int64_t timeout_ms, es_atom *name,
+                                char **address, es_term *migrations)
+{
+    es_term answer = es_none(), known;
+    es_bin text;
+    es_err error = es_atom_make(behaviour->name, strlen(behaviour->name), name);
+    if (error == ES_OK)
+        error = es_try_call(*name, describe, timeout_ms, &answer);
+    if (error == ES_OK && es_match(answer, ES_TUPLE(&text, &known))) {
+        *address = esi_sql_string(text);
+        *migrations = es_keep(known);
+    } else if (error == ES_OK || error == ES_ECLOSED) {
+        error = es_fail(ES_ECLOSED, "%s does not run", behaviour->name);
+    }
+    es_drop(answer);
+    return error;
+}
+
+es_err es_sql_ping(const es_behaviour *behaviour, int64_t timeout_ms)
+{
+    if (es_pid_is_none(es_self()))
+        return es_fail(ES_ENOPROC, "only a process may query a database");
+    const int64_t deadline_ns = esi_sql_deadline_in_ms(timeout_ms);
+    es_atom name;
+    char *address = NULL;
+    es_term known = es_none();
+    es_err error = database_describe(behaviour, timeout_ms, &name, &address, &known);
+    if (error == ES_OK)
+        error = job_run(address, es_from_atom(ping), esi_sql_ms_until(deadline_ns));
+    es_free(address);
+    es_drop(known);
+    return error == ES_ENOTFOUND ? es_fail(ES_EBUSY, "%s", es_last_detail()) : error;
+}
+
+/* An upgrade without new migrations needs no connection. A database that does not run migrates at its start. */
+es_err esi_sql_prepare(const es_behaviour *behaviour)
+{
+    const es_sql_spec *spec = behaviour->calls;
+    es_atom name;
+    char *address = NULL;
+    es_term known = es_none(), migrations = es_none();
+    es_err error = database_describe(behaviour, spec_migration_ms(spec), &name, &address, &known);
+    if (error == ES_ECLOSED)
+        return ES_OK;
+    if (error == ES_OK)
+        error = spec_list_migrations(spec, address, &migrations);
+    if (error == ES_OK && !migrations_are_among(migrations, known)) {
+        error = job_run(address, migrations, spec_migration_ms(spec));
+        if (error == ES_OK)
+            error = es_cast(name, ES_TUPLE(prepared, migrations));
+    }
+    es_free(address);
+    es_drop(known);
+    es_drop(migrations);
+    return error;
+}

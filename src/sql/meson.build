@@ -1,0 +1,29 @@
+# libengset-sql: a separate library on top of the public interface, so that only its users link SQLite and libpq.
+sql_needs = [stores['sqlite'][0], stores['postgres'][0]]
+has_sql = sql_needs[0].found() and sql_needs[1].found()
+sql_libraries = []
+if has_sql
+  sql_version_script = meson.current_source_dir() / 'engset-sql.map'
+  # nodelete: its processes outlive the version of an application that has loaded it.
+  libengset_sql = both_libraries('engset-sql',
+    files('connection.c', 'database.c', 'json.c', 'migrate.c', 'postgres.c', 'query.c', 'sqlite.c', 'to_json.c', 'value.c', 'worker.c',
+      '../base/utf8.c', '../stores/postgres_hosts.c', '../stores/postgres_session.c'),
+    include_directories: [public_include, source_include],
+    c_args: consumer_cflags,
+    dependencies: [sql_needs, threads],
+    link_with: libengset.get_shared_lib(),
+    link_args: ['-Wl,--version-script=' + sql_version_script, '-Wl,-z,relro', '-Wl,-z,now', '-Wl,-z,nodelete'],
+    link_depends: sql_version_script,
+    version: library_version,
+    install: true)
+  sql_libraries = [libengset_sql.get_shared_lib(), libengset_sql.get_static_lib()]
+  engset_sql_dep = declare_dependency(link_with: libengset_sql.get_shared_lib(), dependencies: engset_dep)
+  meson.override_dependency('engset-sql', engset_sql_dep)
+  pkg.generate(
+    libraries: libengset_sql.get_shared_lib(),
+    name: 'engset-sql',
+    filebase: 'engset-sql',
+    description: 'Queries of SQLite and PostgreSQL for Engset, with a pool and migrations',
+    requires: 'engset',
+    requires_private: ['sqlite3', 'libpq'])
+endif

@@ -1,0 +1,149 @@
+/* to_json.c - writes values, and lists and maps of them, as JSON. */
+#include "base/utf8.h"
+#include "sql/value.h"
+
+ES_ATOMS(sql_to_json, neg_infinity);
+ES_ATOM(not_a_number, "nan");
+
+enum { LEVELS_MAX = 32, FIRST_BYTES = 256 };
+
+/* The bytes behind `size` are zero, and there is at least one. */
+struct writer {
+    char *text;
+    size_t size, capacity;
+};
+
+static void writer_add(struct writer *w, const void *bytes, size_t size)
+{
+    if (w->size + size >= w->capacity) {
+        w->capacity = 2 * (w->size + size);
+        w->text = es_realloc(w->text, w->capacity);
+    }
+    memcpy(w->text + w->size, bytes, size);
+    w->size += size;
+}
+
+static void writer_add_text(struct writer *w, const char *text)
+{
+    writer_add(w, text, strlen(text));
+}
+
+static ES_NORETURN void writer_refuse(void)
+{
+    es_exit(ES_TUPLE(es_am_badarg, sql_to_json));
+}
+
+static void writer_add_string(struct writer *w, es_bin text)
+{
+    static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
+    writer_add_text(w, "\"");
+    for (size_t at = 0; at < text.size;) {
+        uint32_t character = 0;
+        const unsigned length = esi_utf8_decode((const char *)text.data + at, text.size - at, &character);
+        const char *found = memchr(special, text.data[at], sizeof special - 1);
+        char escape[sizeof "\\u0000"];
+        if (length == 0) {
+            writer_add_text(w, "\xef\xbf\xbd");
+        } else if (found) {
+            writer_add(w, (const char[]){'\\', letters[found - special]}, 2);
+        } else if (character < ' ') {
+            snprintf(escape, sizeof escape, "\\u%04X", character);
+            writer_add_text(w, escape);
+        } else {
+            writer_add(w, text.data + at, length);
+        }
+        at += length ? length : 1;
+    }
+    writer_add_text(w, "\"");
+}
+
+/* Each 3 bytes give 4 characters of 6 bits. */
+static void writer_add_base64(struct writer *w, es_bin bytes)
+{
+    static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    writer_add_text(w, "\"");
+    for (size_t at = 0; at < bytes.size; at += 3) {
+        uint32_t bits = 0;
+        char group[] = "====";
+        for (size_t i = 0; i < 3; i++)
+            bits = bits << 8 | (at + i < bytes.size ? bytes.data[at + i] : 0);
+        for (size_t i = 0; i < 4 && at + i <= bytes.size; i++)
+            group[i] = alphabet[bits >> (18 - 6 * i) & 63];
+        writer_add_text(w, group);
+    }
+    writer_add_text(w, "\"");
+}
+
+static void writer_add_value(struct writer *w, es_term term)
+{
+    struct esi_sql_value value;
+    char text[ESI_SQL_TIME_BYTES];
+    if (esi_sql_value_read(term, &value) != ES_OK)
+        writer_refuse();
+    if (value.type == ESI_SQL_BLOB) {
+        writer_add_base64(w, value.bytes);
+    } else if (value.type == ESI_SQL_JSON) {
+        writer_add(w, value.bytes.data, value.bytes.size);
+    } else if (value.type == ESI_SQL_DECIMAL) {
+        char *normal = esi_sql_decimal_normalize(value.bytes);
+        writer_add_text(w, normal);
+        es_free(normal);
+    } else if (value.type == ESI_SQL_TIME) {
+        esi_sql_time_print(value.integer, 'T', "Z", text);
+        writer_add_string(w, esi_sql_bytes(text));
+    } else {
+        es_print(text, sizeof text, term); /* numbers, null, true and false are the same in Erlang */
+        writer_add_text(w, text);
+    }
+}
+
+static void writer_add_key(struct writer *w, es_term key)
+{
+    es_bin text;
+    es_atom atom;
+    if (es_get_atom(key, &atom))
+        text = es_bytes(es_atom_text(atom), es_atom_length(atom));
+    else if (!es_get_bin(key, &text))
+        writer_refuse();
+    writer_add_string(w, text);
+    writer_add_text(w, ":");
+}
+
+static void writer_add_term(struct writer *w, es_term term, int level) // NOLINT(misc-no-recursion)
+{
+    es_term key, element;
+    es_bin text;
+    if (level > LEVELS_MAX)
+        writer_refuse();
+    if (es_is_map(term)) {
+        writer_add_text(w, "{");
+        for (size_t i = 0; es_map_at(term, i, &key, &element); i++) {
+            writer_add_text(w, i ? "," : "");
+            writer_add_key(w, key);
+            writer_add_term(w, element, level + 1);
+        }
+        writer_add_text(w, "}");
+    } else if (es_list_length(term) >= 0) {
+        writer_add_text(w, "[");
+        while (es_get_cons(term, &element, &term)) {
+            writer_add_term(w, element, level + 1);
+            writer_add_text(w, es_is_nil(term) ? "" : ",");
+        }
+        writer_add_text(w, "]");
+    } else if (es_get_bin(term, &text)) {
+        writer_add_string(w, text);
+    } else if (es_is(term, es_am_infinity) || es_is(term, neg_infinity) || es_is(term, not_a_number)) {
+        writer_add_text(w, "null");
+    } else {
+        writer_add_value(w, term);
+    }
+}
+
+char *esi_sql_to_json(es_term term)
+{
+    struct writer w = {.text = es_alloc(FIRST_BYTES), .capacity = FIRST_BYTES};
+    const es_term whole = es_keep(term); /* a literal of ES_BINARY() has no bytes before it is copied */
+    writer_add_term(&w, whole, 0);
+    es_drop(whole);
+    return w.text;
+}

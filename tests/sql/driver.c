@@ -1,0 +1,115 @@
+/* driver.c - runs the commands of test_sql.py, one term a line, and prints "WHO\tERROR\tTERM\tJSON" for each.
+ *
+ *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, [{Number, Sql}]}
+ *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit or is_open
+ *
+ * After an error the detail stands in place of the term. */
+#include <engset.h>
+#include <engset/sql.h>
+
+ES_ATOMS(ping);
+
+static es_sql_spec spec;
+static void database_main(es_term args);
+static const es_behaviour database = {.name = "database", .main = database_main, .calls = &spec};
+
+static void database_main(es_term args)
+{
+    (void)args;
+    esi_sql_main(&database);
+}
+
+static char *text_of(es_term term)
+{
+    es_bin bytes = {0};
+    es_get_bin(term, &bytes);
+    return memcpy(es_alloc(bytes.size + 1), bytes.data, bytes.size);
+}
+
+static void report(es_atom who, es_err error, es_term term, const char *json)
+{
+    static es_mutex lock = ES_MUTEX_INIT;
+    es_must(es_mutex_lock(&lock));
+    printf("%s\t%s\t", es_atom_text(who), es_err_name(error));
+    if (es_is_none(term))
+        fputs(es_last_detail(), stdout);
+    else
+        es_fprint(stdout, term);
+    printf("\t%s\n", json);
+    fflush(stdout);
+    es_must(es_mutex_unlock(&lock));
+}
+
+static void session_run(es_atom who, es_term command)
+{
+    int64_t timeout_ms;
+    es_term sql, parameters, rows = es_none();
+    if (es_is(command, es_am_exit))
+        es_exit(es_am_normal);
+    if (es_match(command, ES_TUPLE(ping, &timeout_ms))) {
+        report(who, es_sql_ping(&database, timeout_ms), es_none(), "[]");
+    } else if (es_match(command, ES_TUPLE(&timeout_ms, &sql, &parameters))) {
+        const es_err error = es_sql_run(&database, timeout_ms, text_of(sql), parameters, &rows);
+        report(who, error, rows, error == ES_OK ? es_sql_to_json(rows) : "");
+        es_drop(rows);
+    } else {
+        report(who, ES_OK, es_nil(), es_sql_is_in_transaction(&database) ? "true" : "false");
+    }
+}
+
+static void session_main(void)
+{
+    es_atom who;
+    es_term command;
+    for (;;)
+        es_receive {
+            es_case(ES_TUPLE(&who, &command))
+                session_run(who, command);
+        }
+}
+
+static void database_start(es_term command)
+{
+    es_term address, list, why = es_none();
+    es_pid pid;
+    if (!es_match(command,
+                  ES_TUPLE(es_am_start, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
+                           &spec.result_bytes_max, &spec.migration_ms, &list)))
+        es_exit(es_am_badarg);
+    es_sql_migration *migrations = es_alloc((size_t)es_list_length(list) * sizeof *migrations);
+    spec.address = text_of(address);
+    spec.migrations = migrations;
+    spec.migration_count = es_list_length(list);
+    for (es_term one; es_get_cons(list, &one, &list); migrations++) {
+        es_get_int64(es_tuple_get(one, 0), &migrations->number);
+        migrations->sql = text_of(es_tuple_get(one, 1));
+    }
+    const es_err error = es_try_start(NULL, &database, es_nil(), &pid, &why);
+    report(es_am_start, error, why, "[]");
+}
+
+ES_MAIN(args)
+{
+    char *line = NULL;
+    (void)args;
+    for (size_t size = 0;;) {
+        ssize_t length;
+        es_term command;
+        es_atom who;
+        ES_BLOCKING {
+            length = getline(&line, &size, stdin);
+        }
+        if (length < 0)
+            break;
+        es_must(es_parse_term(line, &command));
+        if (es_match(command, ES_TUPLE(&who, ES_ANY))) {
+            if (es_pid_is_none(es_whereis(who)))
+                es_spawn_opt(ES_WITH(.name = es_atom_text(who), .link = true), session_main);
+            es_must(es_send(who, command));
+        } else {
+            database_start(command);
+        }
+        es_drop(command);
+    }
+    free(line);
+}
