@@ -158,6 +158,7 @@ endforeach
 
 subdir('sql')
 subdir('tls')
+subdir('http')
 subdir('cli')
 subdir('gdb')
 
