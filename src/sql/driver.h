@@ -74,6 +74,13 @@ static inline const char *esi_sql_skip_blanks(const char *sql)
     }
 }
 
+/* Returns whether `rest` has only the end of a statement. */
+static inline bool esi_sql_is_over(const char *rest)
+{
+    rest = esi_sql_skip_blanks(rest);
+    return *esi_sql_skip_blanks(rest + (*rest == ';')) == '\0';
+}
+
 /* Skips the keyword `word`, in either case, if it is the next one. */
 static inline bool esi_sql_skip_word(const char **sql, const char *word)
 {

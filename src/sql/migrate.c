@@ -1,4 +1,4 @@
-/* migrate.c - keeps the table engset_migrations, whose format is in docs/reference/stored-state.md.
+/* migrate.c - keeps the table engset_migrations, whose format is in docs/how-to/sql.md.
  *
  * A migration is due if the table has no row with its number. The row is written in the migration's transaction,
  * under a lock that all nodes take. The first check needs no lock, and no right but to read the table. */

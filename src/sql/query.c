@@ -18,6 +18,7 @@ struct loan {
 
 static const char loans_key;
 
+/* VERB_ROLLBACK_TO is each rollback after which a transaction may be open: to a savepoint, or AND CHAIN. */
 enum verb { VERB_OTHER, VERB_COMMIT, VERB_ROLLBACK, VERB_ROLLBACK_TO };
 
 static enum verb verb_of(const char *sql)
@@ -28,7 +29,7 @@ static enum verb verb_of(const char *sql)
         return VERB_OTHER;
     if (!esi_sql_skip_word(&sql, "TRANSACTION"))
         esi_sql_skip_word(&sql, "WORK");
-    return esi_sql_skip_word(&sql, "TO") ? VERB_ROLLBACK_TO : VERB_ROLLBACK;
+    return esi_sql_is_over(sql) ? VERB_ROLLBACK : VERB_ROLLBACK_TO;
 }
 
 /* Only a lack of memory fails these calls. The end of the caller then frees its worker. */
@@ -163,7 +164,8 @@ static es_err query_in_transaction(struct loan *loan, const char *sql, es_term p
     else if (rows)
         *rows = es_nil();
     loan->has_failed = error != ES_OK;
-    if (verb == VERB_COMMIT || verb == VERB_ROLLBACK || (error == ES_OK && es_pid_is_none(loan->worker))) {
+    const bool has_ended = error == ES_OK ? es_pid_is_none(loan->worker) : verb == VERB_COMMIT;
+    if (has_ended || verb == VERB_ROLLBACK) {
         loan_roll_back(loan); /* SQLite's transaction stays after a COMMIT that has failed */
         loan_free(loan);
     }

@@ -250,12 +250,6 @@ static void statement_fini(struct connection *c)
     c->statement = NULL;
 }
 
-static bool statement_is_over(const char *rest)
-{
-    rest = esi_sql_skip_blanks(rest);
-    return *esi_sql_skip_blanks(rest + (*rest == ';')) == '\0';
-}
-
 /* A transaction that has read cannot wait for the lock to write: its snapshot would be old. So it takes the lock at
  * its beginning, unless it says BEGIN DEFERRED. */
 static const char *statement_adapt(const char *sql)
@@ -264,7 +258,7 @@ static const char *statement_adapt(const char *sql)
     if (!esi_sql_skip_word(&rest, "BEGIN"))
         return sql;
     esi_sql_skip_word(&rest, "TRANSACTION");
-    return statement_is_over(rest) ? "BEGIN IMMEDIATE" : sql;
+    return esi_sql_is_over(rest) ? "BEGIN IMMEDIATE" : sql;
 }
 
 static es_err statement_run(struct connection *c, const char *sql, es_term parameters, es_builder *rows)
@@ -276,7 +270,7 @@ static es_err statement_run(struct connection *c, const char *sql, es_term param
     }
     if (code != SQLITE_OK)
         return connection_result(c, code);
-    if (!c->statement || !statement_is_over(rest))
+    if (!c->statement || !esi_sql_is_over(rest))
         return es_fail(ES_EINVAL, "SQLite: a query must be one statement");
     es_err error = statement_bind(c, parameters);
     if (error != ES_OK)

@@ -354,6 +354,12 @@ class Postgres(Both, unittest.TestCase):
                                   f'{{decimal,<<"{digits}">>}}', '<<"2026-03-01">>')
         self.assertEqual(answer.json, f'[{{"a":{digits},"b":"2026-03-01","c":null,"d":"infinity","e":"{{1}}"}}]')
 
+    def test_a_chained_transaction_stays_one(self):
+        node = self.start()
+        for sql in 'BEGIN', RAISE, 'COMMIT AND CHAIN', RAISE, 'ROLLBACK AND CHAIN', RAISE, 'ROLLBACK':
+            node.rows(sql)
+        self.assertEqual(node.price(), 1)
+
     def test_copy_is_refused(self):
         node = self.start(size=1)
         node.fails('ES_EINVAL', 'COPY items FROM STDIN')

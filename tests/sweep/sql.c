@@ -1,6 +1,7 @@
 /* sql.c - the sweep over engset/sql.h, on SQLite. Any process of the database may be the one without memory. The
  * sweep leaves out SQLite's own allocations. */
 #include <engset/sql.h>
+#include "expect.h"
 #include "sweep.h"
 
 enum { WAIT_MS = 20000 };
