@@ -43,8 +43,8 @@ cold_options = is_short_sanitized_run ? ['optimization=0'] : []
 public_include = include_directories('include')
 source_include = include_directories('src')
 
-subdir('include')
 subdir('src')
+subdir('include')
 subdir('cmake')
 # A subproject builds the library only.
 if is_main_project

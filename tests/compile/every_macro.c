@@ -3,6 +3,7 @@
 #include <engset.h>
 #include <engset/contract.h>
 #include <engset/interface.h>
+#include <engset/sql.h>
 #include <engset/tls.h>
 
 ES_ATOMS(get, put);
@@ -467,6 +468,18 @@ int64_t uses_table(es_table table, es_pid heir)
         es_table_next(table, 1, &n, ES_ANY) || es_table_previous(table, 1, &n, ES_ANY))
         es_table_free(table);
     return es_table_info_get(table, &info) ? es_table_size(table) : n;
+}
+
+ES_SQL(shop_database, .address = "shop.db", ES_MIGRATIONS({1, .sql = "CREATE TABLE t (v TEXT)"}));
+
+char *queries(void)
+{
+    es_term rows;
+    if (es_sql_query(&shop_database, 10, NULL, "BEGIN") ||
+        es_sql_query(&shop_database, 10, &rows, "SELECT $1, $2, $3, $4, $5", ES_SQL_NULL, ES_SQL_BLOB("a"),
+                     ES_SQL_DECIMAL("1.5"), ES_SQL_TIME(0), ES_SQL_JSON("[]")))
+        return NULL;
+    return es_sql_to_json(rows);
 }
 
 es_err lists(size_t *sum)

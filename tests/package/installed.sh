@@ -72,7 +72,7 @@ prints 'hello.c:8' cat report
 echo "the README's program runs"
 
 # Each library, shared and static, has what it needs to be linked.
-for library in engset-tls engset-sqlite engset-postgres engset-preempt engset-guarded '--static engset'; do
+for library in engset-tls engset-sqlite engset-postgres engset-sql engset-preempt engset-guarded '--static engset'; do
     # shellcheck disable=SC2046,SC2086
     cc hello.c $(pkg-config --cflags --libs $library) $([ "${library#--}" = "$library" ] || echo -static) -o hello
     ./hello >printed 2>report || fail "the program failed with $library: $(cat report)"

@@ -60,6 +60,11 @@ if __name__ == '__main__':
             shown |= exported(library)
         else:
             promised.remove(f'es_{store}_store')
+    sql = build / 'src' / 'sql' / 'libengset-sql.so'
+    if sql.exists():
+        shown |= exported(sql)
+    else:
+        promised = {name for name in promised if '_sql_' not in name}
     faults = faults_of_tls
     faults += [f'{name} is exported, but no public header declares it with ES_API' for name in sorted(shown - promised)]
     faults += [f'{name} is declared with ES_API, but the library does not have it' for name in sorted(promised - shown)]

@@ -34,6 +34,8 @@ if __name__ == '__main__':
     if tls.exists():
         shown |= exported(tls)
     table = rows(top, [OF_ITS_OWN] if tls.exists() else [OF_ITS_OWN, 'tls.c'])
+    sql = build / 'src' / 'sql' / 'libengset-sql.so'
+    shown |= exported(sql) if sql.exists() else {name for name in table if '_sql_' in name}
     faults = [f'{name} is exported, but has no row in tests/sweep' for name in sorted(shown - set(table))]
     faults += [f'{name} has a row in tests/sweep/{table[name][0]}, but is not exported' for name in sorted(set(table) - shown)]
     faults += [f'{name} has rows in {", ".join(where)}' for name, where in sorted(table.items()) if len(where) > 1]

@@ -76,6 +76,7 @@ def main() -> None:
     faults = version_faults(root, [library for library in shared if 'guarded' not in library.name], coming)
     for script in ('src/engset.map', 'src/tls/engset-tls.map'):
         faults += script_faults(root / script, coming)
+    faults += script_faults(root / 'src/sql/engset-sql.map', coming)
     for library in shared:
         faults += file_faults(library)
     for archive in archives:

@@ -78,3 +78,8 @@ SWEEP(esi_sql_to_json, MAY_END)
                                    ES_SQL_JSON("{}"), ES_MAP(es_am_ok, ES_BINARY("a", "\xff")))));
     EXPECT_TEXT(json, "[null,10,\"YQ==\",\"1970-01-01T00:00:00Z\",{},{\"ok\":\"a\xef\xbf\xbd\"}]");
 }
+
+int main(int argc, char **argv)
+{
+    return sweep_all(argc, argv);
+}
