@@ -1,0 +1,20 @@
+/* application.c - the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
+#include "counter.h"
+
+extern const es_behaviour connection_server;
+
+/* A client loses its connection if it takes no output for .send_timeout_ms, or exceeds another limit. */
+ES_LISTENER(listener, .server = &connection_server, .address = "127.0.0.1:7000", .setting = "listen",
+            .max_packet_bytes = 1024, .send_timeout_ms = 30000, .memory_limit_bytes = 32 << 20,
+            .counts_all_memory = true);
+
+/* After more than 5 restarts within 10 s the supervisor gives up, and the node ends. The crash of a connection
+ * does not count. */
+ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
+              ES_CHILDREN({.id = "counter",
+                           ES_START(counter_server, .name = "counter"),
+                           .memory_limit_bytes = 64 << 20,
+                           .counts_all_memory = true},
+                          {.id = "listener", ES_START(listener, .name = "listener")}));
+
+ES_APPLICATION(old_tcp, .version = VERSION, .supervisor = &root, .env = "#{limit => 1000000}");
