@@ -136,12 +136,11 @@ subdir('deploy')
 subdir('from_threads')
 subdir('kv')
 
-# The templates are compiled as a user does it, without a sanitizer. The template http needs both databases.
-has_llhttp = dependency('libllhttp', method: 'pkg-config', required: false).found() or import('fs').exists('/usr/share/llhttp/llhttp.c')
-if not example_is_sanitized and not get_option('guard_examples') and jansson.found() and has_llhttp and 'sqlite' in store_deps and 'postgres' in store_deps
+# The templates are compiled as a user does it, without a sanitizer. The template http needs both of its libraries.
+if not example_is_sanitized and not get_option('guard_examples') and jansson.found() and has_http and has_sql
   test('examples/doctor', import('python').find_installation(),
     args: ['-B', files('../tests/observe/test_healthy.py'), meson.project_build_root()],
-    depends: [accounts_example, greeter, example_programs['http_hello'], kv_modules, store_libraries, engset_command, engset_node, engset_observe, engset_types],
+    depends: [accounts_example, greeter, example_programs['http_hello'], kv_modules, store_libraries, http_both, sql_libraries, engset_command, engset_node, engset_observe, engset_types],
     suite: 'examples', timeout: 600)
 endif
 

@@ -1,24 +1,23 @@
 /* http_routes.c - routes that test_http.py puts into routes.c of the template http, in front of its table. */
 
-static struct response test_null(struct request *request)
+static void test_null(es_http *request)
 {
-    database_query(request, "SELECT 1");
+    api_query(request, "SELECT 1");
     int *volatile nothing = NULL;
-    return (struct response){*nothing, NULL};
+    api_reply(request, *nothing, 0);
 }
 
-static struct response test_jansson(struct request *request)
+static void test_jansson(es_http *request)
 {
-    (void)request;
     json_t *volatile wild = (json_t *)16;
-    return (struct response){200, json_deep_copy(wild)};
+    api_reply(request, 200, json_integer_value(json_deep_copy(wild)));
 }
 
-static struct response test_loop(struct request *request)
+static void test_loop(es_http *request)
 {
     for (volatile bool goes_on = true; goes_on;)
         continue;
-    return health_get(request);
+    health_get(request);
 }
 
 static _Atomic int hanging;
@@ -30,68 +29,76 @@ static void test_hang(void)
 }
 
 /* Runs the lines of the body as statements. `crash`, `refuse` and `hang` do what they say. */
-static struct response test_sql(struct request *request)
+static void test_sql(es_http *request)
 {
-    char *lines = memcpy(es_alloc(request->body.size + 1), request->body.data, request->body.size);
-    json_t *rows = NULL;
+    const es_bin body = es_http_body(request);
+    char *lines = memcpy(es_alloc(body.size + 1), body.data, body.size);
+    es_term rows = es_nil();
     for (const char *line; (line = strsep(&lines, "\n"));) {
         if (strcmp(line, "crash") == 0)
             abort();
         else if (strcmp(line, "refuse") == 0)
-            request_refuse(403, "refused");
+            es_http_refuse(request, 403, "refused");
         else if (strcmp(line, "hang") == 0)
             test_hang();
         else
-            rows = database_query(request, line);
+            rows = api_query(request, line);
     }
-    return (struct response){200, rows};
+    api_reply(request, 200, rows);
 }
 
-static struct response test_values(struct request *request)
+static void test_values(es_http *request)
 {
     const char *sql =
         "SELECT CAST($5 AS TEXT) AS text, CAST($1 AS BIGINT) AS integer, CAST($4 AS TEXT) AS absent, "
         "CAST($2 AS DOUBLE PRECISION) AS real, CAST($3 AS BOOLEAN) AS truth";
-    return (struct response){200, database_query(request, sql, INT64_MIN, 0.1, (bool)true, null,
-                                                 request_argument(request, "text"))};
+    api_reply(request, 200,
+              api_query(request, sql, INT64_MIN, 0.1, true, ES_SQL_NULL, es_http_query(request, "text")));
 }
 
-static struct response test_echo(struct request *request)
+static es_term test_text_or_null(const char *text)
 {
-    json_t *parts = json_pack("[s, s?, s?, s?, s%]", request->segments[0], request_argument(request, "a b"),
-                              request_header(request, "empty"), request_header(request, "name"),
-                              request->body.size ? (const char *)request->body.data : "", request->body.size);
-    return (struct response){200, parts};
+    return text ? es_keep(text) : es_from_atom(ES_SQL_NULL);
 }
 
-static struct response test_text(struct request *request)
+static void test_echo(es_http *request)
 {
-    const size_t size = (size_t)request_integer("the size", request->segments[0]);
-    request_answer_text(request_argument(request, "type") ?: "text/plain",
-                        memset(es_alloc(size + 1), 'x', size));
+    api_reply(request, 200,
+              ES_LIST(es_http_param(request, "word"), test_text_or_null(es_http_query(request, "a b")),
+                      test_text_or_null(es_http_header(request, "empty")),
+                      test_text_or_null(es_http_header(request, "name")), es_http_body(request)));
 }
 
-static struct response test_status(struct request *request)
+static int64_t test_number(es_http *request)
 {
-    return (struct response){(int)request_integer("the status", request->segments[0]), json_null()};
+    return api_integer(request, "the number", es_http_param(request, "number"));
 }
+
+static void test_text(es_http *request)
+{
+    const size_t size = (size_t)test_number(request);
+    const char *text = memset(es_alloc(size + 1), 'x', size);
+    es_http_reply(request, 200, es_http_query(request, "type") ?: "text/plain", text);
+}
+
+static void test_status(es_http *request)
+{
+    api_reply(request, (int)test_number(request), ES_SQL_NULL);
+}
+
+ES_ATOMS(request_ms);
 
 /* A new connection reads the setting. */
-static struct response test_limit(struct request *request)
+static void test_limit(es_http *request)
 {
-    es_atom key;
-    if (es_atom_make("request_ms", strlen("request_ms"), &key) != ES_OK ||
-        es_application_set_env("web_shop", key, request_integer("the limit", request->segments[0])) != ES_OK)
-        abort();
-    return (struct response){204, NULL};
+    es_must(es_application_set_env("web_shop", request_ms, test_number(request)));
+    es_http_reply(request, 204, NULL, "");
 }
 
-static struct response test_node(struct request *request)
+static void test_node(es_http *request)
 {
     es_node_info info;
-    (void)request;
     es_node_info_get(&info);
-    json_t *figures = json_pack("{s:i, s:i, s:i}", "processes", (int)info.processes, "stranded",
-                                info.stranded, "hanging", hanging);
-    return (struct response){200, figures};
+    api_reply(request, 200,
+              ES_MAP("processes", info.processes, "stranded", info.stranded, "hanging", (int)hanging));
 }

@@ -29,6 +29,7 @@ endif
 # The READMEs of the templates use each optional part of the command.
 if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found()
   installed_targets = [libengset_preempt, store_libraries, engset_command, engset_node, engset_node_guarded, engset_observe, engset_types, man_pages]
+  installed_targets += [http_both, sql_libraries]
   foreach both : openssl.found() ? [libengset, libengset_tls] : [libengset]
     installed_targets += [both.get_shared_lib(), both.get_static_lib()]
   endforeach
@@ -44,7 +45,12 @@ if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found(
   test('cli/new/deploy', find_program('test_deploy.py'),
     args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir'], depends: installed_targets,
     suite: 'cli', env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
-  foreach part, suites : {'Sqlite': [], 'Postgres': [], 'Prometheus': ['all']}
+  foreach part, suites : has_http and has_sql ? {'Sqlite': [], 'Browser': ['all']} : {}
+    test('cli/new/chat/' + part.to_lower(), find_program('test_chat.py'),
+      args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
+      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
+  endforeach
+  foreach part, suites : has_http and has_sql ? {'Sqlite': [], 'Postgres': [], 'Released': [], 'Prometheus': ['all']} : {}
     test('cli/new/http/' + part.to_lower(), find_program('test_http.py'),
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
       suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, priority: priority_long, timeout: 1200)

@@ -31,13 +31,14 @@ from waiting import soon
 
 setUpModule = test_new.setUpModule
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/how-to/web-service.md'
+RELEASED = pathlib.Path(__file__).resolve().parents[1] / 'released/0.3/projects'
 LIBRARIES = ['jansson', 'sqlite3', 'libpq']
-if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which the template compiles in place of the library
+if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which are compiled in place of the library
     LIBRARIES.append('libllhttp')
-ROUTES = '''{"GET", "/test/null", test_null}, {"GET", "/test/jansson", test_jansson}, {"GET", "/test/loop", test_loop},
-    {"POST", "/test/sql", test_sql}, {"GET", "/test/values", test_values}, {"PUT", "/test/limit/*", test_limit},
-    {"GET", "/test/node", test_node}, {"POST", "/test/echo/*", test_echo}, {"GET", "/test/text/*", test_text},
-    {"GET", "/test/status/*", test_status},'''
+ROUTES = '''{"GET /test/null", test_null}, {"GET /test/jansson", test_jansson}, {"GET /test/loop", test_loop},
+    {"POST /test/sql", test_sql}, {"GET /test/values", test_values}, {"PUT /test/limit/{number}", test_limit},
+    {"GET /test/node", test_node}, {"POST /test/echo/{word}", test_echo}, {"GET /test/text/{number}", test_text},
+    {"GET /test/status/{number}", test_status},'''
 WORKERS = 16
 SPARES_KEPT = 2  # threads that a node keeps once it has needed them
 OUTAGE_S = 10
@@ -45,8 +46,8 @@ SHORT_MS, LONG_MS = 1000, 100000  # time limits: one that requests are to exceed
 TRIAL_MS = 200  # a limit that many requests in a row are to exceed
 LATE_S = OUTAGE_S / 2  # an answer that takes so long has waited for the database, and not for its time limit
 COUNT = 'UPDATE items SET price = price + 1 WHERE id = 1 RETURNING price'
-CHUNKED = b'POST /test/echo/a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n'
-LAST = b'GET /nothing HTTP/1.1\r\nConnection: close\r\n\r\n'
+CHUNKED = b'POST /test/echo/a HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n'
+LAST = b'GET /nothing HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n'
 # Reads and writes in turn, and prints the number of answers with each status.
 LOAD = '''
 local turn, threads = 0, {}
@@ -86,11 +87,14 @@ class Service(test_new.Installed):
         self.assertIn(old, routes.read_text())
         routes.write_text(routes.read_text().replace(old, new))
 
+    def add_migration(self, number, sql):
+        self.edit('NOT NULL)"}', f'NOT NULL)"}}, {{{number}, .sql = "{sql}"}}')
+
     def serve(self, settings=''):
         """Starts the service with the routes of http_routes.c and of the manual, and one item."""
         function, row = re.search(r'```c sketch\n(.*?)```.*?`(.*?)`', MANUAL.read_text(), re.S).groups()
-        table = 'const struct route routes[] = {'
-        self.edit(table, pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + table + row + ROUTES)
+        self.edit('ES_HTTP(', pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + 'ES_HTTP(')
+        self.edit('ES_ROUTES(', 'ES_ROUTES(' + row + ROUTES)
         self.shell('make release CFLAGS=-g')
         self.node, _ = self.start(f'''engset run build/release --name web_shop --set web_shop.listen={self.port} {settings} \\
             --set web_shop.request_ms={LONG_MS} --set 'web_shop.database="{self.database}"' >log 2>&1''', lambda _: is_listening(self.port))
@@ -146,7 +150,7 @@ class Service(test_new.Installed):
 
     def check_transactions(self):
         """Each write would wait for ever for the lock of a transaction that was left open."""
-        for end, status in ('refuse', 403), ('crash', 500), ("INSERT INTO items (name, price) VALUES ('tea', 1)", 409), ('SELECT 1', 200):
+        for end, status in ('refuse', 403), ('crash', 500), ("INSERT INTO items (name, price) VALUES ('tea', 1)", 409), ('SELECT 1', 500):
             self.sql(status, 'BEGIN', COUNT, end)
         self.set_limit(SHORT_MS)
         self.sql(503, 'BEGIN', COUNT, 'hang')
@@ -184,12 +188,21 @@ class Sqlite(Service):
         self.upgrade_with_short_limit()
         self.check_fall_back('POST /test/sql', 'hang')
 
-    def test_a_version_whose_schema_takes_too_long_goes_back(self):
+    def test_a_migration_runs_before_an_upgrade_and_one_that_fails_refuses_it(self):
         self.serve()
-        self.edit('.sqlite = "', '.sqlite = "CREATE TABLE slow AS WITH RECURSIVE ones(n) AS (SELECT 1 UNION ALL SELECT n FROM ones) '
-                  'SELECT count(*) FROM ones;')
-        self.upgrade_with_short_limit()
-        self.check_fall_back('GET /health')
+        self.add_migration(2, 'ALTER TABLE items ADD COLUMN note TEXT; CREATE TABLE slow AS WITH RECURSIVE ones(n) AS '
+                           '(SELECT 1 UNION ALL SELECT n FROM ones) SELECT count(*) FROM ones')
+        self.edit('.size = 16', '.migration_ms = 500, .size = 16')
+        self.shell('make release CFLAGS=-g && engset upgrade web_shop 2 --dry-run')
+        self.assertRegex(self.shell('engset upgrade web_shop 2', 1), 'version 1 stays: database: migration 2 has failed.*time limit')
+        self.sql(500, 'SELECT note FROM items')
+        self.edit('SELECT n FROM ones', 'SELECT 2')
+        self.edit('.migration_ms = 500, ', '')
+        self.assertNotIn('not checked', self.shell('make release CFLAGS=-g && engset upgrade web_shop 3'))
+        self.assertEqual(self.sql(200, 'SELECT note FROM items'), [{'note': None}])
+        self.shell('engset rollback web_shop && engset upgrade web_shop 3 --again && engset promote web_shop')
+        self.wait_until(lambda: self.attempt('engset purge web_shop'), lambda result: result.returncode == 0)
+        self.assertEqual(self.sql(200, 'SELECT number FROM engset_migrations'), [{'number': 1}, {'number': 2}])
 
     def test_slow_clients_do_not_count_against_a_version(self):
         self.serve('--set web_shop.client_ms=1000')
@@ -204,16 +217,15 @@ class Sqlite(Service):
         self.assertNotIn('refused', self.log())
 
     def test_the_readme_holds(self):
-        self.assertLessEqual(len((self.folder / 'src/routes.c').read_text().splitlines()), 150)
-        self.assertRegex(self.shell('PKG_CONFIG_LIBDIR=absent make test LIBRARIES=engset LLHTTP_SOURCE=absent', 2), 'libllhttp-dev.*node-llhttp')
-        self.assertIn('apt install libjansson-dev', self.shell('make test LIBRARIES=absent', 2))
+        self.assertLessEqual(test_new.lines_of_c(self.folder), 200)
+        self.assertIn('a library is missing', self.shell('make test LIBRARIES=absent', 2))
         self.assertIn('all tests passed', self.shell('make test'))
         self.make_run(f'--set web_shop.listen={self.port} --set web_shop.request_ms={LONG_MS}', 'listener')
         self.follow_readme(('8080', str(self.port)), 'database')
         for setting in '\'database="mysql://host/shop"\'', '\'database=":memory:"\'', 'request_ms=0':
             output = self.shell(f'make release RELEASE=other VERSION=1 CFLAGS= >/dev/null 2>&1; engset run other --set web_shop.{setting}', 1)
             self.assertRegex(output, 'web_shop.(database must|request_ms is 0)')
-        self.edit('item.price < 0', 'false')
+        self.edit('price < 0', 'false')
         self.assertIn('expected 400 and negative', self.shell('make test CFLAGS=', 2))
 
     def talk(self, *parts):
@@ -230,40 +242,40 @@ class Sqlite(Service):
         return re.findall(r'HTTP/1.1 (\d+)', self.talk(data))
 
     def check_a_request_in_parts(self):
-        request = (b'POST /test/echo/%41+%4?x&&a+b=%26+=% HTTP/1.1\r\nEmpty:\r\nNAME:  a b \r\nTransfer-Encoding: chunked\r\n'
+        request = (b'POST /test/echo/%41+%4?x&&a+b=%26+=% HTTP/1.1\r\nHost: a\r\nEmpty:\r\nNAME:  a b \r\nTransfer-Encoding: chunked\r\n'
                    b'Connection: close\r\n\r\n2\r\nab\r\n1;x=y\r\nc\r\n0\r\nName: trailer\r\n\r\n')
         for parts in [request + LAST], [bytes([byte]) for byte in request]:
             self.assertEqual(self.talk(*parts).split('\r\n\r\n')[1:], ['["A+%4","& =%","","a b","abc"]\n'])
         with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, client.makefile('rb') as answers:
-            client.sendall(b'POST /test/echo/a HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n')
+            client.sendall(b'POST /test/echo/a HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n')
             self.assertEqual(answers.readline(), b'HTTP/1.1 100 Continue\r\n')
             client.sendall(b'ok')
             client.shutdown(socket.SHUT_WR)
             self.assertIn(b'"ok"]', answers.read())
 
     def check_the_ends_of_requests_and_answers(self):
-        for first in (b'GET /health HTTP/1.0\r\nConnection: keep-alive\r\n\r\n', b'GET /test/text/20000000 HTTP/1.1\r\n\r\n',
-                      b'POST /test/echo/a HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 1\r\n\r\na\r\n'):
+        for first in (b'GET /health HTTP/1.0\r\nConnection: keep-alive\r\n\r\n', b'GET /test/text/20000000 HTTP/1.1\r\nHost: a\r\n\r\n',
+                      b'POST /test/echo/a HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 1\r\n\r\na\r\n'):
             self.assertEqual(self.exchange(first + LAST), ['200', '404'])
-        self.assertEqual(self.exchange(b'GET /test/text/1 HTTP/1.1\r\n\r\n' * 300 + LAST), ['200'] * 300 + ['404'])
+        self.assertEqual(self.exchange(b'GET /test/text/1 HTTP/1.1\r\nHost: a\r\n\r\n' * 300 + LAST), ['200'] * 300 + ['404'])
         self.assertRegex(self.talk(b'HEAD /test/text/7 HTTP/1.0\r\n\r\n'), r'(?s)Date: \w+, .* GMT\r.*Content-Length: 7\r\n\r\n\Z')
         self.expect('GET /test/text/1?type=a%0D%0Ab:c', 500)
         for header, status in ((b'Content-Length : 0', '400'), (b'Content-Length: 0\r\nContent-Length: 1', '400'), (b'A: \0', '400'),
                                (b'Content-Length: 5\r\nTransfer-Encoding: chunked', '400'), (b'Transfer-Encoding: gzip, chunked', '501')):
-            self.assertEqual(self.exchange(b'POST /test/echo/a HTTP/1.1\r\n%s\r\n\r\n' % header + LAST), [status], header)
+            self.assertEqual(self.exchange(b'POST /test/echo/a HTTP/1.1\r\nHost: a\r\n%s\r\n\r\n' % header + LAST), [status], header)
 
     def check_line_ends(self):
         self.assertEqual(self.exchange(CHUNKED + b'4\r\n\n \r\r\r\n0\r\n\r\n' + LAST), ['200', '404'])
         heads = b'A: b\rXC: d', b'A:\rXC: d', b'A:\rC: d', b'A: b\nC: d', b'A:\nC: d', b'A: b\r\n c', b': a', b'A: b\r\n\rX'
         bodies = b'1\rXa\r\n0', b'1\na\r\n0', b'1\r\naXX0', b'1\r\na\n0', b'1;a="\n"\r\na\r\n0', b'0\r\nA:\rB: c'
-        for wrong in (*(b'GET /health HTTP/1.1\r\n' + head for head in heads), *(CHUNKED + body for body in bodies),
+        for wrong in (*(b'GET /health HTTP/1.1\r\nHost: a\r\n' + head for head in heads), *(CHUNKED + body for body in bodies),
                       b'GET /health HTTP/1.1\nA: b', b'GET /health', b'PRI * HTTP/2.0\r\n\r\nSM', CHUNKED.replace(b'1.1', b'1.0') + b'0'):
             self.assertEqual(self.exchange(wrong + b'\r\n\r\n' + LAST), ['400'], wrong)
-        self.assertIn(' 400 ', self.talk(b'GET /health HTTP/1.1\r\nA:\r', b'C: d\r\n\r\n' + LAST))
+        self.assertIn(' 400 ', self.talk(b'GET /health HTTP/1.1\r\nHost: a\r\nA:\r', b'C: d\r\n\r\n' + LAST))
 
     def check_the_limit_of_lines(self):
         for size, statuses in (32768, ['200', '404']), (32769, ['431']):
-            self.assertEqual(self.exchange(b'GET /health HTTP/1.1\r\nA:'.ljust(size - 5) + b'b\r\n\r\n' + LAST), statuses)
+            self.assertEqual(self.exchange(b'GET /health HTTP/1.1\r\nHost: a\r\nA:'.ljust(size - 5) + b'b\r\n\r\n' + LAST), statuses)
         for beginning in b'1;', b'0\r\nA: ':
             self.assertEqual(self.exchange(CHUNKED + beginning + b'a' * 33000), ['431'])
         self.assertEqual(self.exchange(CHUNKED + b'1\r\na\r\n' * 20000 + b'0\r\n\r\n' + LAST), ['200', '404'])
@@ -295,7 +307,7 @@ class Sqlite(Service):
         """A connection that crashes gives no answer. The end of each request completes what the damage has left open."""
         dice = random.Random(1)
         for _ in range(300):
-            request = bytearray(b'GET /a%41?b=%4&c HTTP/1.1\r\nA:\r\nB: c d\r\nExpect: e\r\n\r\n')
+            request = bytearray(b'GET /a%41?b=%4&c HTTP/1.1\r\nHost: a\r\nA:\r\nB: c d\r\nExpect: e\r\n\r\n')
             for _ in range(2):
                 at = dice.randrange(len(request))
                 request[at:at + dice.randrange(3)] = dice.choices(b'\0\t\r\n %&:=?a\xff', k=dice.randrange(3))
@@ -342,11 +354,11 @@ class Sqlite(Service):
         beginnings = [b'', b'GET /hea', b'POST /items HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{']
         self.assertEqual(self.at_once(3, lambda: self.exchange(beginnings.pop())), [[], [], []])
         with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, self.assertRaises(ConnectionError):
-            client.sendall(b'GET /test/text/50000000 HTTP/1.1\r\n\r\n')
+            client.sendall(b'GET /test/text/50000000 HTTP/1.1\r\nHost: a\r\n\r\n')
             self.wait_until(lambda: client.send(b'\n'), lambda _: False)  # it takes no answer
 
     def test_a_request_gets_503_at_once_if_too_many_wait(self):
-        self.shell('sed -i "s/size = 16, .queue_limit = 1000/size = 1, .queue_limit = 0/" src/application.c')
+        self.edit('size = 16, .queue_limit = 1000', 'size = 1, .queue_limit = -1')
         self.serve()
         holder = self.connect()
         self.addCleanup(holder.close)
@@ -393,11 +405,11 @@ class Postgres(Service):
         return int(re.search(r'^slowest (\d+)', output, re.M)[1]) / 1e6
 
     def backends(self):
-        return int(self.server.ask("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'web_shop'"))
+        return int(self.server.ask("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'engset'"))
 
     def test_make_test_values_transactions_and_the_time_limit(self):
         self.assertIn('all tests passed', self.shell(f'make test CFLAGS=-g DATABASE={self.database}'))
-        self.assertEqual(self.server.ask('SELECT count(*) FROM items; DROP TABLE items').split()[0], '1')
+        self.assertEqual(self.server.ask('SELECT count(*) FROM items; DROP TABLE items, engset_migrations').split()[0], '1')
         self.env['GUARDED'] = '1'
         self.serve()
         self.check_values()
@@ -406,8 +418,6 @@ class Postgres(Service):
         self.server.stop()  # the workers are idle
         self.server.start()
         self.at_once(2 * WORKERS, lambda: self.expect('GET /health', 200))
-        self.server.stop()  # new connections get the short limit
-        self.server.start()
         self.check_time_limit('SELECT pg_sleep(1000)')
         self.check_the_route_of_the_manual()
         self.wait_until(lambda: self.server.ask("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"),
@@ -416,7 +426,7 @@ class Postgres(Service):
     def test_neither_a_crash_nor_an_upgrade_fails_another_request(self):
         self.serve(f'--set web_shop.client_ms={LIMIT_S * 1000}')
         self.edit('"ok"', '"fine"')
-        self.edit('BIGINT NOT NULL)"', 'BIGINT NOT NULL); CREATE TABLE IF NOT EXISTS orders (id BIGINT)"')
+        self.add_migration(2, 'CREATE TABLE orders (id BIGINT)')
         self.shell('make release CFLAGS=-g && make release CFLAGS=-g')
         self.load_start()
         client = self.connect()
@@ -451,8 +461,6 @@ class Postgres(Service):
         self.check_fall_back('POST /test/sql', 'SELECT pg_sleep(1000)')
 
     def test_requests_get_503_while_the_database_is_stopped_and_then_all_is_as_before(self):
-        # A connection to the database would keep the short limit.
-        self.edit('.postgres = "', '.postgres = "SET statement_timeout = 0;')
         self.serve()
         processes = self.expect('GET /test/node', 200)['processes']
         threads = self.count('task')
@@ -476,6 +484,25 @@ class Postgres(Service):
             self.wait_until(lambda: self.count('task'), lambda count: count <= threads + SPARES_KEPT)
             self.wait_until(lambda: self.expect('GET /test/node', 200), lambda now: now['processes'] <= processes and not now['stranded'])
         self.assertNotRegex(self.log(), r'error\[E')
+
+
+class Released(Service):
+    """The projects that `engset new` of 0.3.0 has made."""
+
+    def copy(self, name):
+        self.folder = pathlib.Path(shutil.copytree(RELEASED / name, self.home / name))
+
+    def test_a_project_of_tcp_builds_and_passes_its_test(self):
+        self.copy('old_tcp')
+        self.assertIn('passed', self.shell('make test release SEEDS=1 CFLAGS= GUARDED=0'))
+
+    def test_a_project_of_http_builds_and_todays_template_adopts_its_database(self):
+        project = self.folder
+        self.copy('old_http')
+        self.assertIn('all tests passed', self.shell('make test CFLAGS= GUARDED=0'))
+        self.database, self.folder = self.folder / 'build/test.db', project
+        self.serve()
+        self.assertEqual([item['name'] for item in self.expect('GET /items', 200)], ["'); DROP TABLE items; --", 'tea'])
 
 
 class Prometheus(Service):
@@ -516,7 +543,7 @@ class Prometheus(Service):
 
 
 if __name__ == '__main__':
-    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Prometheus': ['prometheus', 'promtool']}[sys.argv[1].split('.')[0]]]
+    tools = ['make', 'pkg-config', *{'Sqlite': ['curl'], 'Postgres': ['wrk'], 'Released': [], 'Prometheus': ['prometheus', 'promtool']}[sys.argv[1].split('.')[0]]]
     missing = [tool for tool in tools if not shutil.which(tool)]
     missing = missing or [name for name in LIBRARIES if os_process.run('pkg-config', '--exists', name, status=None).returncode]
     if sys.argv[1].startswith('Postgres') and not postgres.INITDB:

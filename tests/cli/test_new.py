@@ -30,6 +30,10 @@ def setUpModule():
     os_process.run('meson', 'install', '-C', BUILD, '--no-rebuild', '--quiet', '--destdir', ROOT.name, timeout=None)
 
 
+def lines_of_c(project):
+    return sum(len(file.read_text().splitlines()) for file in project.glob('src/*'))
+
+
 class Installed(unittest.TestCase):
     def setUp(self):
         self.folder = self.home = pathlib.Path(tempfile.mkdtemp(prefix='a user ', dir=ROOT.name))
@@ -184,7 +188,7 @@ class Names(Installed):
         for cause, rows in {'begins with a letter': ['""', '.', '/', '9lives', '"a b"', 'a.b', 'café', "'a$b'", '-- -a'],
                             'at most 40': ['x' * 41], 'too long': ['x/' * 3000], 'Engset reserves': ['es', 'ES-start', 'undefined'],
                             'Erlang uses': ['logger --template elixir'], 'one NAME': ['', 'a tcp'], 'has no option --force': ['a --force'],
-                            'server, tcp, http or elixir': ['a --template udp', 'a --template']}.items():
+                            'server, tcp, http, chat or elixir': ['a --template udp', 'a --template']}.items():
             for arguments in rows:
                 self.assertIn(cause, self.shell(f'engset new {arguments}', 2))
         self.assertEqual(os.listdir(self.home), [])

@@ -24,5 +24,6 @@ passes() {
 passes server '200 seeds passed'
 passes tcp '200 seeds passed'
 passes http 'all tests passed'
+passes chat 'all tests passed'
 $install elixir >/dev/null
 passes elixir ' 0 failures'

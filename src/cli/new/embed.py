@@ -23,24 +23,35 @@ SERVER_SOURCES = COMMON | {
     'test/test.c': ['server/test.c'],
 }
 SERVER = SERVER_SOURCES | SERVICE | {
-    'Dockerfile': ['common/build.docker', 'common/image.docker', 'common/start.docker'],
+    'Dockerfile': ['common/build.docker', 'common/install.docker', 'common/image.docker', 'common/start.docker'],
     'README.md': ['server/start.md', 'common/operate.md', 'common/deploy.md', 'common/service.md'],
 }
 TCP = COMMON | SERVICE | {
-    'Dockerfile': ['common/build.docker', 'common/image.docker', 'tcp/image.docker', 'common/start.docker'],
+    'Dockerfile': ['common/build.docker', 'common/install.docker', 'common/image.docker', 'tcp/image.docker', 'common/start.docker'],
     'README.md': ['tcp/start.md', 'common/operate.md', 'common/deploy.md', 'common/service.md'],
     'src/application.c': ['tcp/application.c'],
     'src/connection.c': ['tcp/connection.c'],
     'test/test.c': ['tcp/test.c'],
 }
-HTTP_SOURCES = ('application.c', 'connection.c', 'connection.h', 'database.c', 'database.h', 'postgres.c', 'reader.c', 'reader.h',
-                'request.c', 'request.h', 'routes.c', 'sqlite.c', 'trial.c', 'trial.h', 'worker.c', 'worker.h')
-HTTP = {f'src/{name}': [f'http/{name}'] for name in HTTP_SOURCES} | SERVICE | {
+# For the templates on engset-http and engset-sql.
+WEB = SERVICE | {
     '.gitignore': ['common/gitignore', 'http/gitignore'],
-    'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/image.docker', 'http/image.docker', 'common/start.docker'],
-    'Makefile': ['common/rules.mk', 'http/rules.mk'],
+    'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'common/image.docker', 'http/image.docker',
+                   'common/start.docker'],
+}
+HTTP = WEB | {f'src/{name}': [f'http/{name}'] for name in ('api.c', 'api.h', 'application.c', 'routes.c')} | {
+    'Makefile': ['common/rules.mk', 'http/rules.mk', 'common/libraries.mk'],
     'README.md': ['http/start.md', 'common/deploy.md', 'common/service.md'],
     'test/test.c': ['http/test.c'],
+}
+CHAT = WEB | {f'src/{name}': [f'chat/{name}'] for name in ('application.c', 'chat.h', 'routes.c', 'socket.c')} | {
+    'Makefile': ['common/rules.mk', 'chat/rules.mk', 'common/libraries.mk'],
+    'README.md': ['chat/start.md', 'common/deploy.md', 'common/service.md'],
+    'cluster.sh': ['chat/cluster.sh'],
+    'page/chat.css': ['chat/chat.css'],
+    'page/chat.js': ['chat/chat.js'],
+    'page/index.html': ['chat/index.html'],
+    'test/test.c': ['chat/test.c'],
 }
 ELIXIR = SERVER_SOURCES | {
     '.gitignore': ['common/gitignore', 'elixir/gitignore'],
@@ -53,7 +64,7 @@ ELIXIR = SERVER_SOURCES | {
     'test/test_helper.exs': ['elixir/test_helper.exs'],
     'vendor/engset_program.erl': ['../../../../clients/beam/engset_program/src/engset_program.erl'],
 }
-TEMPLATES = {'server': SERVER, 'tcp': TCP, 'http': HTTP, 'elixir': ELIXIR}
+TEMPLATES = {'server': SERVER, 'tcp': TCP, 'http': HTTP, 'chat': CHAT, 'elixir': ELIXIR}
 
 
 def row(template: str, path: str, sources: list[str]) -> str:

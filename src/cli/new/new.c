@@ -17,7 +17,7 @@
 enum { NAME_LENGTH_MAX = 40, FILE_PATH_MAX = 64 };
 
 static const char usage[] =
-    "Usage: engset new NAME [--template server|tcp|http|elixir]\n"
+    "Usage: engset new NAME [--template server|tcp|http|chat|elixir]\n"
     "       engset new shop --template tcp\n\n"
     "Makes the folder NAME with a supervised server, its test, a README, and a Makefile with the targets "
     "run,\n"
@@ -27,6 +27,7 @@ static const char usage[] =
 static const char notes[] = "  server   a server that holds state and answers calls\n"
                             "  tcp      the same behind a listener, with a line-based protocol\n"
                             "  http     a JSON API on SQLite or PostgreSQL, with a process for each request\n"
+                            "  chat     rooms in a browser, by WebSocket, on one node or several\n"
                             "  elixir   the server below the supervisor of a Mix project, which calls it\n\n"
                             "Exit status: 0 done, 1 the folder exists or cannot be written, 2 misuse.";
 
@@ -37,7 +38,7 @@ struct project {
 
 static const struct esi_option known[] = {
     {"--template", "KIND", ESI_ALL, esi_read_text, offsetof(struct project, template_name), "the project",
-     "server", .choices = "server, tcp, http or elixir"},
+     "server", .choices = "server, tcp, http, chat or elixir"},
     {0},
 };
 
@@ -186,7 +187,7 @@ int esi_verb_new(int argc, char **argv)
     struct project project = {0};
     const struct esi_arguments given = esi_syntax_read(&syntax, argc, argv, &project);
     if (!file_next(&project, NULL))
-        esi_syntax_refuse("--template needs server, tcp, http or elixir");
+        esi_syntax_refuse("--template needs server, tcp, http, chat or elixir");
     if (given.count != 1)
         esi_syntax_refuse("new needs one NAME, as in engset new shop --template tcp");
     project.folder = given.operands[0];

@@ -1,105 +1,96 @@
-/* routes.c - the API: its tables, routes and queries. Replace them with yours.
- *
- * Each request runs in a process of its own. If it crashes, its client gets 500. JSON values belong to that
- * process and are freed with it, so a route needs no json_decref(), and must keep none in a static variable. */
-#include <string.h>
-#include "database.h"
+/* routes.c - the API: its tables, routes and queries. Replace them with yours. Each request is a process. Rows and
+ * JSON values are freed with it, so a route frees nothing, and must keep none in a static variable. */
+#include "api.h"
 
-enum { NAME_BYTES_MAX = 100 };
+/* Each migration runs once, at a start or an upgrade. To change the tables, add one with the next number. */
+ES_SQL(database, .setting = "database", .size = 16, .queue_limit = 1000,
+       ES_MIGRATIONS({1,
+                      .sqlite = "CREATE TABLE IF NOT EXISTS items (id INTEGER PRIMARY KEY AUTOINCREMENT,"
+                                " name TEXT NOT NULL UNIQUE, price INTEGER NOT NULL)",
+                      .postgres = "CREATE TABLE IF NOT EXISTS items (id BIGSERIAL PRIMARY KEY,"
+                                  " name TEXT NOT NULL UNIQUE, price BIGINT NOT NULL)"}));
 
-/* These statements run at each new connection to the database, so they must do no harm when repeated. */
-const struct schema schema = {
-    .sqlite = "CREATE TABLE IF NOT EXISTS items ("
-              "id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, price INTEGER NOT NULL)",
-    .postgres = "CREATE TABLE IF NOT EXISTS items ("
-                "id BIGSERIAL PRIMARY KEY, name TEXT NOT NULL UNIQUE, price BIGINT NOT NULL)",
-};
-
-struct item {
-    const char *name;
-    json_int_t price;
-};
-
-static struct item item_from_body(const struct request *request)
+/* Runs `sql` with the name and the price of the body, and `id` unless that is NULL. */
+static es_term item_write(es_http *request, const char *sql, const int64_t *id)
 {
-    struct item item;
-    request_unpack(request, "{s:s, s:I !}", "name", &item.name, "price", &item.price);
-    if (!*item.name || strlen(item.name) > NAME_BYTES_MAX)
-        request_refuse(400, "name must have 1 to %d bytes", NAME_BYTES_MAX);
-    if (item.price < 0)
-        request_refuse(400, "price must not be negative");
-    return item;
+    enum { NAME_BYTES_MAX = 100 };
+    const char *name = json_string_value(api_field(request, 2, "name", JSON_STRING));
+    const int64_t price = json_integer_value(api_field(request, 2, "price", JSON_INTEGER));
+    if (!*name || strlen(name) > NAME_BYTES_MAX)
+        es_http_refuse(request, 400, "name must have 1 to %d bytes", NAME_BYTES_MAX);
+    if (price < 0)
+        es_http_refuse(request, 400, "price must not be negative");
+    return id ? api_query(request, sql, name, price, *id) : api_query(request, sql, name, price);
 }
 
-static json_t *item_from_rows(json_t *rows)
+static void item_reply(es_http *request, int status, es_term rows)
 {
-    if (json_array_size(rows) == 0)
-        request_refuse(404, "there is no such item");
-    return json_array_get(rows, 0);
+    es_term item;
+    if (!es_match(rows, ES_LIST(&item)))
+        es_http_refuse(request, 404, "there is no such item");
+    api_reply(request, status, item);
 }
 
 /* Gives up to 100 items. ?after=ID gives the next ones. */
-static struct response items_list(struct request *request)
+static void items_list(es_http *request)
 {
-    const char *after = request_argument(request, "after");
-    const json_int_t last_id = after ? request_integer("after", after) : 0;
-    const char *sql = "SELECT id, name, price FROM items WHERE id > $1 ORDER BY id LIMIT 100";
-    return (struct response){200, database_query(request, sql, last_id)};
+    const char *after = es_http_query(request, "after");
+    const int64_t id = after ? api_integer(request, "after", after) : 0;
+    api_reply(
+        request, 200,
+        api_query(request, "SELECT id, name, price FROM items WHERE id > $1 ORDER BY id LIMIT 100", id));
 }
 
-static struct response items_create(struct request *request)
+static void items_create(es_http *request)
 {
-    const struct item item = item_from_body(request);
     const char *sql = "INSERT INTO items (name, price) VALUES ($1, $2) RETURNING id, name, price";
-    return (struct response){201, item_from_rows(database_query(request, sql, item.name, item.price))};
+    item_reply(request, 201, item_write(request, sql, NULL));
 }
 
-static struct response item_get(struct request *request)
+static void item_get(es_http *request)
 {
-    const json_int_t id = request_integer("the id", request->segments[0]);
-    const char *sql = "SELECT id, name, price FROM items WHERE id = $1";
-    return (struct response){200, item_from_rows(database_query(request, sql, id))};
+    const int64_t id = api_integer(request, "the id", es_http_param(request, "id"));
+    item_reply(request, 200, api_query(request, "SELECT id, name, price FROM items WHERE id = $1", id));
 }
 
-static struct response item_put(struct request *request)
+static void item_put(es_http *request)
 {
-    const json_int_t id = request_integer("the id", request->segments[0]);
-    const struct item item = item_from_body(request);
-    const char *sql = "UPDATE items SET name = $2, price = $3 WHERE id = $1 RETURNING id, name, price";
-    return (struct response){200, item_from_rows(database_query(request, sql, id, item.name, item.price))};
+    const int64_t id = api_integer(request, "the id", es_http_param(request, "id"));
+    const char *sql = "UPDATE items SET name = $1, price = $2 WHERE id = $3 RETURNING id, name, price";
+    item_reply(request, 200, item_write(request, sql, &id));
 }
 
-static struct response item_delete(struct request *request)
+static void item_delete(es_http *request)
 {
-    const json_int_t id = request_integer("the id", request->segments[0]);
-    const char *sql = "DELETE FROM items WHERE id = $1 RETURNING id, name, price";
-    return (struct response){200, item_from_rows(database_query(request, sql, id))};
+    const int64_t id = api_integer(request, "the id", es_http_param(request, "id"));
+    item_reply(request, 200,
+               api_query(request, "DELETE FROM items WHERE id = $1 RETURNING id, name, price", id));
 }
 
 /* For a probe that restarts the service. It needs no database, which a restart would not repair. */
-static struct response live_get(struct request *request)
+static void live_get(es_http *request)
 {
-    return (struct response){204, NULL};
+    es_http_reply(request, 204, NULL, "");
 }
 
 /* For a load balancer. The query answers with 503 if the database does not. */
-static struct response health_get(struct request *request)
+static void health_get(es_http *request)
 {
-    database_query(request, "SELECT 1");
-    return (struct response){200, json_pack("{s:s}", "status", "ok")};
+    api_query(request, "SELECT 1");
+    api_reply(request, 200, ES_MAP("status", "ok"));
 }
 
 /* For Prometheus. Each client can read it, so let the proxy in front of the service refuse this path. */
-static struct response metrics_get(struct request *request)
+static void metrics_get(es_http *request)
 {
     const char *text = es_metrics_text();
     if (!text)
-        request_refuse(503, "%s", es_last_detail());
-    request_answer_text("text/plain; version=0.0.4; charset=utf-8", text);
+        es_http_refuse(request, 503, "%s", es_last_detail());
+    es_http_reply(request, 200, "text/plain; version=0.0.4; charset=utf-8", text);
 }
 
-const struct route routes[] = {
-    {"GET", "/live", live_get},    {"GET", "/health", health_get},      {"GET", "/metrics", metrics_get},
-    {"GET", "/items", items_list}, {"POST", "/items", items_create},    {"GET", "/items/*", item_get},
-    {"PUT", "/items/*", item_put}, {"DELETE", "/items/*", item_delete}, {0}, /* the end */
-};
+ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .socket_name = "web"},
+        .reads_settings = true, .has_json_errors = true, .after = api_after, .probe = api_probe,
+        ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
+                  {"GET /items", items_list}, {"POST /items", items_create}, {"GET /items/{id}", item_get},
+                  {"PUT /items/{id}", item_put}, {"DELETE /items/{id}", item_delete}));

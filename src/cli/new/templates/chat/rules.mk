@@ -1,0 +1,19 @@
+# The libraries, by their names in pkg-config. Add yours.
+LIBRARIES = engset-http engset-sql
+
+# The page is a part of the module, so that each version has its own.
+build/test build/test-guarded: $(wildcard page/*)
+
+.PHONY: cluster cluster-release
+
+# Starts the sources as they are now on two nodes, with a PostgreSQL of their own.
+cluster:
+	@! engset status $(NAME)1 >/dev/null 2>&1 || { echo "the cluster runs already"; exit 1; }
+	rm -rf build/node1 build/node2
+	@$(MAKE) --no-print-directory cluster-release
+	sh cluster.sh $(ARGS)
+
+# Adds a version to the release folders of both nodes.
+cluster-release:
+	@$(MAKE) --no-print-directory release RELEASE=build/node1
+	mkdir -p build/node2 && cp -r "$$(ls -dt build/node1/*/ | head -n 1)" build/node2
