@@ -33,7 +33,10 @@ if __name__ == '__main__':
     tls = build / 'src' / 'tls' / 'libengset-tls.so'
     if tls.exists():
         shown |= exported(tls)
-    table = rows(top, [OF_ITS_OWN] if tls.exists() else [OF_ITS_OWN, 'tls.c'])
+    http = build / 'src' / 'http' / 'libengset-http.so'
+    if http.exists():
+        shown |= exported(http)
+    table = rows(top, [OF_ITS_OWN] + [name for name, library in (('tls.c', tls), ('http.c', http)) if not library.exists()])
     sql = build / 'src' / 'sql' / 'libengset-sql.so'
     shown |= exported(sql) if sql.exists() else {name for name in table if '_sql_' in name}
     faults = [f'{name} is exported, but has no row in tests/sweep' for name in sorted(shown - set(table))]
