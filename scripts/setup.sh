@@ -18,8 +18,8 @@ build|pkg-config|cmd pkg-config|required|finds libraries
 build|python3|cmd python3|required|Meson and the demo run on it
 build|libssl-dev|file /usr/include/openssl/ssl.h|optional|encrypted streams: libengset-tls
 build|libllhttp-dev|llhttp|optional|HTTP and WebSocket: libengset-http
-build|libsqlite3-dev|file /usr/include/sqlite3.h|optional|entities in a file: libengset-sqlite
-build|libpq-dev|module libpq|optional|entities in PostgreSQL: libengset-postgres
+build|libsqlite3-dev|file /usr/include/sqlite3.h|optional|entities in a file, and queries: libengset-sqlite, libengset-sql
+build|libpq-dev|module libpq|optional|entities in PostgreSQL, and queries: libengset-postgres, libengset-sql
 build|libjansson-dev|file /usr/include/jansson.h|optional|the subcommands that watch a running node
 build|libmicrohttpd-dev|file /usr/include/microhttpd.h|optional|the dashboard: engset observe
 build|libdw-dev|file /usr/include/elfutils/libdw.h|optional|an upgrade compares the layouts of states
@@ -33,7 +33,7 @@ test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node
 test|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
 test|python3-redis|file /usr/lib/python3/dist-packages/redis|optional|a client of examples/kv
 test|redis-server|cmd redis-server|optional|gives the answers that examples/kv must give
-test|postgresql|postgres|optional|the database in the tests of entities, and of engset new --template http
+test|postgresql|postgres|optional|the database in the tests of entities, of libengset-sql, and of the templates http and chat
 test|sip-tester|cmd sipp|optional|plays the telephones of the exchange
 test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange
 test|erlang-base|cmd erl|optional|the real Erlang that the semantic cases are compared with
@@ -50,7 +50,7 @@ test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
 test-all|pyflakes3|cmd pyflakes3|optional|finds mistakes in new scripts
 test-all|mypy|cmd mypy|optional|checks the types in new scripts
 test-all|eslint|cmd eslint|optional|finds mistakes in the dashboard's JavaScript
-test-all|chromium|cmd chromium|optional|shows the dashboard and the site in their tests
+test-all|chromium|cmd chromium|optional|shows the dashboard, the site and the template chat in their tests
 test-all|mkdocs-material|material|optional|builds the site for its test
 test-all|patch|cmd patch|required|puts in the bugs that the tests must find
 test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64

@@ -57,7 +57,7 @@ PATH=$PWD/build/bin:$PATH
 
 # The part `tree` runs the tests of these suites, and the part `gcc` all others.
 tree_suites=(all long source models explore seeded released bench fuzz)
-read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}" src/meson.build) tls http cli story"
+read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}" src/meson.build) tls http sql cli story"
 
 cores=$(nproc)
 

@@ -211,7 +211,7 @@ class Sqlite(Service):
         def stall():
             with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client:
                 client.sendall(CHUNKED)
-                self.assertEqual(client.recv(1), b'')
+                self.assertIn(b' 408 ', client.recv(1000))
         self.at_once(20, stall)
         self.assertIn('processes', self.shell('engset promote web_shop && engset status web_shop'))
         self.assertNotIn('refused', self.log())
@@ -269,8 +269,9 @@ class Sqlite(Service):
         heads = b'A: b\rXC: d', b'A:\rXC: d', b'A:\rC: d', b'A: b\nC: d', b'A:\nC: d', b'A: b\r\n c', b': a', b'A: b\r\n\rX'
         bodies = b'1\rXa\r\n0', b'1\na\r\n0', b'1\r\naXX0', b'1\r\na\n0', b'1;a="\n"\r\na\r\n0', b'0\r\nA:\rB: c'
         for wrong in (*(b'GET /health HTTP/1.1\r\nHost: a\r\n' + head for head in heads), *(CHUNKED + body for body in bodies),
-                      b'GET /health HTTP/1.1\nA: b', b'GET /health', b'PRI * HTTP/2.0\r\n\r\nSM', CHUNKED.replace(b'1.1', b'1.0') + b'0'):
+                      b'GET /health HTTP/1.1\nA: b', b'GET /health', CHUNKED.replace(b'1.1', b'1.0') + b'0'):
             self.assertEqual(self.exchange(wrong + b'\r\n\r\n' + LAST), ['400'], wrong)
+        self.assertEqual(self.exchange(b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n' + LAST), ['505'])
         self.assertIn(' 400 ', self.talk(b'GET /health HTTP/1.1\r\nHost: a\r\nA:\r', b'C: d\r\n\r\n' + LAST))
 
     def check_the_limit_of_lines(self):
@@ -352,7 +353,7 @@ class Sqlite(Service):
     def test_a_client_that_is_too_slow_is_closed(self):
         self.serve('--set web_shop.client_ms=2000')
         beginnings = [b'', b'GET /hea', b'POST /items HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n{']
-        self.assertEqual(self.at_once(3, lambda: self.exchange(beginnings.pop())), [[], [], []])
+        self.assertEqual(sorted(self.at_once(3, lambda: self.exchange(beginnings.pop()))), [[], ['408'], ['408']])
         with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, self.assertRaises(ConnectionError):
             client.sendall(b'GET /test/text/50000000 HTTP/1.1\r\nHost: a\r\n\r\n')
             self.wait_until(lambda: client.send(b'\n'), lambda _: False)  # it takes no answer
