@@ -89,7 +89,7 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  *                found a deadlock
  *   ES_ETIMEOUT  the statement is stopped, but may have taken effect
  *   ES_ECLOSED   the connection is lost, or `database` does not run. The statement may have taken effect
- *   ES_ENOMEM
+ *   ES_ENOMEM    the caller may also end with system_limit
  *
  * es_last_detail() has the database's own words, which may quote data. Process only. */
 #define es_sql_query(database, timeout_ms, rows, sql, ...) \
@@ -100,7 +100,8 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
 ES_API bool es_sql_is_in_transaction(const es_behaviour *database);
 
 /* Checks that the database answers, on a new connection: so it also succeeds while slow queries fill the pool. It
- * suits .probe of engset/http.h. ES_EBUSY, ES_ETIMEOUT: it does not. ES_ECLOSED, ES_ENOMEM, ES_ELIMIT. Process only. */
+ * suits .probe of engset/http.h. ES_EBUSY, ES_ETIMEOUT: the database does not answer. ES_ELIMIT: no process is
+ * free. Other errors as es_sql_query(). Process only. */
 ES_API ES_CHECKED es_err es_sql_ping(const es_behaviour *database, int64_t timeout_ms);
 
 /* ------------------------ values */

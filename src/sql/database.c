@@ -50,7 +50,8 @@ static void job_main(es_term args)
     } else if (error == ES_EBUSY && is_server) {
         error = ES_ENOTFOUND;
     }
-    es_must(es_send(parent, ES_TUPLE(es_self(), (int)error, es_last_detail())));
+    if (es_send(parent, ES_TUPLE(es_self(), (int)error, es_last_detail())) != ES_OK)
+        es_exit(es_am_system_limit);
 }
 
 /* `work` is a list of migrations, or `ping`. ES_ENOTFOUND: the server cannot be reached. The caller's stack may be

@@ -46,7 +46,7 @@ static es_err worker_connect(worker *self, int64_t deadline_ns)
                                esi_sql_ms_until(deadline_ns), &answer);
     if (error == ES_OK)
         error = worker_open(self, answer, deadline_ns);
-    else
+    else if (error == ES_ETIMEOUT)
         error = es_fail(ES_EBUSY, "the process of the database has not answered: it may run migrations");
     es_drop(answer);
     if (error != ES_OK && !self->was_unreachable)
