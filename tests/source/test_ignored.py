@@ -17,7 +17,7 @@ import source_tree
 
 # Reason -> functions.
 CANNOT_FAIL: dict[str, str] = {
-    'gives no failure': '_exit abort dl_iterate_phdr exit explicit_bzero free freeaddrinfo freeifaddrs longjmp memcpy memmove memset pthread_exit qsort qsort_r siglongjmp strcpy '
+    'gives no failure': '_exit abort dl_iterate_phdr exit explicit_bzero free freeaddrinfo freeifaddrs freelocale longjmp memcpy memmove memset pthread_exit qsort qsort_r siglongjmp strcpy '
                         'strncpy strtoull tdestroy thrd_exit umask __chk_fail __pthread_register_cancel __pthread_unregister_cancel _pthread_cleanup_pop',
     'cuts what is too long, and always ends it': 'snprintf vsnprintf',
     'its descriptor, folder or library is open, and is closed whatever it says': 'close closedir dlclose',
@@ -33,7 +33,8 @@ CANNOT_FAIL: dict[str, str] = {
         pthread_rwlock_rdlock pthread_rwlock_unlock pthread_rwlock_wrlock timer_delete sem_destroy sem_init sem_post''',
     'the thread exists, and no other thread joins it': 'pthread_detach pthread_join',
     "libpq's and SQLite's own: gives no failure, only one for a wrong argument, or that of the last step again": '''
-        PQclear PQconninfoFree PQfinish PQsetNoticeProcessor sqlite3_bind_int sqlite3_busy_timeout sqlite3_finalize sqlite3_reset''',
+        PQclear PQconninfoFree PQfinish PQsetNoticeProcessor sqlite3_bind_int sqlite3_busy_timeout sqlite3_finalize sqlite3_reset
+        PQfreemem sqlite3_busy_handler sqlite3_close_v2 sqlite3_progress_handler sqlite3_sleep sqlite3_value_free''',
     'Linux always succeeds': 'sched_yield',
     "OpenSSL's own: gives no failure, or only one for a wrong argument": '''
         BIO_free BIO_meth_set_ctrl BIO_meth_set_destroy BIO_meth_set_read_ex BIO_meth_set_write_ex BIO_set_data BIO_set_init ERR_clear_error
