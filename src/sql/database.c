@@ -11,7 +11,7 @@
 ES_ATOMS(sql, describe, prepared, ping);
 
 enum { SIZE = 16, QUEUE_LIMIT = 1000, IDLE_MS = 15000, RESULT_BYTES_MAX = 64 << 20, MIGRATION_MS = 600000 };
-enum { CONNECT_MS = 10000 };
+enum { OPEN_MS = 30000 };
 
 typedef struct {
     char *address;
@@ -23,11 +23,21 @@ typedef struct {
 
 /* ---- jobs: work with a connection of its own ---- */
 
-static es_err job_work(struct esi_sql_connection *connection, es_term work, int64_t deadline_ns)
+/* Migrations have their whole time after the connection is open. */
+static es_err job_work(const char *address, es_term work, int64_t timeout_ms)
 {
-    if (es_is(work, ping))
-        return connection->driver->run_script(connection, "SELECT 1", deadline_ns);
-    return esi_sql_migrate(connection, work, deadline_ns);
+    const bool is_ping = es_is(work, ping), is_server = esi_sql_driver_of(address) == &esi_sql_postgres;
+    const int64_t deadline_ns = esi_sql_deadline_in_ms(is_ping ? timeout_ms : OPEN_MS);
+    struct esi_sql_connection *connection;
+    es_err error = esi_sql_open(address, RESULT_BYTES_MAX, deadline_ns, &connection);
+    if (error != ES_OK)
+        return error == ES_EBUSY && is_server ? ES_ENOTFOUND : error;
+    if (is_ping)
+        error = connection->driver->run_script(connection, "SELECT 1", deadline_ns);
+    else
+        error = esi_sql_migrate(connection, work, esi_sql_deadline_in_ms(timeout_ms));
+    esi_sql_close(connection);
+    return error;
 }
 
 static void job_main(es_term args)
@@ -35,21 +45,10 @@ static void job_main(es_term args)
     es_pid parent;
     es_bin text;
     es_term work;
-    int64_t deadline_ns;
-    if (!es_match(args, ES_TUPLE(&parent, &text, &work, &deadline_ns)))
+    int64_t timeout_ms;
+    if (!es_match(args, ES_TUPLE(&parent, &text, &work, &timeout_ms)))
         es_exit(es_am_badarg);
-    const char *address = esi_sql_string(text);
-    const bool is_server = esi_sql_driver_of(address) == &esi_sql_postgres;
-    const int64_t connected_ns = is_server ? esi_sql_deadline_in_ms(CONNECT_MS) : deadline_ns;
-    struct esi_sql_connection *connection;
-    es_err error = esi_sql_open(address, RESULT_BYTES_MAX,
-                                connected_ns < deadline_ns ? connected_ns : deadline_ns, &connection);
-    if (error == ES_OK) {
-        error = job_work(connection, work, deadline_ns);
-        esi_sql_close(connection);
-    } else if (error == ES_EBUSY && is_server) {
-        error = ES_ENOTFOUND;
-    }
+    const es_err error = job_work(esi_sql_string(text), work, timeout_ms);
     if (es_send(parent, ES_TUPLE(es_self(), (int)error, es_last_detail())) != ES_OK)
         es_exit(es_am_system_limit);
 }
@@ -61,7 +60,7 @@ static es_err job_run(const char *address, es_term work, int64_t timeout_ms)
     if (es_is_nil(work) && esi_sql_driver_of(address) == &esi_sql_postgres)
         return ES_OK;
     const es_pid job = es_spawn_opt(ES_WITH(.link = true, .stack_size_bytes = ESI_SQL_STACK_BYTES), job_main,
-                                    ES_TUPLE(es_self(), address, work, esi_sql_deadline_in_ms(timeout_ms)));
+                                    ES_TUPLE(es_self(), address, work, timeout_ms));
     if (es_pid_is_none(job))
         return es_last_error();
     int error = ES_OK;

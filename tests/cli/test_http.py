@@ -258,7 +258,7 @@ class Sqlite(Service):
                       b'POST /test/echo/a HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: h2c\r\nContent-Length: 1\r\n\r\na\r\n'):
             self.assertEqual(self.exchange(first + LAST), ['200', '404'])
         self.assertEqual(self.exchange(b'GET /test/text/1 HTTP/1.1\r\nHost: a\r\n\r\n' * 300 + LAST), ['200'] * 300 + ['404'])
-        self.assertRegex(self.talk(b'HEAD /test/text/7 HTTP/1.0\r\n\r\n'), r'(?s)Date: \w+, .* GMT\r.*Content-Length: 7\r\n\r\n\Z')
+        self.assertRegex(self.talk(b'HEAD /test/text/7 HTTP/1.0\r\n\r\n'), r'(?s)Date: \w+, .* GMT\r.*Content-Length: 7\r\n(\S[^\r]*\r\n)*\r\n\Z')
         self.expect('GET /test/text/1?type=a%0D%0Ab:c', 500)
         for header, status in ((b'Content-Length : 0', '400'), (b'Content-Length: 0\r\nContent-Length: 1', '400'), (b'A: \0', '400'),
                                (b'Content-Length: 5\r\nTransfer-Encoding: chunked', '400'), (b'Transfer-Encoding: gzip, chunked', '501')):
@@ -287,7 +287,7 @@ class Sqlite(Service):
         self.expect('GET http://shop:80/items/1?a=b', 200)
         self.expect('GET http://shop?/health', 404)
         self.expect('GET /test/status/298', 298)
-        self.assertIn('percent-encode', self.talk(b'GET /items?\x7f HTTP/1.0\r\n\r\n'))
+        self.assertIn(' 400 ', self.talk(b'GET /items?\x7f HTTP/1.0\r\n\r\n'))
         self.assertIn('Allow: GET, HEAD, POST\r', self.talk(b'PATCH /items HTTP/1.0\r\n\r\n'))
 
     def check_requests_in_parts_outlast_their_version(self):

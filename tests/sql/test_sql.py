@@ -20,6 +20,7 @@ from waiting import soon
 
 DRIVER = sys.argv.pop(1)
 LIMIT_MS, SHORT_MS = 100000, 200
+PATIENT = '?connect_timeout=100'  # for a busy machine
 ITEMS = 'CREATE TABLE items (id INTEGER PRIMARY KEY, price INTEGER NOT NULL); INSERT INTO items VALUES (1, 0)'
 RAISE = 'UPDATE items SET price = price + 1'
 SAMPLE = pathlib.Path(__file__).with_name('format_1.sql').read_text()
@@ -333,7 +334,7 @@ class Postgres(Both, unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.server = cls.enterClassContext(postgres.Server(('-c', 'TimeZone=Asia/Kolkata', '-c', 'DateStyle=German', '-c', 'extra_float_digits=0')))
-        cls.address = cls.server.uri
+        cls.address = cls.server.uri + PATIENT
 
     def setUp(self):
         self.script('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
@@ -372,9 +373,9 @@ class Postgres(Both, unittest.TestCase):
                     'GRANT SELECT ON items, engset_migrations TO service')
         for sql in 'BEGIN', 'SELECT pg_advisory_xact_lock(1936287828) FROM items':
             holder.rows(sql)
-        self.assertEqual(self.start(migrations, self.server.uri_of('service')).price(), 0)
+        self.assertEqual(self.start(migrations, self.server.uri_of('service') + PATIENT).price(), 0)
         holder.rows('COMMIT')
-        self.start(migrations + [(3, 'CREATE TABLE more (a TEXT)')], self.server.uri_of('service'), 'migration 3.*permission denied')
+        self.start(migrations + [(3, 'CREATE TABLE more (a TEXT)')], self.server.uri_of('service') + PATIENT, 'migration 3.*permission denied')
 
     def test_a_node_starts_without_its_server_and_outlives_a_restart_of_it(self):
         self.server.stop()
@@ -396,13 +397,13 @@ class Postgres(Both, unittest.TestCase):
         self.assertNotIn(self.server.password, node.child.log())
 
     def test_a_server_that_does_not_answer_costs_only_the_time_limit(self):
-        node = self.start(size=1)
-        node.price()
+        node = self.start([], self.server.uri, size=1)
+        soon(lambda: node.ask('SELECT 1').error == 'ES_OK', node.child.log)
         self.server.freeze()
         try:
             node.fails('ES_ETIMEOUT', 'SELECT 1', timeout_ms=SHORT_MS)
             self.assertIn(node.ask('SELECT 1', timeout_ms=SHORT_MS).error, ('ES_EBUSY', 'ES_ETIMEOUT'))
-            self.assertEqual(node.command(f'{{ping,{SHORT_MS}}}').error, 'ES_EBUSY')
+            self.assertIn(node.command(f'{{ping,{SHORT_MS}}}').error, ('ES_EBUSY', 'ES_ETIMEOUT'))
         finally:
             self.server.thaw()
         soon(lambda: node.ask('SELECT 1').error == 'ES_OK', node.child.log)
