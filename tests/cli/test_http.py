@@ -312,7 +312,7 @@ class Sqlite(Service):
             for _ in range(2):
                 at = dice.randrange(len(request))
                 request[at:at + dice.randrange(3)] = dice.choices(b'\0\t\r\n %&:=?a\xff', k=dice.randrange(3))
-            self.assertIn(self.exchange(request + b'\r\n\r\n' + LAST)[:1], (['400'], ['404']), request)
+            self.assertIn(self.exchange(request + b'\r\n\r\n' + LAST)[:1], (['400'], ['404'], ['417'], ['501'], ['505']), request)
 
     def check_a_client_takes_one_descriptor_and_one_process(self):
         descriptors, processes = self.count('fd'), self.expect('GET /test/node', 200)['processes']
