@@ -164,6 +164,15 @@ es_table_range(VALUE table, VALUE from, VALUE to, PATTERN key_pattern, PATTERN v
 es_table_values(VALUE table, VALUE key, PATTERN pattern) { ... }
 const es_task_options *ES_TASKS(FIELDS of es_task_options);
 FIELDS ES_LISTENER_TLS(FIELDS of es_tls_options);
+FIELDS ES_ROUTES(es_http_route route, ...);
+ES_HTTP(NAME web, FIELDS of es_http_spec);
+es_err es_sql_query(const es_behaviour *database, int64_t timeout_ms, es_term *rows, const char *sql, VALUE parameter, ...);
+es_literal ES_SQL_BLOB(PATTERN bytes);
+es_literal ES_SQL_DECIMAL(PATTERN text);
+es_literal ES_SQL_TIME(PATTERN microseconds);
+es_literal ES_SQL_JSON(PATTERN text);
+FIELDS ES_MIGRATIONS(es_sql_migration migration, ...);
+ES_SQL(NAME database, FIELDS of es_sql_spec);
 '''
 
 NAME = re.compile(r'\b((?:es|ES)_\w+)\((?!T\) )')  # a type such as es_chan(T) may stand before the name

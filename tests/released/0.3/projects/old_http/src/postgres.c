@@ -142,7 +142,7 @@ static es_term postgres_prepare(void *connection, int64_t deadline_ns)
 {
     if (PQstatus(connection) != CONNECTION_OK)
         return error_result(connection, NULL);
-    const long long limit_ms = es_setting_int("my_app", "request_ms", 1, INT32_MAX);
+    const long long limit_ms = es_setting_int("old_http", "request_ms", 1, INT32_MAX);
     char first[200];
     snprintf(
         first, sizeof first,
@@ -163,7 +163,7 @@ static void postgres_close(void *connection)
 static void *postgres_open(const char *address)
 {
     const char *const keys[] = {"dbname", "fallback_application_name", "client_encoding", NULL};
-    const char *const values[] = {address, "my_app", "UTF8", NULL};
+    const char *const values[] = {address, "old_http", "UTF8", NULL};
     return PQconnectdbParams(keys, values, true);
 }
 

@@ -22,11 +22,11 @@ static bool has_prefix(const char *text, const char *prefix)
 
 bool database_is_postgres(void)
 {
-    char *address = es_setting_text("my_app", "database");
+    char *address = es_setting_text("old_http", "database");
     const bool is_postgres = has_prefix(address, "postgresql://") || has_prefix(address, "postgres://");
     /* SQLite would give each worker a database of its own for "" and ":memory:". */
     if (!is_postgres && (!*address || strpbrk(address, ":=")))
-        es_exit(ES_TUPLE(bad_setting, "my_app.database must begin with postgresql://, or be the path of "
+        es_exit(ES_TUPLE(bad_setting, "old_http.database must begin with postgresql://, or be the path of "
                                       "an SQLite file without : and ="));
     es_free(address);
     return is_postgres;
@@ -48,11 +48,12 @@ static void worker_disconnect(worker_state *self)
     self->is_in_transaction = false;
 }
 
-static void worker_open(worker_state *self)
+/* Returns a Result. */
+static es_term worker_connect(worker_state *self, int64_t deadline_ns)
 {
     self->is_postgres = database_is_postgres();
     snprintf(self->version, sizeof self->version, "%s", VERSION);
-    char *address = es_setting_text("my_app", "database");
+    char *address = es_setting_text("old_http", "database");
     const struct driver *driver = worker_driver(self);
     self->connection = driver->open(address);
     if (!self->connection || es_own(self->connection, driver->close) != ES_OK) {
@@ -60,18 +61,7 @@ static void worker_open(worker_state *self)
         es_exit(es_am_system_limit);
     }
     es_free(address);
-}
-
-/* It runs no schema: that is a part of the version, and may be what takes too long. */
-bool database_answers(int64_t deadline_ns)
-{
-    worker_state probe = {0};
-    worker_open(&probe);
-    const es_term result = worker_driver(&probe)->run(probe.connection, "SELECT 1", es_nil(), deadline_ns);
-    const bool is_ok = es_match(result, ES_TUPLE(es_am_ok, ES_ANY));
-    es_drop(result);
-    worker_disconnect(&probe);
-    return is_ok;
+    return driver->prepare(self->connection, deadline_ns);
 }
 
 /* Returns a Result. A query is never repeated: one that has failed may have changed the data. */
@@ -81,8 +71,7 @@ static es_term worker_run(worker_state *self, const char *sql, es_term parameter
         (strcmp(self->version, VERSION) != 0 || worker_driver(self)->is_lost(self->connection)))
         worker_disconnect(self);
     if (!self->connection) {
-        worker_open(self);
-        const es_term result = worker_driver(self)->prepare(self->connection, deadline_ns);
+        const es_term result = worker_connect(self, deadline_ns);
         if (!es_match(result, ES_TUPLE(es_am_ok, ES_ANY))) {
             worker_disconnect(self);
             return result;
