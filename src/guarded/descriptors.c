@@ -1,4 +1,4 @@
-/* guarded/descriptors.c - see descriptors.h.
+/* guarded/descriptors.c - records who opens and closes each descriptor, to find a second close().
  *
  * All accesses are relaxed. A close is noted before its system call, and an open after its own, so the kernel orders
  * them. A hand-over is noted before the message is sent. */
@@ -36,7 +36,9 @@ static struct record *record_of(int64_t fd)
 
 static struct call *record_find_closer(struct record *record, uint64_t process)
 {
-    for (struct call *closer = record->closers; process && closer < record->closers + CLOSERS; closer++)
+    if (!process)
+        return NULL;
+    for (struct call *closer = record->closers; closer < record->closers + CLOSERS; closer++)
         if (LOAD(closer->process) == process)
             return closer;
     return NULL;

@@ -18,6 +18,7 @@ source_tests = {
   'new_code': [],             # clang-tidy, more warnings and types, in lines that are new
   'third_party': [],          # files of other projects are unchanged, and have their licences
   'results': [],              # the end of a test run counts what ran
+  'macro_forms': [],          # each public macro has a typed form in the reference, and the compiler agrees
   'links': [],                # no page points to a file that is not there
   'replaced': [],             # what a newcomer reads uses no name that has a better replacement
   'site': [],                 # the site builds; its search and its diagrams work in a browser
@@ -49,7 +50,7 @@ test('source/fetch_content', python, args: [files('../package/test_fetch_content
   depends: no_build, suite: ['source', 'all'], env: test_env, priority: priority_long, timeout: 1800)
 tls_sample = openssl.found() ? ['--tls', libengset_tls.get_static_lib()] : []
 test('source/doc_samples', python,
-  args: [files('doc-samples'), '--library', libengset.get_static_lib(), tls_sample],
+  args: [files('doc-samples'), '--library', libengset.get_static_lib(), '--engset', engset_command, tls_sample],
   suite: 'source', env: test_env, timeout: 600)
 test('source/reference', python, args: [files('../../scripts/reference'), '--check'], depends: no_build, suite: 'source', env: test_env)
 # Calls between files go in one direction. The objects are those of the library.

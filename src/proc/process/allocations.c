@@ -1,4 +1,5 @@
-/* proc/process/allocations.c - see allocations.h. */
+/* proc/process/allocations.c - decides what a process with .owns_allocations owns, and releases it at the
+ * end. */
 #include "proc/process/allocations.h"
 
 #include <dirent.h>
@@ -89,6 +90,13 @@ __attribute__((noinline)) void esi_allocations_note_accept(int fd)
     }
     if (code_may_own(self->extra->owner, caller.pc))
         esi_allocations_own_fd(fd, false);
+}
+
+void esi_allocations_note_copy(const void *original, void *copy)
+{
+    const struct esi_process *self = allocations_self();
+    if (self && !esi_shadow.owns(self->extra->owner, original))
+        esi_shadow.disown(self->extra->owner, copy);
 }
 
 /* A program that opens a standard descriptor again does so for all its processes. A child of vfork() has numbers
