@@ -11,6 +11,7 @@ import source_tree
 
 PRELUDE = '''#include <engset.h>
 #include <engset/contract.h>
+#include <engset/http.h>
 #include <engset/tls.h>
 typedef struct { int n; } T;
 ES_STRUCT(T, n);
