@@ -1,4 +1,4 @@
-/* engset.h - all of Engset in one include, except engset/tls.h, which belongs to a library of its own.
+/* engset.h - all of Engset in one include, except tls.h, http.h and sql.h, which have libraries of their own.
  *
  * It also marks the program's code as written for Engset, and replaces some functions of libc: see
  * engset/mark.h. */
