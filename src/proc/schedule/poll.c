@@ -1,4 +1,4 @@
-/* poll.c - see poll.h. */
+/* poll.c - reads the poller, and wakes the processes whose descriptors are ready. */
 #include "proc/schedule/poll.h"
 
 #include "platform/poller.h"

@@ -1,4 +1,6 @@
-/* spread.c - see spread.h. All relaxed accesses are hints: a holder runs its processes in any case. */
+/* spread.c - finds the schedulers whose queues wait, and wakes others for them: spread.h says when.
+ *
+ * All relaxed accesses are hints: a holder runs its processes in any case. */
 #include "proc/schedule/spread.h"
 
 #include "proc/schedule/placement.h"
