@@ -67,6 +67,16 @@ void esi_names_delete(struct esi_names *names, es_term key)
         name_remove(names, name);
 }
 
+void esi_names_delete_node(struct esi_names *names, es_atom node)
+{
+    for (struct esi_entry *e = esi_term_map_first(&names->by_name), *next; e; e = next) {
+        struct name *name = (struct name *)(void *)e;
+        next = esi_term_map_next(&names->by_name, e);
+        if (name->pid.node && es_atom_equal(esi_atom_of_index(name->pid.node), node))
+            name_remove(names, name);
+    }
+}
+
 es_pid esi_names_find(const struct esi_names *names, es_term key, es_term *method)
 {
     const struct name *name = (const struct name *)(const void *)esi_term_map_find(&names->by_name, key);

@@ -22,6 +22,9 @@ struct esi_names {
 void esi_names_insert(struct esi_names *names, es_term name, es_pid pid, es_term method);
 void esi_names_delete(struct esi_names *names, es_term name);
 
+/* Removes the names of the processes of `node`. */
+void esi_names_delete_node(struct esi_names *names, es_atom node);
+
 /* Returns the process with that name, and writes its method to `*method` (may be NULL); ES_NO_PID: there is
  * none. */
 es_pid esi_names_find(const struct esi_names *names, es_term name, es_term *method);

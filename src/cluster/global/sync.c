@@ -379,9 +379,14 @@ static void take_peer_ops(struct esi_sync *s, struct esi_partner *partner, es_te
 
 /* ---- losses ---- */
 
-/* Marks the coming loss of the partner as intended, so that it is not reported to other nodes. */
+/* Marks the coming loss of the partner as intended, so that it is not reported to other nodes.
+ *
+ * Its names go at once. Their monitors would not fire if a connection that is still being set up succeeds. This node
+ * would then have a name that the others of its part lack, and an exchange passes on only what differs between the
+ * two nodes that make it. */
 static void partner_remove(const struct esi_sync *s, struct esi_partner *partner)
 {
+    esi_names_delete_node(s->names, partner->node);
     cancel_lock(s, partner->node, partner->local_tag, ES_T(es_am_none), es_nil());
     partner_reset(partner);
     partner->is_known = false;
