@@ -69,8 +69,9 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
                                     es_term parameters, es_term *rows);
 
 #ifndef __cplusplus
-/* Runs one statement. The further arguments are bound to $1, $2 and so on. Writes a list to `*rows` (may be NULL),
- * which the caller owns until es_drop(). Each row is a map from the names of the columns to their values:
+/* Runs one statement, the string behind `rows`. At most 31 further arguments are bound to $1, $2 and so on. Writes a
+ * list to `*rows` (may be NULL), which the caller owns until es_drop(). Each row is a map from the names of the
+ * columns to their values:
  *
  *     for (es_term row, rest = rows; es_get_cons(rest, &row, &rest);)
  *         if (es_match(row, ES_MAP("name", &name, "price", ES_SQL_DECIMAL(&price))))    // es_bin name, price
@@ -92,7 +93,17 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  *   ES_ENOMEM    the caller may also end with system_limit
  *
  * es_last_detail() has the database's own words, which may quote data. Process only. */
-#define es_sql_query(database, timeout_ms, rows, sql, ...) \
+#define es_sql_query(database, timeout_ms, rows, ...)                              \
+    ESI_SQL_PICK(ESI_CAT(ESI_SQL_ONLY_, ESI_COUNT(__VA_ARGS__)), ESI_SQL_BOUND, ~) \
+    (database, timeout_ms, rows, __VA_ARGS__)
+
+/* Before C23 a macro's `...` needs an argument, so a statement without parameters has a macro of its own. */
+#define ESI_SQL_ONLY_1            ~, ESI_SQL_PLAIN
+#define ESI_SQL_PICK(...)         ESI_SQL_SECOND(__VA_ARGS__)
+#define ESI_SQL_SECOND(a, b, ...) b
+#define ESI_SQL_PLAIN(database, timeout_ms, rows, sql) \
+    es_sql_run((database), (timeout_ms), (sql), es_nil(), (rows))
+#define ESI_SQL_BOUND(database, timeout_ms, rows, sql, ...) \
     es_sql_run((database), (timeout_ms), (sql), esi_lend(ES_LIST(__VA_ARGS__)), (rows))
 #endif
 
