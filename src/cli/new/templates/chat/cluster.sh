@@ -12,7 +12,7 @@ data=$(mktemp -d)
 server='' nodes='' as=''
 # shellcheck disable=SC2086 # the variables are lists
 trap 'set +e; trap "" INT TERM; kill $nodes 2>/dev/null && wait $nodes; kill -INT $server 2>/dev/null; wait; rm -rf "$data"' EXIT
-trap exit INT TERM
+trap exit HUP INT TERM
 if [ "$(id -u)" = 0 ]; then
     chown 65534 "$data"
     as='setpriv --reuid 65534 --regid 65534 --clear-groups'
@@ -26,13 +26,14 @@ until pg_isready --quiet --dbname "$database"; do
     sleep 0.1
 done
 
-# node NAME PEER PORT OPTION... - starts the node again after kill -9, as systemd would.
+# node NAME PEER PORT OPTION... - starts the node again after kill -9, as systemd would. A second signal would cut
+# its stop short, so it has a session of its own, which Ctrl-C does not reach.
 node() {
     name=$1 peer=$2 port=$3 pid=''
     shift 3
-    trap 'kill $pid 2>/dev/null; wait; exit' TERM
+    trap 'trap "" HUP TERM; kill $pid 2>/dev/null; wait; exit' HUP TERM
     while :; do
-        engset run "build/node$name" --name "my_app$name" --peer "my_app$peer" \
+        setsid engset run "build/node$name" --name "my_app$name" --peer "my_app$peer" \
             --set "my_app.listen=$port" --set "my_app.database=$database" "$@" &
         pid=$!
         echo "$pid" >"build/node$name.pid"
