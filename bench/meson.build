@@ -11,11 +11,12 @@ ei = cc.find_library('ei', dirs: '/usr/lib/erlang/usr/lib', required: false)
 if ei.found()
   ei = declare_dependency(dependencies: ei, compile_args: ['-DHAS_EI', '-isystem/usr/lib/erlang/usr/include'])
 endif
+preempted_work = static_library('preempted_work', 'preempted_work.c', dependencies: engset_preempt_dep)
 engset_bench = executable('engset-bench', question_contract,
   'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'terms.c',
   'behaviours.c', 'channels.c', 'tables.c', 'cluster.c',
-  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'shapes.c', 'lateness.c',
-  dependencies: [engset_dep, ei])
+  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'savina/barber.c', 'shapes.c', 'streams.c', 'lateness.c',
+  link_with: [preempted_work, libengset_preempt], dependencies: [engset_dep, ei])
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were
 # accepted. They hold for what most people get, gcc with -O2 and nothing else, so only that build compares.
@@ -31,6 +32,13 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
     priority: priority_long,
     env: ['MALLOC_PERTURB_=0'], # filling memory takes instructions, too
     timeout: 300)
+endif
+
+# What 16 and 64 simulated cores gain. The script compiles the library once more, so that it reports each access.
+if (cc.get_id() == 'gcc' and host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
+    and not get_option('b_coverage') and not get_option('tests').disabled() and not meson.is_subproject())
+  test('bench/gains', find_program('../scripts/moved-lines'), args: ['--gains', '--build', meson.current_build_dir() / 'gains'],
+    suite: ['bench', 'all'], priority: priority_long, timeout: 1800)
 endif
 
 executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])
