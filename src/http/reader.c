@@ -9,6 +9,7 @@
 #include "http/text.h"
 
 static const char invalid[] = "the request is not valid HTTP/1.1";
+static const char invalid_url[] = "the URL is not valid: percent-encode what is not printable ASCII";
 
 /* The first refusal counts. */
 static void reader_refuse(struct esi_http_reader *r, int status, const char *error)
@@ -125,7 +126,7 @@ static void reader_check_line(struct esi_http_reader *r, const struct esi_http_h
     else if (head->path.size == 0 || (head->path.data[0] != '/' && !is_asterisk))
         reader_refuse(r, 400, "the path of the URL must begin with a slash");
     else if (!reader_is_printable(head->path) || !reader_is_printable(head->query))
-        reader_refuse(r, 400, "the URL is not valid: percent-encode what is not printable ASCII");
+        reader_refuse(r, 400, invalid_url);
     else if (esi_http_has_zero(head->path) || esi_http_has_zero(head->query))
         reader_refuse(r, 400, "the URL has a zero byte");
     r->is_old = esi_http_is(version, "HTTP/1.0\r");
@@ -185,6 +186,16 @@ static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
     r->line_bytes = 0;
 }
 
+/* Is the last of these bytes a control character in the URL of the first line? */
+static bool reader_ends_in_url(es_bin bytes)
+{
+    const uint8_t last = bytes.data[bytes.size - 1];
+    if (last > ' ' && last != 0x7f)
+        return false;
+    const uint8_t *space = memchr(bytes.data, ' ', bytes.size);
+    return space && space == memrchr(bytes.data, ' ', bytes.size) && !memchr(bytes.data, '\n', bytes.size);
+}
+
 void esi_http_reader_head(struct esi_http_reader *r, es_bin input)
 {
     assert(!r->head_bytes);
@@ -198,6 +209,8 @@ void esi_http_reader_head(struct esi_http_reader *r, es_bin input)
     }
     if (r->status == 431 && !memchr(input.data, '\n', ESI_HTTP_HEAD_BYTES_MAX))
         r->status = 414;
+    if (r->error == invalid && r->line_bytes > 0 && reader_ends_in_url(es_bytes(input.data, r->line_bytes)))
+        r->error = invalid_url;
 }
 
 /* ---- the body ---- */

@@ -287,7 +287,7 @@ class Sqlite(Service):
         self.expect('GET http://shop:80/items/1?a=b', 200)
         self.expect('GET http://shop?/health', 404)
         self.expect('GET /test/status/298', 298)
-        self.assertIn(' 400 ', self.talk(b'GET /items?\x7f HTTP/1.0\r\n\r\n'))
+        self.assertIn('percent-encode', self.talk(b'GET /items?\x7f HTTP/1.0\r\n\r\n'))
         self.assertIn('Allow: GET, HEAD, POST\r', self.talk(b'PATCH /items HTTP/1.0\r\n\r\n'))
 
     def check_requests_in_parts_outlast_their_version(self):
