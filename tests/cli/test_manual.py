@@ -29,7 +29,7 @@ class Pages(unittest.TestCase):
         self.assertEqual({text.split()[0]: re.findall(r'^\\fB(-[-\w]+)', text, re.M) for text in sections}, OPTIONS)
 
     def test_each_name_of_the_reference_and_of_the_overview_has_a_page(self):
-        listed = ''.join(re.findall(r'^  `.*', (ROOT / 'docs/reference/README.md').read_text(), re.M))
+        listed = ''.join(re.findall(r'^  \[`.*', (ROOT / 'docs/reference/README.md').read_text(), re.M))
         names = re.findall(r'`((?:es|ES)_\w+)`', listed) + re.findall(r'([-\w]+) "?\(3\)', MAN7.read_text())
         self.assertGreater(len(names), 500)
         self.assertEqual([name for name in names if not (MAN3 / f'{name}.3').exists()], [])
