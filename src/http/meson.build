@@ -6,8 +6,9 @@ if has_http
     llhttp_sources = ['/usr/share/llhttp/api.c', '/usr/share/llhttp/http.c', '/usr/share/llhttp/llhttp.c']
     # Its functions get our prefix, so that a program with libengset-http.a may have another llhttp.
     llhttp_names = configuration_data()
-    foreach call : run_command('grep', '-ohE', '\\<llhttp_\\w+\\(', llhttp_sources, check: true).stdout().split()
-      llhttp_names.set(call.strip('('), 'esi_' + call.strip('('))
+    list_calls = 'import re, sys; print(*{name for file in sys.argv[1:] for name in re.findall(r"\\b(llhttp_\\w+)\\(", open(file).read())})'
+    foreach call : run_command(import('python').find_installation(), '-c', list_calls, llhttp_sources, check: true).stdout().split()
+      llhttp_names.set(call, 'esi_' + call)
     endforeach
     configure_file(output: 'llhttp_names.h', configuration: llhttp_names)
     llhttp_args = ['-include', meson.current_build_dir() / 'llhttp_names.h']
