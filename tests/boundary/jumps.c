@@ -171,6 +171,29 @@ SERIAL_STORY(a_jump_out_of_a_clause_frees_its_message_and_no_other)
     expect_trace(leaves_clauses_in_clause, "za");
 }
 
+/* It must not wait for the next receive, whose fast path frees only blocks of the pool. */
+static void leaves_clause_of_large_message(void)
+{
+    enum { ITEM_COUNT = 1000 };
+    es_info before = {0}, after = {0};
+    es_builder *b = es_builder_new();
+    es_build_tuple(b);
+    for (int i = 0; i < ITEM_COUNT; i++)
+        es_build(b, i);
+    es_build_end(b);
+    const es_term large = es_builder_finish(b);
+    EXPECT(es_process_info(es_self(), &before));
+    es_send(es_self(), ES_TUPLE(go, large));
+    call_protected(jumps_in_clause);
+    EXPECT(es_process_info(es_self(), &after));
+    EXPECT(after.memory_bytes - before.memory_bytes < ITEM_COUNT);
+}
+
+SERIAL_STORY(a_jump_out_of_the_clause_of_a_large_message_frees_it_at_once)
+{
+    expect_trace(leaves_clause_of_large_message, "za");
+}
+
 static void jumps_in_guard(void)
 {
     es_receive {

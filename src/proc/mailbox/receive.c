@@ -549,7 +549,7 @@ void esi_spent_release(struct esi_process *self)
     spent_release(self);
 }
 
-enum { SPENT_LARGEST = 1024 };
+enum { SPENT_LARGEST = 1024 }; /* esi_stream_advance() takes a spent message for a block of the pool */
 
 /* Out of line, so that the usual exit from a block saves no registers. */
 static __attribute__((noinline)) void end_in_runtime(struct esi_rx *rx)
@@ -590,7 +590,7 @@ receive_abandon(struct esi_process *self, struct esi_message *message, uint32_t 
         return;
     if (rx->pass != ESI_RX_DONE)
         show_no_more(self, rx);
-    else if (!self->spent && !esi_quarantine_is_on)
+    else if (!self->spent && message->size_bytes <= SPENT_LARGEST && !esi_quarantine_is_on)
         self->spent = message;
     else
         esi_message_release(self, message);
