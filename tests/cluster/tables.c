@@ -11,6 +11,7 @@
 #include "cluster/conn/connection_table.h"
 #include "cluster/signal/monitor_table.h"
 #include "process_memory.h"
+#include "real_node.h"
 #include "term/copy.h"
 
 ES_ATOMS(red, green);
@@ -233,6 +234,32 @@ SHORT_STORY(a_table_that_is_empty_again_has_no_memory)
 }
 
 /* ---- connections ---- */
+
+static _Atomic(bool) is_clearing;
+
+static void *finds_connection(void *unused)
+{
+    while (is_clearing)
+        esi_conn_table_add_traffic(esi_conn_table_find(red).id, 1, 1);
+    return unused;
+}
+
+/* As a thread that sends to another node while its own stops. */
+REAL_STORY(a_thread_may_read_the_connections_while_they_are_cleared, 1, "")
+{
+    enum { ROUND_COUNT = 50000 };
+    pthread_t thread;
+    is_clearing = true;
+    if (!EXPECT(pthread_create(&thread, NULL, finds_connection, NULL) == 0))
+        return;
+    for (int i = 0; i < ROUND_COUNT; i++) {
+        EXPECT(es_pid_equal(esi_conn_table_claim(red, es_self()), es_self()));
+        esi_conn_table_clear();
+    }
+    is_clearing = false;
+    pthread_join(thread, NULL);
+    EXPECT(es_pid_is_none(esi_conn_table_find(red)));
+}
 
 SHORT_STORY(a_node_belongs_to_the_connection_process_that_claimed_it_first)
 {

@@ -4,8 +4,10 @@
  * The path of a message does not take that lock. It finds two records of an entry in hash tables: the route by
  * the node, and the traffic by the connection process.
  *
- * I1  A chain only grows, at its head, until no process exists. A record with `conn` 0 is free for another
- *     entry of that chain. Only the holder of the table's lock writes a head, `conn` or `node`.
+ * I1  A chain only grows, at its head. A record with `conn` 0 is free for another entry of that chain. Only the
+ *     holder of the table's lock writes a head, `conn` or `node`. No record is ever freed, since a thread outside
+ *     the runtime may send while the node stops. So none comes from esi_alloc(), whose injected faults must not
+ *     depend on earlier simulated worlds.
  * I2  `node` changes only while `conn` is 0. So a reader that finds one `conn` before and after it has the pair.
  * I3  The `conn` of a traffic record changes under that record's lock too. So bytes that are counted late never
  *     count for a later connection.
@@ -15,6 +17,7 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
@@ -134,7 +137,7 @@ static struct route *route_find_free(es_atom node)
     for (struct route *route = *head; route; route = route->next)
         if (!route->conn)
             return route;
-    struct route *route = esi_alloc_zeroed(1, sizeof *route);
+    struct route *route = calloc(1, sizeof *route);
     if (!route)
         return NULL;
     route->next = *head;
@@ -149,7 +152,7 @@ static struct traffic *traffic_find_free(uint64_t conn)
     for (struct traffic *traffic = *head; traffic; traffic = traffic->next)
         if (!traffic->conn)
             return traffic;
-    struct traffic *traffic = esi_alloc_zeroed(1, sizeof *traffic);
+    struct traffic *traffic = calloc(1, sizeof *traffic);
     if (!traffic)
         return NULL;
     esi_spin_init(&traffic->lock);
@@ -374,19 +377,13 @@ es_pid esi_conn_table_any(es_atom *node)
 
 void esi_conn_table_clear(void)
 {
-    for (size_t i = 0; i < ESI_PARTITIONS; i++) {
-        for (struct route *route; (route = routes[i]);) {
-            routes[i] = route->next;
-            esi_free(route);
-        }
-        for (struct traffic *traffic; (traffic = traffics[i]);) {
-            traffics[i] = traffic->next;
-            esi_free(traffic);
-        }
-    }
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    while (entry_count > 0)
+        entry_remove(&entries[0]);
     esi_free(entries);
     entries = NULL;
-    entry_count = entry_capacity = 0;
+    entry_capacity = 0;
+    esi_uninterrupted_unlock(&lock, before);
 }
 
 size_t esi_conn_table_list(bool is_visible, es_atom *nodes, es_pid *conns, size_t max)

@@ -75,7 +75,7 @@ void esi_conn_table_drop(es_atom node, es_pid conn);
  * is none. */
 es_pid esi_conn_table_any(es_atom *node);
 
-/* Frees the table. Call it only when no process exists. */
+/* Removes all entries, when the node has stopped. Other threads may still read the table. */
 void esi_conn_table_clear(void);
 
 /* Writes at most `max` connected nodes, the visible or the hidden ones, to `nodes`, and their connection
