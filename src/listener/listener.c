@@ -582,6 +582,8 @@ static es_err listener_prepare(struct esi_gen *gen, struct esi_move *move)
 static void listener_commit(struct esi_gen *gen, struct esi_move *move)
 {
     struct listener *l = *listener_slot(gen);
+    if (l->acceptors.count > 0) /* the end of the last one would have begun the next turn */
+        esi_notifier_arm(l->notifier);
     esi_acceptors_stop(&l->acceptors); /* they start the old server */
     gen->behaviour = move->route->to->what;
     listener_describe(l, gen->behaviour);

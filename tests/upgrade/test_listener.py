@@ -66,6 +66,31 @@ class Listener(Node):
     def restart(self):
         return int(re.findall(r'runs in the OS process (\d+)', self.engset('upgrade', 'app', '2', '--restart'))[0])
 
+    def test_a_listener_accepts_after_a_change_over_amid_a_crowd(self):
+        """Its acceptors run at that moment, and the change-over stops them."""
+        done = threading.Event()
+
+        def crowd():
+            for _ in range(200):
+                if done.is_set():
+                    return
+                with contextlib.ExitStack() as clients:
+                    for _ in range(100):
+                        client = clients.enter_context(socket.socket())
+                        client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', 1, 0))
+                        client.setblocking(False)
+                        client.connect_ex(('127.0.0.1', self.port))
+        for version, command in [(2, ['upgrade', 'app', '2', '--again']), (1, ['rollback', 'app'])] * 5:
+            done.clear()
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                result = pool.submit(crowd)
+                try:
+                    self.engset(*command)
+                finally:
+                    done.set()
+            result.result()
+            self.assertEqual(self.visit(), (version, self.old))
+
     def test_connections_follow_an_upgrade_and_hold_no_old_version(self):
         client, deaf = self.connect(), self.connect()
         self.assertEqual(ask(client, '\nhalf;'), (1, self.old, 1))
