@@ -273,11 +273,20 @@ static struct host *host_new(struct esi_entities *service)
     return h;
 }
 
-static bool host_has_work(const struct host *h)
+/* Handles messages until it stops. Returns whether each relay has answered by then. It reads the count only once for
+ * that: after a 0 a shard host may count up for a moment, but starts no relay (I1 of relays.h). */
+static bool host_serve(struct host *h)
 {
-    if (!h->stop_deadline_ns)
-        return true;
-    return h->directory->hosting.relay_count > 0 && esi_clock_now_ns() < h->stop_deadline_ns;
+    for (;;) {
+        if (h->stop_deadline_ns && h->directory->hosting.relay_count == 0)
+            return !h->directory->hosting.has_lost_relay;
+        if (h->stop_deadline_ns && esi_clock_now_ns() >= h->stop_deadline_ns)
+            return false;
+        es_term message;
+        es_receive
+            es_case(&message)
+                host_handle(h, message);
+    }
 }
 
 /* The shard hosts end last: a node that has called one must have the notice when it learns of that end. */
@@ -289,14 +298,9 @@ static void entity_host_main(es_term start)
     es_trap_exit(true);
     struct host *h = host_new((struct esi_entities *)(uintptr_t)address);
     es_init_ack(es_self());
-    while (host_has_work(h)) {
-        es_term message;
-        es_receive
-            es_case(&message)
-                host_handle(h, message);
-    }
+    const bool has_answered_all = host_serve(h);
     host_send_to_shards(h, ES_T(es_am_tick));
-    if (host_has_answered_all(h))
+    if (has_answered_all)
         host_announce_stop(h);
     host_stop_shards(h);
     es_exit(es_am_shutdown);
