@@ -259,7 +259,9 @@ static void listener_adopt(struct listener *l, es_pid pid)
     struct esi_child_list *children = &l->supervisor->children;
     struct esi_child *child = esi_child_list_add(children, &l->child, es_none(), es_nil());
     l->acceptors.reserved--;
+    esi_enter();
     accepted_count++;
+    esi_leave();
     queue_watch_count_accept(&l->watch, l->socket.fd);
     if (child)
         esi_child_go(children, child, ESI_CHILD_UP, pid);
