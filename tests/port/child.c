@@ -279,7 +279,11 @@ static es_err start_and_wait(void)
     int status = -1;
     while ((error = es_child_wait(child, ES_INFINITY, &status)) == ES_ENOMEM)
         ;
-    EXPECT(error == ES_OK && status == 3);
+    if (error == ES_ENOTFOUND) /* the message was first */
+        EXPECT(got(ES_TUPLE(es_am_child_exit, child.ref, &status)));
+    else
+        EXPECT(error == ES_OK);
+    EXPECT(status == 3);
     EXPECT(es_close(child.input) == ES_OK && es_close(child.output) == ES_OK);
     return ES_OK;
 }
