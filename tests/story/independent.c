@@ -15,6 +15,8 @@
 #include <unistd.h>
 #include "bounds.h"
 #include "expect.h"
+#include "needs.h"
+#include "platform/sanitize.h"
 #include "proc/schedule/worker.h"
 
 ES_ATOMS(ping, done, quit, users, topics, cache, sink, room);
@@ -72,6 +74,7 @@ struct operation {
     void (*prepare_client)(client *); /* in the client's process */
     void (*run)(client *);
     bool has_peers;
+    bool takes_stack; /* all clients at once, from the cache of the scheduler */
 };
 
 static const struct operation *operation;
@@ -268,6 +271,8 @@ static void operation_measure(const struct operation *chosen)
 
 static void operation_check(const struct operation *chosen)
 {
+    if (chosen->takes_stack && ESI_ASAN + ESI_TSAN > 0)
+        skip_since("with a sanitizer, stacks are too large for a scheduler to cache one for each client");
     operation_measure(chosen);
     if (busiest.locks > LOCKS_MAX)
         fail_msg("%d operations took one lock %lld times; give %s to addr2line -fi", OPERATIONS,
@@ -360,7 +365,7 @@ OPERATION(end_of_a_process_that_has_set_a_timer, .prepare_node = uses_all_tables
     wait_for_end(es_spawn(sets_timer));
 }
 
-OPERATION(start_and_stop_a_server, .prepare_node = uses_all_tables)
+OPERATION(start_and_stop_a_server, .prepare_node = uses_all_tables, .takes_stack = true)
 {
     CALL(es_start_link(&server, 0), quit);
 }
@@ -437,7 +442,7 @@ OPERATION(registry_keys_and_key_count, .prepare_client = has_registered_server)
     EXPECT_COMPARE(es_registry_key_count(users), >, 0);
 }
 
-OPERATION(find_or_start_and_stop, .prepare_node = uses_all_tables)
+OPERATION(find_or_start_and_stop, .prepare_node = uses_all_tables, .takes_stack = true)
 {
     es_pid pid;
     es_must(es_find_or_start(ES_VIA(room, ES_TUPLE(c->id, c->turn)), NULL, &server, 0, &pid, NULL));
