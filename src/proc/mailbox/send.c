@@ -306,8 +306,11 @@ static __attribute__((noinline)) es_err esi_tx_term(struct esi_process *self, st
 es_err esi_send_pid(es_pid to, es_term message)
 {
     struct esi_worker *w = esi_worker_now();
-    struct esi_process *self = esi_stream_enter(w), *p = esi_process_slot(to.id);
-    if (__builtin_expect(!self || !p || to.node, 0))
+    struct esi_process *self = esi_stream_enter(w);
+    if (__builtin_expect(!self, 0)) /* another thread must not read the table yet: the node may just start */
+        return esi_tx_any(to, message);
+    struct esi_process *p = esi_process_slot(to.id);
+    if (__builtin_expect(!p || to.node, 0))
         return esi_tx_any(to, message);
     esi_process_prefetch(p);
     struct esi_message *block = esi_message_copy_flat(0, message);
