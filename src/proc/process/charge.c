@@ -29,7 +29,9 @@ static uint64_t charge_generation(uint64_t id)
     return id >> SLOT_BITS << BYTES_BITS;
 }
 
-/* NULL: the page does not exist. Neighbouring slots have their words in different cache lines. */
+/* NULL: the page does not exist. Processes that start together should not share a cache line. They have
+ * neighbouring slots, or the same offset in the batches of slots that their schedulers have taken. A batch is
+ * one column of a group, so each column is rotated by another number of lines. */
 static inline charge_word *charge_find(uint64_t id, enum esi_charge_kind kind)
 {
     esi_check(kind < ESI_CHARGE_STORED_KINDS);
@@ -38,8 +40,8 @@ static inline charge_word *charge_find(uint64_t id, enum esi_charge_kind kind)
     if (!page)
         return NULL;
     const uint64_t group = slot % PAGE_WORDS / GROUP_WORDS;
-    const uint64_t line = slot % GROUP_LINES;
     const uint64_t column = slot % GROUP_WORDS / GROUP_LINES;
+    const uint64_t line = (slot + column * (GROUP_LINES / LINE_WORDS)) % GROUP_LINES;
     return &page[group * GROUP_WORDS + line * LINE_WORDS + column];
 }
 
