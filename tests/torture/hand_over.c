@@ -302,7 +302,14 @@ static void a_sleeping_scheduler_takes_over_a_poller_that_another_left(__attribu
 
 /* ---------------------------------------------------------------- processes that never return */
 
-/* A signal cannot end this process, since its code is in libc at every moment. */
+static void block_all_signals(void)
+{
+    sigset_t all;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, NULL);
+}
+
+/* A signal ends this process only if it arrives between two calls of libc. */
 static void never_comes_back(void)
 {
     sem_post(&ready);
@@ -316,8 +323,10 @@ static _Atomic(bool) is_one_thread;
 static void hangs_in_their_thread(void)
 {
     is_one_thread = esi_thread_id() == orphans_thread && orphans_thread == enders_thread;
-    if (is_one_thread)
+    if (is_one_thread) {
+        block_all_signals(); /* the thread must be lost */
         never_comes_back();
+    }
     sem_post(&ready);
 }
 
@@ -404,12 +413,12 @@ static sem_t may_take_signals, has_taken_signals;
 
 static void blocks_signals(void)
 {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, NULL);
+    block_all_signals();
     sem_post(&ready);
     comes_in_time(&may_take_signals);
-    pthread_sigmask(SIG_UNBLOCK, &all, NULL);
+    sigset_t none;
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
     sem_post(&has_taken_signals);
     for (;;)
         pause();
