@@ -255,6 +255,7 @@ static void makes_bursts(es_term unused)
     }
 }
 
+/* Channels have no query for a thread to race with. It sleeps, so that it takes no core from the schedulers. */
 static void rests(void)
 {
     usleep(1000);
