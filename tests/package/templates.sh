@@ -1,5 +1,6 @@
 #!/bin/sh
 # tests/package/templates.sh - with an installed Engset, each template of `engset new` passes its tests and makes a release.
+# Those that serve HTTP also run, as a plain and as a guarded build.
 #
 # It installs with sudo what the projects' own pages ask for: run it on a bare Debian that you can throw away.
 set -eu
@@ -21,9 +22,33 @@ passes() {
     echo "the template $1 passes its tests"
 }
 
+# serves TEMPLATE PATH GUARDED - the project passes its tests in that build, and `make run` answers a request for the path.
+serves() {
+    make -C "my_$1" test GUARDED="$3" >output 2>&1 || { cat output >&2; exit 1; }
+    make -C "my_$1" run GUARDED="$3" ARGS="--set my_$1.listen=127.0.0.1:$port" >output 2>&1 &
+    is_served=yes
+    curl --fail --silent --noproxy '*' --retry 120 --retry-delay 1 --retry-connrefused "http://127.0.0.1:$port$2" >/dev/null || is_served=
+    engset stop "my_$1" >/dev/null || is_served=
+    if ! wait $! || [ -z "$is_served" ]; then
+        cat output >&2
+        echo "templates.sh: the template $1 should answer GET $2 with GUARDED=$3, and stop" >&2
+        exit 1
+    fi
+    echo "the template $1 runs with GUARDED=$3"
+}
+
 passes server '200 seeds passed'
 passes tcp '200 seeds passed'
 passes http 'all tests passed'
 passes chat 'all tests passed'
+$install curl >/dev/null
+port=28080
+while grep -qs ":$(printf %04X $port) " /proc/net/tcp /proc/net/tcp6; do
+    port=$((port + 1))
+done
+for guarded in 0 1; do
+    serves http /health $guarded
+    serves chat / $guarded
+done
 $install elixir >/dev/null
 passes elixir ' 0 failures'
