@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <sys/time.h>
 #include "story.h"
+#include "bounds.h"
 #include "without_watchdog.h"
 
 ES_ATOMS(ready, done, ask, answer);
@@ -472,6 +473,51 @@ STORY_WITH(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_d
     es_send_exit(bystander, es_am_kill);
 }
 
+enum { CLIENTS = 3000, REPEATS = 20 * CLIENTS };
+static _Atomic(int) refusals;
+
+static void refuses_each(void)
+{
+    for (es_pid client; got(ES_TUPLE(ask, &client));) {
+        refusals++;
+        es_send(client, answer);
+    }
+}
+
+static es_next ask_again(__attribute__((unused)) void *state, __attribute__((unused)) es_term refusal)
+{
+    es_send(answers_to, ES_TUPLE(ask, es_self()));
+    return ES_CONTINUE;
+}
+
+static void asks_again(void)
+{
+    es_react(ask_again, NULL);
+}
+
+/* As in Savina's sleeping barber, one process passes the requests on. It begins with all in the server's mailbox. */
+STORY_WITH(requests_that_are_repeated_after_each_refusal_do_not_stay_in_the_servers_mailbox, 1, "",
+           play_without_watchdog)
+{
+    refusals = 0;
+    answers_to = es_self();
+    const es_pid server = es_spawn(refuses_each);
+    es_must(es_suspend(server));
+    for (int i = 0; i < CLIENTS; i++)
+        es_send(server, ES_TUPLE(ask, es_spawn(asks_again)));
+    es_must(es_resume(server));
+    int64_t backlog_sum = 0;
+    for (int i = 0; i < REPEATS; i++) {
+        es_pid client = ES_NO_PID;
+        EXPECT(got(ES_TUPLE(ask, &client)));
+        backlog_sum += CLIENTS + i - refusals;
+        es_send(server, ES_TUPLE(ask, client));
+        if (i % CLIENTS == 0) /* as at a tick of the watchdog */
+            es_yield();
+    }
+    EXPECT_COMPARE(backlog_sum / REPEATS, <, CLIENTS / 5);
+}
+
 static void is_told_much(void)
 {
     es_receive {
@@ -576,6 +622,7 @@ int main(void)
         cmocka_unit_test(what_a_low_one_holds_comes_to_the_high_one_that_waits_for_it),
         cmocka_unit_test(children_run_in_the_order_of_their_birth_and_grandchildren_before_their_uncles),
         cmocka_unit_test(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_does_not),
+        cmocka_unit_test(requests_that_are_repeated_after_each_refusal_do_not_stay_in_the_servers_mailbox),
         cmocka_unit_test(a_process_that_ends_with_many_messages_lets_others_run_meanwhile),
         cmocka_unit_test(pinned_processes_that_never_wait_keep_no_other_from_running),
         cmocka_unit_test(pinned_processes_that_never_wait_keep_no_other_from_running_on_two),

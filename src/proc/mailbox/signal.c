@@ -331,8 +331,9 @@ static bool not_yet_all(struct esi_process *self, uint32_t held)
     return false;
 }
 
-/* More messages at once than a process receives in one turn. */
-enum { BEHIND_FROM = 4096 };
+/* About as many messages as a process answers in one turn. Where requests come again after each answer, sender and
+ * receiver handle equally many in a round, so only the sender's penalty shrinks a longer backlog. */
+enum { BEHIND_FROM = 512 };
 
 /* relaxed, here and below: senders use the flag as a hint. The process has caught up when it looks for more
  * messages, or sleeps. */
@@ -389,6 +390,8 @@ static __attribute__((noinline)) bool signal_take(struct esi_process *self, int 
         if (signal_only_appends(self))
             turned = signal_turn_plain(self, budget);
         if (!self->turning) {
+            if (turned >= BEHIND_FROM)
+                note_behind(self);
             self->budget -= turned;
             return true;
         }
