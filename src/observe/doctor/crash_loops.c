@@ -1,4 +1,5 @@
-/* crash_loops.c - groups the last crashes and restarts of the node, and reports the groups that are loops. */
+/* crash_loops.c - groups the last crashes and restarts of the node, and reports the groups that are loops.
+ * docs/reference/doctor.md states the rule `crash_loop` for users. */
 #include "observe/doctor/crash_loops.h"
 
 #include <inttypes.h>

@@ -1,4 +1,5 @@
-/* lock_waits.c - makes one finding of the waiters that the watchdog has found for each ended process. */
+/* lock_waits.c - makes one finding of the waiters that the watchdog has found for each ended process.
+ * docs/reference/doctor.md states the rule `lock` for users. */
 #include "observe/doctor/lock_waits.h"
 
 #include <stdlib.h>
