@@ -1,4 +1,4 @@
-/* engset/rights.h - gives up rights in all threads.
+/* engset/rights.h - drops privileges in all threads.
  *
  * Linux keeps capabilities, seccomp filters, Landlock rules, no_new_privs and namespaces for each thread. A process
  * goes on in any thread of the node, and so does the body of ES_MAIN. After a plain capset() or prctl() it has the

@@ -11,7 +11,7 @@
  * A descriptor belongs to the process that opened it, and is closed when that process ends, whatever the
  * cause. es_close() closes it earlier (engset/memory.h), and es_fd_give() gives it to another process.
  * Processes other than the owner may also read and write it. It is a real descriptor: getsockopt(2),
- * sendfile(2) and the like work on it. So does close(2), but it does not wake a process that waits for the
+ * sendfile(2) and the like work on it. So does close(2), which also wakes the processes that wait for the
  * descriptor. Programs that are started by exec do not inherit it. In a simulated world the descriptor belongs to
  * the simulated machine: the functions of the library know it, and direct system calls fail with EBADF.
  *
