@@ -31,6 +31,15 @@ FIRST_RESULTS = {
     'ES_SCHEDULERS': 'docs/reference/environment.html',
     'ES_WITH': 'docs/reference/engset-spawn.html',  # its heading has no space for it
     'use after free': 'docs/how-to/guarded.html',
+    'segfault': 'docs/explanation/containment.html',
+    'backpressure': 'docs/how-to/limits.html',
+    'pubsub': 'docs/how-to/registries.html',
+    'persistence': 'docs/how-to/entities.html',
+    'hot reload': 'docs/how-to/upgrade.html',
+    'config': 'docs/how-to/applications.html',
+    'unit test': 'docs/how-to/test.html',
+    'graceful shutdown': 'docs/how-to/deploy.html',
+    'let it crash': 'docs/explanation/supervision.html',
 }
 
 
