@@ -38,7 +38,7 @@ typedef struct es_release_options {
      * host, or a loopback address. */
     const char *const *operators;
     /* A version becomes known good when it has run for `trial_ms` (0: 600,000; ES_INFINITY: only by command),
-     * and its processes have used `trial_reductions`, about one a message (0: 10,000). The callbacks that run
+     * and its processes have used `trial_reductions` (0: 10,000; a send counts four). The callbacks that run
      * at that moment must return first. */
     int64_t trial_ms, trial_reductions;
     int64_t probe_ms;    /* the time limit of a module's constructors; 0: 5,000 */

@@ -132,7 +132,7 @@ static const struct esi_option options[] = {
     {"--trial-seconds", "N|never", OF(run), seconds_read, AT(release.trial_ms),
      .help = "the minimum time until a version is known good (600)"},
     {"--trial-reductions", "N", OF(run), count_read, AT(release.trial_reductions),
-     .help = "the minimum work until then, about one per message (10000)"},
+     .help = "the minimum work until then, in reductions (10000)"},
     {"--insecure-files", NULL, OF(run), esi_read_flag, AT(release.insecure_files),
      .help = "loads files of other users, and files that everyone may write"},
     {"--auto-purge", NULL, OF(run), esi_read_flag, AT(release.auto_purge),
