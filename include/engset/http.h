@@ -71,7 +71,8 @@ typedef struct es_http_spec {
     size_t memory_limit_bytes; /* of a request, as with .counts_all_memory of es_spawn_options; 0: 256 MiB */
     size_t stack_size_bytes;   /* of a request; 0: 1 MiB */
     /* The origins, besides the server's own, whose pages may open a WebSocket or events. Spaces separate them:
-     * "https://a.example https://b.example:8443". "*" allows all. */
+     * "https://a.example https://b.example:8443". "*" allows all. Their events get the headers of CORS,
+     * unless the route adds Access-Control-Allow-Origin; with "*" those allow no cookies. */
     const char *origins;
     /* The settings request_ms, client_ms and body_bytes_max of the listener's application override those fields. */
     bool reads_settings;
@@ -156,8 +157,10 @@ ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char 
  * or ends with a slash, index.html is added. The type follows from the extension. The answer has ETag and
  * Last-Modified, and heeds conditions (304, 412) and one range (206, 416).
  *
- * The client gets 404 for what is no regular file, for a name that begins with a dot, except .well-known, and
- * for a symbolic link that leads out of the folder. Process only. Not in a simulated world. */
+ * The client gets 404 for NULL, for what is no regular file, for a name that is empty (a//b) or begins with a
+ * dot, except .well-known, and for a symbolic link that leads out of the folder. An error has Cache-Control:
+ * no-store in place of the route's Cache-Control, Expires, Content-Disposition and Content-Encoding. Process only.
+ * Not in a simulated world. */
 ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
 
 /* Begins an answer whose body es_http_write() sends, and which ends when the route returns. If the route crashes,
@@ -259,8 +262,8 @@ ES_END_DECLS
     }
 
 /* Defines `const es_behaviour web`, a listener (engset/listener.h) that speaks HTTP. The other arguments are the
- * fields of es_http_spec. Write it at file scope. An invalid pattern or limit fails its start with {listen, Text},
- * and refuses an upgrade. */
+ * fields of es_http_spec. Write it at file scope. An invalid pattern, origin or limit fails its start with
+ * {listen, Text}, and refuses an upgrade. */
 #define ES_HTTP(web, ...)                                                                                \
     static const es_http_spec web##_spec = {__VA_ARGS__};                                                \
     static struct esi_http_site esi_http_site_##web;                                                     \

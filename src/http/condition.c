@@ -21,11 +21,12 @@ static bool condition_date(const char *header, int64_t *time_s)
     return header && esi_http_date_parse(esi_http_text(header), time_s);
 }
 
-/* The whole file is the answer to several ranges, and to one that is invalid. */
+/* The whole file is the answer to several ranges, and to one that is invalid. So is an empty file, as in nginx and
+ * Go: some clients ask for "bytes=0-" in each request. */
 static struct esi_http_selection condition_range(es_bin range, int64_t size)
 {
     const struct esi_http_selection whole = {200, 0, size}, none = {416, 0, 0};
-    if (!esi_http_is(esi_http_split(&range, '='), "bytes"))
+    if (size == 0 || !esi_http_is(esi_http_split(&range, '='), "bytes"))
         return whole;
     const int64_t first = esi_http_take_number(&range);
     if (range.size == 0 || esi_http_split(&range, '-').size > 0)

@@ -47,6 +47,7 @@ static const char *file_type(const char *path)
 struct lookup {
     char folder[PATH_MAX], path[PATH_MAX];
     char resolved[PATH_MAX]; /* empty: it is no regular file of the folder */
+    bool has_folder;
 };
 
 /* Runs in another thread, since it may wait for a disk. */
@@ -55,7 +56,8 @@ static void file_resolve(void *block)
     struct lookup *lookup = block;
     char folder[PATH_MAX];
     struct stat status;
-    if (realpath(lookup->folder, folder) && realpath(lookup->path, lookup->resolved)) {
+    lookup->has_folder = realpath(lookup->folder, folder) != NULL;
+    if (lookup->has_folder && realpath(lookup->path, lookup->resolved)) {
         const size_t length = strcmp(folder, "/") == 0 ? 0 : strlen(folder);
         const bool is_inside =
             strncmp(lookup->resolved, folder, length) == 0 && lookup->resolved[length] == '/';
@@ -65,21 +67,55 @@ static void file_resolve(void *block)
     lookup->resolved[0] = '\0';
 }
 
+static bool file_is_described_by(es_bin name)
+{
+    return esi_http_is(name, "Cache-Control") || esi_http_is(name, "Expires") ||
+           esi_http_is(name, "Content-Disposition") || esi_http_is(name, "Content-Encoding");
+}
+
+/* Removes the headers that the route has added for the file. With them a cache would keep the error for as long as
+ * the file, and a client would save or decompress its text. */
+static ES_NORETURN void file_fail(es_http *r, int status, const char *text)
+{
+    es_bin lines = esi_http_lines(r), name, value;
+    r->line_bytes = 0;
+    for (const uint8_t *line = lines.data; esi_http_next_header(&lines, &name, &value); line = lines.data) {
+        if (file_is_described_by(name))
+            continue;
+        const size_t size = (size_t)(lines.data - line);
+        memmove(r->lines + r->line_bytes, line, size);
+        r->line_bytes += size;
+    }
+    es_http_add_header(r, "Cache-Control", "no-store");
+    es_http_refuse(r, status, "%s", text);
+}
+
 static ES_NORETURN void file_refuse(es_http *r)
 {
-    es_http_refuse(r, 404, "there is no such file");
+    file_fail(r, 404, "there is no such file");
+}
+
+/* The system skips an empty name, so //private/x would pass a check of the program or a proxy for /private/. One
+ * slash in front is that of es_http_path(), unless the URL has two. */
+static bool file_has_empty_name(es_http *r, const char *path)
+{
+    return strstr(path, "//") || (*path == '/' && strstr(es_http_path(r), "//"));
 }
 
 /* Returns the descriptor. */
 static int file_open(es_http *r, const char *folder, const char *path, const char **type)
 {
+    if (!path || !esi_http_path_is_public(path) || file_has_empty_name(r, path))
+        file_refuse(r);
     struct lookup *lookup = es_alloc(sizeof *lookup);
     const char *index = !*path || path[strlen(path) - 1] == '/' ? "index.html" : "";
-    if (!esi_http_path_is_public(path) ||
-        snprintf(lookup->path, PATH_MAX, "%s/%s%s", folder, path, index) >= PATH_MAX)
+    if (snprintf(lookup->path, PATH_MAX, "%s/%s%s", folder, path, index) >= PATH_MAX)
         file_refuse(r);
     memcpy(lookup->folder, folder, strlen(folder) + 1);
     es_must(es_blocking(file_resolve, lookup, sizeof *lookup, ES_INFINITY));
+    if (!lookup->has_folder)
+        es_log(ES_LOG_WARNING, "the folder %s cannot be found%s", folder,
+               *folder == '/' ? "" : " in the working directory");
     if (!lookup->resolved[0])
         file_refuse(r);
     const int64_t fd = es_file_open(lookup->resolved, O_RDONLY | O_NOFOLLOW, 0);
@@ -87,7 +123,7 @@ static int file_open(es_http *r, const char *folder, const char *path, const cha
         file_refuse(r);
     if (fd < 0) {
         es_log(ES_LOG_WARNING, "a file of %s cannot be opened: %s", folder, es_strerror((es_err)fd));
-        es_http_refuse(r, 503, "the file cannot be opened now");
+        file_fail(r, 503, "the file cannot be opened now");
     }
     *type = file_type(lookup->path);
     es_free(lookup);
@@ -151,9 +187,9 @@ void es_http_file(es_http *r, const char *folder, const char *path)
     if (selection.status == 304)
         es_http_reply(r, 304, NULL, "");
     if (selection.status == 412)
-        es_http_refuse(r, 412, "the file has changed");
+        file_fail(r, 412, "the file has changed");
     if (selection.status == 416)
-        es_http_refuse(r, 416, "the range lies outside of the file");
+        file_fail(r, 416, "the range lies outside of the file");
     const int64_t end = selection.offset + selection.size_bytes;
     const bool is_small = selection.size_bytes <= ESI_HTTP_PIECE_BYTES;
     uint8_t *buffer = es_alloc(is_small ? (size_t)selection.size_bytes : ESI_HTTP_PIECE_BYTES);

@@ -4,10 +4,25 @@
 #include "http/reader.h"
 #include "http/route.h"
 #include "http/stream.h"
+#include "http/text.h"
 
 ES_ATOM(listen_failed, "listen");
 
 enum { LINGER_MS = 2000, STACK_BYTES_MAX = 64 << 20, MESSAGE_BYTES_MAX = 1 << 30 };
+
+/* No browser sends an origin with a path, with a comma or a wildcard, or without a scheme. */
+static bool site_is_origin(es_bin word)
+{
+    if (word.size == 0 || esi_http_is(word, "*") || esi_http_is(word, "null"))
+        return true;
+    const uint8_t *separator = memmem(word.data, word.size, "://", strlen("://"));
+    if (!separator)
+        return false;
+    for (const uint8_t *at = separator + strlen("://"); at < word.data + word.size; at++)
+        if (strchr("/,*", *at))
+            return false;
+    return true;
+}
 
 static es_err site_check(const es_http_spec *spec)
 {
@@ -19,6 +34,10 @@ static es_err site_check(const es_http_spec *spec)
         return es_fail(ES_EINVAL, ".message_bytes_max must be at most 1 GiB");
     if (spec->listener.max_queued_bytes > 0 && spec->listener.max_queued_bytes < ESI_HTTP_QUEUED_BYTES_MIN)
         return es_fail(ES_EINVAL, ".listener.max_queued_bytes must be at least 128 KiB");
+    for (es_bin rest = esi_http_text(spec->origins ?: ""); rest.size > 0;)
+        if (!site_is_origin(esi_http_split(&rest, ' ')))
+            return es_fail(ES_EINVAL,
+                           ".origins must be as \"https://a.example https://b.example:8443\", or \"*\"");
     for (const es_http_route *route = spec->routes; route && route->pattern; route++) {
         const char *error = route->function ? esi_http_route_error(route->pattern) : "it has no function";
         if (error)

@@ -5,31 +5,53 @@
 
 ES_ATOMS(http_server);
 
-/* A browser sends the cookies of this server also for the page of another one, but names that page's origin. Without
- * TLS a proxy in front may have it, so both schemes are the server's own. */
-static bool switch_allows_origin(es_http *r, const char *origin)
+/* A browser omits the default port of its scheme, but a proxy may add that to Host. */
+static bool switch_is_host(const char *origin, const char *scheme, const char *port, const char *host)
 {
-    const char *host = es_http_header(r, "Host"), *authority = strstr(origin, "://");
-    const es_bin scheme = es_bytes(origin, authority ? (size_t)(authority - origin) : 0);
-    const bool has_scheme =
-        esi_http_is(scheme, "https") || (esi_http_is(scheme, "http") && !r->start.is_encrypted);
-    if (authority && has_scheme && host && esi_http_is(esi_http_text(authority + strlen("://")), host))
-        return true;
+    if (strlen(origin) < strlen(scheme) || !esi_http_is(es_bytes(origin, strlen(scheme)), scheme))
+        return false;
+    const char *authority = origin + strlen(scheme);
+    const size_t size = strlen(authority);
+    if (strlen(host) < size || !esi_http_is(es_bytes(host, size), authority))
+        return false;
+    return !host[size] || strcmp(host + size, port) == 0;
+}
+
+static bool switch_lists_origin(const es_http *r, const char *origin)
+{
     for (es_bin rest = esi_http_text(r->spec->origins ?: ""); rest.size > 0;) {
         const es_bin allowed = esi_http_split(&rest, ' ');
-        if (esi_http_is(allowed, "*") || (allowed.size > 0 && esi_http_is(allowed, origin)))
+        if (allowed.size > 0 && esi_http_is(allowed, origin))
             return true;
     }
     return false;
 }
 
-static void switch_check(es_http *r, const es_behaviour *server)
+/* A browser sends the cookies of this server also for the page of another one, but names that page's origin. Without
+ * TLS a proxy in front may have it, so both schemes are the server's own.
+ *
+ * Returns the word of .origins that allows the page. NULL: it needs none. */
+static const char *switch_check(es_http *r, const es_behaviour *server)
 {
     if (!esi_protocol_host()->is_server(server))
         es_exit(ES_TUPLE(es_am_badarg, http_server));
-    const char *origin = es_http_header(r, "Origin");
-    if (origin && !switch_allows_origin(r, origin))
-        es_http_refuse(r, 403, "pages of this origin may not connect");
+    const char *origin = es_http_header(r, "Origin"), *host = es_http_header(r, "Host") ?: "";
+    if (!origin)
+        return NULL;
+    if (switch_lists_origin(r, origin))
+        return origin;
+    if (switch_lists_origin(r, "*"))
+        return "*";
+    if (switch_is_host(origin, "https://", ":443", host))
+        return NULL;
+    if (!r->start.is_encrypted && switch_is_host(origin, "http://", ":80", host))
+        return NULL;
+    /* A browser shows neither the status nor the text to its user. */
+    es_log(
+        ES_LOG_WARNING,
+        "a page of %.100s may not connect to %.100s: let the proxy pass Host on, or add the page to .origins",
+        origin, host);
+    es_http_refuse(r, 403, "pages of this origin may not connect");
 }
 
 static ES_NORETURN void switch_to(es_http *r, es_atom kind, int status, const char *type,
@@ -67,13 +89,27 @@ void esi_http_websocket(es_http *r, const es_behaviour *server, es_term args)
     switch_to(r, websocket, 101, "", server, args);
 }
 
+/* Without these headers of CORS a browser hides the events from the page. It refuses two of one name, so those of
+ * the route count. */
+static void switch_share(es_http *r, const char *origin)
+{
+    for (es_bin lines = esi_http_lines(r), name, value; esi_http_next_header(&lines, &name, &value);)
+        if (esi_http_is(name, "Access-Control-Allow-Origin"))
+            return;
+    es_http_add_header(r, "Access-Control-Allow-Origin", origin);
+    if (strcmp(origin, "*") != 0)
+        es_http_add_header(r, "Access-Control-Allow-Credentials", "true");
+}
+
 void esi_http_events(es_http *r, const es_behaviour *server, es_term args)
 {
-    switch_check(r, server);
+    const char *origin = switch_check(r, server);
     es_http_add_header(r, "Cache-Control", "no-cache");
     es_http_add_header(r, "X-Accel-Buffering", "no"); /* nginx would collect the events */
     if (esi_http_is(r->head.method, "HEAD"))
         es_http_begin(r, 200, "text/event-stream");
     esi_http_decide(r, 200);
+    if (origin)
+        switch_share(r, origin);
     switch_to(r, events, 200, "text/event-stream", server, args);
 }

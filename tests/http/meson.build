@@ -12,3 +12,7 @@ foreach name : ['wire', 'streams'] + (libdw.found() ? ['release'] : [])
     depends: [engset_command, engset_node, name == 'release' ? engset_types : []],
     suite: 'http', env: test_env, timeout: 3 * test_timeout)
 endforeach
+test('http/clients', find_program('test_clients.py'),
+  args: [meson.project_build_root(), shared_module('http_clients', 'clients.c', c_args: [test_args, outline_args],
+    dependencies: [engset_module_dep, engset_http_dep], override_options: unoptimized)],
+  depends: [engset_command, engset_node], suite: 'http', env: test_env, timeout: 3 * test_timeout)
