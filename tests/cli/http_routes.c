@@ -56,6 +56,13 @@ static void test_values(es_http *request)
               api_query(request, sql, INT64_MIN, 0.1, true, ES_SQL_NULL, es_http_query(request, "text")));
 }
 
+static void test_fields(es_http *request)
+{
+    const double number = json_number_value(api_field(request, 2, "number", JSON_REAL));
+    const bool truth = json_is_true(api_field(request, 2, "truth", JSON_TRUE));
+    api_reply(request, 200, ES_LIST(number, truth));
+}
+
 static es_term test_text_or_null(const char *text)
 {
     return text ? es_keep(text) : es_from_atom(ES_SQL_NULL);

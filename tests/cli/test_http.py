@@ -38,7 +38,7 @@ if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which are c
 ROUTES = '''{"GET /test/null", test_null}, {"GET /test/jansson", test_jansson}, {"GET /test/loop", test_loop},
     {"POST /test/sql", test_sql}, {"GET /test/values", test_values}, {"PUT /test/limit/{number}", test_limit},
     {"GET /test/node", test_node}, {"POST /test/echo/{word}", test_echo}, {"GET /test/text/{number}", test_text},
-    {"GET /test/status/{number}", test_status},'''
+    {"GET /test/status/{number}", test_status}, {"POST /test/fields", test_fields},'''
 WORKERS = 16
 SPARES_KEPT = 2  # threads that a node keeps once it has needed them
 OUTAGE_S = 10
@@ -143,6 +143,10 @@ class Service(test_new.Installed):
         self.assertEqual(self.expect('GET /test/values?text=', 200)[0]['text'], '')
         self.expect('GET /test/values?text=%FF', 400)
         self.expect('GET /test/values?text=a%00b', 400)
+        for number, truth in (3, True), (0.5, False):
+            self.assertEqual(self.expect('POST /test/fields', 200, json.dumps({'number': number, 'truth': truth})), [number, truth])
+        self.expect('POST /test/fields', 400, '{"number": "3", "truth": true}')
+        self.expect('POST /test/fields', 400, '{"number": 3, "truth": 0}')
         self.assertEqual(self.sql(200, 'SELECT sum(price) AS total FROM items'), [{'total': 0}])
         for wrong in 'SELECT absent FROM items', 'SELECT 1; SELECT 2', 'SELECT id FROM items WHERE id = $1':
             self.assertNotIn('absent', self.sql(500, wrong)['error'])

@@ -9,7 +9,8 @@ json_t *api_field(es_http *request, size_t count, const char *name, json_type ty
     if (!body)
         es_http_refuse(request, 400, "the body is not JSON: %s", error.text);
     json_t *field = json_object_get(body, name);
-    if (!field || json_typeof(field) != type)
+    const bool is_truth = type == JSON_TRUE && json_is_false(field);
+    if (!field || !(json_typeof(field) == type || is_truth || (type == JSON_REAL && json_is_integer(field))))
         es_http_refuse(request, 400, "%s is missing, or has the wrong type", name);
     if (json_object_size(body) > count)
         es_http_refuse(request, 400, "the body has more than %zu fields", count);

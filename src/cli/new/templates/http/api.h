@@ -6,7 +6,8 @@
 
 extern const es_behaviour database, web;
 
-/* Returns the field `name` of the body, which must be a JSON object with `count` fields. */
+/* Returns the field `name` of the body, which must be a JSON object with `count` fields. JSON_REAL stands for
+ * each number, and JSON_TRUE for each boolean. */
 json_t *api_field(es_http *request, size_t count, const char *name, json_type type);
 
 /* Returns `text` as a number. `what` names it in the error. */

@@ -34,11 +34,9 @@ static void item_reply(es_http *request, int status, es_term rows)
 /* Gives up to 100 items. ?after=ID gives the next ones. */
 static void items_list(es_http *request)
 {
-    const char *after = es_http_query(request, "after");
-    const int64_t id = after ? api_integer(request, "after", after) : 0;
-    api_reply(
-        request, 200,
-        api_query(request, "SELECT id, name, price FROM items WHERE id > $1 ORDER BY id LIMIT 100", id));
+    const int64_t id = api_integer(request, "after", es_http_query(request, "after") ?: "0");
+    const char *sql = "SELECT id, name, price FROM items WHERE id > $1 ORDER BY id LIMIT 100";
+    api_reply(request, 200, api_query(request, sql, id));
 }
 
 static void items_create(es_http *request)
