@@ -4,6 +4,7 @@
 #include <engset/memory.h>
 #include <engset/process.h>
 #include "base/assert.h"
+#include "base/fnv.h"
 #include "base/list.h"
 #include "term/encode.h"
 
@@ -12,13 +13,13 @@ static uint64_t hash_of(es_term term)
 {
     struct esi_encoder encoder;
     uint8_t bytes[ESI_ENCODE_HEAD_MAX];
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    uint64_t hash = ESI_FNV_OF_NOTHING;
     int64_t got;
     esi_encode_start(&encoder, term);
     do {
         got = esi_encode_some(&encoder, bytes, sizeof bytes);
-        for (int64_t i = 0; i < got; i++)
-            hash = (hash ^ bytes[i]) * UINT64_C(0x100000001b3);
+        if (got > 0)
+            hash = esi_fnv_add(hash, bytes, (size_t)got);
     } while (got == (int64_t)sizeof bytes);
     esi_encode_end(&encoder);
     if (got < 0)

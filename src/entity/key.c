@@ -4,6 +4,7 @@
 #include <engset/build.h>
 #include <engset/memory.h>
 #include <string.h>
+#include "base/fnv.h"
 
 enum { INTEGER_BYTES = 8, LENGTH_BYTES = 2 };
 
@@ -157,10 +158,7 @@ es_term esi_entity_key_decode(es_bin bytes)
 /* The low bits of FNV-1a depend only on the low bits of the bytes, so SplitMix64's finalizer follows. */
 uint64_t esi_entity_key_hash(es_bin key)
 {
-    const uint64_t fnv_offset = UINT64_C(0xcbf29ce484222325), fnv_prime = UINT64_C(0x100000001b3);
-    uint64_t hash = fnv_offset;
-    for (size_t i = 0; i < key.size; i++)
-        hash = (hash ^ key.data[i]) * fnv_prime;
+    uint64_t hash = esi_fnv(key.data, key.size);
     hash = (hash ^ hash >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
     hash = (hash ^ hash >> 27) * UINT64_C(0x94d049bb133111eb);
     return hash ^ hash >> 31;

@@ -14,6 +14,7 @@
 #include <engset/external.h>
 #include <engset/memory.h>
 #include "base/assert.h"
+#include "base/fnv.h"
 #include "behaviour/owned_terms.h"
 #include "entity/transient.h"
 #include "proc/schedule/schedule.h"
@@ -126,11 +127,7 @@ es_err esi_row_check_change(const struct es_struct_descriptor *older,
 /* Computes the FNV-1a of the bytes of `row` before its checksum, big-endian. */
 static void checksum_compute(es_bin row, uint8_t out[CHECKSUM_BYTES])
 {
-    const uint64_t fnv_offset_basis = 0xcbf29ce484222325u, fnv_prime = 0x100000001b3u;
-    const uint8_t *bytes = row.data;
-    uint64_t hash = fnv_offset_basis;
-    for (size_t i = 0; i < row.size - CHECKSUM_BYTES; i++)
-        hash = (hash ^ bytes[i]) * fnv_prime;
+    const uint64_t hash = esi_fnv(row.data, row.size - CHECKSUM_BYTES);
     for (int i = 0; i < CHECKSUM_BYTES; i++)
         out[i] = (uint8_t)(hash >> 8 * (CHECKSUM_BYTES - 1 - i));
 }

@@ -6,6 +6,8 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
+#include <string.h>
+#include "base/fnv.h"
 #include "behaviour/say.h"
 #include "behaviour/why.h"
 #include "cluster/service/mistyped.h"
@@ -143,11 +145,9 @@ static void socket_make_name(struct esi_listener_socket *socket, const char *lis
 {
     char where[ESI_ADDRESS_TEXT], text[TEXT_BYTES];
     const in_port_t *port = address_port(&socket->address);
-    uint64_t hash = UINT64_C(0xcbf29ce484222325);
     esi_address_text(&socket->address, where);
     snprintf(text, sizeof text, "%s%s", where, port && !*port ? listener : "");
-    for (const char *at = text; *at; at++)
-        hash = (hash ^ (uint8_t)*at) * UINT64_C(0x100000001b3);
+    const uint64_t hash = esi_fnv(text, strlen(text));
     snprintf(socket->name, sizeof socket->name, ESI_LISTENER_FD_PREFIX "%016llx", (unsigned long long)hash);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 #include "base/alloc.h"
 #include "base/assert.h"
+#include "base/fnv.h"
 #include "base/uninterrupted.h"
 #include "proc/process/process.h"
 
@@ -20,10 +21,7 @@ static size_t pending_count;
 
 static uint64_t digest_of(const char *name)
 {
-    uint64_t digest = 0xcbf29ce484222325u; /* FNV-1a */
-    for (; *name; name++)
-        digest = (digest ^ (unsigned char)*name) * 0x100000001b3u;
-    return digest;
+    return esi_fnv(name, strlen(name));
 }
 
 /* Under the lock. Removes those whose process has ended. */
