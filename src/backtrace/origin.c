@@ -5,7 +5,6 @@
  * For this reason, and since entries outlive the node, the memory comes from malloc(). */
 #include "backtrace/origin.h"
 
-#include <fcntl.h>
 #include <link.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -74,13 +73,10 @@ static void origin_rename(struct esi_origin *origin)
 
 static bool origin_is_traced(void)
 {
-    char status[512] = "";
-    const int fd = open(ESI_PROC_SELF("status"), O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
+    char status[512];
+    if (!esi_proc_read_start(ESI_PROC_SELF("status"), status, sizeof status))
         return false;
-    const bool is_read = read(fd, status, sizeof status - 1) > 0;
-    close(fd);
-    return is_read && !strstr(status, "\nTracerPid:\t0\n");
+    return !strstr(status, "\nTracerPid:\t0\n");
 }
 
 void esi_origin_set_loaded(struct esi_origin *origin, struct link_map *map, uintptr_t start, uintptr_t end)

@@ -21,6 +21,7 @@ module_sources = files(
   'platform.c',
   'poller.c',
   'priority.c',
+  'proc_self.c',
   'quota.c',
   'random.c',
   'spin.c',

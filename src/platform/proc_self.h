@@ -1,4 +1,5 @@
-/* platform/proc_self.h - the paths of this OS process in /proc, also after its main thread has ended.
+/* platform/proc_self.h - finds and reads the files of this OS process in /proc, also after its main thread
+ * has ended.
  *
  * /proc/self is the main thread. After pthread_exit() that has no executable, memory or descriptors.
  * /proc/thread-self is used only then, since Valgrind and QEMU emulate only the files of /proc/self. */
@@ -6,6 +7,7 @@
 #define PLATFORM_PROC_SELF_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <unistd.h>
 
 /* Also true if /proc is not mounted. Async-signal-safe; may change errno. */
@@ -17,5 +19,17 @@ static inline bool esi_proc_self_has_ended(void)
 
 /* `name` is a string literal. Do not keep the result for later. */
 #define ESI_PROC_SELF(name) (esi_proc_self_has_ended() ? "/proc/thread-self/" name : "/proc/self/" name)
+
+/* Reads the start of a file of /proc with one read(), and ends it with a 0. False: it is empty or cannot be
+ * read. In the second case errno says why. Async-signal-safe. */
+bool esi_proc_read_start(const char *path, char *text, size_t size);
+
+struct esi_resident_memory {
+    int64_t all_bytes;
+    int64_t file_bytes; /* the part that files or shared memory back */
+};
+
+/* Returns zeros if /proc cannot be read, and then errno says why. Any thread. */
+struct esi_resident_memory esi_proc_self_memory(void);
 
 #endif

@@ -1,6 +1,5 @@
 /* platform/thread.c - see thread.h. */
 #include <string.h>
-#include <fcntl.h>
 #include "platform/thread.h"
 
 #include <errno.h>
@@ -15,6 +14,7 @@
 #include "base/assert.h"
 #include "platform/bare.h"
 #include "base/unmap.h"
+#include "platform/proc_self.h"
 #include "platform/sanitize.h"
 #include "platform/thread_count.h"
 
@@ -274,13 +274,7 @@ static bool thread_read_file(pid_t tid, const char *name, char line[static LINE_
 {
     char path[64];
     snprintf(path, sizeof path, "/proc/self/task/%d/%s", (int)tid, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    ssize_t length = read(fd, line, LINE_BYTES - 1);
-    close(fd);
-    line[length > 0 ? length : 0] = 0;
-    return length > 0;
+    return esi_proc_read_start(path, line, LINE_BYTES);
 }
 
 /* "TID (name) S ...": the letter behind the last ')'. */

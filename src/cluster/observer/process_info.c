@@ -210,14 +210,8 @@ int64_t esi_runnable_count(void)
 
 struct esi_memory esi_memory_used(void)
 {
-    struct esi_memory used = {0};
+    struct esi_memory used = {.total = esi_proc_self_memory().all_bytes};
     size_t count;
-    long pages = 0;
-    FILE *file = fopen(ESI_PROC_SELF("statm"), "r");
-    if (file && fscanf(file, "%*s %ld", &pages) == 1)
-        used.total = pages * sysconf(_SC_PAGESIZE);
-    if (file)
-        (void)fclose(file); /* it was only read */
     es_info *all = esi_all_processes(&count);
     for (size_t i = 0; i < count; i++)
         used.processes += all[i].memory_bytes;

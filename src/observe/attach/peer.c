@@ -2,36 +2,27 @@
 #include "observe/attach/peer.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "platform/proc_self.h"
 #include "proc/node/hooks.h"
 #include "upgrade/release/operators.h"
 
 enum { TEXT_BYTES = 128, OVERFLOW_UID = 65534, ANCESTORS_MAX = 1024 };
 
-static bool file_read_start(const char *path, char out[TEXT_BYTES])
-{
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    const ssize_t size = read(fd, out, TEXT_BYTES - 1);
-    close(fd);
-    out[size > 0 ? size : 0] = 0;
-    return size > 0;
-}
-
 /* In a user namespace all users without a mapping have the same number. */
 static bool uid_is_ambiguous(uid_t uid)
 {
     char text[TEXT_BYTES];
-    if (uid !=
-        (file_read_start("/proc/sys/kernel/overflowuid", text) ? strtoul(text, NULL, 10) : OVERFLOW_UID))
+    unsigned long overflow_uid = OVERFLOW_UID;
+    if (esi_proc_read_start("/proc/sys/kernel/overflowuid", text, sizeof text))
+        overflow_uid = strtoul(text, NULL, 10);
+    if (uid != overflow_uid)
         return false;
-    return !file_read_start("/proc/self/uid_map", text) || !strstr(text, " 4294967295\n");
+    return !esi_proc_read_start("/proc/self/uid_map", text, sizeof text) || !strstr(text, " 4294967295\n");
 }
 
 /* Isolated children descend from a child server of this node (port/child_server.c), which also adopts their
@@ -45,7 +36,7 @@ static const char *peer_refuse_child(pid_t pid)
             return NULL;
         (void)snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
         errno = 0;
-        const char *name_end = file_read_start(path, text) ? strrchr(text, ')') : NULL;
+        const char *name_end = esi_proc_read_start(path, text, sizeof text) ? strrchr(text, ')') : NULL;
         if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
             return "the node has no descriptor or no memory to check who attaches: try again";
         if (!name_end) /* /proc may hide other users */

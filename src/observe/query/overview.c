@@ -2,7 +2,6 @@
 #include <engset/table.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -47,29 +46,20 @@ static void overview_put_cgroup(struct esi_query *q)
     esi_put_int_if(q, "cpu_quota_millicores", millicores > 0, millicores);
 }
 
-enum { STATM_BYTES = 128 };
-
-static void statm_read(void *context)
+static void memory_read(void *out)
 {
-    char *line = context;
-    FILE *file = fopen(ESI_PROC_SELF("statm"), "re");
-    if (!file)
-        return;
-    if (!fgets(line, STATM_BYTES, file))
-        line[0] = 0;
-    (void)fclose(file); /* it was only read */
+    *(struct esi_resident_memory *)out = esi_proc_self_memory();
 }
 
 /* `stacks` counts the one page that each stack has at least. `other` is the rest of the resident memory:
  * malloc(), deeper stacks, free blocks. */
 static void overview_put_memory(struct esi_query *q, int64_t processes)
 {
-    char line[STATM_BYTES] = "", *at = line;
-    esi_proc_files_read(statm_read, line);
+    struct esi_resident_memory memory = {0};
+    esi_proc_files_read(memory_read, &memory);
     const int64_t page_bytes = sysconf(_SC_PAGESIZE);
-    (void)strtoll(at, &at, 10); /* skips the size of the address space */
-    const int64_t resident = strtoll(at, &at, 10) * page_bytes;
-    const int64_t files = strtoll(at, &at, 10) * page_bytes;
+    const int64_t resident = memory.all_bytes;
+    const int64_t files = memory.file_bytes;
     struct esi_stack_stats stack_stats;
     esi_stack_stats(&stack_stats);
     const int64_t control = processes * (int64_t)sizeof(struct esi_process);
