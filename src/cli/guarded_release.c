@@ -1,4 +1,7 @@
-/* guarded_release.c - searches the versions of a release folder for a file that needs libengset-guarded. */
+/* guarded_release.c - searches the versions of a release folder for a file that needs libengset-guarded.
+ *
+ * The command does not link the library, so it cannot call esi_files_parse(). It takes only the names from
+ * SHA256SUMS, and leaves each refusal to the node. */
 #include "cli/guarded_release.h"
 
 #include <dirent.h>
@@ -8,8 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "platform/needed.h"
-
-enum { SUMS_MAX_BYTES = 8192 };
+#include "upgrade/load/folder.h"
 
 static const char guarded_library[] = "libengset-guarded.so";
 
@@ -37,11 +39,11 @@ static bool version_lists_guarded(int folder, const char *version, const char *l
 
 static bool version_is_guarded(int folder, const char *version)
 {
-    char sums[SUMS_MAX_BYTES + 1] = "";
+    char sums[ESI_SUMS_BYTES_MAX + 1] = "";
     const int fd = version_open_file(folder, version, "SHA256SUMS");
     if (fd < 0)
         return false;
-    (void)!pread(fd, sums, SUMS_MAX_BYTES, 0); /* after an error the text is empty */
+    (void)!pread(fd, sums, ESI_SUMS_BYTES_MAX, 0); /* after an error the text is empty */
     close(fd);
     for (char *rest = sums; rest;)
         if (version_lists_guarded(folder, version, strsep(&rest, "\n")))

@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "upgrade/load/version.h"
 
-enum { CONVERSIONS_MAX = 65536, SUMS_BYTES = 8192 };
+enum { CONVERSIONS_MAX = 65536 };
 
 static es_err catalog_add(struct esi_catalog *catalog, const char *version, struct esi_conversion conversion)
 {
@@ -72,7 +72,7 @@ static int file_open(DIR *folder, const char *version, const char *name)
 
 static es_err catalog_add_version(struct esi_catalog *catalog, DIR *folder, const char *version)
 {
-    char sums[SUMS_BYTES];
+    char sums[ESI_SUMS_BYTES_MAX];
     struct esi_files files;
     int fd = file_open(folder, version, "SHA256SUMS");
     if (fd < 0)

@@ -17,7 +17,7 @@
 
 #define ALPHANUMERIC "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-enum { SUMS_MAX_BYTES = 8192, FILE_MAX_BYTES = 1 << 30 };
+enum { FILE_MAX_BYTES = 1 << 30 };
 
 static const char sums_name[] = "SHA256SUMS";
 
@@ -138,7 +138,7 @@ static es_err file_open(const struct file *in, const char *name, bool is_folder,
 
 static es_err files_read_list(const struct file *in, bool is_insecure, struct esi_files *out)
 {
-    char text[SUMS_MAX_BYTES + 1];
+    char text[ESI_SUMS_BYTES_MAX + 1];
     struct file sums;
     es_err error = file_open(in, sums_name, false, is_insecure, &sums);
     if (error == ES_ENOTFOUND)
@@ -148,8 +148,8 @@ static es_err files_read_list(const struct file *in, bool is_insecure, struct es
     ssize_t size = read(sums.fd, text, sizeof text);
     if (size < 0)
         error = file_failed(sums.path);
-    else if (size > SUMS_MAX_BYTES)
-        error = es_fail(ES_ELIMIT, "%s has more than %d bytes", sums.path, SUMS_MAX_BYTES);
+    else if (size > ESI_SUMS_BYTES_MAX)
+        error = es_fail(ES_ELIMIT, "%s has more than %d bytes", sums.path, ESI_SUMS_BYTES_MAX);
     else
         error = esi_files_parse(text, (size_t)size, out);
     close(sums.fd);

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include "upgrade/load/sha256.h"
 
-enum { ESI_VERSION_BYTES = 48, ESI_FILE_NAME_BYTES = 96, ESI_FILES_MAX = 16 };
+enum { ESI_VERSION_BYTES = 48, ESI_FILE_NAME_BYTES = 96, ESI_FILES_MAX = 16, ESI_SUMS_BYTES_MAX = 8192 };
 
 /* A copy of a file in memory, which cannot be changed. esi_module_load() may replace it by a private file. */
 struct esi_copy {
