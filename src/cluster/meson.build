@@ -69,6 +69,7 @@ module_sources = files(
   'security/atom_quota.c',
   'security/cleartext.c',
   'service/client.c',
+  'service/common.c',
   'service/config.c',
   'service/copy.c',
   'service/hand_over.c',

@@ -5,6 +5,7 @@
 #include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/logger.h>
+#include "cluster/service/common.h"
 #include "cluster/service/copy.h"
 #include "cluster/service/lease.h"
 #include "cluster/service/publish.h"
@@ -27,8 +28,8 @@ struct esi_service {
     struct esi_publication publication;
     struct esi_reservation reservation;
     es_term failure; /* why this process is to end */
-    es_ref timer;
-    int64_t timer_ns, began_ns, copy_began_ns;
+    struct esi_service_timer timer;
+    int64_t began_ns, copy_began_ns;
     bool is_deciding;                              /* still true after a crash */
     struct {                                       /* of peers.c */
         es_pid published[ESI_LEASE_NODES_MAX];     /* by the last status of each node */

@@ -5,34 +5,27 @@
 #include <string.h>
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
-#include "behaviour/retry.h"
 #include "cluster/service/hand_over.h"
 #include "cluster/service/peers.h"
 #include "cluster/service/report.h"
 #include "cluster/service/requests.h"
 #include "cluster/service/route.h"
-#include "link/timer.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/application.h"
 
-ES_ATOMS(tick, ended, not_started, stopped, bad_service, number, holder, nodes, lease_ms);
+ES_ATOMS(tick, ended, not_started, stopped, number, holder, nodes, lease_ms);
 
 enum { LINGER_MS = 1000 };
 
 /* The lease of a service without nodes: 36 years. */
 #define ENDLESS_NS (INT64_C(1) << 60)
 
-/* Returns the exit reason for `error`, whose text is in es_last_detail(). */
 static es_term service_refusal(const struct esi_service *s, es_err error)
 {
-    if (error == ES_ENOMEM)
-        return es_from_atom(es_am_system_limit);
-    const es_term reason = es_keep(ES_TUPLE(bad_service, es_last_detail()));
-    ESI_SERVICE_LOG(s, ES_LOG_ERROR, "%s", es_last_detail());
-    return reason;
+    return esi_service_refusal(es_atom_text(s->config.name), error);
 }
 
 /* ---- carrying out decisions ---- */
@@ -46,13 +39,11 @@ static void service_begin_lease(struct esi_service *s, int self, int64_t now_ns)
         if (error != ES_OK)
             es_exit(service_refusal(s, error));
     }
-    /* A simulated machine draws the same numbers after each start. */
-    const uint64_t incarnation = es_random() ^ esi_clock_wall_ns();
     s->lease.count = is_alone ? 1 : (int)es_tuple_size(s->config.nodes);
     s->lease.self = self;
     s->lease.lease_ns = is_alone ? ENDLESS_NS : esi_service_lease_ns(s);
     s->lease.hand_over_ns = (hand_over_ms > 0 ? hand_over_ms : ESI_SERVICE_HAND_OVER_MS) * ESI_NS_PER_MS;
-    s->lease.incarnation = (int64_t)(incarnation % ESI_LEASE_VALUE_MAX) + 1;
+    s->lease.incarnation = esi_service_incarnation();
     if (s->lease.highest < s->reservation.stored)
         s->lease.highest = s->reservation.stored;
     esi_lease_init(&s->lease, is_alone, now_ns);
@@ -123,16 +114,6 @@ static void service_follow_phase(struct esi_service *s, int64_t now_ns)
         service_stop_copy(s, now_ns);
 }
 
-static void service_set_timer(struct esi_service *s, int64_t at_ns)
-{
-    if (s->timer_ns && s->timer_ns <= at_ns)
-        return;
-    if (s->timer_ns)
-        es_cancel_timer(s->timer);
-    ESI_RETRY(esi_remind_try(esi_ms_until((uint64_t)at_ns), ES_T(tick), &s->timer));
-    s->timer_ns = at_ns;
-}
-
 /* Without a list only the warning of that needs a timer: the node may join a cluster soon after the start. */
 static bool service_needs_timer(const struct esi_service *s, int64_t now_ns)
 {
@@ -154,9 +135,7 @@ static void service_decide(struct esi_service *s, int64_t now_ns)
         service_reserve_numbers(s, floor, now_ns);
     if (is_voter && esi_lease_must_undo_drain(&s->lease, now_ns)) {
         esi_lease_drain(&s->lease, false);
-        ESI_SERVICE_LOG(s, ES_LOG_WARNING,
-                        "the drain of %s is undone: each other node is down, cut off or drained",
-                        es_atom_text(es_node_name()));
+        esi_service_log_undone_drain(es_atom_text(s->config.name));
     }
     s->lease.is_starting = esi_service_is_starting(s);
     if (s->lease.count)
@@ -168,7 +147,7 @@ static void service_decide(struct esi_service *s, int64_t now_ns)
         esi_publication_set(&s->publication, s->config.name, esi_service_published(s));
     esi_service_observe(s, now_ns);
     if (service_needs_timer(s, now_ns))
-        service_set_timer(s, plan.next_ns < beat_ns ? plan.next_ns : beat_ns);
+        esi_service_timer_set(&s->timer, plan.next_ns < beat_ns ? plan.next_ns : beat_ns);
     s->is_deciding = false;
 }
 
@@ -199,8 +178,7 @@ static void service_handle(struct esi_service *s, es_term message)
     es_pid top;
     s->is_deciding = true;
     if (es_is(message, tick)) {
-        es_cancel_timer(s->timer); /* the message may be that of an earlier one */
-        s->timer_ns = 0;
+        esi_service_timer_on_tick(&s->timer);
     } else if (esi_service_has_copy(s) && es_match(message, ES_TUPLE(es_am_EXIT, s->copy.guard, &term))) {
         service_on_copy_ended(s, term, now_ns);
     } else if (esi_service_has_copy(s) && es_match(message, ES_TUPLE(es_am_started, &top))) {
@@ -253,7 +231,7 @@ static void service_await_successor(struct esi_service *s)
 {
     const int64_t until_ns = es_now_ns() + LINGER_MS * ESI_NS_PER_MS;
     while (es_now_ns() < until_ns && esi_lease_holder(&s->lease, es_now_ns()) == ESI_LEASE_NO_NODE) {
-        service_set_timer(s, until_ns);
+        esi_service_timer_set(&s->timer, until_ns);
         service_serve_one(s);
     }
 }
@@ -329,12 +307,6 @@ static es_answer service_init(void *self, es_term args)
     return es_is_none(s->failure) ? es_ok() : es_stop(s->failure);
 }
 
-static es_answer service_cast(void *self, es_term message)
-{
-    (void)self;
-    return es_unknown(message);
-}
-
 static es_term service_format_status(void *self, es_atom reason)
 {
     const struct esi_service *s = self;
@@ -346,18 +318,6 @@ static es_term service_format_status(void *self, es_atom reason)
         ES_LIST(ES_TUPLE(holder, at == ESI_LEASE_NO_NODE ? es_am_undefined : esi_service_node(s, at)),
                 ES_TUPLE(number, s->lease.latest), ES_TUPLE(nodes, s->config.nodes),
                 ES_TUPLE(lease_ms, s->config.lease_ms)));
-}
-
-static es_err service_code_change(void *self, es_term old, es_term extra)
-{
-    (void)self, (void)old, (void)extra;
-    return ES_OK;
-}
-
-static es_err service_replace_state(void *self, es_term term)
-{
-    (void)self, (void)term;
-    return ES_EINVAL;
 }
 
 static void service_describe(struct esi_service_behaviour *about, const es_behaviour *service)
@@ -375,12 +335,12 @@ static void service_renew(void *self, const es_behaviour *service)
 
 static const struct esi_server_calls service_calls = {.init = service_init,
                                                       .call = service_call,
-                                                      .cast = service_cast,
+                                                      .cast = esi_service_cast,
                                                       .info = service_info,
                                                       .terminate = service_terminate,
-                                                      .code_change = service_code_change,
+                                                      .code_change = esi_service_code_change,
                                                       .format_status = service_format_status,
-                                                      .replace_state = service_replace_state,
+                                                      .replace_state = esi_service_replace_state,
                                                       .renew = service_renew};
 
 ES_NORETURN void esi_service_main(const es_behaviour *service, es_term args)

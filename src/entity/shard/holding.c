@@ -17,6 +17,7 @@
 #include "base/assert.h"
 #include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/service/common.h"
 #include "cluster/signal/urgent.h"
 #include "platform/clock.h"
 
@@ -313,10 +314,9 @@ static void holding_take_position(struct esi_holding *h, int self, int64_t now_n
     h->leases.self = self;
     memset(h->heard_until_ns, 0, sizeof h->heard_until_ns);
     memset(h->dialed_ns, 0, sizeof h->dialed_ns);
-    /* A simulated machine draws the same numbers after each start. */
-    const uint64_t incarnation = es_random() ^ esi_clock_wall_ns();
+    const int64_t incarnation = esi_service_incarnation();
     if (holding_is_voter(h))
-        esi_leases_init(&h->leases, (int64_t)(incarnation % ESI_LEASE_VALUE_MAX) + 1, now_ns);
+        esi_leases_init(&h->leases, incarnation, now_ns);
 }
 
 /* A node may join after the service has started, and changes its name at `engset upgrade --restart`. It then

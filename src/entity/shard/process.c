@@ -10,19 +10,19 @@
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "cluster/service/common.h"
 #include "entity/alarm/alarms.h"
 #include "entity/server/host.h"
 #include "entity/shard/outage.h"
 #include "entity/shard/spec.h"
 #include "entity/store/writer.h"
-#include "link/timer.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(tick, decide, bad_service, status, drain, vacate, leave, kind, entities, nodes, voters, lease_ms,
-         is_drained, shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, problem, refresh);
+ES_ATOMS(tick, decide, status, drain, vacate, leave, kind, entities, nodes, voters, lease_ms, is_drained,
+         shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, problem, refresh);
 ES_ATOMS(knew_format_2, store, is_failing, loads, commits);
 
 enum { LINGER_MS = 1000, STOP_MS = 10000, PREVIOUS_HOST_MS = 30000, WARN_LEASES = 3, WARN_AGAIN_MS = 60000 };
@@ -41,19 +41,9 @@ struct entities {
     bool has_writers, has_warned_of_nodes, is_drained, is_stopping;
     bool is_due;     /* `decide` is in the mailbox */
     bool is_working; /* false after a crash, and when the host or a writer has ended */
-    es_ref timer;
-    int64_t timer_ns, warn_ns;
+    struct esi_service_timer timer;
+    int64_t warn_ns;
 };
-
-/* Returns the exit reason for `error`, whose text is in es_last_detail(). */
-static es_term entities_refusal(const struct entities *s, es_err error)
-{
-    if (error == ES_ENOMEM)
-        return es_from_atom(es_am_system_limit);
-    const es_term reason = es_keep(ES_TUPLE(bad_service, es_last_detail()));
-    es_log(ES_LOG_ERROR, "service %s: %s", s->about->behaviour.name, es_last_detail());
-    return reason;
-}
 
 /* ---- decisions ---- */
 
@@ -77,14 +67,11 @@ static es_err entities_start_writers(struct entities *s, int position)
     return error;
 }
 
+/* 0: no tick is needed. */
 static void entities_set_timer(struct entities *s, int64_t at_ns)
 {
-    if (!at_ns || (s->timer_ns && s->timer_ns <= at_ns))
-        return;
-    if (s->timer_ns)
-        es_cancel_timer(s->timer);
-    ESI_RETRY(esi_remind_try(esi_ms_until((uint64_t)at_ns), ES_T(tick), &s->timer));
-    s->timer_ns = at_ns;
+    if (at_ns)
+        esi_service_timer_set(&s->timer, at_ns);
 }
 
 /* The setting may be mistyped. */
@@ -139,9 +126,7 @@ static void entities_check_drain(struct entities *s)
         !esi_lease_must_undo_drain(&h->leases.shards[0].lease, es_now_ns()))
         return;
     s->is_drained = false;
-    ESI_HOLDING_LOG(h, ES_LOG_WARNING,
-                    "the drain of %s is undone: each other node is down, cut off or drained",
-                    es_atom_text(es_node_name()));
+    esi_service_log_undone_drain(es_atom_text(h->config.name));
 }
 
 static void entities_decide(struct entities *s)
@@ -150,7 +135,7 @@ static void entities_decide(struct entities *s)
     s->is_working = false;
     const es_err error = entities_start_writers(s, position);
     if (error != ES_OK)
-        es_exit(entities_refusal(s, error));
+        es_exit(esi_service_refusal(s->about->behaviour.name, error));
     entities_check_drain(s);
     entities_set_timer(s, esi_outage_decide(&s->outage, &s->holding));
     s->holding.leases.is_impaired = esi_writers_lack_store(s->holding.record);
@@ -165,8 +150,7 @@ static void entities_decide(struct entities *s)
 static void entities_handle(struct entities *s, es_term message)
 {
     if (es_is(message, tick)) {
-        es_cancel_timer(s->timer); /* the message may be that of an earlier one */
-        s->timer_ns = 0;
+        esi_service_timer_on_tick(&s->timer);
         entities_decide(s);
     } else if (es_is(message, decide)) {
         s->is_due = false;
@@ -461,7 +445,7 @@ static es_answer entities_init(void *self, es_term args)
     if (error == ES_OK)
         error = entities_open(s);
     if (error != ES_OK)
-        return es_stop(entities_refusal(s, error));
+        return es_stop(esi_service_refusal(s->about->behaviour.name, error));
     es_set_priority(ES_PRIORITY_HIGH);
     esi_holding_init(&s->holding);
     entities_decide(s);
@@ -469,24 +453,6 @@ static es_answer entities_init(void *self, es_term args)
 }
 
 /* ---- the server ---- */
-
-static es_answer entities_cast(void *self, es_term message)
-{
-    (void)self;
-    return es_unknown(message);
-}
-
-static es_err entities_code_change(void *self, es_term old, es_term extra)
-{
-    (void)self, (void)old, (void)extra;
-    return ES_OK;
-}
-
-static es_err entities_replace_state(void *self, es_term term)
-{
-    (void)self, (void)term;
-    return ES_EINVAL;
-}
 
 static void entities_describe(struct entities_behaviour *about, const es_behaviour *service)
 {
@@ -505,12 +471,12 @@ static void entities_renew(void *self, const es_behaviour *service)
 
 static const struct esi_server_calls entities_calls = {.init = entities_init,
                                                        .call = entities_call,
-                                                       .cast = entities_cast,
+                                                       .cast = esi_service_cast,
                                                        .info = entities_info,
                                                        .terminate = entities_terminate,
-                                                       .code_change = entities_code_change,
+                                                       .code_change = esi_service_code_change,
                                                        .format_status = entities_format_status,
-                                                       .replace_state = entities_replace_state,
+                                                       .replace_state = esi_service_replace_state,
                                                        .renew = entities_renew};
 
 ES_NORETURN void esi_entities_main(const es_behaviour *service, es_term args)
