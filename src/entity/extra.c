@@ -218,8 +218,12 @@ es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
     }
     es_build_end(builder);
     const es_term list = es_builder_finish(builder);
-    const es_term map = es_keep(ES_MAP(alarm_ms, extra->alarm_ms, alarm_attempts, extra->alarm_retry.attempts,
-                                       messages, list, receipts, es_queue_length(&extra->receipts)));
+    /* clang-format off */
+    const es_term map = es_keep(ES_MAP(alarm_ms, extra->alarm_ms,
+                                       alarm_attempts, extra->alarm_retry.attempts,
+                                       messages, list,
+                                       receipts, es_queue_length(&extra->receipts)));
+    /* clang-format on */
     es_drop(list);
     return map;
 }
@@ -254,7 +258,9 @@ es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number,
                       int64_t now_ms)
 {
     const size_t index = list_find(&extra->links, receiver);
-    const size_t link_count = es_queue_length(&extra->links) + (index == NOT_FOUND);
+    size_t link_count = es_queue_length(&extra->links);
+    if (index == NOT_FOUND)
+        link_count++;
     const size_t message_count = es_queue_length(&extra->messages) + 1;
     if (MAX(link_count, message_count) > ESI_OUTBOX_MESSAGES_MAX ||
         extra->message_bytes + message.size > ESI_OUTBOX_BYTES_MAX)
@@ -333,7 +339,8 @@ es_term esi_outbox_next(struct esi_extra *extra, struct esi_outbox_report report
         extra->has_changed = true;
         return es_from_atom(done);
     }
-    link.retry.attempts += report.is_first;
+    if (report.is_first)
+        link.retry.attempts++;
     retry_postpone(&link.retry, now_ms);
     const es_term step = has_messages ? outbox_step_deliver(extra, link)
                                       : es_keep(ES_TUPLE(close_tag, link.retry.attempts, link.last));

@@ -189,7 +189,8 @@ static void alarms_on_exit(struct alarms *a, es_pid pid, es_term reason)
         a->courier_count--;
     } else {
         a->waker_count--;
-        a->shards[job->shard].has_failed |= !es_is(reason, es_am_normal);
+        if (!es_is(reason, es_am_normal))
+            a->shards[job->shard].has_failed = true;
     }
     esi_map_remove(&a->jobs_by_pid, &job->by_pid);
     esi_map_remove(&a->jobs_by_task, &job->by_task);

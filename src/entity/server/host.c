@@ -213,7 +213,9 @@ static void host_on_exit(struct host *h, es_pid pid, es_term reason)
     if (es_pid_equal(pid, h->parent))
         es_exit(es_am_shutdown);
     const bool is_relay = esi_relays_on_exit(&h->relays, pid, reason);
-    for (int32_t i = 0; !is_relay && i < h->service->shard_count; i++) {
+    if (is_relay)
+        return;
+    for (int32_t i = 0; i < h->service->shard_count; i++) {
         if (es_pid_equal(pid, h->shards[i]))
             es_exit(reason);
     }

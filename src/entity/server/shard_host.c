@@ -365,8 +365,10 @@ static void shard_tick(struct shard_host *s)
     else if (s->deadline_ns && esi_clock_now_ns() >= s->deadline_ns)
         s->may_start = false;
     const es_atom holder = s->number ? (es_atom){0} : esi_route_holder(s->service, s->index);
-    for (struct esi_entry *entry; holder.w && (entry = shard_first_pending(s->shard));)
-        shard_forward(s, entry, holder);
+    if (holder.w) {
+        for (struct esi_entry *entry; (entry = shard_first_pending(s->shard));)
+            shard_forward(s, entry, holder);
+    }
     shard_update(s);
 }
 
@@ -391,9 +393,10 @@ static void shard_on_entity_exit(struct shard_host *s, struct esi_entry *entry, 
     if (entry->is_loading)
         esi_hosting_return_permit(s->hosting);
     entry->is_loading = false;
-    if (s->kill_cause != ESI_NOT_KILLED)
-        s->killed_count += es_is(reason, es_am_killed);
-    else if (s->deadline_ns)
+    const bool is_killing = s->kill_cause != ESI_NOT_KILLED;
+    if (is_killing && es_is(reason, es_am_killed))
+        s->killed_count++;
+    if (!is_killing && s->deadline_ns)
         shard_note_progress(s);
 
     shard_lock(shard);

@@ -30,7 +30,8 @@ static es_err snapshot_mark(es_term *term, void *context)
     struct esi_message *block = esi_owned_terms_find(&marking->owned, *term);
     if (!block || block->is_typed) /* the program can write to a typed message */
         return ES_ENOTFOUND;
-    marking->count += block->kind != &mark;
+    if (block->kind != &mark)
+        marking->count++;
     block->kind = &mark;
     esi_list_remove(&block->in_list);
     esi_list_push_front(&marking->owned.self->memory, &block->in_list);

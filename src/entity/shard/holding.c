@@ -56,7 +56,9 @@ es_atom esi_holding_node(const struct esi_holding *h, int index)
 
 bool esi_holding_has_successor(const struct esi_holding *h)
 {
-    for (int node = 0; holding_is_voter(h) && node < h->leases.node_count; node++)
+    if (!holding_is_voter(h))
+        return false;
+    for (int node = 0; node < h->leases.node_count; node++)
         if (node != h->leases.self && esi_leases_node_has(&h->leases, node, ESI_STATUS_ELIGIBLE, es_now_ns()))
             return true;
     return false;
@@ -79,7 +81,9 @@ static bool holding_has_contact(const struct esi_holding *h, int node, int64_t n
 bool esi_holding_is_waking(const struct esi_holding *h)
 {
     const int64_t now_ns = es_now_ns();
-    for (int node = 0; !holding_is_voter(h) && !h->is_idle && node < h->leases.node_count; node++)
+    if (holding_is_voter(h) || h->is_idle)
+        return false;
+    for (int node = 0; node < h->leases.node_count; node++)
         if (holding_has_contact(h, node, now_ns) && now_ns >= h->current_until_ns[node])
             return true;
     return false;
@@ -111,7 +115,8 @@ static void holding_check(const struct esi_holding *h) /* after each decision */
     int held_count = 0;
     for (int shard = 0; shard < h->leases.shard_count; shard++) {
         const struct esi_shard_lease *shared = &h->record->shards[shard];
-        held_count += shared->number != 0;
+        if (shared->number)
+            held_count++;
         esi_check(shared->number <= h->record->latest);
         esi_check(!h->shards[shard].is_closing || shared->number);
         esi_check(!h->shards[shard].is_closing || !shared->holder);
@@ -129,7 +134,8 @@ static void shard_follow(struct esi_holding *h, int shard, int64_t number, int64
     struct esi_shard_lease *shared = &h->record->shards[shard];
     struct esi_held_shard *own = &h->shards[shard];
     const bool closes = is_stopping && !own->is_closing;
-    own->is_closing |= closes;
+    if (closes)
+        own->is_closing = true;
     if (shared->expires_ns != expires_ns)
         shared->expires_ns = expires_ns;
     if (!shared->number) {
@@ -168,7 +174,8 @@ static void holding_publish(struct esi_holding *h, int64_t now_ns)
         if (h->record->contacts[node] != contact)
             h->record->contacts[node] = contact;
         names[node] = is_client && now_ns >= h->current_until_ns[node] ? 0 : name;
-        votes += esi_holding_is_voting(h, node);
+        if (esi_holding_is_voting(h, node))
+            votes++;
     }
     if (!h->unheld || votes <= h->leases.node_count / 2)
         h->quorate_since_ns = now_ns;
@@ -181,9 +188,11 @@ static void holding_publish(struct esi_holding *h, int64_t now_ns)
         if (h->record->shards[shard].holder != name)
             h->record->shards[shard].holder = name;
         if (own->holder == ESI_LEASE_NO_NODE) {
-            h->unheld += h->leases.node_count > 0; /* without a list no node is awaited */
+            if (h->leases.node_count > 0) /* without a list no node is awaited */
+                h->unheld++;
         } else {
-            h->moves += own->last_holder != ESI_LEASE_NO_NODE && own->last_holder != own->holder;
+            if (own->last_holder != ESI_LEASE_NO_NODE && own->last_holder != own->holder)
+                h->moves++;
             own->last_holder = own->holder;
         }
     }
@@ -241,7 +250,9 @@ static int64_t decide_as_voter(struct esi_holding *h, bool is_resting, int64_t n
         const struct esi_lease *l = &h->leases.shards[shard].lease;
         const bool is_stopping = l->phase == ESI_LEASE_STOPPING;
         h->failed_moves += l->failed_moves;
-        lost += is_stopping && !h->shards[shard].is_closing && l->successor == ESI_LEASE_NO_NODE;
+        const bool begins_to_stop = is_stopping && !h->shards[shard].is_closing;
+        if (begins_to_stop && l->successor == ESI_LEASE_NO_NODE)
+            lost++;
         if (is_stopping || l->phase == ESI_LEASE_RUNNING)
             shard_follow(h, shard, l->claim, l->expires_ns, is_stopping);
         h->shards[shard].holder = esi_leases_holder(&h->leases, shard, now_ns);
@@ -300,7 +311,9 @@ static int64_t decide_as_client(struct esi_holding *h, int64_t now_ns)
     for (int node = 0; node < h->leases.node_count; node++)
         h->heard_until_ns[node] = MIN(h->heard_until_ns[node], now_ns + h->leases.lease_ns - period_ns);
     const bool has_joined = !es_atom_equal(es_node_name(), es_am_nonode_nohost);
-    for (int to = 0; has_joined && to < h->leases.node_count; to++)
+    if (!has_joined)
+        return h->poll_ns;
+    for (int to = 0; to < h->leases.node_count; to++)
         holding_send_listed(h, to, ES_T(poll_), now_ns);
     return h->poll_ns;
 }
@@ -336,7 +349,9 @@ int64_t esi_holding_decide(struct esi_holding *h, int self, bool is_resting)
         next_ns = decide_as_client(h, now_ns);
     holding_publish(h, now_ns);
     holding_check(h);
-    for (int to = 0; holding_is_voter(h) && !is_renamed && to < h->leases.node_count; to++) {
+    if (!holding_is_voter(h) || is_renamed)
+        return next_ns;
+    for (int to = 0; to < h->leases.node_count; to++) {
         const size_t size = to == self ? 0 : esi_leases_packet_for(&h->leases, to, h->packet);
         if (size)
             holding_send_listed(h, to, ES_TUPLE(status, es_bytes(h->packet, size)), now_ns);
@@ -382,8 +397,10 @@ static void holding_on_mismatch(struct esi_holding *h, es_atom node, es_term set
                                 esi_leases_node_has(&h->leases, h->leases.self, ESI_STATUS_ELIGIBLE, now_ns));
         holding_send(h, node, ES_TUPLE(refused, is_active));
     }
-    for (int shard = 0; holding_is_voter(h) && shard < h->leases.shard_count; shard++)
-        esi_lease_on_mismatch(&h->leases.shards[shard].lease, &summary, peer_ms * ESI_NS_PER_MS, now_ns);
+    if (holding_is_voter(h)) {
+        for (int shard = 0; shard < h->leases.shard_count; shard++)
+            esi_lease_on_mismatch(&h->leases.shards[shard].lease, &summary, peer_ms * ESI_NS_PER_MS, now_ns);
+    }
     holding_note_mismatch(h, node, settings, now_ns);
 }
 

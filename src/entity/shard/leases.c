@@ -87,14 +87,15 @@ static size_t entry_write(uint8_t *entry, struct esi_lease_status *status, struc
 {
     uint16_t mask = status ? 0 : NO_STATUS;
     size_t size = sizeof mask;
-    const bool differs = status && memcmp(status, before, sizeof *status) != 0;
-    for (int i = 0; differs && i < ESI_LEASES_FIELDS; i++) {
-        if (*status_field(status, i) == *status_field(before, i))
-            continue;
-        const uint64_t value = htobe64((uint64_t)*status_field(status, i));
-        memcpy(entry + size, &value, sizeof value);
-        size += sizeof value;
-        mask |= (uint16_t)(1U << i);
+    if (status && memcmp(status, before, sizeof *status) != 0) {
+        for (int i = 0; i < ESI_LEASES_FIELDS; i++) {
+            if (*status_field(status, i) == *status_field(before, i))
+                continue;
+            const uint64_t value = htobe64((uint64_t)*status_field(status, i));
+            memcpy(entry + size, &value, sizeof value);
+            size += sizeof value;
+            mask |= (uint16_t)(1U << i);
+        }
     }
     mask = htobe16(mask);
     memcpy(entry, &mask, sizeof mask);

@@ -110,7 +110,8 @@ static void entities_warn(struct entities *s)
     s->warn_ns = now_ns + (int64_t)WARN_AGAIN_MS * ESI_NS_PER_MS;
     int voting = 0;
     for (int node = 0; node < h->leases.node_count; node++)
-        voting += esi_holding_is_voting(h, node);
+        if (esi_holding_is_voting(h, node))
+            voting++;
     ESI_HOLDING_LOG(h, ES_LOG_WARNING,
                     "%d shards have no known holder: %d of its %d nodes are in contact and vote; %s is %s%s",
                     h->unheld, voting, h->leases.node_count, es_atom_text(es_node_name()),
@@ -238,8 +239,11 @@ static es_term entities_describe_store(const struct entities *s)
     }
     const int64_t *load = figures[ESI_STORE_LOAD], *commit = figures[ESI_STORE_COMMIT];
     const bool fails = esi_writers_are_failing(s->holding.record, text, sizeof text);
-    return es_keep(ES_MAP(is_failing, fails, loads, ES_TUPLE(load[0], load[1], load[2]), commits,
-                          ES_TUPLE(commit[0], commit[1], commit[2])));
+    /* clang-format off */
+    return es_keep(ES_MAP(is_failing, fails,
+                          loads, ES_TUPLE(load[0], load[1], load[2]),
+                          commits, ES_TUPLE(commit[0], commit[1], commit[2])));
+    /* clang-format on */
 }
 
 static es_term entities_format_status(void *self, es_atom reason)
@@ -255,12 +259,24 @@ static es_term entities_format_status(void *self, es_atom reason)
     const int64_t active = h->record->active;
     const es_term lists = entities_list_nodes(h);
     const es_term store_map = entities_describe_store(s);
-    const es_term map =
-        es_keep(ES_MAP(kind, entities, nodes, es_tuple_get(lists, 0), voters, es_tuple_get(lists, 1), holders,
-                       es_tuple_get(lists, 2), lease_ms, h->config.lease_ms, is_drained, s->is_drained,
-                       shards, h->leases.shard_count, held, h->held, unheld, h->unheld, unheld_ms, vacant_ms,
-                       number, h->record->latest, moves, h->moves, failed_moves, h->failed_moves, entities,
-                       active, store, store_map, problem, cause ? ES_T(cause) : ES_T(es_am_undefined)));
+    /* clang-format off */
+    const es_term map = es_keep(ES_MAP(kind, entities,
+                                       nodes, es_tuple_get(lists, 0),
+                                       voters, es_tuple_get(lists, 1),
+                                       holders, es_tuple_get(lists, 2),
+                                       lease_ms, h->config.lease_ms,
+                                       is_drained, s->is_drained,
+                                       shards, h->leases.shard_count,
+                                       held, h->held,
+                                       unheld, h->unheld,
+                                       unheld_ms, vacant_ms,
+                                       number, h->record->latest,
+                                       moves, h->moves,
+                                       failed_moves, h->failed_moves,
+                                       entities, active,
+                                       store, store_map,
+                                       problem, cause ? ES_T(cause) : ES_T(es_am_undefined)));
+    /* clang-format on */
     es_drop(store_map);
     es_drop(lists);
     return map;

@@ -310,7 +310,9 @@ static void batch_on_committed(struct esi_store_batch *batch, size_t count, cons
 static void batch_announce_times(const struct esi_store_batch *batch, size_t count)
 {
     const es_pid alarms = {.id = batch->service->alarms};
-    for (size_t i = 0; i < count && alarms.id; i++) {
+    if (!alarms.id)
+        return;
+    for (size_t i = 0; i < count; i++) {
         const struct request *request = batch->selected[i];
         if (request->extra.has_changed && request->extra.due_ms)
             ESI_RETRY(es_send(alarms, ES_TUPLE(due, request->row.shard, request->extra.due_ms)));
@@ -333,7 +335,9 @@ static es_err batch_commit(struct esi_store_batch *batch, size_t count,
         return ES_ETAKEN;
     const es_err failure = es_fail(error == ES_EBUSY ? ES_EBUSY : ES_ECLOSED, "%s", cause);
     batch_on_error(batch, ESI_STORE_COMMIT, failure, cause);
-    for (size_t i = 0; i < count && error != ES_EBUSY; i++) {
+    if (error == ES_EBUSY) /* nothing was written; after any other error the outcome is unknown */
+        return failure;
+    for (size_t i = 0; i < count; i++) {
         esi_fences_invalidate(batch->fences, batch->rows[i].shard); /* I2 */
         if (batch->selected[i]->is_deletion)
             esi_fences_note_absence(batch->fences, &batch->rows[i], batch->selected[i]->lease);

@@ -425,7 +425,8 @@ static es_err writer_serve(struct writer *w)
     if (error != ES_OK) {
         writer_close(w);
         w->must_check = true;
-        w->must_warn_rest |= error != ES_ETAKEN;
+        if (error != ES_ETAKEN)
+            w->must_warn_rest = true;
     }
     return error;
 }
@@ -660,7 +661,9 @@ es_err esi_writers_start(struct esi_entities *service, const char *database, int
     error = writers_spawn(shared, store, pids);
     if (error == ES_OK)
         error = writers_await_open(pids, store->connections);
-    for (int i = 0; error != ES_OK && i <= ESI_WRITERS_MAX; i++) {
+    if (error == ES_OK)
+        return ES_OK;
+    for (int i = 0; i <= ESI_WRITERS_MAX; i++) {
         if (es_pid_is_none(pids[i]))
             continue;
         es_unlink(pids[i]);

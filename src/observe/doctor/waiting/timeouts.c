@@ -87,7 +87,8 @@ void esi_timeouts_report(struct esi_wait_report *report)
         if (!tally->count)
             *tally = (struct tally){.server = timeout->server, .caller = timeout->caller};
         tally->count++;
-        tally->recent += age_ms <= report->elapsed_ms;
+        if (age_ms <= report->elapsed_ms)
+            tally->recent++;
         tally->span_ms = age_ms;
     }
     for (size_t i = 0; i < count && tallies[i].count; i++)
