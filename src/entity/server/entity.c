@@ -1,7 +1,14 @@
 /* entity.c - the process of an entity: it runs the callbacks of a server, and decides what each caller is told.
  *
- * After each callback entity_settle() waits for the write, and then sends the replies. The process handles nothing
- * meanwhile, so no reply can show a state that is not durable.
+ * A reply is safe by four rules. docs/explanation/durable-replies.md has the whole argument.
+ *
+ * R1  A key has one process on a node (directory.h, I1). So no other one here has a second copy of its state.
+ * R2  After each callback entity_settle() waits for the write, and then sends the replies. The process
+ *     handles nothing meanwhile, so no reply can show a state that is not durable.
+ * R3  A write carries a fencing token, which a later holder raises before it loads the row (store/batch.c).
+ *     So that holder sees each write that succeeds, also if the lease here had ended.
+ * R4  Without a write, a reply leaves only if the lease still lasts after the callback. Otherwise a later
+ *     holder might have changed the row, and the reply would be stale.
  *
  * A caller gets `not_done` only if the state was certainly not written, and the process has signalled no other one
  * from the call to the end of terminate: the receiver might store what it was told. The runtime notes each signal
@@ -86,7 +93,7 @@ static bool entity_has_signalled(void)
     return has_signalled;
 }
 
-/* The destructors of es_own() run after all else, and may signal too. */
+/* The destructors of es_own() run after all else, and may signal too. So a process with one is not silent. */
 static bool entity_ends_silently(void)
 {
     const struct esi_process *self = esi_enter();
@@ -155,7 +162,20 @@ static ES_NORETURN void entity_abandon(struct esi_gen *gen, bool is_not_done)
     entity_stop(gen, ES_TUPLE(unknown, text));
 }
 
-/* A write needs no check of the lease: its fence shows that no later holder had loaded the row. */
+/* R4. If the state is not stored, the callback may have changed it, so the call does not count as "not
+ * done". */
+static void entity_check_lease(struct esi_gen *gen)
+{
+    const struct entity *e = entity_of(gen);
+    const bool has_replies = !es_is_none(e->reply) || es_queue_length(&e->replies) > 0;
+    if (!has_replies || entity_has_lease(e))
+        return;
+    es_fail(ES_EBUSY, "the lease of its shard has ended during the call");
+    entity_abandon(gen, e->stored.type != NULL);
+}
+
+/* Makes the state durable, and then sends the replies that wait (R2). Ends the entity if they must not
+ * leave. */
 static void entity_settle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
@@ -165,12 +185,15 @@ static void entity_settle(struct esi_gen *gen)
     const bool has_signalled = entity_has_signalled();
     const enum esi_save outcome = esi_stored_save(&e->stored, esi_gen_state(gen), deadline_ns);
     entity_set_signalled(has_signalled);
-    if (outcome == ESI_SAVE_REFUSED || outcome == ESI_SAVE_UNKNOWN)
+    switch (outcome) {
+    case ESI_SAVE_WRITTEN: /* R3: it needs no check of the lease */
+        break;
+    case ESI_SAVE_UNCHANGED:
+        entity_check_lease(gen);
+        break;
+    case ESI_SAVE_REFUSED:
+    case ESI_SAVE_UNKNOWN:
         entity_abandon(gen, outcome == ESI_SAVE_REFUSED);
-    const bool has_replies = !es_is_none(e->reply) || es_queue_length(&e->replies) > 0;
-    if (outcome == ESI_SAVE_UNCHANGED && has_replies && !entity_has_lease(e)) {
-        es_fail(ES_EBUSY, "the lease of its shard has ended during the call");
-        entity_abandon(gen, e->stored.type != NULL);
     }
     if (e->is_ringing)
         esi_health_note_done(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored));
@@ -238,7 +261,8 @@ static void entity_run_due(struct esi_gen *gen)
     }
 }
 
-/* The result outlives the stack, which a fault clears before terminate. */
+/* Builds the result in `e`, and not on the stack. A fault clears the stack, and terminate may still use the
+ * result. */
 static es_term entity_defer_from(struct entity *e, es_term from)
 {
     e->from = from;
@@ -464,7 +488,8 @@ static bool entity_crashed(struct esi_gen *gen, es_term reason)
     return false;
 }
 
-/* No supervisor asks for the crash report of an entity. A process with a backtrace gets one. */
+/* No supervisor asks for the crash report of an entity, but a process with a backtrace gets one anyway. So an
+ * abnormal end notes its backtrace here. */
 static void entity_note_exit(es_term reason)
 {
     if (es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown) ||
@@ -525,7 +550,8 @@ static bool part_has_spec(const struct esi_part *part, const void *context)
            part_spec(part)->server == query->server;
 }
 
-/* During an upgrade the service's process and its entities change at different moments. */
+/* Returns the specification of the version that has `server`. That of the service may be another one: during
+ * an upgrade the service's process and its entities change at different moments. */
 static const es_entities_spec *spec_for(const struct esi_entities *service, const es_behaviour *server)
 {
     const es_entities_spec *spec = service->spec;

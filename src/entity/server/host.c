@@ -150,7 +150,8 @@ static void host_on_message(struct host *h, es_term key, es_term message)
     esi_hosting_log(h->service, text, error == ES_EBUSY ? "its backlog is full" : es_strerror(error), 1);
 }
 
-/* A relay is known to be lost before it stops counting. */
+/* Reads the count first. A relay is marked as lost before it stops counting, so after a 0 no loss is
+ * missed. */
 static bool host_has_answered_all(const struct host *h)
 {
     return h->directory->hosting.relay_count == 0 && !h->directory->hosting.has_lost_relay;
@@ -221,6 +222,12 @@ static void host_on_exit(struct host *h, es_pid pid, es_term reason)
     }
 }
 
+static void host_check(const struct host *h) /* after each event */
+{
+    esi_check(h->is_member);
+    esi_check(!h->notices || !es_is_none(h->leaver));
+}
+
 static void host_handle(struct host *h, es_term message)
 {
     const int32_t index = host_shard_of(h, message);
@@ -245,7 +252,7 @@ static void host_handle(struct host *h, es_term message)
     }
     if (!es_is_none(h->leaver))
         host_continue_leave(h, message);
-    esi_check(!h->notices || !es_is_none(h->leaver));
+    host_check(h);
 }
 
 /* The destructor. */

@@ -1,4 +1,4 @@
-/* leases.c - the leases of all shards of a service on one node: see leases.h. */
+/* leases.c - ranks the nodes for each shard, decides all leases together, and packs their statuses. */
 #include "entity/shard/leases.h"
 
 #include <endian.h>

@@ -7,6 +7,7 @@
 #include <engset/receive.h>
 #include <stdio.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
@@ -52,7 +53,8 @@ static int entities_position(const struct entities *s)
     return esi_service_node_index(&s->holding.config, es_node_name());
 }
 
-/* A client opens no store. A node may get its listed name after the start. */
+/* A client opens no store. But a node may get its listed name after the start, so each decision calls
+ * this. */
 static es_err entities_start_writers(struct entities *s, int position)
 {
     const int count = (int)es_tuple_size(s->holding.config.nodes);
@@ -74,7 +76,8 @@ static void entities_set_timer(struct entities *s, int64_t at_ns)
         esi_service_timer_set(&s->timer, at_ns);
 }
 
-/* The setting may be mistyped. */
+/* A mistyped setting gives no list, and the nodes would then each run the same entities without notice.
+ * Returns whether that may be so here, and then describes it in `text`. */
 static bool entities_lack_nodes(const struct entities *s, char *text, size_t size)
 {
     const char *settings = s->about->spec->settings;
@@ -87,7 +90,8 @@ static bool entities_lack_nodes(const struct entities *s, char *text, size_t siz
     return true;
 }
 
-/* The node may join a cluster later. */
+/* A node without a name needs no list, but it may join a cluster later. So the check repeats until it has
+ * warned. */
 static void entities_check_nodes(struct entities *s)
 {
     char text[ESI_DETAIL_BYTES];
@@ -130,6 +134,12 @@ static void entities_check_drain(struct entities *s)
     esi_service_log_undone_drain(es_atom_text(h->config.name));
 }
 
+static void entities_check(const struct entities *s) /* after each decision */
+{
+    esi_check(!s->has_writers || !s->database);
+    esi_check(!s->has_warned_of_nodes || s->holding.config.lacks_nodes);
+}
+
 static void entities_decide(struct entities *s)
 {
     const int position = entities_position(s);
@@ -144,6 +154,7 @@ static void entities_decide(struct entities *s)
     entities_set_timer(s, esi_holding_decide(&s->holding, position, is_resting));
     entities_warn(s);
     entities_check_nodes(s);
+    entities_check(s);
     s->is_working = true;
 }
 

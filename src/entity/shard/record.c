@@ -1,4 +1,4 @@
-/* record.c - the records of this node's services of entities: see record.h.
+/* record.c - lists the records of this node's services of entities, and tells whether a lease still lasts.
  *
  * The list only grows while the node runs. An entry is complete before it is published, and its link, names and
  * number of shards never change. */

@@ -1,4 +1,4 @@
-/* spec.c - checks the specification of a service of entities: see spec.h. */
+/* spec.c - checks the specification of a service of entities, and reads its setting `database`. */
 #include "entity/shard/spec.h"
 
 #include <engset/application.h>
@@ -68,7 +68,8 @@ static es_err spec_check_change(const es_entities_spec *from, const es_entities_
                    : esi_row_check_change(spec_state(from), spec_state(to));
 }
 
-/* Only the behaviour of ES_ENTITIES() has a size. An invalid specification has never run. */
+/* ES_ENTITIES() sets `state_bytes` and ES_SERVICE() leaves it 0, so that field tells the two apart. A version
+ * with an invalid specification has never run, so it has no shards and no rows that the next one must fit. */
 static es_err behaviour_check_change(const es_behaviour *from, const es_behaviour *to, bool is_down)
 {
     if (!from->state_bytes != !to->state_bytes)
@@ -96,7 +97,8 @@ bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server
     return service->state_bytes && spec->server == server && spec->stored_version;
 }
 
-/* es_setting_text() would show a value that it refuses. */
+/* Checked here, since es_setting_text() would show a value that it refuses, and this one may have a
+ * password. */
 static bool setting_is_text(es_term value)
 {
     enum { SURROGATES = 0xd800 };
