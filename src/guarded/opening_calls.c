@@ -16,28 +16,63 @@
  * whose number the program chooses; popen(), open_memstream() and fopencookie(), whose fclose() waits, or uses what
  * the process has left. */
 #define OPENING(X) \
-    X(open, descriptor(r)) X(open64, descriptor(r)) X(__open_2, descriptor(r)) X(__open64_2, descriptor(r)) \
-    X(openat, descriptor(r)) X(openat64, descriptor(r)) X(__openat_2, descriptor(r)) X(__openat64_2, descriptor(r)) \
-    X(creat, descriptor(r)) X(creat64, descriptor(r)) X(shm_open, descriptor(r)) X(memfd_create, descriptor(r)) \
-    X(mkstemp, descriptor(r)) X(mkstemp64, descriptor(r)) X(mkostemp, descriptor(r)) X(mkostemp64, descriptor(r)) \
-    X(mkstemps, descriptor(r)) X(mkstemps64, descriptor(r)) X(mkostemps, descriptor(r)) X(mkostemps64, descriptor(r)) \
-    X(dup, descriptor(r)) X(fcntl, duplicate(b, r)) X(fcntl64, duplicate(b, r)) \
-    X(socket, descriptor(r)) X(accept, descriptor(r)) X(accept4, descriptor(r)) \
-    X(eventfd, descriptor(r)) X(timerfd_create, descriptor(r)) \
-    X(epoll_create, descriptor(r)) X(epoll_create1, descriptor(r)) \
-    X(inotify_init, descriptor(r)) X(inotify_init1, descriptor(r)) \
-    X(pipe, descriptor_pair(r, a)) X(pipe2, descriptor_pair(r, a)) X(socketpair, descriptor_pair(r, d)) \
-    X(fopen, file(owner, r, false)) X(fopen64, file(owner, r, false)) X(fdopen, file(owner, r, true)) \
-    X(tmpfile, file(owner, r, false)) X(tmpfile64, file(owner, r, false)) X(fmemopen, file(owner, r, false)) \
-    X(freopen, reopened(owner, r), reopening(owner, c)) X(freopen64, reopened(owner, r), reopening(owner, c)) \
-    X(opendir, directory(owner, r, false)) X(fdopendir, directory(owner, r, true)) \
-    X(realpath, if (!b) block(owner, r)) X(canonicalize_file_name, block(owner, r)) \
-    X(getcwd, if (!a) block(owner, r)) X(get_current_dir_name, block(owner, r)) \
-    X(vasprintf, printed(owner, r, a)) X(__vasprintf_chk, printed(owner, r, a))
+    X(open, descriptor(r)) \
+    X(open64, descriptor(r)) \
+    X(__open_2, descriptor(r)) \
+    X(__open64_2, descriptor(r)) \
+    X(openat, descriptor(r)) \
+    X(openat64, descriptor(r)) \
+    X(__openat_2, descriptor(r)) \
+    X(__openat64_2, descriptor(r)) \
+    X(creat, descriptor(r)) \
+    X(creat64, descriptor(r)) \
+    X(shm_open, descriptor(r)) \
+    X(memfd_create, descriptor(r)) \
+    X(mkstemp, descriptor(r)) \
+    X(mkstemp64, descriptor(r)) \
+    X(mkostemp, descriptor(r)) \
+    X(mkostemp64, descriptor(r)) \
+    X(mkstemps, descriptor(r)) \
+    X(mkstemps64, descriptor(r)) \
+    X(mkostemps, descriptor(r)) \
+    X(mkostemps64, descriptor(r)) \
+    X(dup, descriptor(r)) \
+    X(fcntl, duplicate(b, r)) \
+    X(fcntl64, duplicate(b, r)) \
+    X(socket, descriptor(r)) \
+    X(accept, descriptor(r)) \
+    X(accept4, descriptor(r)) \
+    X(eventfd, descriptor(r)) \
+    X(timerfd_create, descriptor(r)) \
+    X(epoll_create, descriptor(r)) \
+    X(epoll_create1, descriptor(r)) \
+    X(inotify_init, descriptor(r)) \
+    X(inotify_init1, descriptor(r)) \
+    X(pipe, descriptor_pair(r, a)) \
+    X(pipe2, descriptor_pair(r, a)) \
+    X(socketpair, descriptor_pair(r, d)) \
+    X(fopen, file(owner, r, false)) \
+    X(fopen64, file(owner, r, false)) \
+    X(fdopen, file(owner, r, true)) \
+    X(tmpfile, file(owner, r, false)) \
+    X(tmpfile64, file(owner, r, false)) \
+    X(fmemopen, file(owner, r, false)) \
+    X(freopen, reopened(owner, r), reopening(owner, c)) \
+    X(freopen64, reopened(owner, r), reopening(owner, c)) \
+    X(opendir, directory(owner, r, false)) \
+    X(fdopendir, directory(owner, r, true)) \
+    X(realpath, if (!b) block(owner, r)) \
+    X(canonicalize_file_name, block(owner, r)) \
+    X(getcwd, if (!a) block(owner, r)) \
+    X(get_current_dir_name, block(owner, r)) \
+    X(vasprintf, printed(owner, r, a)) \
+    X(__vasprintf_chk, printed(owner, r, a))
 
 /* The name, and the length of the text in characters of so many bytes. */
 #define DUPLICATING(X) \
-    X(strdup, strlen((char *)a), 1) X(strndup, strnlen((char *)a, b), 1) X(wcsdup, wcslen((wchar_t *)a), sizeof(wchar_t))
+    X(strdup, strlen((char *)a), 1) \
+    X(strndup, strnlen((char *)a, b), 1) \
+    X(wcsdup, wcslen((wchar_t *)a), sizeof(wchar_t))
 
 #define READING(X) X(getline) X(getdelim) X(__getdelim)
 /* clang-format on */
@@ -63,7 +98,9 @@ static void duplicate(word command, word fd)
 
 static void descriptor_pair(word error, word fds)
 {
-    for (int i = 0; i < 2 && (int)error == 0; i++)
+    if ((int)error != 0)
+        return;
+    for (int i = 0; i < 2; i++)
         descriptor((word)((const int *)fds)[i]);
 }
 

@@ -19,62 +19,121 @@
 /* clang-format off */
 /* The arguments are a, b, c, d and e. */
 #define PLAIN_FUNCTIONS(X) \
-    X(fclose, stream(a)) X(pclose, stream(a); closes(a)) \
-    X(fflush, if (a) stream(a)) X(fflush_unlocked, if (a) stream(a)) \
-    X(fopen, text(b)) X(fopen64, text(b)) X(fdopen, text(b)) X(popen, text(b)) X(fmemopen, text(c)) \
-    X(freopen, text(b); stream(c); note_reopening()) X(freopen64, text(b); stream(c); note_reopening()) \
-    X(setvbuf, stream(a)) X(setbuf, stream(a)) X(setbuffer, stream(a)) X(setlinebuf, stream(a)) \
-    X(fileno, stream(a)) X(fileno_unlocked, stream(a)) X(fwide, stream(a)) \
-    X(feof, stream(a)) X(ferror, stream(a)) X(clearerr, stream(a)) \
-    X(feof_unlocked, stream(a)) X(ferror_unlocked, stream(a)) X(clearerr_unlocked, stream(a)) \
-    X(flockfile, stream(a)) X(ftrylockfile, stream(a)) X(funlockfile, stream(a)) \
-    X(fseek, stream(a)) X(fseeko, stream(a)) X(fseeko64, stream(a)) X(rewind, stream(a)) \
-    X(ftell, stream(a)) X(ftello, stream(a)) X(ftello64, stream(a)) \
-    X(fgetpos, stream(a); esi_check_writable(b, sizeof(fpos_t))) X(fgetpos64, stream(a); esi_check_writable(b, sizeof(fpos_t))) \
-    X(fsetpos, stream(a); esi_check_readable(b, 1)) X(fsetpos64, stream(a); esi_check_readable(b, 1)) \
+    X(fclose, stream(a)) \
+    X(pclose, stream(a); closes(a)) \
+    X(fflush, if (a) stream(a)) \
+    X(fflush_unlocked, if (a) stream(a)) \
+    X(fopen, text(b)) \
+    X(fopen64, text(b)) \
+    X(fdopen, text(b)) \
+    X(popen, text(b)) \
+    X(fmemopen, text(c)) \
+    X(freopen, text(b); stream(c); note_reopening()) \
+    X(freopen64, text(b); stream(c); note_reopening()) \
+    X(setvbuf, stream(a)) \
+    X(setbuf, stream(a)) \
+    X(setbuffer, stream(a)) \
+    X(setlinebuf, stream(a)) \
+    X(fileno, stream(a)) \
+    X(fileno_unlocked, stream(a)) \
+    X(fwide, stream(a)) \
+    X(feof, stream(a)) \
+    X(ferror, stream(a)) \
+    X(clearerr, stream(a)) \
+    X(feof_unlocked, stream(a)) \
+    X(ferror_unlocked, stream(a)) \
+    X(clearerr_unlocked, stream(a)) \
+    X(flockfile, stream(a)) \
+    X(ftrylockfile, stream(a)) \
+    X(funlockfile, stream(a)) \
+    X(fseek, stream(a)) \
+    X(fseeko, stream(a)) \
+    X(fseeko64, stream(a)) \
+    X(rewind, stream(a)) \
+    X(ftell, stream(a)) \
+    X(ftello, stream(a)) \
+    X(ftello64, stream(a)) \
+    X(fgetpos, stream(a); esi_check_writable(b, sizeof(fpos_t))) \
+    X(fgetpos64, stream(a); esi_check_writable(b, sizeof(fpos_t))) \
+    X(fsetpos, stream(a); esi_check_readable(b, 1)) \
+    X(fsetpos64, stream(a); esi_check_readable(b, 1)) \
     /* reading */ \
-    X(getc, stream(a)) X(fgetc, stream(a)) X(getc_unlocked, stream(a)) X(fgetc_unlocked, stream(a)) \
-    X(getw, stream(a)) X(fgetwc_unlocked, stream(a)) \
-    X(getwc, stream(a)) X(fgetwc, stream(a)) X(ungetc, stream(b)) X(ungetwc, stream(b)) \
+    X(getc, stream(a)) \
+    X(fgetc, stream(a)) \
+    X(getc_unlocked, stream(a)) \
+    X(fgetc_unlocked, stream(a)) \
+    X(getw, stream(a)) \
+    X(fgetwc_unlocked, stream(a)) \
+    X(getwc, stream(a)) \
+    X(fgetwc, stream(a)) \
+    X(ungetc, stream(b)) \
+    X(ungetwc, stream(b)) \
     X(fgets, buffer(a, positive(b)); stream(c); if ((int)b > 0) b = within_stack(a, 1, (unsigned)b)) \
     X(__fgets_chk, buffer(a, positive(c)); stream(d)) \
-    X(fgets_unlocked, buffer(a, positive(b)); stream(c)) X(__fgets_unlocked_chk, buffer(a, positive(c)); stream(d)) \
-    X(fgetws, buffer(a, positive(b) * sizeof(wchar_t)); stream(c)) X(__fgetws_chk, buffer(a, positive(c) * sizeof(wchar_t)); stream(d)) \
+    X(fgets_unlocked, buffer(a, positive(b)); stream(c)) \
+    X(__fgets_unlocked_chk, buffer(a, positive(c)); stream(d)) \
+    X(fgetws, buffer(a, positive(b) * sizeof(wchar_t)); stream(c)) \
+    X(__fgetws_chk, buffer(a, positive(c) * sizeof(wchar_t)); stream(d)) \
     X(fread, buffer(a, b * c); stream(d); c = within_stack(a, b, c)) \
     X(__fread_chk, buffer(a, b ? c * d : 0); stream(e)) \
-    X(fread_unlocked, buffer(a, b * c); stream(d)) X(__fread_unlocked_chk, buffer(a, b ? c * d : 0); stream(e)) \
-    X(getline, line(a, b); stream(c)) X(getdelim, line(a, b); stream(d)) X(__getdelim, line(a, b); stream(d)) \
+    X(fread_unlocked, buffer(a, b * c); stream(d)) \
+    X(__fread_unlocked_chk, buffer(a, b ? c * d : 0); stream(e)) \
+    X(getline, line(a, b); stream(c)) \
+    X(getdelim, line(a, b); stream(d)) \
+    X(__getdelim, line(a, b); stream(d)) \
     /* writing */ \
-    X(putc, stream(b)) X(fputc, stream(b)) X(putc_unlocked, stream(b)) X(fputc_unlocked, stream(b)) \
-    X(putwc, stream(b)) X(fputwc, stream(b)) X(fputwc_unlocked, stream(b)) X(putw, stream(b)) \
-    X(puts, text(a)) X(perror, if (a) text(a)) X(fputs, text(a); stream(b)) X(fputs_unlocked, text(a); stream(b)) \
+    X(putc, stream(b)) \
+    X(fputc, stream(b)) \
+    X(putc_unlocked, stream(b)) \
+    X(fputc_unlocked, stream(b)) \
+    X(putwc, stream(b)) \
+    X(fputwc, stream(b)) \
+    X(fputwc_unlocked, stream(b)) \
+    X(putw, stream(b)) \
+    X(puts, text(a)) \
+    X(perror, if (a) text(a)) \
+    X(fputs, text(a); stream(b)) \
+    X(fputs_unlocked, text(a); stream(b)) \
     X(fputws, esi_check_string(a, sizeof(wchar_t), wcslen((const wchar_t *)a), SIZE_MAX); stream(b)) \
-    X(fwrite, items(a, b * c, d)) X(fwrite_unlocked, items(a, b * c, d)) \
-    X(register_printf_function, esi_check_printf_stop()) X(register_printf_specifier, esi_check_printf_stop()) \
+    X(fwrite, items(a, b * c, d)) \
+    X(fwrite_unlocked, items(a, b * c, d)) \
+    X(register_printf_function, esi_check_printf_stop()) \
+    X(register_printf_specifier, esi_check_printf_stop()) \
     X(register_printf_modifier, esi_check_printf_stop())
 
 /* The variadic function, the one with a va_list, the number of arguments up to the format, and the checks.
  * `list` points to the va_list. */
 #define FORMAT_FUNCTIONS(X) \
-    X(printf, vprintf, 1, prints(a)) X(__printf_chk, __vprintf_chk, 2, prints(b)) \
-    X(fprintf, vfprintf, 2, stream(a); prints(b)) X(__fprintf_chk, __vfprintf_chk, 3, stream(a); prints(c)) \
-    X(dprintf, vdprintf, 2, prints(b)) X(__dprintf_chk, __vdprintf_chk, 3, prints(c)) \
+    X(printf, vprintf, 1, prints(a)) \
+    X(__printf_chk, __vprintf_chk, 2, prints(b)) \
+    X(fprintf, vfprintf, 2, stream(a); prints(b)) \
+    X(__fprintf_chk, __vfprintf_chk, 3, stream(a); prints(c)) \
+    X(dprintf, vdprintf, 2, prints(b)) \
+    X(__dprintf_chk, __vdprintf_chk, 3, prints(c)) \
     X(asprintf, vasprintf, 2, esi_check_writable(a, sizeof a); prints(b)) \
     X(__asprintf_chk, __vasprintf_chk, 3, esi_check_writable(a, sizeof a); prints(c)) \
-    X(wprintf, vwprintf, 1, prints_wide(a)) X(__wprintf_chk, __vwprintf_chk, 2, prints_wide(b)) \
+    X(wprintf, vwprintf, 1, prints_wide(a)) \
+    X(__wprintf_chk, __vwprintf_chk, 2, prints_wide(b)) \
     X(fwprintf, vfwprintf, 2, stream(a); prints_wide(b)) \
     X(__fwprintf_chk, __vfwprintf_chk, 3, stream(a); prints_wide(c)) \
-    X(warn, vwarn, 1, prints(a)) X(warnx, vwarnx, 1, prints(a)) \
-    X(err, verr, 2, prints(b)) X(errx, verrx, 2, prints(b)) \
-    X(scanf, vscanf, 1, scans(a)) X(fscanf, vfscanf, 2, stream(a); scans(b)) \
-    X(__isoc99_scanf, __isoc99_vscanf, 1, scans(a)) X(__isoc99_fscanf, __isoc99_vfscanf, 2, stream(a); scans(b)) \
-    X(__isoc23_scanf, __isoc23_vscanf, 1, scans(a)) X(__isoc23_fscanf, __isoc23_vfscanf, 2, stream(a); scans(b)) \
-    X(wscanf, vwscanf, 1, scans_wide(a)) X(fwscanf, vfwscanf, 2, stream(a); scans_wide(b)) \
+    X(warn, vwarn, 1, prints(a)) \
+    X(warnx, vwarnx, 1, prints(a)) \
+    X(err, verr, 2, prints(b)) \
+    X(errx, verrx, 2, prints(b)) \
+    X(scanf, vscanf, 1, scans(a)) \
+    X(fscanf, vfscanf, 2, stream(a); scans(b)) \
+    X(__isoc99_scanf, __isoc99_vscanf, 1, scans(a)) \
+    X(__isoc99_fscanf, __isoc99_vfscanf, 2, stream(a); scans(b)) \
+    X(__isoc23_scanf, __isoc23_vscanf, 1, scans(a)) \
+    X(__isoc23_fscanf, __isoc23_vfscanf, 2, stream(a); scans(b)) \
+    X(wscanf, vwscanf, 1, scans_wide(a)) \
+    X(fwscanf, vfwscanf, 2, stream(a); scans_wide(b)) \
     X(__isoc99_wscanf, __isoc99_vwscanf, 1, scans_wide(a)) \
     X(__isoc99_fwscanf, __isoc99_vfwscanf, 2, stream(a); scans_wide(b)) \
     X(__isoc23_wscanf, __isoc23_vwscanf, 1, scans_wide(a)) \
     X(__isoc23_fwscanf, __isoc23_vfwscanf, 2, stream(a); scans_wide(b)) \
-    X(syslog, vsyslog, 2, if (is_logged(a)) prints(b)) X(__syslog_chk, __vsyslog_chk, 3, if (is_logged(a)) prints(c))
+    X(syslog, vsyslog, 2, if (is_logged(a)) prints(b)) \
+    X(__syslog_chk, __vsyslog_chk, 3, if (is_logged(a)) prints(c))
 /* clang-format on */
 
 typedef uintptr_t word;
