@@ -3,11 +3,15 @@
  * I1  A block is on a list of an owner if and only if its links name that owner.
  * I2  The lock of an owner guards its lists, and the links on them. No other lock is taken under it. The locks are
  *     static, so a thread may take that of an owner that has just ended: it then finds that the links have changed.
- * I3  A block never passes from one owner to another. */
+ * I3  A block never passes from one owner to another.
+ *
+ * Only links_add() asserts, on links that were just cleared or read. Code without checks may have overwritten
+ * older ones, and two threads may free a block at once: neither is an error of this library. */
 #include "guarded/owner.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include "base/assert.h"
 
 enum { LOCKS = 251 }; /* a prime, so that all bits of an address choose the lock */
 
@@ -87,6 +91,9 @@ static void owner_unlock(struct esi_allocations *owner, int64_t bytes)
 static int64_t links_add(struct esi_allocations *owner, void *block, enum esi_owned_kind kind)
 {
     struct links *links = links_of(block);
+    esi_assert(kind != ESI_OWNED_NOTHING);
+    esi_assert(
+        !atomic_load_explicit(&links->owner, memory_order_relaxed)); /* I1, I3. relaxed: only compared */
     links->kind = kind;
     esi_list_push_back(kind == ESI_OWNED_BLOCK ? &owner->blocks : &owner->streams, &links->in_owner);
     atomic_store_explicit(&links->owner, owner, memory_order_relaxed); /* the program publishes the block */
