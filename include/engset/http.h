@@ -10,9 +10,10 @@
  * This header is not part of engset.h. It belongs to a library of its own, libengset-http.so (pkg-config
  * engset-http), which uses llhttp.
  *
- * Each request runs in a process of its own, which ends with the answer. If it crashes, its client gets 500, and
- * the connection goes on. After an upgrade the next request runs the new routes, also on an open connection. A
- * crash, a kill and a timeout of a route count against a version on trial. A wait for the client never does.
+ * Each request runs in a process of its own, which ends with the answer. Its exit reason is {shutdown, Term}, so
+ * linked processes end with it. If it crashes, its client gets 500, and the connection goes on. After an upgrade
+ * the next request runs the new routes, also on an open connection. A crash, a kill and a timeout of a route count
+ * against a version on trial. A wait for the client never does.
  *
  * Only that process may call the functions that take an es_http. What they return is valid until it ends. A text
  * has no zero byte, but need not be UTF-8. A function that waits for the client ends the process with `shutdown`,

@@ -47,8 +47,8 @@ void esi_http_decide(es_http *r, int status)
 static ES_NORETURN void answer_exit(es_http *r, int status, const char *type, int64_t body_bytes,
                                     es_term body)
 {
-    es_exit(ES_TUPLE(es_am_shutdown,
-                     ES_TUPLE(http_tag, ES_TUPLE(status, type, esi_http_lines(r), body_bytes), body)));
+    es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, es_self(),
+                                              ES_TUPLE(status, type, esi_http_lines(r), body_bytes), body)));
 }
 
 static void answer_decide_final(es_http *r, int status)
@@ -181,5 +181,5 @@ void esi_http_write(es_http *r, const esi_piece *piece)
 
 void esi_http_end(void)
 {
-    es_exit(ES_TUPLE(es_am_shutdown, http_tag));
+    es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, es_self())));
 }

@@ -10,7 +10,7 @@
 #include "http/trial.h"
 #include "listener/protocol.h"
 
-ES_ATOMS(request_killed, incomplete);
+ES_ATOMS(request_killed, incomplete, linked_request_ended);
 
 enum {
     REQUEST_MS = 5000,
@@ -420,6 +420,7 @@ static es_answer connection_call(struct connection *c, es_term request, es_from 
 
 static es_answer connection_on_exit(struct connection *c, es_term reason)
 {
+    const es_pid process = c->process;
     es_term head, body;
     c->process = ES_NO_PID;
     es_drop(c->caller);
@@ -428,16 +429,18 @@ static es_answer connection_on_exit(struct connection *c, es_term reason)
     if (c->phase == PHASE_ROUTE && es_now_ns() >= c->deadline_ns)
         esi_http_trial_timeout(connection_site(), c->version, c->record.start_ns);
     if (!answer_has_begun(c) &&
-        es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, &head, &body)))) {
+        es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, process, &head, &body)))) {
         const struct esi_http_answer answer = answer_of(head);
         return answer_whole(c, &answer, body);
     }
-    if (answer_has_begun(c) && es_match(reason, ES_TUPLE(es_am_shutdown, http_tag))) {
+    if (answer_has_begun(c) && es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, process)))) {
         es_connection_write(c->is_chunked ? "0\r\n\r\n" : "");
         return answer_end(c);
     }
     if (es_is(reason, es_am_killed) && c->version.w) /* as for its memory limit */
         es_release_count_failure(c->version, request_killed);
+    if (es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, ES_ANY, ES_ANY, ES_ANY))))
+        reason = es_from_atom(linked_request_ended); /* its answer is not for the log */
     route_log(c, ES_LOG_ERROR, reason);
     return answer_error(c, 500, "the request has failed: see the log of the service");
 }

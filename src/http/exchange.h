@@ -3,10 +3,11 @@
  * The connection spawns the process, linked, with {Start, Bytes}: a struct esi_http_start, and the head with as much
  * of the body as has been read. The process ends with one of
  *
- *   {shutdown, {'$http', Head, Body}}   the whole answer
- *   {shutdown, '$http'}                 the end of an answer that has begun
+ *   {shutdown, {'$http', Self, Head, Body}}   the whole answer
+ *   {shutdown, {'$http', Self}}               the end of an answer that has begun
  *
- * Any other reason is a failure. Before that it may call the connection with {'$http', Serial, Command}:
+ * Any other reason is a failure, also that of another request, which a link or a call may pass on. Before its end the
+ * process may call the connection with {'$http', Serial, Command}:
  *
  *   {read, DeadlineNs}                  for the next bytes of the body
  *   {begin, Head}
