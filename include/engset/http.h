@@ -165,8 +165,8 @@ ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char 
 ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
 
 /* Begins an answer whose body es_http_write() sends, and which ends when the route returns. If the route crashes,
- * the connection is closed, and the client sees that the body is incomplete. For HEAD, 204 and 304 the process
- * ends here. Otherwise as es_http_reply(). Process only. */
+ * the connection is closed, or with HTTP/1.0 reset, and the client sees that the body is incomplete. For HEAD, 204
+ * and 304 the process ends here. Otherwise as es_http_reply(). Process only. */
 ES_API void es_http_begin(es_http *request, int status, const char *type);
 
 ES_API void esi_http_write(es_http *request, const esi_piece *bytes);

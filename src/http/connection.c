@@ -540,6 +540,8 @@ static void server_terminate(void *state, es_term reason)
     struct connection *c = connection_of(state);
     (void)reason;
     route_dismiss(c);
+    if (answer_has_begun(c) && c->reader.is_old) /* without chunks a close is the end of the body */
+        esi_protocol_host()->reset();
     answer_record(c);
     if (c->reader.body_bytes != 0)
         esi_protocol_host()->await_close();

@@ -602,6 +602,11 @@ static void host_await_close(void)
     esi_connection_extra(esi_connection_self())->awaits_close = true;
 }
 
+static void host_reset(void)
+{
+    esi_connection_extra(esi_connection_self())->needs_reset = true;
+}
+
 const struct esi_protocol_host *esi_protocol_host(void)
 {
     static const struct esi_protocol_host host = {.is_server = connection_is_server,
@@ -611,6 +616,7 @@ const struct esi_protocol_host *esi_protocol_host(void)
                                                   .stop = host_stop,
                                                   .is_held_back = host_is_held_back,
                                                   .set_send_timeout = host_set_send_timeout,
-                                                  .await_close = host_await_close};
+                                                  .await_close = host_await_close,
+                                                  .reset = host_reset};
     return &host;
 }

@@ -47,6 +47,7 @@ struct esi_protocol_host {
     /* The client may still be sending. After the server's end the connection is half-closed, and its input is
      * dropped until the client closes or .linger_ms is over. A close would reset it, and lose the last output. */
     void (*await_close)(void);
+    void (*reset)(void); /* after the server's end the connection is reset, and its output is dropped */
 };
 
 #endif

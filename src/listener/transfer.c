@@ -165,7 +165,7 @@ bool esi_connection_finish(struct esi_connection *c, bool is_complete)
     char byte;
     if (c->failure.w == max_queued_bytes.w || !esi_connection_has_socket(c))
         return true;
-    if (c->failure.w == send_timeout.w) {
+    if (c->failure.w == send_timeout.w || (c->extra && c->extra->needs_reset)) {
         esi_progress_abort(c->descriptor->fd);
         return true;
     }

@@ -31,8 +31,8 @@ struct esi_connection_extra {
     struct esi_progress progress;
     int64_t check_ns;       /* the next check of `progress`; a notification comes then */
     int64_t idle_delivered; /* esi_progress_delivered() when the idle time last ran out; INT64_MIN: never */
-    struct esi_protocol *protocol; /* NULL: none */
-    bool awaits_close;             /* see protocol.h */
+    struct esi_protocol *protocol;  /* NULL: none */
+    bool awaits_close, needs_reset; /* see protocol.h */
 };
 
 struct esi_connection {
