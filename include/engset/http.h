@@ -125,7 +125,8 @@ ES_API es_bin es_http_body(es_http *request);
 
 /* Reads the next bytes of the body, at most `size`, and returns their number: 0 at its end. It waits at most
  * .client_ms. The client has to wait while the route does not read, and the route decides how much it accepts. If
- * the client expects 100 Continue, the first read sends that. Process only. */
+ * the client expects 100 Continue, the first read sends that, or es_http_begin() with a status below 300. Process
+ * only. */
 ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
 
 /* ------------------------ answering */

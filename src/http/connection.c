@@ -350,13 +350,28 @@ static es_answer connection_packet(struct connection *c, es_bin bytes)
 
 /* ---- what the route asks for ---- */
 
-static void command_read(struct connection *c, int64_t deadline_ns)
+static void command_ask_for_body(struct connection *c)
 {
-    assert(c->reader.body_bytes != 0);
     if (c->reader.expects_continue)
         es_connection_write("HTTP/1.1 100 Continue\r\n\r\n");
     c->reader.expects_continue = false;
+}
+
+static void command_read(struct connection *c, int64_t deadline_ns)
+{
+    assert(c->reader.body_bytes != 0);
+    command_ask_for_body(c);
     phase_enter(c, PHASE_READ, deadline_ns);
+}
+
+/* The route may still read its body, but no 100 can follow this head. */
+static void command_begin(struct connection *c, es_term head)
+{
+    const struct esi_http_answer answer = answer_of(head);
+    if (answer.status < 300)
+        command_ask_for_body(c);
+    answer_begin(c, &answer);
+    phase_enter(c, PHASE_WRITE, INT64_MAX);
 }
 
 static void command_write(struct connection *c, es_bin bytes)
@@ -406,9 +421,7 @@ static es_answer connection_call(struct connection *c, es_term request, es_from 
     } else if (es_match(command, ES_TUPLE(write_, &bytes))) {
         command_write(c, bytes);
     } else if (es_match(command, ES_TUPLE(begin, &head))) {
-        const struct esi_http_answer answer = answer_of(head);
-        answer_begin(c, &answer);
-        phase_enter(c, PHASE_WRITE, INT64_MAX);
+        command_begin(c, head);
     } else if (es_match(command, ES_TUPLE(&kind, &head, &number, &args))) {
         return command_switch(c, es_atom_equal(kind, websocket), head,
                               (const es_behaviour *)(uintptr_t)number, args);
