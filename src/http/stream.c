@@ -43,7 +43,7 @@ static es_err stream_send(const struct stream *s, enum esi_http_opcode opcode, e
     if (s->has_sent_close)
         return es_fail(ES_ECLOSED, "websocket: it is closed");
     const es_bin pieces[] = {es_bytes(header, esi_http_frame_header(opcode, payload.size, header)), payload};
-    return es_connection_writev(pieces, 2);
+    return opcode < ESI_FRAME_CLOSE ? es_connection_writev(pieces, 2) : esi_protocol_host()->write(pieces, 2);
 }
 
 static void stream_send_close(struct stream *s, int code, const char *reason)
@@ -172,7 +172,8 @@ static void stream_ping(struct stream *s)
     if (esi_protocol_host()->is_held_back()) {
         s->is_silent = false;
     } else if (!s->is_websocket) {
-        es_connection_write(":\n\n");
+        const es_bin comment = esi_http_text(":\n\n");
+        esi_protocol_host()->write(&comment, 1);
     } else if (s->is_silent) {
         stream_fail(s, ESI_CLOSE_GOING_AWAY, es_am_timeout);
     } else {

@@ -592,6 +592,15 @@ static bool host_is_held_back(void)
     return c->is_blocked || c->is_paused;
 }
 
+static es_err host_write(const es_bin *pieces, size_t count)
+{
+    struct esi_connection *c = esi_connection_self();
+    const bool has_written = c->has_written;
+    const es_err error = es_connection_writev(pieces, count);
+    c->has_written = has_written;
+    return error;
+}
+
 static void host_set_send_timeout(int64_t timeout_ms)
 {
     esi_connection_self()->send_timeout_ms = timeout_ms;
@@ -615,6 +624,7 @@ const struct esi_protocol_host *esi_protocol_host(void)
                                                   .protocol = host_protocol,
                                                   .stop = host_stop,
                                                   .is_held_back = host_is_held_back,
+                                                  .write = host_write,
                                                   .set_send_timeout = host_set_send_timeout,
                                                   .await_close = host_await_close,
                                                   .reset = host_reset};

@@ -43,6 +43,8 @@ struct esi_protocol_host {
     struct esi_protocol *(*protocol)(void); /* NULL: the caller has none. Any process */
     void (*stop)(es_term reason);           /* as es_stop(); does not return */
     bool (*is_held_back)(void);             /* input is not read now, or output waits */
+    /* As es_connection_writev(), for output that is not the server's: no callback `sent` follows. */
+    es_err (*write)(const es_bin *pieces, size_t count);
     void (*set_send_timeout)(int64_t timeout_ms);
     /* The client may still be sending. After the server's end the connection is half-closed, and its input is
      * dropped until the client closes or .linger_ms is over. A close would reset it, and lose the last output. */
