@@ -196,7 +196,7 @@ ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *se
  * WebSocket: with 1000 after `normal`, 1001 after `shutdown`, and 1011 after a crash. It stops the server with
  * {shutdown, Cause}: `timeout` (no answer to a ping), `bad_packet` (the client breaks the protocol, or exceeds
  * .message_bytes_max), or a cause of engset/listener.h, such as `max_queued_bytes` for a client that reads too
- * slowly.
+ * slowly. An exit signal that ends the server closes the connection without a code.
  *
  * The client gets 403 if it names an Origin that is neither its Host nor in .origins, and 426 or 400 if it does
  * not ask for a WebSocket as RFC 6455 says. To choose a subprotocol, add Sec-WebSocket-Protocol. Process only. */

@@ -409,7 +409,8 @@ static void connection_after(struct esi_gen *gen, es_answer answer)
 {
     struct esi_connection *c = esi_connection_self();
     const bool is_first = gen->at == ESI_AT_INIT;
-    if (is_first && answer.what != es_ok().what)
+    /* With a protocol the terminate hook runs, and has the real reason. */
+    if (is_first && answer.what != es_ok().what && !connection_protocol(c))
         gen->kind->terminate(gen, es_from_atom(es_am_normal));
     esi_server_kind.after(gen, answer);
     c->event = 0;
