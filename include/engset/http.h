@@ -102,7 +102,7 @@ ES_API const char *es_http_param(es_http *request, const char *name);
 ES_API const char *es_http_query(es_http *request, const char *name);
 
 /* Returns the value of a header, whatever the case of `name`. Several values are joined by ", ". NULL: there is
- * none. Process only. */
+ * none. If the request line has a URL with a host, that is the value of Host. Process only. */
 ES_API const char *es_http_header(es_http *request, const char *name);
 
 /* Returns the value of a cookie, percent-decoded. NULL: there is none, or it has %00. Process only. */

@@ -89,7 +89,7 @@ static int reader_on_end(llhttp_t *parser)
 
 struct esi_http_head esi_http_head_split(es_bin head)
 {
-    struct esi_http_head parts;
+    struct esi_http_head parts = {0};
     parts.version = esi_http_split(&head, '\n');
     parts.lines = head;
     parts.method = esi_http_split(&parts.version, ' ');
@@ -100,6 +100,7 @@ struct esi_http_head esi_http_head_split(es_bin head)
     if (scheme_end) {
         const uint8_t *host = scheme_end + 3, *end = parts.path.data + parts.path.size;
         const uint8_t *slash = memchr(host, '/', (size_t)(end - host));
+        parts.host = es_bytes(host, (size_t)((slash ?: end) - host));
         parts.path = slash ? es_bytes(slash, (size_t)(end - slash)) : esi_http_text("/");
     }
     return parts;
@@ -111,6 +112,14 @@ static bool reader_is_printable(es_bin text)
         if (text.data[i] <= ' ' || text.data[i] > '~')
             return false;
     return true;
+}
+
+static bool reader_is_host(es_bin host)
+{
+    for (size_t i = 0; i < host.size; i++)
+        if (strchr("\"#/<>?@\\^`{|}", host.data[i]))
+            return false;
+    return reader_is_printable(host);
 }
 
 static void reader_check_line(struct esi_http_reader *r, const struct esi_http_head *head)
@@ -125,19 +134,13 @@ static void reader_check_line(struct esi_http_reader *r, const struct esi_http_h
         reader_refuse(r, 501, "the server does not know this method");
     else if (head->path.size == 0 || (head->path.data[0] != '/' && !is_asterisk))
         reader_refuse(r, 400, "the path of the URL must begin with a slash");
+    else if (head->host.data && (head->host.size == 0 || !reader_is_host(head->host)))
+        reader_refuse(r, 400, "the host of the URL is not valid");
     else if (!reader_is_printable(head->path) || !reader_is_printable(head->query))
         reader_refuse(r, 400, invalid_url);
     else if (esi_http_has_zero(head->path) || esi_http_has_zero(head->query))
         reader_refuse(r, 400, "the URL has a zero byte");
     r->is_old = esi_http_is(version, "HTTP/1.0\r");
-}
-
-static bool reader_is_host(es_bin host)
-{
-    for (size_t i = 0; i < host.size; i++)
-        if (strchr("\"#/<>?@\\^`{|}", host.data[i]))
-            return false;
-    return reader_is_printable(host);
 }
 
 static void reader_check_headers(struct esi_http_reader *r, es_bin lines)
@@ -176,7 +179,8 @@ static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
     r->parser.data = r;
     const llhttp_errno_t result = llhttp_execute(&r->parser, (const char *)bytes.data, bytes.size);
     r->parser.data = NULL;
-    if (result == HPE_INVALID_METHOD && esi_http_is_token(head.method))
+    /* A method of RTSP gives HPE_INVALID_CONSTANT. */
+    if ((result == HPE_INVALID_METHOD || result == HPE_INVALID_CONSTANT) && esi_http_is_token(head.method))
         reader_refuse(r, 501, "the server does not know this method");
     if (result != (r->body_bytes ? HPE_OK : HPE_PAUSED))
         reader_refuse(r, 400, invalid);

@@ -32,6 +32,7 @@ size_t esi_http_reader_body(struct esi_http_reader *reader, uint8_t *bytes, size
 /* The parts of a head, none of them decoded. */
 struct esi_http_head {
     es_bin method, path, query, version;
+    es_bin host;  /* of a URL with a scheme, which overrides the header Host; data NULL: it has none */
     es_bin lines; /* for esi_http_next_header() */
 };
 

@@ -54,6 +54,8 @@ const char *es_http_query(es_http *r, const char *name)
 
 const char *es_http_header(es_http *r, const char *name)
 {
+    if (r->head.host.data && esi_http_is(esi_http_text(name), "Host")) /* RFC 9112, section 3.2.2 */
+        return request_copy(r->head.host);
     size_t size = 0;
     for (es_bin lines = r->head.lines, key, value; esi_http_next_header(&lines, &key, &value);)
         size += esi_http_is(key, name) ? value.size + strlen(", ") : 0;
