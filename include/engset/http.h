@@ -44,8 +44,8 @@ typedef struct es_http_route {
  * and sizes apply to new connections. */
 typedef struct es_http_spec {
     /* The address, the setting, ES_LISTENER_TLS() and so on. The library sets .server, .max_packet_bytes and
-     * .send_timeout_ms. .linger_ms is 2,000 by default. .drain_ms has no limit by default, since each connection
-     * ends within .request_ms and 2 s after a stop. */
+     * .send_timeout_ms. .linger_ms is 2,000 by default. .drain_ms has no limit by default: after a stop each
+     * connection ends within .request_ms, 1.5 s and .linger_ms, unless its server hangs in a callback. */
     es_listener_spec listener;
     /* ES_ROUTES(). The first that matches answers. Without one the client gets 404, or 405 with Allow. */
     const es_http_route *routes;
@@ -133,12 +133,13 @@ ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
 
 /* Adds a header to the answer. It answers 500 instead, and logs the cause, if `name` is no token, `value` has a
  * control character, or the headers exceed 32 KiB; and for Connection, Content-Length, Content-Type, Date and
- * Transfer-Encoding, which the library writes. Process only. */
+ * Transfer-Encoding, which the library writes. After es_http_begin() the process ends with {badarg, http_reply}.
+ * Process only. */
 ES_API void es_http_add_header(es_http *request, const char *name, const char *value);
 
 /* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with TLS Secure. It lasts
- * `max_age_s`: 0 removes it, and with ES_INFINITY it ends with the browser's session. For other attributes use
- * es_http_add_header(). Process only. */
+ * `max_age_s`. With ES_INFINITY it ends with the browser's session; another value below 1 removes it. For other
+ * attributes use es_http_add_header(). Process only. */
 ES_API void es_http_set_cookie(es_http *request, const char *name, const char *value, int64_t max_age_s);
 
 ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char *type, const esi_piece *body);

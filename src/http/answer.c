@@ -141,8 +141,8 @@ void es_http_set_cookie(es_http *r, const char *name, const char *value, int64_t
             to += snprintf(to, sizeof "%00", "%%%02X", *at);
         else
             *to++ = (char)*at;
-    if (max_age_s >= 0)
-        to += snprintf(to, ATTRIBUTE_BYTES / 2, "; Max-Age=%lld", (long long)max_age_s);
+    if (max_age_s != ES_INFINITY)
+        to += snprintf(to, ATTRIBUTE_BYTES / 2, "; Max-Age=%lld", max_age_s > 0 ? (long long)max_age_s : 0);
     stpcpy(stpcpy(to, "; Path=/; HttpOnly; SameSite=Lax"), r->start.is_encrypted ? "; Secure" : "");
     es_http_add_header(r, "Set-Cookie", cookie);
     es_free(cookie);

@@ -3,7 +3,6 @@
 
 #include <stdatomic.h>
 #include <stdio.h>
-#include <time.h>
 #include "http/reader.h"
 
 ES_COUNTER(http_requests_total, "Requests that were answered.", "status");
@@ -74,7 +73,7 @@ void esi_http_head_write(const struct esi_http_answer *answer, const char *frami
                          struct esi_http_date *date)
 {
     char status[NUMBER_BYTES], length[NUMBER_BYTES];
-    const int64_t now_s = time(NULL);
+    const int64_t now_s = es_wall_ms() / 1000;
     if (now_s != date->time_s)
         esi_http_date_print(now_s, date->text);
     date->time_s = now_s;

@@ -1,6 +1,7 @@
 /* request.c - the functions by which a route reads its request. Each decodes or copies only what is asked for. */
 #include "http/request.h"
 
+#include <stdio.h>
 #include "http/route.h"
 
 static const char *request_copy(es_bin text)
@@ -117,13 +118,21 @@ size_t es_http_read(es_http *r, void *buffer, size_t size)
     return size;
 }
 
-static void request_check_size(es_http *r, uint64_t size)
+/* A second answer would be a crash of the version, which a client must not be able to cause. */
+static ES_NORETURN void request_refuse(es_http *r, int status, const char *text)
 {
-    if (size <= r->start.limits.body_bytes_max)
-        return;
     if (r->has_begun)
         es_exit(es_am_shutdown);
-    es_http_refuse(r, 413, "the body has more than %zu bytes", r->start.limits.body_bytes_max);
+    es_http_refuse(r, status, "%s", text);
+}
+
+static void request_check_size(es_http *r, uint64_t size)
+{
+    char text[64];
+    if (size <= r->start.limits.body_bytes_max)
+        return;
+    snprintf(text, sizeof text, "the body has more than %zu bytes", r->start.limits.body_bytes_max);
+    request_refuse(r, 413, text);
 }
 
 /* The memory grows with the bytes that have come, and not by what the client announces. */
@@ -152,9 +161,9 @@ const char *es_http_form(es_http *r, const char *name)
 {
     es_bin type = esi_http_text(es_http_header(r, "Content-Type") ?: "");
     if (!esi_http_is(esi_http_trim(esi_http_split(&type, ';')), "application/x-www-form-urlencoded"))
-        es_http_refuse(r, 415, "the body must be application/x-www-form-urlencoded");
+        request_refuse(r, 415, "the body must be application/x-www-form-urlencoded");
     const es_bin body = es_http_body(r);
     if (esi_http_has_zero(body))
-        es_http_refuse(r, 400, "the form has a zero byte");
+        request_refuse(r, 400, "the form has a zero byte");
     return request_find_pair(body, name);
 }
