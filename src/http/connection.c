@@ -481,9 +481,30 @@ static es_answer connection_on_timer(struct connection *c)
 
 /* ---- the server ---- */
 
-static struct connection *connection_of(void *state)
+/* What holds between two callbacks. */
+static void connection_check(const struct connection *c)
+{
+    const bool route_waits = c->phase == PHASE_READ || c->phase == PHASE_WRITE;
+    const bool has_route = route_waits || c->phase == PHASE_ROUTE;
+    assert(has_route == !es_pid_is_none(c->process));
+    assert(route_waits == !es_is_none(c->caller));
+    assert(has_route || !answer_has_begun(c));
+    assert(c->phase == PHASE_ANSWER || c->unsent.size == 0);
+    assert(c->timer_ns <= c->deadline_ns);
+    assert(c->timer_ns <= c->end_ns);
+}
+
+/* Also for a callback that runs after a crash in another one. */
+static struct connection *connection_unchecked(void *state)
 {
     return *(struct connection **)state;
+}
+
+static struct connection *connection_of(void *state)
+{
+    struct connection *c = connection_unchecked(state);
+    connection_check(c);
+    return c;
 }
 
 static es_answer server_init(void *state, es_term args)
@@ -550,7 +571,7 @@ static es_answer server_drain(void *state)
 /* A route that outlived its connection would have no time limit. The link ends none that traps exits. */
 static void server_terminate(void *state, es_term reason)
 {
-    struct connection *c = connection_of(state);
+    struct connection *c = connection_unchecked(state);
     (void)reason;
     route_dismiss(c);
     if (answer_has_begun(c) && c->reader.is_old) /* without chunks a close is the end of the body */
@@ -576,7 +597,7 @@ static es_err server_code_change(void *state, es_term old, es_term extra)
 static es_term server_format_status(void *state, es_atom why)
 {
     static const char *const names[PHASES] = {"idle", "head", "route", "read", "write", "answer"};
-    const struct connection *c = connection_of(state);
+    const struct connection *c = connection_unchecked(state);
     (void)why;
     return es_keep(ES_TUPLE(names[c->phase], c->record.method, c->record.path));
 }

@@ -90,6 +90,8 @@ static void stream_add_fragment(struct stream *s, es_bin payload)
 
 static struct esi_http_frame stream_parse(const struct stream *s, es_bin input)
 {
+    assert(s->is_continued || s->fragment_bytes == 0);
+    assert(s->fragment_bytes <= s->fragment_capacity);
     return esi_http_frame_parse(input, s->is_continued, s->message_bytes_max - s->fragment_bytes);
 }
 
