@@ -35,6 +35,7 @@ struct reading {
     struct esi_http_reader reader;
     char *content;
     size_t used_bytes, content_bytes;
+    bool is_chunked;
 };
 
 static struct reading request_read(es_bin input, size_t step)
@@ -45,6 +46,7 @@ static struct reading request_read(es_bin input, size_t step)
         esi_http_reader_head(&r.reader, es_bytes(input.data, size));
     }
     r.used_bytes = r.reader.head_bytes;
+    r.is_chunked = r.reader.head_bytes && r.reader.body_bytes == ESI_HTTP_CHUNKED;
     while (r.reader.head_bytes && r.reader.body_bytes && !r.reader.status && r.used_bytes < input.size) {
         size_t size = input.size - r.used_bytes < step ? input.size - r.used_bytes : step, content_bytes;
         uint8_t *piece = memcpy(r.content + r.content_bytes, input.data + r.used_bytes, size);
@@ -83,6 +85,35 @@ static void request_check_head(es_bin bytes)
     require(reader.body_bytes == body_bytes);
 }
 
+/* Takes a line that ends with CR LF, and returns it without them. */
+static es_bin chunks_take_line(es_bin *rest)
+{
+    const es_bin line = esi_http_split(rest, '\n');
+    require(line.size > 0 && line.data[line.size - 1] == '\r');
+    return es_bytes(line.data, line.size - 1);
+}
+
+/* A proxy that knows only lines and sizes finds the same content, and the same end. */
+static void request_check_chunks(es_bin rest, es_bin content)
+{
+    for (size_t size = 1; size > 0;) {
+        es_bin line = chunks_take_line(&rest);
+        char *digits = text_new(esi_http_trim(esi_http_split(&line, ';')));
+        require(*digits && strspn(digits, "0123456789abcdefABCDEF") == strlen(digits));
+        size = strtoull(digits, NULL, 16);
+        free(digits);
+        require(size <= rest.size && size <= content.size);
+        require(memcmp(rest.data, content.data, size) == 0);
+        rest = es_bytes(rest.data + size, rest.size - size);
+        content = es_bytes(content.data + size, content.size - size);
+        require(size == 0 || chunks_take_line(&rest).size == 0);
+    }
+    require(content.size == 0);
+    while (chunks_take_line(&rest).size > 0) /* a trailer */
+        continue;
+    require(rest.size == 0);
+}
+
 static void try_request(es_bin input)
 {
     const struct reading whole = request_read(input, input.size), parts = request_read(input, 1);
@@ -96,6 +127,10 @@ static void try_request(es_bin input)
     }
     if (whole.reader.head_bytes)
         request_check_head(es_bytes(input.data, whole.reader.head_bytes));
+    if (whole.is_chunked && whole.reader.body_bytes == 0)
+        request_check_chunks(
+            es_bytes(input.data + whole.reader.head_bytes, whole.used_bytes - whole.reader.head_bytes),
+            es_bytes(whole.content, whole.content_bytes));
     require_within(esi_http_head_split(input).query, input);
     free(whole.content);
     free(parts.content);

@@ -1,5 +1,6 @@
 /* site.c - the application that the tests of this folder talk to. VERSION 2 has a new field in the state of a
- * WebSocket. VERSION 3 has that too, and its route /version hangs or crashes. VERSION 4 has an invalid route. */
+ * WebSocket. VERSION 3 has that too, and its route /version hangs, crashes or grows. VERSION 4 has an
+ * invalid route. */
 #include <engset.h>
 #include <engset/http.h>
 #include <stdio.h>
@@ -14,7 +15,7 @@
 
 ES_ATOMS(room, push, boom);
 
-enum { PIECE_BYTES = 64 << 10 };
+enum { PIECE_BYTES = 64 << 10, TOO_MANY_BYTES = 300 << 20 };
 
 static const char *or_null(const char *text)
 {
@@ -42,6 +43,8 @@ static es_answer member_init(member *self, es_term args)
         abort();
     if (es_match(args, ES_T("refuse")))
         return es_websocket_close(4001, "no");
+    if (es_match(args, ES_T("fail")))
+        return es_stop(boom);
     self->is_websocket = !es_match(args, ES_T("events"));
     es_must(es_join(room, es_self()));
     if (es_match(args, ES_T("leave")))
@@ -62,6 +65,8 @@ static es_answer member_packet(member *self, es_bin bytes)
         es_exit(boom);
     if (is_word(bytes, "stop"))
         return es_stop(es_am_normal);
+    if (bytes.size > strlen("close") && is_word(es_bytes(bytes.data, strlen("close")), "close"))
+        return es_websocket_close(4003, memcpy(es_alloc(bytes.size + 1), bytes.data, bytes.size));
     if (is_word(bytes, "count"))
         es_websocket_text(text);
     else if (is_word(bytes, "latin"))
@@ -121,6 +126,8 @@ ES_SERVER(stayer_server, int, .drain = stayer_drain, .closed = stayer_closed);
 static void socket_get(es_http *request)
 {
     const char *how = es_http_query(request, "how") ?: "";
+    if (strcmp(how, "late") == 0)
+        es_http_body(request);
     es_http_websocket(request, strcmp(how, "stay") == 0 ? &stayer_server : &member_server, how);
 }
 
@@ -150,6 +157,8 @@ static void version_get(es_http *request)
         es_exit(boom);
     if (VERSION == 3 && es_http_query(request, "hang"))
         es_sleep(ES_INFINITY);
+    if (VERSION == 3 && es_http_query(request, "grow"))
+        es_free(es_alloc(TOO_MANY_BYTES));
     es_http_reply(request, 200, "text/plain", VERSION_TEXT);
 }
 
@@ -180,6 +189,13 @@ static void form_post(es_http *request)
     es_http_reply(request, 303, es_http_form(request, "type"), "");
 }
 
+static void host_get(es_http *request)
+{
+    es_http_set_cookie(request, "expired", "", -5);
+    es_http_set_cookie(request, "session", "", ES_INFINITY);
+    es_http_reply(request, 200, NULL, or_null(es_http_header(request, "host")));
+}
+
 static void refuse_get(es_http *request)
 {
     es_http_refuse(request, 422, "not %s", es_http_query(request, "text"));
@@ -199,7 +215,9 @@ static void fail_get(es_http *request)
     if (strcmp(how, "status") == 0)
         es_http_reply(request, 99, NULL, "");
     if (strcmp(how, "memory") == 0)
-        es_free(es_alloc((size_t)300 << 20));
+        es_free(es_alloc(TOO_MANY_BYTES));
+    if (strcmp(how, "form") == 0)
+        es_http_form(request, "name");
     if (strcmp(how, "socket") == 0)
         es_websocket_text("no");
 }
@@ -293,6 +311,7 @@ static const es_http_route routes[] = {
     {"POST /version", version_get},
     {"/show/{one}/{rest...}", show_any},
     {"POST /form", form_post},
+    {"GET /host", host_get},
     {"GET /refuse", refuse_get},
     {"GET /fail/{how}", fail_get},
     {"GET /wait", wait_get},
@@ -320,8 +339,9 @@ ES_HTTP(other, .listener = {.setting = "other"}, .routes = routes, .reads_settin
         .has_json_errors = true, .has_access_log = true, .probe = site_probe);
 
 #if HAS_TLS
-ES_HTTP(secure, .routes = routes,
+ES_HTTP(secure, .routes = routes, .request_ms = 600000,
         .listener = {.setting = "secure",
+                     .handshake_ms = 600000,
                      ES_LISTENER_TLS(.certificate_file = "tls.pem", .key_file = "tls.key")});
 #endif
 

@@ -3,7 +3,7 @@
 import re
 import signal
 
-from site_case import BINARY, END, TEXT, SiteCase, statuses
+from site_case import BINARY, END, HANDSHAKE, TEXT, SiteCase, statuses
 import runner
 from ports import is_listening
 
@@ -16,11 +16,14 @@ class Upgrades(SiteCase):
         events.until_empty_line()
         half = self.connect().send('GET /version HTTP/1.1\r\nHo')
         waiting = self.connect().send('GET /wait HTTP/1.1\r\n' + END)
+        late = self.connect().send(f'GET /socket?how=late HTTP/1.1\r\n{HANDSHAKE}Expect: 100-continue\r\nContent-Length: 1\r\n\r\n')
+        late.until_empty_line()
         self.await_members(3)
         self.assertEqual((self.ask('/version', on=connection).data, socket.ask('count')), (b'1', 'version 1, message 1'))
         self.assertNotRegex(self.upgrade(2), 'not checked|static')
         self.assertEqual((self.ask('/version', on=connection).data, socket.ask('count')), (b'2', 'version 2, message 2'))
         self.assertTrue(half.send(END[2:]).rest().endswith(b'\r\n\r\n2'))
+        self.assertEqual((statuses(late.send('a').until_empty_line()), late.ask('count')), ([101], 'version 2, message 1'))
         self.ask('/push', b'new')
         self.assertEqual((socket.frame(), statuses(waiting.rest())), ((BINARY, b'new'), [200]))
         self.assertIn(b'data: new\n', events.until_empty_line())
@@ -49,6 +52,11 @@ class Trials(SiteCase):
         self.start()
         self.upgrade(3)
         self.go_back_by('/version?crash')
+
+    def test_a_version_whose_routes_exceed_their_memory_goes_back(self):
+        self.start()
+        self.upgrade(3)
+        self.go_back_by('/version?grow')
 
     def test_a_version_whose_routes_hang_goes_back(self):
         self.start(request_ms=100)

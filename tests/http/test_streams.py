@@ -25,6 +25,7 @@ class WebSockets(SiteCase):
             self.assertEqual(client.send(frame(BINARY, payload)).frame(), (BINARY, payload))
         client.send(frame(TEXT, b'\xc3', 0) + frame(PING, b'between') + frame(PONG) + frame(CONTINUATION, b'', 0) + frame(CONTINUATION, b'\xbc'))
         self.assertEqual([client.frame(), client.frame()], [(PONG, b'between'), (TEXT, 'ü'.encode())])
+        self.assertEqual(client.send(frame(BINARY, b'a', 0) + frame(CONTINUATION, b'b')).frame(), (BINARY, b'ab'))
         self.assertEqual(client.ask('latin'), 'ES_EINVAL')
         self.assertEqual(client.send(frame(CLOSE, b'\x0f\xa0bye')).close_code(), 4000)
         self.await_log('a member ends with normal')
@@ -40,7 +41,10 @@ class WebSockets(SiteCase):
             self.assertEqual(self.websocket().send(data).close_code(), code, data[:20])
         self.assertEqual(self.websocket('refuse').close_code(), 4001)
         self.assertEqual(self.websocket('crash').close_code(), 1011)
+        self.assertEqual(self.websocket('fail').close_code(), 1011)
         self.assertEqual(self.websocket('leave').close_code(), 4002)
+        reason = 'close ' + 'ü' * 100  # it is cut between two characters
+        self.assertEqual(self.websocket().send(frame(TEXT, reason.encode())).frame(), (CLOSE, b'\x0f\xa3' + reason.encode()[:122]))
         client = self.websocket('stay').send(frame(TEXT, b'unheard') + frame(CLOSE, b'\x03\xe8'))
         self.assertEqual((client.frame(), client.close_code()), ((TEXT, b'goodbye'), 1000))
         self.await_members(0)

@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import shutil
+import signal
 import socket
 import time
 import unittest
@@ -40,6 +41,9 @@ class Requests(SiteCase):
             '\x16\x03\x01': 400,
             'GET / HTTP/2.0\r\nHost: a\r\n\r\n': 505,
             'BAN / HTTP/1.1\r\nHost: a\r\n\r\n': 501,
+            'PLAY / HTTP/1.1\r\nHost: a\r\n\r\n': 501,
+            'GET http:///version HTTP/1.1\r\nHost: a\r\n\r\n': 400,
+            'GET http://a@b/version HTTP/1.1\r\nHost: a\r\n\r\n': 400,
             'CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n': 501,
             'GET /' + 'a' * 40000: 414,
             'GET / HTTP/1.1\r\nA: ' + 'a' * 40000: 431,
@@ -70,6 +74,9 @@ class Requests(SiteCase):
             'PUT /version HTTP/1.1\r\n' + END: ([405], 'Allow: GET, HEAD, POST\r\n'),
             'OPTIONS * HTTP/1.1\r\n' + END: ([204], ''),
             'GET http://a:80/v%65rsion?q=http://b/c HTTP/1.1\r\n' + END: ([200], '\r\n\r\n1'),
+            'GET http://b:81/host HTTP/1.1\r\n' + END: ([200], '\r\n\r\nb:81'),
+            'GET /host?expired HTTP/1.1\r\n' + END: ([200], 'expired=; Max-Age=0; Path'),
+            'GET /host?session HTTP/1.1\r\n' + END: ([200], 'session=; Path'),
             'GET /version HTTP/1.1\r\nA:\r\nB: \xfc \t\r\nCookie: ' + 'a' * 30000 + '\r\n' + END: ([200], ''),
             'GET /version HTTP/1.0\r\nConnection: keep-alive\r\n\r\nGET /version HTTP/1.0\r\n\r\n': ([200, 200], 'keep-alive'),
             'GET /download/3 HTTP/1.0\r\nConnection: keep-alive\r\n\r\n': ([200], 'close\r\n\r\nxxx'),
@@ -138,8 +145,19 @@ class Requests(SiteCase):
         self.assertEqual(connection.sock.getsockname(), port)
         self.await_log('path=/fail/return')
         self.assertNotIn('secret', self.log())
+
+    def test_a_client_sees_that_an_answer_is_incomplete(self):
+        self.start()
         with self.assertRaises(http.client.IncompleteRead):
             self.ask('/fail/abort?late')
+        with self.assertRaises(ConnectionResetError):  # a close would be the end of its body
+            self.exchange('GET /fail/abort?late HTTP/1.0\r\n\r\n')
+
+    def test_a_wrong_form_is_no_crash_after_the_answer_has_begun(self):
+        self.start()
+        self.exchange('GET /fail/form?late HTTP/1.1\r\n' + END)
+        self.await_log('path=/fail/form')
+        self.assertNotIn('badarg', self.log())
 
     @unittest.skipUnless(shutil.which('curl'), 'curl is not installed')
     def test_curl_gets_continue_and_a_refusal_in_the_middle_of_its_upload(self):
@@ -166,12 +184,19 @@ class Streams(SiteCase):
         client.until_empty_line()
         self.assertEqual(client.send('ab').input.read(7), b'2\r\nab\r\n')
 
+    def test_a_route_that_has_begun_its_answer_gets_a_body_that_waits_for_continue(self):
+        self.start()
+        client = self.connect().send('POST /mirror HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n')
+        self.assertEqual(statuses(client.until_empty_line()), [100])
+        self.assertEqual(statuses(client.send('ab' + LAST).rest()), [200, 200])
+
     def test_a_client_waits_for_a_route_that_does_not_read_and_a_route_for_a_client(self):
         self.start()
         client = self.connect().send('GET /wait HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000000\r\n\r\n')
         client.socket.settimeout(0.3)
         with self.assertRaises(TimeoutError):
-            client.send(bytes(100_000_000))
+            for _ in range(2000):  # the timeout is for each call, so only a full socket ends the loop
+                client.send(bytes(50000))
         client = self.connect().send('GET /download/100000000000 HTTP/1.1\r\n' + END)
         client.until_empty_line()
         self.assertEqual(self.ask('/version').status, 200)
@@ -179,11 +204,14 @@ class Streams(SiteCase):
         self.await_log('download cleans up')
 
     def test_a_client_that_makes_no_progress_is_closed(self):
-        self.start(client_ms=2000)
+        self.start(client_ms=300)
         requests = {'': [], 'GET / HT': [408], POST + 'Content-Length: 9\r\n' + END + 'a': [408], CHUNKED + '9\r\na': [408],
                     'POST /upload HTTP/1.1\r\nContent-Length: 999999\r\n' + END + 'a': [408]}
+        self.node.send_signal(signal.SIGSTOP)  # so no connection is idle before its request, however slow the test is
+        os.waitpid(self.node.pid, os.WUNTRACED)
         clients = [self.connect().send(request) for request in requests]
         self.connect().send('GET /download/100000000000 HTTP/1.1\r\n' + END)
+        self.node.send_signal(signal.SIGCONT)
         self.assertEqual([statuses(client.rest()) for client in clients], list(requests.values()))
         self.await_log('upload cleans up')
         self.await_log('download cleans up')
