@@ -45,8 +45,9 @@ typedef struct es_http_route {
  * and sizes apply to new connections. */
 typedef struct es_http_spec {
     /* The address, the setting, ES_LISTENER_TLS() and so on. The library sets .server, .max_packet_bytes and
-     * .send_timeout_ms. .linger_ms is 2,000 by default. .drain_ms has no limit by default: after a stop each
-     * connection ends within .request_ms, 1.5 s and .linger_ms, unless its server hangs in a callback. */
+     * .send_timeout_ms. .linger_ms is 2,000 by default. .drain_ms is the time that requests have after a stop. By
+     * default each connection ends within .request_ms, 1.5 s and .linger_ms, unless its server hangs in a
+     * callback. */
     es_listener_spec listener;
     /* ES_ROUTES(). The first that matches answers. Without one the client gets 404, or 405 with Allow. */
     const es_http_route *routes;

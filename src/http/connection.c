@@ -561,7 +561,8 @@ static es_answer server_sent(void *state)
 static es_answer server_drain(void *state)
 {
     struct connection *c = connection_of(state);
-    c->end_ns = es_deadline_in_ms(connection_drain_ms(c) + DRAIN_MS);
+    const int64_t given_ms = connection_site()->spec->listener.drain_ms;
+    c->end_ns = es_deadline_in_ms(given_ms > 0 ? given_ms : connection_drain_ms(c) + DRAIN_MS);
     if (c->phase == PHASE_IDLE && c->deadline_ns > es_deadline_in_ms(IDLE_DRAIN_MS))
         c->deadline_ns = es_deadline_in_ms(IDLE_DRAIN_MS);
     timer_update(c);

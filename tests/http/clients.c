@@ -72,8 +72,9 @@ static const es_http_route routes[] = {
 
 ES_HTTP(web, .listener = {.setting = "listen"}, .routes = routes, .request_ms = ES_INFINITY,
         .before = site_before, .after = site_after, .origins = "https://friend.example  null file://");
-ES_HTTP(other, .listener = {.setting = "other"}, .routes = routes, .request_ms = ES_INFINITY,
-        .origins = "* https://friend.example");
+ES_HTTP(other, .listener = {.setting = "other", .drain_ms = 600000}, .routes = routes,
+        .request_ms = ES_INFINITY, .client_ms = ES_INFINITY, .origins = "* https://friend.example");
 
-ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web)}, {.id = "other", ES_START(other)}));
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web)},
+                                {.id = "other", ES_START(other), .shutdown_ms = ES_INFINITY}));
 ES_APPLICATION(site, .version = "1", .supervisor = &root);

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """test_clients.py BUILD MODULE - what browsers, caches and proxies need of files and origins. The module is clients.c."""
+import select
+
 from site_case import HANDSHAKE, SiteCase, statuses
 import runner
 
@@ -76,6 +78,16 @@ class Origins(SiteCase):
     def test_an_origin_that_no_browser_sends_fails_the_start(self):
         self.assertEqual(self.ask('/wrong').data, b'')
         self.await_log('.origins must be as')
+
+
+class Stops(SiteCase):
+    def test_drain_ms_gives_a_slow_client_more_time(self):
+        self.start()
+        client = self.connect(self.other).send('HEAD /none HTTP/1.1\r\nHost: a\r\n\r\nGET /none HT')
+        client.until_empty_line()
+        self.node.terminate()
+        self.assertEqual(select.select([client.socket], [], [], 7.5)[0], [])  # without .drain_ms it has 6.5 s
+        self.assertEqual(statuses(client.send('TP/1.1\r\nHost: a\r\n\r\n').rest()), [404])
 
 
 if __name__ == '__main__':
