@@ -17,8 +17,8 @@
  *
  * Only that process may call the functions that take an es_http. What they return is valid until it ends. A text
  * has no zero byte, but need not be UTF-8. A function that waits for the client ends the process with `shutdown`,
- * as by es_exit(), if the client is lost, is too slow, or sends an invalid body. Call none of them in a function
- * of es_defer() or es_own(): most allocate, which cuts that function short once the process is ending.
+ * as by es_exit(), if the client is lost, is too slow, or sends an invalid body. A function of es_defer() or
+ * es_own() must not read the body or answer.
  *
  * docs/how-to/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are C only. */
 #ifndef ENGSET_HTTP_H

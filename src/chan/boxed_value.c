@@ -119,8 +119,7 @@ static void value_convert(struct esi_process *self, const struct es_struct_descr
         value_refuse(self, es_from_atom(*type->atom));
     value_free(self, object);
     esi_memory_hang(self, block);
-    if (self->is_doomed)
-        esi_end_now(self);
+    esi_memory_end_if_doomed(self);
     memcpy(slot, &(void *){block->words}, sizeof object);
 }
 

@@ -19,8 +19,7 @@ static uint8_t *buffer_alloc(size_t capacity)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     block->term = es_nil();
     esi_memory_hang(self, block);
-    if (self->is_doomed && !self->is_ending)
-        esi_end_now(self);
+    esi_memory_end_if_doomed(self);
     esi_leave_here();
     return (uint8_t *)block->words;
 }

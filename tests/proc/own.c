@@ -1,6 +1,7 @@
 /* tests/proc/own.c - destructors, descriptors and defers. */
 #include <fcntl.h>
 #include <unistd.h>
+#include <engset/external.h>
 #include "watch.h"
 
 static struct end end;
@@ -144,6 +145,31 @@ static void test_a_deferred_function_may_yield(void **state)
     assert_string_equal(story, "12");
 }
 
+static void allocates_and_notes(void *text)
+{
+    es_free(es_alloc(1));
+    es_drop(es_keep(ES_TUPLE(1, 2)));
+    es_term decoded;
+    const unsigned char pair[] = {131, 104, 2, 97, 1, 97, 2};
+    if (es_binary_to_term(pair, sizeof pair, 0, &decoded) == sizeof pair)
+        note(text);
+}
+
+static void cleans_up_with_memory(void)
+{
+    tell_end(&end);
+    es_must(es_own("2", allocates_and_notes));
+    es_defer(allocates_and_notes, "1");
+    es_exit(es_am_timeout);
+}
+
+static void test_deferred_functions_and_destructors_may_allocate(void **state)
+{
+    (void)state;
+    run(cleans_up_with_memory);
+    assert_string_equal(story, "12");
+}
+
 static void exits_in_destructor(void *text)
 {
     note(text);
@@ -186,6 +212,7 @@ int main(void)
         cmocka_unit_test(memory_and_descriptors_are_released_before_others_are_told),
         cmocka_unit_test(test_defers_run_when_their_block_is_left_also_by_an_exit_from_deeper_down),
         cmocka_unit_test(test_a_deferred_function_may_yield),
+        cmocka_unit_test(test_deferred_functions_and_destructors_may_allocate),
         cmocka_unit_test(test_a_destructor_that_exits_is_left_and_the_others_run),
         cmocka_unit_test(test_a_thread_that_is_no_process_owns_nothing_but_may_defer),
     };

@@ -130,8 +130,7 @@ static es_err decode_own(struct esi_process *self, struct esi_decoder *decoder, 
         block->term = term;
         block->tag = esi_term_tag(term);
         esi_memory_hang(self, block);
-        if (self->is_doomed)
-            esi_end_now(self);
+        esi_memory_end_if_doomed(self);
     }
     if (error == ES_OK)
         *out = term;

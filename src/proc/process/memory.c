@@ -87,8 +87,7 @@ try_block(struct esi_process *self, size_t size, const struct es_struct_descript
     block->is_typed = true;
     block->type = type;
     esi_memory_hang(self, block);
-    if (self->is_doomed)
-        esi_end_now(self);
+    esi_memory_end_if_doomed(self);
     esi_charge(self, 1);
     return block;
 }
@@ -183,8 +182,8 @@ es_err esi_keep_begin(struct esi_process *self, es_term term, es_term *out)
 
 void esi_keep_finish(struct esi_process *self, es_term kept)
 {
-    if (self && self->is_doomed && !is_immediate(kept))
-        esi_end_now(self);
+    if (self && !is_immediate(kept))
+        esi_memory_end_if_doomed(self);
 }
 
 es_err esi_keep_as(struct esi_process *self, es_term term, es_term *out)

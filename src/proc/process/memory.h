@@ -13,6 +13,14 @@
  * `self`. */
 void esi_memory_hang(struct esi_process *self, struct esi_message *block);
 
+/* Ends the calling process if an allocation has doomed it. Its es_defer() functions and destructors run when it
+ * is doomed already, and must go on. */
+static inline void esi_memory_end_if_doomed(struct esi_process *self)
+{
+    if (__builtin_expect(self->is_doomed, 0) && !self->is_deferring && !self->is_ending)
+        esi_end_now(self);
+}
+
 /* Removes `block` from the memory list; the caller owns it. On behalf of `self`. */
 static inline void esi_memory_unhang(struct esi_process *self, struct esi_message *block)
 {
