@@ -132,14 +132,15 @@ static int file_open(es_http *r, const char *folder, const char *path, const cha
 
 static struct esi_http_conditions file_conditions(es_http *r)
 {
-    if (!esi_http_is(r->head.method, "GET") && !esi_http_is(r->head.method, "HEAD"))
+    const bool is_get = esi_http_is(r->head.method, "GET");
+    if (!is_get && !esi_http_is(r->head.method, "HEAD"))
         return (struct esi_http_conditions){0};
     return (struct esi_http_conditions){.match = es_http_header(r, "If-Match"),
                                         .none_match = es_http_header(r, "If-None-Match"),
                                         .modified_since = es_http_header(r, "If-Modified-Since"),
                                         .unmodified_since = es_http_header(r, "If-Unmodified-Since"),
                                         .if_range = es_http_header(r, "If-Range"),
-                                        .range = es_http_header(r, "Range")};
+                                        .range = is_get ? es_http_header(r, "Range") : NULL};
 }
 
 /* Adds the headers of the selection. */
@@ -149,10 +150,11 @@ static struct esi_http_selection file_select(es_http *r, const struct stat *stat
     const long long size = status->st_size;
     snprintf(etag, sizeof etag, "\"%llx.%lx-%llx\"", (long long)status->st_mtim.tv_sec,
              status->st_mtim.tv_nsec, size);
-    esi_http_date_print(status->st_mtim.tv_sec, date);
+    const int64_t now_s = es_wall_ms() / 1000;
+    const int64_t modified_s = status->st_mtim.tv_sec < now_s ? status->st_mtim.tv_sec : now_s;
+    esi_http_date_print(modified_s, date);
     const struct esi_http_conditions conditions = file_conditions(r);
-    const struct esi_http_selection selection =
-        esi_http_select(&conditions, etag, status->st_mtim.tv_sec, size);
+    const struct esi_http_selection selection = esi_http_select(&conditions, etag, modified_s, size);
     es_http_add_header(r, "ETag", etag);
     es_http_add_header(r, "Last-Modified", date);
     es_http_add_header(r, "Accept-Ranges", "bytes");

@@ -35,6 +35,8 @@ static const char *switch_check(es_http *r, const es_behaviour *server)
 {
     if (!esi_protocol_host()->is_server(server))
         es_exit(ES_TUPLE(es_am_badarg, http_server));
+    if (r->start.unread_bytes != 0)
+        es_http_refuse(r, 400, "the request must have no body");
     const char *origin = es_http_header(r, "Origin"), *host = es_http_header(r, "Host") ?: "";
     if (!origin)
         return NULL;
@@ -57,8 +59,6 @@ static const char *switch_check(es_http *r, const es_behaviour *server)
 static ES_NORETURN void switch_to(es_http *r, es_atom kind, int status, const char *type,
                                   const es_behaviour *server, es_term args)
 {
-    if (r->start.unread_bytes != 0)
-        es_http_refuse(r, 400, "the request must have no body");
     esi_http_command(
         r, es_lend(ES_TUPLE(kind, ES_TUPLE(status, type, esi_http_lines(r), (int)ESI_HTTP_UNKNOWN_LENGTH),
                             (int64_t)(uintptr_t)server, args)));

@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """test_clients.py BUILD MODULE - what browsers, caches and proxies need of files and origins. The module is clients.c."""
+import email.utils
+import os
 import select
 
 from site_case import HANDSHAKE, SiteCase, statuses
@@ -40,6 +42,14 @@ class Files(SiteCase):
         self.await_log('the folder missing cannot be found in the working directory')
         self.assertNotIn('the folder public', self.log())
 
+    def test_head_ignores_a_range(self):
+        self.assertEqual(self.ask('/a/x', method='HEAD', headers={'Range': 'bytes=1-'}).status, 200)
+
+    def test_no_file_was_modified_after_the_date_of_its_answer(self):
+        os.utime(self.home / 'public/a/x', (2**31 - 1, 2**31 - 1))
+        answer = self.ask('/a/x')
+        self.assertLessEqual(*(email.utils.parsedate_to_datetime(answer.getheader(name)) for name in ('Last-Modified', 'Date')))
+
     def test_an_empty_file_is_the_answer_to_a_range(self):
         for part in '0-', '-5':
             self.assertEqual(self.ask('/empty', headers={'Range': 'bytes=' + part}).status, 200)
@@ -60,6 +70,11 @@ class Origins(SiteCase):
                 ('https://a', 'a:8443', 403), ('https://a', 'a:4430', 403), ('http://a', 'a:443', 403), ('https://a:8443', 'a', 403),
                 ('https://a', 'ab', 403), ('https://a', 'a.b:443', 403), ('ftp://a', 'a', 403), ('h', 'a', 403)):
             self.assertEqual(self.status_of(origin, host), status, (origin, host))
+
+    def test_a_handshake_with_a_body_is_not_accepted(self):
+        head = self.connect().send(f'GET /socket HTTP/1.1\r\n{HANDSHAKE}Transfer-Encoding: chunked\r\n\r\n').until_empty_line()
+        self.assertEqual(statuses(head), [400])
+        self.assertNotIn(b'Sec-WebSocket-Accept', head)
 
     def test_the_log_names_a_refused_origin(self):
         self.assertEqual(self.status_of('https://shop.example', '127.0.0.1:8080'), 403)
