@@ -1,13 +1,18 @@
 /* driver.c - runs the commands of test_sql.py, one term a line, and prints "WHO\tERROR\tTERM\tJSON" for each.
  *
  *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, [{Number, Sql}]}
- *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit or is_open
+ *     {prepare, ...}     with the same elements: what an upgrade to that description does
+ *     {kill, Name}
+ *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit, is_open or
+ *                        begin_and_give
  *
- * After an error the detail stands in place of the term. */
+ * After an error the detail stands in place of the term. In SQLite the function end_worker() ends its process. */
 #include <engset.h>
 #include <engset/sql.h>
+#include <sqlite3.h>
 
-ES_ATOMS(ping);
+ES_ATOMS(ping, prepare, begin_and_give);
+ES_ATOM(pool, "database/pool");
 
 static es_sql_spec spec;
 static void database_main(es_term args);
@@ -17,6 +22,19 @@ static void database_main(es_term args)
 {
     (void)args;
     esi_sql_main(&database);
+}
+
+/* A kill may also end a worker in a callback of SQLite, but no test can time that. */
+static void worker_end(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    (void)context, (void)count, (void)values;
+    es_exit(es_am_shutdown);
+}
+
+static int connection_extend(sqlite3 *connection, char **error, const sqlite3_api_routines *routines)
+{
+    (void)error, (void)routines;
+    return sqlite3_create_function(connection, "end_worker", 0, SQLITE_UTF8, NULL, worker_end, NULL, NULL);
 }
 
 static char *text_of(es_term term)
@@ -40,6 +58,16 @@ static void report(es_atom who, es_err error, es_term term, const char *json)
     es_must(es_mutex_unlock(&lock));
 }
 
+/* Leaves the only worker as it is when the pool learns of a caller's end before the worker does. */
+static es_err session_begin_and_give(void)
+{
+    es_pid worker;
+    es_must(es_pool_take(pool, ES_INFINITY, &worker));
+    es_must(es_pool_give(pool, worker));
+    es_must(es_sql_query(&database, ES_INFINITY, NULL, "BEGIN"));
+    return es_pool_give(pool, worker);
+}
+
 static void session_run(es_atom who, es_term command)
 {
     int64_t timeout_ms;
@@ -48,6 +76,8 @@ static void session_run(es_atom who, es_term command)
         es_exit(es_am_normal);
     if (es_match(command, ES_TUPLE(ping, &timeout_ms))) {
         report(who, es_sql_ping(&database, timeout_ms), es_none(), "[]");
+    } else if (es_is(command, begin_and_give)) {
+        report(who, session_begin_and_give(), es_nil(), "[]");
     } else if (es_match(command, ES_TUPLE(&timeout_ms, &sql, &parameters))) {
         const es_err error = es_sql_run(&database, timeout_ms, text_of(sql), parameters, &rows);
         report(who, error, rows, error == ES_OK ? es_sql_to_json(rows) : "");
@@ -68,13 +98,25 @@ static void session_main(void)
         }
 }
 
-static void database_start(es_term command)
+static void process_kill(es_atom name)
 {
+    const es_pid pid = es_whereis(name);
+    const es_ref monitor = es_monitor(pid);
+    es_unlink(pid);
+    es_must(es_send_exit(pid, es_am_kill));
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
+            report(es_am_kill, ES_OK, es_nil(), "[]");
+    }
+}
+
+static void database_run(es_term command)
+{
+    es_atom verb;
     es_term address, list, why = es_none();
     es_pid pid;
-    if (!es_match(command,
-                  ES_TUPLE(es_am_start, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
-                           &spec.result_bytes_max, &spec.migration_ms, &list)))
+    if (!es_match(command, ES_TUPLE(&verb, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
+                                    &spec.result_bytes_max, &spec.migration_ms, &list)))
         es_exit(es_am_badarg);
     es_sql_migration *migrations = es_alloc((size_t)es_list_length(list) * sizeof *migrations);
     spec.address = text_of(address);
@@ -84,14 +126,16 @@ static void database_start(es_term command)
         es_get_int64(es_tuple_get(one, 0), &migrations->number);
         migrations->sql = text_of(es_tuple_get(one, 1));
     }
-    const es_err error = es_try_start(NULL, &database, es_nil(), &pid, &why);
-    report(es_am_start, error, why, "[]");
+    const es_err error = es_atom_equal(verb, prepare) ? esi_sql_prepare(&database)
+                                                      : es_try_start(NULL, &database, es_nil(), &pid, &why);
+    report(verb, error, why, "[]");
 }
 
 ES_MAIN(args)
 {
     char *line = NULL;
     (void)args;
+    sqlite3_auto_extension((void (*)(void))connection_extend);
     for (size_t size = 0;;) {
         ssize_t length;
         es_term command;
@@ -102,12 +146,14 @@ ES_MAIN(args)
         if (length < 0)
             break;
         es_must(es_parse_term(line, &command));
-        if (es_match(command, ES_TUPLE(&who, ES_ANY))) {
+        if (es_match(command, ES_TUPLE(es_am_kill, &who))) {
+            process_kill(who);
+        } else if (es_match(command, ES_TUPLE(&who, ES_ANY))) {
             if (es_pid_is_none(es_whereis(who)))
                 es_spawn_opt(ES_WITH(.name = es_atom_text(who), .link = true), session_main);
             es_must(es_send(who, command));
         } else {
-            database_start(command);
+            database_run(command);
         }
         es_drop(command);
     }

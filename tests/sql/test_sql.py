@@ -55,9 +55,9 @@ class Node:
             self.answers[name].append(Answer(*answer))
         return self.answers[who].popleft()
 
-    def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0):
+    def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0, verb='start'):
         steps = ','.join(f'{{{number},{binary(sql)}}}' for number, sql in migrations)
-        self.send(f'{{start,{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},[{steps}]}}')
+        self.send(f'{{{verb},{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},[{steps}]}}')
 
     def post(self, sql, *parameters, who='a', timeout_ms=LIMIT_MS):
         self.send(f'{{{who},{{{timeout_ms},{binary(sql)},[{",".join(map(str, parameters))}]}}}}')
@@ -79,6 +79,9 @@ class Node:
     def command(self, command, who='a'):
         self.send(f'{{{who},{command}}}')
         return self.receive(who)
+
+    def kill(self, name):
+        self.command(name, 'kill')
 
     def price(self):
         return self.rows('SELECT price FROM items', who='reader')[0]['price']
@@ -208,10 +211,10 @@ class Both:
     # ---- the pool ----
 
     def test_a_caller_waits_for_a_connection_within_its_limits(self):
-        for queue, error in (1, 'ES_ETIMEOUT'), (-1, 'ES_EFULL'):
+        for queue, error, timeout_ms in (1, 'ES_ETIMEOUT', SHORT_MS), (-1, 'ES_EFULL', LIMIT_MS):
             node = self.start(size=1, queue=queue)
             node.rows('BEGIN')
-            node.fails(error, 'SELECT 1', who='b', timeout_ms=SHORT_MS)
+            node.fails(error, 'SELECT 1', who='b', timeout_ms=timeout_ms)
             self.assertEqual(node.command(f'{{ping,{LIMIT_MS}}}', 'b').error, 'ES_OK')
             node.rows('COMMIT')
             node.close()
