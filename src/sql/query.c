@@ -2,7 +2,8 @@
  *
  * It gives both databases PostgreSQL's rule for a transaction in which a statement has failed: only a rollback
  * succeeds. That also holds when the transaction has lost its connection or its worker. So no statement that was
- * written for a transaction ever runs outside it. */
+ * written for a transaction ever runs outside it. It gives both SQLite's rule for a BEGIN inside a transaction and a
+ * COMMIT outside: they fail. PostgreSQL only warns, so a repeated COMMIT would report lost work as done. */
 #include "sql/worker.h"
 
 /* A worker keeps its deadline by itself, unless it hangs in a call of the kernel. */
@@ -19,12 +20,14 @@ struct loan {
 static const char loans_key;
 
 /* VERB_ROLLBACK_TO is each rollback after which a transaction may be open: to a savepoint, or AND CHAIN. */
-enum verb { VERB_OTHER, VERB_COMMIT, VERB_ROLLBACK, VERB_ROLLBACK_TO };
+enum verb { VERB_OTHER, VERB_BEGIN, VERB_COMMIT, VERB_ROLLBACK, VERB_ROLLBACK_TO };
 
 static enum verb verb_of(const char *sql)
 {
+    if (esi_sql_skip_word(&sql, "BEGIN") || esi_sql_skip_word(&sql, "START"))
+        return VERB_BEGIN;
     if (esi_sql_skip_word(&sql, "COMMIT") || esi_sql_skip_word(&sql, "END"))
-        return VERB_COMMIT;
+        return esi_sql_skip_word(&sql, "PREPARED") ? VERB_OTHER : VERB_COMMIT;
     if (!esi_sql_skip_word(&sql, "ROLLBACK"))
         return VERB_OTHER;
     if (!esi_sql_skip_word(&sql, "TRANSACTION"))
@@ -138,6 +141,14 @@ static es_err loan_call(struct loan *loan, const char *sql, es_term parameters, 
 static es_err query_alone(es_atom pool, const char *database, const char *sql, es_term parameters,
                           int64_t deadline_ns, es_term *rows)
 {
+    const enum verb verb = verb_of(sql);
+    if (verb == VERB_COMMIT)
+        return es_fail(ES_EINVAL, "there is no transaction to commit");
+    if (verb == VERB_ROLLBACK) {
+        if (rows)
+            *rows = es_nil();
+        return ES_OK;
+    }
     struct loan loan = {.pool = pool};
     es_err error = loan_take(&loan, database, deadline_ns);
     if (error == ES_OK)
@@ -159,6 +170,8 @@ static es_err query_in_transaction(struct loan *loan, const char *sql, es_term p
     if (verb != VERB_ROLLBACK && loan->has_failed && !may_recover)
         error = es_fail(ES_EINVAL, "an earlier statement of the transaction has failed: %s",
                         verb == VERB_COMMIT ? "it is rolled back" : "end it with ROLLBACK");
+    else if (verb == VERB_BEGIN)
+        error = es_fail(ES_EINVAL, "a transaction is open already: use SAVEPOINT inside it");
     else if (verb != VERB_ROLLBACK)
         error = loan_call(loan, sql, parameters, deadline_ns, rows);
     else if (rows)

@@ -189,6 +189,16 @@ class Both:
         node.fails('ES_EEXIST', 'COMMIT')
         self.assertEqual(node.price(), 0)
 
+    def test_a_verb_in_the_wrong_place_has_the_same_result_on_both_databases(self):
+        node = self.start()
+        node.rows('ROLLBACK')
+        for sql in 'BEGIN', RAISE:
+            node.rows(sql)
+        node.fails('ES_EINVAL', 'BEGIN')
+        for _ in range(2):
+            node.fails('ES_EINVAL', 'COMMIT')
+        self.assertEqual(node.price(), 0)
+
     def test_a_transaction_that_its_process_leaves_open_is_an_error(self):
         node = self.start(size=1)
         for number in range(20):
