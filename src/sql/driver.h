@@ -28,6 +28,8 @@ struct esi_sql_driver {
     es_err (*run)(void *connection, const char *sql, es_term parameters, int64_t deadline_ns,
                   es_builder *rows);
     es_err (*run_script)(void *connection, const char *sql, int64_t deadline_ns);
+    /* As run_script(), inside a transaction that `sql` cannot commit. */
+    es_err (*run_migration)(void *connection, const char *sql, int64_t deadline_ns);
     bool (*is_in_transaction)(void *connection);
     bool (*is_lost)(void *connection); /* it is of no further use */
 
@@ -57,6 +59,11 @@ static inline es_err esi_sql_fail_too_large(const struct esi_sql_connection *con
 {
     return es_fail(ES_ELIMIT, "the rows have more than %zu bytes: add a LIMIT, or raise .result_bytes_max",
                    connection->result_bytes_max);
+}
+
+static inline es_err esi_sql_fail_ends_transaction(void)
+{
+    return es_fail(ES_EINVAL, "it is one transaction already: remove COMMIT, ROLLBACK and BEGIN");
 }
 
 /* Skips white space and comments. */

@@ -65,10 +65,8 @@ static es_err run_apply(const struct run *r, int64_t number, es_bin statements)
     es_err error = es_is_none(r->applied) ? run_script(r, sql_create) : ES_OK;
     char *sql = esi_sql_string(statements);
     if (error == ES_OK)
-        error = run_script(r, sql);
+        error = driver->run_migration(r->connection, sql, r->deadline_ns);
     es_free(sql);
-    if (error == ES_OK && !driver->is_in_transaction(r->connection))
-        error = es_fail(ES_EINVAL, "it has ended its transaction: remove COMMIT or ROLLBACK");
     if (error == ES_OK && driver->find_violation)
         error = run_query(r, driver->find_violation, es_nil(), &has_rows);
     if (error == ES_OK && has_rows)

@@ -251,6 +251,21 @@ static es_err postgres_run_script(void *connection, const char *sql, int64_t dea
     return connection_receive(c, deadline_ns, NULL);
 }
 
+/* A commit first computes the rows of each open cursor WITH HOLD. This one divides by zero, so the commit fails.
+ * Each other error leaves the transaction open. */
+static es_err postgres_run_migration(void *connection, const char *sql, int64_t deadline_ns)
+{
+    const struct connection *c = connection;
+    es_err error = postgres_run_script(
+        connection, "DECLARE engset_no_commit CURSOR WITH HOLD FOR SELECT 1 / (0 * random())", deadline_ns);
+    if (error == ES_OK)
+        error = postgres_run_script(connection, sql, deadline_ns);
+    if (error == ES_OK)
+        error = postgres_run_script(connection, "CLOSE engset_no_commit", deadline_ns);
+    const bool has_ended = PQtransactionStatus(c->session.connection) == PQTRANS_IDLE;
+    return has_ended ? esi_sql_fail_ends_transaction() : error;
+}
+
 static es_err postgres_open(void *connection, const char *uri, int64_t deadline_ns)
 {
     struct connection *c = connection;
@@ -295,6 +310,7 @@ const struct esi_sql_driver esi_sql_postgres = {
     .fini = postgres_fini,
     .run = postgres_run,
     .run_script = postgres_run_script,
+    .run_migration = postgres_run_migration,
     .is_in_transaction = postgres_is_in_transaction,
     .is_lost = postgres_is_lost,
     .find_table = "SELECT 1 FROM pg_class WHERE relname = 'engset_migrations' AND pg_table_is_visible(oid)",

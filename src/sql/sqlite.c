@@ -323,6 +323,23 @@ static es_err sqlite_run_script(void *connection, const char *sql, int64_t deadl
     return connection_result(c, code);
 }
 
+static int migration_authorize(void *unused, int action, const char *a, const char *b, const char *c,
+                               const char *d)
+{
+    (void)unused, (void)a, (void)b, (void)c, (void)d;
+    return action == SQLITE_TRANSACTION ? SQLITE_DENY : SQLITE_OK;
+}
+
+static es_err sqlite_run_migration(void *connection, const char *sql, int64_t deadline_ns)
+{
+    const struct connection *c = connection;
+    sqlite3_set_authorizer(c->database, migration_authorize, NULL);
+    const es_err error = sqlite_run_script(connection, sql, deadline_ns);
+    const bool is_denied = sqlite3_errcode(c->database) == SQLITE_AUTH;
+    sqlite3_set_authorizer(c->database, NULL, NULL);
+    return is_denied ? esi_sql_fail_ends_transaction() : error;
+}
+
 /* With a write-ahead log no reader waits for a writer. The change to it does not call the busy handler. */
 static int connection_set_up(struct connection *c, const char *path)
 {
@@ -379,6 +396,7 @@ const struct esi_sql_driver esi_sql_sqlite = {
     .fini = sqlite_fini,
     .run = sqlite_run,
     .run_script = sqlite_run_script,
+    .run_migration = sqlite_run_migration,
     .is_in_transaction = sqlite_is_in_transaction,
     .is_lost = sqlite_is_lost,
     .find_table = "SELECT 1 FROM sqlite_master WHERE name = 'engset_migrations'",

@@ -262,6 +262,11 @@ class Both:
         self.assertEqual(self.numbers(), [1])
         self.assertEqual(self.start([(1, ITEMS), (2, 'CREATE TABLE more (a TEXT)')]).price(), 0)
 
+    def test_a_migration_cannot_commit_a_part_of_itself(self):
+        for sql in f'{RAISE}; COMMIT', f'BEGIN; {RAISE}; COMMIT;', f'{RAISE}; END; BEGIN; {RAISE}', f'{RAISE}; ROLLBACK':
+            self.start([(1, ITEMS), (2, sql)], refusal='remove COMMIT')
+        self.assertEqual(self.start([(1, ITEMS), (2, f'SAVEPOINT s; {RAISE}; ROLLBACK TO s; RELEASE s')]).price(), 0)
+
     def test_a_wrong_description_refuses_the_start(self):
         for numbers in [0], [1, 1], [2, 1]:
             self.start([(number, ITEMS) for number in numbers], refusal='positive number')
