@@ -269,8 +269,7 @@ static es_err postgres_run_migration(void *connection, const char *sql, int64_t 
 static es_err postgres_open(void *connection, const char *uri, int64_t deadline_ns)
 {
     struct connection *c = connection;
-    const int64_t left_ms = esi_sql_ms_until(deadline_ns);
-    es_err error = esi_pq_connect(&c->session, uri, left_ms < CONNECT_MS ? left_ms : CONNECT_MS);
+    es_err error = esi_pq_connect(&c->session, uri, CONNECT_MS, deadline_ns);
     if (error == ES_EINVAL)
         return error;
     if (error == ES_OK)

@@ -144,14 +144,26 @@ static void attempt_note_error(const struct attempt *a, es_err error, char error
              a->values[PORT] ? a->values[PORT] : "", error == ES_ETIMEOUT ? "no answer in time" : cause);
 }
 
-static es_err attempt_all(struct attempt *a, struct esi_pq_session *session)
+/* `hosts_left` includes this one. */
+static es_err attempt_open(const struct attempt *a, struct esi_pq_session *session, int hosts_left,
+                           int64_t deadline_ns)
+{
+    int64_t end_ns = es_deadline_in_ms(a->timeout_ms);
+    if (deadline_ns != ES_INFINITY) {
+        const int64_t now_ns = es_now_ns();
+        end_ns = MIN(end_ns, now_ns + (deadline_ns - now_ns) / hosts_left);
+    }
+    return esi_pq_open(session, a->keywords, a->values, end_ns);
+}
+
+static es_err attempt_all(struct attempt *a, struct esi_pq_session *session, int64_t deadline_ns)
 {
     char errors[ERRORS_BYTES] = "";
     if (a->host_count == 1)
-        return esi_pq_open(session, a->keywords, a->values, es_deadline_in_ms(a->timeout_ms));
+        return attempt_open(a, session, 1, deadline_ns);
     for (int host = 0; host < a->host_count; host++) {
         attempt_take_host(a);
-        const es_err error = esi_pq_open(session, a->keywords, a->values, es_deadline_in_ms(a->timeout_ms));
+        const es_err error = attempt_open(a, session, a->host_count - host, deadline_ns);
         if (error == ES_OK)
             return ES_OK;
         attempt_note_error(a, error, errors);
@@ -165,7 +177,8 @@ static void options_free(void *options)
     PQconninfoFree(options);
 }
 
-es_err esi_pq_connect(struct esi_pq_session *session, const char *uri, int64_t timeout_ms)
+es_err esi_pq_connect(struct esi_pq_session *session, const char *uri, int64_t timeout_ms,
+                      int64_t deadline_ns)
 {
     struct attempt attempt;
     PQconninfoOption *options = uri_parse(uri);
@@ -176,7 +189,7 @@ es_err esi_pq_connect(struct esi_pq_session *session, const char *uri, int64_t t
     es_err error = es_own(options, options_free);
     if (error == ES_OK) {
         attempt_init(&attempt, options, timeout_ms);
-        error = attempt_all(&attempt, session);
+        error = attempt_all(&attempt, session, deadline_ns);
         es_disown(options);
     }
     options_free(options);

@@ -174,7 +174,7 @@ static es_err open_create_id(struct esi_pq_connection *c, int64_t deadline_ns)
 static es_err open_set_up(struct esi_pq_connection *c, const char *uri, int32_t shards, int64_t timeout_ms)
 {
     bool has_tables = false;
-    es_err error = esi_pq_connect(&c->session, uri, timeout_ms);
+    es_err error = esi_pq_connect(&c->session, uri, timeout_ms, ES_INFINITY);
     const int64_t deadline_ns = es_deadline_in_ms(timeout_ms);
     if (error == ES_OK)
         error = open_session(c, deadline_ns, &has_tables);

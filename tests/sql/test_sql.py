@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import random
+import socket
 import sqlite3
 import subprocess
 import sys
@@ -413,6 +414,18 @@ class Postgres(Both, unittest.TestCase):
         node.rows('ROLLBACK')
         self.assertEqual(node.price(), 0)
         self.assertNotIn(self.server.password, node.child.log())
+
+    def silent_port(self):
+        return self.enterContext(socket.create_server(('127.0.0.1', 0))).getsockname()[1]
+
+    def test_a_silent_host_leaves_time_for_the_next_one(self):
+        node = self.start([], self.server.uri_of(ports=[self.silent_port(), self.server.port]), size=1)
+        soon(lambda: node.ask('SELECT 1', timeout_ms=1000).error == 'ES_OK', node.child.log)
+        soon(lambda: node.command('{ping,1000}').error == 'ES_OK', node.child.log)
+
+    def test_the_connect_timeout_of_the_uri_does_not_prolong_a_ping(self):
+        node = self.start([], self.server.uri_of(ports=[self.silent_port()]) + '?connect_timeout=100000')
+        self.assertIn(node.command(f'{{ping,{SHORT_MS}}}').error, ('ES_EBUSY', 'ES_ETIMEOUT'))
 
     def test_a_server_that_does_not_answer_costs_only_the_time_limit(self):
         node = self.start([], self.server.uri, size=1)
