@@ -369,9 +369,19 @@ static es_err sqlite_open(void *connection, const char *path, int64_t deadline_n
     return connection_result(c, code);
 }
 
+static int connection_refuse_commit(void *unused)
+{
+    (void)unused;
+    return true;
+}
+
+/* A kill may end the process in a callback, in the middle of a statement. sqlite3_finalize() would commit the rows
+ * that it has changed so far. */
 static void sqlite_fini(void *connection)
 {
     struct connection *c = connection;
+    if (c->statement)
+        sqlite3_commit_hook(c->database, connection_refuse_commit, NULL);
     statement_fini(c);
     sqlite3_close_v2(c->database);
 }

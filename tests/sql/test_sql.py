@@ -330,6 +330,12 @@ class Sqlite(Both, unittest.TestCase):
             node.fails('ES_OK' if is_json(text) else 'ES_ERANGE', 'SELECT 1 WHERE $1 IS NULL', f'{{json,{binary(text)}}}')
         node.fails('ES_ERANGE', 'SELECT $1', f'{{json,{binary("[" * 2049 + "]" * 2049)}}}')
 
+    def test_a_worker_that_ends_inside_a_statement_commits_no_part_of_it(self):
+        node = self.start([(1, ITEMS + ', (2, 0)')])
+        node.fails('ES_ECLOSED', 'UPDATE items SET price = CASE id WHEN 1 THEN 1 ELSE end_worker() END')
+        node.rows(RAISE)
+        self.assertEqual(node.price(), 1)
+
     def test_a_migration_that_rebuilds_a_table_keeps_the_rows_that_refer_to_it(self):
         first = (1, ITEMS + '; CREATE TABLE orders (item INTEGER REFERENCES items ON DELETE CASCADE); INSERT INTO orders VALUES (1)')
         self.start([first, (2, 'DELETE FROM items')], refusal='foreign key')
