@@ -89,6 +89,13 @@ static int64_t spec_migration_ms(const es_sql_spec *spec)
     return spec->migration_ms ? spec->migration_ms : MIGRATION_MS;
 }
 
+static es_err spec_check(const es_sql_spec *spec)
+{
+    if (spec->size < 0 || spec->transaction_idle_ms < ES_INFINITY || spec->migration_ms < ES_INFINITY)
+        return es_fail(ES_EINVAL, ".size, .transaction_idle_ms and .migration_ms must not be negative");
+    return ES_OK;
+}
+
 /* Writes [{Number, Sql}] for the database of `address`, which the caller owns. */
 static es_err spec_list_migrations(const es_sql_spec *spec, const char *address, es_term *out)
 {
@@ -204,8 +211,8 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
     if (!es_pid_equal(es_whereis(name), es_self()) && es_register(name, es_self()) != ES_OK)
         return es_fail(ES_ETAKEN, "its process cannot get the name %s: start it once, and without .name",
                        behaviour->name);
-    if (spec->size < 0)
-        return es_fail(ES_EINVAL, ".size must not be negative");
+    if (spec_check(spec) != ES_OK)
+        return ES_EINVAL;
     self->result_bytes_max = spec->result_bytes_max ? spec->result_bytes_max : RESULT_BYTES_MAX;
     self->idle_ms = spec->transaction_idle_ms ? spec->transaction_idle_ms : IDLE_MS;
     self->migration_ms = spec_migration_ms(spec);
@@ -299,6 +306,8 @@ es_err es_sql_ping(const es_behaviour *behaviour, int64_t timeout_ms)
 {
     if (es_pid_is_none(es_self()))
         return es_fail(ES_ENOPROC, "only a process may query a database");
+    if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
+        return es_fail(ES_EINVAL, "the timeout is negative");
     const int64_t deadline_ns = esi_sql_deadline_in_ms(timeout_ms);
     es_atom name;
     char *address = NULL;
@@ -318,7 +327,9 @@ es_err esi_sql_prepare(const es_behaviour *behaviour)
     es_atom name;
     char *address = NULL;
     es_term known = es_none(), migrations = es_none();
-    es_err error = database_describe(behaviour, spec_migration_ms(spec), &name, &address, &known);
+    es_err error = spec_check(spec);
+    if (error == ES_OK)
+        error = database_describe(behaviour, spec_migration_ms(spec), &name, &address, &known);
     if (error == ES_ECLOSED)
         return ES_OK;
     if (error == ES_OK)

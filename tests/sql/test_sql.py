@@ -240,7 +240,12 @@ class Both:
     def test_a_database_that_does_not_run_is_named(self):
         node = Node(self)
         self.assertIn('database does not run', node.fails('ES_ECLOSED', 'SELECT 1'))
-        self.assertEqual(node.command('{ping,1000}').error, 'ES_ECLOSED')
+        self.assertEqual(node.command(f'{{ping,{LIMIT_MS}}}').error, 'ES_ECLOSED')
+
+    def test_a_negative_timeout_is_an_error(self):
+        node = self.start()
+        node.fails('ES_EINVAL', 'SELECT 1', timeout_ms=-2)
+        self.assertEqual(node.command('{ping,-2}').error, 'ES_EINVAL')
 
     # ---- migrations ----
 
@@ -271,6 +276,8 @@ class Both:
     def test_a_wrong_description_refuses_the_start(self):
         for numbers in [0], [1, 1], [2, 1]:
             self.start([(number, ITEMS) for number in numbers], refusal='positive number')
+        for field in 'size', 'idle_ms', 'migration_ms':
+            self.start(refusal='must not be negative', **{field: -2})
         for address in ':memory:', 'mysql://host/shop', 'host=a password=sesame':
             self.start(address=address, refusal='^(?!.*sesame).*must begin with postgresql://')
         self.start(address='postgresql://a:sesame@b@127.0.0.1/', refusal='^(?!.*sesame).*no valid URI')
