@@ -164,9 +164,11 @@ static bool time_parse(const char *text, int64_t *out_us)
     if (!field_take(&text, "", 4, &given.tm_year) || !field_take(&text, "-", 2, &given.tm_mon) ||
         !field_take(&text, "-", 2, &given.tm_mday))
         return false;
-    if (field_take(&text, " T", 2, &given.tm_hour) && !field_take(&text, ":", 2, &given.tm_min))
+    const bool has_hour = field_take(&text, " T", 2, &given.tm_hour);
+    if (has_hour && !field_take(&text, ":", 2, &given.tm_min))
         return false;
-    const int64_t fraction_us = field_take(&text, ":", 2, &given.tm_sec) ? fraction_take_us(&text) : 0;
+    const bool has_second = has_hour && field_take(&text, ":", 2, &given.tm_sec);
+    const int64_t fraction_us = has_second ? fraction_take_us(&text) : 0;
     if (!zone_parse(text, &offset_s))
         return false;
     given.tm_year -= YEAR_OF_TM;

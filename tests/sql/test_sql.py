@@ -318,6 +318,8 @@ class Sqlite(Both, unittest.TestCase):
         node = self.start([(1, 'CREATE TABLE t (j JSON, t TIMESTAMP, d DECIMAL, b BOOLEAN, s TEXT, f FLOAT)')])
         node.rows("""INSERT INTO t VALUES ('1,"a":2', '2026-02-30 00:00:00', 'x', 'yes', CAST(x'ff' AS TEXT), 9e999)""")
         self.assertEqual(node.rows('SELECT * FROM t'), [{'j': '1,"a":2', 't': '2026-02-30 00:00:00', 'd': 'x', 'b': 'yes', 's': '/w==', 'f': None}])
+        node.rows("UPDATE t SET t = '2026-03-01:30'")
+        self.assertEqual(node.rows('SELECT t FROM t'), [{'t': '2026-03-01:30'}])
         self.assertIn('15 digits', node.fails('ES_ERANGE', 'INSERT INTO t (d) VALUES ($1)', '{decimal,<<"1.234567890123456">>}'))
 
     def test_json_is_checked_as_python_does(self):
