@@ -13,6 +13,8 @@ enum {
     FLOAT_EXPONENT_MAX = 300,
 };
 
+#define FLOAT_INTEGER_LIMIT 0x1p53 /* a double keeps each integer below it */
+
 /* It has all that a statement holds, so that fini() frees that after a kill. */
 struct connection {
     struct esi_sql_connection common;
@@ -156,11 +158,29 @@ static enum esi_sql_type column_type(sqlite3_stmt *statement, int column)
     return ESI_SQL_TEXT;
 }
 
+/* In RETURNING, SQLite 3.40 gives each column the affinity of the table's first one: 2.0 comes as 2, or 2 as 2.0.
+ * Returns the class in which the column stores the value ("Type Affinity" in the manual). */
+static int column_storage(sqlite3_stmt *statement, int column, sqlite3_value *value)
+{
+    const int given = sqlite3_value_type(value);
+    const char *declared = sqlite3_column_decltype(statement, column);
+    if (!declared || sqlite3_stmt_readonly(statement) || (given != SQLITE_INTEGER && given != SQLITE_FLOAT))
+        return given;
+    if (sqlite3_strlike("%INT%", declared, 0) == 0 || column_type(statement, column) != ESI_SQL_TEXT) {
+        const double real = sqlite3_value_double(value);
+        const bool is_exact_integer = fabs(real) < FLOAT_INTEGER_LIMIT && real == (double)(int64_t)real;
+        return is_exact_integer ? SQLITE_INTEGER : given;
+    }
+    const bool is_real = sqlite3_strlike("%REAL%", declared, 0) == 0 ||
+                         sqlite3_strlike("%FLOA%", declared, 0) == 0 ||
+                         sqlite3_strlike("%DOUB%", declared, 0) == 0;
+    return is_real ? SQLITE_FLOAT : given;
+}
+
 /* The text of a float has 15 digits, which also drops the error of a sum such as 0.1 + 0.2 from a decimal. JSON
  * needs all digits. */
-static void value_build(es_builder *builder, enum esi_sql_type type, sqlite3_value *value)
+static void value_build(es_builder *builder, enum esi_sql_type type, int stored, sqlite3_value *value)
 {
-    const int stored = sqlite3_value_type(value);
     const bool is_spelled = type == ESI_SQL_DECIMAL || type == ESI_SQL_JSON;
     const double real = stored == SQLITE_FLOAT ? sqlite3_value_double(value) : 0;
     char text[ESI_SQL_NUMBER_BYTES];
@@ -170,6 +190,9 @@ static void value_build(es_builder *builder, enum esi_sql_type type, sqlite3_val
         es_build(builder, (bool)sqlite3_value_int64(value));
     } else if (stored == SQLITE_INTEGER && !is_spelled) {
         es_build(builder, (int64_t)sqlite3_value_int64(value));
+    } else if (stored == SQLITE_INTEGER) {
+        snprintf(text, sizeof text, "%lld", sqlite3_value_int64(value));
+        esi_sql_value_build(builder, type, esi_sql_bytes(text));
     } else if (stored == SQLITE_FLOAT && (!is_spelled || !isfinite(real))) {
         esi_sql_float_build(builder, real);
     } else if (stored == SQLITE_FLOAT && type == ESI_SQL_JSON) {
@@ -194,7 +217,9 @@ static void statement_build(const struct connection *c, es_builder *rows)
             if (!name)
                 es_exit(es_am_system_limit);
             es_build(rows, name);
-            value_build(rows, column_type(c->statement, column), c->values[next++]);
+            sqlite3_value *value = c->values[next++];
+            value_build(rows, column_type(c->statement, column), column_storage(c->statement, column, value),
+                        value);
         }
         es_build_end(rows);
     }

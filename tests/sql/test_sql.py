@@ -129,6 +129,13 @@ class Both:
                         if kind != 'TEXT':
                             self.assertEqual(answer.term.replace(' ', ''), f'[#{{<<"v">>=>{term}}}]'.replace(' ', ''))
 
+    def test_returning_gives_the_types_of_the_columns(self):
+        node = self.start([(1, 'CREATE TABLE a (f DOUBLE PRECISION, n BIGINT, b BOOLEAN, d DECIMAL);'
+                               'CREATE TABLE b (n BIGINT, f DOUBLE PRECISION, b BOOLEAN, d DECIMAL)')])
+        for table in 'ab':
+            answer = node.ask(f'INSERT INTO {table} (b, d, f, n) VALUES (TRUE, 1234567890123456, $1, 3) RETURNING *', 2.0)
+            self.assertEqual(answer.json, '[{"b":true,"d":1234567890123456,"f":2.0,"n":3}]')
+
     def test_the_literals_of_sql_and_other_spellings_give_the_same_values(self):
         node = self.start([(1, 'CREATE TABLE t (b BOOLEAN, d DECIMAL(10, 2), t TIMESTAMPTZ, now TIMESTAMPTZ DEFAULT CURRENT_TIMESTAMP)')])
         node.rows("INSERT INTO t (b, d, t) VALUES (TRUE, 19.90, '2026-03-01T12:30:00+02:30'), (FALSE, $1, '2026-03-01 10:00Z')", '{decimal,<<"+0199e-1">>}')
