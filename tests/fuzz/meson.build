@@ -102,6 +102,13 @@ fuzz_of += {'binary': {
   'modules': 'term',
   'seconds': 2,
 }}
+fuzz_of += {'sql': {
+  'sources': files('../../src/sql/json.c', '../../src/sql/to_json.c', '../../src/sql/value.c'),
+  'include': [public_include, source_include],
+  'dependencies': threads,
+  'modules': 'cluster',
+  'seconds': 2,
+}}
 if jansson.found()
   fuzz_of += {'observe': {
     'sources': target_codec_files + files('../../src/observe/request.c'),
