@@ -14,6 +14,7 @@
 ES_ATOMS(ping, prepare, begin_and_give);
 ES_ATOM(pool, "database/pool");
 
+static es_mutex lock = ES_MUTEX_INIT; /* of the standard output */
 static es_sql_spec spec;
 static void database_main(es_term args);
 static const es_behaviour database = {.name = "database", .main = database_main, .calls = &spec};
@@ -46,7 +47,6 @@ static char *text_of(es_term term)
 
 static void report(es_atom who, es_err error, es_term term, const char *json)
 {
-    static es_mutex lock = ES_MUTEX_INIT;
     es_must(es_mutex_lock(&lock));
     printf("%s\t%s\t", es_atom_text(who), es_err_name(error));
     if (es_is_none(term))
@@ -103,11 +103,13 @@ static void process_kill(es_atom name)
     const es_pid pid = es_whereis(name);
     const es_ref monitor = es_monitor(pid);
     es_unlink(pid);
+    es_must(es_mutex_lock(&lock)); /* the process must not end in the middle of a line */
     es_must(es_send_exit(pid, es_am_kill));
     es_receive {
         es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
-            report(es_am_kill, ES_OK, es_nil(), "[]");
+            es_must(es_mutex_unlock(&lock));
     }
+    report(es_am_kill, ES_OK, es_nil(), "[]");
 }
 
 static void database_run(es_term command)

@@ -140,6 +140,7 @@ class Both:
         node = self.start([(1, 'CREATE TABLE t (b BOOLEAN, d DECIMAL(10, 2), t TIMESTAMPTZ, now TIMESTAMPTZ DEFAULT CURRENT_TIMESTAMP)')])
         node.rows("INSERT INTO t (b, d, t) VALUES (TRUE, 19.90, '2026-03-01T12:30:00+02:30'), (FALSE, $1, '2026-03-01 10:00Z')", '{decimal,<<"+0199e-1">>}')
         self.assertEqual(node.ask('SELECT d, t FROM t').json, '[%s,%s]' % (('{"d":19.9,"t":"2026-03-01T10:00:00Z"}',) * 2))
+        self.assertEqual(node.rows("UPDATE t SET t = '2026-03-01 07:30-02:30' WHERE b RETURNING t"), [{'t': '2026-03-01T10:00:00Z'}])
         self.assertEqual(node.ask('SELECT count(*) AS n, sum(CAST(2 AS BIGINT)) AS s FROM t WHERE now > $1 AND d > $2', '{time,1}', '{decimal,<<"3">>}').term,
                          node.ask('SELECT 2 AS n, 4 AS s').term)
         self.assertEqual(node.rows('SELECT b FROM t WHERE b = $2 AND d > $1 AND d > $1', 1, 'true'), [{'b': True}])
@@ -161,6 +162,7 @@ class Both:
     def test_rows_have_a_limit(self):
         node = self.start(size=1, result_bytes=10000)
         node.fails('ES_ELIMIT', 'WITH RECURSIVE ones(n) AS (SELECT 1 UNION ALL SELECT n FROM ones) SELECT n FROM ones')
+        node.fails('ES_ELIMIT', 'SELECT $1', binary('a' * 10000))
         self.assertEqual(node.price(), 0)
 
     # ---- transactions ----
@@ -215,6 +217,22 @@ class Both:
             node.send(f'{{p{number},exit}}')
         self.assertEqual(node.price(), 0)
         node.child.soon(lambda: node.child.log().count('has ended. End it with COMMIT') == 20)
+
+    def test_the_next_caller_of_a_connection_never_joins_a_transaction(self):
+        node = self.start(size=1)
+        node.command('begin_and_give')
+        node.rows(RAISE, who='b')
+        self.assertEqual(node.command('is_open', 'b').json, 'false')
+
+    def test_a_killed_caller_frees_its_locks_before_its_connection_is_used_again(self):
+        node = self.start(idle_ms=-1)
+        for sql in 'BEGIN', RAISE:
+            node.rows(sql)
+            node.post(sql, who='b')
+        node.kill('b')
+        node.kill('a')
+        node.child.soon(lambda: 'has ended' in node.child.log())
+        self.assertEqual(node.rows(RAISE + ' RETURNING price', who='c'), [{'price': 1}])
 
     def test_an_idle_transaction_is_rolled_back_and_its_statements_never_run_outside_it(self):
         node = self.start(size=1, idle_ms=SHORT_MS)
@@ -279,6 +297,13 @@ class Both:
         for sql in f'{RAISE}; COMMIT', f'BEGIN; {RAISE}; COMMIT;', f'{RAISE}; END; BEGIN; {RAISE}', f'{RAISE}; ROLLBACK':
             self.start([(1, ITEMS), (2, sql)], refusal='remove COMMIT')
         self.assertEqual(self.start([(1, ITEMS), (2, f'SAVEPOINT s; {RAISE}; ROLLBACK TO s; RELEASE s')]).price(), 0)
+
+    def test_an_upgrade_runs_the_new_migrations_and_one_that_fails_leaves_the_database_running(self):
+        node = self.start()
+        for sql, error, price in (RAISE + '; SELEC', 'ES_EINVAL', 0), (RAISE, 'ES_OK', 1), (RAISE, 'ES_OK', 1):
+            node.begin_start(self.address, [(1, ITEMS), (2, sql)], verb='prepare')
+            self.assertEqual(node.receive('prepare').error, error)
+            self.assertEqual(node.price(), price)
 
     def test_a_wrong_description_refuses_the_start(self):
         for numbers in [0], [1, 1], [2, 1]:
@@ -365,6 +390,23 @@ class Sqlite(Both, unittest.TestCase):
         self.assertEqual(node.price(), 0)
         node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
 
+    def test_a_database_starts_again_while_its_old_pool_waits_for_a_worker(self):
+        holder, node = self.start(), self.start()
+        holder.rows('BEGIN')
+        node.price()
+        node.post(RAISE)
+        node.price()
+        node.kill('database')
+        node.begin_start(self.address, [])
+        self.assertEqual(node.receive('start').error, 'ES_OK')
+        holder.rows('COMMIT')
+
+    def test_a_migration_waits_for_a_writer(self):
+        node = self.start()
+        node.rows('BEGIN')
+        node.begin_start(self.address, [(1, ITEMS), (2, RAISE)], migration_ms=SHORT_MS, verb='prepare')
+        self.assertEqual(node.receive('prepare').error, 'ES_ETIMEOUT')
+
     def test_a_file_that_cannot_be_opened_refuses_the_start(self):
         self.start([], address=self.address + '/absent.db', refusal='folder must exist')
 
@@ -401,6 +443,17 @@ class Postgres(Both, unittest.TestCase):
         for sql in 'BEGIN', RAISE, 'COMMIT AND CHAIN', RAISE, 'ROLLBACK AND CHAIN', RAISE, 'ROLLBACK':
             node.rows(sql)
         self.assertEqual(node.price(), 1)
+
+    def test_a_failure_of_serialization_may_be_repeated(self):
+        node = self.start()
+        for sql in 'BEGIN ISOLATION LEVEL REPEATABLE READ', 'SELECT price FROM items':
+            node.rows(sql)
+        node.rows(RAISE, who='b')
+        node.fails('ES_EBUSY', RAISE)
+
+    def test_a_migration_waits_five_seconds_for_a_table(self):
+        node = self.start([(1, "CREATE TABLE t AS SELECT current_setting('lock_timeout') AS v")])
+        self.assertEqual(node.rows('SELECT v FROM t'), [{'v': '5s'}])
 
     def test_copy_is_refused(self):
         node = self.start(size=1)
