@@ -37,7 +37,7 @@ ES_BEGIN_DECLS
  * has run. */
 typedef struct es_sql_migration {
     int64_t number;                /* positive, and greater than that of the one before */
-    const char *sql;               /* statements with `;` between them */
+    const char *sql;               /* statements with `;` between them, without BEGIN and COMMIT */
     const char *sqlite, *postgres; /* these replace `sql` on that database */
     ESI_RESERVED(32);
 } es_sql_migration;
@@ -77,8 +77,9 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  *         if (es_match(row, ES_MAP("name", &name, "price", ES_SQL_DECIMAL(&price))))    // es_bin name, price
  *
  * After "BEGIN" the caller keeps its connection until "COMMIT" or "ROLLBACK". After an error in a transaction only
- * "ROLLBACK" succeeds, also to a savepoint; "COMMIT" then rolls back and fails. A process that ends in a
- * transaction rolls it back, with an error in the log.
+ * "ROLLBACK" succeeds, also to a savepoint; "COMMIT" then rolls back and fails. "BEGIN" inside a
+ * transaction fails, and so does "COMMIT" outside one. A process that ends in a transaction rolls it back, with
+ * an error in the log unless its last statement has failed.
  *
  * `timeout_ms` (ES_INFINITY: no limit) includes the wait for a connection. No statement is repeated.
  *   ES_ERANGE    a value is invalid, or does not fit its column
@@ -86,8 +87,8 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  *   ES_EINVAL    the statement or a parameter is wrong, or the transaction has failed before
  *   ES_ELIMIT    the rows exceed .result_bytes_max. The statement may have taken effect
  *   ES_EFULL     too many callers wait for a connection
- *   ES_EBUSY     it has had no effect, and may succeed later: the database cannot be reached, is full, or has
- *                found a deadlock
+ *   ES_EBUSY     it has had no effect, and may succeed later: the database cannot be reached, is full or
+ *                read-only, or has found a deadlock
  *   ES_ETIMEOUT  the statement is stopped, but may have taken effect
  *   ES_ECLOSED   the connection is lost, or `database` does not run. The statement may have taken effect
  *   ES_ENOMEM    the caller may also end with system_limit
