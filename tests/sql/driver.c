@@ -3,15 +3,15 @@
  *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, [{Number, Sql}]}
  *     {prepare, ...}     with the same elements: what an upgrade to that description does
  *     {kill, Name}
- *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit, is_open or
- *                        begin_and_give
+ *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit, is_open,
+ *                        begin_and_give or delay_pool
  *
  * After an error the detail stands in place of the term. In SQLite the function end_worker() ends its process. */
 #include <engset.h>
 #include <engset/sql.h>
 #include <sqlite3.h>
 
-ES_ATOMS(ping, prepare, begin_and_give);
+ES_ATOMS(ping, prepare, begin_and_give, delay_pool);
 ES_ATOM(pool, "database/pool");
 
 static es_mutex lock = ES_MUTEX_INIT; /* of the standard output */
@@ -68,6 +68,15 @@ static es_err session_begin_and_give(void)
     return es_pool_give(pool, worker);
 }
 
+static void session_delay_pool(es_atom who)
+{
+    const es_pid pid = es_whereis(pool);
+    es_must(es_suspend(pid));
+    report(who, ES_OK, es_nil(), "[]");
+    es_sleep(200);
+    es_must(es_resume(pid));
+}
+
 static void session_run(es_atom who, es_term command)
 {
     int64_t timeout_ms;
@@ -76,6 +85,8 @@ static void session_run(es_atom who, es_term command)
         es_exit(es_am_normal);
     if (es_match(command, ES_TUPLE(ping, &timeout_ms))) {
         report(who, es_sql_ping(&database, timeout_ms), es_none(), "[]");
+    } else if (es_is(command, delay_pool)) {
+        session_delay_pool(who);
     } else if (es_is(command, begin_and_give)) {
         report(who, session_begin_and_give(), es_nil(), "[]");
     } else if (es_match(command, ES_TUPLE(&timeout_ms, &sql, &parameters))) {

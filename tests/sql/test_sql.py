@@ -390,16 +390,13 @@ class Sqlite(Both, unittest.TestCase):
         self.assertEqual(node.price(), 0)
         node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
 
-    def test_a_database_starts_again_while_its_old_pool_waits_for_a_worker(self):
-        holder, node = self.start(), self.start()
-        holder.rows('BEGIN')
-        node.price()
-        node.post(RAISE)
-        node.price()
+    def test_a_database_starts_again_before_its_old_pool_has_ended(self):
+        node = self.start()
+        node.command('delay_pool')
         node.kill('database')
         node.begin_start(self.address, [])
         self.assertEqual(node.receive('start').error, 'ES_OK')
-        holder.rows('COMMIT')
+        self.assertEqual(node.price(), 0)
 
     def test_a_migration_waits_for_a_writer(self):
         node = self.start()
