@@ -33,6 +33,10 @@ window.submit = (id, text) => {
     document.getElementById(id).requestSubmit();
 };'''
 
+# A writer waits for a slow server, which would otherwise close its socket after a query's timeout.
+WRITE = '''window.count = 0;
+window.writer = setInterval(() => 2 * count < document.querySelectorAll("li").length + 40 && submit("send", `number ${++count}`), 50)'''
+
 
 class User:
     """A browser of its own, and so cookies of its own."""
@@ -109,7 +113,7 @@ class Browser(test_new.Installed):
         for command, expected in re.findall(r'^\$ (.*)\n((?:[^$].*\n)*)', block, re.M):
             if command.startswith('engset upgrade'):
                 for user in users:
-                    user.browser.evaluate('window.count = 0; window.writer = setInterval(() => submit("send", `number ${++count}`), 50)')
+                    user.browser.evaluate(WRITE)
                     user.wait_for('count > 3')
             output = self.shell(command)
             self.assertIn(expected, output)
