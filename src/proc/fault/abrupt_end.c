@@ -9,22 +9,26 @@
 #include "proc/node/node.h"
 #include "proc/schedule/retire.h"
 
-enum { ENDS_KEPT = 256 };
+enum { ENDS_KEPT = 256, THREAD_RINGS = 64, LIBRARY_RING = THREAD_RINGS, RINGS };
 
-/* The ends below a library have a ring of their own, so that a flood of others does not displace them. No
- * other lock is taken under `lock`. */
+/* The worker threads have rings of their own, so that the ends of unrelated processes pass no common lock. The
+ * ends below a library have one too, so that a flood of others does not displace them. No other lock is taken
+ * under `lock`. */
 static struct ring {
-    struct esi_spin lock;
+    _Alignas(64) struct esi_spin lock;
     uint64_t count;
-    struct esi_abrupt_end ends[ENDS_KEPT];
-} rings[2];
+} rings[RINGS];
+
+/* Apart from the rings, so that the pages of an unused one are never touched. */
+static _Alignas(64) struct esi_abrupt_end ends[RINGS][ENDS_KEPT];
 
 static inline void end_keep(const struct esi_process *p, const struct esi_worker *w, uintptr_t fault,
                             uintptr_t library)
 {
-    struct ring *ring = &rings[library != 0];
+    const size_t index = library ? LIBRARY_RING : (size_t)w->index % THREAD_RINGS;
+    struct ring *ring = &rings[index];
     esi_spin_lock(&ring->lock);
-    ring->ends[ring->count++ % ENDS_KEPT] = (struct esi_abrupt_end){
+    ends[index][ring->count++ % ENDS_KEPT] = (struct esi_abrupt_end){
         .id = atomic_load_explicit(&p->id, memory_order_relaxed),
         .name = atomic_load_explicit(&p->name, memory_order_relaxed),
         .function = (uintptr_t)p->function,
@@ -109,14 +113,14 @@ void esi_abrupt_end_revoke(struct esi_process *self)
     self->extra->library_pc = 0;
 }
 
-bool esi_abrupt_end_find(bool is_below_library, bool (*matches)(const struct esi_abrupt_end *, const void *),
-                         const void *context, struct esi_abrupt_end *out)
+static bool ring_find(size_t index, bool (*matches)(const struct esi_abrupt_end *, const void *),
+                      const void *context, struct esi_abrupt_end *out)
 {
-    struct ring *ring = &rings[is_below_library];
+    struct ring *ring = &rings[index];
     bool is_found = false;
     esi_spin_lock(&ring->lock);
     for (uint64_t age = 1; age <= ring->count && age <= ENDS_KEPT && !is_found; age++) {
-        const struct esi_abrupt_end *end = &ring->ends[(ring->count - age) % ENDS_KEPT];
+        const struct esi_abrupt_end *end = &ends[index][(ring->count - age) % ENDS_KEPT];
         is_found = !matches || matches(end, context);
         if (is_found)
             *out = *end;
@@ -125,9 +129,34 @@ bool esi_abrupt_end_find(bool is_below_library, bool (*matches)(const struct esi
     return is_found;
 }
 
+/* Within a millisecond the order is unknown. A fault then wins, since it more likely leaves a lock behind. */
+static bool end_is_later(const struct esi_abrupt_end *end, const struct esi_abrupt_end *other)
+{
+    if (end->since == other->since)
+        return end->fault != 0;
+    return (int32_t)(end->since - other->since) > 0;
+}
+
+bool esi_abrupt_end_find(bool is_below_library, bool (*matches)(const struct esi_abrupt_end *, const void *),
+                         const void *context, struct esi_abrupt_end *out)
+{
+    if (is_below_library)
+        return ring_find(LIBRARY_RING, matches, context, out);
+    bool is_found = false;
+    for (size_t i = 0; i < THREAD_RINGS; i++) {
+        struct esi_abrupt_end end;
+        if (!ring_find(i, matches, context, &end))
+            continue;
+        if (!is_found || end_is_later(&end, out))
+            *out = end;
+        is_found = true;
+    }
+    return is_found;
+}
+
 void esi_abrupt_ends_clear(void)
 {
-    for (size_t i = 0; i < sizeof rings / sizeof *rings; i++) {
+    for (size_t i = 0; i < RINGS; i++) {
         esi_spin_init(&rings[i].lock);
         rings[i].count = 0;
     }

@@ -35,7 +35,8 @@ void esi_abrupt_end_stopped(struct esi_process *p, const struct esi_fiber *fiber
 void esi_abrupt_end_revoke(struct esi_process *self);
 
 /* Finds the latest end below a library's frame, or with `is_below_library` false the latest other one, for
- * which `matches` is true; NULL matches all. `matches` must be short. Call from: the watchdog. */
+ * which `matches` is true; NULL matches all. The ends of different threads are ordered to the millisecond.
+ * `matches` must be short. Call from: the watchdog. */
 bool esi_abrupt_end_find(bool is_below_library, bool (*matches)(const struct esi_abrupt_end *, const void *),
                          const void *context, struct esi_abrupt_end *out);
 

@@ -15,7 +15,7 @@ enum {
     BYTES_BITS = 40,
     PAGE_WORDS = 1 << 15,
     LINE_WORDS = 8,
-    GROUP_LINES = 64,
+    GROUP_LINES = 512,
     GROUP_WORDS = GROUP_LINES * LINE_WORDS,
 };
 #define BYTES_MASK ((UINT64_C(1) << BYTES_BITS) - 1)
@@ -29,9 +29,9 @@ static uint64_t charge_generation(uint64_t id)
     return id >> SLOT_BITS << BYTES_BITS;
 }
 
-/* NULL: the page does not exist. Processes that start together should not share a cache line. They have
- * neighbouring slots, or the same offset in the batches of slots that their schedulers have taken. A batch is
- * one column of a group, so each column is rotated by another number of lines. */
+/* NULL: the page does not exist. Processes that start together should not share a cache line, so the words of a
+ * line belong to slots that lie wide apart. Each scheduler begins at the start of a batch of slots, so each column is
+ * also rotated by another number of lines. */
 static inline charge_word *charge_find(uint64_t id, enum esi_charge_kind kind)
 {
     esi_check(kind < ESI_CHARGE_STORED_KINDS);
@@ -41,7 +41,7 @@ static inline charge_word *charge_find(uint64_t id, enum esi_charge_kind kind)
         return NULL;
     const uint64_t group = slot % PAGE_WORDS / GROUP_WORDS;
     const uint64_t column = slot % GROUP_WORDS / GROUP_LINES;
-    const uint64_t line = (slot + column * (GROUP_LINES / LINE_WORDS)) % GROUP_LINES;
+    const uint64_t line = (slot + column * LINE_WORDS) % GROUP_LINES;
     return &page[group * GROUP_WORDS + line * LINE_WORDS + column];
 }
 
