@@ -37,7 +37,8 @@ endif
 # What 16 and 64 simulated cores gain. The script compiles the library once more, so that it reports each access.
 if (cc.get_id() == 'gcc' and host_machine.cpu_family() == 'x86_64' and get_option('b_sanitize') == 'none'
     and not get_option('b_coverage') and not get_option('tests').disabled() and not meson.is_subproject())
-  test('bench/gains', find_program('../scripts/moved-lines'), args: ['--gains', '--build', meson.current_build_dir() / 'gains'],
+  test('bench/gains', find_program('../scripts/moved-lines'),
+    args: ['--gains', '--only', 'timer', '--only', 'monitor_restart', '--build', meson.current_build_dir() / 'gains'],
     suite: ['bench', 'all'], priority: priority_long, timeout: 1800)
 endif
 

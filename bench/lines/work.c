@@ -20,7 +20,8 @@ ES_ATOMS(ping, pong, add, item, done, late);
 
 /* One copy alone does ALONE_TIMES as many operations: the schedulers need time to place its processes. */
 enum { ALONE_TIMES = 20, SENDERS = 8, WATCHED = 100, WARM_UP = 200 };
-enum { STAGES = 8, UNDER_WAY = 64, STAGE_NS = 10000 };
+/* With its source the pipeline has eight processes, so that the two larger machines both have a core for each. */
+enum { STAGES = 7, UNDER_WAY = 64, STAGE_NS = 10000 };
 
 static int schedulers, copies;
 static int64_t operations; /* of one copy */
