@@ -18,8 +18,9 @@ enum {
     BODY_BYTES_MAX = 1 << 20,
     MEMORY_LIMIT_BYTES = 256 << 20,
     STACK_BYTES = 1 << 20,
-    IDLE_DRAIN_MS = 500, /* for a request that is on its way when the listener stops */
-    DRAIN_MS = 1500,     /* all that a connection gets then, besides .request_ms */
+    IDLE_DRAIN_MS = 500,     /* for a request that is on its way when the listener stops */
+    DRAIN_MS = 1500,         /* all that a connection gets then, besides .request_ms */
+    ENDLESS_MS = 2000000000, /* 23 days */
     NS_PER_MS = 1000000,
 };
 
@@ -98,9 +99,12 @@ static bool connection_is_draining(const struct connection *c)
     return c->end_ns != INT64_MAX;
 }
 
-/* A stop always ends. */
+/* A stop always ends, unless the program says otherwise. A deadline must exist even then: it marks the stop. */
 static int64_t connection_drain_ms(const struct connection *c)
 {
+    const int64_t given_ms = connection_site()->spec->listener.drain_ms;
+    if (given_ms != 0)
+        return given_ms == ES_INFINITY ? ENDLESS_MS : given_ms;
     return c->start.limits.request_ms == ES_INFINITY ? REQUEST_MS : c->start.limits.request_ms;
 }
 
@@ -561,8 +565,7 @@ static es_answer server_sent(void *state)
 static es_answer server_drain(void *state)
 {
     struct connection *c = connection_of(state);
-    const int64_t given_ms = connection_site()->spec->listener.drain_ms;
-    c->end_ns = es_deadline_in_ms(given_ms > 0 ? given_ms : connection_drain_ms(c) + DRAIN_MS);
+    c->end_ns = es_deadline_in_ms(connection_drain_ms(c) + DRAIN_MS);
     if (c->phase == PHASE_IDLE && c->deadline_ns > es_deadline_in_ms(IDLE_DRAIN_MS))
         c->deadline_ns = es_deadline_in_ms(IDLE_DRAIN_MS);
     timer_update(c);

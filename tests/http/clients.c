@@ -72,7 +72,7 @@ static const es_http_route routes[] = {
 
 ES_HTTP(web, .listener = {.setting = "listen"}, .routes = routes, .request_ms = ES_INFINITY,
         .before = site_before, .after = site_after, .origins = "https://friend.example  null file://");
-ES_HTTP(other, .listener = {.setting = "other", .drain_ms = 600000}, .routes = routes,
+ES_HTTP(other, .listener = {.setting = "other", .drain_ms = ES_INFINITY}, .routes = routes,
         .request_ms = ES_INFINITY, .client_ms = ES_INFINITY, .origins = "* https://friend.example");
 
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web)},
