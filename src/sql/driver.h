@@ -28,7 +28,8 @@ struct esi_sql_driver {
     es_err (*run)(void *connection, const char *sql, es_term parameters, int64_t deadline_ns,
                   es_builder *rows);
     es_err (*run_script)(void *connection, const char *sql, int64_t deadline_ns);
-    /* As run_script(), inside a transaction that `sql` cannot commit. */
+    /* As run_script(), inside a transaction that `sql` cannot commit. On PostgreSQL the statements after a ROLLBACK
+     * in `sql` take effect, although the migration fails. */
     es_err (*run_migration)(void *connection, const char *sql, int64_t deadline_ns);
     bool (*is_in_transaction)(void *connection);
     bool (*is_lost)(void *connection); /* it is of no further use */

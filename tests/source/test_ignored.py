@@ -34,7 +34,8 @@ CANNOT_FAIL: dict[str, str] = {
     'the thread exists, and no other thread joins it': 'pthread_detach pthread_join',
     "libpq's and SQLite's own: gives no failure, only one for a wrong argument, or that of the last step again": '''
         PQclear PQconninfoFree PQfinish PQsetNoticeProcessor sqlite3_bind_int sqlite3_busy_timeout sqlite3_finalize sqlite3_reset
-        PQfreemem sqlite3_busy_handler sqlite3_close_v2 sqlite3_progress_handler sqlite3_sleep sqlite3_value_free''',
+        PQfreemem sqlite3_busy_handler sqlite3_close_v2 sqlite3_commit_hook sqlite3_progress_handler sqlite3_set_authorizer
+        sqlite3_sleep sqlite3_value_free''',
     'Linux always succeeds': 'sched_yield',
     "OpenSSL's own: gives no failure, or only one for a wrong argument": '''
         BIO_free BIO_meth_set_ctrl BIO_meth_set_destroy BIO_meth_set_read_ex BIO_meth_set_write_ex BIO_set_data BIO_set_init ERR_clear_error
