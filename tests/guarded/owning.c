@@ -9,6 +9,7 @@
 #include <setjmp.h>
 #include <sys/socket.h>
 #include <wchar.h>
+#include "bounds.h"
 #include "owning_story.h"
 
 ES_ATOMS(ready, go, crash);
@@ -341,6 +342,7 @@ static void blocks_in_a_library(void)
 
 REAL_STORY(a_stranded_process_keeps_its_blocks_until_its_call_returns, 1, "")
 {
+    is_in_library = false;
     EXPECT_INT(pipe(fds), 0);
     const es_pid pid = start(blocks_in_a_library);
     while (!is_in_library)
@@ -351,6 +353,32 @@ REAL_STORY(a_stranded_process_keeps_its_blocks_until_its_call_returns, 1, "")
     close(fds[1]);
     while (!is_released(blocks[0]))
         es_sleep(1);
+    close(fds[0]);
+}
+
+static int late_fd;
+
+static void allocates_after_a_library(void)
+{
+    blocks_in_a_library();
+    blocks[1] = malloc(1);
+    blocks[2] = fopen("/dev/null", "r");
+    late_fd = open("/dev/null", O_RDONLY);
+}
+
+REAL_STORY(a_stranded_process_owns_what_it_gets_before_its_end, 1, "")
+{
+    is_in_library = false;
+    EXPECT_INT(pipe(fds), 0);
+    const es_pid pid = start(allocates_after_a_library);
+    REPEAT_UNTIL(is_in_library, es_sleep(1));
+    es_send_exit(pid, es_am_kill);
+    wait_for_end(pid);
+    close(fds[1]);
+    REPEAT_UNTIL(is_released(blocks[0]), es_sleep(1)); /* the oldest goes last */
+    EXPECT(is_released(blocks[1]));
+    EXPECT(is_released(blocks[2]));
+    REPEAT_UNTIL(!is_open(late_fd), es_sleep(1));
     close(fds[0]);
 }
 

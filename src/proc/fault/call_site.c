@@ -1,7 +1,6 @@
 /* proc/fault/call_site.c - unwinds to the first frame of marked code. Each allocation asks, so it uses the cache. */
 #include "proc/fault/call_site.h"
 
-#include <stdatomic.h>
 #include "proc/fault/facts.h"
 #include "proc/fault/frame_cache.h"
 #include "proc/fault/module_kind.h"
@@ -25,12 +24,10 @@ static inline __attribute__((always_inline)) struct esi_frame frame_first(const 
 
 struct esi_allocations *esi_call_site_find(const void *record, struct esi_call_site *out)
 {
-    struct esi_worker *w = esi_worker_here();
-    const struct esi_process *self = esi_fault_process_of(w);
+    const struct esi_process *self = esi_fault_process_of(esi_worker_here());
     struct esi_frame frame = frame_first(record);
     *out = (struct esi_call_site){.pcs = {esi_without_signature(((const uintptr_t *)record)[1])}};
-    /* A stranded thread may outlive its node, and the table of modules. */
-    if (!self || atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED)
+    if (!self)
         return NULL;
     out->process = self->id;
     const struct esi_stack_span stack = esi_span_of(self);

@@ -19,6 +19,7 @@
 #include "platform/imports.h"
 #include "platform/sanitize.h"
 #include "proc/fault/cxx_runtime.h"
+#include "proc/schedule/worker.h"
 
 enum { MARKS_MAX = 256, PROMISES_MAX = 32 };
 
@@ -308,7 +309,8 @@ void esi_module_kinds_stop(void)
     is_started = false;
     atomic_store_explicit(&foreign_low, 0, memory_order_relaxed);
     atomic_store_explicit(&foreign_high, 0, memory_order_relaxed);
-    esi_modules_free();
+    if (atomic_load_explicit(&esi_node.stranded_count, memory_order_relaxed) == 0) /* relaxed: final by now */
+        esi_modules_free();
     esi_uninterrupted_unlock(&lock, before);
 }
 

@@ -34,7 +34,8 @@ ES_CHECKED es_err esi_module_kinds_start(void);
 /* Builds the table again, if there is one and memory suffices. Any thread. */
 void esi_module_kinds_update(void);
 
-/* Frees the table. Call it when no other thread runs processes any more. */
+/* Frees the table, unless a stranded thread may still read it. Call it when no other thread runs processes any
+ * more. */
 void esi_module_kinds_stop(void);
 
 /* Notes that the module at `base`, which holds `address`, bears the mark. True: that is new, or its flags have

@@ -22,6 +22,7 @@
 #include "proc/process/memory.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/stranded.h"
 #include "proc/schedule/worker.h"
 
 /* Other memory of the process may grow between two checks, so it can exceed its limit by ADMITTED_BYTES_MAX. */
@@ -29,13 +30,13 @@ enum { ADMITTED_BYTES_MAX = 16 << 10, RELEASED_AT_ONCE = 64 };
 
 /* ---- who owns what a call returns ---- */
 
-/* Returns the calling process if it has the option, and its own code runs. A stranded thread may outlive the
- * table of modules. relaxed: this thread writes `in_runtime`, and `lost` is a hint. */
+/* Returns the calling process if it has the option, and its own code runs. A stranded one may outlive its node:
+ * `extra` then stays only in a guarded build, whose blocks are malloc()'s. relaxed: this thread writes `in_runtime`. */
 static struct esi_process *allocations_self(void)
 {
     struct esi_worker *w = esi_worker_here();
     struct esi_process *self = esi_fault_process_of(w);
-    if (!self || atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED)
+    if (!self || !esi_shadow_is_on())
         return NULL;
     if (atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
         return NULL;
@@ -99,16 +100,34 @@ void esi_allocations_note_copy(const void *original, void *copy)
         esi_shadow.disown(self->extra->owner, copy);
 }
 
+static bool process_own_fd(struct esi_process *self, int fd, bool only_again)
+{
+    const int saved_errno = errno;
+    const bool is_owned = (!only_again || esi_owns_fd(self, fd)) && esi_own_fd(self, fd) == ES_OK;
+    errno = saved_errno;
+    return is_owned;
+}
+
+static bool stranded_own_fd(int fd, bool only_again)
+{
+    struct esi_process *self = esi_stranded_enter();
+    if (!self)
+        return false;
+    const bool is_owned = process_own_fd(self, fd, only_again);
+    esi_stranded_leave();
+    return is_owned;
+}
+
 /* A program that opens a standard descriptor again does so for all its processes. A child of vfork() has numbers
  * of its own. */
 bool esi_allocations_own_fd(int fd, bool only_again)
 {
-    struct esi_process *self = fd > STDERR_FILENO && esi_closes_are_ours() ? esi_enter_in_place() : NULL;
-    if (!self)
+    if (fd <= STDERR_FILENO || !esi_closes_are_ours())
         return false;
-    const int saved_errno = errno;
-    const bool is_owned = (!only_again || esi_owns_fd(self, fd)) && esi_own_fd(self, fd) == ES_OK;
-    errno = saved_errno;
+    struct esi_process *self = esi_enter_in_place();
+    if (!self)
+        return stranded_own_fd(fd, only_again);
+    const bool is_owned = process_own_fd(self, fd, only_again);
     esi_leave();
     return is_owned;
 }
