@@ -146,8 +146,9 @@ ES_API es_err es_monitor_node(es_atom node, bool is_on);
 ES_API es_err es_monitor_nodes(bool is_on);
 
 /* Ends the connection to `node`, after what was sent is written. Links and monitors get `noconnection` on
- * both sides. The next message to the node connects again. Returns ES_OK also if there is no connection.
- * ES_ENOMEM. Any thread. Source: erlang:disconnect_node/1. */
+ * both sides. The call does not wait for that. The next message after such a notice, or after `nodedown`,
+ * connects again. Returns ES_OK also if there is no connection. ES_ENOMEM. Any thread.
+ * Source: erlang:disconnect_node/1. */
 ES_API es_err es_disconnect_node(es_atom node);
 
 /* Admits a node that was refused for creating too many atoms here; atoms are never freed. One node may create

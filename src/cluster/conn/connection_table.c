@@ -54,7 +54,7 @@ struct entry {
     bool is_up, is_visible, is_given_up, is_urgent_up;
     uint64_t flags;
     int64_t up_ns;
-    struct route *route;
+    struct route *route; /* NULL: the connection is lost */
     struct traffic *traffic;
 };
 
@@ -169,10 +169,19 @@ static void traffic_assign(struct traffic *traffic, uint64_t conn)
     esi_spin_unlock(&traffic->lock);
 }
 
-static void entry_remove(struct entry *entry)
+static void entry_lose(struct entry *entry)
 {
+    if (!entry->route)
+        return;
     esi_assert(entry->route->conn == entry->conn.id);
     entry->route->conn = 0;
+    entry->route = NULL;
+    entry->is_up = false;
+}
+
+static void entry_remove(struct entry *entry)
+{
+    entry_lose(entry);
     traffic_assign(entry->traffic, 0);
     *entry = entries[--entry_count];
 }
@@ -185,7 +194,15 @@ static struct entry *entry_of(es_atom node)
         if (esi_process_has_ended(entries[i].conn.id))
             entry_remove(&entries[i]);
     for (size_t i = 0; i < entry_count; i++)
-        if (es_atom_equal(entries[i].node, node))
+        if (entries[i].route && es_atom_equal(entries[i].node, node))
+            return &entries[i];
+    return NULL;
+}
+
+static struct entry *entry_by_id(uint64_t conn)
+{
+    for (size_t i = 0; i < entry_count; i++)
+        if (entries[i].conn.id == conn)
             return &entries[i];
     return NULL;
 }
@@ -246,6 +263,28 @@ bool esi_conn_table_is_up(es_atom node)
     return is_up;
 }
 
+void esi_conn_table_lose(es_pid conn)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    struct entry *entry = entry_by_id(conn.id);
+    if (entry)
+        entry_lose(entry);
+    esi_uninterrupted_unlock(&lock, before);
+}
+
+es_pid esi_conn_table_find_lost(es_atom node)
+{
+    es_pid conn = ES_NO_PID;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (size_t i = 0; i < entry_count; i++) {
+        const struct entry *e = &entries[i];
+        if (!e->route && es_atom_equal(e->node, node) && !esi_process_has_ended(e->conn.id))
+            conn = e->conn;
+    }
+    esi_uninterrupted_unlock(&lock, before);
+    return conn;
+}
+
 void esi_conn_table_set_flags(es_atom node, uint64_t flags)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
@@ -280,14 +319,6 @@ bool esi_conn_table_is_given_up(es_atom node)
     bool is_given_up = entry && entry->is_given_up;
     esi_uninterrupted_unlock(&lock, before);
     return is_given_up;
-}
-
-static struct entry *entry_by_id(uint64_t conn)
-{
-    for (size_t i = 0; i < entry_count; i++)
-        if (entries[i].conn.id == conn)
-            return &entries[i];
-    return NULL;
 }
 
 es_atom esi_conn_table_node(uint64_t conn)
@@ -342,7 +373,7 @@ size_t esi_conn_table_read(struct esi_conn_snapshot *out, size_t max)
     uint32_t before = esi_uninterrupted_lock(&lock);
     for (size_t i = 0; i < entry_count && count < max; i++) {
         const struct entry *e = &entries[i];
-        if (!strchr(es_atom_text(e->node), '@') || esi_process_has_ended(e->conn.id))
+        if (!e->route || !strchr(es_atom_text(e->node), '@') || esi_process_has_ended(e->conn.id))
             continue;
         const struct counts c = traffic_read(e->conn.id);
         out[count++] = (struct esi_conn_snapshot){e->node,  e->conn,    e->is_up,    e->is_visible,
@@ -355,8 +386,8 @@ size_t esi_conn_table_read(struct esi_conn_snapshot *out, size_t max)
 void esi_conn_table_drop(es_atom node, es_pid conn)
 {
     uint32_t before = esi_uninterrupted_lock(&lock);
-    struct entry *entry = entry_of(node);
-    if (entry && es_pid_equal(entry->conn, conn))
+    struct entry *entry = entry_by_id(conn.id);
+    if (entry && es_atom_equal(entry->node, node))
         entry_remove(entry);
     esi_uninterrupted_unlock(&lock, before);
 }

@@ -1,7 +1,7 @@
 /* cluster/conn/connection_table.h - maps each node to its connection process.
  *
  * A node has at most one connection process. It exists from the first attempt to connect until the connection
- * ends; signals wait in its mailbox until the connection is up. All functions: any thread. */
+ * is lost; signals wait in its mailbox until the connection is up. All functions: any thread. */
 #ifndef CLUSTER_CONN_CONNECTION_TABLE_H
 #define CLUSTER_CONN_CONNECTION_TABLE_H
 
@@ -18,6 +18,13 @@ es_pid esi_conn_table_claim(es_atom node, es_pid conn);
 /* Marks the node as connected. `is_visible`: neither node is hidden. */
 void esi_conn_table_up(es_atom node, es_pid conn, bool is_visible);
 bool esi_conn_table_is_up(es_atom node);
+
+/* Marks the connection of `conn` as lost, before its links and monitors are notified. From then on the node has no
+ * connection process, so a process that has been notified can make a new one. */
+void esi_conn_table_lose(es_pid conn);
+
+/* Returns a process whose connection to `node` is lost, and that has not ended yet; ES_NO_PID: none. */
+es_pid esi_conn_table_find_lost(es_atom node);
 
 /* The capability flags that both nodes have sent in the handshake (handshake.h); 0: there is no
  * connection. */

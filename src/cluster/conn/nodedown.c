@@ -6,6 +6,7 @@
 
 #include <engset/logger.h>
 #include <engset/process.h>
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/reader.h"
 #include "cluster/node/watcher_name.h"
 #include "cluster/signal/link_table.h"
@@ -13,6 +14,7 @@
 void esi_nodedown(es_atom node, es_pid reader)
 {
     esi_read_end(reader);
+    esi_conn_table_lose(es_self());
     esi_link_table_end_all();
     es_log(esi_connection_log_level(es_atom_text(node)), "connection to %s lost", es_atom_text(node));
     /* The exit notifies the links and monitors of this process, and the subscribers of `nodedown`. Until then

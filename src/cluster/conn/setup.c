@@ -33,7 +33,6 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "port/health_check.h"
-#include "proc/process/process.h"
 #include "proc/process/signalled.h"
 #include "proc/process/trapping.h"
 
@@ -194,6 +193,19 @@ static const char *shake_hands(struct connection *c, const char *wanted)
 
 /* ---- the connection is up ---- */
 
+/* Waits until the process of a lost connection has notified all its links and monitors. No signal of a new
+ * connection may arrive before that. */
+static void connection_await_lost(es_atom node)
+{
+    for (es_pid lost; !es_pid_is_none(lost = esi_conn_table_find_lost(node));) {
+        es_ref ref = es_monitor(lost);
+        es_receive
+            es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
+            }
+        es_yield(); /* it may not have notified the others yet */
+    }
+}
+
 /* Sends and receives signals after the handshake, until the connection is lost. The caller traps exits since
  * before it entered the connection table, so an exit signal comes after the signals that wait. */
 static void connection_run(struct connection *c)
@@ -338,6 +350,7 @@ static void connect_main(es_term node)
     }
     if (!es_pid_equal(esi_conn_table_find(c.node), es_self()))
         return;
+    connection_await_lost(c.node);
     if (peer_connects_instead(&c)) {
         connection_run(&c);
         return;
@@ -406,6 +419,12 @@ es_err es_disconnect_node(es_atom node)
 
 /* ---- accepting a connection ---- */
 
+/* In this order: a connection that is lost meanwhile is not up either. */
+static bool is_connecting(es_atom node, es_pid conn)
+{
+    return !esi_conn_table_is_up(node) && es_pid_equal(esi_conn_table_find(node), conn);
+}
+
 /* Gives the connection to the process that is trying to make one, since its mailbox has the queued
  * signals. */
 static bool hand_over(const struct connection *c, es_pid to)
@@ -413,20 +432,6 @@ static bool hand_over(const struct connection *c, es_pid to)
     esi_conn_table_give_up(c->node);
     return es_fd_give(c->fd, to) == ES_OK &&
            esi_writer_notify(to, ES_TUPLE(take, c->fd, c->creation, c->flags)) == ES_OK;
-}
-
-/* Ends the old connection process, and waits until it has notified its links. No signal of the new connection
- * may arrive before that. */
-static void connection_end_old(es_atom node, es_pid conn)
-{
-    es_ref ref = es_monitor(conn);
-    ESI_RETRY(es_send_exit(conn, es_am_kill));
-    es_receive
-        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
-        }
-    while (!esi_process_has_ended(conn.id)) /* it may not have notified the others yet */
-        es_yield();
-    esi_conn_table_drop(node, conn);
 }
 
 /* Puts an accepted connection into service. If another process is connecting to the peer, that process gets
@@ -439,11 +444,13 @@ static void connection_use(struct connection *c)
         const es_pid before = esi_conn_table_claim(c->node, es_self());
         if (es_pid_equal(before, es_self()))
             break;
-        if (es_pid_is_none(before) || (!esi_conn_table_is_up(c->node) && hand_over(c, before)))
+        if (es_pid_is_none(before) || (is_connecting(c->node, before) && hand_over(c, before)))
             return;
-        connection_end_old(c->node, before);
+        esi_conn_table_lose(before);
+        ESI_RETRY(es_send_exit(before, es_am_kill));
     }
     esi_pending_name_remove(); /* the connection table has the node now */
+    connection_await_lost(c->node);
     /* This node may have left the cluster during the handshake. After the claim, es_node_leave() finds this
      * process. */
     if (esi_is_member && c->handshake.local_creation == esi_self()->creation)

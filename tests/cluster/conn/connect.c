@@ -77,6 +77,61 @@ SHORT_STORY(what_is_sent_just_before_a_disconnect_is_written)
     EXPECT(is_closed_within(fd, 100));
 }
 
+enum { MONITOR_COUNT = 3000 }; /* the connection process needs several turns to fire them */
+
+static void monitor_the_peer(int fd)
+{
+    for (int i = 0; i < MONITOR_COUNT; i++) {
+        es_monitor(pid_there());
+        es_drop(next_signal(fd));
+    }
+    es_set_priority(ES_PRIORITY_HIGH);
+}
+
+static void send_at(es_literal notice)
+{
+    EXPECT(got(notice));
+    EXPECT(es_hidden_nodes(NULL, 0) == 0);
+    es_send(pid_there(), 1);
+}
+
+static int count_fired_monitors(void)
+{
+    for (int count = 0;; count++)
+        es_receive {
+            es_case(ES_TUPLE(es_am_DOWN, ES_ANY, ES_ANY, ES_ANY, es_am_noconnection)) {
+            }
+            es_after(0)
+                return count;
+        }
+}
+
+SHORT_STORY(a_message_after_the_first_notice_of_a_loss_connects_again)
+{
+    struct esi_handshake h;
+    const int lost = join_and_meet();
+    const int listener = listen_as("peer");
+    monitor_the_peer(lost);
+    es_trap_exit(true);
+    es_link(pid_there());
+    es_drop(next_signal(lost));
+    es_close(lost);
+    send_at(ES_TUPLE(es_am_EXIT, ES_ANY, es_am_noconnection));
+    const int fd = take_call(listener, peer_name, &h);
+    EXPECT(count_fired_monitors() == MONITOR_COUNT);
+    admit(fd, &h, ESI_HANDSHAKE_OK);
+    EXPECT(reads_payload(fd, 1));
+}
+
+SHORT_STORY(a_message_after_the_first_notice_of_a_replaced_connection_takes_the_new_one)
+{
+    monitor_the_peer(join_and_meet());
+    const int fd = meet_with("peer@127.0.0.1", "secret", PLAIN_FLAGS);
+    send_at(ES_TUPLE(es_am_DOWN, ES_ANY, ES_ANY, ES_ANY, es_am_noconnection));
+    EXPECT(reads_payload(fd, 1));
+    EXPECT(count_fired_monitors() == MONITOR_COUNT - 1);
+}
+
 SHORT_STORY(a_call_that_fails_is_told_with_its_cause)
 {
     struct esi_handshake h;

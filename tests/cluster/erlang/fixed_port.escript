@@ -25,7 +25,7 @@ wait_until_nameless(_) -> erlang:yield(), wait_until_nameless(node()).
 each_node_calls_the_other_at_the_fixed_port(N) ->
     pong = net_adm:ping(N),
     {main, N} ! {call_back, self(), node()},
-    receive called -> ok end.
+    receive called -> ok after 60000 -> error(not_called_back) end.
 
 too_many_atoms_end_the_connection(N) ->
     {error, not_refused} = rpc:call(N, engset, admit_node, [node()]),
