@@ -289,12 +289,11 @@ static void print_rates(void)
     }
     qsort(all, (size_t)turns, sizeof *all, compare_turns);
     const struct turn *median = &all[turns / 2];
-    printf("%-10s %4d callers: %6.0f calls/s, %.2f of the threads' %6.0f; %2d threads; %5.1f us a call, %.2f "
-           "times "
-           "the threads' %5.1f\n",
+    printf("%-10s %4d callers: %6.0f calls/s, %.2f of the threads' %6.0f; %2d threads; %5.1f us a call, "
+           "the threads need %.2f times that\n",
            client->library, callers, median->processes.calls_a_second, median->ratio,
            median->threads.calls_a_second, median->processes.threads, median->processes.cpu_us_a_call,
-           median->processes.cpu_us_a_call / median->threads.cpu_us_a_call, median->threads.cpu_us_a_call);
+           median->threads.cpu_us_a_call / median->processes.cpu_us_a_call);
 }
 
 static void print_beside_neighbours(void)

@@ -17,7 +17,7 @@ import chart
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PEERS = ('erlang', 'go', 'tokio')
 FIGURES = tuple(f'{program} {cores}' for program in ('engset', *PEERS) for cores in (1, 2))
-GAINS = ('engset 1', 'engset 2', 'engset gains', 'go 1', 'go 2', 'go gains', 'ratio')
+GAINS = ('engset 1', 'engset 2', 'engset gains', 'go 1', 'go 2', 'go gains', 'ratio', 'range')
 # The styles in which a process waits, with their names in build/bench.json.
 STYLES = {'es_receive': 'direct', 'es_react': 'react'}
 
@@ -28,12 +28,12 @@ class Section(NamedTuple):
     mark: str  # in README.md
     title: str
     patterns: str
-    columns: tuple[str, ...] = (*FIGURES, 'ratio')
+    columns: tuple[str, ...] = (*FIGURES, 'ratio', 'range')
 
 
 SAVINA = Section('bench savina', 'Savina', 'savina_*',
                  (*(f'{program} {cores}' for program in (*STYLES, *PEERS) for cores in (1, 2)),
-                  *(f'{style} ratio' for style in STYLES)))
+                  *(f'{style} {kind}' for style in STYLES for kind in ('ratio', 'range'))))
 MAIN = (
     SAVINA,
     Section('bench radix', 'Radix sort with channels', 'radix_channels'),
@@ -48,7 +48,7 @@ SECTIONS = (
     Section('bench more shapes', 'Other amounts of work', 'shape_*', GAINS),
     Section('bench behaviours', 'Behaviours', 'server_* statem_* family_*'),
     Section('bench channels', 'Channels', 'rendezvous channel_* contract_* commstime* choice8* give5',
-            (*FIGURES, 'floor', 'ratio')),
+            (*FIGURES, 'floor', 'ratio', 'range')),
     Section('bench tables', 'Tables', 'table_*'),
     Section('bench cluster', 'Clusters', 'terms_* far_* ei_* tcp_* isolated_*'),
     Section('bench more', 'More about processes', '*'),
@@ -72,6 +72,10 @@ def rows_of(text: str) -> dict[str, Row]:
     """The rows of the table in `text`, by the names of their benchmarks."""
     lines = [[cell.strip() for cell in line.strip('|').split('|')] for line in text.splitlines() if line.startswith('|')]
     return {cells[0].split(',')[0]: dict(zip(lines[0], cells)) for cells in lines[2:]}
+
+
+def range_of(ratios: list[float]) -> str:
+    return f'{min(ratios):.2f} to {max(ratios):.2f}' if len(ratios) > 1 else '-'
 
 
 def cores_of(text: str) -> int:
@@ -116,8 +120,8 @@ class Run:
         except FileNotFoundError as error:
             sys.exit(f'{error.filename} is missing: run make bench')
         # By benchmark, peer or style of Engset, and cores.
-        self.medians: dict[tuple[str, str, int], float] = {
-            (row['bench'], row['style'] if row['impl'] == 'engset' else row['impl'], row['cores']): row['median']
+        self.turns: dict[tuple[str, str, int], list[float]] = {
+            (row['bench'], row['style'] if row['impl'] == 'engset' else row['impl'], row['cores']): row['runs']
             for row in self.data['results'] if row['median'] > 0}
         self.cores = len(self.data['machine']['used'].split(','))
         self.cells = rows_of('\n'.join(self.lines))
@@ -130,41 +134,53 @@ class Run:
     def left_out(self, section: Section) -> list[str]:
         return [name for name in self.data.get('left_out', []) if section_of(name) == section]
 
-    def median(self, name: str, program: str, cores: int) -> float | None:
-        return self.medians.get((name, {'engset': 'direct', **STYLES}.get(program, program), cores))
+    def figures(self, name: str, program: str, cores: int) -> list[float]:
+        """One for each turn."""
+        return self.turns.get((name, {'engset': 'direct', **STYLES}.get(program, program), cores), [])
 
-    def ratio(self, name: str, ours: str) -> float | None:
-        """The best peer's figure divided by that of `ours`. Savina needs both Erlang and Go, and has no other peer."""
+    def median(self, name: str, program: str, cores: int) -> float | None:
+        figures = self.figures(name, program, cores)
+        return statistics.median(figures) if figures else None
+
+    def ratios(self, name: str, ours: str) -> list[float]:
+        """For each turn, the figure of the peer with the best median divided by that of `ours`. Savina needs both Erlang
+        and Go, and has no other peer."""
         is_savina = section_of(name) == SAVINA
-        figure = self.median(name, ours, self.cores)
-        theirs = [self.median(name, peer, self.cores) for peer in (('erlang', 'go') if is_savina else PEERS)]
-        if not figure or not (all(theirs) if is_savina else any(theirs)):
+        peers = [self.figures(name, peer, self.cores) for peer in (('erlang', 'go') if is_savina else PEERS)]
+        if not (all(peers) if is_savina else any(peers)):
+            return []
+        best = min(filter(None, peers), key=statistics.median)
+        return [theirs / figure for theirs, figure in zip(best, self.figures(name, ours, self.cores)) if figure]
+
+    def savina_line(self, style: str) -> str | None:
+        turns = {name: ratios for name in self.names(SAVINA) if (ratios := self.ratios(name, style))}
+        if not turns:
             return None
-        return min(filter(None, theirs)) / figure
+        means = [statistics.geometric_mean(turn) for turn in zip(*turns.values())]
+        spread = f' ({range_of(means)})' if len(means) > 1 else ''
+        medians = {name: statistics.median(ratios) for name, ratios in turns.items()}
+        worst = min(medians, key=medians.__getitem__)
+        ahead = sum(ratio > 1 for ratio in medians.values())
+        return (f'- With `{style}` the geometric mean is {statistics.median(means):.2f}{spread}. '
+                f'Engset is ahead in {ahead} of {len(medians)}; the worst ratio is {medians[worst]:.2f}, in `{worst}`.')
 
     def savina_summary(self) -> str:
-        lines = []
-        for style in STYLES:
-            ratios = {name: ratio for name in self.names(SAVINA) if (ratio := self.ratio(name, style))}
-            if ratios:
-                worst = min(ratios, key=ratios.__getitem__)
-                ahead = sum(ratio > 1 for ratio in ratios.values())
-                lines.append(f'- With `{style}` the geometric mean is {statistics.geometric_mean(ratios.values()):.2f}. '
-                             f'Engset is ahead in {ahead} of {len(ratios)}; the worst ratio is {ratios[worst]:.2f}, in `{worst}`.')
+        lines = [line for style in STYLES if (line := self.savina_line(style))]
         if not lines:
             return 'The geometric mean of the Savina benchmarks needs both Erlang and Go.'
         return '\n'.join(['Against the better of Erlang and Go in each Savina benchmark:', '', *lines])
 
     def cell(self, name: str, column: str) -> str:
         program, _, kind = column.rpartition(' ')
+        if kind == 'range':
+            return range_of(self.ratios(name, program or 'engset'))
         if kind == 'ratio':
-            value = self.ratio(name, program or 'engset')
-        elif kind == 'gains':
+            ratios = self.ratios(name, program or 'engset')
+            return f'{statistics.median(ratios):.2f}' if ratios else '-'
+        if kind == 'gains':
             one, two = (self.median(name, program, cores) for cores in (1, 2))
-            value = one / two if one and two else None
-        else:
-            return self.cells[name].get(column.replace('es_receive', 'engset').replace('es_react', 'react'), '-')
-        return f'{value:.2f}' if value else '-'
+            return f'{one / two:.2f}' if one and two else '-'
+        return self.cells[name].get(column.replace('es_receive', 'engset').replace('es_react', 'react'), '-')
 
     def table(self, section: Section) -> str:
         """The rows of the section, without empty columns."""

@@ -84,10 +84,10 @@ static void measure_proxy(void)
         proxied_ns[i] = call_ns(service);
         direct_ns[i] = call_ns(direct);
         after_ns[i] = call_ns(handed_on);
-        proxied[i] = proxied_ns[i] / direct_ns[i];
-        after[i] = after_ns[i] / direct_ns[i];
+        proxied[i] = direct_ns[i] / proxied_ns[i];
+        after[i] = direct_ns[i] / after_ns[i];
     }
-    printf("a call: direct %.0f ns, with a proxy %.0f ns (%.2f x), by name afterwards %.0f ns (%.2f x)\n",
+    printf("a call: direct %.0f ns, with a proxy %.0f ns (ratio %.2f), by name later %.0f ns (ratio %.2f)\n",
            median(direct_ns), median(proxied_ns), median(proxied), median(after_ns), median(after));
     must(DO(ROLLBACK));
     es_receive

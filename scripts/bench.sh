@@ -309,7 +309,7 @@ load_before=$(load_of)
 round=1
 while [ "$round" -le "$repeat" ]; do
     for bench in $all; do
-        case $bench in memory*) [ -z "$main" ] || [ "$round" = 1 ] || continue ;; esac # they hardly vary
+        case $bench in memory_*) [ -z "$main" ] || [ "$round" = 1 ] || continue ;; esac # they hardly vary
         say "repetition $round of $repeat: $bench"
         turn=$(echo "$plan" | awk -v bench="$bench" '$2 == bench { print $1 }')
         # Every other repetition goes backwards: nobody always runs after the same one.

@@ -14,7 +14,7 @@ case $* in
     radix_channels crash_restart monitor_restart memory table_a table_b ;;
 --list-more) echo memory_burst; echo memory10m ;;
 --json*)
-    case %(name)s:$3 in engset:*) ns=100 ;; go:savina_a) ns=50 ;; erlang:savina_b) ns=800 ;; *) ns=900 ;; esac
+    case %(name)s:$3 in engset:*) ns=100 ;; go:savina_a) ns=50 ;; erlang:savina_b) ns=800 ;; go:big) ns=80 ;; *) ns=900 ;; esac
     case $* in
     *savina_a*react) ns=25 ;;
     *crash_restart*direct) [ ! -e build/crashed$5 ] || ns=300; : >build/crashed$5 ;;
@@ -52,9 +52,9 @@ def publish(root, temp):
     return {mark for mark in before if before[mark] != after[mark]}
 
 
-def assert_has_both_means(text):
-    assert '`es_receive` the geometric mean is 2.00. Engset is ahead in 1 of 2; the worst ratio is 0.50, in `savina_a`' in text, text
-    assert '`es_react` the geometric mean is 4.00. Engset is ahead in 2 of 2; the worst ratio is 2.00, in `savina_a`' in text, text
+def assert_has_both_means(text, ranges=('', '')):
+    assert f'`es_receive` the geometric mean is 2.00{ranges[0]}. Engset is ahead in 1 of 2; the worst ratio is 0.50, in `savina_a`' in text, text
+    assert f'`es_react` the geometric mean is 4.00{ranges[1]}. Engset is ahead in 2 of 2; the worst ratio is 2.00, in `savina_a`' in text, text
 
 
 def chart_texts(temp):
@@ -66,12 +66,14 @@ def test_the_main_run_fills_both_pages_and_the_chart(root, temp):
     assert publish(root, temp) == {'bench', 'bench savina', 'bench radix', 'bench shapes', 'bench lateness', 'bench memory',
                                    'bench machine'}
     for text in (said, (temp / 'README.md').read_text(), (temp / 'bench/README.md').read_text()):
-        assert_has_both_means(text)
+        assert_has_both_means(text, (' (2.00 to 2.00)', ' (4.00 to 4.00)'))
         assert 'QUICK' in text, text
         assert not re.search(r'\d (met|short)\b', text), text
-    assert re.search(r'savina_a +\| +100 \| +25.0 \|.*\| +0.50 \| +2.00 \|', said), said
+    assert re.search(r'savina_a +\| +100 \| +25.0 \|.*\| +0.50 \| +0.50 to 0.50 \| +2.00 \|', said), said
     assert re.search(r'radix_channels.*\| +9.00 \|', said), said
-    assert re.search(r'has crashed +\| +~200 \|.*4.50 ×', (temp / 'README.md').read_text())
+    readme = (temp / 'README.md').read_text()
+    assert re.search(r'has crashed +\| +~200 \|.*6.00 × \| +3.00 to 9.00 \|', readme), readme  # the ratio of the medians is 4.50
+    assert re.search(r'`big`: our worst .*0.80 ×', readme), readme
     goals = (temp / 'build/bench.md').read_text()
     assert re.search('shape_farm_10us.*one core 1.6', goals) and not re.search('shape_farm_1us.*one core', goals), goals
     assert '| memory_burst' in said and 'memory10m' not in said, said
