@@ -22,7 +22,6 @@
 #include "proc/process/memory.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/stranded.h"
 #include "proc/schedule/worker.h"
 
 /* Other memory of the process may grow between two checks, so it can exceed its limit by ADMITTED_BYTES_MAX. */
@@ -110,11 +109,11 @@ static bool process_own_fd(struct esi_process *self, int fd, bool only_again)
 
 static bool stranded_own_fd(int fd, bool only_again)
 {
-    struct esi_process *self = esi_stranded_enter();
+    struct esi_process *self = esi_enter_stranded();
     if (!self)
         return false;
     const bool is_owned = process_own_fd(self, fd, only_again);
-    esi_stranded_leave();
+    esi_leave_stranded();
     return is_owned;
 }
 

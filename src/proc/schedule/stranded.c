@@ -4,8 +4,6 @@
 
 #include <unistd.h>
 #include "base/assert.h"
-#include "proc/node/fork.h"
-#include "proc/schedule/schedule.h"
 
 /* A worker's `handover` and the node's lock are taken under it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -38,26 +36,6 @@ bool esi_stranded_abandon(struct esi_worker *w)
     pthread_mutex_unlock(&lock);
     atomic_store_explicit(&w->may_leave_stranded, false, memory_order_relaxed);
     return is_stranded;
-}
-
-/* relaxed: this thread writes `in_runtime` and `current`. The handler of the kill signal reads them in it. */
-struct esi_process *esi_stranded_enter(void)
-{
-    struct esi_worker *w = esi_worker_self();
-    if (!w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed) || esi_fork_is_copy())
-        return NULL;
-    atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
-    pthread_mutex_lock(&lock);
-    if (esi_worker_is_stranded(w) && !w->is_abandoned)
-        return atomic_load_explicit(&w->current, memory_order_relaxed);
-    esi_stranded_leave();
-    return NULL;
-}
-
-void esi_stranded_leave(void)
-{
-    pthread_mutex_unlock(&lock);
-    esi_leave();
 }
 
 /* A node that stops reads stranded_count under its lock, and then waits for all other processes. */

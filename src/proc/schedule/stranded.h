@@ -24,10 +24,4 @@ bool esi_stranded_abandon(struct esi_worker *worker);
 void esi_stranded_lock(void);
 void esi_stranded_unlock(void);
 
-/* As esi_enter_in_place(), for a stranded process that adds to what it owns. It stays stranded, and its node does not
- * finish its stop before leave(). NULL, and no leave() is due: the caller is not such a process, is in the runtime
- * already, or has outlived its node. */
-struct esi_process *esi_stranded_enter(void);
-void esi_stranded_leave(void);
-
 #endif
