@@ -9,8 +9,8 @@ static struct esi_libc_set aborts;
 
 void esi_contain_hint_start(void)
 {
-    if (!aborts.count)
-        esi_libc_set_add(&aborts, (const char *const[]){"abort", "__assert_fail", NULL}, false);
+    if (!aborts.count) /* in glibc 2.41, __assert_fail() ends with a tail call */
+        esi_libc_set_add(&aborts, (const char *const[]){"abort", "__assert_fail", NULL}, true);
 }
 
 bool esi_contain_hint_is_abort(const struct esi_libc_call *call)
