@@ -9,8 +9,12 @@ static struct esi_libc_set aborts;
 
 void esi_contain_hint_start(void)
 {
-    if (!aborts.count) /* in glibc 2.41, __assert_fail() ends with a tail call */
-        esi_libc_set_add(&aborts, (const char *const[]){"abort", "__assert_fail", NULL}, true);
+    if (aborts.count)
+        return;
+    /* In glibc 2.41, __assert_fail() ends with a tail call, whose callee aborts in its cold part. */
+    esi_libc_set_add(&aborts, (const char *const[]){"__assert_fail", NULL}, true);
+    esi_libc_set_add_branches(&aborts, &aborts);
+    esi_libc_set_add(&aborts, (const char *const[]){"abort", NULL}, false);
 }
 
 bool esi_contain_hint_is_abort(const struct esi_libc_call *call)
