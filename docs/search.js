@@ -25,14 +25,14 @@ function stem(word) {
 }
 
 function wordsOf(text) {
-    return (text.match(/\w+(\+\+)?/g) ?? []).map(stem);
+    return (text.match(/\w+(\+\+)?/g) || []).map(stem);
 }
 
 function addWord(word, section, field, count) {
     if (!postings.has(word))
         postings.set(word, new Map());
-    const counts = postings.get(word).get(section) ?? {};
-    counts[field] = field === 'text' ? (counts.text ?? 0) + count : Math.max(counts[field] ?? 0, count);
+    const counts = postings.get(word).get(section) || {};
+    counts[field] = field === 'text' ? (counts.text || 0) + count : Math.max(counts[field] || 0, count);
     postings.get(word).set(section, counts);
 }
 
@@ -42,13 +42,13 @@ function addField(section, field, text) {
     // A title is the more about a word, the fewer others it has. A list of names is about each of them.
     const others = words.filter(word => !COMMON.has(word) && !word.includes('_')).length;
     const count = field === 'title' || field === 'pageTitle' ? 0.7 + 0.6 / Math.max(others, 1) : 1;
-    const inCompounds = wordsOf(text.match(/\w+(-\w+)+/g)?.join(' ') ?? '');
+    const inCompounds = wordsOf((text.match(/\w+(-\w+)+/g) || []).join(' '));
     for (const word of words) {
         addWord(word, section, field, inCompounds.includes(word) ? count * COMPOUND_WEIGHT : count);
         if (word.includes('_'))
             word.split('_').forEach(part => addWord(stem(part), section, field, PART_WEIGHT));
     }
-    for (const compound of text.match(/\b[a-z]+[-/][a-z]+/gi) ?? []) // back-pressure, pub/sub
+    for (const compound of text.match(/\b[a-z]+[-/][a-z]+/gi) || []) // back-pressure, pub/sub
         addWord(stem(compound.replace(/[-/]/, '')), section, field, 1);
 }
 
@@ -59,7 +59,7 @@ function setUp(entries) {
         if (!entry.location.includes('#'))
             page = section;
         section.page = page;
-        page.totalLength = (page.totalLength ?? 0) + entry.text.length;
+        page.totalLength = (page.totalLength || 0) + entry.text.length;
         addField(section, section === page ? 'pageTitle' : 'title', `${entry.title} ${entry.names}`);
         addField(section, 'terms', entry.terms);
         addField(section, 'text', entry.text);
@@ -81,15 +81,15 @@ function lookUp(word) {
             continue;
         const weight = known === word ? 1 : PREFIX_WEIGHT / (word.includes('_') && postings.has(word) ? 4 : 1);
         for (const [section, counts] of bySection) {
-            const best = found.get(section) ?? {};
+            const best = found.get(section) || {};
             for (const field in counts)
-                best[field] = Math.max(best[field] ?? 0, weight * counts[field]);
+                best[field] = Math.max(best[field] || 0, weight * counts[field]);
             found.set(section, best);
         }
     }
     const inPages = new Map();
     for (const [section, counts] of found)
-        inPages.set(section.page, (inPages.get(section.page) ?? 0) + (counts.text ?? 0));
+        inPages.set(section.page, (inPages.get(section.page) || 0) + (counts.text || 0));
     const rarity = Math.log(1 + sections.length / (found.size + 5)) * (COMMON.has(word) ? COMMON_WEIGHT : 1);
     return { found, inPages, rarity };
 }
@@ -98,11 +98,11 @@ function scoreOf(section, words, matches) {
     const page = section.page;
     let score = 0, covered = 0, whole = 0;
     for (const { found, inPages, rarity } of matches) {
-        const counts = found.get(section) ?? {};
-        const inTitle = found.get(page)?.pageTitle ?? 0;
-        score += rarity * (WEIGHTS.pageTitle * inTitle + WEIGHTS.title * (counts.title ?? 0) + WEIGHTS.terms * (counts.terms ?? 0) +
-                           WEIGHTS.text * saturated(counts.text ?? 0, section.text.length / meanLength) +
-                           WHOLE_PAGE_WEIGHT * saturated((inPages.get(page) ?? 0) / 4, page.totalLength / meanLength / 8));
+        const counts = found.get(section) || {};
+        const inTitle = (found.get(page) || {}).pageTitle || 0;
+        score += rarity * (WEIGHTS.pageTitle * inTitle + WEIGHTS.title * (counts.title || 0) + WEIGHTS.terms * (counts.terms || 0) +
+                           WEIGHTS.text * saturated(counts.text || 0, section.text.length / meanLength) +
+                           WHOLE_PAGE_WEIGHT * saturated((inPages.get(page) || 0) / 4, page.totalLength / meanLength / 8));
         if (found.has(section) || inTitle)
             covered += rarity;
         else if (inPages.has(page))
@@ -145,7 +145,7 @@ function search(query) {
         .map(section => ({ section, score: scoreOf(section, words, matches) }))
         .sort((a, b) => b.score - a.score);
     for (const hit of hits)
-        pages.set(hit.section.page, [...pages.get(hit.section.page) ?? [], hit].slice(0, SECTIONS_MAX));
+        pages.set(hit.section.page, [...pages.get(hit.section.page) || [], hit].slice(0, SECTIONS_MAX));
     return [...pages].slice(0, PAGES_MAX).map(([page, best]) => {
         if (!best.some(hit => hit.section === page))
             best.push({ section: page, score: 0 });

@@ -49,7 +49,7 @@ test-all|git|cmd git|optional|tells which lines are new, for the checks of new c
 test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
 test-all|pyflakes3|cmd pyflakes3|optional|finds mistakes in new scripts
 test-all|mypy|cmd mypy|optional|checks the types in new scripts
-test-all|eslint|cmd eslint|optional|finds mistakes in the dashboard's JavaScript
+test-all|eslint|cmd eslint|optional|finds mistakes in JavaScript
 test-all|chromium|cmd chromium|optional|shows the dashboard, the site and the template chat in their tests
 test-all|mkdocs-material|material|optional|builds the site for its test
 test-all|patch|cmd patch|required|puts in the bugs that the tests must find

@@ -15,7 +15,8 @@ source_tests = {
   'format': [],               # .clang-format holds
   'skips': [],                # a test that is skipped says why
   'scripts': [],              # shellcheck
-  'new_code': [],             # clang-tidy, more warnings and types, in lines that are new
+  'new_code': [],             # clang-tidy, pyflakes, mypy and ESLint find nothing in new code
+  'linters': [],              # new_code finds a planted fault of each kind
   'third_party': [],          # files of other projects are unchanged, and have their licences
   'results': [],              # the end of a test run counts what ran
   'macro_forms': [],          # each public macro has a typed form in the reference, and the compiler agrees

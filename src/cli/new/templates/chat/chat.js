@@ -44,11 +44,11 @@ async function connect() {
     socket.close();
   }
   showStatus('Connecting…', false);
-  const answer = await fetch('/rooms').catch(() => null);
-  const session = answer?.ok && await answer.json().catch(() => null);
+  const response = await fetch('/rooms').catch(() => Response.error());
+  const session = response.ok && await response.json().catch(() => null);
   if (thisVisit !== visit)
     return;
-  if (!session && answer?.status !== 401)
+  if (!session && response.status !== 401)
     return reconnect();
   $('login').hidden = !!session;
   $('chat').hidden = !session;
