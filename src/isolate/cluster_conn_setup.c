@@ -16,6 +16,7 @@
 #include "cluster/conn/writer.h"
 #include "cluster/signal/link_table.h"
 #include "platform/clock.h"
+#include "port/share.h"
 #include "proc/process/trapping.h"
 
 ES_ATOMS(go, node);
@@ -82,8 +83,8 @@ static void isolated_connection(es_term about)
             es_exit(es_am_noconnection);
     }
     const struct esi_alias alias = {esi_isolated_home(), here.id, there, there.node};
-    es_pid reader = es_spawn_link(esi_read_frames, ES_TUPLE(fd, peer, creation, es_self(), flags,
-                                                            ES_TUPLE(esi_isolated_home(), here, there)));
+    es_pid reader = esi_spawn_borrower(esi_read_frames, ES_TUPLE(fd, peer, creation, es_self(), flags,
+                                                                 ES_TUPLE(esi_isolated_home(), here, there)));
     if (es_pid_is_none(reader))
         es_exit(es_am_noconnection);
     if (!esi_write_signals(fd, peer, flags, here.id ? &alias : NULL))

@@ -1,8 +1,9 @@
 module_tests = ['child', 'timers_and_zombies', 'signals', 'message_policy', 'failed_set_up']
 if not get_option('b_lto') # which binds calls before --wrap redirects them
-  module_tests += 'last_report'
+  module_tests += ['last_report', 'reader_exit']
   module_needs = {'last_report': declare_dependency(
     link_args: '-Wl,--wrap=esi_conn_table_claim,--wrap=esi_send_exit,--wrap=esi_read_frames')}
+  module_needs += {'reader_exit': declare_dependency(link_args: '-Wl,--wrap=esi_read_frames')}
 endif
 
 # The sandbox of isolated children.

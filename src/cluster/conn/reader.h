@@ -9,8 +9,8 @@
  * {Node, Here, There} on the connection to an isolated child: see struct esi_alias. */
 void esi_read_frames(es_term about);
 
-/* Ends the process that reads, and waits until it has ended. The owner of the descriptor calls this before it
- * closes it: the number may soon be another connection's. Process only. */
+/* Ends the process that reads, and waits until it has ended. The connection process calls this before it
+ * breaks the remote links, so that no signal follows their `noconnection`. Process only. */
 void esi_read_end(es_pid reader);
 
 #endif

@@ -33,6 +33,7 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "port/health_check.h"
+#include "port/share.h"
 #include "proc/process/signalled.h"
 #include "proc/process/trapping.h"
 
@@ -214,7 +215,7 @@ static void connection_run(struct connection *c)
     esi_conn_table_set_flags(c->node, c->flags);
     esi_node_events_up(c->node, c->flags & ESI_NODE_PUBLISHED);
     es_pid reader =
-        es_spawn_link(esi_read_frames, ES_TUPLE(c->fd, c->node, c->creation, es_self(), c->flags, none));
+        esi_spawn_borrower(esi_read_frames, ES_TUPLE(c->fd, c->node, c->creation, es_self(), c->flags, none));
     if (es_pid_is_none(reader))
         es_exit(es_am_noconnection); /* no process would read the connection */
     es_log(esi_connection_log_level(es_atom_text(c->node)), "connected to %s", es_atom_text(c->node));

@@ -2,7 +2,7 @@
  *
  * The connection process makes the connection, or takes one that another node has made, and then writes what
  * it gets as messages (writer.h). A second process, linked to it, reads what comes (reader.h). When the
- * connection is lost, both end. */
+ * connection is lost, both end. The reader borrows the descriptor (port/share.h), so it always stops first. */
 #ifndef CLUSTER_CONN_SETUP_H
 #define CLUSTER_CONN_SETUP_H
 

@@ -1,0 +1,83 @@
+/* share.c - spawns a process that uses a descriptor of its parent.
+ *
+ * Destructors run newest first, so the one that stops a borrower runs before those that close the borrowed
+ * descriptors. Its resource is the kill signal, with the borrower in `to`: an exit needs no memory. */
+#include "port/share.h"
+
+#include "link/exit_signal.h"
+#include "proc/mailbox/signal.h"
+#include "proc/process/own.h"
+#include "proc/schedule/schedule.h"
+
+/* A process closes its inbox after its last destructor. seq_cst: pairs with esi_inbox_close(). */
+static bool borrower_has_stopped(uint64_t id)
+{
+    struct esi_process *p = esi_process_slot(id);
+    return atomic_load(&p->inbox) == ESI_INBOX_CLOSED || !esi_process_is(p, id);
+}
+
+/* An exiting process cannot sleep, so it yields. The borrower needs at most one more time slice. */
+static void borrower_stop(void *resource)
+{
+    struct esi_message *kill_signal = resource;
+    const uint64_t id = kill_signal->to;
+    struct esi_process *self = esi_enter();
+    esi_signal_send_direct(id, kill_signal);
+    while (!borrower_has_stopped(id))
+        esi_yield(self);
+    esi_leave();
+}
+
+static void borrower_forget(struct esi_process *self, struct esi_message *kill_signal)
+{
+    esi_disown(self, kill_signal, borrower_stop);
+    esi_message_free(kill_signal);
+}
+
+/* Keeps a parent that restarts its borrowers from accumulating their records. */
+static void borrower_forget_one_stopped(struct esi_process *self)
+{
+    if (!self->extra)
+        return;
+    ESI_LIST_EACH(it, &self->extra->owned)
+    {
+        const struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        if (owned->destructor != borrower_stop)
+            continue;
+        struct esi_message *kill_signal = owned->resource;
+        if (borrower_has_stopped(kill_signal->to)) {
+            borrower_forget(self, kill_signal);
+            return;
+        }
+    }
+}
+
+static es_pid borrower_spawn(struct esi_process *self, void (*function)(es_term), es_term argument)
+{
+    struct esi_message *kill_signal;
+    if (esi_kill_new(self->id, &kill_signal) != ES_OK)
+        goto fail;
+    if (esi_own(self, kill_signal, borrower_stop) != ES_OK)
+        goto free_signal;
+    const es_pid pid = esi_spawn_serving(self, ES_WITH(.link = true), function, argument, 0, NULL, NULL);
+    kill_signal->to = pid.id;
+    if (es_pid_is_none(pid))
+        borrower_forget(self, kill_signal);
+    return pid;
+
+free_signal:
+    esi_message_free(kill_signal);
+fail:
+    esi_fail(self, ES_ENOMEM, "spawn: %s", es_strerror(ES_ENOMEM));
+    return ES_NO_PID;
+}
+
+es_pid esi_spawn_borrower(void (*function)(es_term), es_literal argument)
+{
+    const es_term term = es_lend(argument);
+    struct esi_process *self = esi_enter();
+    borrower_forget_one_stopped(self);
+    const es_pid pid = borrower_spawn(self, function, term);
+    esi_leave();
+    return ESI_LOGGED(pid);
+}
