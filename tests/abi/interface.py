@@ -151,13 +151,20 @@ def guarded_symbols(build):
     return sorted(symbol for symbol in symbols if not symbol.startswith(('__start_', '__stop_')))
 
 
+def values(headers, constants):
+    """Returns a line `CONSTANT == VALUE` for each constant."""
+    prints = ''.join(f'printf("{constant} == %lld\\n", (long long)({constant}));\n' for constant in constants)
+    with tempfile.TemporaryDirectory() as folder:
+        # Some headers declare atoms. Without their constructors, the program needs no library.
+        program = f'{includes(headers)}int main(void) {{ {prints} }}'
+        output(*CC, '-O1', '-Dconstructor(priority)=unused', '-I', headers, '-xc', '-', '-o', f'{folder}/values', text=program)
+        return output(f'{folder}/values')
+
+
 def write_baseline(build):
     headers = ROOT / 'include'
     declarations, constants = read(headers)
-    prints = ''.join(f'printf("{constant} == %lld\\n", (long long)({constant}));\n' for constant in constants)
-    with tempfile.TemporaryDirectory() as folder:
-        output(*CC, '-I', headers, '-xc', '-', '-o', f'{folder}/values', text=f'{includes(headers)}int main(void) {{ {prints} }}')
-        (BASELINE / 'constants.txt').write_text(output(f'{folder}/values'))
+    (BASELINE / 'constants.txt').write_text(values(headers, constants))
     text = re.sub(r'([{;]) ', r'\1\n    ', '\n'.join(declarations)).replace('    }', '}')
     (BASELINE / 'declarations.txt').write_text(text + '\n')
     (BASELINE / 'guarded.txt').write_text('\n'.join(guarded_symbols(build)) + '\n')

@@ -66,6 +66,11 @@ class Baseline(unittest.TestCase):
         no_padding = 'offsetof(struct {0}, esi_reserved) + sizeof((struct {0} *)0)->esi_reserved == sizeof(struct {0})'
         self.expect_none(interface.false_conditions(HEADERS, map(no_padding.format, growing)))
 
+    def test_the_constants_of_the_next_baseline_can_be_computed(self):
+        today = interface.values(HEADERS, interface.read(HEADERS)[1])
+        baseline = (interface.BASELINE / 'constants.txt').read_text()
+        self.assertEqual(set(baseline.splitlines()) - set(today.splitlines()), set())
+
     def test_additions_pass(self):
         headers = self.copy_headers()
         interface.add_fields(headers)

@@ -38,9 +38,10 @@ def file_faults(library: pathlib.Path) -> list[str]:
 def version_faults(root: pathlib.Path, libraries: list[pathlib.Path], coming: str) -> list[str]:
     released = dict(line.split('@@') for file in root.glob('tests/released/*/symbols.txt') for line in file.read_text().split())
     assert released
-    for optional in 'tls', 'sqlite', 'postgres':
-        if not any(optional in library.name for library in libraries):
-            released = {name: version for name, version in released.items() if not name.startswith(f'es_{optional}_')}
+    for optional in 'tls', 'sqlite', 'postgres', 'http', 'sql':
+        if not any(library.name == f'libengset-{optional}.so' for library in libraries):
+            prefix = 'esi?_(http|websocket)_' if optional == 'http' else f'esi?_{optional}_'
+            released = {name: version for name, version in released.items() if not re.match(prefix, name)}
     today = dict(symbol.partition('@@')[::2] for library in libraries for symbol in defined(library, '--dynamic'))
     faults = [f'{name} was released, and is not exported any more' for name in released if name not in today]
     return faults + [f'{name} has the version "{version}", and should have {released.get(name, coming)}'
