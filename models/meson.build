@@ -6,6 +6,7 @@ models = {
   'direct': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'entity': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7', 'BUG=8', 'BUG=9', 'BUG=10', 'BUG=11', 'BUG=12'],
   'file_hold': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
+  'reconnect': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'remote_link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'hand_over': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],
   'inbox': ['BUG=1', 'BUG=2', 'BUG=3'],

@@ -1,4 +1,5 @@
 module_sources = files(
+  'conn/arbiter.c',
   'conn/atom_cache.c',
   'conn/connection_table.c',
   'conn/dispatch.c',

@@ -286,15 +286,16 @@ SHORT_STORY(a_new_route_has_nothing_of_the_one_before)
     esi_conn_table_claim(other_name, b);
     for (int i = 0; i < 2; i++) {
         esi_conn_table_claim(peer_name, a);
-        EXPECT(!esi_conn_table_is_up(peer_name) && !esi_conn_table_is_given_up(peer_name) &&
+        EXPECT(!esi_conn_table_is_up(peer_name) &&
+               esi_conn_table_attempt(peer_name).phase == ESI_CONN_WAITING &&
                !esi_conn_table_has_failed(a.id));
         EXPECT(esi_conn_table_add_bytes(a.id, 7) == 7 && esi_conn_table_add_bytes(a.id, -2) == 5 &&
                esi_conn_table_add_bytes(b.id, 0) == 0);
         esi_conn_table_up(peer_name, a, true);
-        esi_conn_table_give_up(peer_name);
+        esi_conn_table_set_attempt((struct esi_conn_attempt){a, ESI_CONN_PROVING, 1});
         esi_conn_table_fail(a.id);
-        EXPECT(esi_conn_table_is_given_up(peer_name) && esi_conn_table_has_failed(a.id) &&
-               !esi_conn_table_has_failed(b.id));
+        EXPECT(esi_conn_table_attempt(peer_name).phase == ESI_CONN_PROVING &&
+               esi_conn_table_has_failed(a.id) && !esi_conn_table_has_failed(b.id));
         esi_conn_table_drop(peer_name, a);
     }
 }

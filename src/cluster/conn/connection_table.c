@@ -51,8 +51,9 @@ struct traffic {
 struct entry {
     es_atom node;
     es_pid conn, urgent_sender;
-    bool is_up, is_visible, is_given_up, is_urgent_up;
-    uint64_t flags;
+    bool is_up, is_visible, is_urgent_up;
+    enum esi_conn_phase phase;
+    uint64_t serial, flags;
     int64_t up_ns;
     struct route *route; /* NULL: the connection is lost */
     struct traffic *traffic;
@@ -303,22 +304,26 @@ uint64_t esi_conn_table_flags(es_atom node)
     return flags;
 }
 
-void esi_conn_table_give_up(es_atom node)
+struct esi_conn_attempt esi_conn_table_attempt(es_atom node)
 {
-    uint32_t before = esi_uninterrupted_lock(&lock);
-    struct entry *entry = entry_of(node);
-    if (entry)
-        entry->is_given_up = true;
-    esi_uninterrupted_unlock(&lock, before);
-}
-
-bool esi_conn_table_is_given_up(es_atom node)
-{
+    struct esi_conn_attempt attempt = {0};
     uint32_t before = esi_uninterrupted_lock(&lock);
     const struct entry *entry = entry_of(node);
-    bool is_given_up = entry && entry->is_given_up;
+    if (entry)
+        attempt = (struct esi_conn_attempt){entry->conn, entry->phase, entry->serial};
     esi_uninterrupted_unlock(&lock, before);
-    return is_given_up;
+    return attempt;
+}
+
+void esi_conn_table_set_attempt(struct esi_conn_attempt attempt)
+{
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    struct entry *entry = entry_by_id(attempt.conn.id);
+    if (entry) {
+        entry->phase = attempt.phase;
+        entry->serial = attempt.serial;
+    }
+    esi_uninterrupted_unlock(&lock, before);
 }
 
 es_atom esi_conn_table_node(uint64_t conn)

@@ -31,9 +31,24 @@ es_pid esi_conn_table_find_lost(es_atom node);
 void esi_conn_table_set_flags(es_atom node, uint64_t flags);
 uint64_t esi_conn_table_flags(es_atom node);
 
-/* Records that the incoming connection from `node` replaces this node's outgoing attempt. */
-void esi_conn_table_give_up(es_atom node);
-bool esi_conn_table_is_given_up(es_atom node);
+/* How far a connection process has come. Only arbiter.c changes the phase, and only to a later one. */
+enum esi_conn_phase {
+    ESI_CONN_WAITING,       /* it has not begun to connect */
+    ESI_CONN_DIALING,       /* the peer cannot finish its handshake yet */
+    ESI_CONN_PROVING,       /* it sends its proof, and waits for the acknowledgement */
+    ESI_CONN_AUTHENTICATED, /* it has a socket of either direction, or is about to get one */
+    ESI_CONN_FAILED,
+};
+
+struct esi_conn_attempt {
+    es_pid conn;
+    enum esi_conn_phase phase;
+    uint64_t serial; /* of its handshake; 0: none yet */
+};
+
+/* Returns the attempt of the connection process to `node`; all zero: there is none. */
+struct esi_conn_attempt esi_conn_table_attempt(es_atom node);
+void esi_conn_table_set_attempt(struct esi_conn_attempt attempt);
 
 /* Marks the connection as failed: a link or monitor signal was lost for lack of memory, or too many signals
  * are queued. The connection process polls esi_conn_table_has_failed() and closes the connection, which

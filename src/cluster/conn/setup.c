@@ -6,6 +6,7 @@
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/match.h>
+#include <engset/memory.h>
 #include <engset/receive.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -14,6 +15,7 @@
 #include <string.h>
 #include "base/assert.h"
 #include "behaviour/retry.h"
+#include "cluster/conn/arbiter.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/nodedown.h"
 #include "cluster/conn/pending.h"
@@ -36,6 +38,7 @@
 #include "port/share.h"
 #include "proc/process/signalled.h"
 #include "proc/process/trapping.h"
+#include "proc/schedule/schedule.h"
 
 ES_ATOMS(node_discovery, port_, go, take, none, net_sup);
 
@@ -43,8 +46,21 @@ static const char too_many_atoms[] =
     "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
 static const char gone[] = "the other node does not answer, or has another cookie";
 static const char health_check[] = "the caller has closed the connection without a message";
+static const char superseded[] = "the other node has connected to this one, and that connection is lost";
 
-enum { SETUP_MS = 7000, /* as in OTP: for each step */ ADDRESS_MIN_MS = 2000 };
+enum {
+    SETUP_MS = 7000, /* as in OTP: for each step */
+    RIVAL_MS = 500,  /* how long an attempt that has begun waits for an incoming handshake */
+    ADDRESS_MIN_MS = 2000
+};
+
+/* An incoming connection that has superseded an outgoing attempt. */
+struct incoming {
+    bool has_arrived;
+    int fd;
+    uint32_t creation;
+    uint64_t flags;
+};
 
 struct connection {
     int fd;
@@ -52,9 +68,11 @@ struct connection {
     uint32_t creation; /* of the other node */
     uint64_t flags;    /* those that both nodes have sent in the handshake */
     bool is_urgent;    /* urgent_reader.h */
+    uint64_t serial;   /* of an incoming handshake: arbiter.h */
+    struct incoming incoming;
     struct esi_handshake handshake;
     es_term certificate; /* of a node that connects with encryption, during the handshake */
-    char refusal[256];   /* the reason why TLS or the certificate was refused */
+    char refusal[256];   /* the reason why the connection, TLS or the certificate was refused */
 };
 
 /* The deadline of the next step. */
@@ -70,6 +88,41 @@ static void socket_limit_back_off(int fd)
     const int64_t time_ms = esi_tick_back_off_max_ms();
     if (time_ms < LINUX_MAX_MS) /* Linux before 6.15 refuses the option: see signal/urgent.c */
         (void)esi_os_setsockopt(fd, IPPROTO_TCP, RTO_MAX_MS, &(int){(int)time_ms}, sizeof(int));
+}
+
+/* ---- an outgoing attempt beside incoming ones ---- */
+
+/* Waits at most `wait_ms` for hand_over(), or until `monitor` fires. */
+static void incoming_await(struct incoming *incoming, es_ref monitor, int64_t wait_ms)
+{
+    es_ref fired;
+    if (incoming->has_arrived)
+        return;
+    es_receive {
+        es_case(ES_TUPLE(take, &incoming->fd, &incoming->creation, &incoming->flags))
+            incoming->has_arrived = true;
+        es_case_when(ES_TUPLE(es_am_DOWN, &fired, ES_ANY, ES_ANY, ES_ANY), es_ref_equal(fired, monitor)) {
+        }
+        es_after(wait_ms) {
+        }
+    }
+}
+
+/* Enters `phase`, after a wait of at most `wait_ms` for incoming handshakes of the same peer. Returns false if
+ * one of them has superseded this attempt. */
+static bool attempt_advance(struct connection *c, enum esi_conn_phase phase, int64_t wait_ms)
+{
+    const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
+    es_pid rival;
+    while (!esi_arbiter_advance(c->node, phase, wait_ms > 0, &rival)) {
+        if (es_pid_is_none(rival))
+            return false;
+        const es_ref monitor = es_monitor(rival);
+        incoming_await(&c->incoming, monitor, wait_ms);
+        es_demonitor(monitor, ES_DEMONITOR_FLUSH);
+        wait_ms = esi_ms_until(deadline_ns);
+    }
+    return true;
 }
 
 /* ---- the handshake ---- */
@@ -133,25 +186,17 @@ static void admit(struct connection *c)
     }
     if (h->wants_name)
         h->peer_creation = esi_creation_new();
-    /* The name becomes an atom only after the peer has proved the cookie. */
-    if (h->wants_name || es_atom_find(h->peer_name, strlen(h->peer_name), &c->node) != ES_OK ||
-        es_pid_is_none(esi_conn_table_find(c->node)))
-        status = ESI_HANDSHAKE_OK;
-    else if (esi_conn_table_is_up(c->node))
-        status = ESI_HANDSHAKE_IS_ALIVE;
-    else /* both are connecting: the attempt of the greater name goes on */
-        status =
-            strcmp(h->peer_name, esi_self()->name) > 0 ? ESI_HANDSHAKE_OK_SIMULTANEOUS : ESI_HANDSHAKE_NOK;
-    if (status == ESI_HANDSHAKE_OK || status == ESI_HANDSHAKE_OK_SIMULTANEOUS)
-        esi_pending_name_add(h->peer_name);
-    esi_handshake_admit(h, status);
+    status = esi_arbiter_admit(h->peer_name, &c->serial);
+    esi_handshake_admit(h, h->wants_name ? ESI_HANDSHAKE_OK : status);
 }
 
-/* Runs the handshake. Returns NULL if both nodes have proved the cookie, or an error text. */
+/* Runs the handshake. Returns NULL if both nodes have proved the cookie, or an error text. The
+ * acknowledgement of an incoming handshake is left for the caller to send. */
 static const char *shake_hands(struct connection *c, const char *wanted)
 {
     struct esi_handshake *h = &c->handshake;
     uint8_t message[ESI_HANDSHAKE_MAX + 256];
+    const bool is_attempt = wanted && !c->is_urgent;
     uint32_t challenge;
     esi_secret_bytes(&challenge, sizeof challenge);
     *h = (struct esi_handshake){.local_name = esi_self()->name,
@@ -179,13 +224,15 @@ static const char *shake_hands(struct connection *c, const char *wanted)
             return "the other node does not speak Erlang's protocol";
         if (es_read_exactly(c->fd, message, size, step_deadline()) != (int64_t)size)
             return gone;
-        h->is_given_up =
-            wanted && (!es_pid_is_none(esi_pending_name_find(wanted)) || esi_conn_table_is_given_up(c->node));
+        h->is_given_up = is_attempt && esi_arbiter_has_incoming(c->node);
         esi_handshake_take(h, message, size);
         if (h->state == ESI_HANDSHAKE_ASKS)
             admit(c);
+        if (is_attempt && h->state == ESI_HANDSHAKE_ACK && !attempt_advance(c, ESI_CONN_PROVING, RIVAL_MS))
+            return superseded;
     }
-    (void)send_out(c); /* a connection that fails here is found lost at the next read */
+    if (h->state == ESI_HANDSHAKE_FAILED)
+        send_out(c); /* the connection is closed in any case */
     c->creation = h->peer_creation;
     c->flags = h->local_flags & h->peer_flags;
     esi_assert((h->state == ESI_HANDSHAKE_FAILED) == (h->error != NULL));
@@ -205,6 +252,19 @@ static void connection_await_lost(es_atom node)
             }
         es_yield(); /* it may not have notified the others yet */
     }
+}
+
+static void connection_exits(void *unused)
+{
+    (void)unused;
+    esi_conn_table_lose(es_self());
+}
+
+/* Even after a kill, a process that learns of the loss must not find the caller in the connection table. */
+static void connection_lose_at_exit(void)
+{
+    if (es_own(NULL, connection_exits) != ES_OK)
+        es_exit(es_am_noconnection);
 }
 
 /* Sends and receives signals after the handshake, until the connection is lost. The caller traps exits since
@@ -294,39 +354,20 @@ static int64_t reach(const char *node, int64_t time_ms)
                                           : fd;
 }
 
-/* Waits at most `wait_ms` for an incoming connection from the same peer (hand_over()). If one comes, this
- * process sends its queued signals over it. */
-static bool take_over(struct connection *c, int64_t wait_ms)
+/* After a failed attempt, takes over an incoming connection from the same peer, to send the queued signals over
+ * it. Returns false if there is none. */
+static bool take_over(struct connection *c)
 {
-    bool is_taken = false;
-    es_receive {
-        es_case(ES_TUPLE(take, &c->fd, &c->creation, &c->flags))
-            is_taken = true;
-        es_after(wait_ms) {
-        }
-    }
-    return is_taken;
-}
-
-/* If an incoming handshake of the peer is in progress, waits for it. Returns true if this process has taken
- * over that connection. */
-static bool peer_connects_instead(struct connection *c)
-{
-    bool is_taken = false;
-    es_pid other = esi_pending_name_find(es_atom_text(c->node));
-    if (es_pid_is_none(other))
+    const es_ref no_monitor = {0};
+    if (c->handshake.is_refused_as_busy)
+        incoming_await(&c->incoming, no_monitor, SETUP_MS);
+    if (attempt_advance(c, ESI_CONN_FAILED, RIVAL_MS))
         return false;
-    es_ref ref = es_monitor(other);
-    es_receive {
-        es_case(ES_TUPLE(take, &c->fd, &c->creation, &c->flags))
-            is_taken = true;
-        es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
-        }
-        es_after(SETUP_MS) { /* the other node may not have the cookie */
-        }
-    }
-    es_demonitor(ref, ES_DEMONITOR_FLUSH);
-    return is_taken;
+    incoming_await(&c->incoming, no_monitor, SETUP_MS);
+    c->fd = c->incoming.fd;
+    c->creation = c->incoming.creation;
+    c->flags = c->incoming.flags;
+    return c->incoming.has_arrived;
 }
 
 /* A connection belongs to the node. With the group leader of its first sender it would be killed when that
@@ -336,6 +377,27 @@ static void connection_leave_application(void)
     es_info info;
     if (es_process_info(es_whereis(net_sup), &info))
         ESI_RETRY(es_set_group_leader(es_self(), info.group_leader));
+}
+
+/* Connects and runs the handshake. Returns NULL, or an error text. */
+static const char *connection_dial(struct connection *c)
+{
+    if (!attempt_advance(c, ESI_CONN_DIALING, SETUP_MS))
+        return superseded;
+    const int64_t fd = reach(es_atom_text(c->node), SETUP_MS);
+    if (fd < 0) { /* es_last_detail() is the thread's, and may change while this process waits */
+        const char *detail = es_last_detail();
+        (void)snprintf(c->refusal, sizeof c->refusal, "%s", *detail ? detail : es_strerror((es_err)fd));
+        return c->refusal;
+    }
+    c->fd = (int)fd;
+    const char *error =
+        esi_atom_quota_is_spent(c->node) ? too_many_atoms : shake_hands(c, es_atom_text(c->node));
+    if (!error && !attempt_advance(c, ESI_CONN_AUTHENTICATED, 0))
+        error = superseded;
+    if (error)
+        es_close(c->fd);
+    return error;
 }
 
 static void connect_main(es_term node)
@@ -351,28 +413,14 @@ static void connect_main(es_term node)
     }
     if (!es_pid_equal(esi_conn_table_find(c.node), es_self()))
         return;
+    connection_lose_at_exit();
     connection_await_lost(c.node);
-    if (peer_connects_instead(&c)) {
-        connection_run(&c);
-        return;
-    }
-    int64_t fd = reach(es_atom_text(c.node), SETUP_MS);
-    char detail[256]; /* es_last_detail() is the thread's, and may change while this process waits */
-    snprintf(detail, sizeof detail, "%s", es_last_detail());
-    if (fd < 0 && !*detail)
-        snprintf(detail, sizeof detail, "%s", es_strerror((es_err)fd));
-    c.fd = (int)fd;
-    const char *error = fd < 0                            ? detail
-                        : esi_atom_quota_is_spent(c.node) ? too_many_atoms
-                                                          : shake_hands(&c, es_atom_text(c.node));
-    if (error && fd >= 0)
-        es_close(c.fd);
-    if (!error || take_over(&c, c.handshake.is_refused_as_busy ? SETUP_MS : 0)) {
+    const char *error = connection_dial(&c);
+    if (!error || take_over(&c)) {
         connection_run(&c);
         return;
     }
     const bool is_new = esi_failure_history_add_attempt(es_atom_text(c.node), error);
-    esi_conn_table_drop(c.node, es_self());
     /* A hidden node may be a command, which shows each warning as the cause of its failure. */
     es_log(is_new || esi_self()->is_hidden ? ES_LOG_WARNING : ES_LOG_DEBUG, "cannot connect to %s: %s",
            es_atom_text(c.node), error);
@@ -420,44 +468,55 @@ es_err es_disconnect_node(es_atom node)
 
 /* ---- accepting a connection ---- */
 
-/* In this order: a connection that is lost meanwhile is not up either. */
-static bool is_connecting(es_atom node, es_pid conn)
+/* Gives the connection to the process that is trying to make one, since its mailbox has the queued signals. If
+ * that fails, the connection is lost. */
+static void hand_over(const struct connection *c, es_pid to)
 {
-    return !esi_conn_table_is_up(node) && es_pid_equal(esi_conn_table_find(node), conn);
+    es_err error = es_fd_give(c->fd, to);
+    if (error == ES_OK)
+        error = esi_writer_notify(to, ES_TUPLE(take, c->fd, c->creation, c->flags));
+    if (error != ES_OK)
+        ESI_RETRY(es_send_exit(to, es_am_kill));
 }
 
-/* Gives the connection to the process that is trying to make one, since its mailbox has the queued
- * signals. */
-static bool hand_over(const struct connection *c, es_pid to)
+/* Returns the process that must use an accepted connection; ES_NO_PID: it is rejected. The process of an earlier
+ * connection is killed, since it may be blocked in a write. */
+static es_pid connection_claim(const struct connection *c)
 {
-    esi_conn_table_give_up(c->node);
-    return es_fd_give(c->fd, to) == ES_OK &&
-           esi_writer_notify(to, ES_TUPLE(take, c->fd, c->creation, c->flags)) == ES_OK;
+    for (;;) {
+        es_pid conn;
+        const enum esi_verdict verdict = esi_arbiter_claim(c->node, c->serial, &conn);
+        if (verdict != ESI_VERDICT_REPLACE)
+            return verdict == ESI_VERDICT_USE ? conn : ES_NO_PID;
+        ESI_RETRY(es_send_exit(conn, es_am_kill));
+    }
 }
 
-/* Puts an accepted connection into service. If another process is connecting to the peer, that process gets
- * it. If another process has a connection, the peer has declared that one dead, and it is ended. */
+/* Returns true if this node has left the cluster since the handshake began. */
+static bool connection_is_stale(const struct connection *c)
+{
+    return !esi_is_member || c->handshake.local_creation != esi_self()->creation;
+}
+
+/* Acknowledges an accepted connection and puts it into service, unless a later one exists. */
 static void connection_use(struct connection *c)
 {
     esi_assert(c->handshake.state == ESI_HANDSHAKE_DONE);
+    if (connection_is_stale(c))
+        return;
     es_trap_exit(true);
-    for (;;) {
-        const es_pid before = esi_conn_table_claim(c->node, es_self());
-        if (es_pid_equal(before, es_self()))
-            break;
-        if (es_pid_is_none(before) || (is_connecting(c->node, before) && hand_over(c, before)))
-            return;
-        esi_conn_table_lose(before);
-        ESI_RETRY(es_send_exit(before, es_am_kill));
+    connection_lose_at_exit();
+    const es_pid conn = connection_claim(c);
+    if (es_pid_is_none(conn))
+        return;
+    send_out(c); /* a connection that fails here is found lost at the next read */
+    if (!es_pid_equal(conn, es_self())) {
+        hand_over(c, conn);
+        return;
     }
-    esi_pending_name_remove(); /* the connection table has the node now */
     connection_await_lost(c->node);
-    /* This node may have left the cluster during the handshake. After the claim, es_node_leave() finds this
-     * process. */
-    if (esi_is_member && c->handshake.local_creation == esi_self()->creation)
+    if (!connection_is_stale(c)) /* after the claim, es_node_leave() finds this process */
         connection_run(c);
-    else
-        esi_conn_table_drop(c->node, es_self());
 }
 
 /* Replaces `c->fd` by an encrypted connection. A peer that sends nothing gets no state of TLS. */
@@ -498,12 +557,15 @@ static void accept_main(es_term unused)
     es_drop(c.certificate);
     if (!esi_pending_remove() || error == health_check)
         return;
+    const bool is_authenticated = !error;
     if (!error && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
         error = "the table of atoms is full";
     if (!error && esi_atom_quota_is_spent(c.node))
         error = too_many_atoms;
     if (error && !c.handshake.is_refused_as_busy)
         esi_failure_history_add(c.handshake.peer_name, error);
+    if (is_authenticated && (error || c.is_urgent))
+        send_out(&c); /* without the acknowledgement the peer would report a wrong cookie */
     if (!error && c.is_urgent)
         esi_urgent_read(c.fd, c.node, c.handshake.local_creation);
     else if (!error)

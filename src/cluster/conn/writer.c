@@ -35,7 +35,7 @@
 #include "proc/schedule/schedule.h"
 #include "term/build.h"
 
-ES_ATOMS(signal_, watched, forgotten, refused, fired, tick, take, busy, connection);
+ES_ATOMS(signal_, watched, forgotten, refused, fired, tick, busy, connection);
 ES_ATOM(nothing, "");
 
 enum {
@@ -335,7 +335,6 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
     es_term control, payload, object, from;
     es_pid watcher;
     es_ref here, there;
-    int late;
     int64_t weight;
     if (es_match(message, ES_TUPLE(signal_, &control, &payload, &weight)))
         write_signal(w, control, payload, weight);
@@ -353,8 +352,6 @@ static __attribute__((noinline)) bool write_take_other(struct writer *w, es_term
         refuse(w, there, payload);
     else if (es_match(message, ES_TUPLE(es_am_DOWN, &here, ES_ANY, ES_ANY, &payload)))
         down(w, here, payload);
-    else if (es_match(message, ES_TUPLE(take, &late, ES_ANY, ES_ANY)))
-        es_close(late); /* simultaneous connect: the connection is up, so this socket is not needed */
     else if (es_match(message, ES_TUPLE(es_am_gen_call, &from, busy)))
         waiter_add(w, from);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, ES_ANY, &payload))) {

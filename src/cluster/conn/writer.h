@@ -12,7 +12,6 @@
  *   {refused, There, Reason}                        the watcher's call gets no reply: send its DOWN now
  *   {fired, Ref, Reason}                            the remote process that Ref monitors has ended
  *   tick                                            the peer has sent an empty frame
- *   {take, Fd, Creation, Flags}                     a second connection to the peer, which is closed
  *   call `busy`                                     gets its reply when at most `busy_bytes` are queued */
 #ifndef CLUSTER_CONN_WRITER_H
 #define CLUSTER_CONN_WRITER_H

@@ -1,52 +1,12 @@
 /* connect.c - proves how a node calls other nodes, how often it tries, and what it has to do with port
  * mappers. */
-#include "../signal_capture.h"
+#include "steps.h"
 #include "cluster/epmd/server.h"
 #include "cluster/conn/connection_table.h"
 
 ES_ATOMS(node_discovery);
 
 /* ---- calling another node ---- */
-
-/* Returns the listener of a node of the test, which the port mapper knows. */
-static int listen_as(const char *name)
-{
-    es_address address = local_at(0);
-    uint32_t creation;
-    const int fd = (int)es_listen(&address, NULL);
-    EXPECT(es_local_address(fd, &address) == ES_OK);
-    EXPECT(esi_epmd_register(name, esi_address_port(&address), false, &creation, in_ms(1000)) >= 0);
-    return fd;
-}
-
-static bool take_step(int fd, struct esi_handshake *h)
-{
-    uint8_t head[2], bytes[ESI_HANDSHAKE_MAX];
-    if (es_read_exactly(fd, head, 2, in_ms(1000)) != 2 ||
-        es_read_exactly(fd, bytes, head[1], in_ms(1000)) != head[1])
-        return false;
-    esi_handshake_take(h, bytes, head[1]);
-    return true;
-}
-
-/* Takes the call of the node, up to its name. */
-static int take_call(int listener, es_atom as, struct esi_handshake *h)
-{
-    const int fd = (int)es_accept(listener, NULL, in_ms(1000));
-    *h = (struct esi_handshake){
-        .local_name = es_atom_text(as), .cookie = "secret", .local_flags = PLAIN_FLAGS, .local_creation = 77};
-    esi_handshake_begin(h);
-    EXPECT(take_step(fd, h) && h->state == ESI_HANDSHAKE_ASKS);
-    return fd;
-}
-
-static void admit(int fd, struct esi_handshake *h, enum esi_handshake_status status)
-{
-    esi_handshake_admit(h, status);
-    do
-        es_write(fd, h->out, h->out_size, in_ms(1000));
-    while (h->state < ESI_HANDSHAKE_DONE && take_step(fd, h));
-}
 
 SHORT_STORY(what_is_sent_during_a_call_waits_for_its_end)
 {
@@ -166,27 +126,6 @@ SHORT_STORY(of_two_calls_at_once_that_of_the_greater_name_goes_on)
     es_sleep(3000);
     fd = connect_as(peer_name, 0);
     EXPECT(reads_payload(fd, 2));
-}
-
-/* Calls the node, and stops before the proof. */
-static int begin_call(struct esi_handshake *h)
-{
-    const int fd = (int)call_node();
-    *h = (struct esi_handshake){.local_name = "peer@127.0.0.1",
-                                .cookie = "secret",
-                                .local_flags = PLAIN_FLAGS,
-                                .local_creation = 77,
-                                .wanted = "node@127.0.0.1"};
-    esi_handshake_begin(h);
-    es_write(fd, h->out, h->out_size, in_ms(1000));
-    EXPECT(take_step(fd, h) && take_step(fd, h));
-    return fd;
-}
-
-static void end_call(int fd, struct esi_handshake *h)
-{
-    es_write(fd, h->out, h->out_size, in_ms(1000));
-    take_step(fd, h);
 }
 
 SHORT_STORY(a_node_that_is_calling_is_called_only_if_its_call_fails)
