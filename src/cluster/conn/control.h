@@ -41,9 +41,9 @@
     /* {28, From, To, Ref} reason */                                            \
     X(ESI_CONTROL_PAYLOAD_MONITOR_EXIT, 28, 0, 4, 1, 0, dispatch_down)          \
     /* {29, Ref, From, Leader, {M, F, Arity}, Options} arguments */             \
-    X(ESI_CONTROL_SPAWN_REQUEST, 29, 30, 6, 0, ESI_NODE_SPAWN, dispatch_spawn)  \
+    X(ESI_CONTROL_SPAWN_REQUEST, 29, 30, 6, 2, ESI_NODE_SPAWN, dispatch_spawn)  \
     /* {31, Ref, To, Flags, Pid} */                                             \
-    X(ESI_CONTROL_SPAWN_REPLY, 31, 32, 5, 0, 0, dispatch_spawned)               \
+    X(ESI_CONTROL_SPAWN_REPLY, 31, 32, 5, 4, 0, dispatch_spawned)               \
     /* {33, From, Alias} message */                                             \
     X(ESI_CONTROL_ALIAS_SEND, 33, 34, 3, 1, 0, dispatch_alias_send)             \
     /* {35, Id, From, To} */                                                    \
@@ -59,7 +59,7 @@ enum esi_control { ESI_CONTROLS(ESI_CONTROL_NAME) };
 struct esi_control_info {
     uint8_t traced; /* the number of the same message with a seq_trace token; 0: none */
     uint8_t size;   /* of the tuple, without a token; 0: the handler checks it */
-    uint8_t sender; /* the element with the pid whose long messages it waits for; 0: it waits for all */
+    uint8_t sender; /* the element with the pid whose long messages it waits for; 0: all earlier ones */
     uint64_t needs; /* signal/peer_capabilities.c replaces the message if the peer lacks one of these flags */
 };
 

@@ -27,6 +27,7 @@ struct esi_deferred {
     struct esi_deferred *next;
     es_term control, payload;
     int64_t weight;
+    uint64_t arrival;
 };
 
 /* A message that goes in fragments. */
@@ -37,6 +38,7 @@ struct esi_long {
     struct esi_encoder encoder;
     uint64_t sequence, left; /* its sequence id; the fragments still to send */
     int64_t weight;
+    uint64_t arrival; /* less than that of each signal in `deferred` */
     bool has_begun;
     struct esi_deferred *deferred, **deferred_end; /* of the same sender */
 };
@@ -315,41 +317,34 @@ static es_pid sender_of(const struct esi_outgoing *out, es_term control)
     return sender;
 }
 
-static void deferred_add(struct esi_deferred ***end, es_term control, es_term payload, int64_t weight)
+/* Returns the end of the queue in which a new signal must wait; NULL: it need not wait. */
+static struct esi_deferred ***deferred_queue_of(struct esi_outgoing *out, es_term control)
 {
-    struct esi_deferred *deferred = es_alloc(sizeof *deferred);
-    *deferred = (struct esi_deferred){NULL, es_keep(control),
-                                      es_is_none(payload) ? payload : es_keep(payload), weight};
-    **end = deferred;
-    *end = &deferred->next;
+    if (!out->longs)
+        return NULL;
+    const es_pid sender = sender_of(out, control);
+    if (es_pid_is_none(sender))
+        return &out->deferred_end;
+    for (struct esi_long *l = out->longs; l; l = l->next)
+        if (es_pid_equal(l->sender, sender))
+            return &l->deferred_end;
+    return NULL;
 }
 
 /* Defers the signal if it must wait for a long message, and then returns true. */
 static bool defer_if_needed(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
 {
-    if (!out->longs)
+    struct esi_deferred ***end = deferred_queue_of(out, control);
+    if (!end)
         return false;
-    es_pid sender = sender_of(out, control);
-    struct esi_long *l = out->longs;
-    while (l && !es_pid_equal(l->sender, sender))
-        l = l->next;
-    if (l)
-        deferred_add(&l->deferred_end, control, payload, weight);
-    else if (es_pid_is_none(sender))
-        deferred_add(&out->deferred_end, control, payload, weight);
-    return l || es_pid_is_none(sender);
-}
-
-static void deferred_flush(struct esi_outgoing *out, struct esi_deferred *deferred)
-{
-    while (deferred) {
-        struct esi_deferred *next = deferred->next;
-        esi_outgoing_add(out, deferred->control, deferred->payload, deferred->weight);
-        es_drop(deferred->control);
-        es_drop(deferred->payload);
-        es_free(deferred);
-        deferred = next;
-    }
+    struct esi_deferred *deferred = es_alloc(sizeof *deferred);
+    deferred->control = es_keep(control);
+    deferred->payload = es_is_none(payload) ? payload : es_keep(payload);
+    deferred->weight = weight;
+    deferred->arrival = ++out->arrivals;
+    **end = deferred;
+    *end = &deferred->next;
+    return true;
 }
 
 /* ---- long messages ---- */
@@ -361,7 +356,7 @@ static void long_append(struct esi_outgoing *out, struct esi_long *l)
     out->longs_end = &l->next;
 }
 
-static void long_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
+static struct esi_long *long_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)
 {
     esi_assert(out->has_fragments);
     struct esi_long *l = es_alloc(sizeof *l);
@@ -378,17 +373,66 @@ static void long_add(struct esi_outgoing *out, es_term control, es_term payload,
     esi_encode_start(&l->encoder, l->payload);
     l->encoder.alias = out->alias;
     long_append(out, l);
+    return l;
 }
 
+/* Encodes a signal that need not wait, and returns NULL. Or returns it as a new long message. */
+static inline struct esi_long *put_signal(struct esi_outgoing *out, es_term control, es_term payload,
+                                          int64_t weight)
+{
+    if (es_is_atom(control))
+        put_frames(out, payload);
+    else if (!put_frame(out, control, payload))
+        return long_add(out, control, payload, weight);
+    out->weight += weight;
+    return NULL;
+}
+
+/* The same for the first signal of `*queue`, which is removed. */
+static struct esi_long *put_deferred(struct esi_outgoing *out, struct esi_deferred **queue)
+{
+    struct esi_deferred *deferred = *queue;
+    *queue = deferred->next;
+    struct esi_long *l = put_signal(out, deferred->control, deferred->payload, deferred->weight);
+    if (l)
+        l->arrival = deferred->arrival;
+    es_drop(deferred->control);
+    es_drop(deferred->payload);
+    es_free(deferred);
+    return l;
+}
+
+/* Encodes the signals of unknown senders that are older than every long message. */
+static void put_unblocked(struct esi_outgoing *out)
+{
+    uint64_t oldest = UINT64_MAX;
+    for (const struct esi_long *l = out->longs; l; l = l->next)
+        if (l->arrival < oldest)
+            oldest = l->arrival;
+    while (out->deferred && out->deferred->arrival < oldest) {
+        const struct esi_long *l = put_deferred(out, &out->deferred);
+        if (l)
+            oldest = l->arrival;
+    }
+    if (!out->deferred)
+        out->deferred_end = &out->deferred;
+}
+
+/* Encodes the sender's deferred signals, up to its next long message. The rest waits for that one. */
 static void long_end(struct esi_outgoing *out, struct esi_long *l)
 {
     esi_assert(l->left == 0);
-    struct esi_deferred *deferred = l->deferred;
     esi_encode_end(&l->encoder);
     es_drop(l->control);
     es_drop(l->payload);
+    struct esi_long *next = NULL;
+    while (l->deferred && !next)
+        next = put_deferred(out, &l->deferred);
+    if (l->deferred) {
+        next->deferred = l->deferred;
+        next->deferred_end = l->deferred_end;
+    }
     es_free(l);
-    deferred_flush(out, deferred);
 }
 
 int64_t esi_outgoing_written(struct esi_outgoing *out)
@@ -406,12 +450,9 @@ int64_t esi_outgoing_written(struct esi_outgoing *out)
         long_end(out, ended);
         ended = next;
     }
-    if (!out->longs && out->deferred) {
-        struct esi_deferred *deferred = out->deferred;
-        out->deferred = NULL;
-        out->deferred_end = &out->deferred;
-        deferred_flush(out, deferred);
-    }
+    if (out->deferred)
+        put_unblocked(out);
+    esi_check(out->longs || !out->deferred);
     return weight;
 }
 
@@ -500,15 +541,9 @@ static void outgoing_add(struct esi_outgoing *out, es_term control, es_term payl
     esi_check(!out->ended);
     if (defer_if_needed(out, control, payload, weight))
         return;
-    bool is_whole = true;
-    if (es_is_atom(control))
-        put_frames(out, payload);
-    else
-        is_whole = put_frame(out, control, payload);
-    if (is_whole)
-        out->weight += weight;
-    else
-        long_add(out, control, payload, weight);
+    struct esi_long *l = put_signal(out, control, payload, weight);
+    if (l)
+        l->arrival = ++out->arrivals;
 }
 
 void esi_outgoing_add(struct esi_outgoing *out, es_term control, es_term payload, int64_t weight)

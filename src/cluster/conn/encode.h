@@ -1,8 +1,8 @@
 /* cluster/conn/encode.h - encodes signals for another node as frames.
  *
  * A long message is sent in fragments, interleaved with other signals. Later signals of the same sender are
- * deferred until its last fragment, which keeps the order of each sender's signals. All memory belongs to the
- * calling process. */
+ * deferred until its last fragment, which keeps the order of each sender's signals. A signal whose sender is
+ * unknown waits for all earlier signals, and for no later one. All memory belongs to the calling process. */
 #ifndef CLUSTER_CONN_ENCODE_H
 #define CLUSTER_CONN_ENCODE_H
 
@@ -42,11 +42,12 @@ struct esi_outgoing {
     const struct esi_alias *alias;                 /* NULL, or that of an isolated child */
     struct esi_long *longs, **longs_end;           /* a round-robin queue */
     struct esi_long *ended;                        /* their last bytes are ready to be written */
-    struct esi_deferred *deferred, **deferred_end; /* signals that wait until there is no long message */
+    struct esi_deferred *deferred, **deferred_end; /* signals of unknown senders, the oldest first */
     struct esi_last_send last_send;
     size_t head_size; /* of the last frame, up to its terms */
     uint64_t sequences;
-    int64_t weight; /* of the messages whose last byte is among `bytes` */
+    uint64_t arrivals; /* numbers the long messages and deferred signals in the order of their arrival */
+    int64_t weight;    /* of the messages whose last byte is among `bytes` */
 };
 
 /* `flags` are those that both nodes have sent in the handshake. */

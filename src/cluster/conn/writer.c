@@ -40,6 +40,7 @@ ES_ATOM(nothing, "");
 
 enum {
     OUT_BYTES = 65536,     /* a batch of this size is written */
+    BATCH_MESSAGES = 4096, /* so is a batch of so many messages, which may have added no bytes */
     SIGNALS_MAX = 1000000, /* the connection ends when so many are queued */
     CHECK_MS = 100,        /* how often a blocked write checks the queue */
 };
@@ -61,10 +62,12 @@ struct writer {
     uint64_t lacks;     /* esi_peer_capabilities_lacks() */
     struct esi_monitor_table monitors;
     struct esi_outgoing out;
+    int batch_messages; /* received since the last write */
     struct waiter *waiters;
-    bool has_written; /* since the last tick of the other node */
-    bool is_cut;      /* a write failed, perhaps within a frame: nothing may follow */
-    bool is_lost;     /* the reader has ended the connection */
+    int64_t awaited_bytes; /* queued when the oldest waiter came, less those written since */
+    bool has_written;      /* since the last tick of the other node */
+    bool is_cut;           /* a write failed, perhaps within a frame: nothing may follow */
+    bool is_lost;          /* the reader has ended the connection */
 };
 
 /* Queues and counts the message even if the mailbox is full. Senders that can wait then get back-pressure. */
@@ -222,17 +225,25 @@ static void waiter_add(struct writer *w, es_term from)
 {
     struct waiter *waiter = es_alloc(sizeof *waiter);
     *waiter = (struct waiter){w->waiters, es_keep(from)};
+    const int64_t queued_bytes = esi_conn_table_add_bytes(es_self().id, 0);
+    if (!w->waiters)
+        w->awaited_bytes = queued_bytes;
     w->waiters = waiter;
-    if (esi_conn_table_add_bytes(es_self().id, 0) <= esi_busy_bytes())
+    if (queued_bytes <= esi_busy_bytes())
         waiters_release(w);
     else
         log_if_busy(w);
 }
 
-static void written(struct writer *w)
+/* Replies never wait, and may keep the connection busy for ever. So the waiters also continue when as many bytes
+ * have been written as were ahead of them. */
+static void written(struct writer *w, int64_t weight)
 {
-    int64_t weight = esi_outgoing_written(&w->out);
-    if (weight && esi_conn_table_add_bytes(es_self().id, -weight) <= esi_busy_bytes())
+    if (!weight)
+        return;
+    const int64_t queued_bytes = esi_conn_table_add_bytes(es_self().id, -weight);
+    w->awaited_bytes -= weight;
+    if (queued_bytes <= esi_busy_bytes() || w->awaited_bytes <= 0)
         waiters_release(w);
 }
 
@@ -267,9 +278,10 @@ static bool write_out(struct writer *w)
     struct iovec pieces[ESI_OUTGOING_PIECES];
     _Static_assert((int)ESI_OUTGOING_PIECES <= (int)ESI_PIECES_MOST, "one write takes all pieces");
     size_t count = esi_outgoing_pieces(&w->out, pieces);
-    w->has_written = true;
+    w->has_written |= count > 0;
     w->is_cut = count > 0 && !write_pieces(w, pieces, count);
-    written(w);
+    w->batch_messages = 0;
+    written(w, esi_outgoing_written(&w->out));
     return !w->is_cut;
 }
 
@@ -325,8 +337,8 @@ static inline void write_signal(struct writer *w, es_term control, es_term paylo
 {
     if (!w->lacks || !esi_peer_capabilities_replace(w->lacks, control, &w->out))
         esi_outgoing_add(&w->out, control, payload, weight);
-    else if (weight && esi_conn_table_add_bytes(es_self().id, -weight) <= esi_busy_bytes())
-        waiters_release(w);
+    else
+        written(w, weight);
 }
 
 /* Acts on one of the rarer messages of writer.h. False: the connection ends. */
@@ -394,7 +406,8 @@ bool esi_write_signals(int fd, es_atom node, uint64_t flags, const struct esi_al
             es_after(w.out.used || w.out.longs ? 0 : tick_left_ms(&w))
                 is_up = w.out.used || w.out.longs ? write_out(&w) : write_if_due(&w);
         }
-        if (w.out.used >= OUT_BYTES)
+        w.batch_messages++;
+        if (w.out.used >= OUT_BYTES || w.batch_messages >= BATCH_MESSAGES)
             is_up = write_out(&w) && is_up;
     }
     do /* the last signals, if this node ends the connection */

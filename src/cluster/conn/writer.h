@@ -12,7 +12,8 @@
  *   {refused, There, Reason}                        the watcher's call gets no reply: send its DOWN now
  *   {fired, Ref, Reason}                            the remote process that Ref monitors has ended
  *   tick                                            the peer has sent an empty frame
- *   call `busy`                                     gets its reply when at most `busy_bytes` are queued */
+ *   call `busy`                                     gets its reply when at most `busy_bytes` are queued, or
+ *                                                   when as many bytes are written as are queued now */
 #ifndef CLUSTER_CONN_WRITER_H
 #define CLUSTER_CONN_WRITER_H
 

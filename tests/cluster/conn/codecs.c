@@ -296,6 +296,48 @@ SHORT_STORY(a_signal_of_an_unknown_sender_waits_for_all_long_messages)
     EXPECT(are_frames(&out, "W", 0));
 }
 
+SHORT_STORY(a_signal_of_an_unknown_sender_waits_for_no_later_message)
+{
+    struct esi_outgoing out;
+    esi_outgoing_init(&out, ESI_NODE_OURS, NULL);
+    add_bytes(&out, 1, 100000, 0);
+    add_bytes(&out, 1, 100000, 0);
+    add_bytes(&out, 1, 1, 1);
+    esi_outgoing_add(&out, es_lend(ES_TUPLE(28, echo, pid_there(), 0)), es_from_atom(hello), 10);
+    add_bytes(&out, 1, 100000, 0);
+    EXPECT(are_frames(&out, "a2a1", 0));
+    EXPECT(are_frames(&out, "b2b1", 0));
+    EXPECT(are_frames(&out, "WWc2c1", 11));
+}
+
+SHORT_STORY(a_signal_of_an_unknown_sender_passes_no_earlier_message)
+{
+    static const uint8_t zeros[100000];
+    const es_term control = es_keep(ES_TUPLE(2, hello, pid_there()));
+    struct esi_outgoing out;
+    esi_outgoing_init(&out, ESI_NODE_OURS, NULL);
+    for (int i = 0; i < 2; i++)
+        esi_outgoing_add(&out, control, es_lend(ES_T(es_bytes(zeros, sizeof zeros))), 0);
+    EXPECT(are_frames(&out, "a2a1", 0));
+    add_bytes(&out, 1, 100000, 0);
+    add_bytes(&out, 1, 100000, 0);
+    esi_outgoing_add(&out, control, es_from_atom(hello), 1);
+    EXPECT(are_frames(&out, "b2c2b1c1", 0));
+    EXPECT(are_frames(&out, "d2d1", 0));
+    EXPECT(are_frames(&out, "W", 1));
+}
+
+SHORT_STORY(no_signal_of_a_new_process_passes_its_spawn_reply)
+{
+    const es_pid spawned = pid_at(other_name, 2);
+    struct esi_outgoing out;
+    esi_outgoing_init(&out, ESI_NODE_OURS, NULL);
+    add_bytes(&out, 1, 100000, 0);
+    esi_outgoing_add(&out, es_lend(ES_TUPLE(31, ref_there(1), pid_there(), 1, spawned)), es_none(), 1);
+    esi_outgoing_add(&out, es_lend(ES_TUPLE(24, spawned, pid_there())), es_from_atom(hello), 10);
+    EXPECT(are_frames(&out, "WWa2a1", 11));
+}
+
 /* ---- messages between the same two processes ---- */
 
 SHORT_STORY(a_frame_is_the_same_whether_its_control_message_is_repeated_or_written_anew)

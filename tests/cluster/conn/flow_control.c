@@ -4,6 +4,9 @@
 #include "cluster/conn/control.h"
 #include "cluster/conn/connection_table.h"
 #include "../peer.h"
+#include "bounds.h"
+#include "cluster/conn/writer.h"
+#include "cluster/signal/send.h"
 #include "process_memory.h"
 #include "term/copy.h"
 #include "term/external.h"
@@ -130,6 +133,49 @@ SIMULATED_STORY(a_waiting_sender_is_killed_and_the_stream_stays_whole, "DST-17")
     EXPECT(es_send_wait(ES_AT(hello, peer_node()), stop, 0) == ES_EBUSY);
     es_spawn(sends_stop, stop);
     EXPECT(reads_until_stop(fd));
+    es_close(fd);
+    finish();
+}
+
+/* Replies are exempt from back-pressure, and can keep a connection busy for ever. */
+SIMULATED_STORY(a_sender_does_not_wait_for_later_replies, "DST-16")
+{
+    enum { BACKLOG = 10 };
+    static uint8_t bytes[BYTES];
+    const es_term reply = es_keep(es_bytes(bytes, sizeof bytes));
+    begin();
+    const int fd = meet_and_wait(ESI_NODE_OURS);
+    for (int i = 0; i < BACKLOG; i++)
+        esi_remote_send_exempt(ES_AT(hello, peer_node()), reply);
+    es_spawn(sends, 1);
+    es_sleep(10);
+    EXPECT_COMPARE(sent, ==, 0);
+    for (int i = 0; i < 2 * BACKLOG; i++) {
+        esi_remote_send_exempt(ES_AT(hello, peer_node()), reply);
+        EXPECT_COMPARE(es_read_exactly(fd, bytes, BYTES, in_ms(1000)), ==, BYTES);
+    }
+    EXPECT_COMPARE(sent, ==, 1);
+    es_close(fd);
+    finish();
+}
+
+/* The short messages are deferred behind the long one, so they never fill the buffer. */
+SIMULATED_STORY(a_long_message_is_written_although_the_mailbox_is_never_empty, "DST-18")
+{
+    static const uint8_t bytes[8 * BYTES]; /* more than the socket takes */
+    es_info info = {0};
+    begin();
+    const int fd = meet_and_wait(ESI_NODE_OURS);
+    const es_pid conn = esi_conn_table_find(peer_node());
+    EXPECT(es_suspend(conn) == ES_OK);
+    esi_writer_send(conn, hello, ES_T(es_bytes(bytes, sizeof bytes)));
+    for (int i = 0; i < 20000; i++)
+        esi_writer_send(conn, hello, ES_T(i));
+    es_resume(conn);
+    es_sleep(1000);
+    EXPECT_COMPARE(esi_conn_table_urgent(peer_node()).out_bytes, >, 0);
+    EXPECT(es_process_info(conn, &info));
+    EXPECT_COMPARE(info.messages, >, 0);
     es_close(fd);
     finish();
 }
