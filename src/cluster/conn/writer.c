@@ -30,6 +30,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/room.h"
 #include "proc/mailbox/send.h"
+#include "proc/mailbox/send_wait.h"
 #include "proc/node/outside.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -80,13 +81,15 @@ static void writer_push(es_pid conn, struct esi_message *message)
     esi_send_uncounted(conn.id, message);
 }
 
-es_err esi_writer_notify(es_pid conn, es_literal message)
+es_err esi_writer_queue(es_pid conn, es_literal message, int64_t weight)
 {
     struct esi_message *block;
     struct esi_process *self = esi_enter();
     if (!self && !esi_outside_enter())
         return ES_ECLOSED;
     es_err error = esi_message_copy(es_lend(message), &block);
+    if (error == ES_OK && weight)
+        esi_conn_table_add_bytes(conn.id, weight);
     if (error == ES_OK)
         writer_push(conn, block);
     if (self)
@@ -94,6 +97,22 @@ es_err esi_writer_notify(es_pid conn, es_literal message)
     else
         esi_outside_leave();
     return error;
+}
+
+es_err esi_writer_queue_wait(es_pid conn, es_literal message, int64_t weight, int64_t timeout_ms)
+{
+    struct esi_process *self = esi_enter();
+    const es_err error = esi_send_wait_local(self, esi_from_local_pid(conn.id), es_lend(message), timeout_ms);
+    if (error == ES_OK && weight)
+        esi_conn_table_add_bytes(conn.id, weight);
+    esi_charge(self, ESI_REDUCTIONS_A_SEND_WAIT);
+    esi_leave();
+    return error;
+}
+
+es_err esi_writer_notify(es_pid conn, es_literal message)
+{
+    return esi_writer_queue(conn, message, 0);
 }
 
 es_err esi_writer_send(es_pid conn, es_atom name, es_literal message)

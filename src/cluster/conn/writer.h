@@ -27,6 +27,11 @@ enum { ESI_WRITER_CAPACITY = 1024 };
  * the runtime. */
 es_err esi_writer_notify(es_pid conn, es_literal message);
 
+/* As esi_writer_notify() and es_send_wait(). They also add `weight` to the connection's queued bytes, and no kill
+ * comes between the two steps. */
+es_err esi_writer_queue(es_pid conn, es_literal message, int64_t weight);
+es_err esi_writer_queue_wait(es_pid conn, es_literal message, int64_t weight, int64_t timeout_ms);
+
 /* Sends a message to the process `name` of the other node, over this connection only, and without a wait.
  * Process only. */
 es_err esi_writer_send(es_pid conn, es_atom name, es_literal message);

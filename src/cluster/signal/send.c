@@ -101,9 +101,9 @@ static es_err remote_message(uint64_t conn_id, es_literal control, es_term messa
         weight ? ES_TUPLE(signal_, control, message, weight) : ES_TUPLE(signal_, control, message);
     if (!is_exempt && timeout_ms == 0 && esi_conn_table_add_bytes(conn_id, 0) > esi_busy_bytes())
         return ES_EBUSY;
-    es_err error = is_exempt ? esi_writer_notify(conn, signal) : es_send_wait(conn, signal, timeout_ms);
-    if (error == ES_OK && weight && esi_conn_table_add_bytes(conn_id, weight) > esi_busy_bytes() &&
-        !is_exempt)
+    const es_err error = is_exempt ? esi_writer_queue(conn, signal, weight)
+                                   : esi_writer_queue_wait(conn, signal, weight, timeout_ms);
+    if (error == ES_OK && weight && !is_exempt && esi_conn_table_add_bytes(conn_id, 0) > esi_busy_bytes())
         wait_until_written(conn, timeout_ms);
     if (error == ES_ECLOSED)
         return ES_OK;

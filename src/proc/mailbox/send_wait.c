@@ -167,16 +167,9 @@ static const char *why(es_err error)
     }
 }
 
-es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
+es_err esi_send_wait_local(struct esi_process *self, es_term to, es_term message, int64_t timeout_ms)
 {
     char whom[64];
-    if (esi_is_remote(to))
-        return esi_remote_hooks.send ? esi_remote_hooks.send(to, message, timeout_ms) : ES_OK;
-    struct esi_process *self = esi_enter();
-    if (!self)
-        return esi_fail(NULL, ES_ENOPROC,
-                        "send_wait: called in a thread that is no process: es_try_call() waits there until "
-                        "the receiver has come to it");
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
         esi_badarg(self, "send_wait");
     esi_note_signal(self);
@@ -187,7 +180,20 @@ es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
         es_print(whom, sizeof whom, to);
         esi_fail(self, error, "send_wait: %s: %s", whom, why(error));
     }
-    esi_charge(self, 2);
+    return error;
+}
+
+es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
+{
+    if (esi_is_remote(to))
+        return esi_remote_hooks.send ? esi_remote_hooks.send(to, message, timeout_ms) : ES_OK;
+    struct esi_process *self = esi_enter();
+    if (!self)
+        return esi_fail(NULL, ES_ENOPROC,
+                        "send_wait: called in a thread that is no process: es_try_call() waits there until "
+                        "the receiver has come to it");
+    const es_err error = esi_send_wait_local(self, to, message, timeout_ms);
+    esi_charge(self, ESI_REDUCTIONS_A_SEND_WAIT);
     esi_leave();
     return error;
 }

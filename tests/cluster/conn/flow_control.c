@@ -137,6 +137,32 @@ SIMULATED_STORY(a_waiting_sender_is_killed_and_the_stream_stays_whole, "DST-17")
     finish();
 }
 
+static void sends_counted_ones(void)
+{
+    static const char text[100];
+    for (;;)
+        es_send(pid_there(), es_bytes(text, sizeof text));
+}
+
+SIMULATED_STORY(killed_senders_leave_the_count_of_queued_bytes_exact, "DST-17")
+{
+    begin();
+    const int fd = meet_and_wait(ESI_NODE_OURS & ~(ESI_NODE_ATOM_CACHE | ESI_NODE_FRAGMENTS));
+    const es_pid conn = esi_conn_table_find(peer_node());
+    for (int i = 0; i < 10; i++) {
+        const es_pid sender = es_spawn(sends_counted_ones);
+        es_yield();
+        es_send_exit(sender, es_am_kill);
+        wait_for_end(sender);
+        es_spawn(sends_stop, stop);
+        EXPECT(reads_until_stop(fd));
+    }
+    es_sleep(10);
+    EXPECT_COMPARE(esi_conn_table_add_bytes(conn.id, 0), ==, 0);
+    es_close(fd);
+    finish();
+}
+
 /* Replies are exempt from back-pressure, and can keep a connection busy for ever. */
 SIMULATED_STORY(a_sender_does_not_wait_for_later_replies, "DST-16")
 {
