@@ -38,6 +38,15 @@ test|sip-tester|cmd sipp|optional|plays the telephones of the exchange
 test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange
 test|erlang-base|cmd erl|optional|the real Erlang that the semantic cases are compared with
 test|erlang-ssl|file /var/lib/dpkg/info/erlang-ssl.list|optional|Erlang's side of encrypted connections between nodes
+test|curl|cmd curl|optional|the client in the tests of libengset-http, and of the templates http and chat
+test|wrk|cmd wrk|optional|the load in the tests of engset new --template http
+test|python3-websockets|file /usr/lib/python3/dist-packages/websockets|optional|a client in the tests of libengset-http
+test|sqlite3|cmd sqlite3|optional|follows the page about the stores of entities
+test|strace|cmd strace|optional|plays a kernel that has no pidfd for a thread
+test|groff-base|cmd groff|optional|checks the man pages
+test|zsh|cmd zsh|optional|runs the shell completion of engset
+test|g++|cmd g++|optional|compiles C++ for the tests of guarded builds and of upgrades
+test|cmake|cmd cmake|optional|builds a library in the tests of guarded builds
 test-all|g++|cmd g++|required|compiles the public headers as C++
 test-all|clang|cmd clang|required|the second compiler, and ThreadSanitizer
 test-all|lld|cmd ld.lld|optional|links the builds with sanitizers in half the time
@@ -56,16 +65,12 @@ test-all|patch|cmd patch|required|puts in the bugs that the tests must find
 test-all|gcc-aarch64-linux-gnu|cmd aarch64-linux-gnu-gcc|optional|compiles the library for aarch64
 test-all|libc6-dev-arm64-cross|file /usr/aarch64-linux-gnu/include/stdio.h|optional|the headers of the C library for aarch64
 test-all|qemu-user|cmd qemu-aarch64|optional|runs what was compiled for aarch64
-test-all|groff-base|cmd groff|optional|checks the man pages
 test|tmux|cmd tmux|optional|the terminal in the tests of engset top
 test|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_client|optional|must accept the output of engset metrics
 test|systemd|cmd systemd-socket-activate|optional|passes sockets to a node
 test-all|prometheus|cmd prometheus|optional|scrapes the template http; the tests do not need the service that Debian starts
 test-all|pgbouncer|cmd /usr/sbin/pgbouncer|optional|a pooler in the tests of entities; they do not need the service that Debian starts
-test-all|sqlite3|cmd sqlite3|optional|follows the page about the stores of entities
 test-all|promtool|cmd promtool|optional|checks the metrics and the alert rules
-test-all|strace|cmd strace|optional|plays a kernel that has no pidfd for a thread
-test-all|zsh|cmd zsh|optional|runs its completion
 test-all|shellcheck|cmd shellcheck|optional|checks the scripts
 test-all|spin|cmd spin|optional|checks the models of the lock-free parts
 test-all|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time
@@ -79,9 +84,6 @@ test-all|haproxy|cmd /usr/sbin/haproxy|optional|sends PROXY headers to a listene
 test-all|liblua5.4-dev|module lua5.4|optional|a library whose callers crash and must leak nothing
 test-all|libhiredis-dev|module hiredis|optional|a library that must wait without a thread
 test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
-test-all|wrk|cmd wrk|optional|the load in the tests of engset new --template http
-test-all|curl|cmd curl|optional|the client in the README of engset new --template http
-test-all|python3-websockets|file /usr/lib/python3/dist-packages/websockets|optional|a client in the tests of libengset-http
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
 coverage|clang|cmd clang|required|compiles the counters into the code

@@ -5,5 +5,5 @@ foreach name : gdb_tests
     args: [files('test_gdb.py'), meson.project_build_root(), name],
     depends: [libengset.get_shared_lib(), libengset.get_static_lib()],
     env: {'PYTHONPATH': meson.project_source_root() / 'tests/source', 'CC': ' '.join(cc.cmd_array())},
-    suite: 'gdb', timeout: 600)
+    suite: ['gdb', 'all'], timeout: 600)
 endforeach

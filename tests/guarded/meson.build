@@ -1,5 +1,5 @@
 # Guarded programs, built as a user builds them.
-foreach way : has_guarded ? ['optimised', 'unoptimised', 'packaged', 'surroundings'] : []
+foreach way : has_guarded ? ['optimised', 'unoptimised', 'packaged', 'exceptions', 'surroundings'] : []
   test('guarded/' + way, import('python').find_installation(),
     args: [files('test_guarded.py'), meson.project_build_root(), cc.get_id(), way],
     depends: libengset_guarded, suite: ['guarded', 'compiler'], env: test_env, timeout: 600)

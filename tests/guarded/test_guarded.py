@@ -15,7 +15,8 @@ import guarded
 from guarded import faults, source_tree
 import runner
 
-IN_EACH_WAY = 'bugs', 'correct', 'cooperating'  # the way `surroundings` runs all others
+IN_EACH_WAY = 'bugs', 'correct', 'cooperating'
+ALONE = ('exceptions',)  # a way of its own, since it may be skipped; the way `surroundings` runs all others
 WAYS = {
     'optimised': [],
     'unoptimised': ['-O0', '-fno-pie', '-no-pie'],
@@ -75,9 +76,7 @@ def test_start(build):
 
 
 def test_exceptions(build):
-    compiler = {'gcc': 'g++', 'clang': 'clang++'}[build.compiler]
-    if not shutil.which(compiler):
-        return []
+    runner.need({'gcc': 'g++', 'clang': 'clang++'}[build.compiler])
     done = build.run(guarded.program(faults.Build(build.compiler, [*build.flags, '-std=gnu++17'], [*build.library, '-lstdc++'], build.folder), 'throws.cc'))
     return [f'throws.cc: {done}'] if done.returncode else []
 
@@ -93,5 +92,10 @@ if __name__ == '__main__':
         build = faults.Build(compiler, guarded.package(top, '--cflags', 'engset-guarded') + WAYS.get(way, []),
                              [*guarded.package(top, '--libs', 'engset-guarded'), f'-Wl,-rpath,{top}/src'], folder)
         tests = runner.functions() | {name.removeprefix('check_'): test for name, test in vars(guarded).items() if name.startswith('check_')}
-        names = runner.chosen(IN_EACH_WAY if way in WAYS else [name for name in tests if name not in IN_EACH_WAY])
+        if way in WAYS:
+            names = runner.chosen(IN_EACH_WAY)
+        elif way in ALONE:
+            names = runner.chosen([way])
+        else:
+            names = runner.chosen([name for name in tests if name not in IN_EACH_WAY + ALONE])
         source_tree.verdict([fault for name in names for fault in tests[name](build)], len(names))

@@ -7,9 +7,11 @@ foreach version : ['1', '2', '3', '4']
     dependencies: [engset_module_dep, engset_http_dep, openssl.found() ? engset_tls_dep : []],
     override_options: unoptimized)
 endforeach
+# Only the system's Python sees the package python3-websockets.
+http_python = find_program('/usr/bin/python3', 'python3')
 foreach name : ['wire', 'streams'] + (libdw.found() ? ['release'] : [])
-  test('http/' + name, find_program('test_' + name + '.py'),
-    args: [meson.project_build_root(), name == 'release' ? site_modules : site_modules[0]],
+  test('http/' + name, http_python,
+    args: [files('test_' + name + '.py'), meson.project_build_root(), name == 'release' ? site_modules : site_modules[0]],
     depends: [engset_command, engset_node, name == 'release' ? engset_types : []],
     suite: 'http', env: test_env, timeout: 3 * test_timeout)
 endforeach

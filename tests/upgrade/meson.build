@@ -64,9 +64,13 @@ if get_option('b_sanitize') == 'none'
   endforeach
   test('upgrade/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
     depends: [engset_command, engset_node], suite: 'upgrade', env: test_env, timeout: 3 * test_timeout)
-  foreach name : ['daemon', 'failover', 'faulty', 'hibernation', 'library_update', 'listener', 'restart', 'retire', 'rollout', 'run', 'settings', 'signals', 'sockets', 'stacks', 'tables'] + (libdw.found() ? ['channels', 'layout', 'layout_generated', 'representation'] : [])
+  foreach name : ['daemon', 'failover', 'faulty', 'hibernation', 'library_update', 'listener', 'restart', 'rollout', 'run', 'settings', 'signals', 'sockets', 'stacks', 'tables'] + (libdw.found() ? ['channels', 'layout', 'layout_generated', 'representation'] : [])
     test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
       depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+  endforeach
+  foreach name, part : {'retire': ['Retiring', []], 'retire_tools': ['Tools', ['all']]}
+    test('upgrade/' + name, find_program('test_retire.py'), args: [meson.project_build_root(), part[0]],
+      depends: [engset_command, engset_node, engset_types], suite: ['upgrade'] + part[1], env: test_env, timeout: 5 * test_timeout)
   endforeach
   if has_guarded
     test('upgrade/guarded', find_program('test_guarded.py'), args: meson.project_build_root(),

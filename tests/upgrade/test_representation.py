@@ -53,6 +53,8 @@ class Representation(Node):
             if shutil.which(compiler):
                 with self.subTest(compiler):
                     self.check(compiler, cases)
+            else:
+                print(f'left out: {compiler}, which is not installed')
 
     def test_a_node_refuses_such_a_change(self):
         self.build(1, 'account.c', '-DOWNER=char name[64]')

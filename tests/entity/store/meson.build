@@ -13,7 +13,8 @@ foreach name, store : {'Sqlite': 'sqlite', 'Postgres': 'postgres', 'Pooled': 'po
   if store in store_deps
     test('entity/store/format_2_' + name.to_lower(), import('python').find_installation(),
       args: [files('test_format_2.py'), meson.project_build_root(), name],
-      depends: [store_driver, store_counter, store_sample, store_libraries], suite: 'entity', env: test_env, timeout: 300)
+      depends: [store_driver, store_counter, store_sample, store_libraries],
+      suite: name == 'Pooled' ? ['entity', 'all'] : 'entity', env: test_env, timeout: 300)
   endif
 endforeach
 if 'sqlite' in store_deps and get_option('b_sanitize') == 'none'
@@ -25,7 +26,8 @@ foreach name, store : jansson.found() ? {'Sqlite': 'sqlite', 'Postgres': 'postgr
   if store in store_deps
     test('entity/store/service_' + name.to_lower(), import('python').find_installation(),
       args: [files('test_service.py'), meson.project_build_root(), name],
-      depends: [store_counter, store_libraries, engset_command, engset_observe], suite: 'entity', env: test_env, timeout: 300)
+      depends: [store_counter, store_libraries, engset_command, engset_observe],
+      suite: name == 'Pooled' ? ['entity', 'all'] : 'entity', env: test_env, timeout: 300)
   endif
 endforeach
 
