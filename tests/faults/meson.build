@@ -10,3 +10,8 @@ foreach name, suites : {'storm': ['compiler'], 'variants': [], 'system_calls': [
   test('faults/' + name, faults_python, args: [files('test_many.py'), libengset.get_shared_lib(), faults_compiler, name],
     suite: ['faults'] + suites, env: test_env, timeout: 600)
 endforeach
+if host_machine.cpu_family() == 'x86_64'
+  leaves = executable('leaves', 'leaves.c', include_directories: source_include, dependencies: module_dependencies['proc'],
+    c_args: test_args, link_args: [test_link_args, '-Wl,--wrap=dlsym'])
+  test('faults/leaves', faults_python, args: [files('test_leaves.py'), leaves], suite: ['faults', 'all'], env: test_env, timeout: 600)
+endif

@@ -13,7 +13,7 @@ void esi_contain_hint_start(void)
         return;
     /* In glibc 2.41, __assert_fail() ends with a tail call, whose callee aborts in its cold part. */
     esi_libc_set_add(&aborts, (const char *const[]){"__assert_fail", NULL}, true);
-    esi_libc_set_add_branches(&aborts, &aborts);
+    esi_libc_set_add_branches(&aborts);
     esi_libc_set_add(&aborts, (const char *const[]){"abort", NULL}, false);
 }
 

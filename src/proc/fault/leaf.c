@@ -2,7 +2,7 @@
  *
  * A variant in assembly may jump into the code of another variant. So a call is recognised by the function that
  * the caller has named, wherever that has gone since. After a tail call or a call through a pointer there is no
- * such name. Then the frames decide, and the innermost may be in code into which a leaf function branches. */
+ * such name. Then the frames decide, so the set also has the code that the string functions reach. */
 #include <stddef.h>
 #include "proc/fault/leaf.h"
 #include "proc/fault/libc_code.h"
@@ -37,15 +37,15 @@ static const char *const number_names[] = {
 static const char *const search_names[] = {"bsearch", "lfind", "tfind", "twalk", "twalk_r", NULL};
 /* clang-format on */
 
-static struct esi_libc_set leaves, shared;
+static struct esi_libc_set leaves;
 
 void esi_leaves_start(void)
 {
     if (leaves.count > 0)
         return;
     esi_libc_set_add(&leaves, names, false);
-    esi_libc_set_add_branches(&shared, &leaves);
     esi_libc_set_add(&leaves, fortified_names, false);
+    esi_libc_set_add_callees(&leaves);
     esi_libc_set_add(&leaves, search_names, true);
     esi_libc_set_add(&leaves, number_names, true);
 }
@@ -59,9 +59,7 @@ bool esi_leaf_is(const struct esi_libc_call *call)
 {
     if (esi_leaf_holds(call->imported))
         return true;
-    /* The variants call nothing. A neighbour that `shared` holds by mistake needs a frame to hold a lock. */
-    const bool is_in_variant = call->is_frameless && esi_libc_set_holds(&shared, call->places[0]);
-    for (int i = is_in_variant ? 1 : 0; i < call->count; i++) {
+    for (int i = 0; i < call->count; i++) {
         if (!esi_leaf_holds(call->places[i]))
             return false;
     }

@@ -3,8 +3,9 @@
 #include "proc/fault/libc_code.h"
 
 #include <dlfcn.h>
-#include <string.h>
+#include <stddef.h>
 #include "backtrace/import_call.h"
+#include "proc/fault/instruction.h"
 #include "proc/fault/module_kind.h"
 
 /* Adds the function that holds `address`. A function that is missing in a set makes a fault end the node,
@@ -19,79 +20,88 @@ static void libc_set_add_one(struct esi_libc_set *set, uintptr_t address)
     set->functions[set->count++].end = end;
 }
 
-/* Returns where the bytes at `at` lead if they are a direct jump that ends before `end`; otherwise 0. */
-static uintptr_t libc_jump_target(uintptr_t at, uintptr_t end)
+/* Does a function whose last instruction, apart from padding, has this flow continue in the next function?
+ * A call in that position does not return. */
+static bool libc_falls_through(enum esi_flow last)
 {
-#if defined(__x86_64__)
-    int32_t distance;
-    if (end - at < 1 + sizeof distance || *(const uint8_t *)at != 0xe9)
-        return 0;
-    memcpy(&distance, (const void *)(at + 1), sizeof distance);
-    return at + 1 + sizeof distance + (uintptr_t)(intptr_t)distance;
-#elif defined(__aarch64__)
-    if (at % 4 != 0 || end - at < 4 || *(const uint32_t *)at >> 26 != 5)
-        return 0;
-    int32_t distance = (int32_t)(*(const uint32_t *)at << 6) / 16;
-    return at + (uintptr_t)(intptr_t)distance;
-#else
-    (void)at, (void)end;
-    return 0;
-#endif
+    return last == ESI_FLOW_NEXT || last == ESI_FLOW_BRANCH;
 }
 
-/* The same for a conditional or a short jump. */
-static uintptr_t libc_branch_target(uintptr_t at, uintptr_t end)
+/* Returns the function after the padding at `end`, or 0. */
+static uintptr_t libc_next_function(uintptr_t end)
 {
-#if defined(__x86_64__)
-    const uint8_t *code = (const uint8_t *)at;
-    int32_t distance;
-    if (end - at >= 2 && (code[0] == 0xeb || (code[0] & 0xf0) == 0x70))
-        return at + 2 + (uintptr_t)(intptr_t)(int8_t)code[1];
-    if (end - at < 2 + sizeof distance || code[0] != 0x0f || (code[1] & 0xf0) != 0x80)
-        return 0;
-    memcpy(&distance, code + 2, sizeof distance);
-    return at + 2 + sizeof distance + (uintptr_t)(intptr_t)distance;
-#elif defined(__aarch64__)
-    const uint32_t code = at % 4 == 0 && end - at >= 4 ? *(const uint32_t *)at : 0;
-    if ((code & 0xff000000) == 0x54000000 || (code & 0x7e000000) == 0x34000000) /* b.cond, cbz, cbnz */
-        return at + (uintptr_t)((intptr_t)((int32_t)(code << 8) >> 13) * 4);
-    if ((code & 0x7e000000) == 0x36000000) /* tbz, tbnz */
-        return at + (uintptr_t)((intptr_t)((int32_t)(code << 13) >> 18) * 4);
+    enum { PADDING_BYTES_MAX = 64 };
+    for (uintptr_t at = end, next_start, next_end; at < end + PADDING_BYTES_MAX; at++) {
+        if (esi_function_bounds(at, &next_start, &next_end))
+            return at;
+    }
     return 0;
-#else
-    (void)at, (void)end;
-    return 0;
-#endif
 }
 
-void esi_libc_set_add_branches(struct esi_libc_set *set, const struct esi_libc_set *from)
+/* False: execution leaves the function that holds `address` only by calls, as in __stack_chk_fail(). */
+static bool libc_may_return(uintptr_t address)
 {
-    enum { ALIGNMENT_MAX = 64 };
-    const int count = from->count;
-    for (int i = 0; i < count; i++) {
-        const uintptr_t start = from->functions[i].start, end = from->functions[i].end;
-        for (uintptr_t at = start; at < end; at++) {
-            uintptr_t target = libc_jump_target(at, end);
-            if (!target)
-                target = libc_branch_target(at, end);
-            if (target && (target < start || target >= end))
+    uintptr_t start, end;
+    if (!esi_function_bounds(address, &start, &end))
+        return false;
+    enum esi_flow last = ESI_FLOW_NEXT;
+    for (uintptr_t at = start; at < end;) {
+        const struct esi_instruction instruction = esi_instruction_decode(at, end);
+        const bool is_jump = instruction.flow == ESI_FLOW_JUMP || instruction.flow == ESI_FLOW_BRANCH;
+        if (instruction.flow == ESI_FLOW_RETURN)
+            return true;
+        if (is_jump && (instruction.target < start || instruction.target >= end))
+            return true;
+        if (instruction.flow != ESI_FLOW_PADDING)
+            last = instruction.flow;
+        at = instruction.next;
+    }
+    return libc_falls_through(last);
+}
+
+enum follow { FOLLOW_TAIL_CALLS, FOLLOW_BRANCHES, FOLLOW_CALLEES };
+
+static bool libc_is_followed(enum follow follow, enum esi_flow flow, uintptr_t target)
+{
+    uintptr_t start, end;
+    if (follow == FOLLOW_CALLEES)
+        return libc_may_return(target);
+    if (follow == FOLLOW_BRANCHES)
+        return flow != ESI_FLOW_CALL;
+    return flow == ESI_FLOW_JUMP && esi_function_bounds(target, &start, &end) && target == start;
+}
+
+/* Adds what the functions from index `first` on reach, in any number of steps. Instructions are decoded in
+ * order: an operand that looks like a jump could lead to any code, including code that takes a lock. */
+static void libc_set_follow(struct esi_libc_set *set, int first, enum follow follow)
+{
+    for (int i = first; i < set->count; i++) { /* the set grows meanwhile */
+        const uintptr_t start = set->functions[i].start, end = set->functions[i].end;
+        enum esi_flow last = ESI_FLOW_NEXT;
+        for (uintptr_t at = start; at < end;) {
+            const struct esi_instruction instruction = esi_instruction_decode(at, end);
+            const uintptr_t target = instruction.target;
+            if (target && (target < start || target >= end) &&
+                libc_is_followed(follow, instruction.flow, target))
                 libc_set_add_one(set, target);
+            if (instruction.flow != ESI_FLOW_PADDING)
+                last = instruction.flow;
+            at = instruction.next;
         }
-        /* It may also run on into the next function, through the padding before that. */
-        for (uintptr_t alignment = 1; alignment <= ALIGNMENT_MAX; alignment *= 4)
-            libc_set_add_one(set, (end + alignment - 1) & ~(alignment - 1));
+        const uintptr_t next = libc_falls_through(last) ? libc_next_function(end) : 0;
+        if (next && libc_is_followed(follow, ESI_FLOW_NEXT, next))
+            libc_set_add_one(set, next);
     }
 }
 
-/* The bytes are not decoded in order. Those that only look like a jump do not lead to the first instruction
- * of a function. */
-static void libc_set_add_tail_calls(struct esi_libc_set *set, uintptr_t from, uintptr_t to)
+void esi_libc_set_add_branches(struct esi_libc_set *set)
 {
-    for (uintptr_t at = from, start, end; at < to; at++) {
-        uintptr_t target = libc_jump_target(at, to);
-        if (target && esi_function_bounds(target, &start, &end) && target == start)
-            libc_set_add_one(set, target);
-    }
+    libc_set_follow(set, 0, FOLLOW_BRANCHES);
+}
+
+void esi_libc_set_add_callees(struct esi_libc_set *set)
+{
+    libc_set_follow(set, 0, FOLLOW_CALLEES);
 }
 
 void esi_libc_set_add(struct esi_libc_set *set, const char *const names[], bool with_tail_calls)
@@ -103,8 +113,8 @@ void esi_libc_set_add(struct esi_libc_set *set, const char *const names[], bool 
     int first = set->count;
     for (; *names; names++)
         libc_set_add_one(set, (uintptr_t)dlsym(libc, *names));
-    for (int i = first; with_tail_calls && i < set->count; i++) /* the set grows meanwhile */
-        libc_set_add_tail_calls(set, set->functions[i].start, set->functions[i].end);
+    if (with_tail_calls)
+        libc_set_follow(set, first, FOLLOW_TAIL_CALLS);
     dlclose(libc);
 }
 
@@ -116,13 +126,6 @@ bool esi_libc_set_holds(const struct esi_libc_set *set, uintptr_t pc)
     }
     return false;
 }
-
-/* What a call puts on the stack. */
-#if defined(__x86_64__)
-enum { CALL_BYTES = sizeof(uintptr_t) };
-#else
-enum { CALL_BYTES = 0 };
-#endif
 
 bool esi_libc_call_find(struct esi_frame at, struct esi_stack_span stack, struct esi_libc_call *out)
 {
@@ -136,8 +139,6 @@ bool esi_libc_call_find(struct esi_frame at, struct esi_stack_span stack, struct
         out->outermost = out->caller;
         if (out->count == ESI_LIBC_CALL_FRAMES || !esi_unwind_step(&out->caller, stack))
             return false;
-        if (out->count == 0)
-            out->is_frameless = out->caller.sp == at.sp + CALL_BYTES;
         out->places[out->count++] = place;
     }
     out->words.high = out->caller.sp;

@@ -25,9 +25,13 @@ struct esi_libc_set {
  * place on the stack. Call it after esi_module_kinds_start(). */
 void esi_libc_set_add(struct esi_libc_set *set, const char *const names[], bool with_tail_calls);
 
-/* Adds the functions into which one of `from` may branch, conditionally too, and not only to their beginning.
- * On x86-64 that includes some neighbours which are not reached. `from` may be `set`: one step is followed. */
-void esi_libc_set_add_branches(struct esi_libc_set *set, const struct esi_libc_set *from);
+/* Adds the functions that those of the set reach without a call, in any number of steps: by a jump to any of
+ * their instructions, conditional or not, or by falling through. */
+void esi_libc_set_add_branches(struct esi_libc_set *set);
+
+/* The same, but also follows direct calls, and leaves out functions that never return. Those report a failed
+ * check and abort, which takes locks. */
+void esi_libc_set_add_callees(struct esi_libc_set *set);
 
 /* Is `pc` in one of the functions? Async-signal-safe. */
 bool esi_libc_set_holds(const struct esi_libc_set *set, uintptr_t pc);
@@ -38,7 +42,6 @@ struct esi_libc_call {
     int count;                              /* at least 1 */
     uintptr_t places[ESI_LIBC_CALL_FRAMES]; /* innermost first; the last is in the function that was called */
     struct esi_stack_span words;            /* the part of the stack that these frames use */
-    bool is_frameless;                      /* the innermost function has put nothing on the stack */
     struct esi_frame outermost;             /* the last frame in libc */
     struct esi_frame caller;                /* the first frame outside libc */
     /* The function that the caller's instruction names; 0: it names none, or has led to a tail call. */

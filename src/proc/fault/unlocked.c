@@ -40,7 +40,7 @@ void esi_unlocked_start(void)
     if (unlocked.count > 0)
         return;
     esi_libc_set_add(&locking, locking_names, true);
-    esi_libc_set_add_branches(&locking, &locking);
+    esi_libc_set_add_branches(&locking);
     esi_libc_set_add(&unlocked, names, true);
 }
 
