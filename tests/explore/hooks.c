@@ -7,6 +7,8 @@
 #include <linux/membarrier.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/auxv.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "internal.h"
@@ -293,4 +295,24 @@ int __wrap_clock_gettime(clockid_t clock, struct timespec *now)
     uint64_t ns = world_now_ns();
     *now = (struct timespec){.tv_sec = (time_t)(ns / 1000000000), .tv_nsec = (long)(ns % 1000000000)};
     return 0;
+}
+
+/* ------------------------------------------------------------ random bytes */
+
+/* Hash seeds are constant, so that every execution explores the same interleavings and can replay a schedule. */
+
+unsigned long __real_getauxval(unsigned long type);
+unsigned long __wrap_getauxval(unsigned long type);
+unsigned long __wrap_getauxval(unsigned long type)
+{
+    static const uint64_t seed[2] = {1, 2};
+    return type == AT_RANDOM ? (unsigned long)seed : __real_getauxval(type);
+}
+
+ssize_t __wrap_getrandom(void *bytes, size_t size, unsigned flags);
+ssize_t __wrap_getrandom(void *bytes, size_t size, unsigned flags)
+{
+    (void)flags;
+    memset(bytes, 0x5b, size);
+    return (ssize_t)size;
 }

@@ -19,7 +19,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'runq': [],
     'late': [],
     'table': [],
-    'term_table': ['sched_yield', 'esi_shard_admit_reader', 'esi_random_bytes'],
+    'term_table': ['sched_yield', 'esi_shard_admit_reader'],
     'stacks': [],
     'hand_over': ['esi_switch_out'],
     'sleep': ['esi_poller_wait', 'esi_poller_interrupt'],
@@ -57,7 +57,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
     'known': {'known-lock': 'link/name.c', 'name-candidate': 'link/name.c', 'group-unused': 'link/group.c'},
     'connections': {'traffic-late': 'cluster/conn/connection_table.c', 'route-pair': 'cluster/conn/connection_table.c'},
     'chan_cache': {'cache-taken': 'chan/slab.c'},
-    'registry': {'registry-next': 'link/registry/store.c', 'registry-ending': 'link/registry/store.c',
+    'registry': {'registry-next': 'link/registry/store.c', 'registry-ending': 'link/registry/store.c', 'registry-twice': 'link/registry/store.c',
       'registry-poll': 'link/registry/await.c', 'registry-listing': 'link/registry/listing.c', 'registry-index': 'link/registry/listing.c'},
     'chan': {'alt-again': 'chan/alt.c', 'chan-claim': 'chan/exchange.c', 'chan-copy': 'chan/waiter.c', 'chan-payload': 'chan/process_init_exit.c'},
     'par': {'par-last': 'chan/par.c', 'par-frames': 'proc/schedule/worker.c', 'barrier-ends': 'chan/barrier_count.c'},
@@ -91,7 +91,7 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   explore_stand_ins = ['malloc', 'calloc', 'realloc', 'free', 'aligned_alloc', 'mmap', 'mmap64', 'munmap', 'madvise', 'esi_stack_discard',
     'memcpy', 'memmove', 'memset',
     'pthread_mutex_lock', 'pthread_mutex_trylock', 'pthread_mutex_unlock',
-    'pthread_spin_lock', 'pthread_spin_trylock', 'pthread_spin_unlock', 'syscall', 'pause', 'clock_gettime']
+    'pthread_spin_lock', 'pthread_spin_trylock', 'pthread_spin_unlock', 'syscall', 'pause', 'clock_gettime', 'getauxval', 'getrandom']
   foreach name, stand_ins : explored
     wraps = test_link_args + '-Wl,-z,now' # lld puts the table of lazy bindings among the data that the explorer watches
     foreach function : explore_stand_ins + stand_ins

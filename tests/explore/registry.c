@@ -23,6 +23,18 @@ static struct esi_process *holder;
 static es_pid holder_pid, waiters[WAITERS];
 static es_err results[WAITERS] = {ES_EBUSY, ES_EBUSY};
 
+/* Two keys in one partition share a lock, and have other interleavings than two keys that do not. The first key
+ * is that of NAME. */
+static int second_key;
+
+static int partitions_in_use(void)
+{
+    int count = 0;
+    for (int i = 0; i < ESI_PARTITIONS; i++)
+        count += esi_registries.partitions[i].by_hash.root != NULL;
+    return count;
+}
+
 static void run_0(void)
 {
     stage_run(0);
@@ -139,13 +151,28 @@ static void second_found_it_free(void)
 
 /* ---- an end against readers ---- */
 
-static void set_up_member(void)
+static void set_up_member(int partitions)
 {
     set_up_start();
     stage_become(2, holder);
     esi_registry_ready(holder);
-    explore_expect(es_registry_join(rooms, 2, ES_TUPLE(rooms, 3)) == ES_OK);
+    for (second_key = 2;; second_key++) {
+        explore_expect(es_registry_join(rooms, second_key, ES_TUPLE(rooms, 3)) == ES_OK);
+        if (partitions_in_use() == partitions)
+            break;
+        explore_expect(es_registry_leave(rooms, second_key) == ES_OK);
+    }
     esi_worker_become(NULL);
+}
+
+static void set_up_member_together(void)
+{
+    set_up_member(1);
+}
+
+static void set_up_member_apart(void)
+{
+    set_up_member(2);
 }
 
 /* From here on a monitor says `noproc`. */
@@ -168,7 +195,7 @@ static void lists_members(void)
 {
     es_term members = es_nil();
     const bool was_gone = holder_is_gone();
-    explore_expect(es_registry_members(rooms, 2, &members) == ES_OK);
+    explore_expect(es_registry_members(rooms, second_key, &members) == ES_OK);
     if (es_is_nil(members))
         explore_expect(holder_is_gone());
     else
@@ -182,7 +209,7 @@ static void lists_keys(void)
     const bool was_gone = holder_is_gone();
     explore_expect(es_registry_all_keys(rooms, &keys) == ES_OK);
     explore_expect(!was_gone || es_is_nil(keys));
-    explore_expect(es_match(keys, ES_LIST(1, 2)) || holder_is_gone());
+    explore_expect(es_match(keys, ES_LIST(1, second_key)) || holder_is_gone());
     es_drop(keys);
 }
 
@@ -190,13 +217,13 @@ static void lists_keys_of_holder(void)
 {
     es_term keys = es_nil();
     explore_expect(es_registry_keys(rooms, holder_pid, &keys) == ES_OK);
-    explore_expect(es_match(keys, ES_LIST(1, 2)) || holder_is_gone());
+    explore_expect(es_match(keys, ES_LIST(1, second_key)) || holder_is_gone());
     es_drop(keys);
 }
 
 static void counts_members(void)
 {
-    const int64_t count = es_registry_member_count(rooms, 2);
+    const int64_t count = es_registry_member_count(rooms, second_key);
     explore_expect(count == 1 || (count == 0 && holder_is_gone()));
 }
 
@@ -237,11 +264,35 @@ static void one_has_the_name(void)
     explore_expect(results[!winner] == ES_EEXIST);
 }
 
+static unsigned partition_of_name(es_term name)
+{
+    struct esi_registry_lookup lookup;
+    explore_expect(esi_registries_lock_key(name, &lookup) == ES_OK);
+    esi_registries_unlock(lookup.hash);
+    return esi_partition_of(lookup.hash);
+}
+
+static void set_up_keys_together(void)
+{
+    set_up_rivals();
+    second_key = 2;
+    while (partition_of_name(ES_VIA(rooms, second_key)) != partition_of_name(NAME))
+        second_key++;
+}
+
+static void set_up_keys_apart(void)
+{
+    set_up_rivals();
+    second_key = 2;
+    while (partition_of_name(ES_VIA(rooms, second_key)) == partition_of_name(NAME))
+        second_key++;
+}
+
 static void registers(int number)
 {
     stage_become(number, rivals[number]);
     stage_worker(number)->in_runtime = 0;
-    explore_expect(es_registry_register(rooms, number) == ES_OK);
+    explore_expect(es_registry_register(rooms, number == 0 ? 1 : second_key) == ES_OK);
 }
 
 static void registers_0(void)
@@ -283,25 +334,54 @@ static void each_charge_counts(void)
 }
 
 static const struct explore_script scripts[] = {
-    {"a process that ends is found until a monitor can tell of its end",
-     set_up_member,
+    {"a process that ends is found until a monitor can tell of its end (one partition)",
+     set_up_member_together,
      {holder_ends, looks_up},
      nothing_is_left,
      0},
-    {"a member that ends is listed whole or not at all",
-     set_up_member,
+    {"a process that ends is found until a monitor can tell of its end (two partitions)",
+     set_up_member_apart,
+     {holder_ends, looks_up},
+     nothing_is_left,
+     0},
+    {"a member that ends is listed whole or not at all (one partition)",
+     set_up_member_together,
      {holder_ends, lists_members, lists_keys},
      nothing_is_left,
      0},
-    {"a member that ends counts once or not at all",
-     set_up_member,
+    {"a member that ends is listed whole or not at all (two partitions)",
+     set_up_member_apart,
+     {holder_ends, lists_members, lists_keys},
+     nothing_is_left,
+     0},
+    {"a member that ends counts once or not at all (one partition)",
+     set_up_member_together,
+     {holder_ends, counts_members},
+     nothing_is_left,
+     0},
+    {"a member that ends counts once or not at all (two partitions)",
+     set_up_member_apart,
      {holder_ends, counts_members},
      nothing_is_left,
      0},
     {"one of two processes gets a name", set_up_rivals, {reserves_0, reserves_1}, one_has_the_name, 0},
-    {"the first two keys make one registry", set_up_rivals, {registers_0, registers_1}, both_keys_count, 0},
-    {"the keys of a process that ends are read before they are freed",
-     set_up_member,
+    {"the first two keys make one registry (one partition)",
+     set_up_keys_together,
+     {registers_0, registers_1},
+     both_keys_count,
+     0},
+    {"the first two keys make one registry (two partitions)",
+     set_up_keys_apart,
+     {registers_0, registers_1},
+     both_keys_count,
+     0},
+    {"the keys of a process that ends are read before they are freed (one partition)",
+     set_up_member_together,
+     {holder_ends, lists_keys_of_holder},
+     nothing_is_left,
+     0},
+    {"the keys of a process that ends are read before they are freed (two partitions)",
+     set_up_member_apart,
      {holder_ends, lists_keys_of_holder},
      nothing_is_left,
      0},

@@ -36,13 +36,6 @@ void __wrap_esi_shard_admit_reader(struct esi_shard *shard, int scheduler)
     __real_esi_shard_admit_reader(shard, scheduler);
 }
 
-/* The secret of a set is the same in each run, so that a schedule can be replayed. */
-void __wrap_esi_random_bytes(void *bytes, size_t size);
-void __wrap_esi_random_bytes(void *bytes, size_t size)
-{
-    memset(bytes, 0x5b, size);
-}
-
 static void set_up_with(es_table_kind kind, bool has_heir)
 {
     esi_link_is_wanted();
