@@ -1,5 +1,5 @@
 # libengset-http, as the versions of an application under `engset run`. tests/fuzz has its parsers.
-module_tests = ['order']
+module_tests = ['long_lived', 'order']
 site_modules = []
 foreach version : ['1', '2', '3', '4']
   site_modules += shared_module('site_' + version, 'site.c',

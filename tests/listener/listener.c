@@ -1,6 +1,7 @@
 /* listener.c - a listener's address, limits and children, and its stop. */
 #include <sys/resource.h>
 #include <unistd.h>
+#include "accumulation.h"
 #include "client.h"
 
 ES_ATOMS(door, address, max_connections, key_file);
@@ -68,6 +69,41 @@ STORY(a_client_beyond_the_limit_waits_for_a_connection_to_end, "")
     EXPECT_READ(third, "3\n");
     EXPECT_ECHO(second, "2\n");
     EXPECT_COMPARE(es_start_child(listener, 0, &pid, NULL), !=, ES_OK);
+}
+
+STORY(two_listeners_have_their_own_limits_and_lifetimes, "")
+{
+    const es_pid listeners[2] = {es_start(&lines, 0), es_start(&lines, 0)};
+    int fds[4];
+    for (int i = 0; i < 4; i++) {
+        fds[i] = dial(listeners[i % 2]);
+        EXPECT_ECHO(fds[i], "a\n");
+    }
+    EXPECT_INT(es_stop_process(listeners[0], es_am_shutdown, ES_INFINITY), ES_OK);
+    EXPECT_ECHO(fds[1], "b\n");
+    EXPECT_INT(connections(listeners[1]), 2);
+    es_close(fds[3]);
+    EXPECT_ECHO(dial(listeners[1]), "c\n");
+}
+
+static es_pid long_lived_listener;
+static int long_lived_fd;
+
+static void uses_an_old_and_a_new_connection(void)
+{
+    say(long_lived_fd, "big\n");
+    EXPECT_INT(es_read_exactly(long_lived_fd, big, BIG, soon()), BIG);
+    const int fd = dial(long_lived_listener);
+    EXPECT_ECHO(fd, "a\n");
+    es_close(fd);
+    await_connections(1);
+}
+
+SHORT_STORY(a_listener_keeps_nothing_of_its_connections_nor_a_connection_of_its_output)
+{
+    long_lived_listener = es_start(&lines, 0);
+    long_lived_fd = dial(long_lived_listener);
+    EXPECT_NO_ACCUMULATION(long_lived_listener, uses_an_old_and_a_new_connection, 10);
 }
 
 STORY(output_counts_for_the_memory_limit, "")

@@ -1,8 +1,11 @@
 /* application_settings.c - settings as C values, and the text of a start phase that fails. */
 #include <engset/application.h>
+#include "accumulation.h"
+#include "expect.h"
 #include "outcome.h"
+#include "supervise/setting_sources.h"
 
-ES_ATOMS(bad_setting, phase);
+ES_ATOMS(bad_setting, phase, port);
 
 ES_SUPERVISOR(root, .intensity = 1);
 ES_APPLICATION(
@@ -20,6 +23,47 @@ STORY(a_setting_is_read_as_a_c_value, "")
     EXPECT(strcmp(es_setting_text("shop", "string"), "Mü€") == 0);
     EXPECT(strcmp(es_setting_text("shop", "on"), "true") == 0);
     EXPECT(strcmp(es_setting_text("shop", "empty"), "") == 0);
+}
+
+ES_APPLICATION(mail, .supervisor = &root, .reads_environment = true,
+               .env = "#{port => 25, log_file => none}");
+ES_APPLICATION(site, .supervisor = &root, .reads_environment = true, .needs = ES_NEEDS("mail"),
+               .env = "#{port => 80, pid_file => none}");
+
+/* Without its key in the application's own .env, a variable that ends in _FILE names a secret. */
+static void play_with_variables(void (*body)(void))
+{
+    setenv("SITE_PID_FILE", "/missing/pid", 1);
+    setenv("MAIL_LOG_FILE", "/missing/log", 1);
+    setenv("MAIL_PORT", "587", 1);
+    play_real(body);
+}
+
+STORY_WITH(two_applications_read_the_environment_with_their_own_defaults, 1, "", play_with_variables)
+{
+    esi_settings_read(&site_application, (es_args){0, NULL});
+    EXPECT_TEXT(es_setting_text("site", "pid_file"), "/missing/pid");
+    EXPECT_TEXT(es_setting_text("mail", "log_file"), "/missing/log");
+    EXPECT_INT(es_setting_int("site", "port", 0, 1000), 80);
+    EXPECT_INT(es_setting_int("mail", "port", 0, 1000), 587);
+}
+
+static void configures_starts_and_stops_one_of_two(void)
+{
+    EXPECT_INT(es_application_set_env("mail", port, "smtp"), ES_OK);
+    EXPECT_INT(es_application_set_env("site", port, 8080), ES_OK);
+    EXPECT_INT(es_application_start("site", ES_START_TEMPORARY, ES_INFINITY, NULL), ES_OK);
+    EXPECT_INT(es_application_stop("site", ES_INFINITY), ES_OK);
+    EXPECT_INT(es_application_unload("site"), ES_OK);
+    char *text = es_setting_text("mail", "port");
+    EXPECT_TEXT(text, "smtp");
+    es_free(text);
+}
+
+SIMULATED_STORY(the_controller_keeps_nothing_of_an_old_setting_or_an_unloaded_application, "")
+{
+    EXPECT_INT(es_application_start("mail", ES_START_TEMPORARY, ES_INFINITY, NULL), ES_OK);
+    EXPECT_NO_ACCUMULATION(es_self(), configures_starts_and_stops_one_of_two, 8);
 }
 
 static void reads_digit(const char *key)

@@ -1,6 +1,8 @@
-/* leftovers.c - EXPECT_LEAVES_NOTHING() notices each kind of leftover, and accepts a cache. */
+/* leftovers.c - EXPECT_LEAVES_NOTHING() and EXPECT_NO_ACCUMULATION() notice each kind of leftover, and accept
+ * a cache. */
 #include "leftovers.h"
 #include <engset.h>
+#include "accumulation.h"
 #include "ending.h"
 
 enum { HOUR_MS = 3600000, CALLS_MAX = 1 + LEFTOVERS_CALLS * LEFTOVERS_SERIES_MAX };
@@ -98,4 +100,49 @@ SHORT_STORY(each_kind_is_noticed_and_a_cache_is_not)
         }
     }
     close(fd);
+}
+
+static size_t array_bytes, array_bytes_max;
+
+/* Most calls allocate nothing. */
+static void appends_to_an_array(void)
+{
+    enum { ELEMENT_BYTES = 1024 };
+    const size_t needed_bytes = (size_t)++call_count * ELEMENT_BYTES;
+    if (needed_bytes <= array_bytes || needed_bytes > array_bytes_max)
+        return;
+    array_bytes = array_bytes ? 2 * array_bytes : ELEMENT_BYTES;
+    free(blocks[0]);
+    blocks[0] = malloc(array_bytes);
+}
+
+static void kills_the_peer(void)
+{
+    es_send_exit(peer, es_am_kill);
+}
+
+static const char *accumulation_of(void (*operation)(void))
+{
+    static char text[80];
+    call_count = 0;
+    array_bytes = 0;
+    const bool is_absent = accumulation_is_absent(peer, operation, 8, 5, text, sizeof text);
+    free(blocks[0]);
+    blocks[0] = NULL;
+    return is_absent ? "nothing" : text;
+}
+
+SHORT_STORY(accumulation_and_an_exit_are_noticed_and_a_bounded_buffer_is_not)
+{
+    static const enum kind kinds[] = {OTHER_MESSAGE, OTHER_MONITOR, PROCESS, TIMER, TERM, ALIAS};
+    peer = es_spawn(monitors_when_told);
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        kind = kinds[i];
+        EXPECT_IN(accumulation_of(leaves_one), reports[kind]);
+    }
+    array_bytes_max = SIZE_MAX;
+    EXPECT_IN(accumulation_of(appends_to_an_array), "bytes");
+    array_bytes_max = 16384;
+    EXPECT_IN(accumulation_of(appends_to_an_array), "nothing");
+    EXPECT_IN(accumulation_of(kills_the_peer), "has exited");
 }

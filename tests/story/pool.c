@@ -2,6 +2,8 @@
 #include <engset/pool.h>
 #include <engset/server.h>
 #include <engset/sys.h>
+#include "accumulation.h"
+#include "expect.h"
 #include "story.h"
 #include "quiet.h"
 #include "outcome.h"
@@ -410,6 +412,41 @@ SIMULATED_STORY(a_pool_outlasts_messages_and_requests_that_are_not_for_it, "")
     EXPECT(es_sys_replace_state(pool, r) == ES_EINVAL && has(pool, 1, 0));
 }
 
+/* ---- two pools ---- */
+
+static es_pid pools[2];
+
+/* Takes every worker of both pools, and exits without returning them. */
+static void takes_from_both(void)
+{
+    es_pid taken;
+    for (int i = 0; i < 2; i++)
+        EXPECT_INT(es_pool_take(pools[i], STORY_PATIENCE_MS, &taken), ES_OK);
+}
+
+static void borrows_from_both_in_each_way(void)
+{
+    es_pid taken[2], other;
+    for (int first = 0; first < 2; first++) {
+        for (int i = 0; i < 2; i++)
+            EXPECT_INT(es_pool_take(pools[i], STORY_PATIENCE_MS, &taken[i]), ES_OK);
+        EXPECT_INT(es_pool_give(pools[first], taken[first]), ES_OK);
+        es_pool_give(pools[first], taken[!first]); /* the wrong pool */
+        EXPECT_INT(es_pool_take(pools[!first], 1, &other), ES_ETIMEOUT);
+        EXPECT_INT(es_pool_give(pools[!first], taken[!first]), ES_OK);
+    }
+    wait_for_end(es_spawn(takes_from_both));
+    EXPECT(has(pools[0], 1, 0));
+    EXPECT(has(pools[1], 1, 0));
+}
+
+SIMULATED_STORY(two_pools_lend_independently_and_keep_nothing_of_a_loan, "")
+{
+    pools[0] = up(&narrow_pool);
+    pools[1] = up(&narrow_pool);
+    EXPECT_NO_ACCUMULATION(pools[0], borrows_from_both_in_each_way, 8);
+}
+
 int main(void)
 {
     be_quiet();
@@ -436,6 +473,7 @@ int main(void)
         cmocka_unit_test(a_worker_comes_back_after_a_call_that_was_late),
         cmocka_unit_test(a_replacement_whose_init_fails_ends_the_pool_and_the_other_workers),
         cmocka_unit_test(a_pool_outlasts_messages_and_requests_that_are_not_for_it),
+        cmocka_unit_test(two_pools_lend_independently_and_keep_nothing_of_a_loan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,6 @@
 /* registry.c - proves engset/registry.h: names, groups, and the start of a behaviour under a name. */
 #include <engset.h>
+#include "accumulation.h"
 #include "registry_story.h"
 
 ES_ATOMS(rooms, topics, who, in_init, result, refuse, crash, at_once, joined, news);
@@ -392,6 +393,29 @@ static void expect_keys(es_literal expected)
     EXPECT_EQUAL(keys, expected);
     EXPECT_INT(es_registry_key_count(topics), (int64_t)es_list_length(keys));
     es_drop(keys);
+}
+
+static void uses_a_new_key_in_two_registries(void)
+{
+    static int key;
+    key++;
+    const es_atom first = key % 2 ? rooms : topics, second = key % 2 ? topics : rooms;
+    EXPECT_INT(es_registry_register(rooms, key), ES_OK);
+    EXPECT_INT(es_registry_register(topics, key), ES_OK);
+    EXPECT_INT(es_registry_join(rooms, key, "value"), ES_OK);
+    EXPECT_INT(es_registry_join(topics, key, "value"), ES_OK);
+    EXPECT_INT(es_registry_unregister(first, key), ES_OK);
+    EXPECT_INT(es_registry_leave(first, key), ES_OK);
+    EXPECT_INT(es_registry_key_count(first), 0);
+    EXPECT_EQUAL(es_registry_whereis(second, key), es_self());
+    EXPECT_INT(es_registry_member_count(second, key), 1);
+    EXPECT_INT(es_registry_unregister(second, key), ES_OK);
+    EXPECT_INT(es_registry_leave(second, key), ES_OK);
+}
+
+REGISTRY_STORY(two_registries_are_independent_and_keep_nothing_of_a_removed_key, play_in_ten_worlds)
+{
+    EXPECT_NO_ACCUMULATION(es_self(), uses_a_new_key_in_two_registries, 16);
 }
 
 REGISTRY_STORY(the_keys_of_a_registry_and_the_members_of_a_group_are_counted, play)

@@ -1,4 +1,5 @@
 /* post.c - messages of an outbox, as a program and an operator see them. */
+#include "accumulation.h"
 #include "entity/extra.h"
 #include "wallets.h"
 
@@ -126,6 +127,40 @@ SIMULATED_STORY(a_full_outbox_and_a_wrong_receiver_are_refused, "")
         EXPECT_INT(
             esi_outbox_add(&extra, es_lend(ES_TUPLE("payees", 1)), es_lend(ES_T(i)), es_bytes("", 0), 1),
             i < ESI_OUTBOX_MESSAGES_MAX ? ES_OK : ES_EFULL);
+}
+
+enum { POSTS_THAT_FILL = 8 };
+
+static es_bin large_payload(void)
+{
+    static const uint8_t bytes[ESI_OUTBOX_BYTES_MAX / POSTS_THAT_FILL];
+    return es_bytes(bytes, sizeof bytes);
+}
+
+static void posts_to_two_receivers_and_sets_an_alarm(void)
+{
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(1), large_payload())), ES_OK);
+    EXPECT_INT(DO(PAYER(1), PAY(2, 1)), ES_OK);
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, es_wall_ms() + 1)), ES_OK);
+    es_sleep(SETTLE_MS);
+}
+
+SHORT_STORY(an_entity_keeps_nothing_of_delivered_messages_and_past_alarms)
+{
+    wallets_start();
+    EXPECT_INT(DIGITS(PAYER(1)), 0);
+    EXPECT_NO_ACCUMULATION(world.called, posts_to_two_receivers_and_sets_an_alarm, POSTS_THAT_FILL);
+}
+
+SHORT_STORY(a_dropped_message_frees_its_share_of_the_outbox)
+{
+    wallets_start();
+    wallets_stop();
+    es_start(&payers, 0);
+    for (int i = 0; i < POSTS_THAT_FILL; i++) {
+        EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(1), large_payload())), ES_OK);
+        EXPECT_TERM(ask_host(drop, ES_TUPLE("payees", 1)), "{ok,dropped}");
+    }
 }
 
 /* Its alarm posts to the payee with the same key, and deletes the row. */

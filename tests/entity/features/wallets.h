@@ -25,6 +25,7 @@ static struct {
     int64_t again_ms;   /* not 0: the alarm sets itself again, once */
     bool expires, is_poison_harmless;
     int64_t rang_ms[8];
+    es_pid called; /* the entity that has handled the latest call */
     char detail[ESI_DETAIL_BYTES];
 } world;
 
@@ -85,6 +86,7 @@ static inline es_answer wallet_call(wallet *self, es_term request, es_from from)
 {
     es_err error = ES_OK;
     (void)from;
+    world.called = es_self();
     for (size_t i = 0; i < es_tuple_size(request); i++)
         error = wallet_do(self, es_tuple_get(request, i));
     snprintf(world.detail, sizeof world.detail, "%s", es_last_detail());
