@@ -12,6 +12,7 @@
 #include "base/map.h"
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
+#include "proc/process/exited.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
 #include "proc/schedule/schedule.h"
@@ -284,7 +285,7 @@ static void reader_visit(struct reader *r, struct esi_map_node *node)
         if (pid.node && r->is_local)
             continue;
         reader_visit(r, node->right);
-        if (!pid.node && esi_process_has_ended(pid.id))
+        if (!pid.node && esi_process_has_exited(pid.id))
             continue;
         r->first = pid;
         for (size_t i = 0; r->wants_list && i < member->count; i++) {

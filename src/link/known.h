@@ -8,7 +8,7 @@
 #ifndef LINK_KNOWN_H
 #define LINK_KNOWN_H
 
-#include "proc/process/process.h"
+#include "proc/process/exited.h"
 
 /* Returns the process if it is alive; it then has KNOWN and will call esi_known_process_ends_hook. NULL: not
  * alive. With the table's lock held. */
@@ -18,21 +18,13 @@ static inline struct esi_process *esi_known_alive(uint64_t id)
     if (!p || !esi_process_is(p, id))
         return NULL;
     atomic_fetch_or_explicit(&p->flags, ESI_FLAG_KNOWN, memory_order_seq_cst);
-    if (atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_CLOSED ||
-        esi_process_was_stranded(p))
-        return NULL;
-    /* Ids are never used twice: if the slot still has `id`, the inbox was that process's own. A flag set on
-     * another process does no harm. */
-    return esi_process_is(p, id) ? p : NULL;
+    return esi_process_has_exited(id) ? NULL : p; /* a flag set on a later process does no harm */
 }
 
 /* The same question about a process that has an entry already. It writes nothing, and needs no lock. */
 static inline bool esi_known_is_alive(uint64_t id)
 {
-    struct esi_process *p = esi_process_slot(id);
-    if (!p || atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_CLOSED)
-        return false;
-    return !esi_process_was_stranded(p) && esi_process_is(p, id);
+    return !esi_process_has_exited(id);
 }
 
 #endif

@@ -196,7 +196,7 @@ static bool monitor_target_runs(const struct esi_process *target)
     return false;
 }
 
-/* A process closes its inbox before it gives up its names and descriptors. While it does that on another core, the
+/* A process closes its inbox before it gives up its descriptors. While it does that on another core, the
  * DOWN waits. The time has a limit, since the end may block in a crash report. Two ends never wait for each other. */
 static void monitor_await_end(uint64_t id)
 {

@@ -5,7 +5,9 @@
  *   the others              yes    no: under `lock`
  *
  * I1  A chunk is never removed. An entry is the id of the process that has the name, or 0.
- * I2  Under the lock: `name` of a process is its atom exactly if the atom's entry is its id.
+ * I2  Under the lock: `name` of a process is its atom exactly if the atom's entry is its id. The
+ *     exception is a process that has exited: its entry counts as free, and may be overwritten. It keeps
+ *     `name` for its crash report.
  * I3  An entry's process is alive, or has not yet called forget(), see link/known.h. Ids are never used
  *     twice, so an old id that a thread read just before never means another process.
  * I4  A process that ends without a name takes no lock. While an entry may hold its id, it finds itself in
@@ -60,12 +62,29 @@ static entry *entry_make(es_atom name)
     return &chunk[number_of(name) & (CHUNK_NAMES - 1)];
 }
 
+/* Returns the id of the living process that has the name of `e`, or 0. */
+static inline uint64_t entry_holder(entry *e)
+{
+    /* acquire: pairs with the release in name_give(): a thread that finds a process by its name sees what was
+     * done before the registration. */
+    uint64_t id = atomic_load_explicit(e, memory_order_acquire);
+    while (id && esi_process_has_exited(id)) {
+        /* The name may have moved to another process before this one exited. */
+        const bool has_forgotten = esi_process_has_ended(id);
+        const uint64_t next = atomic_load_explicit(e, memory_order_acquire);
+        if (next == id) {
+            esi_assert(!has_forgotten); /* I3 */
+            return 0;
+        }
+        id = next;
+    }
+    return id;
+}
+
 uint64_t esi_name_find(es_atom name)
 {
     entry *e = name_entry_of(name);
-    /* acquire: pairs with the release in name_give(): a thread that finds a process by its name sees what was
-     * done before the registration. */
-    return e ? atomic_load_explicit(e, memory_order_acquire) : 0;
+    return e ? entry_holder(e) : 0;
 }
 
 /* Under the lock; `p` is alive or not yet started. */
@@ -74,8 +93,8 @@ static es_err name_give(es_atom name, struct esi_process *p)
     entry *e = entry_make(name);
     if (!e)
         return ES_ENOMEM;
-    if (atomic_load_explicit(e, memory_order_relaxed) || atomic_load_explicit(&p->name, memory_order_relaxed))
-        return ES_ETAKEN; /* relaxed: both are written under the lock */
+    if (entry_holder(e) || atomic_load_explicit(&p->name, memory_order_relaxed))
+        return ES_ETAKEN; /* relaxed: it is written under the lock */
     atomic_store_explicit(&p->name, name.w, memory_order_relaxed);
     /* Takes effect here. release: pairs with esi_name_find(). */
     atomic_store_explicit(e, atomic_load_explicit(&p->id, memory_order_relaxed), memory_order_release);
@@ -85,8 +104,10 @@ static es_err name_give(es_atom name, struct esi_process *p)
 /* Frees the name of `p`. Under the lock. */
 static void name_take(es_atom name, struct esi_process *p)
 {
+    entry *e = name_entry_of(name);
     /* release: a thread that finds the name free (and may then take it) sees what the earlier owner did. */
-    atomic_store_explicit(name_entry_of(name), 0, memory_order_release);
+    if (atomic_load_explicit(e, memory_order_relaxed) == p->id) /* I2 */
+        atomic_store_explicit(e, 0, memory_order_release);
     /* Last, for I4. release: pairs with the acquire in esi_name_forget(). */
     atomic_store_explicit(&p->name, 0, memory_order_release);
 }
@@ -201,8 +222,8 @@ es_pid es_whereis(es_atom name)
 static int64_t list_chunk(int64_t number, entry *chunk, es_atom *names, int64_t max, int64_t count)
 {
     for (int64_t i = 0; i < CHUNK_NAMES; i++) {
-        if (!atomic_load_explicit(&chunk[i], memory_order_relaxed))
-            continue; /* relaxed: reads only whether the name was in use, no other data */
+        if (!entry_holder(&chunk[i]))
+            continue;
         if (count < max)
             names[count] = (es_atom){(uint64_t)(number << CHUNK_BITS | i) << 3 | ESI_TAG_ATOM};
         count++;

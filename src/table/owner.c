@@ -1,6 +1,7 @@
 /* owner.c - what concerns a whole table: its creation, its change of owner, and its end. */
 #include "table/owner.h"
 
+#include <sched.h>
 #include "link/known.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
@@ -80,6 +81,28 @@ static bool owner_admit(uint64_t id)
 {
     atomic_store(&next_owner, id);
     return esi_known_alive(id);
+}
+
+/* If the owner of `table` has exited, lets it take the lock, and returns true: the caller looks again. The
+ * owner is running on another thread, and owner_ends() is its next step. `table` may be NULL. */
+static bool table_yield_to_exited_owner(const struct esi_term_table *table)
+{
+    if (!table || !table->owner || !esi_process_has_exited(table->owner))
+        return false;
+    pthread_mutex_unlock(&esi_catalog_lock);
+    sched_yield();
+    pthread_mutex_lock(&esi_catalog_lock);
+    return true;
+}
+
+/* Returns the table, whose owner has not exited, or NULL. May release the lock meanwhile. */
+static struct esi_term_table *table_find(es_table handle)
+{
+    uint64_t id;
+    struct esi_term_table *table = esi_catalog_find(handle, &id);
+    while (table_yield_to_exited_owner(table))
+        table = esi_catalog_find(handle, &id);
+    return table;
 }
 
 /* Returns the message for the next owner, which table_move() completes; NULL: no memory. */
@@ -240,9 +263,8 @@ enum right { MAY_WRITE, OWNS };
 static struct esi_term_table *table_enter(const char *function, es_table handle, enum right right,
                                           struct esi_process **self)
 {
-    uint64_t id;
     *self = catalog_enter(function);
-    struct esi_term_table *table = esi_catalog_find(handle, &id);
+    struct esi_term_table *table = table_find(handle);
     const char *refusal = table ? esi_table_refusal(table, (*self)->id, true) : ESI_TABLE_IS_MISSING;
     if (table && right == OWNS && table->owner != (*self)->id)
         refusal = "has another owner";
@@ -267,11 +289,9 @@ static const char *options_refusal(const es_table_options *options, bool has_out
 
 static es_err table_open(struct esi_process *self, const es_table_options *options, es_table *out)
 {
+    struct esi_term_table *table = options->name.w ? table_find(es_from_atom(options->name)) : NULL;
     if (!owner_admit(self->id) || !esi_catalog_reserve(self->id, options->name))
         return ES_ENOMEM;
-    uint64_t id;
-    struct esi_term_table *table =
-        options->name.w ? esi_catalog_find(es_from_atom(options->name), &id) : NULL;
     const es_err error = table ? table_take_back(self, options, table) : table_create(self, options, &table);
     if (table)
         out->w = table->handle;
@@ -340,9 +360,8 @@ es_err esi_table_set_heir(es_table table, es_pid heir)
 
 bool esi_table_info_get(es_table table, es_table_info *out)
 {
-    uint64_t id;
     struct esi_process *self = catalog_enter("es_table_info_get");
-    struct esi_term_table *found = esi_catalog_find(table, &id);
+    struct esi_term_table *found = table_find(table);
     const es_table_info info = found ? table_describe(found) : (es_table_info){0};
     catalog_leave(self, NULL);
     if (found)
@@ -364,6 +383,8 @@ static bool catalog_describe(uint64_t index, es_table_info *out)
     struct esi_process *self = esi_enter();
     pthread_mutex_lock(&esi_catalog_lock);
     struct esi_term_table *table = (void *)(uintptr_t)esi_sparse_get(esi_catalog, index);
+    while (table_yield_to_exited_owner(table))
+        table = (void *)(uintptr_t)esi_sparse_get(esi_catalog, index);
     const es_table_info info = table && table->id ? table_describe(table) : (es_table_info){0};
     if (self)
         catalog_leave(self, NULL);

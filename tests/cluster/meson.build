@@ -1,5 +1,5 @@
 module_tests = [
-  'discover', 'io', 'observer', 'pg', 'tables',
+  'discover', 'exited', 'io', 'observer', 'pg', 'tables',
   'conn/admission', 'conn/codecs', 'conn/connect', 'conn/faulty_peer', 'conn/flow_control', 'conn/handshake',
   'conn/malformed_input', 'conn/overload', 'conn/read_coalescing', 'conn/replacement',
   'global/locks_and_conflicts', 'global/sync',

@@ -6,6 +6,7 @@
 #include <engset/memory.h>
 #include "base/assert.h"
 #include "base/list.h"
+#include "proc/process/exited.h"
 #include "term/atom.h"
 
 struct name {
@@ -80,9 +81,13 @@ void esi_names_delete_node(struct esi_names *names, es_atom node)
 es_pid esi_names_find(const struct esi_names *names, es_term key, es_term *method)
 {
     const struct name *name = (const struct name *)(const void *)esi_term_map_find(&names->by_name, key);
-    if (name && method)
+    if (!name)
+        return ES_NO_PID;
+    if (!name->pid.node && esi_process_has_exited(name->pid.id)) /* its DOWN has not been handled yet */
+        return ES_NO_PID;
+    if (method)
         *method = name->method;
-    return name ? name->pid : ES_NO_PID;
+    return name->pid;
 }
 
 bool esi_names_has(const struct esi_names *names, es_pid pid)

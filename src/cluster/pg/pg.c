@@ -19,6 +19,7 @@
 #include "cluster/replica.h"
 #include "cluster/pg/groups.h"
 #include "cluster/pg/scope.h"
+#include "proc/process/exited.h"
 #include "proc/process/root.h"
 
 ES_ATOMS(join_local, leave_local, join, leave, ready, start_);
@@ -129,7 +130,7 @@ static es_err ask(es_atom scope, es_literal request, es_term *out)
 es_err esi_pg_join(es_atom scope, es_term group, es_pid pid)
 {
     es_term answer = es_none();
-    if (pid.node || esi_process_has_ended(pid.id))
+    if (pid.node || esi_process_has_exited(pid.id))
         return es_fail(ES_ENOPROC, "pg: the process has ended, or belongs to another node");
     es_err error = ask(scope, ES_TUPLE(join_local, group, pid), &answer);
     es_drop(answer);

@@ -3,18 +3,46 @@
  *
  * The request is a signal, so it arrives after all that the caller sent before. A process that computes
  * takes no signals, perhaps for ever. For such a process the watchdog looks at the signals that have
- * arrived, and answers. */
+ * arrived, and answers.
+ *
+ * The answer only ends the wait: the result is always that of esi_process_has_exited(). A process that is
+ * exiting answers by its exit. Its destructors may depend on the caller, so that wait has a limit. */
 #include "proc/call/alive.h"
 
 #include "platform/clock.h"
 #include "proc/call/call.h"
+#include "proc/call/deferred.h"
 #include "proc/node/outside.h"
+#include "proc/process/exited.h"
 #include "proc/schedule/schedule.h"
+
+/* Longer than a deferred kill and the wait for linked children together. */
+enum { EXIT_WAIT_MS = 5000 };
+
+/* Other threads read the two fields without synchronisation. The result is exact if they have seen the
+ * process waiting, and a hint otherwise. */
+__attribute__((noinline, no_sanitize("thread"))) static bool alive_is_exiting(const struct esi_process *p)
+{
+    const volatile struct esi_process *v = p;
+    return v->is_doomed || v->is_ending;
+}
+
+/* Turns the request into a call that the exit of `self` answers. False: the request needs an answer now. */
+static bool alive_answer_at_exit(struct esi_process *self, const struct esi_message *request)
+{
+    const uint64_t caller = request->words[0], reference = request->words[1];
+    if (!alive_is_exiting(self))
+        return false;
+    return esi_call_serve(self, caller, reference) == ES_OK;
+}
 
 /* words: the caller, the reference. */
 static void alive_arrive(struct esi_process *self, struct esi_message *block)
 {
-    esi_answer(block, es_from_atom(self->is_doomed ? es_am_false : es_am_true));
+    if (alive_answer_at_exit(self, block))
+        esi_message_free(block);
+    else
+        esi_answer(block, es_from_atom(es_am_true));
 }
 
 static void alive_nobody(struct esi_message *block)
@@ -61,21 +89,31 @@ static bool is_plainly_alive(struct esi_process *p, uint64_t id)
 {
     return !(atomic_load_explicit(&p->flags, memory_order_seq_cst) & ESI_FLAG_SIGNALS) &&
            atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_WAITING &&
-           esi_process_is(p, id);
+           !alive_is_exiting(p) && esi_process_is(p, id);
 }
 
-static bool is_there(struct esi_process *p, es_pid pid)
+/* Waits until the process `id` has handled the signals of `self`, or has exited. */
+static void alive_await_signals(struct esi_process *self, uint64_t id)
 {
-    return p && esi_process_is(p, pid.id) &&
-           atomic_load_explicit(&p->inbox, memory_order_acquire) != ESI_INBOX_CLOSED &&
-           !esi_process_was_stranded(p);
+    struct esi_process *p = esi_process_slot(id);
+    while (!esi_process_has_exited(id) && !is_plainly_alive(p, id)) {
+        es_term answer;
+        struct esi_message *request = esi_request_new(&alive_kind);
+        if (!request)
+            esi_end_with(self, es_from_atom(es_am_system_limit));
+        const uint64_t deadline_ns = esi_clock_now_ns() + (uint64_t)EXIT_WAIT_MS * ESI_NS_PER_MS;
+        const es_err error =
+            esi_ask_until(self, id, request, esi_reference_any(), deadline_ns, tell_watchdog, &answer);
+        if (error == ES_OK || alive_is_exiting(p))
+            return;
+    }
 }
 
 static bool is_there_from_outside(es_pid pid)
 {
     if (pid.node || !esi_outside_enter())
         return false;
-    bool is_here = is_there(esi_process_slot(pid.id), pid);
+    bool is_here = !esi_process_has_exited(pid.id);
     esi_outside_leave();
     return is_here;
 }
@@ -85,17 +123,12 @@ bool es_is_alive(es_pid pid)
     struct esi_process *self = esi_enter();
     if (!self)
         return is_there_from_outside(pid);
-    struct esi_process *p = pid.node ? NULL : esi_process_slot(pid.id);
-    es_term answer = es_from_atom(es_am_false);
-    bool is_here = is_there(p, pid);
-    if (es_pid_equal(pid, esi_process_pid(self)) || (is_here && is_plainly_alive(p, pid.id))) {
-        answer = es_from_atom(es_am_true);
-    } else if (is_here) {
-        struct esi_message *request = esi_request_new(&alive_kind);
-        if (!request)
-            esi_end_with(self, es_from_atom(es_am_system_limit));
-        esi_ask_until(self, pid.id, request, esi_reference_any(), ESI_NO_DEADLINE, tell_watchdog, &answer);
+    bool is_alive = es_pid_equal(pid, esi_process_pid(self));
+    if (!is_alive && !pid.node) {
+        if (!self->is_doomed) /* a wait would cut the caller's destructor short */
+            alive_await_signals(self, pid.id);
+        is_alive = !esi_process_has_exited(pid.id);
     }
     esi_leave();
-    return es_is(answer, es_am_true);
+    return is_alive;
 }

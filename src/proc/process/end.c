@@ -3,9 +3,8 @@
  *   1  es_own()'s destructors run, newest first, in user mode: a fault in one does not keep the others
  *      from running
  *   2  its memory is freed
- *   3  the inbox closes: from here on a push fails, and the sender handles that; the crash report is
- *      written
- *   4  its tables end or go to their heirs; names and groups are free
+ *   3  the inbox closes, and the process has exited (exited.h): a push fails, and its names count as free
+ *   4  its tables end or go to their heirs; the crash report is written; its names and groups are removed
  *   5  links and monitors are told: a process that hears of the end finds all of the above done
  *   6  waiting messages are freed and waiting signals are answered, in steps, so that no other process is
  *      held up */
@@ -326,6 +325,12 @@ ESI_INLINE void end_for_others(struct esi_process *self, bool may_yield, bool ke
 {
     esi_check(keeps_memory || esi_list_is_empty(&self->memory));
     close_inbox(self);
+    /* seq_cst: after the close; pairs with a thread that sets KNOWN and then checks whether the inbox is
+     * closed. */
+    const uint32_t flags = atomic_load_explicit(&self->flags, memory_order_seq_cst);
+    /* Nothing may block or yield between the close and this call: table/owner.c waits for it. */
+    if ((flags & ESI_FLAG_KNOWN) && esi_table_hooks.process_ends)
+        esi_table_hooks.process_ends(self);
     esi_probe(EXIT, self->id, self->reason.w, 0);
     if (self->is_faulted || (self->extra && self->extra->trace) ||
         (self->ends_itself && esi_report_is_awaited(self)))
@@ -334,14 +339,8 @@ ESI_INLINE void end_for_others(struct esi_process *self, bool may_yield, bool ke
         esi_code_hooks.crashed(self, self->reason);
     if (self->hand && !keeps_memory)
         free_hand(self);
-    /* seq_cst: after the close; pairs with a thread that sets KNOWN and then checks whether the inbox is
-     * closed. */
-    uint32_t flags = atomic_load_explicit(&self->flags, memory_order_seq_cst);
-    if (flags & ESI_FLAG_KNOWN) {
-        if (esi_table_hooks.process_ends)
-            esi_table_hooks.process_ends(self);
+    if (flags & ESI_FLAG_KNOWN)
         esi_known_process_ends_hook(self);
-    }
     if (flags & ESI_FLAG_DECIDES)
         esi_report_undecided(self->id);
     esi_check(esi_attachments_are_counted(self));

@@ -4,6 +4,7 @@
 #include <string.h>
 #include "platform/clock.h"
 #include "proc/process/charge.h"
+#include "proc/process/exited.h"
 #include "proc/process/kin.h"
 #include "proc/process/label.h"
 #include "proc/node/hooks.h"
@@ -20,14 +21,6 @@
 #else
 #define AS_THEY_ARE __attribute__((noinline, no_sanitize_thread))
 #endif
-
-static bool is_open(struct esi_process *p, uint64_t id)
-{
-    /* acquire: pairs with esi_inbox_open(): this thread sees the fields that were filled in before. The id
-     * is then that of the process or of a later one. */
-    return atomic_load_explicit(&p->inbox, memory_order_acquire) != ESI_INBOX_CLOSED &&
-           !esi_process_was_stranded(p) && esi_process_is(p, id);
-}
 
 static AS_THEY_ARE void info_read_plain(const struct esi_process *p, es_info *out)
 {
@@ -73,7 +66,7 @@ static bool process_info(es_pid pid, es_info *out)
 {
     struct esi_process *p = pid.node || !pid.id ? NULL : esi_process_slot(pid.id);
     es_info info = {.pid = pid};
-    if (!p || !is_open(p, pid.id))
+    if (!p || esi_process_has_exited(pid.id))
         return false;
     read_published(p, &info);
     info_read_plain(p, &info);
@@ -86,7 +79,7 @@ static bool process_info(es_pid pid, es_info *out)
     esi_label_get(pid.id, info.label);
     /* The loads above come before the one below, which tells whose fields they were. */
     atomic_thread_fence(memory_order_acquire);
-    if (!is_open(p, pid.id))
+    if (esi_process_has_exited(pid.id))
         return false;
     *out = info;
     return true;
@@ -98,7 +91,7 @@ static int64_t processes(es_pid *pids, int64_t max)
     uint64_t index = 0;
     for (struct esi_process *p; (p = esi_table_next(&index));) {
         es_pid pid = esi_process_pid(p);
-        if (!pid.id || !is_open(p, pid.id))
+        if (!pid.id || esi_process_has_exited(pid.id))
             continue;
         if (count < max)
             pids[count] = pid;
@@ -118,14 +111,14 @@ bool esi_kin_next(uint64_t *index, struct esi_kin *out)
 {
     for (struct esi_process *p; (p = esi_table_next(index));) {
         out->pid = esi_process_pid(p);
-        if (!out->pid.id || !is_open(p, out->pid.id))
+        if (!out->pid.id || esi_process_has_exited(out->pid.id))
             continue;
         read_kin(p, out);
         out->is_marked = (SHOWN(origin) & ESI_ORIGIN_MARKED) != 0;
         out->heeds_parent = (SHOWN(flags) & ESI_FLAG_HEEDS_PARENT) != 0;
         /* As in process_info(). */
         atomic_thread_fence(memory_order_acquire);
-        if (is_open(p, out->pid.id))
+        if (!esi_process_has_exited(out->pid.id))
             return true;
     }
     return false;
