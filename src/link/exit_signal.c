@@ -120,16 +120,21 @@ es_err esi_kill_new(uint64_t from, struct esi_message **out)
     return error;
 }
 
-static es_err send_exit(struct esi_process *self, es_pid to, es_term reason)
+static es_err send_exit(uint64_t from, es_pid to, es_term reason)
 {
     struct esi_message *signal;
-    es_err error = esi_exit_new(self ? self->id : 0, reason, &signal);
+    es_err error = esi_exit_new(from, reason, &signal);
     if (error != ES_OK)
         return error;
     signal->kind = &exit_kind;
     esi_probe(EXIT_SIGNAL, to.id, signal->term.w, 0);
     esi_signal_send_direct(to.id, signal);
     return ES_OK;
+}
+
+es_err esi_shutdown_send(uint64_t from, uint64_t to)
+{
+    return send_exit(from, (es_pid){.id = to}, es_from_atom(es_am_shutdown));
 }
 
 es_err esi_remote_exit_sent(es_pid from, uint64_t to, es_term reason)
@@ -206,7 +211,7 @@ static es_err send_exit_from_outside(es_pid to, es_term reason)
         return esi_fail(NULL, ES_EINVAL, "send_exit: the pid is none");
     if (!esi_outside_enter())
         return esi_fail(NULL, ES_ECLOSED, "send_exit: " ESI_NO_NODE);
-    es_err error = to.node ? ES_OK : send_exit(NULL, to, reason);
+    es_err error = to.node ? ES_OK : send_exit(0, to, reason);
     esi_outside_leave();
     return to.node ? send_exit_far(to, reason) : error;
 }
@@ -219,7 +224,7 @@ es_err esi_send_exit(es_pid to, es_term reason)
     esi_note_signal(self);
     es_err error = ES_EINVAL;
     if (!es_pid_is_none(to))
-        error = to.node ? ES_OK : send_exit(self, to, reason);
+        error = to.node ? ES_OK : send_exit(self->id, to, reason);
     if (error == ES_EINVAL)
         esi_badarg(self, "send_exit");
     if (!to.node && to.id == self->id)

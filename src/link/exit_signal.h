@@ -47,6 +47,9 @@ ES_CHECKED es_err esi_exit_new(uint64_t from, es_term reason, struct esi_message
  * esi_exit_put(). ES_ENOMEM. Any thread. */
 ES_CHECKED es_err esi_kill_new(uint64_t from, struct esi_message **out);
 
+/* Sends the exit signal `shutdown` in the name of `from`, as in esi_exit_put(). ES_ENOMEM. In the runtime. */
+ES_CHECKED es_err esi_shutdown_send(uint64_t from, uint64_t to);
+
 /* `signal` becomes {'EXIT', From, Reason} in the mailbox of `self`. On behalf of `self`; owns `signal`. */
 void esi_exit_to_mailbox(struct esi_process *self, struct esi_message *signal);
 

@@ -2,7 +2,7 @@ module_sources = files(
   'call/alive.c', 'call/answer.c', 'process/doom.c', 'node/ends.c', 'process/extra.c', 'process/external.c', 'process/memory_list.c', 'process/reference.c', 'call/reply.c', 'call/route.c', 'call/timeout_history.c', 'call/try_call.c', 'process/resource.c', 'call/ask.c', 'schedule/big_stack.c', 'process/attachment.c', 'process/build.c', 'call/call.c', 'process/end.c', 'schedule/enter.c', 'process/error.c', 'process/last_error.c', 'schedule/foreign.c', 'node/fork.c', 'call/held.c', 'schedule/hibernate.c', 'node/hooks.c', 'process/info.c',
   'process/become.c', 'process/tentative.c', 'process/label.c', 'process/leader.c', 'process/memory.c', 'process/mutex.c', 'node/node.c', 'node/options.c', 'node/outside.c', 'process/own.c', 'process/allocations.c', 'schedule/quiet.c', 'process/react.c',
   'process/spawn.c', 'process/stale.c', 'node/stop_signal.c', 'process/suspend.c', 'schedule/sweep.c', 'process/table.c', 'schedule/thread_exit.c', 'schedule/trim.c', 'node/waiter.c',
-  'node/counters.c',
+  'node/counters.c', 'node/stages.c',
   'node/rights_check.c', 'process/fd_claim.c', 'process/misuse.c', 'process/queue.c', 'process/charge.c', 'process/must.c',
   # who runs when, and in which thread
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/sharing_trial.c', 'schedule/poll.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',

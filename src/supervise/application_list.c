@@ -3,11 +3,11 @@
 #include "supervise/application.h"
 
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 #include "base/uninterrupted.h"
 #include "behaviour/closed.h"
 #include "behaviour/part.h"
+#include "proc/node/stages.h"
 
 /* Newest first. `lock` guards the list and its links. Each link lies in its application's module, which may
  * be closed. */
@@ -59,7 +59,6 @@ enum { STOP_MS = 30000 };
 
 int64_t esi_application_stop_ms(void)
 {
-    const char *text = getenv("ES_STOP_MS");
-    long wanted = text ? strtol(text, NULL, 10) : 0;
-    return wanted > 0 ? wanted : STOP_MS;
+    const int64_t limit_ms = esi_stop_limit_ms();
+    return limit_ms == ES_INFINITY ? STOP_MS : limit_ms;
 }

@@ -9,6 +9,7 @@ module_sources = files(
   'child.c',
   'child_list.c',
   'decision.c',
+  'node_stop.c',
   'partition.c',
   'program.c',
   'proxied.c',

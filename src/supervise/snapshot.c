@@ -96,6 +96,25 @@ es_pid esi_sup_next_root(es_pid after)
     return next;
 }
 
+static bool entry_is_unresponsive(const struct esi_sup_entry *entry)
+{
+    const struct esi_process *p = esi_process_slot(entry->in_table.key.b);
+    if (p->state == ES_STATE_SUSPENDED)
+        return true;
+    return (p->flags & ESI_FLAG_TOLD) && !atomic_load_explicit(&entry->is_stopping, memory_order_relaxed);
+}
+
+es_pid esi_sup_find_unresponsive(void)
+{
+    const uint32_t before = esi_uninterrupted_lock(&table_lock);
+    struct esi_map_node *node = esi_map_first(&supervisors);
+    while (node && !entry_is_unresponsive(ESI_CONTAINER_OF(node, struct esi_sup_entry, in_table)))
+        node = esi_map_next_after(&supervisors, node->key);
+    const es_pid pid = {.id = node ? node->key.b : 0};
+    esi_uninterrupted_unlock(&table_lock, before);
+    return pid;
+}
+
 /* Finds a supervisor, and locks the table and its children. NULL: there is none, and nothing is locked. */
 static struct esi_sup_entry *entry_lock(es_pid pid)
 {

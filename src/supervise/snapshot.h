@@ -23,6 +23,7 @@ struct esi_sup_entry {
     struct esi_map_node in_table;
     struct esi_child_list *children;
     struct esi_sup_flags flags;
+    _Atomic(bool) is_stopping; /* it is stopping children. relaxed: a hint that is read repeatedly */
 };
 
 /* Adds the calling supervisor to the table as a root, or changes its flags. */
@@ -38,6 +39,10 @@ void esi_sup_adopt(es_pid child);
 /* Records a restart that counts for the intensity. */
 void esi_restart_history_add(const struct esi_sup_entry *entry, const struct esi_child *child,
                              int64_t now_ns);
+
+/* Returns a supervisor that is suspended, or that has been asked to exit and is not stopping a child;
+ * ES_NO_PID: there is none. Any thread. */
+es_pid esi_sup_find_unresponsive(void);
 
 /* ---- for threads outside the runtime ---- */
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include "behaviour/retry.h"
 #include "link/monitor.h"
+#include "proc/node/ends.h"
 #include "proc/node/node.h"
 #include "proc/process/memory.h"
 #include "supervise/spec.h"
@@ -76,6 +77,7 @@ void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
     es_term reason = es_none(), ignored = es_none();
     int64_t time_ms = esi_shutdown_ms_of(child->spec);
     bool is_brutal = time_ms == ES_BRUTAL_KILL;
+    atomic_store_explicit(&s->entry.is_stopping, true, memory_order_relaxed);
     es_ref monitor = stop_ask_to_end(pid, is_brutal ? es_am_kill : es_am_shutdown);
     if (stop_has_ended(pid, &reason)) {
         wait_for_down(monitor, ES_INFINITY, &ignored);
@@ -84,7 +86,9 @@ void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
         ESI_RETRY(es_send_exit(pid, es_am_kill));
         wait_for_down(monitor, ES_INFINITY, &reason);
     }
-    if (!esi_node_is_over() && !is_as_asked(child->spec, reason) && esi_sup_tells()) {
+    atomic_store_explicit(&s->entry.is_stopping, false, memory_order_relaxed);
+    const bool is_orderly = !esi_node_is_over() || esi_stopper_is_running();
+    if (is_orderly && !is_as_asked(child->spec, reason) && esi_sup_tells()) {
         struct esi_ended ended = {.pid = pid, .reason = reason};
         esi_sup_decided(s, child, &ended, "it did not end as it was asked to");
     }
@@ -160,6 +164,7 @@ static void stop_crowd(struct esi_supervisor *s)
     const es_child_spec *spec = s->spec.children;
     int64_t time_ms = esi_shutdown_ms_of(spec);
     bool is_brutal = time_ms == ES_BRUTAL_KILL;
+    atomic_store_explicit(&s->entry.is_stopping, true, memory_order_relaxed);
     int64_t count = ask_all(s, is_brutal ? es_am_kill : es_am_shutdown);
     await_all(s, count, is_brutal ? ES_INFINITY : time_ms);
 }

@@ -18,6 +18,8 @@
 
 ES_ATOMS(start_spec, failed_to_start_child, try_again_restart, ignore, bad_return, heartbeat);
 
+static void (*const wanted)(void) __attribute__((used)) = esi_node_stop_is_wanted;
+
 static void supervisor_cast(struct esi_gen *gen, es_term message)
 {
     struct esi_supervisor *s = esi_sup_of(gen);

@@ -206,4 +206,7 @@ bool esi_sup_serve_proxy(struct esi_supervisor *s, es_term request, es_from from
 
 void esi_sup_call(struct esi_gen *gen, es_term request, es_from from);
 
+/* A reference to this function makes the linker include node_stop.c. */
+void esi_node_stop_is_wanted(void);
+
 #endif

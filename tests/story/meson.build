@@ -112,6 +112,9 @@ test('story/stale_unoptimised', executable('test_story_stale_unoptimised', 'stal
 
 module_tests += ['application_settings', 'supervisor_limits']
 
+module_tests += 'node_stop'
+module_thread_tests += 'node_stop'
+
 module_tests += 'trim'
 module_thread_tests += ['trim', 'poll_spin', 'batches']
 

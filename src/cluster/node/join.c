@@ -34,6 +34,7 @@
 #include "cluster/node/membership.h"
 #include "platform/environment.h"
 #include "proc/node/hooks.h"
+#include "proc/node/stages.h"
 
 ES_ATOMS(node_environment, joined, token);
 
@@ -298,6 +299,17 @@ es_err es_node_join(const char *name, const es_join_options *options)
     return esi_join_encrypted(name, options, NULL);
 }
 
+/* The join contacts only the port mapper of this host, and logs its own failure. */
+static void environment_await(void)
+{
+    (void)!es_try_ask(node_environment, joined, ES_INFINITY, ES_ANY);
+}
+
+static void before_threads(void)
+{
+    esi_await_name_hook = has_name() ? environment_await : NULL;
+}
+
 static void started(void)
 {
     joins_running = 0;
@@ -305,7 +317,7 @@ static void started(void)
         es_spawn_opt(ES_WITH(.name = "node_environment"), environment_main, es_am_ok);
 }
 
-static struct esi_node_hooks hooks = {.started = started};
+static struct esi_node_hooks hooks = {.before_threads = before_threads, .started = started};
 
 __attribute__((constructor(150))) static void environment_register(void)
 {

@@ -88,7 +88,7 @@ bool esi_node_is_over(void)
 
 bool esi_node_awaits_its_end(void)
 {
-    return esi_node_is_over() &&
+    return esi_node_is_over() && !esi_stopper_is_running() &&
            (!atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire) || esi_table_count() == 0);
 }
 
@@ -103,7 +103,8 @@ static void ends_pause(void)
 void esi_node_wait_if_over(void)
 {
     /* acquire: pairs with the release in node_stop(), so each process finds its exit signal. */
-    while (esi_node_is_over() && !atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire))
+    while (esi_node_is_over() && !esi_stopper_is_running() &&
+           !atomic_load_explicit(&esi_ends.all_are_told, memory_order_acquire))
         ends_pause();
 }
 

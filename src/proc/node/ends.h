@@ -11,10 +11,18 @@
 struct esi_ends {
     _Atomic(uint64_t) first; /* pid id of the first process */
     _Atomic(bool) first_is_gone;
-    _Atomic(bool) all_are_told; /* the node stops, and each process has its exit signal */
+    _Atomic(bool) all_are_told;    /* the node stops, and each process has its exit signal */
+    _Atomic(bool) has_stopper;     /* the process of stages.h has been spawned */
+    _Atomic(bool) stopper_is_done; /* it has exited, or the node does not wait for it */
     sem_t ended; /* posted when the first process has ended, and at each end while the node stops */
 };
 extern struct esi_ends esi_ends;
+
+/* Is the node waiting for its supervision trees to stop? Any thread. */
+static inline bool esi_stopper_is_running(void)
+{
+    return esi_ends.has_stopper && !esi_ends.stopper_is_done;
+}
 
 /* The supervisor `id` is about to end with `shutdown`, because it gives up. Any thread. */
 void esi_ends_note_give_up(uint64_t id);

@@ -40,6 +40,7 @@
 #include "proc/node/outside.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/stranded.h"
+#include "proc/node/stages.h"
 #include "proc/node/stop_signal.h"
 #include "proc/schedule/quiet.h"
 #include "proc/node/waiter.h"
@@ -60,6 +61,7 @@ static struct {
     _Atomic(bool) is_told_to_stop; /* by SIGTERM or SIGINT */
     _Atomic(bool) has_first;       /* es_run() runs the node, and only es_run() stops it */
     _Atomic(bool) stops_itself;    /* SIGTERM or SIGINT is told to the first process, once */
+    _Atomic(bool) may_stop;        /* es_node_start() has finished, and no es_node_stop() has begun */
     void (*function)(void *);
     void *argument;
     /* While a node starts: the text for the resource that is exhausted if the error is ES_ELIMIT. */
@@ -168,14 +170,22 @@ static es_err start_workers(void)
     return error;
 }
 
+static void node_first_after_name(void *argument)
+{
+    esi_await_name_hook();
+    esi_process_set_function(esi_enter(), (void (*)(void))run.function);
+    esi_leave();
+    run.function(argument);
+}
+
 /* Called before the worker threads start: the process cannot end before `first` holds its id, so its end
  * is not missed. It is spawned with the program's own function, since reports name the function that a
  * process was spawned with. */
 static es_err spawn_first(void)
 {
     atomic_store_explicit(&esi_ends.first, UINT64_MAX, memory_order_relaxed);
-    es_pid pid =
-        esi_spawn(NULL, (void (*)(void))run.function, (esi_argument){1, (uint64_t)(uintptr_t)run.argument});
+    void (*first)(void *) = esi_await_name_hook && !esi_node.is_sim ? node_first_after_name : run.function;
+    es_pid pid = esi_spawn(NULL, (void (*)(void))first, (esi_argument){1, (uint64_t)(uintptr_t)run.argument});
     if (es_pid_is_none(pid))
         return es_last_error();
     atomic_store_explicit(&esi_ends.first, pid.id, memory_order_relaxed);
@@ -297,7 +307,9 @@ static void end_everybody(es_atom reason)
     uint64_t index = 0;
     for (struct esi_process *p; (p = esi_table_next(&index));) {
         uint64_t id = atomic_load_explicit(&p->id, memory_order_relaxed);
-        if (id && esi_send_exit_hook)
+        if (!id || !esi_send_exit_hook)
+            continue;
+        if (es_atom_equal(reason, es_am_kill) || esi_stop_claim_signal(id))
             node_end_one(id, reason);
     }
 }
@@ -311,6 +323,39 @@ static bool drive_until_nobody(int64_t time_ms, int64_t stranded)
     return esi_table_count() <= stranded;
 }
 
+/* Waits briefly for a post of `ended`. Returns the milliseconds that have passed if none came, or else 0. */
+static int64_t node_wait_for_post(void)
+{
+    enum { WAIT_MS = 50 };
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += WAIT_MS * ESI_NS_PER_MS;
+    until.tv_sec += until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    const int result = sem_clockwait(&esi_ends.ended, CLOCK_MONOTONIC, &until);
+    return result != 0 && errno == ETIMEDOUT ? WAIT_MS : 0;
+}
+
+/* Stops the supervision trees while the node is still up. The stopper keeps to `limit_ms`, which may be
+ * ES_INFINITY. This thread's own limit is for a stopper that cannot run, or whose virtual clock stalls. */
+static void node_stop_trees(int64_t limit_ms)
+{
+    int64_t patience_ms = STOP_MS_MAX;
+    if (esi_node.is_sim)
+        patience_ms = STOP_POLITE_MS;
+    else if (limit_ms != ES_INFINITY && limit_ms < STOP_MS_MAX)
+        patience_ms = limit_ms + STOP_POLITE_MS;
+    esi_stopper_start(limit_ms);
+    if (esi_node.is_driven) {
+        const uint64_t until_ns = esi_clock_now_ns() + (uint64_t)patience_ms * ESI_NS_PER_MS;
+        while (esi_stopper_is_running() && esi_clock_now_ns() < until_ns)
+            esi_loop_turn(until_ns);
+        return;
+    }
+    for (int64_t waited_ms = 0; esi_stopper_is_running() && waited_ms < patience_ms;)
+        waited_ms += node_wait_for_post();
+}
+
 /* Waits until the last process has ended, at most `time_ms` by the OS's monotonic clock. This also holds
  * in a simulated world, where no thread advances the virtual clock now. Each end of a process posts
  * `ended`. A process that ended while the node began to stop may not have posted, so the count is read
@@ -322,15 +367,8 @@ static bool wait_until_nobody(int64_t time_ms)
     pthread_mutex_unlock(&esi_node.lock);
     if (esi_node.is_driven)
         return drive_until_nobody(time_ms, stranded);
-    for (int64_t waited_ms = 0; esi_table_count() > stranded && waited_ms < time_ms;) {
-        struct timespec until;
-        clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_nsec += 50000000;
-        until.tv_sec += until.tv_nsec / 1000000000;
-        until.tv_nsec %= 1000000000;
-        if (sem_clockwait(&esi_ends.ended, CLOCK_MONOTONIC, &until) != 0 && errno == ETIMEDOUT)
-            waited_ms += 50;
-    }
+    for (int64_t waited_ms = 0; esi_table_count() > stranded && waited_ms < time_ms;)
+        waited_ms += node_wait_for_post();
     return esi_table_count() <= stranded;
 }
 
@@ -405,7 +443,9 @@ static bool node_stop(int64_t polite_ms)
     esi_asymmetric_heavy();
     if (atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) == 0 && !esi_node.is_driven)
         end_who_never_ran();
+    esi_ends.stopper_is_done = true;
     end_everybody(es_am_shutdown);
+    esi_stop_forget_signals();
     atomic_store_explicit(&esi_ends.all_are_told, true, memory_order_release);
     /* Without the module link, as in the tests of this module, there are no exit signals: processes end
      * only by themselves. */
@@ -499,6 +539,8 @@ static es_err bring_up(const es_options *options, uint64_t seed, bool has_first)
     atomic_store_explicit(&run.is_told_to_stop, false, memory_order_relaxed);
     atomic_store_explicit(&run.has_first, has_first, memory_order_relaxed);
     atomic_store_explicit(&esi_ends.first, 0, memory_order_relaxed);
+    esi_ends.has_stopper = false;
+    esi_ends.stopper_is_done = false;
     esi_node.exit_status = 0;
     esi_node.is_driven = options && options->is_driven;
     node_before_threads();
@@ -569,6 +611,12 @@ static bool node_needs_main_thread(void)
     return esi_ends.first_is_gone || run.is_told_to_stop;
 }
 
+/* Has the simulator ended the world, for example at a deadlock? */
+static bool node_is_aborted_world(void)
+{
+    return esi_node.is_sim && !esi_process_has_ended(esi_ends.first);
+}
+
 /* Waits until the first process has ended, or until an OS signal ends the node. */
 static void node_wait_for_the_end(void)
 {
@@ -597,6 +645,8 @@ static int run_node(void (*first)(void *), void *argument, const es_options *opt
     esi_main_thread_open(node_needs_main_thread);
     node_wait_for_the_end();
     esi_main_thread_close();
+    if (!stops_itself && !node_is_aborted_world())
+        node_stop_trees(esi_stop_limit_ms());
     node_become(ESI_NODE_STOPPING);
     node_stop(STOP_POLITE_MS);
     if (!esi_node.is_sim)
@@ -653,27 +703,46 @@ es_err es_node_start(const es_options *options)
     if (error != ES_OK)
         return error;
     error = bring_up(options, esi_random_u64(), false);
-    if (error == ES_OK || error == ES_EINVAL)
+    if (error == ES_EINVAL)
         return error;
-    return esi_fail(NULL, error, "start: %s", why_not_up(error));
+    if (error != ES_OK)
+        return esi_fail(NULL, error, "start: %s", why_not_up(error));
+    if (esi_await_name_hook) {
+        esi_await_name_hook();
+        esi_loop_release(); /* the wait has made this thread the driver of a driven node */
+    }
+    run.may_stop = true;
+    return ES_OK;
 }
 
-/* Claims the right to stop the node. After ES_OK the state is STOPPING, and the caller stops the node. */
+/* Claims the right to stop the node. After ES_OK the caller stops the node. */
 static es_err claim_stop(void)
 {
-    uint32_t state = ESI_NODE_UP;
-    if (atomic_load_explicit(&run.has_first, memory_order_relaxed) &&
-        atomic_load_explicit(&esi_node.state, memory_order_relaxed) == ESI_NODE_UP)
+    const uint32_t state = atomic_load(&esi_node.state);
+    if (atomic_load_explicit(&run.has_first, memory_order_relaxed) && state == ESI_NODE_UP)
         return esi_fail(NULL, ES_EINVAL,
                         "stop: es_run() runs this node: it stops when its first process ends");
     if (esi_loop_is_driven_elsewhere())
         return esi_fail(NULL, ES_EINVAL, "stop: only the thread that drives this node can stop it");
-    if (node_try_become(&state, ESI_NODE_STOPPING))
+    if (state == ESI_NODE_UP && atomic_exchange(&run.may_stop, false))
         return ES_OK;
     return esi_fail(NULL, ES_ECLOSED, "stop: %s",
                     state == ESI_NODE_FORKED
                         ? "the node's threads are in the OS process that this one was forked from"
                         : ESI_NO_NODE);
+}
+
+/* Stops the trees within `timeout_ms`, and returns the time for the other processes: the rest of the timeout,
+ * but no less than es_run() gives them, unless the whole timeout is shorter. */
+static int64_t node_stop_trees_within(int64_t timeout_ms)
+{
+    if (timeout_ms == 0)
+        return 0;
+    const uint64_t begun_ns = esi_clock_now_ns();
+    node_stop_trees(timeout_ms);
+    const int64_t rest_ms = timeout_ms - (int64_t)((esi_clock_now_ns() - begun_ns) / ESI_NS_PER_MS);
+    const int64_t least_ms = timeout_ms < STOP_POLITE_MS ? timeout_ms : STOP_POLITE_MS;
+    return rest_ms > least_ms ? rest_ms : least_ms;
 }
 
 es_err es_node_stop(int64_t timeout_ms)
@@ -688,7 +757,9 @@ es_err es_node_stop(int64_t timeout_ms)
     if (error != ES_OK)
         return error;
     bool is_long = timeout_ms == ES_INFINITY || timeout_ms > STOP_MS_MAX;
-    bool was_enough = node_stop(is_long ? STOP_MS_MAX : timeout_ms);
+    const int64_t polite_ms = node_stop_trees_within(is_long ? STOP_MS_MAX : timeout_ms);
+    node_become(ESI_NODE_STOPPING);
+    bool was_enough = node_stop(polite_ms);
     node_become(ESI_NODE_DOWN);
     if (was_enough)
         return ES_OK;

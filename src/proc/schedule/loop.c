@@ -191,10 +191,8 @@ void esi_loop_turn(uint64_t until_ns)
     es_loop_step(STEP_NS);
 }
 
-void esi_loop_close(void)
+void esi_loop_release(void)
 {
-    if (!loop.worker)
-        return;
     if (is_driver()) {
         struct esi_worker *w = loop.worker;
         esi_worker_become(w);
@@ -205,6 +203,13 @@ void esi_loop_close(void)
         drives = 0;
     }
     atomic_store_explicit(&loop.driven, 0, memory_order_relaxed);
+}
+
+void esi_loop_close(void)
+{
+    if (!loop.worker)
+        return;
+    esi_loop_release();
     atomic_store_explicit(&loop.started, 0, memory_order_relaxed);
     loop.worker = NULL;
 }

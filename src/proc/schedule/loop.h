@@ -31,4 +31,7 @@ void esi_loop_turn(uint64_t until_ns);
 /* Ends the driving of the node. Call from the driver's thread, or from any thread if there is no driver. */
 void esi_loop_close(void);
 
+/* The calling thread stops being the driver, so that any thread can become it. */
+void esi_loop_release(void);
+
 #endif

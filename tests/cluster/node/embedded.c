@@ -1,6 +1,7 @@
 /* embedded.c - proves that a node of es_node_start() joins a cluster: by a call of the program's thread, or
  * by its environment alone. */
 #include <fcntl.h>
+#include <pthread.h>
 #include "cluster/node/identity.h"
 #include "../peer.h"
 #include "os_process.h"
@@ -88,6 +89,23 @@ TEST(test_the_thread_that_drives_a_node_lets_it_join)
     join_and_leave(&(es_options){.is_driven = true});
 }
 
+static void *drive_and_stop(void *error)
+{
+    *(es_err *)error = es_loop_step(0) == ES_EINVAL ? ES_EINVAL : es_node_stop(STORY_PATIENCE_MS);
+    return NULL;
+}
+
+static void assert_any_thread_drives_a_joined_node(void)
+{
+    pthread_t thread;
+    es_err error = ES_EINVAL;
+    assert_int_equal(es_node_start(&(es_options){.is_driven = true}), ES_OK);
+    assert_string_equal(es_atom_text(es_node_name()), "node@127.0.0.1");
+    assert_int_equal(pthread_create(&thread, NULL, drive_and_stop, &error), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(error, ES_OK);
+}
+
 TEST(test_a_node_joins_by_its_environment_without_a_call)
 {
     char home[] = "/tmp/engset-home-XXXXXX", path[64];
@@ -96,10 +114,9 @@ TEST(test_a_node_joins_by_its_environment_without_a_call)
     const int fd = open(path, O_WRONLY | O_CREAT, 0400);
     assert_int_equal(write(fd, "secret", 6), 6);
     assert_int_equal(close(fd) + setenv("HOME", home, 1) + setenv("ENGSET_NODE", "node@127.0.0.1", 1), 0);
+    assert_any_thread_drives_a_joined_node();
     assert_int_equal(es_node_start(&(es_options){.schedulers = 2}), ES_OK);
-    /* The program gets no notification, so it polls. */
-    for (int i = 0; i < STORY_PATIENCE_MS && !esi_is_member; i++)
-        usleep(1000);
+    assert_string_equal(es_atom_text(es_node_name()), "node@127.0.0.1");
     assert_int_equal(unlink(path) + rmdir(home), 0);
     assert_peer_is_answered();
     assert_int_equal(es_node_stop(STORY_PATIENCE_MS), ES_OK);

@@ -1,6 +1,8 @@
 /* environment.c - proves what es_node_join() does with its options when ENGSET_NODE has joined the node. */
+#include <engset/global.h>
 #include "../signal_capture.h"
 #include "cluster/node/identity.h"
+#include "expect.h"
 #include "proc/node/hooks.h"
 
 /* The node gets the `size` bytes of `line` on its standard input, which stays open. */
@@ -88,6 +90,21 @@ static void refuses_tls_and_leaves(void)
 }
 
 static const char line[] = "node@127.0.0.1 of the line\n";
+
+static void has_its_name(void)
+{
+    es_info info = {0};
+    EXPECT_TEXT(es_atom_text(es_node_name()), "node@127.0.0.1");
+    EXPECT_INT(es_global_register("leader", es_self(), NULL), ES_OK);
+    EXPECT(es_process_info(es_self(), &info));
+    EXPECT(info.function == (const void *)story_first);
+    EXPECT(is_quiet());
+}
+
+CASE(the_node_has_its_name_before_the_first_function_runs, 1, "DST-36")
+{
+    play_with_line(line, has_its_name);
+}
 
 CASE(messages_only_is_applied_and_other_options_are_logged, 1, "")
 {

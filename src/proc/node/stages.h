@@ -1,0 +1,40 @@
+/* proc/node/stages.h - the stages that higher modules add to the start and the stop of a node.
+ *
+ *   start  1  the node gets its name
+ *          2  the program's first function runs, or es_node_start() returns
+ *   stop   1  a process, the stopper, stops the supervision trees. The node is still up, so `terminate`
+ *             callbacks can spawn processes and use all services
+ *          2  all other processes get `shutdown`, and later `kill` (node.c) */
+#ifndef PROC_NODE_STAGES_H
+#define PROC_NODE_STAGES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Waits until the node has joined its cluster, or has failed to. NULL: it joins none when it starts. Set
+ * before the node has threads. Any thread, outside the runtime. */
+extern void (*esi_await_name_hook)(void);
+
+/* Both are NULL in a program without supervisors. */
+struct esi_tree_hooks {
+    bool (*exist)(void);            /* called by the thread that stops the node */
+    void (*stop)(int64_t limit_ms); /* runs in the stopper; the limit may be ES_INFINITY */
+};
+extern struct esi_tree_hooks esi_tree_hooks;
+
+/* Returns ES_STOP_MS, or ES_INFINITY if it is not set. */
+int64_t esi_stop_limit_ms(void);
+
+/* Returns true if the process `id` has yet to get the node's `shutdown`, which the caller then sends. So a
+ * process gets that signal in only one stage. In the runtime, or the thread that stops the node. */
+bool esi_stop_claim_signal(uint64_t id);
+
+/* ---- the thread that stops the node ---- */
+
+/* Begins the first stage, if there are trees. The exit of the stopper is reported in esi_ends. */
+void esi_stopper_start(int64_t limit_ms);
+
+/* Forgets which processes got `shutdown` in the first stage. */
+void esi_stop_forget_signals(void);
+
+#endif
