@@ -85,10 +85,18 @@ static bool watch(int either, int operation, int fd, uint32_t events)
     return epoll_ctl(either, operation, fd, &event) == 0;
 }
 
+static bool is_hung_up(int fd)
+{
+    struct pollfd polled = {.fd = fd};
+    return poll(&polled, 1, 0) == 1;
+}
+
 /* Waits until there is something to do. While data is unsent, no more is taken from this node. */
 static bool wait_for_either(const struct tunnel *t)
 {
     const bool is_full = has_unsent(t);
+    if (is_full && is_hung_up(t->plain)) /* the connection process has exited, and epoll would not wait */
+        return esi_tls_flush(t->tls, write_deadline()) == ES_OK;
     return watch(t->either, EPOLL_CTL_MOD, t->plain, is_full ? 0 : EPOLLIN) &&
            watch(t->either, EPOLL_CTL_MOD, es_tls_fd(t->tls), is_full ? EPOLLIN | EPOLLOUT : EPOLLIN) &&
            es_wait_fd(t->either, POLLIN, ES_INFINITY) >= 0;
@@ -130,17 +138,19 @@ static es_err make_pair(struct tunnel *t, int *other)
     return ES_OK;
 }
 
-/* {Caller, Host, DeadlineNs} */
+/* {Caller, Alias, Host, DeadlineNs}. The reply goes to the alias, which is exempt from the caller's message limit:
+ * the signals that wait for the connection may have filled its mailbox. */
 static void tunnel(es_term about)
 {
     struct tunnel t = {0};
     char host[256] = "";
     es_bin name;
     es_pid caller;
+    es_ref alias;
     int64_t deadline_ns;
     es_term certificate = es_none();
     int fd = -1, other = -1;
-    if (!es_match(about, ES_TUPLE(&caller, &name, &deadline_ns)) || name.size >= sizeof host)
+    if (!es_match(about, ES_TUPLE(&caller, &alias, &name, &deadline_ns)) || name.size >= sizeof host)
         return;
     memcpy(host, name.data, name.size);
     es_receive {
@@ -157,10 +167,10 @@ static void tunnel(es_term about)
     if (error == ES_OK)
         error = es_fd_give(other, caller);
     if (error != ES_OK) {
-        es_send(caller, ES_TUPLE(failed, es_self(), (int)error, es_last_detail()));
+        es_send(alias, ES_TUPLE(failed, es_self(), (int)error, es_last_detail()));
         return;
     }
-    error = es_send(caller, ES_TUPLE(made, es_self(), other, certificate));
+    error = es_send(alias, ES_TUPLE(made, es_self(), other, certificate));
     es_drop(certificate);
     if (error == ES_OK)
         pump(&t);
@@ -191,10 +201,13 @@ static int64_t encrypt(int fd, const char *host, int64_t deadline_ns, es_term *c
     int code = 0;
     char detail[256] =
         "tls: no memory for a tunnel"; /* es_last_detail() may change while this process waits */
+    const es_ref alias = es_alias(ES_ALIAS_REPLY);
     es_pid pid = es_spawn_opt(ES_WITH(.link = true, .monitor = &ref), tunnel,
-                              ES_TUPLE(es_self(), host ? host : "", deadline_ns));
-    if (es_pid_is_none(pid))
+                              ES_TUPLE(es_self(), alias, host ? host : "", deadline_ns));
+    if (es_pid_is_none(pid)) {
+        es_unalias(alias);
         return es_fail(ES_ENOMEM, "%s", detail);
+    }
     const bool has_begun = es_fd_give(fd, pid) == ES_OK && es_send(pid, ES_TUPLE(go, fd)) == ES_OK;
     if (has_begun)
         es_receive {
@@ -212,6 +225,7 @@ static int64_t encrypt(int fd, const char *host, int64_t deadline_ns, es_term *c
                 (void)snprintf(detail, sizeof detail, "tls: the connection has ended");
             }
         }
+    es_unalias(alias);
     tunnel_unlink(pid);
     es_demonitor(ref, ES_DEMONITOR_FLUSH);
     if (!has_begun)

@@ -5,8 +5,11 @@
 #include <fcntl.h>
 #include <pthread.h>
 #include "../cluster/peer.h"
+#include "bounds.h"
 #include "certificates.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/setup.h"
+#include "cluster/conn/writer.h"
 #include "cluster/node/identity.h"
 #define folder dump_folder /* certificates.h has a folder too */
 #include "last_run.h"
@@ -75,8 +78,9 @@ static bool is_refused(es_tls_options tls, es_err error, const char *text)
     return join_with(tls) == error && strstr(es_last_detail(), text);
 }
 
-/* Calls the node as `name`, with the certificate of `identity`, and returns whether it is admitted. */
-static bool is_admitted(const char *name, const char *identity, const char *node_host)
+/* Calls the node as `name`, with the certificate of `identity`, and returns the connection; NULL: it is not
+ * admitted. */
+static es_tls *connect_as(const char *name, const char *identity, const char *node_host)
 {
     struct esi_handshake h = {.local_name = name,
                               .cookie = "secret",
@@ -89,7 +93,7 @@ static bool is_admitted(const char *name, const char *identity, const char *node
     uint8_t head[4], message[ESI_HANDSHAKE_MAX];
     es_tls *tls;
     if (!EXPECT(es_tls_connect((int)call_node(), node_host, context, deadline_ns, &tls) == ES_OK))
-        return false;
+        return NULL;
     esi_handshake_begin(&h);
     while (h.state < ESI_HANDSHAKE_DONE) {
         if (h.out_size) { /* its length has 4 bytes here */
@@ -101,9 +105,86 @@ static bool is_admitted(const char *name, const char *identity, const char *node
             break;
         esi_handshake_take(&h, message, head[3]);
     }
+    if (h.state == ESI_HANDSHAKE_DONE)
+        return tls;
     (void)es_tls_close(&tls, 0);
-    return h.state == ESI_HANDSHAKE_DONE;
+    return NULL;
 }
+
+static bool is_admitted(const char *name, const char *identity, const char *node_host)
+{
+    es_tls *tls = connect_as(name, identity, node_host);
+    if (!tls)
+        return false;
+    (void)es_tls_close(&tls, 0);
+    return true;
+}
+
+/* ---- the process that encrypts ---- */
+
+ES_ATOM(peer_name, "peer@127.0.0.1");
+
+REAL_STORY(a_full_queue_does_not_crash_a_connection_during_its_handshake, 1, "DST-16")
+{
+    const es_tls_options options = files_of("server");
+    const int64_t deadline_ns = in_ms(STORY_PATIENCE_MS);
+    es_address address;
+    uint32_t creation;
+    es_tls *tls;
+    uint8_t length[4];
+    EXPECT(join_with(options) == ES_OK);
+    EXPECT(es_address_parse("127.0.0.1:0", &address) == ES_OK);
+    const int listener = (int)es_listen(&address, NULL);
+    EXPECT(es_local_address(listener, &address) == ES_OK);
+    EXPECT(esi_epmd_register("peer", esi_address_port(&address), false, &creation, deadline_ns) >= 0);
+    const es_pid conn = esi_connection_to(peer_name);
+    for (int i = 0; i < 2 * ESI_WRITER_CAPACITY; i++)
+        esi_writer_send(conn, hello, ES_T(i));
+    const int fd = (int)es_accept(listener, NULL, deadline_ns);
+    if (EXPECT(es_tls_accept(fd, es_tls_server_context(&options), deadline_ns, &tls) == ES_OK))
+        EXPECT_COMPARE(es_tls_read_exactly(tls, length, sizeof length, deadline_ns), ==, sizeof length);
+}
+
+/* Returns true if each child of `parent` has been waiting for a while. */
+static bool children_sleep(es_pid parent)
+{
+    enum { PROCESSES_MAX = 100 };
+    es_pid pids[PROCESSES_MAX];
+    const int64_t count = es_processes(pids, PROCESSES_MAX);
+    for (int64_t i = 0; i < count && i < PROCESSES_MAX; i++) {
+        es_info before, after;
+        if (!es_process_info(pids[i], &before) || !es_pid_equal(before.parent, parent))
+            continue;
+        es_sleep(100);
+        if (!es_process_info(pids[i], &after))
+            continue;
+        if (after.state != ES_STATE_WAITING || after.reductions != before.reductions)
+            return false;
+    }
+    return true;
+}
+
+REAL_STORY(a_reconnect_replaces_a_blocked_connection_and_leaves_no_busy_loop, 1, "DST-10")
+{
+    enum { BYTES = 32 << 20 }; /* more than the socket buffers hold */
+    EXPECT(join_with(files_of("server")) == ES_OK);
+    es_tls *frozen = connect_as("peer@127.0.0.1", "server", "localhost");
+    EXPECT(es_monitor_node(peer_name, true) == ES_OK);
+    const es_pid conn = esi_conn_table_find(peer_name);
+    const es_bin payload = es_bytes(es_alloc(BYTES), BYTES);
+    EXPECT(esi_writer_send(conn, hello, ES_T(payload)) == ES_OK);
+    REPEAT_UNTIL(esi_conn_table_urgent(peer_name).out_bytes > 0, es_sleep(1));
+    for (int i = 0; i < 3;
+         i++) { /* a tick wakes the process that encrypts, which fills the rest of its socket */
+        EXPECT_COMPARE(es_tls_write(frozen, "\0\0\0\0", 4, ES_INFINITY), ==, 4);
+        REPEAT_UNTIL(children_sleep(conn), es_yield());
+    }
+    EXPECT(connect_as("peer@127.0.0.1", "server", "localhost") != NULL);
+    EXPECT(got(ES_TUPLE(es_am_nodedown, peer_name)));
+    REPEAT_UNTIL(children_sleep(conn), es_yield());
+}
+
+/* ---- keys and certificates ---- */
 
 static void crash_the_node(void)
 {
