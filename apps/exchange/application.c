@@ -14,7 +14,7 @@
 #include "handover.h"
 
 ES_APPLICATION(exchange, .version = EXCHANGE_VERSION, .supervisor = &exchange_root,
-               .prep_stop = exchange_close, .drain = handover_is_drained,
+               .prep_stop = exchange_close, .stop = exchange_kill_rest, .drain = handover_is_drained,
                .env = "#{port => 5060, address => <<\"127.0.0.1\">>, folder => <<>>, sha256 => true, "
                       "uas_port => 0, log => <<>>, "
                       "quiet => false, node => <<>>, nodes => <<>>, forward => #{}}");

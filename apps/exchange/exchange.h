@@ -82,6 +82,10 @@ extern const es_behaviour call_server, recovery_server;
  * its summary. */
 void exchange_close(void);
 
+/* Kills the processes that have outlived a killed root, and waits for them, since they may use the socket. Call
+ * from: the application master, whose exit closes it. */
+void exchange_kill_rest(void);
+
 /* ---- what each version defines (version_1.c, version_2.c) ---- */
 
 /* Finds the telephones that ring for `invite`. Call it in the call's process. */

@@ -32,8 +32,8 @@ ES_SUPERVISOR(front_supervisor, .intensity = RESTARTS_MAX, .period_s = RESTART_P
 
 /* ---- the root ----
  *
- * The socket and the tables are its own: it does nothing that
- * could fail, and who reads and writes there may come and go. */
+ * The tables are its own: it does nothing that could fail, and who reads and writes there may come and go. It
+ * gives the socket to the application master, which outlives the processes that use it. */
 
 static struct exchange *office;
 
@@ -122,6 +122,8 @@ static es_answer open_office(es_supervisor_spec *spec, es_term args)
         fd = open_socket(office->address);
     if (fd < 0 || es_release_pass_fd("sip", (int)fd) != ES_OK)
         return es_stop(ES_TUPLE(es_am_error, es_last_detail()));
+    if (es_fd_give((int)fd, es_group_leader()) != ES_OK)
+        return es_stop(es_am_system_limit);
     office->fd = (int)fd;
     office->address.port = port_of(office->fd);
     if ((what = keeper_open())) {
@@ -187,4 +189,32 @@ void exchange_close(void)
         es_sleep(CLOSE_POLL_MS);
     while (es_members(exchange_calls, NULL, 0) > 0 && exchange_now_ms() < deadline_ms);
     es_drop(exchange_ask(board, summary));
+}
+
+/* Returns false if `pid` is not another process of this application. */
+static bool member_kill(es_pid pid)
+{
+    es_info info;
+    if (es_pid_equal(pid, es_self()) || !es_process_info(pid, &info))
+        return false;
+    if (!es_pid_equal(info.group_leader, es_self()) || info.state == ES_STATE_STRANDED)
+        return false;
+    es_send_exit(pid, es_am_kill); /* the next round repeats a kill that fails */
+    return true;
+}
+
+void exchange_kill_rest(void)
+{
+    for (;;) {
+        const int64_t capacity = 2 * es_processes(NULL, 0);
+        es_pid *pids = es_alloc((size_t)capacity * sizeof *pids);
+        const int64_t count = es_processes(pids, capacity);
+        bool may_have_members = count > capacity;
+        for (int64_t i = 0; i < count && i < capacity; i++)
+            may_have_members |= member_kill(pids[i]);
+        es_free(pids);
+        if (!may_have_members)
+            return;
+        es_sleep(1);
+    }
 }

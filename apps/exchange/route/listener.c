@@ -1,6 +1,6 @@
 /* exchange/listener.c - the only one that reads the socket and the only one that parses.
  *
- * The socket is the root's (tree.c): when this process crashes the datagrams wait in it for the next one.
+ * The socket is the master's (tree.c): when this process crashes the datagrams wait in it for the next one.
  * libosip2 is a foreign library that knows nothing of processes that are killed: it runs uninterrupted, and
  * what comes out is a plain struct. What does not parse is dropped and counted, and told once a second. */
 #include "calls.h"

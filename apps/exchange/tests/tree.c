@@ -309,6 +309,35 @@ REAL_STORY(the_root_outlasts_a_child_that_cannot_start_for_a_moment, 1, "")
         close_exchange();
 }
 
+static _Atomic(bool) had_socket;
+
+static void checks_socket(void *unused)
+{
+    es_address address;
+    (void)unused;
+    had_socket = es_udp_local(exchange->fd, &address) == ES_OK;
+}
+
+static void outlives_root(es_term observer)
+{
+    es_info root = {0};
+    EXPECT(es_process_info(es_whereis(named_exchange), &root));
+    EXPECT(es_set_group_leader(es_self(), root.group_leader) == ES_OK);
+    EXPECT(es_own(NULL, checks_socket) == ES_OK);
+    es_send(observer, go);
+    waits();
+}
+
+REAL_STORY(the_socket_outlives_all_processes_of_a_killed_root, 1, "")
+{
+    open_exchange();
+    const es_pid user = es_spawn(outlives_root, es_self());
+    EXPECT(got(ES_T(go)));
+    es_send_exit(es_whereis(named_exchange), es_am_kill);
+    wait_for_end(user);
+    EXPECT(had_socket);
+}
+
 /* ------------------------------------------------------------ overload */
 
 /* A REGISTER and many INVITEs have waited for the router for a second. */
