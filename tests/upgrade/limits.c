@@ -409,6 +409,21 @@ static const char *passed_on(void)
     return text + strlen("ES_SUCCESSOR=2 9 n");
 }
 
+TEST(test_the_reused_number_of_a_closed_descriptor_is_not_passed_on)
+{
+    int closed[2], unrelated[2];
+    assert_int_equal(pipe(closed), 0);
+    assert_int_equal(pipe(unrelated), 0);
+    assert_int_equal(es_release_pass_fd("a", closed[0]), ES_OK);
+    assert_int_equal(dup2(unrelated[0], closed[0]), closed[0]);
+    assert_string_equal(passed_on(), "");
+    assert_int_equal(es_release_pass_fd("a", -1), ES_OK);
+    for (int i = 0; i < 2; i++) {
+        close(closed[i]);
+        close(unrelated[i]);
+    }
+}
+
 TEST(test_a_descriptor_to_pass_on_is_replaced_and_taken_back_by_its_name)
 {
     assert_true(es_release_pass_fd("a", 3) == ES_OK && es_release_pass_fd("Z_9", 4) == ES_OK);

@@ -219,7 +219,7 @@ bool esi_successor_describe(const char *to, int socket, const char *node, posix_
     /* A copy to the same number clears FD_CLOEXEC. */
     bool is_done = posix_spawn_file_actions_adddup2(actions, socket, socket) == 0;
     for (int i = 0; i < list.count; i++) {
-        if (!to && descriptor_inode(list.all[i].fd) != list.all[i].inode)
+        if (descriptor_inode(list.all[i].fd) != list.all[i].inode)
             continue;
         length += (size_t)snprintf(out + length, ESI_SUCCESSOR_VARIABLE_BYTES - length, " %s=%d",
                                    list.all[i].name, list.all[i].fd);

@@ -35,7 +35,7 @@ enum { ESI_SUCCESSOR_VARIABLE_BYTES = 1200, ESI_SUCCESSOR_NAME_LENGTH = 100 };
 int64_t esi_successor_read(int socket, char *out, size_t size, int64_t deadline_ns);
 
 /* In the old OS process: writes the variable with its name, and adds the descriptors to `actions`. False: no
- * memory. `version` NULL: the known good one, without the descriptors that the drain has closed. */
+ * memory. `version` NULL: the known good one. A descriptor that its owner has closed is left out. */
 bool esi_successor_describe(const char *version, int socket, const char *node,
                             posix_spawn_file_actions_t *actions,
                             char out[static ESI_SUCCESSOR_VARIABLE_BYTES]);
