@@ -21,7 +21,7 @@
 
 ES_ATOMS(go, node);
 
-enum { GO_MS = 60000, FRAME_MS = 10000, FRAME_MAX = 64 << 20 };
+enum { FRAME_MS = 10000, FRAME_MAX = 64 << 20 };
 
 es_atom esi_isolated_home(void)
 {
@@ -76,10 +76,11 @@ static void isolated_connection(es_term about)
     es_pid here, there;
     if (!es_match(about, ES_TUPLE(&fd, &peer, &creation, &here, &there)))
         es_exit(es_am_badarg);
+    /* No timeout: until `go`, the child writes its pid to `fd`, which an exit would close. */
     es_receive {
         es_case(go) {
         }
-        es_after(GO_MS)
+        es_case(ES_TUPLE(es_am_EXIT, ES_ANY, ES_ANY))
             es_exit(es_am_noconnection);
     }
     const struct esi_alias alias = {esi_isolated_home(), here.id, there, there.node};

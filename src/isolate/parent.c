@@ -31,6 +31,7 @@
 #include "cluster/static_link.h"
 #include "platform/module_address.h"
 #include "platform/program.h"
+#include "port/share.h"
 #include "proc/process/process.h"
 #include "proc/schedule/default_stack.h"
 #include "term/atom.h"
@@ -346,8 +347,8 @@ static void proxy_main(es_term about)
         snprintf(text, sizeof text, "%s", es_last_detail());
         not_started(text);
     }
-    es_pid lines = es_spawn(log_lines, p.program.output);
-    if (es_pid_is_none(lines) || es_fd_give(p.program.output, lines) != ES_OK)
+    es_pid lines = esi_spawn_owner(NULL, p.program.output, log_lines, ES_T(p.program.output));
+    if (es_pid_is_none(lines))
         es_exit(es_am_system_limit);
     if (!greet(&p))
         end_as_program(&p);

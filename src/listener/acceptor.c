@@ -8,10 +8,9 @@
 #include <sys/param.h>
 #include "link/link.h"
 #include "listener/connection.h"
+#include "port/share.h"
 #include "port/stream.h"
 #include "proc/mailbox/send.h"
-#include "proc/process/end.h"
-#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -64,13 +63,7 @@ static es_err acceptor_hand_over(struct esi_process *child, void *context)
     child->parent = h->listener;
     child->origin = ESI_ORIGIN_NO_OPTIONS; /* as after esi_spawn_unmarked() */
     esi_send_uncounted(h->listener, message);
-
-    const esi_claim claim = esi_take_claim(h->self, h->fd);
-    esi_descriptor_find(h->fd)->owner = child->id;
-    if (claim && esi_own_claim(child, claim) != ES_OK) {
-        esi_close_claim(claim);
-        esi_process_doom(child, es_from_atom(es_am_system_limit));
-    }
+    esi_fd_give_to_new(h->self, h->fd, child);
     return ES_OK;
 }
 

@@ -5,9 +5,36 @@
 #include "port/share.h"
 
 #include "link/exit_signal.h"
+#include "port/descriptor.h"
 #include "proc/mailbox/signal.h"
+#include "proc/process/end.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
+
+enum { SPAWN_REDUCTIONS = 20 }; /* as for es_spawn() */
+
+void esi_fd_give_to_new(struct esi_process *self, int fd, struct esi_process *child)
+{
+    const esi_claim claim = esi_take_claim(self, fd);
+    struct esi_descriptor *descriptor = esi_descriptor_find(fd);
+    if (esi_descriptor_is_of(descriptor, self))
+        descriptor->owner = child->id;
+    if (claim && esi_own_claim(child, claim) != ES_OK) {
+        esi_close_claim(claim);
+        esi_process_doom(child, es_from_atom(es_am_system_limit));
+    }
+}
+
+/* The last step before `child` runs. `fd` points to the descriptor that it gets, or is NULL. */
+static es_err child_prepare(struct esi_process *child, void *fd)
+{
+    child->origin = ESI_ORIGIN_MARKED | ESI_ORIGIN_MARKS; /* as after es_spawn() in the library */
+    if (fd)
+        esi_fd_give_to_new(esi_process_slot(child->parent), *(int *)fd, child);
+    return ES_OK;
+}
+
+/* ---- the child borrows the descriptor ---- */
 
 /* A process closes its inbox after its last destructor. seq_cst: pairs with esi_inbox_close(). */
 static bool borrower_has_stopped(uint64_t id)
@@ -59,7 +86,8 @@ static es_pid borrower_spawn(struct esi_process *self, void (*function)(es_term)
         goto fail;
     if (esi_own(self, kill_signal, borrower_stop) != ES_OK)
         goto free_signal;
-    const es_pid pid = esi_spawn_serving(self, ES_WITH(.link = true), function, argument, 0, NULL, NULL);
+    const es_pid pid =
+        esi_spawn_serving(self, ES_WITH(.link = true), function, argument, 0, child_prepare, NULL);
     kill_signal->to = pid.id;
     if (es_pid_is_none(pid))
         borrower_forget(self, kill_signal);
@@ -78,6 +106,20 @@ es_pid esi_spawn_borrower(void (*function)(es_term), es_literal argument)
     struct esi_process *self = esi_enter();
     borrower_forget_one_stopped(self);
     const es_pid pid = borrower_spawn(self, function, term);
+    esi_leave();
+    return ESI_LOGGED(pid);
+}
+
+/* ---- the child owns the descriptor ---- */
+
+es_pid esi_spawn_owner(const es_spawn_options *options, int fd, void (*function)(es_term),
+                       es_literal argument)
+{
+    const es_term term = es_lend(argument);
+    struct esi_process *self = esi_enter();
+    esi_charge(self, SPAWN_REDUCTIONS);
+    const es_pid pid =
+        esi_spawn_serving(self, options, function, term, 0, child_prepare, fd >= 0 ? &fd : NULL);
     esi_leave();
     return ESI_LOGGED(pid);
 }

@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <string.h>
 #include "base/assert.h"
+#include "base/uninterrupted.h"
 #include "cluster/epmd/client.h"
 #include "cluster/epmd/start_daemon.h"
 #include "cluster/epmd/server.h"
@@ -19,6 +20,8 @@
 #include "cluster/node/address.h"
 #include "cluster/node/identity.h"
 #include "platform/clock.h"
+#include "platform/os.h"
+#include "port/share.h"
 
 ES_ATOMS(registered, not_registered);
 
@@ -39,8 +42,9 @@ static struct esi_epmd_listeners mapper, mapper_loopback;
 /* The listeners at this node's addresses, while it is registered at a port mapper that runs in a node. */
 static struct esi_epmd_listeners node_listeners;
 
-/* The connection to the port mapper; -1: none. */
-static _Atomic(int) registration = -1;
+/* The connection to the port mapper; -1: none. It stays open while `registration_lock` is held. */
+static int registration = -1;
+static pthread_mutex_t registration_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic(bool) is_ending;
 static _Atomic(bool) awaits_mapper; /* esi_registration_allow_mapper() */
 
@@ -52,8 +56,8 @@ static bool start_mapper(void)
     int64_t fd = es_listen(&first, NULL);
     if (fd < 0)
         return false;
-    const es_pid pid = es_spawn_link(esi_epmd_server_main, fd);
-    if (es_pid_is_none(pid) || es_fd_give((int)fd, pid) != ES_OK) {
+    const es_pid pid = esi_spawn_owner(ES_WITH(.link = true), (int)fd, esi_epmd_server_main, ES_T(fd));
+    if (es_pid_is_none(pid)) {
         es_close((int)fd);
         return false;
     }
@@ -122,17 +126,39 @@ static int64_t register_here(const char *name, uint16_t port, uint32_t *creation
     }
 }
 
+static void registration_publish(int fd)
+{
+    const uint32_t before = esi_uninterrupted_lock(&registration_lock);
+    registration = fd;
+    esi_uninterrupted_unlock(&registration_lock, before);
+}
+
+/* Also a destructor, which runs before `fd` is closed. The next membership may have registered already. */
+static void registration_withdraw(void *fd)
+{
+    const uint32_t before = esi_uninterrupted_lock(&registration_lock);
+    if (registration == *(int *)fd)
+        registration = -1;
+    esi_uninterrupted_unlock(&registration_lock, before);
+}
+
 /* Waits until the port mapper has ended, or has been started again. */
 static void wait_for_loss(int fd)
 {
     uint8_t rest[64];
     esi_assert(fd >= 0);
-    registration = fd;
+    int *published = es_alloc(sizeof *published);
+    *published = fd;
+    if (es_own(published, registration_withdraw) != ES_OK)
+        es_exit(es_am_system_limit);
+    registration_publish(fd);
     if (is_ending) /* esi_registration_end() has not seen the connection */
         es_shutdown(fd, SHUT_WR);
     while (es_read(fd, rest, sizeof rest, ES_INFINITY) > 0) {
     }
-    registration = -1;
+    registration_withdraw(published);
+    es_disown(published);
+    es_free(published);
     es_close(fd);
     esi_epmd_listeners_stop(&node_listeners); /* they would keep epmd from listening */
 }
@@ -155,9 +181,10 @@ void esi_registration_await(const char *node)
 void esi_registration_end(void)
 {
     is_ending = true;
-    int fd = registration;
-    if (fd >= 0)
-        es_shutdown(fd, SHUT_WR);
+    const uint32_t before = esi_uninterrupted_lock(&registration_lock);
+    if (registration >= 0)
+        esi_os_shutdown(registration, SHUT_WR); /* it fails only if the connection is lost already */
+    esi_uninterrupted_unlock(&registration_lock, before);
 }
 
 void esi_registration_main(es_term argument)

@@ -26,6 +26,7 @@
 #include "cluster/node/address.h"
 #include "cluster/node/identity.h"
 #include "platform/clock.h"
+#include "port/share.h"
 
 enum { REQUEST_MS = 60000 /* as epmd */, PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 2000 };
 
@@ -226,8 +227,9 @@ static void mapper_accept(int listener, bool is_proxy)
     for (int64_t accepted; (accepted = esi_accept(listener, &peer)) >= 0;) {
         bool is_local = esi_address_is_loopback(&peer) || (es_local_address((int)accepted, &local) == ES_OK &&
                                                            esi_address_is_same_host(&peer, &local));
-        es_pid pid = es_spawn_link(connection_main, ES_TUPLE(accepted, is_local, is_proxy));
-        if (es_pid_is_none(pid) || es_fd_give((int)accepted, pid) != ES_OK)
+        es_pid pid = esi_spawn_owner(ES_WITH(.link = true), (int)accepted, connection_main,
+                                     ES_TUPLE(accepted, is_local, is_proxy));
+        if (es_pid_is_none(pid))
             es_close((int)accepted);
     }
 }
@@ -286,9 +288,9 @@ void esi_epmd_listeners_start(const struct esi_addresses *addresses, bool is_pro
         const int64_t fd = es_listen(address, NULL);
         if (fd == ES_EOS && (*es_errno() == EADDRNOTAVAIL || *es_errno() == EAFNOSUPPORT))
             continue;
-        const es_pid pid =
-            es_spawn_link(listener_main, ES_TUPLE(es_bytes(address, sizeof *address), fd, is_proxy));
-        if (es_pid_is_none(pid) || (fd >= 0 && es_fd_give((int)fd, pid) != ES_OK))
+        const es_pid pid = esi_spawn_owner(ES_WITH(.link = true), (int)fd, listener_main,
+                                           ES_TUPLE(es_bytes(address, sizeof *address), fd, is_proxy));
+        if (es_pid_is_none(pid))
             es_exit(es_am_system_limit);
         out->pids[out->count++] = pid;
     }

@@ -1,10 +1,11 @@
 /* connect.c - proves how a node calls other nodes, how often it tries, and what it has to do with port
  * mappers. */
 #include "steps.h"
+#include "cluster/epmd/registration.h"
 #include "cluster/epmd/server.h"
 #include "cluster/conn/connection_table.h"
 
-ES_ATOMS(node_discovery);
+ES_ATOMS(node_discovery, net_sup);
 
 /* ---- calling another node ---- */
 
@@ -278,6 +279,21 @@ SHORT_STORY(a_name_is_registered_as_long_as_its_connection_lasts)
     EXPECT(port_of("peer") == ES_ENOTFOUND);
     EXPECT(esi_epmd_register("peer", 40002, false, &second, in_ms(1000)) >= 0 && port_of("peer") == 40002);
     EXPECT(first > 3 && second > 3 && first != second);
+}
+
+SHORT_STORY(the_socket_of_a_killed_registration_is_not_used_again)
+{
+    enum { PAIRS = 10 }; /* they reuse the numbers of all closed descriptors */
+    int ends[PAIRS][2];
+    join();
+    settle();
+    es_send_exit(es_whereis(net_sup), es_am_kill);
+    settle();
+    for (int i = 0; i < PAIRS; i++)
+        EXPECT(es_stream_pair(ends[i]) == ES_OK);
+    esi_registration_end();
+    for (int i = 0; i < 2 * PAIRS; i++)
+        EXPECT(es_write(ends[i / 2][i % 2], "x", 1, in_ms(1000)) == 1);
 }
 
 SHORT_STORY(a_port_mapper_lists_its_port_and_all_nodes)
