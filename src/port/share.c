@@ -8,6 +8,7 @@
 #include "port/descriptor.h"
 #include "proc/mailbox/signal.h"
 #include "proc/process/end.h"
+#include "proc/process/exited.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 
@@ -36,22 +37,16 @@ static es_err child_prepare(struct esi_process *child, void *fd)
 
 /* ---- the child borrows the descriptor ---- */
 
-/* A process closes its inbox after its last destructor. seq_cst: pairs with esi_inbox_close(). */
-static bool borrower_has_stopped(uint64_t id)
-{
-    struct esi_process *p = esi_process_slot(id);
-    return atomic_load(&p->inbox) == ESI_INBOX_CLOSED || !esi_process_is(p, id);
-}
-
-/* An exiting process cannot sleep, so it yields. The borrower needs at most one more time slice. */
+/* A destructor cannot sleep. It gives way as es_yield() does, since a simulation may otherwise keep choosing it.
+ * The borrower needs at most one more time slice. */
 static void borrower_stop(void *resource)
 {
     struct esi_message *kill_signal = resource;
     const uint64_t id = kill_signal->to;
     struct esi_process *self = esi_enter();
     esi_signal_send_direct(id, kill_signal);
-    while (!borrower_has_stopped(id))
-        esi_yield(self);
+    while (!esi_process_has_exited(id))
+        esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
     esi_leave();
 }
 
@@ -72,7 +67,7 @@ static void borrower_forget_one_stopped(struct esi_process *self)
         if (owned->destructor != borrower_stop)
             continue;
         struct esi_message *kill_signal = owned->resource;
-        if (borrower_has_stopped(kill_signal->to)) {
+        if (esi_process_has_exited(kill_signal->to)) {
             borrower_forget(self, kill_signal);
             return;
         }
