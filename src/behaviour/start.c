@@ -16,6 +16,7 @@
 #include "proc/call/call.h"
 #include "proc/mailbox/message.h"
 #include "proc/process/memory.h"
+#include "proc/process/own.h"
 #include "proc/process/table.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -61,7 +62,7 @@ static void start_kill(void *id)
 static void end_unready(es_pid pid)
 {
     void *id = (void *)(uintptr_t)pid.id;
-    ESI_RETRY(es_own(id, start_kill));
+    ESI_RETRY(esi_own_private(id, start_kill));
     flush_exit(pid);
     ESI_RETRY(es_send_exit(pid, es_am_kill));
     es_disown(id);

@@ -13,6 +13,7 @@
 #include "link/exit_signal.h"
 #include "proc/node/hooks.h"
 #include "platform/clock.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
@@ -89,7 +90,8 @@ static void branch_ended(struct esi_process *self, struct esi_attachment *attach
     struct esi_process *starter = par->starter;
     bool has_failed = !es_is(reason, es_am_normal);
     es_term kept = es_none();
-    (void)self;
+    if (self->is_counted_child)
+        esi_borrower_add_zombie(starter, self->id);
     if (has_failed && esi_keep_outside(reason, &kept) != ES_OK) /* without the lock, as it may be long */
         kept = es_from_atom(es_am_system_limit);
     pthread_spin_lock(&par->lock);

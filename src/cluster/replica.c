@@ -15,6 +15,7 @@
 #include "proc/process/exited.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "table/shard.h"
 #include "term/scan.h"
@@ -172,7 +173,7 @@ struct esi_replica *esi_replica_claim(es_term name)
     if (!replica)
         replica = replica_new(name);
     esi_leave();
-    if (!replica || es_own(replica, replica_release) != ES_OK)
+    if (!replica || esi_own_private(replica, replica_release) != ES_OK)
         es_exit(es_am_system_limit);
     return replica;
 }

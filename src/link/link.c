@@ -29,6 +29,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/node/ends.h"
 #include "proc/node/hooks.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
 #include "proc/process/signalled.h"
@@ -212,6 +213,15 @@ static const struct esi_signal_kind unlink_ack_kind = {.name = "unlink_ack", .ar
 
 /* ------------------------------------------------------------ LINK_EXIT */
 
+/* `self` dies with `from`. If that is a child whose code can still run, it may use what `self` has lent. */
+static void link_note_zombie(struct esi_process *self, uint64_t from)
+{
+    if (!self->has_spawned || self->is_ending || !esi_is_child(self, from))
+        return;
+    if (esi_is_zombie(esi_process_slot(from)) && esi_process_extra(self))
+        esi_borrower_add_zombie(self, from);
+}
+
 static void link_exit_arrives(struct esi_process *self, struct esi_message *signal)
 {
     struct link *link = link_to(self, esi_exit_from(signal));
@@ -228,6 +238,7 @@ static void link_exit_arrives(struct esi_process *self, struct esi_message *sign
     case ESI_EXIT_ENDS:
         if (es_is(reason, es_am_shutdown) && !self->is_doomed)
             esi_ends_note_shutdown(self->id, esi_exit_from(signal));
+        link_note_zombie(self, esi_exit_from(signal));
         esi_process_doom(self, reason);
         break;
     case ESI_EXIT_IGNORED:
@@ -456,6 +467,29 @@ void esi_link_spawn_undo(struct esi_process *self, struct esi_process *child)
         link_forget(self, ours);
     if (theirs)
         link_forget(child, theirs);
+}
+
+static bool link_change_is_from_child(struct esi_process *self, struct esi_message *signal)
+{
+    if (signal->to != self->id)
+        return false;
+    if (signal->kind == &link_kind)
+        return esi_is_child(self, link_in(signal)->from);
+    return signal->kind == &unlink_kind && esi_is_child(self, unlink_note(signal)->from);
+}
+
+void esi_link_update_children(struct esi_process *self)
+{
+    esi_signals_gather(self);
+    for (struct esi_message **at = &self->taken; *at;) {
+        struct esi_message *signal = *at;
+        if (link_change_is_from_child(self, signal)) {
+            *at = signal->next;
+            signal->kind->arrive(self, signal);
+        } else {
+            at = &signal->next;
+        }
+    }
 }
 
 es_pid esi_link_peer(const struct esi_attachment *attachment)

@@ -19,4 +19,8 @@ void esi_link_spawn_undo(struct esi_process *self, struct esi_process *child);
  * of the process that has the attachment. */
 es_pid esi_link_peer(const struct esi_attachment *attachment);
 
+/* Handles the pending LINK and UNLINK signals of the children of `self`, which is exiting and handles no others.
+ * On behalf of `self`. */
+void esi_link_update_children(struct esi_process *self);
+
 #endif

@@ -6,6 +6,7 @@
 #include "link/link.h"
 #include "link/monitor.h"
 #include "link/name.h"
+#include "link/parent_exit.h"
 #include "link/registry.h"
 #include "link/timer.h"
 #include "proc/node/hooks.h"
@@ -44,6 +45,7 @@ __attribute__((constructor(150))) static void link_register(void)
     esi_link_hooks.spawn_link = esi_link_spawn;
     esi_link_hooks.spawn_monitor = esi_monitor_spawn;
     esi_link_hooks.watcher = esi_monitor_watcher;
+    esi_link_hooks.signal_children = esi_parent_exit_send;
     esi_alias_admits_hook = alias_admits;
     esi_timer_rings_hook = esi_timer_send;
     esi_send_exit_hook = esi_send_exit;

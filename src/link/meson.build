@@ -2,7 +2,7 @@ module_sources = files(
   'alias.c',
   'exit_signal.c',
   'group.c',
-  'link.c',
+  'link.c', 'parent_exit.c',
   'link_register.c',
   'monitor.c',
   'name.c',

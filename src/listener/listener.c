@@ -27,6 +27,7 @@
 #include "proc/fault/stack_hint.h"
 #include "proc/process/allocations.h"
 #include "proc/process/memory.h"
+#include "proc/process/own.h"
 #include "supervise/supervisor.h"
 
 ES_ATOMS(notsup, get_address, accept_again, suspend, resume, reload);
@@ -621,7 +622,7 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
     if (error == ES_OK)
         error = es_join(all_listeners, es_self());
     if (error == ES_OK)
-        error = es_own(l, listener_clear);
+        error = esi_own_private(l, listener_clear);
     if (error == ES_ENOMEM)
         es_exit(es_am_system_limit);
     if (error != ES_OK) {

@@ -17,6 +17,7 @@
 #include "port/adopt.h"
 #include "port/inherit.h"
 #include "port/store.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(address, max_connections, certificate_file, key_file, ca_file);
@@ -235,7 +236,7 @@ static es_err socket_listen(struct esi_listener_socket *socket, const es_behavio
         error = socket_bind(socket, listener);
     if (error != ES_OK)
         return error;
-    if (es_own(socket, socket_withdraw) != ES_OK)
+    if (esi_own_private(socket, socket_withdraw) != ES_OK)
         return ES_ENOMEM;
     const bool is_passed = socket_pass(socket, socket->fd);
     if (!is_passed)

@@ -14,6 +14,7 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "proc/node/node.h"
+#include "proc/process/own.h"
 #include "proc/process/process.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -161,7 +162,7 @@ static void handler_main(struct esi_log_handler *handler)
     /* the handler does not end with the application that added it */
     es_set_group_leader(es_self(), es_self());
     esi_start_marks(false); /* what the callback starts is the program's */
-    es_err error = es_own(handler, leave_log);
+    es_err error = esi_own_private(handler, leave_log);
     if (error != ES_OK) {
         leave_log(handler);
         return;

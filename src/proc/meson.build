@@ -14,7 +14,7 @@ module_sources = files(
   'schedule/binding.c', 'schedule/callers.c', 'schedule/free_thread.c', 'schedule/locked_wait.c',
   'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',
   # what an end leaves behind
-  'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'libc/jumps.c',
+  'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',
   # when no thread is left
   'schedule/no_thread.c', 'node/main_thread.c',
   # OS signals as messages

@@ -2,6 +2,7 @@
 #include "table/loan.h"
 
 #include "proc/mailbox/block.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/charge.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
@@ -35,11 +36,11 @@ static void loans_ended(struct esi_process *self, struct esi_attachment *attachm
 {
     (void)reason;
     loans_set_charge(self, (struct esi_loans *)attachment, 0);
-    if (self->state != ES_STATE_STRANDED) {
+    if (!esi_is_zombie(self) || esi_process_was_stranded(self)) {
         loans_free((struct esi_loans *)attachment);
         return;
     }
-    /* Its code still runs. Without memory the values are never freed. */
+    /* Its code, or that of a borrower, still runs. Without memory the values are never freed. */
     const es_err error = esi_own_last(self, attachment, loans_destroy);
     (void)error;
 }

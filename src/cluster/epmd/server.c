@@ -27,6 +27,7 @@
 #include "cluster/node/identity.h"
 #include "platform/clock.h"
 #include "port/share.h"
+#include "proc/process/own.h"
 
 enum { REQUEST_MS = 60000 /* as epmd */, PAUSE_MIN_MS = 5, PAUSE_MAX_MS = 2000 };
 
@@ -109,7 +110,7 @@ static uint32_t entry_add_for_caller(const struct esi_epmd_node *node)
     entry->node = *node;
     esi_list_init(&entry->in_names);
     /* The process owns the entry first: if it were killed in between, the name would stay taken. */
-    if (es_own(entry, entry_free) == ES_OK)
+    if (esi_own_private(entry, entry_free) == ES_OK)
         return entry_insert(entry);
     free(entry);
     return 0;

@@ -11,6 +11,7 @@
 #include "cluster/conn/md5.h"
 #include "cluster/node/identity.h"
 #include "cluster/security/atom_quota.h"
+#include "proc/process/own.h"
 
 enum { NUMBERS = 4096 };
 
@@ -41,7 +42,7 @@ bool esi_dynamic_name_choose(char *name)
         (void)snprintf(start, sizeof start, "dyn_%02x%02x%02x%02x_%04u", digest[0], digest[1], digest[2],
                        digest[3], i);
         memcpy(name, start, sizeof start - 1);
-        if (!is_in_use(name) && es_own((void *)&is_taken[i], dynamic_release) == ES_OK)
+        if (!is_in_use(name) && esi_own_private((void *)&is_taken[i], dynamic_release) == ES_OK)
             return true;
         is_taken[i] = false;
     }

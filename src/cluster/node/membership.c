@@ -25,6 +25,7 @@
 #include "platform/clock.h"
 #include "platform/environment.h"
 #include "proc/node/hooks.h"
+#include "proc/process/own.h"
 #include "proc/process/root.h"
 #include "term/compare.h"
 
@@ -234,7 +235,7 @@ static void node_supervise(es_term unused)
     int64_t deadline_ns;
     esi_root_mark();
     esi_services_init(&listeners);
-    es_err error = es_own(&listeners, membership_ended);
+    es_err error = esi_own_private(&listeners, membership_ended);
     bool has_all_services = true;
     es_ref files_timer = {0};
     (void)unused;

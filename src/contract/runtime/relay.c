@@ -39,6 +39,7 @@
 #include "contract/runtime/conversation.h"
 #include "contract/runtime/wire.h"
 #include "proc/mailbox/send.h"
+#include "proc/process/own.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
@@ -327,7 +328,7 @@ static struct offer *make_offer(es_ref ref, void *server)
     const struct esi_key key = {ref.id, 0};
     if (offer)
         *offer = (struct offer){.by_ref.key = key, .server = server};
-    if (!offer || es_own(offer, withdraw) != ES_OK) {
+    if (!offer || esi_own_private(offer, withdraw) != ES_OK) {
         esi_free(offer);
         es_exit(es_am_system_limit);
     }

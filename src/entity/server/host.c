@@ -16,6 +16,7 @@
 #include "entity/server/shard_host.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 #include "term/compare.h"
@@ -273,7 +274,7 @@ static struct host *host_new(struct esi_entities *service)
     esi_leave();
     if (!h->directory)
         es_exit(es_am_system_limit);
-    es_must(es_own(h, host_clear));
+    es_must(esi_own_private(h, host_clear));
     esi_hosting_begin(h->directory, &h->is_member);
     for (int32_t i = 0; i < service->shard_count; i++) {
         if (esi_shard_host_start(service, i, h->parent, &h->shards[i]) != ES_OK)

@@ -14,6 +14,7 @@
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/hand.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(not_done, unknown, moved, reload, due);
@@ -512,7 +513,7 @@ static __attribute__((noinline)) struct shard_host *shard_new(es_term start)
     s->hosting = &directory->hosting;
     s->shard = &directory->shards[s->index];
     es_trap_exit(true);
-    es_must(es_own(s, shard_clear));
+    es_must(esi_own_private(s, shard_clear));
     esi_hosting_join(directory, &s->is_member);
     if (!s->is_member)
         es_exit(es_am_shutdown);

@@ -19,6 +19,7 @@
 #include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
+#include "proc/process/own.h"
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 
@@ -455,7 +456,7 @@ static es_err entities_open(struct entities *s)
         return error;
     entities_await_previous_host(h->record);
     h->record->spec = s->about->spec;
-    error = es_own(h->record, entities_clear_record);
+    error = esi_own_private(h->record, entities_clear_record);
     if (error == ES_OK)
         error = entities_start_writers(s, entities_position(s));
     return error == ES_OK ? esi_host_start(h->record, &h->host) : error;

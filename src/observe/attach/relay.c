@@ -16,6 +16,7 @@
 #include "cluster/node/identity.h"
 #include "observe/attach/session.h"
 #include "proc/node/hooks.h"
+#include "proc/process/own.h"
 #include "term/atom.h"
 #include "upgrade/release/operators.h"
 
@@ -104,7 +105,7 @@ static void watch_relay_main(es_term arguments)
     *r = (struct watch_relay){.node = es_atom_text(esi_atom_of_index(watcher.node)),
                               .monitor = es_monitor(watcher)};
     es_sensitive(true); /* its messages have the secret */
-    const char *refusal = es_own(r, watch_relay_fini) == ES_OK
+    const char *refusal = esi_own_private(r, watch_relay_fini) == ES_OK
                               ? esi_session_open(r->node, es_self(), &r->session)
                               : "the node has no memory for a watcher";
     if (refusal)

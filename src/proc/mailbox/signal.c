@@ -151,6 +151,11 @@ void esi_signals_set_aside(struct esi_process *self)
     self->taken = newest;
 }
 
+void esi_signals_gather(struct esi_process *self)
+{
+    take_behind(self);
+}
+
 bool esi_signals_must_end(struct esi_process *self)
 {
     take_behind(self);

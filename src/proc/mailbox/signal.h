@@ -53,6 +53,9 @@ bool esi_signals_take(struct esi_process *self, int budget);
  * behalf of `self`. */
 void esi_signals_set_aside(struct esi_process *self);
 
+/* Appends all blocks that have arrived to `taken`, in order, and handles none. On behalf of `self`. */
+void esi_signals_gather(struct esi_process *self);
+
 /* Is there a signal that must end `self`, among the blocks taken and those in the inbox? Takes the inbox to
  * see this, but handles no block. Async-signal-safe. It serves to kill a process that does not return to the
  * runtime, and is called in that process's thread while user code runs. */

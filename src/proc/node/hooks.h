@@ -52,6 +52,7 @@ struct esi_link_hooks {
     /* Returns the process whose monitor an attachment of the order MONITORED_BY is; 0: not a process of this
      * node. On behalf of the process that has the attachment. */
     uint64_t (*watcher)(const struct esi_attachment *attachment);
+    void (*signal_children)(struct esi_process *self, bool may_yield); /* link/parent_exit.h */
 };
 extern struct esi_link_hooks esi_link_hooks;
 

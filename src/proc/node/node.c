@@ -25,6 +25,7 @@
 #include "platform/random.h"
 #include "platform/sim.h"
 #include "proc/libc/layers.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/node/ends.h"
 #include "proc/fault/decide.h"
@@ -314,13 +315,20 @@ static void end_everybody(es_atom reason)
     }
 }
 
+/* A parked zombie waits for a child, which is counted itself. It resumes before that child leaves the table. */
+static int64_t node_unparked_count(void)
+{
+    const int64_t count = esi_table_count();
+    return count - esi_zombies_parked();
+}
+
 /* As wait_until_nobody(), for a node that this thread drives. */
 static bool drive_until_nobody(int64_t time_ms, int64_t stranded)
 {
     uint64_t until = esi_clock_now_ns() + (uint64_t)time_ms * ESI_NS_PER_MS;
-    while (esi_table_count() > stranded && esi_clock_now_ns() < until)
+    while (node_unparked_count() > stranded && esi_clock_now_ns() < until)
         esi_loop_turn(until);
-    return esi_table_count() <= stranded;
+    return node_unparked_count() <= stranded;
 }
 
 /* Waits briefly for a post of `ended`. Returns the milliseconds that have passed if none came, or else 0. */
@@ -367,9 +375,9 @@ static bool wait_until_nobody(int64_t time_ms)
     pthread_mutex_unlock(&esi_node.lock);
     if (esi_node.is_driven)
         return drive_until_nobody(time_ms, stranded);
-    for (int64_t waited_ms = 0; esi_table_count() > stranded && waited_ms < time_ms;)
+    for (int64_t waited_ms = 0; node_unparked_count() > stranded && waited_ms < time_ms;)
         waited_ms += node_wait_for_post();
-    return esi_table_count() <= stranded;
+    return node_unparked_count() <= stranded;
 }
 
 /* Waits until the killed processes have ended. In a simulated world, time counts only while the worker thread

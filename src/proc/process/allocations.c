@@ -265,7 +265,7 @@ es_err esi_allocations_begin(struct esi_process *p)
     *owner = (struct esi_allocations){.process = p->id};
     esi_list_init(&owner->blocks);
     esi_list_init(&owner->streams);
-    const es_err error = esi_own(p, owner, allocations_release);
+    const es_err error = esi_own_last(p, owner, allocations_release);
     if (error == ES_OK)
         p->extra->owner = owner;
     else

@@ -61,6 +61,7 @@ enum {
     ESI_ATTACHMENT_TABLE_LOANS,   /* the values that it has looked up: table/read.c */
     ESI_ATTACHMENT_TABLE_GARBAGE, /* entries that it has yet to free: table/owner.c */
     ESI_ATTACHMENT_ENTITY_CASTS,  /* it has sent to entities of another node: entity/server/route.c */
+    ESI_ATTACHMENT_BORROWER,      /* its parent waits for its exit: link/parent_exit.c */
     ESI_ATTACHMENT_BRANCH,        /* of es_par: its starter goes on after all else is done */
 };
 

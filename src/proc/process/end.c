@@ -1,5 +1,6 @@
 /* end.c - the end of a process, in an order that other processes may rely on.
  *
+ *   0  the linked children that die with it exit: lender.h
  *   1  es_own()'s destructors run, newest first, in user mode: a fault in one does not keep the others
  *      from running
  *   2  its memory is freed
@@ -9,6 +10,7 @@
  *   6  waiting messages are freed and waiting signals are answered, in steps, so that no other process is
  *      held up */
 #include "base/shadow.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 
 #include <stdlib.h>
@@ -25,7 +27,9 @@
 #include "proc/mailbox/block.h"
 #include "proc/call/call.h"
 #include "proc/process/defer.h"
+#include "proc/process/lender.h"
 #include "proc/process/misuse.h"
+#include "proc/process/own.h"
 #include "proc/process/specific.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/blocking_section.h"
@@ -403,10 +407,30 @@ void esi_end_for_others(struct esi_process *p)
     p->is_ending = true;
     if (p->frame_refs)
         (void)esi_branches_end_hook(p); /* it waits for them when it comes back */
+    if (!was_ending)
+        esi_lender_signal(p, false);
+    esi_zombie_begin(p);
     end_for_others(p, false, true);
     answer_rest(p, false);
     end_forget_told(p);
     p->is_ending = was_ending;
+}
+
+static bool end_is_failure(const struct esi_process *p)
+{
+    return !es_is(p->reason, es_am_normal) && !es_is(p->reason, es_am_shutdown);
+}
+
+/* Returns when no child can use what `self` has lent. */
+static __attribute__((noinline)) void end_await_borrowers(struct esi_process *self)
+{
+    if (esi_lender_wait(self))
+        return;
+    esi_owned_run_private(self);
+    esi_end_for_others(self);
+    if (esi_node_is_first(self))
+        esi_node_process_gone(true, end_is_failure(self));
+    esi_lender_wait_as_zombie(self);
 }
 
 static void end_end(struct esi_process *self)
@@ -417,6 +441,8 @@ static void end_end(struct esi_process *self)
     esi_process_show(self, ES_STATE_EXITING);
     if (self->extra && self->extra->chan_waiter)
         esi_wait_left_hook(self);
+    if (__builtin_expect(self->has_spawned, 0))
+        end_await_borrowers(self);
     if (self->extra)
         esi_owned_run(self);
     esi_check(esi_memory_is_counted(self));
@@ -463,11 +489,13 @@ void esi_process_gone(struct esi_process *p)
     esi_assert(!p->fiber.stack);
     esi_assert(!p->attachments.root);
     bool was_first = p->parent == 0 && esi_node_is_first(p); /* most ends need no call */
-    int status = was_first && !es_is(p->reason, es_am_normal) && !es_is(p->reason, es_am_shutdown);
+    int status = was_first && end_is_failure(p);
     if (status != 0)
         say_first_ended(p);
     release_rest(p);
     esi_child_gone(p);
+    if (__builtin_expect(esi_is_zombie(p), 0))
+        esi_zombie_end(p);
     esi_table_give(p);
     esi_node_process_gone(was_first, status);
 }

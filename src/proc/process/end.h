@@ -47,8 +47,8 @@ void esi_hand_back(struct esi_process *self);
 /* Frees the message that the last receive has finished with. */
 void esi_spent_release(struct esi_process *self);
 
-/* Releases names and groups and tells links and monitors: for them `p`, whose thread is stranded, ends
- * now. It stays doomed, and the usual end does the rest (proc/schedule/stranded.h). On behalf of `p`. */
+/* Releases names and groups and tells links and monitors: for them `p` ends now. It becomes a zombie
+ * (borrowers.h) and stays doomed, and the usual end does the rest. On behalf of `p`. */
 void esi_end_for_others(struct esi_process *p);
 
 /* Runs the destructors of es_own(), newest first (own.c). The process itself, in the runtime. */

@@ -133,6 +133,16 @@ bool esi_claim_is_valid(esi_claim claim)
     return number_find(esi_claim_fd(claim))->claim == claim;
 }
 
+bool esi_claim_has_real_file(esi_claim claim)
+{
+    const int fd = esi_claim_fd(claim);
+    const struct file_id file = number_get_file(number_find(fd)); /* I1 */
+    struct file_id now;
+    if (!esi_claim_is_valid(claim) || (claim & SIMULATED))
+        return false;
+    return file_identify(fd, &now) && file_is_same(file, now);
+}
+
 bool esi_claim_end(esi_claim claim)
 {
     struct number *number = number_find(esi_claim_fd(claim));

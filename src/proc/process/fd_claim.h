@@ -35,6 +35,9 @@ ES_CHECKED es_err esi_claim_make(int fd, esi_claim *out);
 int esi_claim_fd(esi_claim claim);
 bool esi_claim_is_valid(esi_claim claim);
 
+/* Is the claim valid, and does its number still have the same file of the kernel? */
+bool esi_claim_has_real_file(esi_claim claim);
+
 /* Each claim ends by one of these two. False: it was void. end_checked() is also false if the number has another
  * file by now, or none; call it in the runtime. */
 bool esi_claim_end(esi_claim claim);

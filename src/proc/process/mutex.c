@@ -243,8 +243,8 @@ static es_err claim_new(struct esi_process *self, es_mutex *mutex, struct claim 
     return error;
 }
 
-/* Returns the claim of `self` on `mutex`, or NULL. It is mostly the newest resource that the process owns. */
-static struct claim *claim_find(struct esi_process *self, const es_mutex *mutex)
+/* Returns the entry of the claim of `self` on `mutex`, or NULL. It is mostly the newest one. */
+static struct esi_owned *claim_entry(struct esi_process *self, const es_mutex *mutex)
 {
     if (!self->extra)
         return NULL;
@@ -253,9 +253,15 @@ static struct claim *claim_find(struct esi_process *self, const es_mutex *mutex)
         struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
         struct claim *claim = owned->resource;
         if (owned->destructor == claim_abandoned && claim->mutex == mutex)
-            return claim;
+            return owned;
     }
     return NULL;
+}
+
+static struct claim *claim_find(struct esi_process *self, const es_mutex *mutex)
+{
+    const struct esi_owned *owned = claim_entry(self, mutex);
+    return owned ? owned->resource : NULL;
 }
 
 static es_err lock(struct esi_process *self, es_mutex *mutex)
@@ -273,6 +279,7 @@ static es_err lock(struct esi_process *self, es_mutex *mutex)
         while (!atomic_load_explicit(&claim->is_granted, memory_order_acquire))
             esi_wait_since(self, ESI_NO_DEADLINE, since);
     claim->is_entered = true;
+    claim_entry(self, mutex)->may_be_lent = true; /* a child may use the data that it guards */
     return claim->is_told ? esi_fail(self, ES_ECLOSED, "mutex_lock: its holder ended; the lock is held")
                           : ES_OK;
 }

@@ -24,17 +24,25 @@ es_err esi_own(struct esi_process *self, void *resource, void (*destructor)(void
         return ES_ENOMEM;
     owned->resource = resource;
     owned->destructor = destructor;
+    owned->may_be_lent = false;
     esi_list_push_front(&extra->owned, &owned->in_owned);
     esi_memory_charge(self->id, ESI_CHARGE_RESOURCES, sizeof *owned);
     return ES_OK;
 }
 
+void esi_own_mark_lendable(struct esi_process *self)
+{
+    ESI_CONTAINER_OF(esi_list_first(&self->extra->owned), struct esi_owned, in_owned)->may_be_lent = true;
+}
+
 es_err esi_own_last(struct esi_process *self, void *resource, void (*destructor)(void *))
 {
     const es_err error = esi_own(self, resource, destructor);
-    if (error == ES_OK)
-        esi_list_push_back(&self->extra->owned, esi_list_pop_front(&self->extra->owned));
-    return error;
+    if (error != ES_OK)
+        return error;
+    esi_own_mark_lendable(self);
+    esi_list_push_back(&self->extra->owned, esi_list_pop_front(&self->extra->owned));
+    return ES_OK;
 }
 
 static struct esi_owned *find_owned(struct esi_process *self, const void *resource,
@@ -66,22 +74,45 @@ bool esi_disown(struct esi_process *self, void *resource, void (*destructor)(voi
     return owned != NULL;
 }
 
-void esi_owned_run(struct esi_process *self)
+static void own_destroy(struct esi_process *self, struct esi_owned *owned)
 {
-    if (!self->extra)
-        return;
+    const struct esi_owned copy = *owned;
+    /* Removed before the call: after a fault in the destructor the end goes on with the next one. */
+    own_forget(self, owned);
+    esi_leave();
+    copy.destructor(copy.resource);
+    esi_enter();
+    esi_charge(self, 1);
+}
+
+static void own_forget_frames(struct esi_process *self)
+{
     /* After a kill their blocks are gone. */
     if (self->extra->defers)
         esi_defers_drop_after(self, 0);
     self->extra->earlier_callers = 0;
-    for (struct esi_list *first; (first = esi_list_first(&self->extra->owned));) {
-        struct esi_owned copy = *ESI_CONTAINER_OF(first, struct esi_owned, in_owned);
-        /* Removed before the call: after a fault in the destructor the end goes on with the next one. */
-        own_forget(self, ESI_CONTAINER_OF(first, struct esi_owned, in_owned));
-        esi_leave();
-        copy.destructor(copy.resource);
-        esi_enter();
-        esi_charge(self, 1);
+}
+
+void esi_owned_run(struct esi_process *self)
+{
+    if (!self->extra)
+        return;
+    own_forget_frames(self);
+    for (struct esi_list *first; (first = esi_list_first(&self->extra->owned));)
+        own_destroy(self, ESI_CONTAINER_OF(first, struct esi_owned, in_owned));
+}
+
+/* A destructor may remove any entry, so the search starts again after each. */
+void esi_owned_run_private(struct esi_process *self)
+{
+    struct esi_list *head = &self->extra->owned;
+    own_forget_frames(self);
+    for (struct esi_list *it = head->next; it != head; it = it->next) {
+        struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        if (!owned->may_be_lent) {
+            own_destroy(self, owned);
+            it = head;
+        }
     }
 }
 

@@ -9,7 +9,21 @@
 /* `destructor(resource)` runs in user mode when `self` ends. ES_ENOMEM. On behalf of `self`. */
 ES_CHECKED es_err esi_own(struct esi_process *self, void *resource, void (*destructor)(void *));
 
-/* The same, but `destructor` runs after all others. */
+/* A child may use the newest resource of `self`, so its destructor waits for all borrowers (lender.h). The others
+ * are private: they are always released before the DOWN, because a successor may depend on that. */
+void esi_own_mark_lendable(struct esi_process *self);
+
+/* As es_own(), for a private resource. */
+ES_CHECKED es_err esi_own_private(void *resource, void (*destructor)(void *));
+
+/* Runs the destructors of the private resources. The process itself, in the runtime. */
+void esi_owned_run_private(struct esi_process *self);
+
+/* Closes the files that `self` owns. It keeps their numbers, on which each call then fails. A file stays open if
+ * no descriptor is free. The process itself, in the runtime. */
+void esi_owned_fds_revoke(struct esi_process *self);
+
+/* As esi_own(), but the resource is lendable, and `destructor` runs after all others. */
 ES_CHECKED es_err esi_own_last(struct esi_process *self, void *resource, void (*destructor)(void *));
 
 /* Removes the newest record of this resource and destructor; false: there is none. On behalf of `self`. */

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "platform/fiber.h"
+#include "platform/spin.h"
 #include "proc/process/attachment.h"
 #include "proc/mailbox/inbox.h"
 #include "proc/mailbox/mailbox.h"
@@ -69,6 +70,7 @@ enum {
     ESI_ORIGIN_CHILD_STACKS = 7 << ESI_ORIGIN_CHILD_STACKS_SHIFT,
     /* It was stranded, and has ended for the others. Its inbox is open again for its destructors. */
     ESI_ORIGIN_STRANDED = 64,
+    ESI_ORIGIN_ZOMBIE = 128, /* borrowers.h */
 };
 
 /* What a process asks of its worker thread when it switches away from its stack. */
@@ -81,8 +83,9 @@ enum esi_request {
     ESI_REQUEST_HIBERNATE,
     /* As YIELD, for es_yield(): all other processes go first, also where a simulated order has priorities. */
     ESI_REQUEST_GIVE_WAY,
-    ESI_REQUEST_BEGIN,      /* its function runs again, on a new stack: es_become() */
-    ESI_REQUEST_FREE_THREAD /* free_thread.h */
+    ESI_REQUEST_BEGIN,       /* its function runs again, on a new stack: es_become() */
+    ESI_REQUEST_FREE_THREAD, /* free_thread.h */
+    ESI_REQUEST_BORROWERS,   /* borrowers.h */
 };
 
 /* A resource with its destructor: es_own(). */
@@ -90,6 +93,15 @@ struct esi_owned {
     struct esi_list in_owned;
     void *resource;
     void (*destructor)(void *);
+    bool may_be_lent; /* own.h */
+};
+
+/* See borrowers.h. No other lock is taken under `lock`, which guards all fields but the last. */
+struct esi_borrowers {
+    struct esi_spin lock;
+    int32_t dying_count, zombie_count;
+    bool is_parked, has_timed_out;
+    bool are_signalled;
 };
 
 /* A message touches only the first four cache lines. When there are too many processes for the cache, each
@@ -264,6 +276,7 @@ struct esi_process_extra {
     struct esi_map specifics;              /* specific.h */
     struct esi_stack *lent_stacks;         /* stack_quarantine.h; a chain through `next` */
     struct esi_allocations *owner;         /* allocations.h; NULL: it does not own its allocations */
+    struct esi_borrowers borrowers;
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

@@ -104,6 +104,7 @@ static es_err visit_stack(const char *call, size_t size_bytes, struct visit what
     es_err error = open(self, size_bytes, &visit, &stack);
     if (error == ES_OK) {
         *visit = what;
+        esi_own_mark_lendable(self);
         go_and_return(self, visit, stack);
         esi_disown(self, visit, home_lost);
         esi_block_free(visit, sizeof *visit);

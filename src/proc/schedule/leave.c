@@ -1,6 +1,7 @@
 /* leave.c - a process has left its stack: does what it asked for, and keeps the stack, or gives it back. */
 #include "base/assert.h"
 #include "base/probe.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/default_stack.h"
 #include "proc/schedule/enter.h"
@@ -199,6 +200,9 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
     case ESI_REQUEST_FREE_THREAD:
         esi_show(p, ES_STATE_RUNNABLE);
         esi_life.needs_thread(p);
+        break;
+    case ESI_REQUEST_BORROWERS:
+        esi_borrowers_park(p);
         break;
     default:
         esi_assert(p->request == ESI_REQUEST_NONE);

@@ -3,6 +3,7 @@
 
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/cycle.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -55,6 +56,8 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
         struct esi_timer *timer = ESI_CONTAINER_OF(it, struct esi_timer, node.in_wheel);
         if (timer->rings == ESI_RINGS_MESSAGE)
             esi_timer_rings_hook(timer);
+        else if (timer->rings == ESI_RINGS_BORROWERS)
+            esi_borrowers_time_out(timer);
         else
             timer_wake_process(timer, &cycles);
     }

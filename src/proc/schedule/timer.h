@@ -27,8 +27,9 @@ _Static_assert(sizeof(struct esi_timer) == 32, "each process has one, and each m
 /* What happens when a timer fires. It runs with the wheel's lock held, so it is short, and starts and cancels
  * no timers. */
 enum esi_timer_rings {
-    ESI_RINGS_PROCESS, /* wakes the process whose `timeout` it is: esi_alarm_rings() */
-    ESI_RINGS_MESSAGE, /* sends the message whose block holds the timer: esi_timer_rings_hook() */
+    ESI_RINGS_PROCESS,   /* wakes the process whose `timeout` it is: esi_alarm_rings() */
+    ESI_RINGS_MESSAGE,   /* sends the message whose block holds the timer: esi_timer_rings_hook() */
+    ESI_RINGS_BORROWERS, /* resumes an exiting process: esi_borrowers_time_out() */
 };
 
 /* Makes a timer that is not armed. */

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/probe.h"
 #include "platform/clock.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/binding.h"
@@ -233,7 +234,7 @@ static void cannot_run(struct esi_process *p)
         return;
     }
     esi_no_stack_doom(p);
-    if (owns_something(p)) {
+    if (owns_something(p) || esi_has_borrowers(p)) {
         esi_no_stack_retry(p);
         return;
     }

@@ -12,6 +12,7 @@
  * I5  `unanswered` of a side counts the calls that the proxy has passed on, and the clients that are
  *     `calling`. */
 #include "base/fnv.h"
+#include "proc/process/own.h"
 #include "upgrade/canary/routing_table.h"
 #include "base/assert.h"
 
@@ -106,7 +107,7 @@ struct esi_routing_table *esi_routing_table_open(const es_release_proxy *options
     table->only = NO_SIDE;
     esi_list_init(&table->active[ESI_OLD]);
     esi_list_init(&table->active[ESI_NEW]);
-    ESI_RETRY(es_own(table, conversations_proxy_ends));
+    ESI_RETRY(esi_own_private(table, conversations_proxy_ends));
     /* relaxed: a caller that may skip has had an answer of the proxy, which orders this before its sends. */
     atomic_fetch_or_explicit(&esi_process_slot(table->proxy)->flags, ESI_FLAG_PROXY, memory_order_relaxed);
     conversations_lock();

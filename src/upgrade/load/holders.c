@@ -1,5 +1,6 @@
 /* holders.c - searches processes, channels and blocking calls for references to a version. Each process gets
  * a signal, and scans its own stack and memory when that arrives. */
+#include "proc/process/borrowers.h"
 #include "upgrade/load/holders.h"
 #include "base/assert.h"
 
@@ -301,6 +302,8 @@ static bool stranded_resources_hold(const struct esi_process *p, struct esi_span
 static bool stranded_holds(const struct esi_process *p, struct esi_span span)
 {
     if (esi_process_was_stranded(p)) /* its destructors run, and esi_holders_find() may have missed it */
+        return true;
+    if (esi_is_zombie(p) && p->state != ES_STATE_STRANDED) /* they wait for its borrowers */
         return true;
     /* The closing of the inbox publishes the other fields. */
     if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED)

@@ -1,0 +1,53 @@
+/* proc/process/borrowers.h - counts the children that may still use what an exiting process has lent.
+ *
+ * A borrower is a linked local child that dies with its parent. It is *dying* from its parent's signal until it has
+ * exited. A *zombie* has exited as far as other processes can tell, but its code can still run: it is stranded, or its
+ * destructors wait for its own borrowers. A borrower that becomes a zombie is counted until it is gone, so a parent
+ * waits for its grandchildren, too.
+ *
+ * I1  A process is not gone while it has borrowers, so they may use its control block.
+ * I2  A parked parent is in no queue, and does not sleep in its inbox: no signal wakes it. The thread that clears
+ *     `is_parked` makes it runnable.
+ * I3  A process becomes a zombie before its inbox closes, so whoever learns of its exit sees that. */
+#ifndef PROC_PROCESS_BORROWERS_H
+#define PROC_PROCESS_BORROWERS_H
+
+#include "proc/process/process.h"
+
+/* Is `id`, which may be a remote key or 0, a child of `parent` that is not gone? Any thread. */
+bool esi_is_child(const struct esi_process *parent, uint64_t id);
+
+/* Counts a dying borrower. On behalf of `parent`, which has its extra part. */
+void esi_borrower_add(struct esi_process *parent);
+
+/* That borrower has exited, or survives its parent after all. Any thread. */
+void esi_borrower_remove(struct esi_process *parent, uint64_t child);
+
+/* Counts `child`, which has exited, if it is a zombie and there is memory. `parent` has its extra part and
+ * `has_spawned`, and cannot pass its wait for borrowers meanwhile. Any thread. */
+void esi_borrower_add_zombie(struct esi_process *parent, uint64_t child);
+
+/* On behalf of `p`. */
+bool esi_has_borrowers(struct esi_process *p);
+
+/* Serves ESI_REQUEST_BORROWERS. `p` runs again when no borrower is dying, or its timer has fired. A zombie runs
+ * again when it has no borrowers at all. */
+void esi_borrowers_park(struct esi_process *p);
+
+/* The expiry function of ESI_RINGS_BORROWERS. */
+void esi_borrowers_time_out(struct esi_timer *timer);
+
+/* Returns the number of parked zombies, including those of earlier nodes. Any thread. */
+int64_t esi_zombies_parked(void);
+
+/* acquire: pairs with esi_zombie_end(), so the caller sees all that a former zombie has done. Any thread. */
+static inline bool esi_is_zombie(const struct esi_process *p)
+{
+    return atomic_load_explicit(&p->origin, memory_order_acquire) & ESI_ORIGIN_ZOMBIE;
+}
+
+/* On behalf of `p`: before its inbox closes, and when it is gone. */
+void esi_zombie_begin(struct esi_process *p);
+void esi_zombie_end(struct esi_process *p);
+
+#endif

@@ -1,0 +1,84 @@
+/* proc/process/lender.c - signals the borrowers of an exiting process, and times its wait for them. */
+#include "proc/process/lender.h"
+
+#include "base/log.h"
+#include "proc/node/hooks.h"
+#include "proc/process/borrowers.h"
+#include "proc/process/own.h"
+#include "proc/process/stack_quarantine.h"
+#include "proc/schedule/schedule.h"
+
+/* A blocked system call keeps its file open, and with it a port. So the files are closed before the wait is over,
+ * while the watchdog still interrupts the calls of a stuck child. Its next attempt fails. */
+enum { CLOSE_AFTER_MS = 900, WAIT_MS = 1000 };
+
+void esi_lender_signal(struct esi_process *p, bool may_yield)
+{
+    if (esi_stack_may_be_lent(p) && esi_link_hooks.signal_children)
+        esi_link_hooks.signal_children(p, may_yield);
+}
+
+static void lender_park(struct esi_process *self)
+{
+    esi_process_show(self, ES_STATE_EXITING);
+    esi_switch_out(self, ESI_REQUEST_BORROWERS);
+    esi_process_show(self, ES_STATE_EXITING);
+}
+
+/* False: borrowers remain. A zombie does not wait: no process is waiting for its DOWN. */
+static bool lender_wait_until(struct esi_process *self, uint64_t deadline_ns)
+{
+    if (esi_is_zombie(self))
+        return false;
+    if (self->alarm_is_set)
+        esi_timer_cancel(&self->timeout);
+    self->alarm_is_set = false;
+    self->extra->borrowers.has_timed_out = false; /* other threads read it only while `self` is parked */
+    esi_timer_init(&self->timeout, ESI_RINGS_BORROWERS);
+    esi_timer_start(&self->timeout, deadline_ns);
+    lender_park(self);
+    esi_timer_cancel(&self->timeout);
+    return !esi_has_borrowers(self);
+}
+
+static void lender_log(struct esi_process *self)
+{
+    static struct esi_log_limit limit;
+    uint64_t suppressed_count;
+    char pid[48];
+    if (!esi_log_limit_admits(&limit, 1, &suppressed_count))
+        return;
+    es_print(pid, sizeof pid, esi_from_local_pid(self->id));
+    esi_log(
+        ESI_LOG_WARNING,
+        "process %s has exited, but a linked child has not stopped yet. Its files are closed; its memory and "
+        "its es_own() destructors wait for that child. `engset doctor` shows where a child is stuck",
+        pid);
+}
+
+bool esi_lender_wait(struct esi_process *self)
+{
+    esi_assert(self->is_ending);
+    esi_lender_signal(self, true);
+    if (!esi_has_borrowers(self))
+        return true;
+    const uint64_t deadline_ns = esi_deadline_in_ms(WAIT_MS);
+    if (lender_wait_until(self, esi_deadline_in_ms(CLOSE_AFTER_MS)))
+        return true;
+    esi_owned_fds_revoke(self);
+    if (lender_wait_until(self, deadline_ns))
+        return true;
+    lender_log(self);
+    return false;
+}
+
+/* The process continues like a stranded one that has come back: proc/schedule/stranded.c. */
+void esi_lender_wait_as_zombie(struct esi_process *self)
+{
+    esi_assert(esi_is_zombie(self));
+    self->origin |= ESI_ORIGIN_STRANDED;
+    lender_park(self);
+    esi_assert(!esi_has_borrowers(self));
+    self->flags &= ~(uint32_t)ESI_FLAG_EXIT_SENT;
+    esi_inbox_open(&self->inbox);
+}
