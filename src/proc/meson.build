@@ -9,7 +9,7 @@ module_sources = files(
   'schedule/busy_time.c', 'schedule/spread.c',
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
-  'schedule/retire.c', 'schedule/stranded.c', 'schedule/blocking_section.c',
+  'schedule/retire.c', 'schedule/stranded.c', 'schedule/deferred_kill.c', 'schedule/blocking_section.c',
   # what keeps a process on its thread
   'schedule/binding.c', 'schedule/callers.c', 'schedule/free_thread.c', 'schedule/locked_wait.c',
   'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',

@@ -320,7 +320,7 @@ static void at_call(struct esi_process *self)
     if (!is_spared(self) && esi_world_injections(ESI_INJECTION_CRASH))
         esi_end_with(self, es_lend(ES_TUPLE(es_am_signal, es_am_sigsegv, es_bytes("simulated", 9))));
     enum esi_request request = asked_at_call(self);
-    if (request != ESI_REQUEST_NONE && !esi_may_hold_lock(esi_worker_self(), self))
+    if (request != ESI_REQUEST_NONE && !esi_must_continue(esi_worker_self(), self))
         esi_switch_out(self, request);
 }
 

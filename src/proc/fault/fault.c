@@ -52,6 +52,7 @@
 #include "proc/fault/wrong_free.h"
 #include "proc/process/memory.h"
 #include "proc/process/stack_quarantine.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/schedule.h"
 
 static const int fault_signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
@@ -239,13 +240,13 @@ static void on_fault(int signo, siginfo_t *info, void *context)
 
 /* ---- a kill ---- */
 
-/* Must the process end now, and may it end at this place? Call it in the runtime, after reading `lost`. */
-static bool must_leave(struct esi_process *p, const void *context)
+/* Must the process end now? Call it in the runtime, after reading `lost`. */
+static bool must_leave(struct esi_process *p)
 {
     if (p->is_ending)
         return false;
     if (p->is_doomed)
-        return esi_kill_may_leave(p, context);
+        return true;
     if (!esi_signals_must_end(p)) {
         /* The flag is cleared before the last check, so a signal pushed after that check sets it again. While
          * a signal is pending the flag stays set, since the watchdog measures by it how long the signal has
@@ -255,18 +256,26 @@ static bool must_leave(struct esi_process *p, const void *context)
             return false;
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
     }
-    return esi_kill_may_leave(p, context); /* if false, the watchdog tries again */
+    return true;
 }
 
-/* No process waits for the end of a stranded one. So a library that has called back may first finish its work,
- * and release its locks. acquire: pairs with esi_worker_strand(). */
-static void try_to_leave_stranded(struct esi_worker *w, const struct esi_process *p, const void *context)
+/* Returns if `p` may not end at this place. The watchdog then tries again.
+ *
+ * No process waits for the end of a stranded one. So a library that calls back only now may first finish its work,
+ * and release its locks. */
+static void leave_if_safe(struct esi_worker *w, const struct esi_process *p, const void *context,
+                          bool is_stranded)
 {
-    const struct esi_frame at = esi_frame_of_context(context);
-    if (!atomic_load_explicit(&w->may_leave_stranded, memory_order_acquire) ||
-        !esi_kill_may_leave(p, context) || esi_library_frame_find(&at, esi_span_of(p)))
+    w->use.is_kill_due = true;
+    if (!esi_kill_may_leave(p, context))
         return;
-    w->fault->library = 0;
+    const struct esi_frame at = esi_frame_of_context(context);
+    const uintptr_t library = esi_library_frame_find(&at, esi_span_of(p));
+    if (library && is_stranded && !esi_kill_is_deferred(w))
+        return;
+    if (esi_kill_defer_interrupt(w, at.pc, library != 0))
+        return;
+    w->fault->library = library;
     w->fault->signo = 0;
     fault_leave(w);
 }
@@ -281,14 +290,11 @@ static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void
     bool is_ours = atomic_load_explicit(&w->lost, memory_order_acquire) != ESI_LOST_STRANDED;
     /* relaxed: values for the watchdog, which asks for them repeatedly */
     bool wants_place = atomic_exchange_explicit(&w->want_place, 0, memory_order_relaxed);
-    if (!is_ours)
-        try_to_leave_stranded(w, p, context);
-    if (is_ours && !wants_place && must_leave(p, context)) {
-        const struct esi_frame at = esi_frame_of_context(context);
-        w->fault->library = esi_library_frame_find(&at, esi_span_of(p));
-        w->fault->signo = 0;
-        fault_leave(w);
-    }
+    /* acquire: pairs with esi_worker_strand(). */
+    if (!is_ours && atomic_load_explicit(&w->may_leave_stranded, memory_order_acquire))
+        leave_if_safe(w, p, context, true);
+    if (is_ours && !wants_place && must_leave(p))
+        leave_if_safe(w, p, context, false);
     /* The place of a kill that failed is for the report of a stranded process. */
     if (is_ours && (wants_place || !atomic_load_explicit(&w->interrupted_at, memory_order_relaxed))) {
         uintptr_t place = esi_place_of_running(esi_frame_of_context(context), esi_span_of(p), p->function);

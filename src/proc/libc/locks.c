@@ -3,8 +3,16 @@
 
 #include <errno.h>
 #include <threads.h>
+#include "proc/fault/fault_rules.h"
+#include "proc/fault/library_frame.h"
+#include "proc/fault/module_kind.h"
+#include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/node/fork.h"
+#include "proc/schedule/callers.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
+#include "proc/schedule/schedule.h"
 
 /* NULL outside a process, and in the runtime. relaxed: this thread writes the word. */
 ESI_CHECK_INLINE struct esi_worker *lock_worker(void)
@@ -13,19 +21,49 @@ ESI_CHECK_INLINE struct esi_worker *lock_worker(void)
     return w && !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) ? w : NULL;
 }
 
-ESI_CHECK_INLINE void lock_count_take(void)
+ESI_CHECK_INLINE void lock_count_take(struct esi_worker *w)
 {
-    struct esi_worker *w = lock_worker();
     if (w)
         w->use.lock_count++;
 }
 
-/* The lock may have been taken before its module was redirected. */
-ESI_CHECK_INLINE void lock_count_release(void)
+/* Once a deferred kill is overdue, a library's unlock is still a better place than an interrupt under its lock. */
+static __attribute__((noinline)) bool unlock_is_safe_point(const struct esi_worker *w, uintptr_t caller)
 {
-    struct esi_worker *w = lock_worker();
-    if (w && w->use.lock_count > 0)
-        w->use.lock_count--;
+    const struct esi_process *self = w->current;
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    if (esi_fork_is_copy())
+        return false;
+    if (esi_kill_is_deferred(w) && esi_kill_is_overdue(w))
+        return !(esi_callers_find(self) & ESI_CALLER_LOCKING);
+    if (!esi_kill_decide(esi_module_kind_of(caller - 1), false, ESI_MODULE_NONE))
+        return false;
+    return !esi_library_frame_find(&at, esi_span_of(self));
+}
+
+/* Returns if the signal is no longer fatal, or a destructor is running. */
+static __attribute__((noinline)) void unlock_deliver_kill(struct esi_worker *w)
+{
+    struct esi_process *self = esi_enter_unscheduled();
+    w->use.is_kill_due = false;
+    if (!self->is_doomed && esi_signals_must_end(self))
+        esi_kill_deliver(self);
+    if (self->is_doomed && !self->is_ending) {
+        self->was_interrupted = true;
+        self->is_deferring = false;
+        esi_yield(esi_enter());
+    }
+    esi_leave();
+}
+
+/* The lock may have been taken before its module was redirected. */
+ESI_CHECK_INLINE void lock_count_release(struct esi_worker *w, const void *caller)
+{
+    if (!w || w->use.lock_count == 0)
+        return;
+    w->use.lock_count--;
+    if (w->use.is_kill_due && w->use.lock_count == 0 && unlock_is_safe_point(w, (uintptr_t)caller))
+        unlock_deliver_kill(w);
 }
 
 /* Each has at most three arguments, which are passed in registers, and returns 0 on success. */
@@ -48,14 +86,16 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
     static esi_function *original_##name;                                           \
     static ESI_CHECK_CODE int counted_##name(uintptr_t a, uintptr_t b, uintptr_t c) \
     {                                                                               \
+        struct esi_worker *w = lock_worker();                                       \
         const int result = ((lock_function *)original_##name)(a, b, c);             \
         after;                                                                      \
         return result;                                                              \
     }
-#define DEFINE_TAKING(name)    DEFINE(name, if (result == 0 || result == EOWNERDEAD) lock_count_take())
-#define DEFINE_RELEASING(name) DEFINE(name, if (result == 0) lock_count_release())
-#define DEFINE_BEGINNING(name) DEFINE(name, lock_count_take())
-#define DEFINE_ENDING(name)    DEFINE(name, lock_count_release())
+#define DEFINE_TAKING(name) DEFINE(name, if (result == 0 || result == EOWNERDEAD) lock_count_take(w))
+#define DEFINE_RELEASING(name) \
+    DEFINE(name, if (result == 0) lock_count_release(w, __builtin_return_address(0)))
+#define DEFINE_BEGINNING(name) DEFINE(name, lock_count_take(w))
+#define DEFINE_ENDING(name)    DEFINE(name, lock_count_release(w, __builtin_return_address(0)))
 #define ROW(function) \
     {.name = #function, .replacement = (esi_function *)counted_##function, .original = &original_##function},
 
@@ -65,7 +105,7 @@ BEGINNING(DEFINE_BEGINNING)
 ENDING(DEFINE_ENDING)
 
 /* C++ initialises a static variable. Not 0: the caller does so, and others wait for it. */
-DEFINE(__cxa_guard_acquire, if (result) lock_count_take())
+DEFINE(__cxa_guard_acquire, if (result) lock_count_take(w))
 
 static const struct esi_import lock_rows[] = {TAKING(ROW) RELEASING(ROW) BEGINNING(ROW) ENDING(ROW)
                                                   ROW(__cxa_guard_acquire){.name = NULL}};

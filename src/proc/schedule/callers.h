@@ -2,6 +2,7 @@
 #ifndef PROC_SCHEDULE_CALLERS_H
 #define PROC_SCHEDULE_CALLERS_H
 
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/worker.h"
 
 enum esi_caller {
@@ -20,6 +21,12 @@ unsigned esi_callers_find(const struct esi_process *self);
 static inline bool esi_may_hold_lock(const struct esi_worker *worker, const struct esi_process *self)
 {
     return worker->use.lock_count > 0 || (esi_callers_find(self) & ESI_CALLER_LOCKING);
+}
+
+/* Must the process keep running in a call that need not wait? */
+static inline bool esi_must_continue(const struct esi_worker *worker, struct esi_process *self)
+{
+    return esi_may_hold_lock(worker, self) || esi_kill_defer_yield(self);
 }
 
 #endif

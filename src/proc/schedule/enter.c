@@ -65,7 +65,7 @@ struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *sel
     if (lost != ESI_LOST_SCHEDULER)
         return self;
     const bool has_ended = esi_process_was_stranded(self) && !self->is_ending;
-    if (!has_ended && esi_may_hold_lock(w, self)) {
+    if (!has_ended && esi_must_continue(w, self)) {
         enter_without_scheduler(w, self);
         return self;
     }

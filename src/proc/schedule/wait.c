@@ -10,6 +10,7 @@
 #include "proc/schedule/binding.h"
 #include "proc/schedule/blocking_section.h"
 #include "proc/schedule/callers.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/foreign.h"
 #include "proc/schedule/locked_wait.h"
@@ -182,13 +183,15 @@ void esi_wait_since(struct esi_process *self, uint64_t deadline_ns, uint32_t sin
 
 void esi_yield(struct esi_process *self)
 {
+    if (esi_kill_is_deferred(esi_worker_now())) /* I1 of deferred_kill.h */
+        esi_kill_deliver(self);
     esi_switch_out(self, ESI_REQUEST_YIELD);
 }
 
 void esi_end_turn(struct esi_process *self)
 {
     struct esi_worker *w = esi_worker_now();
-    if (!esi_may_hold_lock(w, self)) {
+    if (!esi_must_continue(w, self)) {
         esi_yield(self);
         return;
     }

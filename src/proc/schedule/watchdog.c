@@ -14,7 +14,7 @@
  *                  a report names the waiters and that process (proc/fault/lock_wait.h)
  *   a signal that ends it has waited 10 ms:
  *                  the thread gets the kill signal, in bursts, each tick, until its handler finds it in code
- *                  that can be left (fault.c)
+ *                  that can be left (fault.c). Under a lock or below a library it has 1 s (deferred_kill.h)
  *   1 s after that its process counts as ended: stranded (worker_threads.c). When its call returns, it ends
  *                  (stranded.h)
  *   another process asks whether it is alive, and it has computed for 5 ms since, or sleeps in the kernel:
@@ -187,6 +187,12 @@ static bool seems_blocked(struct esi_worker *w)
     return !w->has_computed;
 }
 
+/* Is the code of the process blocked, and not the runtime? */
+static bool is_blocked(struct esi_worker *w)
+{
+    return !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) && seems_blocked(w);
+}
+
 static void send_kill(struct esi_worker *w)
 {
     for (int i = 0; i < KILL_BURST; i++) {
@@ -341,7 +347,7 @@ static void strand(struct esi_worker *w, uint64_t ran_ns)
     if (!watchdog_describe(w, ran_ns, &run, label, &place) || !esi_worker_strand(w, w->seen_slice))
         return;
     w->is_reported = true;
-    w->used_at_kill_ns = used_ns(w->tid);
+    w->used_at_kill_ns = w->used_when_stranded_ns = used_ns(w->tid);
     dog.check_stranded_at_ns = 0;
     esi_report_stranded(&run);
 }
@@ -355,6 +361,24 @@ static bool watchdog_lets_finish(struct esi_worker *w, uint64_t waited_ns)
     if (waited_ns >= STRAND_AFTER_NS / 2)
         return false;
     return used_ns(w->tid) - w->used_at_kill_ns < KILL_AFTER_NS && !seems_blocked(w);
+}
+
+/* What follows the grace period of a deferred kill. Each stage lasts for KILL_AFTER_NS of processor time, so a
+ * thread that only waits for a core is not interrupted under its lock. */
+enum overdue_stage { OVERDUE_AWAIT_UNLOCK, OVERDUE_INTERRUPT, OVERDUE_STRAND };
+
+static enum overdue_stage watchdog_end_grace(struct esi_worker *w, uint64_t waited_ns)
+{
+    if (w->deferred_slice != w->seen_slice)
+        return OVERDUE_STRAND;
+    const uint64_t used = used_ns(w->tid);
+    if (w->overdue_slice != w->seen_slice && used - w->used_at_kill_ns >= KILL_AFTER_NS) {
+        w->overdue_slice = w->seen_slice;
+        w->used_at_kill_ns = used;
+    }
+    if (waited_ns >= STRAND_AFTER_NS + STRAND_AFTER_NS / 2 || is_blocked(w))
+        return OVERDUE_STRAND;
+    return (enum overdue_stage)MIN((used - w->used_at_kill_ns) / KILL_AFTER_NS, OVERDUE_STRAND);
 }
 
 static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t ran_ns)
@@ -376,16 +400,13 @@ static void look_at_kill(struct esi_worker *w, struct esi_process *p, uint64_t r
     w->must_end = w->must_end || esi_worker_must_end(w);
     if (!w->must_end)
         return;
-    if (waited > KILL_AFTER_NS + STRAND_AFTER_NS && !atomic_load_explicit(&w->holds, memory_order_relaxed))
+    enum overdue_stage stage = OVERDUE_INTERRUPT;
+    if (waited > KILL_AFTER_NS + STRAND_AFTER_NS)
+        stage = watchdog_end_grace(w, waited);
+    if (stage == OVERDUE_STRAND && !atomic_load_explicit(&w->holds, memory_order_relaxed))
         strand(w, ran_ns);
-    else
+    else if (stage != OVERDUE_AWAIT_UNLOCK)
         esi_worker_interrupt(w, w->seen_slice, send_kill);
-}
-
-/* Is the code of the process blocked, and not the runtime? */
-static bool is_blocked(struct esi_worker *w)
-{
-    return !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) && seems_blocked(w);
 }
 
 /* The process computes: must it give its scheduler up now? The more such processes come one after the other,
@@ -554,6 +575,8 @@ static void watchdog_check_stranded(uint64_t now)
         if (!has_computed)
             continue;
         w->used_at_kill_ns = used;
+        if (used - w->used_when_stranded_ns >= STRAND_AFTER_NS)
+            w->overdue_slice = w->seen_slice;
         esi_worker_interrupt(w, w->seen_slice, send_kill);
     }
     dog.check_stranded_at_ns = next_ns;

@@ -11,6 +11,7 @@
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/binding.h"
 #include "proc/schedule/blocking_section.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/fault/abrupt_end.h"
 #include "proc/fault/fault.h"
@@ -157,6 +158,14 @@ static bool make_ready_for_hook(struct esi_process *p)
     return true;
 }
 
+static inline void worker_take_signals(struct esi_worker *w, struct esi_process *p)
+{
+    if (p->fiber.stack && esi_is_preempted_below_library(p))
+        esi_kill_defer_resume(w, p);
+    else
+        esi_signals_take(p, ESI_BUDGET);
+}
+
 /* Prepares the process to run its function, its handler or its end. `last` has run it before. False: it cannot
  * run now. */
 static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_worker *last)
@@ -174,7 +183,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
      * inbox. */
     if (p->taken || p->suspend_count ||
         (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS))
-        esi_signals_take(p, ESI_BUDGET);
+        worker_take_signals(w, p);
     if (p->is_doomed && !p->is_deferring) {
         if (p->waits_in_library) /* the library's call fails, and returns */
             return esi_has_stack(w, p, process_main);

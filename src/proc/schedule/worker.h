@@ -151,6 +151,7 @@ struct esi_thread_use {
     };
     bool has_used_errno; /* es_errno() has returned the address */
     bool is_rare_call;   /* it is in a redirected call that needs the thread; for `engset doctor` */
+    bool is_kill_due;    /* at its last unlock: deferred_kill.h */
 };
 
 struct esi_worker {
@@ -170,6 +171,9 @@ struct esi_worker {
     _Atomic(uint32_t) kill_tried; /* for the watchdog: the signal handler ran and could not leave the code */
     _Atomic(uintptr_t) interrupted_at; /* where the handler interrupted user code, for warnings */
     _Atomic(uint32_t) want_place;      /* the watchdog asks the handler only for the place */
+    /* deferred_kill.h: the last slice in which a kill was deferred, and the last whose grace period has expired */
+    _Atomic(uint32_t) deferred_slice, overdue_slice;
+    uint32_t deferred_count; /* only the worker uses it: the checks in deferred_slice */
     /* held while the watchdog decides about `lost`; the node's lock is taken under it */
     pthread_mutex_t handover;
     /* the scheduler that a spare worker holds from now on; guarded by the node's lock */
@@ -201,6 +205,7 @@ struct esi_worker {
     uint64_t used_at_place_ns;     /* processor time when the report of a long run became due */
     /* without /proc: the processor time at the check of that time, and whether it had grown */
     uint64_t used_at_check_ns, checked_at_ns;
+    uint64_t used_when_stranded_ns;
     bool has_computed;
     bool must_end; /* the signal that waits since `kill_since_ns` ends the process */
     bool is_asked_for_place;

@@ -28,6 +28,7 @@
 #include "proc/fault/fault.h"
 #include "proc/schedule/binding.h"
 #include "proc/schedule/blocking_section.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/schedule.h"
@@ -537,6 +538,8 @@ static struct esi_process *take_killed(struct esi_worker *w, bool is_stuck)
         const bool is_pinned_for_end = p->pin_count == 1 && p->extra && p->extra->is_pinned_for_end;
         /* The first has frames that must go on. The second would rather let its library's call fail. */
         if ((p->is_bound && p->is_ending) || (p->waits_in_library && !is_stuck))
+            continue;
+        if (is_asked && !is_stuck && esi_is_preempted_below_library(p))
             continue;
         if (is_pinned_for_end ? is_stuck : is_asked && !p->pin_count && must_end(p)) {
             found = p;

@@ -3,6 +3,7 @@
 #include <time.h>
 #include "platform/clock.h"
 #include "platform/random.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -13,7 +14,7 @@ static inline void yield_give_way(struct esi_process *self)
 {
     if (esi_worker_now()->use.lock_count && !esi_node.is_sim && !esi_node.is_driven)
         sched_yield();
-    else
+    else if (!esi_kill_defer_yield(self))
         esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
 }
 

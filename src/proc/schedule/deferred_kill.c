@@ -1,0 +1,93 @@
+/* proc/schedule/deferred_kill.c - decides whether a killed process continues to a safe point. */
+#include "proc/schedule/deferred_kill.h"
+
+#include "platform/context.h"
+#include "proc/fault/library_frame.h"
+#include "proc/fault/panic.h"
+#include "proc/libc/check.h"
+
+/* The grace period where no other thread can take over the scheduler, in runtime calls. */
+enum { CALLS_WITHOUT_SPARE_MAX = 10000 };
+
+enum { SIGNAL_FLAGS = ESI_FLAG_SIGNALS | ESI_FLAG_EXIT_SENT };
+
+static void kill_defer(struct esi_worker *w)
+{
+    if (esi_kill_is_deferred(w))
+        return;
+    w->deferred_count = 0;
+    w->deferred_slice = w->slice;
+}
+
+/* A replacement of libc may have taken a lock that it has not counted yet. */
+bool esi_kill_defer_interrupt(struct esi_worker *w, uintptr_t pc, bool is_below_library)
+{
+    if (esi_kill_is_overdue(w))
+        return false;
+    if (!is_below_library && w->use.lock_count == 0)
+        return esi_checks_hold(pc);
+    kill_defer(w);
+    return true;
+}
+
+/* A suspended process waits, and a redirected call has its own rules: library_wait.h. */
+static bool process_may_continue(const struct esi_process *p)
+{
+    return !p->is_doomed && !p->suspend_count && !p->waits_in_library;
+}
+
+static bool grace_is_over(const struct esi_worker *w)
+{
+    const bool has_no_spare = esi_node.is_sim || esi_node.is_driven || esi_spares_are_at_limit();
+    if (w->scheduler && has_no_spare && w->deferred_count > CALLS_WITHOUT_SPARE_MAX)
+        return true;
+    return esi_kill_is_overdue(w);
+}
+
+__attribute__((noinline)) bool esi_kill_defer_pending(struct esi_process *self)
+{
+    struct esi_worker *w = esi_worker_here();
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    if (!process_may_continue(self) || !esi_library_frame_find(&at, esi_span_of(self)))
+        return false;
+    if (!esi_kill_is_deferred(w) && !esi_signals_must_end(self))
+        return false;
+    kill_defer(w);
+    w->deferred_count++;
+    if (!grace_is_over(w))
+        return true;
+    esi_kill_deliver(self); /* I1 */
+    return false;
+}
+
+bool esi_is_preempted_below_library(const struct esi_process *p)
+{
+    if (p->request != ESI_REQUEST_YIELD && p->request != ESI_REQUEST_GIVE_WAY)
+        return false;
+    if (!process_may_continue(p) || !p->fiber.stack || !p->fiber.sp || p->is_hibernated != ESI_AWAKE)
+        return false;
+    struct esi_frame at = {.is_call = true};
+    if (!esi_context_place(p->fiber.sp, &at.pc, &at.sp, &at.fp))
+        return false;
+    return esi_library_frame_find(&at, esi_span_of(p)) != 0;
+}
+
+/* Only signals that were examined are handled. The flags are cleared first, as in esi_signals_take(), so a later
+ * signal sets them again. */
+void esi_kill_defer_resume(struct esi_worker *w, struct esi_process *p)
+{
+    p->flags &= ~(uint32_t)SIGNAL_FLAGS;
+    if (esi_signals_must_end(p))
+        kill_defer(w);
+    else if (p->taken)
+        esi_signals_take(p, ESI_BUDGET);
+    if (p->taken)
+        p->flags |= SIGNAL_FLAGS;
+}
+
+void esi_kill_deliver(struct esi_process *self)
+{
+    esi_signals_gather(self);
+    while (self->taken && !self->is_doomed)
+        esi_signals_take(self, ESI_BUDGET);
+}

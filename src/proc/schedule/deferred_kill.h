@@ -1,0 +1,51 @@
+/* proc/schedule/deferred_kill.h - defers a kill while running code holds a counted lock or is below a library.
+ *
+ * The fatal signal stays pending, so the process is not doomed and its calls work as usual. A receive, a call or any
+ * other wait handles the signal first, and so terminates it. Otherwise it exits at the next safe point: its last
+ * unlock, a reduction, or an interrupt from the watchdog.
+ *
+ * I1  A process whose kill is deferred does not leave its thread alive. So the whole grace period lies in one slice,
+ *     which the watchdog times. */
+#ifndef PROC_SCHEDULE_DEFERRED_KILL_H
+#define PROC_SCHEDULE_DEFERRED_KILL_H
+
+#include "proc/schedule/worker.h"
+
+/* relaxed, here and below: the worker writes `slice` and `deferred_slice`, and reads `overdue_slice` again at each
+ * attempt. Call both from: that worker. */
+static inline bool esi_kill_is_deferred(const struct esi_worker *w)
+{
+    return atomic_load_explicit(&w->deferred_slice, memory_order_relaxed) ==
+           atomic_load_explicit(&w->slice, memory_order_relaxed);
+}
+
+static inline bool esi_kill_is_overdue(const struct esi_worker *w)
+{
+    return atomic_load_explicit(&w->overdue_slice, memory_order_relaxed) ==
+           atomic_load_explicit(&w->slice, memory_order_relaxed);
+}
+
+/* The kill signal has found interruptible code at `pc`. True: that code continues. Async-signal-safe. */
+bool esi_kill_defer_interrupt(struct esi_worker *worker, uintptr_t pc, bool is_below_library);
+
+/* The slow path of the next function. */
+bool esi_kill_defer_pending(struct esi_process *self);
+
+/* `self` is about to give up its thread, in a call that need not wait. True: it must continue instead. The process
+ * itself, in the runtime. relaxed: the worker sees a later signal before it resumes the process. */
+static inline bool esi_kill_defer_yield(struct esi_process *self)
+{
+    const uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
+    return __builtin_expect(flags & ESI_FLAG_EXIT_SENT, 0) && esi_kill_defer_pending(self);
+}
+
+/* Has `p` given up its thread in such a call, below a library? On behalf of `p`, which is not running. */
+bool esi_is_preempted_below_library(const struct esi_process *p);
+
+/* Handles the signals of such a process before `worker` resumes it, unless one of them is fatal. */
+void esi_kill_defer_resume(struct esi_worker *worker, struct esi_process *p);
+
+/* Handles the signals of `self` up to a fatal one, which dooms it. The process itself, in the runtime. */
+void esi_kill_deliver(struct esi_process *self);
+
+#endif
