@@ -26,6 +26,7 @@ module_sources = files(
   'random.c',
   'spin.c',
   'stack.c',
+  'stack_abandoned.c',
   'stack_guard.c',
   'stack_protect.c',
   'stack_slab.c',

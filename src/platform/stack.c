@@ -10,6 +10,7 @@
 #include "base/fail.h"
 #include "base/shadow.h"
 #include "platform/advise.h"
+#include "platform/stack_abandoned.h"
 #include "platform/stack_announce.h"
 #include "platform/stack_guard.h"
 #include "platform/stack_slab.h"
@@ -19,7 +20,7 @@
 #define MADV_POPULATE_WRITE 23
 #endif
 
-#define STACK_MAGIC 0x5ac4e75cu
+#define STACK_MAGIC 0x5ac4u
 
 /* All stacks begin at the same offset in their page. Without this their busiest cache lines would compete for
  * the same few sets of the cache. */
@@ -350,6 +351,10 @@ void esi_stack_close(struct esi_stack_cache *cache, struct esi_stack **given)
     struct esi_stack *stack = *given;
     *given = NULL;
     esi_assert(stack->magic == STACK_MAGIC);
+    if (__builtin_expect(stack->is_abandoned, 0))
+        stack = esi_abandoned_stack_give(stack);
+    if (!stack)
+        return;
     if (__builtin_expect(stack->is_reserve_open, 0))
         esi_stack_reserve_close(stack);
     esi_stack_announce_closed(stack);

@@ -48,10 +48,11 @@ struct esi_stack_slab;
 
 /* The caller that opened a stack owns it; while it is closed, the cache or the pool does. */
 struct esi_stack {
-    uint32_t magic;
+    uint16_t magic;
     uint8_t size_class;
-    bool is_reserve_open; /* then `low` is the beginning of the reserve */
     uint8_t slot;         /* which of its slab's stacks */
+    bool is_reserve_open; /* then `low` is the beginning of the reserve */
+    bool is_abandoned;    /* set by the owner: after its close it stays out of use (stack_abandoned.h) */
     bool is_checked;      /* by valgrind's memcheck */
     char *low;            /* the first usable byte */
     char *high;           /* just behind the last usable byte, 16-aligned */

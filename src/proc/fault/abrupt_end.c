@@ -77,15 +77,28 @@ static __attribute__((noinline)) void end_below_library(struct esi_process *p, s
 
 void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t library)
 {
-    if (library)
+    if (library) {
+        p->fiber.stack->is_abandoned = true;
         end_below_library(p, esi_worker_here(), fault, library, fault ? es_none() : p->reason);
-    else
+    } else {
         end_keep(p, esi_worker_here(), fault, 0);
+    }
+}
+
+/* Marks the stack if a library has frames on it. Returns the library, if it may also hold a lock. */
+static inline uintptr_t end_abandon_frames(const struct esi_process *p, const struct esi_fiber *fiber,
+                                           const struct esi_frame *at)
+{
+    const uintptr_t library = esi_library_frame_find(at, esi_span_on(fiber));
+    if (!library)
+        return 0;
+    fiber->stack->is_abandoned = true;
+    return p->holds_no_lock ? 0 : library;
 }
 
 void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, es_term reason)
 {
-    const uintptr_t library = self->holds_no_lock ? 0 : esi_library_frame_find(at, esi_span_on(&self->fiber));
+    const uintptr_t library = end_abandon_frames(self, &self->fiber, at);
     if (library)
         end_below_library(self, esi_worker_here(), 0, library, reason);
     else if (!es_is(reason, es_am_normal))
@@ -95,9 +108,11 @@ void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, e
 void esi_abrupt_end_stopped(struct esi_process *p, const struct esi_fiber *fiber, struct esi_worker *last)
 {
     struct esi_frame at = {.is_call = true};
-    if (!last || !esi_context_place(fiber->sp, &at.pc, &at.sp, &at.fp))
+    if (!esi_context_place(fiber->sp, &at.pc, &at.sp, &at.fp))
         return;
-    const uintptr_t library = p->holds_no_lock ? 0 : esi_library_frame_find(&at, esi_span_on(fiber));
+    const uintptr_t library = end_abandon_frames(p, fiber, &at);
+    if (!last)
+        return;
     p->holds_no_lock = false;
     if (library)
         end_below_library(p, last, 0, library, p->reason);

@@ -2,7 +2,7 @@
  *
  * Such a process may have held a lock, so the last of these ends are kept for lock_wait.h. If it was below a
  * library's frame (library_frame.h), its thread also retires. The process stays on that thread until it has
- * ended: its destructors may need the library's recursive lock.
+ * ended: its destructors may need the library's recursive lock. Its stack stays out of use (platform/stack_abandoned.h).
  *
  * The functions that note an end run in the runtime, on behalf of `p`. */
 #ifndef PROC_FAULT_ABRUPT_END_H

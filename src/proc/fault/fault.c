@@ -482,7 +482,7 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     memcpy(fault->text, text, length);
     fault->text[length] = '\0';
     if (is_near_the_top(at, esi_span_of(p)) && !p->frame_refs && kind != ESI_FAULT_STACK_OVERFLOW &&
-        !esi_stack_may_be_lent(p))
+        !fault->library && esi_stack_is_private(p))
         esi_fiber_again(&p->fiber, ends_by_abort, p);
     fault_leave(w);
 }

@@ -75,7 +75,7 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
         esi_leave_for_good(self, ESI_REQUEST_ENDED);
     }
     esi_worker_now()->use.has_lock_or_address = 0; /* they were those of its frames */
-    if (!esi_stack_may_be_lent(self))
+    if (esi_stack_is_private(self))
         esi_fiber_again(&self->fiber, esi_end_main, self);
     for (;;) /* the worker thread starts the end at the top of the stack and does not return here */
         esi_switch_out(self, ESI_REQUEST_YIELD);

@@ -46,8 +46,8 @@ static void record_add(uint64_t owner, struct esi_stack *stack, uint32_t orphan_
     struct record record = {.owner = owner, .stack = stack, .orphan_count = orphan_count};
     if (record_count == ESI_QUARANTINED_STACKS_MAX)
         record_release(0);
-    esi_stack_reserve_close(stack);
-    if (esi_node.state == ESI_NODE_UP) {
+    if (esi_node.state == ESI_NODE_UP && !stack->is_abandoned) {
+        esi_stack_reserve_close(stack);
         esi_hibernate_await_watchdog(stack);
         record.is_protected = esi_stack_discard(stack, stack->low);
     }
@@ -106,17 +106,19 @@ void esi_stack_restart(struct esi_process *p, esi_fiber_entry *entry)
 {
     struct esi_stack *old = p->fiber.stack, *fresh = NULL;
     es_err error = ES_ENOMEM;
-    if (!p->has_lent_stack && esi_stack_may_be_lent(p)) {
-        p->has_lent_stack = true;
-        if (esi_process_extra(p))
-            error = esi_stack_open(NULL, (size_t)ESI_STACK_MIN << old->size_class, &fresh);
-    }
+    const bool is_lent = !p->has_lent_stack && esi_stack_may_be_lent(p);
+    p->has_lent_stack |= is_lent;
+    if ((is_lent || old->is_abandoned) && esi_process_extra(p))
+        error = esi_stack_open(NULL, (size_t)ESI_STACK_MIN << old->size_class, &fresh);
     if (error != ES_OK) {
         esi_fiber_restart(&p->fiber, entry, p);
         return;
     }
     esi_fiber_abandon(&p->fiber);
-    esi_stack_set_aside(p, old);
+    if (is_lent)
+        esi_stack_set_aside(p, old);
+    else
+        esi_stack_close(NULL, &old);
     esi_fiber_make(&p->fiber, fresh, entry, p);
 }
 

@@ -65,8 +65,14 @@ static inline bool esi_stack_may_be_lent(const struct esi_process *p)
            esi_room_count(*esi_child_count_of(p->id)) > 0;
 }
 
-/* As esi_fiber_restart() for the fiber of `p`. A stack that may be lent stays as it is until `p` has ended, if
- * there is memory for another one. On behalf of `p`. */
+/* May the end of `p` overwrite its frames? */
+static inline bool esi_stack_is_private(const struct esi_process *p)
+{
+    return !p->fiber.stack->is_abandoned && !esi_stack_may_be_lent(p);
+}
+
+/* As esi_fiber_restart() for the fiber of `p`. A stack that is not private stays as it is, if there is memory for
+ * another one. On behalf of `p`. */
 void esi_stack_restart(struct esi_process *p, esi_fiber_entry *entry);
 
 /* Takes a stack of `p` on which nothing runs any more. `p` has its extra part. */

@@ -1,6 +1,7 @@
 /* leave.c - a process has left its stack: does what it asked for, and keeps the stack, or gives it back. */
 #include "base/assert.h"
 #include "base/probe.h"
+#include "platform/stack_abandoned.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/default_stack.h"
@@ -26,7 +27,7 @@ static inline bool is_of_default_size(struct esi_process *p)
 /* A process may end on another stack than it asked for: es_on_big_stack(). */
 static inline bool is_default_stack(const struct esi_stack *stack)
 {
-    return esi_default_stack_fits(stack) && !stack->is_reserve_open;
+    return !stack->is_reserve_open && !stack->is_abandoned && esi_default_stack_fits(stack);
 }
 
 /* The warning comes thousands of stacks before the limit, so few of them need to pay for the check. */
@@ -40,6 +41,18 @@ static void close_if_outgrown(struct esi_scheduler *s, struct esi_stack **kept)
         esi_stack_close(&s->stacks, kept);
 }
 
+/* No spawn fails because stacks are kept out of use. False: none is. */
+static bool release_unused_stack(void)
+{
+    if (esi_stack_quarantine_release())
+        return true;
+    struct esi_stack *stack = esi_abandoned_stack_take();
+    if (!stack)
+        return false;
+    esi_stack_close(NULL, &stack);
+    return true;
+}
+
 /* Not inlined: esi_has_stack() then saves no registers. */
 static __attribute__((noinline)) bool give_new_stack(struct esi_worker *w, struct esi_process *p,
                                                      esi_fiber_entry *entry)
@@ -49,7 +62,7 @@ static __attribute__((noinline)) bool give_new_stack(struct esi_worker *w, struc
     struct esi_stack *stack;
     const size_t size = is_of_default_size(p) ? esi_default_stack_bytes() : p->extra->stack_size_bytes;
     es_err error = esi_stack_open(&w->scheduler->stacks, size, &stack);
-    while (error != ES_OK && esi_stack_quarantine_release())
+    while (error != ES_OK && release_unused_stack())
         error = esi_stack_open(&w->scheduler->stacks, size, &stack);
     if (error != ES_OK) {
         esi_no_stack_note(p, error);

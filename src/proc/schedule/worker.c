@@ -324,7 +324,7 @@ static void landed(struct esi_worker *w)
     p->is_deferring = false;
     p->waits_in_library = false;
     if (p->is_ending) { /* in a destructor: the end continues after it */
-        esi_fiber_restart(&p->fiber, esi_end_main, p);
+        esi_stack_restart(p, esi_end_main);
         p->request = ESI_REQUEST_YIELD;
     }
     if (!p->is_doomed && !p->is_ending && p->frame_refs) {
