@@ -25,6 +25,7 @@
 #include "proc/node/fork.h"
 #include "proc/schedule/binding.h"
 #include "proc/schedule/condition_wait.h"
+#include "proc/schedule/thread_settings.h"
 
 static _Atomic(uint64_t) applied_load_count;
 
@@ -122,6 +123,7 @@ __attribute__((constructor(101))) void esi_layers_register(void)
     esi_libc_register(&esi_fork_layer);
     esi_libc_register(&esi_free_layer);
     esi_libc_register(&esi_jump_layer);
+    esi_libc_register(&esi_locale_layer);
     esi_libc_register(&esi_lock_layer);
     esi_libc_register(&esi_lookup_layer);
     esi_libc_register(&esi_signalfd_layer);

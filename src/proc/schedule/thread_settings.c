@@ -12,9 +12,17 @@
 void esi_thread_settings_on(struct esi_process *p)
 {
     struct esi_thread_settings *h = p->extra->thread_settings;
-    pthread_sigmask(SIG_SETMASK, &h->mask, &h->mask_of_thread);
+    if (h->has_mask)
+        pthread_sigmask(SIG_SETMASK, &h->mask, &h->mask_of_thread);
     h->locale_of_thread = uselocale(h->locale);
     h->are_on = true;
+}
+
+static void thread_settings_free(struct esi_process *p)
+{
+    p->has_thread_settings = false;
+    esi_block_free(p->extra->thread_settings, sizeof(struct esi_thread_settings));
+    p->extra->thread_settings = NULL;
 }
 
 void esi_thread_settings_off(struct esi_process *p)
@@ -22,9 +30,12 @@ void esi_thread_settings_off(struct esi_process *p)
     struct esi_thread_settings *h = p->extra ? p->extra->thread_settings : NULL;
     if (!h || !h->are_on)
         return;
-    pthread_sigmask(SIG_SETMASK, &h->mask_of_thread, &h->mask);
+    if (h->has_mask)
+        pthread_sigmask(SIG_SETMASK, &h->mask_of_thread, &h->mask);
     h->locale = uselocale(h->locale_of_thread);
     h->are_on = false;
+    if (!h->has_mask && h->locale == h->locale_of_thread) /* it has restored the locale, as libraries do */
+        thread_settings_free(p);
 }
 
 void esi_thread_settings_end(struct esi_process *p)
@@ -32,7 +43,6 @@ void esi_thread_settings_end(struct esi_process *p)
     struct esi_worker *w = esi_worker_self();
     if (w && atomic_load_explicit(&w->current, memory_order_relaxed) == p)
         esi_thread_settings_off(p);
-    p->has_thread_settings = false;
-    esi_block_free(p->extra->thread_settings, sizeof(struct esi_thread_settings));
-    p->extra->thread_settings = NULL;
+    if (p->has_thread_settings)
+        thread_settings_free(p);
 }
