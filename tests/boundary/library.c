@@ -6,7 +6,10 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 #include <unistd.h>
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
 void library_call(void (*callback)(void))
 {
@@ -16,10 +19,38 @@ void library_call(void (*callback)(void))
 
 void library_call_locked(void (*callback)(void))
 {
-    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     pthread_mutex_lock(&mutex);
     callback();
     pthread_mutex_unlock(&mutex);
+}
+
+int library_is_unlocked(void)
+{
+    if (pthread_mutex_trylock(&mutex) != 0)
+        return 0;
+    pthread_mutex_unlock(&mutex);
+    return 1;
+}
+
+void library_call_in_locale(locale_t locale, void (*callback)(void))
+{
+    const locale_t before = uselocale(locale);
+    callback();
+    uselocale(before);
+}
+
+int library_accept(int fd)
+{
+    while (accept(fd, NULL, NULL) < 0 && errno == EINTR)
+        continue;
+    return errno;
+}
+
+void library_await(_Atomic(int) *flag)
+{
+    const struct timespec pause = {.tv_nsec = 1000000};
+    while (!*flag)
+        nanosleep(&pause, NULL);
 }
 
 int library_read(int fd)

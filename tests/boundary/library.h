@@ -2,11 +2,25 @@
 #ifndef TESTS_BOUNDARY_LIBRARY_H
 #define TESTS_BOUNDARY_LIBRARY_H
 
+#include <locale.h>
+
 #pragma GCC visibility push(default)
 
 /* Calls `callback`; the second holds a mutex meanwhile. */
 void library_call(void (*callback)(void));
 void library_call_locked(void (*callback)(void));
+
+/* Is the mutex of library_call_locked() free? */
+int library_is_unlocked(void);
+
+/* Calls `callback` with `locale` set. */
+void library_call_in_locale(locale_t locale, void (*callback)(void));
+
+/* Calls accept() until it fails with another error than EINTR, and returns that error. */
+int library_accept(int fd);
+
+/* Returns once `*flag` is not 0, whatever signals arrive. */
+void library_await(_Atomic(int) *flag);
 
 /* Reads eight bytes. Returns 0 or errno. */
 int library_read(int fd);

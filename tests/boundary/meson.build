@@ -18,6 +18,8 @@ boundary_tests = {
   'fork': {},
   'interrupted': {},
   'jumps': {'suites': ['compiler']},
+  'kills': {'suites': ['threads']},
+  'lending': {'suites': ['threads']},
   'locks': {'suites': ['compiler', 'threads'], 'args': [boundary_module]},
   'overflow': {'suites': ['compiler']},
   'quarantine': {'suites': ['threads']},
