@@ -75,6 +75,7 @@ test-all|shellcheck|cmd shellcheck|optional|checks the scripts
 test-all|spin|cmd spin|optional|checks the models of the lock-free parts
 test-all|tcc|cmd tcc|optional|compiles the search for a bug in a model, in a twentieth of the time
 test-all|valgrind|cmd valgrind|optional|counts the instructions of the paths that must stay short, and checks the memory of simulated worlds
+test-all|libc6-dbg|file /usr/share/doc/libc6-dbg|optional|names the variants of the string functions of libc, which a test checks
 test-all|gdb|cmd gdb|optional|must find processes, and the symbols of each version, in a node and in its core file
 test-all|gdb-multiarch|cmd gdb-multiarch|optional|must find the processes of a node for aarch64
 test-all|linux-perf|cmd perf|optional|must find the symbols of each version in a profile

@@ -31,7 +31,11 @@ def cases_of(suite):
 class Program(unittest.TestProgram):
     def runTests(self):
         self.test = unittest.TestSuite(chosen(cases_of(self.test), lambda case: case.id().removeprefix('__main__.')))
+        self.exit = False
         super().runTests()
+        for case, reason in self.result.skipped:  # test-results lists these lines
+            print(f'left out: {case.id().removeprefix("__main__.")}: {reason}')
+        sys.exit(0 if self.result.wasSuccessful() else 1)
 
 
 def main(arguments=None):
