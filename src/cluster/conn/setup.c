@@ -36,6 +36,7 @@
 #include "platform/os.h"
 #include "port/health_check.h"
 #include "port/share.h"
+#include "proc/process/own.h"
 #include "proc/process/signalled.h"
 #include "proc/process/trapping.h"
 #include "proc/schedule/schedule.h"
@@ -263,7 +264,10 @@ static void connection_exits(void *unused)
 /* Even after a kill, a process that learns of the loss must not find the caller in the connection table. */
 static void connection_lose_at_exit(void)
 {
-    if (es_own(NULL, connection_exits) != ES_OK)
+    struct esi_process *self = esi_enter();
+    const es_err error = esi_own(self, NULL, connection_exits);
+    esi_leave();
+    if (error != ES_OK)
         es_exit(es_am_noconnection);
 }
 
