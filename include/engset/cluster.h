@@ -64,7 +64,7 @@ typedef struct es_join_options {
  * outlives it, as `erl` does. A loopback node is the port mapper itself. So is any other node if PATH has no
  * epmd, or ES_START_EPMD is 0 in the environment. With .peer_port or .never_mapper the node does neither.
  *
- * If ENGSET_NODE is set in the environment, the program joins by itself when the node starts. ENGSET_NODE is
+ * If ENGSET_NODE is set in the environment, the program joins before its first function runs. ENGSET_NODE is
  * the name, or `stdin`: then the first line of the standard input is "name@host cookie", and the program gets
  * SIGTERM when its standard input closes. This call waits for that join, and keeps its name and cookie. It
  * applies .messages_only, and logs each option that it does not apply. For .hidden or TLS, and if the node is

@@ -52,7 +52,9 @@ typedef struct es_args {
 /* ------------------------ run a node until its end */
 
 /* Runs a node: starts its schedulers, runs `first(argument)` as the first process, and returns when that
- * process has ended. All other processes then end with the reason `shutdown`. `options` may be NULL.
+ * process has ended. The supervision trees then stop from the top, with their own shutdown times, within
+ * ES_STOP_MS if that is set. After them all other processes get `shutdown`, and `kill` 2 s later. `options`
+ * may be NULL.
  *
  * Returns the status for exit(3): 0 if the first process ended with `normal` or `shutdown`, 1 if it ended
  * with another reason, or the status of es_halt(). An OS process runs one node at a time: if one runs
@@ -80,6 +82,7 @@ ES_API int es_run_simulated(uint64_t seed, void (*first)(void *), void *argument
 
 /* Starts a node and returns. The node's processes run in its own threads, beside those of the program. Any
  * thread may then spawn, send, and call es_try_call() and es_wait_process(). The function ignores ES_SIM.
+ * With ENGSET_NODE it returns when the node has its name, or has logged why not.
  *   ES_EEXIST  a node runs already in this OS process, or ran when this OS process was forked
  *              (es_last_detail() says which)
  *   ES_EINVAL  the caller is a process, or an option is invalid
@@ -96,9 +99,12 @@ ES_API int es_run_simulated(uint64_t seed, void (*first)(void *), void *argument
  * Call from: a thread that is not a process. Source: Erlang's erl_start, embedded; application:start/1. */
 ES_API es_err es_node_start(const es_options *options);
 
-/* Stops the node that es_node_start() started. All processes get the exit signal `shutdown`. Those that still
- * run after `timeout_ms` (ES_INFINITY: no limit) get `kill`. The function then joins the node's threads and
- * waits for calls that other threads have under way. The program can start a node again afterwards.
+/* Stops the node that es_node_start() started. The supervision trees stop first, from the top, within
+ * `timeout_ms` (ES_INFINITY: no limit). All remaining processes then get the exit signal `shutdown`, and
+ * `kill` after the rest of that time. They have at least 2 s, or `timeout_ms` if that is less.
+ *
+ * The function then joins the node's threads and waits for calls that other threads have under way. The
+ * program can start a node again afterwards.
  *   ES_OK       all processes ended in time
  *   ES_ETIMEOUT the node has stopped, but some processes had to be killed
  *   ES_ECLOSED  no node runs, or another thread is stopping it

@@ -191,7 +191,11 @@ ES_API bool es_process_info(es_pid pid, es_info *out);
 /* Returns whether the process is alive after it has handled all signals that the caller sent to it before.
  * Waits until it has handled them. Any thread may call it, but this order holds only for a process; another
  * thread does not wait. For a process of another node the result is false. Without memory for the question
- * the caller ends with system_limit. Source: erlang:is_process_alive/1. */
+ * the caller ends with system_limit.
+ *
+ * After false, the names of the process are free. The call therefore waits for a process that is exiting, and
+ * returns true if that takes more than 5 s. It does not wait in a destructor.
+ * Source: erlang:is_process_alive/1. */
 ES_API bool es_is_alive(es_pid pid);
 
 /* Writes up to `max` pids of existing processes to `pids` and returns how many processes there are. The list

@@ -75,7 +75,8 @@ struct esi_server_calls {
     void (*renew)(void *self, const es_behaviour *behaviour);
     struct esi_connection_calls (*connection)(void); /* NULL: it is no ES_SERVER() */
     const bool *blocks;                              /* NULL: false */
-    ESI_RESERVED(64);
+    const void *terminate_field; /* the address of the program's .terminate; NULL: unknown */
+    ESI_RESERVED(56);
 };
 
 /* The function that a server's process runs. Process only. */
@@ -199,6 +200,7 @@ ES_END_DECLS
                                                            NULL,                                       \
                                                            server##_connection_,                       \
                                                            &server##_has.blocks,                       \
+                                                           &server##_has.terminate,                    \
                                                            {0}};                                       \
     const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls, {0}};             \
     ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \

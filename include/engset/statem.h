@@ -203,7 +203,8 @@ struct esi_statem_calls {
     es_err (*replace_state)(void *self, es_term data);
     const es_atom *names; /* of the listed states; w 0: no more */
     const bool *enter, *has_handler;
-    ESI_RESERVED(64);
+    const void *terminate_field; /* the address of the program's .terminate; NULL: unknown */
+    ESI_RESERVED(56);
 };
 
 /* The function that a machine's process runs. Process only. */
@@ -306,6 +307,7 @@ static inline __attribute__((unused)) es_literal esi_t_function(esi_cell *cell, 
                                                             machine##_names,                         \
                                                             &machine##_has.enter,                    \
                                                             &machine##_has_handler,                  \
+                                                            &machine##_has.terminate, /* field */    \
                                                             {0}};                                    \
     const es_behaviour machine = {                                                                   \
         #machine, machine##_main, sizeof(es_term) + sizeof(S), &machine##_calls, {0}};               \

@@ -44,7 +44,8 @@ struct esi_gen_kind {
     /* The kind's part of esi_move_prepare() and esi_move_commit(). */
     es_err (*prepare)(struct esi_gen *gen, struct esi_move *move);
     void (*commit)(struct esi_gen *gen, struct esi_move *move);
-    bool has_handlers; /* they have versions, and its own behaviour has none */
+    bool has_handlers;              /* they have versions, and its own behaviour has none */
+    uint8_t terminate_field_offset; /* of `terminate_field` in the behaviour's calls; 0: they have none */
 };
 
 extern const struct esi_gen_kind esi_server_kind; /* server.c */

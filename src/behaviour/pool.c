@@ -486,9 +486,21 @@ static void pool_renew(void *self, const es_behaviour *pool)
     p->args = args;
 }
 
-static const struct esi_server_calls pool_calls = {
-    pool_init,        pool_call,     pool_cast,          pool_info,  pool_cast, nothing, pool_terminate,
-    pool_code_change, format_status, pool_replace_state, pool_renew, NULL,      NULL,    {0}};
+static const struct esi_server_calls pool_calls = {pool_init,
+                                                   pool_call,
+                                                   pool_cast,
+                                                   pool_info,
+                                                   pool_cast,
+                                                   nothing,
+                                                   pool_terminate,
+                                                   pool_code_change,
+                                                   format_status,
+                                                   pool_replace_state,
+                                                   pool_renew,
+                                                   NULL,
+                                                   NULL,
+                                                   NULL,
+                                                   {0}};
 
 bool esi_pool_is_used_up(const struct esi_process *p, struct esi_pool_usage *out)
 {

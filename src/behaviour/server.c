@@ -352,4 +352,5 @@ const struct esi_gen_kind esi_server_kind = {
     .code_change = server_code_change,
     .prepare = server_prepare,
     .commit = server_commit,
+    .terminate_field_offset = offsetof(struct esi_server_calls, terminate_field),
 };

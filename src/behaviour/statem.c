@@ -432,6 +432,7 @@ static const struct esi_gen_kind statem_kind = {
     .code_change = statem_code_change,
     .prepare = statem_prepare,
     .commit = statem_commit,
+    .terminate_field_offset = offsetof(struct esi_statem_calls, terminate_field),
 };
 
 /* ------------------------------------------------------------ functions for callbacks */

@@ -327,6 +327,8 @@ static void free_hand(struct esi_process *self)
 /* `keeps_memory`: its code may still run. */
 ESI_INLINE void end_for_others(struct esi_process *self, bool may_yield, bool keeps_memory)
 {
+    if (__builtin_expect(self->has_terminate_hook, 0) && self->has_behaviour)
+        esi_behaviour_hooks.terminate_skipped(self);
     esi_check(keeps_memory || esi_list_is_empty(&self->memory));
     close_inbox(self);
     /* seq_cst: after the close; pairs with a thread that sets KNOWN and then checks whether the inbox is
