@@ -33,6 +33,7 @@
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
 #include "proc/process/signalled.h"
+#include "proc/schedule/callers.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 
@@ -332,6 +333,12 @@ static es_err far_link_make(struct esi_process *self, es_pid pid)
     return ES_OK;
 }
 
+/* The 'EXIT' message can wait for the next receive. Handling signals now might deliver a deferred kill. */
+static bool link_failure_can_wait(struct esi_process *self)
+{
+    return esi_traps(self) && esi_must_continue(esi_worker_self(), self) && esi_signals_must_end(self);
+}
+
 static es_err link_make(struct esi_process *self, uint64_t other)
 {
     struct link *link = link_to(self, other);
@@ -354,7 +361,8 @@ static es_err link_make(struct esi_process *self, uint64_t other)
     }
     /* the answer `noproc` is in the inbox: as in Erlang, a link to a process that does not exist fails at
      * once */
-    if (!esi_signal_send_direct(other, signal))
+    const bool exists = esi_signal_send_direct(other, signal);
+    if (!exists && !link_failure_can_wait(self))
         esi_settle(self);
     return ES_OK;
 }

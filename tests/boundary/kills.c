@@ -168,10 +168,28 @@ static void is_called_back(void)
     library_call(critical_section);
 }
 
-static void receives_after_the_signal(void)
+static void yields_until_the_signal(void)
 {
     while (!is_signalled)
         es_yield();
+    es_yield();
+}
+
+static void exits_after_a_callback(void)
+{
+    is_called_back();
+    es_exit(es_am_normal);
+}
+
+STORY(a_deferred_kill_is_not_lost_when_the_process_exits_by_itself, "CRH-17")
+{
+    kill_in(is_called_back, yields_until_the_signal);
+    kill_in(exits_after_a_callback, yields_until_the_signal);
+}
+
+static void receives_after_the_signal(void)
+{
+    yields_until_the_signal();
     EXPECT(!got(go));
 }
 
@@ -184,6 +202,38 @@ STORY(a_deferred_kill_terminates_a_receive_before_any_message, "LNK-32 LNK-36")
 STORY(a_callback_that_yields_forever_is_terminated, "CRH-17")
 {
     kill_in(is_called_back, yields_forever);
+}
+
+static _Atomic(int) step_count;
+
+static void counts_forever(void)
+{
+    for (;; step_count++)
+        es_yield();
+}
+
+static void kills_a_callback_and_runs_beside_it(void)
+{
+    step = counts_forever;
+    es_ref monitor;
+    const es_pid pid = es_spawn_monitor(&monitor, is_called_back);
+    REPEAT_UNTIL(step_count > 0, es_yield());
+    es_send_exit(pid, exit_);
+    const int before = step_count;
+    REPEAT_UNTIL(step_count > before, es_yield());
+    EXPECT(es_process_info(pid, &(es_info){0}));
+    EXPECT(got_down(monitor, pid, exit_));
+}
+
+TEST(a_deferred_kill_does_not_stall_a_node_in_a_foreign_loop)
+{
+    story_begin(kills_a_callback_and_runs_beside_it);
+    assert_int_equal(es_node_start(&(es_options){.is_driven = true}), ES_OK);
+    es_spawn(story_first, (void *)NULL);
+    while (!story_notes.is_told)
+        es_loop_step(0);
+    es_node_stop(STORY_PATIENCE_MS);
+    story_check(0, "driven node", 0);
 }
 
 static void holds_a_lock(void)

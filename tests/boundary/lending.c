@@ -390,18 +390,29 @@ static void stalls_at_exit(void)
     scene.working_count++;
 }
 
-static es_mutex held, awaited;
+static es_mutex guarding, held, awaited;
+
+static void file_flush(void *file)
+{
+    EXPECT_INT(write(fileno(file), "", 1), 1);
+    EXPECT_INT(guarding.owner, es_self().id);
+    EXPECT_INT(fclose(file), 0);
+}
 
 static void holds_and_awaits(void)
 {
+    FILE *file = tmpfile();
+    es_must(es_own_fd(fileno(file)));
+    es_must(es_mutex_lock(&guarding));
+    es_must(es_own(file, file_flush));
     es_must(es_mutex_lock(&held));
     es_send(scene.observer, ready);
     es_must(es_mutex_lock(&awaited));
 }
 
-STORY(a_zombie_keeps_its_mutex_and_leaves_the_queue_of_another, "LNK-38")
+STORY(a_late_destructor_has_its_file_and_its_mutex_and_other_mutexes_are_free, "LNK-38")
 {
-    held = awaited = (es_mutex){0};
+    guarding = held = awaited = (es_mutex){0};
     es_must(es_mutex_lock(&awaited));
     scene_begin(starts_grandchildren, stalls_at_exit, holds_and_awaits);
     es_send(scene.parent, go);
@@ -411,9 +422,9 @@ STORY(a_zombie_keeps_its_mutex_and_leaves_the_queue_of_another, "LNK-38")
     expect_zombie();
     es_must(es_mutex_unlock(&awaited));
     EXPECT_INT(es_mutex_lock(&awaited), ES_OK);
-    EXPECT_INT(held.owner, scene.parent.id);
-    scene.may_return = true;
     EXPECT_INT(es_mutex_lock(&held), ES_ECLOSED);
+    scene.may_return = true;
+    EXPECT_INT(es_mutex_lock(&guarding), ES_ECLOSED);
     expect_returned();
 }
 

@@ -46,6 +46,14 @@ static inline bool esi_is_zombie(const struct esi_process *p)
     return atomic_load_explicit(&p->origin, memory_order_acquire) & ESI_ORIGIN_ZOMBIE;
 }
 
+/* Does `p` wait for its borrowers as a zombie? Its memory and resources then stay as they are. Under
+ * esi_stranded_lock(). */
+static inline bool esi_zombie_is_parked(const struct esi_process *p)
+{
+    return esi_is_zombie(p) && p->inbox == ESI_INBOX_CLOSED && p->state == ES_STATE_WAITING &&
+           esi_is_zombie(p); /* again: the slot may have been reused */
+}
+
 /* On behalf of `p`: before its inbox closes, and when it is gone. */
 void esi_zombie_begin(struct esi_process *p);
 void esi_zombie_end(struct esi_process *p);

@@ -33,6 +33,7 @@
 #include "proc/process/specific.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/blocking_section.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/process/counted.h"
@@ -168,6 +169,7 @@ __attribute__((noinline)) ES_NORETURN void esi_end_with(struct esi_process *self
 {
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
     esi_abrupt_end_here(self, &at, reason);
+    esi_kill_deliver_deferred(esi_worker_now(), self);
     if (!self->is_doomed && !self->is_faulted && esi_report_wants_exit(reason))
         esi_error_trace_note(self);
     if (self->frame_refs && !self->is_doomed && !self->is_ending)
@@ -418,6 +420,16 @@ void esi_end_for_others(struct esi_process *p)
     p->is_ending = was_ending;
 }
 
+/* No process monitors the first one: without this log line a program could end without any message. */
+static __attribute__((noinline)) void say_first_ended(const struct esi_process *p)
+{
+    char text[200];
+    const char *explanation = p->extra ? p->extra->explanation : NULL;
+    es_print(text, sizeof text, p->reason);
+    esi_log(ESI_LOG_ERROR, "the first process ended, and the node with it: %s%s%s%s", text,
+            explanation ? " (" : "", explanation ? explanation : "", explanation ? ")" : "");
+}
+
 static bool end_is_failure(const struct esi_process *p)
 {
     return !es_is(p->reason, es_am_normal) && !es_is(p->reason, es_am_shutdown);
@@ -430,8 +442,11 @@ static __attribute__((noinline)) void end_await_borrowers(struct esi_process *se
         return;
     esi_owned_run_private(self);
     esi_end_for_others(self);
-    if (esi_node_is_first(self))
+    if (esi_node_is_first(self)) {
+        if (end_is_failure(self))
+            say_first_ended(self);
         esi_node_process_gone(true, end_is_failure(self));
+    }
     esi_lender_wait_as_zombie(self);
 }
 
@@ -476,23 +491,13 @@ void esi_end_without_stack(struct esi_process *p)
     free_messages(p, false);
 }
 
-/* No process monitors the first one: without this log line a program could end without any message. */
-static __attribute__((noinline)) void say_first_ended(const struct esi_process *p)
-{
-    char text[200];
-    const char *explanation = p->extra ? p->extra->explanation : NULL;
-    es_print(text, sizeof text, p->reason);
-    esi_log(ESI_LOG_ERROR, "the first process ended, and the node with it: %s%s%s%s", text,
-            explanation ? " (" : "", explanation ? explanation : "", explanation ? ")" : "");
-}
-
 void esi_process_gone(struct esi_process *p)
 {
     esi_assert(!p->fiber.stack);
     esi_assert(!p->attachments.root);
     bool was_first = p->parent == 0 && esi_node_is_first(p); /* most ends need no call */
     int status = was_first && end_is_failure(p);
-    if (status != 0)
+    if (status != 0 && !esi_is_zombie(p))
         say_first_ended(p);
     release_rest(p);
     esi_child_gone(p);

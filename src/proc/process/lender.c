@@ -7,8 +7,9 @@
 #include "proc/process/own.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/stranded.h"
 
-/* A blocked system call keeps its file open, and with it a port. So the files are closed before the wait is over,
+/* A blocked system call keeps its file open, and with it a port. So the sockets are closed before the wait is over,
  * while the watchdog still interrupts the calls of a stuck child. Its next attempt fails. */
 enum { CLOSE_AFTER_MS = 900, WAIT_MS = 1000 };
 
@@ -16,13 +17,6 @@ void esi_lender_signal(struct esi_process *p, bool may_yield)
 {
     if (esi_stack_may_be_lent(p) && esi_link_hooks.signal_children)
         esi_link_hooks.signal_children(p, may_yield);
-}
-
-static void lender_park(struct esi_process *self)
-{
-    esi_process_show(self, ES_STATE_EXITING);
-    esi_switch_out(self, ESI_REQUEST_BORROWERS);
-    esi_process_show(self, ES_STATE_EXITING);
 }
 
 /* False: borrowers remain. A zombie does not wait: no process is waiting for its DOWN. */
@@ -36,7 +30,9 @@ static bool lender_wait_until(struct esi_process *self, uint64_t deadline_ns)
     self->extra->borrowers.has_timed_out = false; /* other threads read it only while `self` is parked */
     esi_timer_init(&self->timeout, ESI_RINGS_BORROWERS);
     esi_timer_start(&self->timeout, deadline_ns);
-    lender_park(self);
+    esi_process_show(self, ES_STATE_EXITING);
+    esi_switch_out(self, ESI_REQUEST_BORROWERS);
+    esi_process_show(self, ES_STATE_EXITING);
     esi_timer_cancel(&self->timeout);
     return !esi_has_borrowers(self);
 }
@@ -49,11 +45,11 @@ static void lender_log(struct esi_process *self)
     if (!esi_log_limit_admits(&limit, 1, &suppressed_count))
         return;
     es_print(pid, sizeof pid, esi_from_local_pid(self->id));
-    esi_log(
-        ESI_LOG_WARNING,
-        "process %s has exited, but a linked child has not stopped yet. Its files are closed; its memory and "
-        "its es_own() destructors wait for that child. `engset doctor` shows where a child is stuck",
-        pid);
+    esi_log(ESI_LOG_WARNING,
+            "process %s has exited, but a linked child has not stopped yet. Its sockets are closed; its "
+            "memory and "
+            "its es_own() destructors wait for that child. `engset doctor` shows where a child is stuck",
+            pid);
 }
 
 bool esi_lender_wait(struct esi_process *self)
@@ -77,7 +73,13 @@ void esi_lender_wait_as_zombie(struct esi_process *self)
 {
     esi_assert(esi_is_zombie(self));
     self->origin |= ESI_ORIGIN_STRANDED;
-    lender_park(self);
+    esi_stranded_lock();
+    esi_process_show(self, ES_STATE_WAITING);
+    esi_stranded_unlock();
+    esi_switch_out(self, ESI_REQUEST_BORROWERS);
+    esi_stranded_lock();
+    esi_process_show(self, ES_STATE_EXITING);
+    esi_stranded_unlock();
     esi_assert(!esi_has_borrowers(self));
     self->flags &= ~(uint32_t)ESI_FLAG_EXIT_SENT;
     esi_inbox_open(&self->inbox);

@@ -1,7 +1,7 @@
 /* proc/process/lender.h - an exiting process waits for its borrowers (borrowers.h) before it releases anything.
  *
  * It waits for one second at most. If a borrower can still run then, the process exits as a zombie: its names and
- * files are released, and its stack, memory, destructors and descriptor numbers stay until the last one is gone. */
+ * ports are released, and its stack, memory, destructors and descriptor numbers stay until the last one is gone. */
 #ifndef PROC_PROCESS_LENDER_H
 #define PROC_PROCESS_LENDER_H
 
@@ -10,7 +10,7 @@
 /* Sends the exit signal of `p` to the children that die with it. On behalf of `p`. */
 void esi_lender_signal(struct esi_process *p, bool may_yield);
 
-/* Does that, and waits. False: borrowers remain, and the files of `self` are closed. The process itself. */
+/* Does that, and waits. False: borrowers remain, and the sockets of `self` are closed. The process itself. */
 bool esi_lender_wait(struct esi_process *self);
 
 /* Waits without a limit, and then prepares `self` for its destructors. The zombie itself. */

@@ -279,7 +279,7 @@ static es_err lock(struct esi_process *self, es_mutex *mutex)
         while (!atomic_load_explicit(&claim->is_granted, memory_order_acquire))
             esi_wait_since(self, ESI_NO_DEADLINE, since);
     claim->is_entered = true;
-    claim_entry(self, mutex)->may_be_lent = true; /* a child may use the data that it guards */
+    claim_entry(self, mutex)->is_held_lock = true;
     return claim->is_told ? esi_fail(self, ES_ECLOSED, "mutex_lock: its holder ended; the lock is held")
                           : ES_OK;
 }

@@ -25,6 +25,7 @@ es_err esi_own(struct esi_process *self, void *resource, void (*destructor)(void
     owned->resource = resource;
     owned->destructor = destructor;
     owned->may_be_lent = false;
+    owned->is_held_lock = false;
     esi_list_push_front(&extra->owned, &owned->in_owned);
     esi_memory_charge(self->id, ESI_CHARGE_RESOURCES, sizeof *owned);
     return ES_OK;
@@ -102,18 +103,25 @@ void esi_owned_run(struct esi_process *self)
         own_destroy(self, ESI_CONTAINER_OF(first, struct esi_owned, in_owned));
 }
 
+static struct esi_owned *own_find_private(struct esi_process *self)
+{
+    bool is_newest = true;
+    ESI_LIST_EACH(it, &self->extra->owned)
+    {
+        struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        if (owned->is_held_lock ? is_newest : !owned->may_be_lent)
+            return owned;
+        is_newest = false;
+    }
+    return NULL;
+}
+
 /* A destructor may remove any entry, so the search starts again after each. */
 void esi_owned_run_private(struct esi_process *self)
 {
-    struct esi_list *head = &self->extra->owned;
     own_forget_frames(self);
-    for (struct esi_list *it = head->next; it != head; it = it->next) {
-        struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
-        if (!owned->may_be_lent) {
-            own_destroy(self, owned);
-            it = head;
-        }
-    }
+    for (struct esi_owned *owned; (owned = own_find_private(self));)
+        own_destroy(self, owned);
 }
 
 /* ---- descriptors ---- */

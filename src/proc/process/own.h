@@ -19,8 +19,9 @@ ES_CHECKED es_err esi_own_private(void *resource, void (*destructor)(void *));
 /* Runs the destructors of the private resources. The process itself, in the runtime. */
 void esi_owned_run_private(struct esi_process *self);
 
-/* Closes the files that `self` owns. It keeps their numbers, on which each call then fails. A file stays open if
- * no descriptor is free. The process itself, in the runtime. */
+/* Closes the sockets, pipes and devices that `self` owns, if a descriptor is free. It keeps their numbers, on
+ * which each call then fails. Regular files stay open, since a destructor may still have to write to them.
+ * The process itself, in the runtime. */
 void esi_owned_fds_revoke(struct esi_process *self);
 
 /* As esi_own(), but the resource is lendable, and `destructor` runs after all others. */

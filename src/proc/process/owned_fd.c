@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "platform/os.h"
 #include "platform/platform.h"
@@ -110,11 +111,17 @@ int esi_owned_fd(const struct esi_owned *owned)
     return owned->destructor == close_owned && esi_claim_is_valid(claim) ? esi_claim_fd(claim) : -1;
 }
 
+static bool fd_is_stored_file(int fd)
+{
+    struct stat file;
+    return fstat(fd, &file) == 0 && (S_ISREG(file.st_mode) || S_ISDIR(file.st_mode));
+}
+
 /* The claim stays valid, for the placeholder. */
 static void claim_revoke(esi_claim claim, int placeholder)
 {
     const int fd = esi_claim_fd(claim);
-    if (!esi_claim_has_real_file(claim))
+    if (!esi_claim_has_real_file(claim) || fd_is_stored_file(fd))
         return;
     if (esi_descriptor_hooks.closing)
         esi_descriptor_hooks.closing(fd);

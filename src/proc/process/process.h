@@ -93,7 +93,8 @@ struct esi_owned {
     struct esi_list in_owned;
     void *resource;
     void (*destructor)(void *);
-    bool may_be_lent; /* own.h */
+    bool may_be_lent;  /* own.h */
+    bool is_held_lock; /* newer destructors run under it */
 };
 
 /* See borrowers.h. No other lock is taken under `lock`, which guards all fields but the last. */
@@ -277,6 +278,7 @@ struct esi_process_extra {
     struct esi_stack *lent_stacks;         /* stack_quarantine.h; a chain through `next` */
     struct esi_allocations *owner;         /* allocations.h; NULL: it does not own its allocations */
     struct esi_borrowers borrowers;
+    uint64_t kill_deadline_ns; /* deferred_kill.c; 0: none */
 };
 
 /* ------------------------------------------------------------ the table (table.c) */

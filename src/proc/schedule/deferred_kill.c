@@ -1,13 +1,14 @@
 /* proc/schedule/deferred_kill.c - decides whether a killed process continues to a safe point. */
 #include "proc/schedule/deferred_kill.h"
 
+#include "platform/clock.h"
 #include "platform/context.h"
 #include "proc/fault/library_frame.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
 
-/* The grace period where no other thread can take over the scheduler, in runtime calls. */
-enum { CALLS_WITHOUT_SPARE_MAX = 10000 };
+/* The grace period in a simulated world, whose clock does not advance meanwhile. */
+enum { SIMULATED_CALLS_MAX = 10000 };
 
 enum { SIGNAL_FLAGS = ESI_FLAG_SIGNALS | ESI_FLAG_EXIT_SENT };
 
@@ -36,12 +37,26 @@ static bool process_may_continue(const struct esi_process *p)
     return !p->is_doomed && !p->suspend_count && !p->waits_in_library;
 }
 
-static bool grace_is_over(const struct esi_worker *w)
+/* Is the time slice over, on a scheduler that would stall for the rest of the grace period? */
+static bool worker_delays_others(const struct esi_worker *w)
 {
-    const bool has_no_spare = esi_node.is_sim || esi_node.is_driven || esi_spares_are_at_limit();
-    if (w->scheduler && has_no_spare && w->deferred_count > CALLS_WITHOUT_SPARE_MAX)
-        return true;
-    return esi_kill_is_overdue(w);
+    if (!w->scheduler || esi_node.is_sim)
+        return false;
+    if (!esi_node.is_driven && !esi_spares_are_at_limit())
+        return false;
+    return w->scheduler->turn_ticks >= ESI_TICKS_A_TURN;
+}
+
+/* Times a grace period that spans several slices. False: it is over, or there is no memory. */
+static bool grace_continues_later(struct esi_process *self)
+{
+    struct esi_process_extra *extra = esi_process_extra(self);
+    if (!extra)
+        return false;
+    const uint64_t now_ns = esi_clock_now_ns();
+    if (!extra->kill_deadline_ns)
+        extra->kill_deadline_ns = now_ns + ESI_NS_PER_S;
+    return now_ns < extra->kill_deadline_ns;
 }
 
 __attribute__((noinline)) bool esi_kill_defer_pending(struct esi_process *self)
@@ -54,9 +69,13 @@ __attribute__((noinline)) bool esi_kill_defer_pending(struct esi_process *self)
         return false;
     kill_defer(w);
     w->deferred_count++;
-    if (!grace_is_over(w))
+    const bool is_over = esi_node.is_sim ? w->deferred_count > SIMULATED_CALLS_MAX : esi_kill_is_overdue(w);
+    if (!is_over && !worker_delays_others(w))
         return true;
-    esi_kill_deliver(self); /* I1 */
+    if (!is_over && grace_continues_later(self))
+        w->deferred_slice--; /* esi_kill_defer_resume() defers it again */
+    else
+        esi_kill_deliver(self);
     return false;
 }
 

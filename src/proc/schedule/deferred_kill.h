@@ -1,11 +1,11 @@
 /* proc/schedule/deferred_kill.h - defers a kill while running code holds a counted lock or is below a library.
  *
- * The fatal signal stays pending, so the process is not doomed and its calls work as usual. A receive, a call or any
+ * The fatal signal stays pending, so the process is not doomed and runtime calls work as usual. A receive, a call or any
  * other wait handles the signal first, and so terminates it. Otherwise it exits at the next safe point: its last
  * unlock, a reduction, or an interrupt from the watchdog.
  *
  * I1  A process whose kill is deferred does not leave its thread alive. So the whole grace period lies in one slice,
- *     which the watchdog times. */
+ *     which the watchdog times. The exception is a thread whose scheduler no other one can take over. */
 #ifndef PROC_SCHEDULE_DEFERRED_KILL_H
 #define PROC_SCHEDULE_DEFERRED_KILL_H
 
@@ -47,5 +47,12 @@ void esi_kill_defer_resume(struct esi_worker *worker, struct esi_process *p);
 
 /* Handles the signals of `self` up to a fatal one, which dooms it. The process itself, in the runtime. */
 void esi_kill_deliver(struct esi_process *self);
+
+/* The same if a kill is deferred. Call it before `self` exits with a reason of its own, or yields (I1). */
+static inline void esi_kill_deliver_deferred(const struct esi_worker *worker, struct esi_process *self)
+{
+    if (__builtin_expect(esi_kill_is_deferred(worker), 0))
+        esi_kill_deliver(self);
+}
 
 #endif

@@ -183,8 +183,7 @@ void esi_wait_since(struct esi_process *self, uint64_t deadline_ns, uint32_t sin
 
 void esi_yield(struct esi_process *self)
 {
-    if (esi_kill_is_deferred(esi_worker_now())) /* I1 of deferred_kill.h */
-        esi_kill_deliver(self);
+    esi_kill_deliver_deferred(esi_worker_now(), self);
     esi_switch_out(self, ESI_REQUEST_YIELD);
 }
 

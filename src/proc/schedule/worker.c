@@ -39,6 +39,7 @@ static void **process_main(void *argument)
     esi_leave_here();
     ((void (*)(uint64_t))(void *)self->function)(self->argument);
     esi_enter_here();
+    esi_kill_deliver_deferred(self->last_worker, self);
     esi_process_doom(self, es_from_atom(es_am_normal));
     return esi_end_at_top(self); /* its frames are gone, so no es_defer() function can be left */
 }
@@ -82,6 +83,7 @@ static void react_once(struct esi_process *self)
     self = esi_enter_here();
     react_release(self);
     if (next == ES_STOP) {
+        esi_kill_deliver_deferred(self->last_worker, self);
         esi_process_doom(self, es_from_atom(es_am_normal));
         esi_end_now(self);
     }

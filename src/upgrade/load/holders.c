@@ -298,12 +298,25 @@ static bool stranded_resources_hold(const struct esi_process *p, struct esi_span
     return hold != ESI_HOLD_NONE;
 }
 
-/* The stack pointer of such a thread is not known, so each word of the stack counts. Under esi_stranded_lock(). */
-static bool stranded_holds(const struct esi_process *p, struct esi_span span)
+/* Its destructors have yet to run, and its children may follow the pointers in what it has lent. */
+static bool zombie_holds(struct esi_process *p, struct esi_span span)
 {
+    for (const struct esi_stack *stack = p->extra->lent_stacks; stack; stack = stack->next) {
+        if (words_point(stack->low, (uintptr_t)stack->high - (uintptr_t)stack->low, span))
+            return true;
+    }
+    return esi_span_has(span, (uintptr_t)p->function) || resources_hold(p, span) != ESI_HOLD_NONE ||
+           memory_points(p, span);
+}
+
+/* The stack pointer of such a thread is not known, so each word of the stack counts. Under esi_stranded_lock(). */
+static bool stranded_holds(struct esi_process *p, struct esi_span span)
+{
+    if (esi_zombie_is_parked(p))
+        return zombie_holds(p, span);
     if (esi_process_was_stranded(p)) /* its destructors run, and esi_holders_find() may have missed it */
         return true;
-    if (esi_is_zombie(p) && p->state != ES_STATE_STRANDED) /* they wait for its borrowers */
+    if (esi_is_zombie(p) && p->state != ES_STATE_STRANDED) /* it is about to park */
         return true;
     /* The closing of the inbox publishes the other fields. */
     if (p->state != ES_STATE_STRANDED || p->inbox != ESI_INBOX_CLOSED)
