@@ -119,7 +119,7 @@ ES_API es_err es_parse_term(const char *text, es_term *out);
 /* Registers `destructor(resource)`, which runs in this process when it ends, whatever the cause. Destructors
  * run in the reverse order of registration. A destructor must not wait. A fault in one is reported, and the
  * others still run. A destructor that walks a structure asks es_was_interrupted() first. Linked children that
- * die with the process exit first; if one is stuck, the destructors run after the DOWN. ES_ENOMEM: the resource
+ * die with the process stop first; if one is stuck, the destructors run after the DOWN. ES_ENOMEM: the resource
  * is not registered. Process only. */
 ES_API ES_CHECKED es_err es_own(void *resource, void (*destructor)(void *resource));
 

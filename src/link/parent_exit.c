@@ -3,7 +3,7 @@
  * Only the child knows whether it dies with its parent, since it may unlink or start to trap exits at any time. If
  * it survives, it drops the signal: an 'EXIT' message must not arrive before the parent's names are free. If it dies,
  * its half of the link becomes an attachment that notifies the parent. Either way, each signal leads to exactly one
- * call of esi_borrower_remove(). */
+ * call of esi_borrower_remove() or esi_borrower_follow(). */
 #include "link/parent_exit.h"
 
 #include "link/attached.h"
@@ -17,7 +17,8 @@ static void borrower_ended(struct esi_process *self, struct esi_attachment *atta
 {
     (void)reason;
     esi_message_free(esi_attached_end(attachment));
-    esi_borrower_remove(esi_process_slot(self->parent), self->id);
+    if (!self->extra || !self->extra->borrowers.has_followed)
+        esi_borrower_remove(esi_process_slot(self->parent), self->id);
 }
 
 static const struct esi_attachment_kind borrower_kind = {
@@ -48,6 +49,8 @@ static void parent_exit_arrives(struct esi_process *self, struct esi_message *si
     const es_term reason = esi_exit_reason(signal);
     if (es_is(reason, es_am_shutdown) && !self->is_doomed)
         esi_ends_note_shutdown(self->id, self->parent);
+    if (!self->is_doomed && esi_process_extra(self))
+        self->extra->borrowers.must_follow = true;
     esi_process_doom(self, reason);
     esi_message_free(signal);
 }

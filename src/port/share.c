@@ -7,6 +7,7 @@
 #include "link/exit_signal.h"
 #include "port/descriptor.h"
 #include "proc/mailbox/signal.h"
+#include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/process/exited.h"
 #include "proc/process/own.h"
@@ -45,6 +46,7 @@ static void borrower_stop(void *resource)
     const uint64_t id = kill_signal->to;
     struct esi_process *self = esi_enter();
     esi_signal_send_direct(id, kill_signal);
+    esi_followers_resume(self);
     while (!esi_process_has_exited(id))
         esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
     esi_leave();

@@ -145,7 +145,7 @@ static void aborts(void)
     abort();
 }
 
-STORY(children_and_grandchildren_exit_before_anything_is_released, "LNK-37")
+STORY(children_and_grandchildren_stop_before_anything_is_released, "LNK-37")
 {
     void (*const endings[])(void) = {exits_abnormally, is_killed, aborts, faults};
     for (size_t i = 0; i < 2 * COUNT_OF(endings); i++) {
@@ -166,6 +166,17 @@ SIMULATED_STORY(prompt_children_delay_nothing, "PRC-25")
     EXPECT(scene.is_released);
     EXPECT(!number_is_taken(scene.fd));
     EXPECT_COMPARE(es_now_ns() - start_ns, <, 100 * 1000000);
+}
+
+STORY(whoever_sees_a_child_exit_finds_its_parent_dead, "")
+{
+    scene_begin(starts_grandchildren, idles, NULL);
+    const es_pid child = {.id = scene.child};
+    const es_ref monitor = es_monitor(child);
+    es_send_exit(scene.parent, es_am_kill);
+    EXPECT(got_down(monitor, child, es_am_killed));
+    EXPECT(there_is(ES_TUPLE(es_am_DOWN, scene.monitor, ES_ANY, ES_ANY, ES_ANY)));
+    EXPECT(es_pid_is_none(es_whereis(lender)));
 }
 
 static void links_itself(void)

@@ -70,11 +70,12 @@ static void recovery_on_down(const recovery *self, es_pid pid, es_term reason)
     char key[SIP_CALL_ID_MAX];
     es_bin text;
     es_pid supervisor;
+    es_info info;
     if (!es_table_take(self->watched, pid, ES_TUPLE(&text, &supervisor)) || es_is(reason, es_am_normal))
         return;
     snprintf(key, sizeof key, "%.*s", (int)text.size, (const char *)text.data);
     if (es_is(reason, es_am_system_limit) || es_is(reason, es_am_noproc) || es_is(reason, es_am_shutdown) ||
-        !es_is_alive(supervisor)) {
+        !es_process_info(supervisor, &info)) {
         es_send_after((int64_t)(es_random() % (2 * RETRY_MS)), es_self(), ES_TUPLE(resume, key));
         return;
     }

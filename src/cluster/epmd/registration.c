@@ -22,6 +22,7 @@
 #include "platform/clock.h"
 #include "platform/os.h"
 #include "port/share.h"
+#include "proc/process/own.h"
 
 ES_ATOMS(registered, not_registered);
 
@@ -149,7 +150,7 @@ static void wait_for_loss(int fd)
     esi_assert(fd >= 0);
     int *published = es_alloc(sizeof *published);
     *published = fd;
-    if (es_own(published, registration_withdraw) != ES_OK)
+    if (esi_own_private(published, registration_withdraw) != ES_OK)
         es_exit(es_am_system_limit);
     registration_publish(fd);
     if (is_ending) /* esi_registration_end() has not seen the connection */

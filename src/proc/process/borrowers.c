@@ -74,6 +74,31 @@ void esi_borrower_remove(struct esi_process *parent, uint64_t child)
     borrowers_unlock(parent);
 }
 
+void esi_borrower_follow(struct esi_process *p)
+{
+    struct esi_process *parent = esi_process_slot(p->parent);
+    p->extra->borrowers.must_follow = false;
+    p->extra->borrowers.has_followed = true;
+    struct esi_borrowers *b = borrowers_lock(parent);
+    const bool waits = !b->are_resumed;
+    if (waits)
+        esi_list_push_back(&b->followers, &p->in_queue);
+    b->dying_count--;
+    borrowers_unlock(parent);
+    if (!waits)
+        esi_make_runnable(p, false);
+}
+
+/* With `are_resumed` no other thread uses the list. */
+void esi_followers_resume(struct esi_process *parent)
+{
+    struct esi_borrowers *b = borrowers_lock(parent);
+    b->are_resumed = true;
+    borrowers_unlock(parent);
+    for (struct esi_list *node; (node = esi_list_pop_front(&b->followers));)
+        esi_make_runnable(ESI_CONTAINER_OF(node, struct esi_process, in_queue), false);
+}
+
 void esi_borrower_add_zombie(struct esi_process *parent, uint64_t child)
 {
     struct esi_process *p = esi_process_slot(child);

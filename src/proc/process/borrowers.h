@@ -1,9 +1,11 @@
 /* proc/process/borrowers.h - counts the children that may still use what an exiting process has lent.
  *
- * A borrower is a linked local child that dies with its parent. It is *dying* from its parent's signal until it has
- * exited. A *zombie* has exited as far as other processes can tell, but its code can still run: it is stranded, or its
- * destructors wait for its own borrowers. A borrower that becomes a zombie is counted until it is gone, so a parent
- * waits for its grandchildren, too.
+ * A borrower is a linked local child that dies with its parent. It is *dying* from its parent's signal until its
+ * destructors have run. It then waits as a *follower* until its parent has exited: as in Erlang, a process that
+ * learns of the child's exit finds the parent dead, and its names free.
+ *
+ * A *zombie* has exited as far as other processes can tell, but its code can still run: it is stranded, or its
+ * destructors wait for its own borrowers. A borrower that becomes a zombie is counted until it is gone.
  *
  * I1  A process is not gone while it has borrowers, so they may use its control block.
  * I2  A parked parent is in no queue, and does not sleep in its inbox: no signal wakes it. The thread that clears
@@ -22,6 +24,12 @@ void esi_borrower_add(struct esi_process *parent);
 
 /* That borrower has exited, or survives its parent after all. Any thread. */
 void esi_borrower_remove(struct esi_process *parent, uint64_t child);
+
+/* Serves ESI_REQUEST_FOLLOW_PARENT: the dying borrower `p` becomes a follower. */
+void esi_borrower_follow(struct esi_process *p);
+
+/* Lets the present and future followers of `parent` exit. On behalf of `parent`, which has its extra part. */
+void esi_followers_resume(struct esi_process *parent);
 
 /* Counts `child`, which has exited, if it is a zombie and there is memory. `parent` has its extra part and
  * `has_spawned`, and cannot pass its wait for borrowers meanwhile. Any thread. */

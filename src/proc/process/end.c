@@ -1,6 +1,6 @@
 /* end.c - the end of a process, in an order that other processes may rely on.
  *
- *   0  the linked children that die with it exit: lender.h
+ *   0  the linked children that die with it stop, and run their destructors: lender.h
  *   1  es_own()'s destructors run, newest first, in user mode: a fault in one does not keep the others
  *      from running
  *   2  its memory is freed
@@ -370,6 +370,8 @@ static void release_rest(struct esi_process *self)
         esi_behaviour_hooks.ended(self);
     esi_check(self->is_hibernated == ESI_AWAKE); /* it has ended on its stack */
     if (self->extra) {
+        if (self->extra->borrowers.are_signalled)
+            esi_followers_resume(self);
         if (self->has_thread_settings)
             esi_thread_settings_end(self);
         esi_error_trace_free(self);
@@ -416,6 +418,8 @@ void esi_end_for_others(struct esi_process *p)
     esi_zombie_begin(p);
     end_for_others(p, false, true);
     answer_rest(p, false);
+    if (p->extra)
+        esi_followers_resume(p);
     end_forget_told(p);
     p->is_ending = was_ending;
 }
@@ -450,6 +454,16 @@ static __attribute__((noinline)) void end_await_borrowers(struct esi_process *se
     esi_lender_wait_as_zombie(self);
 }
 
+/* The end starts again when the parent has exited. Millions may wait at once, so they give up their stacks. */
+static __attribute__((noinline)) void end_follow_parent(struct esi_process *self)
+{
+    const bool runs_on_lent_stack = self->has_lent_stack && !self->extra->lent_stacks;
+    if (esi_is_zombie(self) || runs_on_lent_stack)
+        return;
+    esi_process_show(self, ES_STATE_EXITING);
+    esi_leave_for_good(self, ESI_REQUEST_FOLLOW_PARENT);
+}
+
 static void end_end(struct esi_process *self)
 {
     self->is_ending = true;
@@ -460,8 +474,11 @@ static void end_end(struct esi_process *self)
         esi_wait_left_hook(self);
     if (__builtin_expect(self->has_spawned, 0))
         end_await_borrowers(self);
-    if (self->extra)
+    if (self->extra) {
         esi_owned_run(self);
+        if (self->extra->borrowers.must_follow)
+            end_follow_parent(self);
+    }
     esi_check(esi_memory_is_counted(self));
     esi_check(esi_answers_are_counted(self));
     free_memory(self, true);

@@ -83,9 +83,10 @@ enum esi_request {
     ESI_REQUEST_HIBERNATE,
     /* As YIELD, for es_yield(): all other processes go first, also where a simulated order has priorities. */
     ESI_REQUEST_GIVE_WAY,
-    ESI_REQUEST_BEGIN,       /* its function runs again, on a new stack: es_become() */
-    ESI_REQUEST_FREE_THREAD, /* free_thread.h */
-    ESI_REQUEST_BORROWERS,   /* borrowers.h */
+    ESI_REQUEST_BEGIN,         /* its function runs again, on a new stack: es_become() */
+    ESI_REQUEST_FREE_THREAD,   /* free_thread.h */
+    ESI_REQUEST_BORROWERS,     /* borrowers.h */
+    ESI_REQUEST_FOLLOW_PARENT, /* likewise */
 };
 
 /* A resource with its destructor: es_own(). */
@@ -97,12 +98,14 @@ struct esi_owned {
     bool is_held_lock; /* newer destructors run under it */
 };
 
-/* See borrowers.h. No other lock is taken under `lock`, which guards all fields but the last. */
+/* See borrowers.h. No other lock is taken under `lock`. */
 struct esi_borrowers {
-    struct esi_spin lock;
+    struct esi_list followers; /* through in_queue */
     int32_t dying_count, zombie_count;
-    bool is_parked, has_timed_out;
+    bool is_parked, has_timed_out, are_resumed;
+    struct esi_spin lock; /* guards the fields above */
     bool are_signalled;
+    bool must_follow, has_followed; /* about the process itself, as a borrower */
 };
 
 /* A message touches only the first four cache lines. When there are too many processes for the cache, each

@@ -217,6 +217,10 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
     case ESI_REQUEST_BORROWERS:
         esi_borrowers_park(p);
         break;
+    case ESI_REQUEST_FOLLOW_PARENT:
+        give_stack_back(w, p);
+        esi_borrower_follow(p);
+        break;
     default:
         esi_assert(p->request == ESI_REQUEST_NONE);
     }

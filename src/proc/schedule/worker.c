@@ -179,7 +179,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
     }
     if (p->is_ending) {
         forget_signals(p);
-        return true;
+        return esi_has_stack(w, p, esi_end_main); /* a follower has none: borrowers.h */
     }
     /* A suspended process also moves new messages to its mailbox, because it can only sleep with an empty
      * inbox. */
@@ -245,7 +245,7 @@ static void cannot_run(struct esi_process *p)
         return;
     }
     esi_no_stack_doom(p);
-    if (owns_something(p) || esi_has_borrowers(p)) {
+    if (owns_something(p) || esi_has_borrowers(p) || p->has_lent_stack) {
         esi_no_stack_retry(p);
         return;
     }
