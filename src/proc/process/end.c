@@ -365,7 +365,8 @@ static void release_rest(struct esi_process *self)
         esi_timer_cancel(&self->timeout);
         atomic_store_explicit(&self->alarm_is_set, 0, memory_order_relaxed);
     }
-    esi_reason_free(self);
+    if (!es_is(self->reason, es_am_normal)) /* most ends need no call */
+        esi_reason_free(self);
     if (self->has_behaviour)
         esi_behaviour_hooks.ended(self);
     esi_check(self->is_hibernated == ESI_AWAKE); /* it has ended on its stack */
@@ -521,7 +522,8 @@ void esi_process_gone(struct esi_process *p)
     if (__builtin_expect(esi_is_zombie(p), 0))
         esi_zombie_end(p);
     esi_table_give(p);
-    esi_node_process_gone(was_first, status);
+    if (was_first || atomic_load_explicit(&esi_node.state, memory_order_relaxed) != ESI_NODE_UP)
+        esi_node_process_gone(was_first, status);
 }
 
 __attribute__((constructor(150))) static void end_register(void)
