@@ -223,6 +223,14 @@ static void link_note_zombie(struct esi_process *self, uint64_t from)
         esi_borrower_add_zombie(self, from);
 }
 
+/* The node stops when its first process returns. A plain child may use that one's variables, so it must not keep
+ * running while the supervision trees stop. */
+static bool link_is_worker_of_first(const struct esi_process *self, uint64_t from)
+{
+    return from == self->parent && from == esi_ends.first && !self->has_behaviour &&
+           !(self->origin & ESI_ORIGIN_MARKED);
+}
+
 static void link_exit_arrives(struct esi_process *self, struct esi_message *signal)
 {
     struct link *link = link_to(self, esi_exit_from(signal));
@@ -243,6 +251,8 @@ static void link_exit_arrives(struct esi_process *self, struct esi_message *sign
         esi_process_doom(self, reason);
         break;
     case ESI_EXIT_IGNORED:
+        if (link_is_worker_of_first(self, esi_exit_from(signal)))
+            esi_process_doom(self, es_from_atom(es_am_shutdown));
         break;
     }
     esi_message_free(signal);

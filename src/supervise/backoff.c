@@ -245,7 +245,7 @@ void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct e
                          es_term reason)
 {
     esi_child_forget_timer(child);
-    if (esi_node_is_over()) { /* all children end now */
+    if (esi_node_stops_all()) { /* all children end now */
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
         return;
     }

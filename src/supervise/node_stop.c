@@ -8,8 +8,9 @@
  * its owner, and may use the tree while it cleans up. So the owners get the signal, and their exit stops the
  * tree. If that takes OWNER_MS, the root gets the signal in its parent's name.
  *
- * Each child has its own shutdown time, so the wait needs no limit. The exception is a supervisor that does
- * not react to the signal, because it is suspended or runs a start function. */
+ * Each child has its own shutdown time, so the wait needs no limit. One exception is a supervisor that does
+ * not react to the signal, because it is suspended or runs a start function. The other is a worker without a
+ * shutdown time, which may be waiting for a process outside the trees. */
 #include <engset/link.h>
 #include <engset/receive.h>
 #include "behaviour/say.h"
@@ -25,6 +26,7 @@ enum {
     CHECK_MS = 1000,
     OWNER_MS = 2000,        /* as for any process outside the trees */
     UNRESPONSIVE_MS = 6000, /* longer than a supervisor waits for a child that is still in init */
+    UNLIMITED_MS = 30000,   /* as for an application */
 };
 
 struct root {
@@ -32,11 +34,16 @@ struct root {
     es_pid pid, parent;
 };
 
+/* The supervisor that the last checks have found. */
+struct stall {
+    es_pid pid;
+    int64_t time_ms;
+};
+
 struct stop {
     int64_t deadline_ns; /* or ES_INFINITY */
     struct root *roots;  /* of the current step */
-    es_pid unresponsive; /* the supervisor that the last checks have found */
-    int64_t unresponsive_ms;
+    struct stall unresponsive, unlimited;
 };
 
 /* ---- the shape of the trees ---- */
@@ -86,9 +93,11 @@ static void stop_signal_owners(es_pid root)
 {
     es_info info;
     for (es_pid pid = root; es_process_info(pid, &info); pid = info.parent) {
+        const int64_t links_below = es_pid_equal(pid, root) ? 0 : 1;
+        const bool may_be_linked = info.links > links_below && !process_has_flag(pid, ESI_FLAG_HEEDS_NODE);
         if (!(atomic_load(&esi_process_slot(pid.id)->origin) & ESI_ORIGIN_MARKED))
             stop_signal(pid);
-        if (info.links == 0 || process_has_flag(pid, ESI_FLAG_HEEDS_NODE)) /* not linked to its parent */
+        if (!may_be_linked) /* to its parent */
             return;
     }
 }
@@ -104,23 +113,32 @@ static void stop_bypass_owners(const struct stop *stop)
 
 /* ---- waiting ---- */
 
-/* Exits if the same supervisor has not reacted for UNRESPONSIVE_MS. Called every CHECK_MS. */
-static void stop_check_progress(struct stop *stop)
+/* Exits if `pid` has been the same for `limit_ms`. */
+static void stall_check(struct stall *stall, es_pid pid, int64_t limit_ms, const char *problem,
+                        const char *hint)
 {
-    const es_pid pid = esi_sup_find_unresponsive();
-    if (es_pid_is_none(pid) || !es_pid_equal(pid, stop->unresponsive))
-        stop->unresponsive_ms = 0;
-    stop->unresponsive = pid;
-    stop->unresponsive_ms += CHECK_MS;
-    if (stop->unresponsive_ms < UNRESPONSIVE_MS)
+    if (es_pid_is_none(pid) || !es_pid_equal(pid, stall->pid))
+        stall->time_ms = 0;
+    stall->pid = pid;
+    stall->time_ms += CHECK_MS;
+    if (stall->time_ms < limit_ms)
         return;
     char text[48];
     es_print(text, sizeof text, es_lend(pid));
-    ESI_SAY(ESI_LOG_WARNING,
-            "supervisor %s does not react to the shutdown, so the remaining processes stop in no order: "
-            "it is suspended, or a start function does not return",
-            text);
+    ESI_SAY(ESI_LOG_WARNING, "supervisor %s %s, so the remaining processes stop in no order: %s", text,
+            problem, hint);
     es_exit(es_am_shutdown);
+}
+
+/* Called every CHECK_MS. */
+static void stop_check_progress(struct stop *stop)
+{
+    stall_check(&stop->unresponsive, esi_sup_find_unresponsive(), UNRESPONSIVE_MS,
+                "does not react to the shutdown", "it is suspended, or a start function does not return");
+    if (stop->deadline_ns == ES_INFINITY)
+        stall_check(&stop->unlimited, esi_sup_find_unlimited(), UNLIMITED_MS,
+                    "still waits for a worker without a shutdown time",
+                    "to wait longer, give it a finite .shutdown_ms, or set ES_STOP_MS");
 }
 
 static ES_NORETURN void stop_time_out(void)
@@ -195,6 +213,21 @@ static void stop_applications(const struct stop *stop)
         stop_time_out();
 }
 
+/* The first process may use the applications while it cleans up. */
+static void stop_await_first(const struct stop *stop)
+{
+    if (!esi_ends.first || es_pid_is_none(es_whereis(application_controller)))
+        return;
+    const int64_t timeout_ms = stop_time_left_ms(stop, OWNER_MS);
+    const es_ref monitor = es_monitor((es_pid){.id = esi_ends.first});
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+        es_after(timeout_ms)
+            es_demonitor(monitor, ES_DEMONITOR_FLUSH);
+    }
+}
+
 static void trees_stop(int64_t limit_ms)
 {
     struct stop stop = {.deadline_ns = es_deadline_in_ms(limit_ms)};
@@ -202,6 +235,7 @@ static void trees_stop(int64_t limit_ms)
     if (esi_ends.stopper_is_done) /* the limit passed before this process ran */
         return;
     stop_outermost(&stop);
+    stop_await_first(&stop);
     stop_applications(&stop);
     stop_outermost(&stop);
 }

@@ -101,18 +101,33 @@ static bool entry_is_unresponsive(const struct esi_sup_entry *entry)
     const struct esi_process *p = esi_process_slot(entry->in_table.key.b);
     if (p->state == ES_STATE_SUSPENDED)
         return true;
-    return (p->flags & ESI_FLAG_TOLD) && !atomic_load_explicit(&entry->is_stopping, memory_order_relaxed);
+    return (p->flags & ESI_FLAG_TOLD) && entry->stopping == ESI_STOPPING_NONE;
 }
 
-es_pid esi_sup_find_unresponsive(void)
+static bool entry_is_unlimited(const struct esi_sup_entry *entry)
+{
+    return entry->stopping == ESI_STOPPING_UNLIMITED;
+}
+
+static es_pid entry_find(bool (*matches)(const struct esi_sup_entry *))
 {
     const uint32_t before = esi_uninterrupted_lock(&table_lock);
     struct esi_map_node *node = esi_map_first(&supervisors);
-    while (node && !entry_is_unresponsive(ESI_CONTAINER_OF(node, struct esi_sup_entry, in_table)))
+    while (node && !matches(ESI_CONTAINER_OF(node, struct esi_sup_entry, in_table)))
         node = esi_map_next_after(&supervisors, node->key);
     const es_pid pid = {.id = node ? node->key.b : 0};
     esi_uninterrupted_unlock(&table_lock, before);
     return pid;
+}
+
+es_pid esi_sup_find_unresponsive(void)
+{
+    return entry_find(entry_is_unresponsive);
+}
+
+es_pid esi_sup_find_unlimited(void)
+{
+    return entry_find(entry_is_unlimited);
 }
 
 /* Finds a supervisor, and locks the table and its children. NULL: there is none, and nothing is locked. */

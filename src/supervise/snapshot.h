@@ -18,12 +18,18 @@ struct esi_sup_flags {
 
 /* ---- for the supervisor ---- */
 
+enum esi_stopping {
+    ESI_STOPPING_NONE,
+    ESI_STOPPING_CHILD,
+    ESI_STOPPING_UNLIMITED, /* a worker whose shutdown time is ES_INFINITY */
+};
+
 /* A supervisor's entry in the table of supervisors. All zero: it is not in the table. */
 struct esi_sup_entry {
     struct esi_map_node in_table;
     struct esi_child_list *children;
     struct esi_sup_flags flags;
-    _Atomic(bool) is_stopping; /* it is stopping children. relaxed: a hint that is read repeatedly */
+    _Atomic(uint8_t) stopping; /* enum esi_stopping. relaxed: a hint that is read repeatedly */
 };
 
 /* Adds the calling supervisor to the table as a root, or changes its flags. */
@@ -43,6 +49,9 @@ void esi_restart_history_add(const struct esi_sup_entry *entry, const struct esi
 /* Returns a supervisor that is suspended, or that has been asked to exit and is not stopping a child;
  * ES_NO_PID: there is none. Any thread. */
 es_pid esi_sup_find_unresponsive(void);
+
+/* The same for a supervisor that is ESI_STOPPING_UNLIMITED. */
+es_pid esi_sup_find_unlimited(void);
 
 /* ---- for threads outside the runtime ---- */
 

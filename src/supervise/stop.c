@@ -66,6 +66,13 @@ static es_ref stop_ask_to_end(es_pid pid, es_atom how)
     return monitor;
 }
 
+static void stop_publish(struct esi_supervisor *s, const es_child_spec *spec)
+{
+    const bool is_unlimited = spec->shutdown_ms == ES_INFINITY && spec->type != ES_CHILD_SUPERVISOR;
+    atomic_store_explicit(&s->entry.stopping, is_unlimited ? ESI_STOPPING_UNLIMITED : ESI_STOPPING_CHILD,
+                          memory_order_relaxed);
+}
+
 void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
 {
     esi_child_forget_timer(child);
@@ -77,7 +84,7 @@ void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
     es_term reason = es_none(), ignored = es_none();
     int64_t time_ms = esi_shutdown_ms_of(child->spec);
     bool is_brutal = time_ms == ES_BRUTAL_KILL;
-    atomic_store_explicit(&s->entry.is_stopping, true, memory_order_relaxed);
+    stop_publish(s, child->spec);
     es_ref monitor = stop_ask_to_end(pid, is_brutal ? es_am_kill : es_am_shutdown);
     if (stop_has_ended(pid, &reason)) {
         wait_for_down(monitor, ES_INFINITY, &ignored);
@@ -86,9 +93,8 @@ void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
         ESI_RETRY(es_send_exit(pid, es_am_kill));
         wait_for_down(monitor, ES_INFINITY, &reason);
     }
-    atomic_store_explicit(&s->entry.is_stopping, false, memory_order_relaxed);
-    const bool is_orderly = !esi_node_is_over() || esi_stopper_is_running();
-    if (is_orderly && !is_as_asked(child->spec, reason) && esi_sup_tells()) {
+    atomic_store_explicit(&s->entry.stopping, ESI_STOPPING_NONE, memory_order_relaxed);
+    if (!esi_node_stops_all() && !is_as_asked(child->spec, reason) && esi_sup_tells()) {
         struct esi_ended ended = {.pid = pid, .reason = reason};
         esi_sup_decided(s, child, &ended, "it did not end as it was asked to");
     }
@@ -164,7 +170,7 @@ static void stop_crowd(struct esi_supervisor *s)
     const es_child_spec *spec = s->spec.children;
     int64_t time_ms = esi_shutdown_ms_of(spec);
     bool is_brutal = time_ms == ES_BRUTAL_KILL;
-    atomic_store_explicit(&s->entry.is_stopping, true, memory_order_relaxed);
+    stop_publish(s, spec);
     int64_t count = ask_all(s, is_brutal ? es_am_kill : es_am_shutdown);
     await_all(s, count, is_brutal ? ES_INFINITY : time_ms);
 }

@@ -235,6 +235,97 @@ CASE(a_supervisor_that_does_not_react_does_not_hold_up_the_node, 1, "RES-15")
     assert_int_equal(text_count(log_text, "does not react to the shutdown"), 1);
 }
 
+static void joiner_terminate(char *self, es_term reason)
+{
+    (void)reason;
+    wait_for_end(es_whereis(helper));
+    note(*self);
+}
+ES_SERVER(joiner, char, .init = writer_init, .terminate = joiner_terminate);
+ES_SUPERVISOR(patient, ES_CHILDREN({.id = "j", ES_START(joiner, .args = "j"), .shutdown_ms = ES_INFINITY}));
+
+static void starts_patient(void)
+{
+    es_start_link(&patient, 0);
+}
+
+CASE(a_worker_without_a_shutdown_time_does_not_hold_up_the_node, 1, "RES-15")
+{
+    run_simulated(starts_patient, 0, "j");
+    assert_int_equal(text_count(log_text, "a worker without a shutdown time"), 1);
+}
+
+static void notes_later(void)
+{
+    es_sleep(1);
+    note('!');
+}
+
+static void leaves_a_linked_worker(void)
+{
+    starts_linked();
+    es_spawn_link(notes_later);
+}
+
+CASE(a_linked_worker_does_not_outlive_the_variables_of_the_first_process, 1, "RES-15")
+{
+    run_simulated(leaves_a_linked_worker, 10, "dcba");
+}
+
+static __attribute__((no_sanitize("address"))) void reads_at_the_end(const char *letter)
+{
+    es_trap_exit(true);
+    kill(getpid(), SIGTERM);
+    EXPECT(got_exit(es_am_undefined, es_am_shutdown));
+    note(*letter);
+}
+
+static __attribute__((no_sanitize("address"))) void lends_until_sigterm(void)
+{
+    char letter = 'v';
+    starts_linked();
+    es_spawn(reads_at_the_end, &letter);
+    waits();
+}
+
+CASE(the_stack_of_the_first_process_stays_readable_after_sigterm, 1, "RES-15")
+{
+    run_real(lends_until_sigterm, "dcbav");
+}
+
+static void kills_the_store_later(void)
+{
+    es_sleep(1);
+    es_send_exit(es_whereis(store), es_am_kill);
+}
+
+static void loses_a_child_during_the_stop(void)
+{
+    EXPECT_INT(es_application_ensure_started("base", ES_START_PERMANENT, ES_INFINITY, NULL), ES_OK);
+    es_start_link(&extra, 0);
+    es_spawn(kills_the_store_later);
+}
+
+CASE(a_supervisor_restarts_children_until_it_is_stopped, 1, "RES-15")
+{
+    run_simulated(loses_a_child_during_the_stop, 1000, "xdcba");
+}
+
+static void uses_an_application_at_sigterm(void)
+{
+    EXPECT_INT(es_application_ensure_started("base", ES_START_PERMANENT, ES_INFINITY, NULL), ES_OK);
+    es_trap_exit(true);
+    es_monitor(store);
+    kill(getpid(), SIGTERM);
+    EXPECT(got_exit(es_am_undefined, es_am_shutdown));
+    note(got_within(ES_ANY, 100) ? '!' : 'm');
+}
+
+CASE(the_first_process_cleans_up_before_the_applications_stop, 1, "RES-15")
+{
+    run_real(uses_an_application_at_sigterm, "mdcba");
+}
+
 ES_SERVER(careless, char, .terminate = writer_terminate);
 ES_SUPERVISOR(above_careless,
               ES_CHILDREN({.id = "one", ES_START(careless)}, {.id = "two", ES_START(careless)}));

@@ -86,6 +86,11 @@ bool esi_node_is_over(void)
            atomic_load_explicit(&esi_node.state, memory_order_relaxed) != ESI_NODE_UP;
 }
 
+bool esi_node_stops_all(void)
+{
+    return atomic_load_explicit(&esi_node.state, memory_order_relaxed) != ESI_NODE_UP;
+}
+
 bool esi_node_awaits_its_end(void)
 {
     return esi_node_is_over() && !esi_stopper_is_running() &&

@@ -24,6 +24,9 @@ static inline bool esi_stopper_is_running(void)
     return esi_ends.has_stopper && !esi_ends.stopper_is_done;
 }
 
+/* Is that stage over, so that all processes get `shutdown` in no order? Any thread. */
+bool esi_node_stops_all(void);
+
 /* The supervisor `id` is about to end with `shutdown`, because it gives up. Any thread. */
 void esi_ends_note_give_up(uint64_t id);
 

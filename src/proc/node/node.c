@@ -360,8 +360,12 @@ static void node_stop_trees(int64_t limit_ms)
             esi_loop_turn(until_ns);
         return;
     }
-    for (int64_t waited_ms = 0; esi_stopper_is_running() && waited_ms < patience_ms;)
+    for (int64_t waited_ms = 0; esi_stopper_is_running() && waited_ms < patience_ms;) {
+        const uint64_t before_ns = esi_node.coarse_ns;
         waited_ms += node_wait_for_post();
+        if (esi_node.is_sim && esi_node.coarse_ns != before_ns)
+            waited_ms = 0;
+    }
 }
 
 /* Waits until the last process has ended, at most `time_ms` by the OS's monotonic clock. This also holds

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "platform/stack_protect.h"
+#include "proc/node/ends.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/worker.h"
 
@@ -46,7 +47,8 @@ static void record_add(uint64_t owner, struct esi_stack *stack, uint32_t orphan_
     struct record record = {.owner = owner, .stack = stack, .orphan_count = orphan_count};
     if (record_count == ESI_QUARANTINED_STACKS_MAX)
         record_release(0);
-    if (esi_node.state == ESI_NODE_UP && !stack->is_abandoned) {
+    const bool is_stopping = esi_node.state != ESI_NODE_UP || esi_ends.has_stopper || owner == esi_ends.first;
+    if (!is_stopping && !stack->is_abandoned) {
         esi_stack_reserve_close(stack);
         esi_hibernate_await_watchdog(stack);
         record.is_protected = esi_stack_discard(stack, stack->low);
