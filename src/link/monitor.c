@@ -451,7 +451,18 @@ static void watch_arrives(struct esi_process *self, struct esi_message *signal)
     esi_attachment_insert(self, esi_attached_begin(signal), &watcher_attachment, reference);
 }
 
-static const struct esi_signal_kind watch_kind = {.name = "watch", .arrive = watch_arrives};
+/* The watching process has exited, so the block removes the other half. The MONITOR is already sent: a
+ * connection process stops its reader before it closes its inbox. */
+static void watch_undeliverable(struct esi_message *signal)
+{
+    const uint64_t target = watch_in(signal)->target;
+    signal->kind = &demonitor_kind;
+    signal->words[0] = (uint64_t)esi_small(signal->term.w);
+    esi_signal_send(target, signal);
+}
+
+static const struct esi_signal_kind watch_kind = {
+    .name = "watch", .arrive = watch_arrives, .nobody = watch_undeliverable};
 
 es_err esi_monitor_for(uint64_t watcher, uint64_t target, es_ref ref)
 {

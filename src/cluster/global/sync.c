@@ -36,10 +36,11 @@ struct esi_partner {
     bool is_removing;            /* this node has decided to disconnect from the peer */
     es_pid resolver;
     es_ref resolver_monitor;
-    es_term lock_id;   /* the names are locked; es_none(): not yet */
-    es_term names;     /* the peer's names */
-    es_term local_ops; /* the result of the local resolver */
-    es_term peer_ops;  /* the result of the peer's resolver, if that came first */
+    es_ref check_timer; /* sends check_known */
+    es_term lock_id;    /* the names are locked; es_none(): not yet */
+    es_term names;      /* the peer's names */
+    es_term local_ops;  /* the result of the local resolver */
+    es_term peer_ops;   /* the result of the peer's resolver, if that came first */
     es_term peer_known;
 };
 
@@ -93,6 +94,12 @@ static void partner_reset(struct esi_partner *partner)
     drop(&partner->peer_known);
 }
 
+static void partner_set_known(struct esi_partner *partner)
+{
+    partner->is_known = true;
+    es_cancel_timer(partner->check_timer);
+}
+
 static void partner_free(struct esi_sync *s, struct esi_partner *partner)
 {
     esi_assert(partner->local_tag == 0);
@@ -101,6 +108,7 @@ static void partner_free(struct esi_sync *s, struct esi_partner *partner)
     while (*at != partner)
         at = &(*at)->next;
     *at = partner->next;
+    es_cancel_timer(partner->check_timer);
     es_free(partner);
 }
 
@@ -283,7 +291,7 @@ static void learn(struct esi_sync *s, es_term nodes, es_atom except, bool ends)
             cancel_lock(s, node, partner->local_tag, ES_T(es_am_none), es_nil());
             partner_reset(partner);
         }
-        partner->is_known = true;
+        partner_set_known(partner);
         partner->is_removing = false;
         partner->version = version;
         if (is_new || ends)
@@ -350,7 +358,7 @@ static void partner_finish(struct esi_sync *s, struct esi_partner *partner, es_t
     es_drop(news);
     es_drop(known);
     partner_reset(partner);
-    partner->is_known = true;
+    partner_set_known(partner);
 }
 
 static void take_local_ops(struct esi_sync *s, struct esi_partner *partner, es_term local, es_term peer)
@@ -442,6 +450,13 @@ static void log_disconnect(es_atom node)
            es_atom_text(node));
 }
 
+static void partner_check_later(struct esi_partner *partner)
+{
+    es_cancel_timer(partner->check_timer);
+    partner->check_timer =
+        es_send_after(ANNOUNCEMENT_MS, es_self(), ES_TUPLE(check_known, partner->node, partner->connection));
+}
+
 static void take_loss(struct esi_sync *s, es_term message)
 {
     es_atom reporter, lost;
@@ -458,7 +473,7 @@ static void take_loss(struct esi_sync *s, es_term message)
     partner_send(partner, ES_TUPLE(remove_connection, es_node_name()));
     partner_remove(s, partner);
     /* A peer that does not know this node yet ignores the request. */
-    es_send_after(ANNOUNCEMENT_MS, es_self(), ES_TUPLE(check_known, partner->node, partner->connection));
+    partner_check_later(partner);
 }
 
 static void take_removal(const struct esi_sync *s, struct esi_partner *partner)
@@ -476,7 +491,7 @@ static void take_in_sync(const struct esi_sync *s, struct esi_partner *partner)
     cancel_lock(s, partner->node, partner->local_tag, ES_T(es_am_none), es_nil());
     partner_reset(partner);
     if (!partner->is_known)
-        es_send_after(ANNOUNCEMENT_MS, es_self(), ES_TUPLE(check_known, partner->node, partner->connection));
+        partner_check_later(partner);
 }
 
 /* The peer takes part in no further exchange on this connection. */

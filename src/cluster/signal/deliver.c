@@ -25,20 +25,15 @@ static void leave(struct esi_process *self)
 /* ---- links ----
  *
  * The connection process learns of a link, and of its end, before the local process does. So each link is in
- * the link table when the connection is lost. If the connection process has already ended, its `noconnection`
- * may have arrived before the link, and is sent again. */
+ * the link table when the connection is lost. The reader stops before the table sends `noconnection`, so
+ * that signal never precedes the link. */
 
 es_err esi_deliver_link(es_pid conn, es_pid from, uint64_t to)
 {
-    struct esi_process *self = esi_enter();
+    esi_charge(esi_enter(), 1);
     esi_link_table_record(conn.id, ESI_REMOTE_LINK, from, to, 0);
     es_err error = esi_remote_link_arrives(from, to);
-    leave(self);
-    if (error != ES_OK || es_is_alive(conn))
-        return error;
-    self = esi_enter();
-    error = esi_remote_exit_arrives(from, to, es_from_atom(es_am_noconnection));
-    leave(self);
+    esi_leave(); /* the charge came first: no kill may separate the link from the reply to a spawn */
     return error;
 }
 

@@ -162,11 +162,11 @@ static void note_arrives(struct esi_process *self, struct esi_message *signal)
     esi_deliver(self, signal);
 }
 
-/* The connection was lost before the signal could go. */
+/* The connection was lost before its process handled the note. */
 static void note_undeliverable(struct esi_message *signal)
 {
     const struct note *note = (const struct note *)(const void *)signal->words;
-    if (!note->is_from_peer && note->what == ESI_REMOTE_LINK)
+    if (note->what == ESI_REMOTE_LINK)
         (void)!esi_remote_exit_arrives(note->remote, note->local, es_from_atom(es_am_noconnection));
     if (!note->is_from_peer && note->what == ESI_REMOTE_UNLINK)
         (void)!esi_remote_unlink_ack_arrives(note->remote, note->local, note->id);
