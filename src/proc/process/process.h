@@ -210,8 +210,9 @@ struct esi_process {
     _Atomic(int32_t) monitors, monitored_by; /* published */
     /* Published: the process in whose mailbox it waits for room (es_send_wait), or 0. */
     _Atomic(uint64_t) waits_for;
-    bool is_born_serving; /* `serving` is its starter's call, and not answered yet */
-    bool has_behaviour;   /* react_state belongs to its behaviour; esi_behaviour_hooks.ended frees it */
+    bool is_born_serving : 1; /* `serving` is its starter's call, and not answered yet */
+    bool is_root : 1;         /* root.h */
+    bool has_behaviour;       /* react_state belongs to its behaviour; esi_behaviour_hooks.ended frees it */
     /* It has a terminate hook: esi_behaviour_hooks.terminate is called once before the process ends by an
      * error of its own. */
     bool has_terminate_hook;

@@ -7,19 +7,16 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
-enum { ESI_ORIGIN_ROOT = 128 }; /* a bit of esi_process.origin */
-
-/* Marks the calling process. relaxed: only the process writes the field, and a simulated world has one
- * thread. */
+/* Marks the calling process. Only a simulated world, which has one thread, reads the mark. */
 static inline void esi_root_mark(void)
 {
-    atomic_fetch_or_explicit(&esi_enter()->origin, ESI_ORIGIN_ROOT, memory_order_relaxed);
+    esi_enter()->is_root = true;
     esi_leave();
 }
 
 static inline bool esi_root_is_marked(const struct esi_process *p)
 {
-    return atomic_load_explicit(&p->origin, memory_order_relaxed) & ESI_ORIGIN_ROOT;
+    return p->is_root;
 }
 
 #endif
