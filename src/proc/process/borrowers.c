@@ -77,25 +77,32 @@ void esi_borrower_remove(struct esi_process *parent, uint64_t child)
 void esi_borrower_follow(struct esi_process *p)
 {
     struct esi_process *parent = esi_process_slot(p->parent);
+    esi_list_init(&p->in_queue);
     p->extra->borrowers.must_follow = false;
     p->extra->borrowers.has_followed = true;
     struct esi_borrowers *b = borrowers_lock(parent);
     const bool waits = !b->are_resumed;
-    if (waits)
-        esi_list_push_back(&b->followers, &p->in_queue);
+    if (waits && b->followers)
+        esi_list_push_back(b->followers, &p->in_queue);
+    else if (waits)
+        b->followers = &p->in_queue;
     b->dying_count--;
     borrowers_unlock(parent);
     if (!waits)
         esi_make_runnable(p, false);
 }
 
-/* With `are_resumed` no other thread uses the list. */
 void esi_followers_resume(struct esi_process *parent)
 {
+    struct esi_list followers;
+    esi_list_init(&followers);
     struct esi_borrowers *b = borrowers_lock(parent);
+    if (b->followers)
+        esi_list_push_back(b->followers, &followers); /* the ring gets a head */
+    b->followers = NULL;
     b->are_resumed = true;
     borrowers_unlock(parent);
-    for (struct esi_list *node; (node = esi_list_pop_front(&b->followers));)
+    for (struct esi_list *node; (node = esi_list_pop_front(&followers));)
         esi_make_runnable(ESI_CONTAINER_OF(node, struct esi_process, in_queue), false);
 }
 
@@ -139,6 +146,12 @@ void esi_borrowers_park(struct esi_process *p)
     borrowers_unlock(p);
     if (!is_parked)
         esi_make_runnable(p, false);
+}
+
+void esi_borrowers_clear_timeout(struct esi_process *p)
+{
+    borrowers_lock(p)->has_timed_out = false;
+    borrowers_unlock(p);
 }
 
 void esi_borrowers_time_out(struct esi_timer *timer)

@@ -42,8 +42,9 @@ bool esi_has_borrowers(struct esi_process *p);
  * again when it has no borrowers at all. */
 void esi_borrowers_park(struct esi_process *p);
 
-/* The expiry function of ESI_RINGS_BORROWERS. */
+/* The expiry function of ESI_RINGS_BORROWERS, and what precedes each start of that timer. */
 void esi_borrowers_time_out(struct esi_timer *timer);
+void esi_borrowers_clear_timeout(struct esi_process *p);
 
 /* Returns the number of parked zombies, including those of earlier nodes. Any thread. */
 int64_t esi_zombies_parked(void);

@@ -17,7 +17,7 @@ es_err esi_fail(struct esi_process *self, es_err error, const char *format, ...)
         self->forgot_error = !extra;
         if (!extra)
             return error;
-        extra->last_error = error;
+        extra->last_error = (int16_t)error;
         if (!extra->detail)
             extra->detail = esi_block_alloc(ESI_DETAIL_BYTES);
         if (!extra->detail)

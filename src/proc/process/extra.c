@@ -5,7 +5,6 @@ void esi_process_extra_init(struct esi_process *self, struct esi_process_extra *
 {
     memset(block, 0, sizeof *block);
     esi_list_init(&block->owned);
-    esi_list_init(&block->borrowers.followers);
     esi_spin_init(&block->borrowers.lock);
     self->extra = block;
 }

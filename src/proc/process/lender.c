@@ -27,7 +27,7 @@ static bool lender_wait_until(struct esi_process *self, uint64_t deadline_ns)
     if (self->alarm_is_set)
         esi_timer_cancel(&self->timeout);
     self->alarm_is_set = false;
-    self->extra->borrowers.has_timed_out = false; /* other threads read it only while `self` is parked */
+    esi_borrowers_clear_timeout(self);
     esi_timer_init(&self->timeout, ESI_RINGS_BORROWERS);
     esi_timer_start(&self->timeout, deadline_ns);
     esi_process_show(self, ES_STATE_EXITING);

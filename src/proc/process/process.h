@@ -100,12 +100,13 @@ struct esi_owned {
 
 /* See borrowers.h. No other lock is taken under `lock`. */
 struct esi_borrowers {
-    struct esi_list followers; /* through in_queue */
+    struct esi_list *followers; /* the first of a ring through in_queue, or NULL */
     int32_t dying_count, zombie_count;
-    bool is_parked, has_timed_out, are_resumed;
-    struct esi_spin lock; /* guards the fields above */
-    bool are_signalled;
-    bool must_follow, has_followed; /* about the process itself, as a borrower */
+    struct esi_spin lock;
+    bool is_parked : 1, has_timed_out : 1, are_resumed : 1;
+    bool : 0; /* `lock` guards the fields above. The process itself owns the rest */
+    bool are_signalled : 1;
+    bool must_follow : 1, has_followed : 1; /* as a borrower */
 };
 
 /* A message touches only the first four cache lines. When there are too many processes for the cache, each
@@ -247,10 +248,11 @@ struct esi_spawn_limits {
 
 /* The fields that few processes need. */
 struct esi_process_extra {
-    struct esi_list owned;       /* struct esi_owned, newest first */
-    struct esi_deferred *defers; /* defer.h */
-    uint64_t defer_count;        /* that were ever added */
-    es_err last_error;
+    struct esi_list owned;        /* struct esi_owned, newest first */
+    struct esi_deferred *defers;  /* defer.h */
+    uint64_t defer_count;         /* that were ever added */
+    int16_t last_error;           /* es_err */
+    uint16_t kill_deferred_since; /* the low bits of esi_since_now(); 0: never. deferred_kill.c */
     uint32_t stack_size_bytes;
     size_t memory_limit_bytes;
     int64_t builder_bytes;         /* the part of memory_bytes that is in unfinished builders */
@@ -282,8 +284,8 @@ struct esi_process_extra {
     struct esi_stack *lent_stacks;         /* stack_quarantine.h; a chain through `next` */
     struct esi_allocations *owner;         /* allocations.h; NULL: it does not own its allocations */
     struct esi_borrowers borrowers;
-    uint64_t kill_deadline_ns; /* deferred_kill.c; 0: none */
 };
+_Static_assert(sizeof(struct esi_process_extra) <= 224, "each idle connection has one block of this class");
 
 /* ------------------------------------------------------------ the table (table.c) */
 

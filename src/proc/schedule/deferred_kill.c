@@ -10,6 +10,9 @@
 /* The grace period in a simulated world, whose clock does not advance meanwhile. */
 enum { SIMULATED_CALLS_MAX = 10000 };
 
+/* One second, in the units of esi_since_now(). */
+enum { GRACE_UNITS = ESI_NS_PER_S >> 20 };
+
 enum { SIGNAL_FLAGS = ESI_FLAG_SIGNALS | ESI_FLAG_EXIT_SENT };
 
 static void kill_defer(struct esi_worker *w)
@@ -53,10 +56,10 @@ static bool grace_continues_later(struct esi_process *self)
     struct esi_process_extra *extra = esi_process_extra(self);
     if (!extra)
         return false;
-    const uint64_t now_ns = esi_clock_now_ns();
-    if (!extra->kill_deadline_ns)
-        extra->kill_deadline_ns = now_ns + ESI_NS_PER_S;
-    return now_ns < extra->kill_deadline_ns;
+    const uint16_t now = (uint16_t)(esi_since_now() | 1);
+    if (!extra->kill_deferred_since)
+        extra->kill_deferred_since = now;
+    return (uint16_t)(now - extra->kill_deferred_since) < GRACE_UNITS;
 }
 
 __attribute__((noinline)) bool esi_kill_defer_pending(struct esi_process *self)
