@@ -17,7 +17,7 @@ static _Atomic(int64_t) parked_zombie_count;
 static __attribute__((noinline, no_sanitize("thread"))) uint64_t
 slot_parent(const volatile struct esi_process *p)
 {
-    const uint64_t parent = p->parent;
+    const uint64_t parent = p->is_counted_child ? p->parent : 0;
     atomic_thread_fence(memory_order_acquire); /* before the caller reads the id */
     return parent;
 }

@@ -16,7 +16,8 @@
 
 #include "proc/process/process.h"
 
-/* Is `id`, which may be a remote key or 0, a child of `parent` that is not gone? Any thread. */
+/* Is `id`, which may be a remote key or 0, a process that `parent` itself has spawned and that is not gone?
+ * Any thread. */
 bool esi_is_child(const struct esi_process *parent, uint64_t id);
 
 /* Counts a dying borrower. On behalf of `parent`, which has its extra part. */
