@@ -266,7 +266,8 @@ static bool must_leave(struct esi_process *p)
 static void leave_if_safe(struct esi_worker *w, const struct esi_process *p, const void *context,
                           bool is_stranded)
 {
-    w->use.is_kill_due = true;
+    if (w->use.lock_count > 0)
+        w->use.is_kill_due = true;
     if (!esi_kill_may_leave(p, context))
         return;
     const struct esi_frame at = esi_frame_of_context(context);
