@@ -78,7 +78,7 @@ static void parent_exit_send_to(struct esi_process *self, es_pid peer)
 
 void esi_parent_exit_send(struct esi_process *self, bool may_yield)
 {
-    if (self->extra && self->extra->borrowers.are_signalled) /* a destructor has crashed */
+    if (self->extra && self->extra->borrowers.are_signalled)
         return;
     esi_link_update_children(self);
     const struct esi_map_node *node =

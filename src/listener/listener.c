@@ -26,6 +26,7 @@
 #include "port/stream.h"
 #include "proc/fault/stack_hint.h"
 #include "proc/process/allocations.h"
+#include "proc/process/lender.h"
 #include "proc/process/memory.h"
 #include "proc/process/own.h"
 #include "supervise/supervisor.h"
@@ -623,6 +624,8 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
         error = es_join(all_listeners, es_self());
     if (error == ES_OK)
         error = esi_own_private(l, listener_clear);
+    if (error == ES_OK)
+        esi_lends_nothing(); /* a client that reconnects immediately must not reach the old socket */
     if (error == ES_ENOMEM)
         es_exit(es_am_system_limit);
     if (error != ES_OK) {

@@ -13,6 +13,12 @@
  * while the watchdog still interrupts the calls of a stuck child. Its next attempt fails. */
 enum { CLOSE_AFTER_MS = 900, WAIT_MS = 1000 };
 
+void esi_lends_nothing(void)
+{
+    esi_enter()->extra->borrowers.are_signalled = true;
+    esi_leave();
+}
+
 void esi_lender_signal(struct esi_process *p, bool may_yield)
 {
     if (esi_stack_may_be_lent(p) && esi_link_hooks.signal_children)

@@ -7,6 +7,9 @@
 
 #include "proc/process/process.h"
 
+/* The calling process, which owns a resource, lends its children nothing. It will not wait for them. */
+void esi_lends_nothing(void);
+
 /* Sends the exit signal of `p` to the children that die with it. On behalf of `p`. */
 void esi_lender_signal(struct esi_process *p, bool may_yield);
 
