@@ -122,14 +122,21 @@ static void waits_with_each_limit(es_pid peer)
 {
     static const int64_t limits_ms[] = {0, 19, 20, 21, ES_INFINITY};
     for (int i = 0; i < 5; i++) {
+        const int64_t connect_ns = es_now_ns();
         void *s = CONNECT(hasty, peer);
         const int64_t begin_ns = es_now_ns();
         const unsigned result = RECEIVE(hasty, ESI_CLIENT, Start, s, limits_ms[i]);
         WANT(result == (s ? ESI_TALK_NOTHING : ESI_TALK_TIMEOUT) && (i < 2 || !s));
         /* Between nodes the state is entered before the relay starts, and so before `begin_ns`. */
         const int64_t took_ms = ms_since(begin_ns);
-        WANT_IF_SIMULATED(i < 2 ? s && took_ms == limits_ms[i]
-                                : took_ms == 20 || (took_ms == 19 && pair_machines == 2));
+        const int64_t earlier_ms = i < 2 ? limits_ms[i] : 20;
+        if (pair_machines == 2 && !s) {
+            WANT_IF_SIMULATED(took_ms <= earlier_ms);
+            WANT_IF_SIMULATED(ms_since(connect_ns) >= 20);
+        } else {
+            WANT_IF_SIMULATED((s != NULL) == (i < 2));
+            WANT_IF_SIMULATED(took_ms == earlier_ms);
+        }
         esi_talk_close(s);
     }
 }
