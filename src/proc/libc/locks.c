@@ -28,8 +28,9 @@ ESI_CHECK_INLINE void lock_count_take(struct esi_worker *w)
 }
 
 /* Once a deferred kill is overdue, a library's unlock is still a better place than an interrupt under its lock. */
-static __attribute__((noinline)) bool unlock_is_safe_point(const struct esi_worker *w, uintptr_t caller)
+static __attribute__((noinline)) bool unlock_is_safe_point(uintptr_t caller)
 {
+    const struct esi_worker *w = esi_worker_now();
     const struct esi_process *self = w->current;
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
     if (esi_fork_is_copy())
@@ -44,10 +45,10 @@ static __attribute__((noinline)) bool unlock_is_safe_point(const struct esi_work
 }
 
 /* Returns if the signal is no longer fatal, or a destructor is running. */
-static __attribute__((noinline)) void unlock_deliver_kill(struct esi_worker *w)
+static __attribute__((noinline)) void unlock_deliver_kill(void)
 {
     struct esi_process *self = esi_enter_unscheduled();
-    w->use.is_kill_due = false;
+    esi_worker_now()->use.is_kill_due = false;
     if (!self->is_doomed && esi_signals_must_end(self))
         esi_kill_deliver(self);
     if (self->is_doomed && !self->is_ending) {
@@ -59,13 +60,14 @@ static __attribute__((noinline)) void unlock_deliver_kill(struct esi_worker *w)
 }
 
 /* The lock may have been taken before its module was redirected. */
-ESI_CHECK_INLINE void lock_count_release(struct esi_worker *w, const void *caller)
+ESI_CHECK_INLINE void lock_count_release(const void *caller)
 {
+    struct esi_worker *w = lock_worker();
     if (!w || w->use.lock_count == 0)
         return;
     w->use.lock_count--;
-    if (w->use.is_kill_due && w->use.lock_count == 0 && unlock_is_safe_point(w, (uintptr_t)caller))
-        unlock_deliver_kill(w);
+    if (w->use.is_kill_due && w->use.lock_count == 0 && unlock_is_safe_point((uintptr_t)caller))
+        unlock_deliver_kill();
 }
 
 /* Each has at most three arguments, which are passed in registers, and returns 0 on success. */
@@ -84,20 +86,24 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
 #define ENDING(X) X(funlockfile) X(__cxa_guard_release) X(__cxa_guard_abort)
 /* clang-format on */
 
-#define DEFINE(name, after)                                                         \
+#define DEFINE(name, before, after)                                                 \
     static esi_function *original_##name;                                           \
     static ESI_CHECK_CODE int counted_##name(uintptr_t a, uintptr_t b, uintptr_t c) \
     {                                                                               \
-        struct esi_worker *w = lock_worker();                                       \
+        before;                                                                     \
         const int result = ((lock_function *)original_##name)(a, b, c);             \
         after;                                                                      \
         return result;                                                              \
     }
-#define DEFINE_TAKING(name) DEFINE(name, if (result == 0 || result == EOWNERDEAD) lock_count_take(w))
-#define DEFINE_RELEASING(name) \
-    DEFINE(name, if (result == 0) lock_count_release(w, __builtin_return_address(0)))
-#define DEFINE_BEGINNING(name) DEFINE(name, lock_count_take(w))
-#define DEFINE_ENDING(name)    DEFINE(name, lock_count_release(w, __builtin_return_address(0)))
+/* A kill could interrupt a call between the lock and its count, so the worker is found first. */
+#define DEFINE_TAKE_IF(name, condition) \
+    DEFINE(name, struct esi_worker *w = lock_worker(), if (condition) lock_count_take(w))
+#define DEFINE_RELEASE_IF(name, condition) \
+    DEFINE(name, , if (condition) lock_count_release(__builtin_return_address(0)))
+#define DEFINE_TAKING(name)    DEFINE_TAKE_IF(name, result == 0 || result == EOWNERDEAD)
+#define DEFINE_RELEASING(name) DEFINE_RELEASE_IF(name, result == 0)
+#define DEFINE_BEGINNING(name) DEFINE_TAKE_IF(name, true)
+#define DEFINE_ENDING(name)    DEFINE_RELEASE_IF(name, true)
 #define ROW(function) \
     {.name = #function, .replacement = (esi_function *)counted_##function, .original = &original_##function},
 
@@ -107,7 +113,7 @@ BEGINNING(DEFINE_BEGINNING)
 ENDING(DEFINE_ENDING)
 
 /* C++ initialises a static variable. Not 0: the caller does so, and others wait for it. */
-DEFINE(__cxa_guard_acquire, if (result) lock_count_take(w))
+DEFINE_TAKE_IF(__cxa_guard_acquire, result)
 
 static const struct esi_import lock_rows[] = {TAKING(ROW) RELEASING(ROW) BEGINNING(ROW) ENDING(ROW)
                                                   ROW(__cxa_guard_acquire){.name = NULL}};
