@@ -184,7 +184,7 @@ void esi_registration_end(void)
     is_ending = true;
     const uint32_t before = esi_uninterrupted_lock(&registration_lock);
     if (registration >= 0)
-        esi_os_shutdown(registration, SHUT_WR); /* it fails only if the connection is lost already */
+        (void)esi_os_shutdown(registration, SHUT_WR); /* it fails only if the connection is lost already */
     esi_uninterrupted_unlock(&registration_lock, before);
 }
 

@@ -323,7 +323,7 @@ static void landed(struct esi_worker *w)
     if (p->has_thread_settings)
         esi_thread_settings_off(p);
     if (!esi_node.is_driven) /* the locale of a stranded process, or of a call that is not redirected */
-        uselocale(LC_GLOBAL_LOCALE);
+        (void)uselocale(LC_GLOBAL_LOCALE); /* cannot fail */
     esi_fault_landed(w, p);
     p->is_deferring = false;
     p->waits_in_library = false;
