@@ -4,6 +4,7 @@
 
 #include "platform/context.h"
 #include "platform/spin.h"
+#include "proc/fault/module_kind.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/report.h"
 #include "proc/node/node.h"
@@ -78,7 +79,9 @@ static __attribute__((noinline)) void end_below_library(struct esi_process *p, s
 void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t library)
 {
     if (library) {
-        p->fiber.stack->is_abandoned = true;
+        /* After an overrun the search takes stale return addresses of libc for callers. */
+        if (!fault || esi_module_kind_of(library) != ESI_MODULE_LIBC)
+            p->fiber.stack->is_abandoned = true;
         end_below_library(p, esi_worker_here(), fault, library, fault ? es_none() : p->reason);
     } else {
         end_keep(p, esi_worker_here(), fault, 0);
