@@ -109,6 +109,7 @@ struct group {
     const void *function;
     es_pid first;
     int64_t count;
+    bool is_named; /* `first` has a registered name, which tells the reader more */
 };
 
 /* NULL: `function` is not that of a behaviour. */
@@ -158,8 +159,10 @@ void esi_warnings_on_processes(const struct esi_version *from, const struct esi_
             continue;
         while (group < groups + LINES_MAX && group->count > 0 && group->function != info.function)
             group++;
-        if (group->count++ == 0)
-            *group = (struct group){info.function, info.pid, 1};
+        const bool is_named = info.name.w != 0;
+        if (group->count == 0 || (is_named && !group->is_named))
+            *group = (struct group){info.function, info.pid, group->count, is_named};
+        group->count++;
     }
     for (int i = 0; i < LINES_MAX && groups[i].count > 0; i++)
         notes_on_group(&groups[i], to);
