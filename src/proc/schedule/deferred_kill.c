@@ -3,6 +3,7 @@
 
 #include "platform/clock.h"
 #include "platform/context.h"
+#include "platform/thread_clock.h"
 #include "proc/fault/library_frame.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
@@ -20,14 +21,26 @@ static void kill_defer(struct esi_worker *w)
     if (esi_kill_is_deferred(w))
         return;
     w->deferred_count = 0;
+    w->used_when_overdue_ns = 0;
     w->deferred_slice = w->slice;
+}
+
+/* Signals that were sent during the grace period arrive late if the thread has waited for a core. So the library
+ * gets some processor time for its unlock, from the first overdue signal on. */
+static bool unlock_may_come(struct esi_worker *w)
+{
+    enum { UNLOCK_NS = 5000000 };
+    const int64_t used_ns = esi_thread_cpu_ns(w->tid);
+    if (!w->used_when_overdue_ns)
+        w->used_when_overdue_ns = used_ns;
+    return used_ns > 0 && used_ns - w->used_when_overdue_ns < UNLOCK_NS;
 }
 
 /* A replacement of libc may have taken a lock that it has not counted yet. */
 bool esi_kill_defer_interrupt(struct esi_worker *w, uintptr_t pc, bool is_below_library)
 {
     if (esi_kill_is_overdue(w))
-        return false;
+        return is_below_library && w->use.lock_count > 0 && unlock_may_come(w);
     if (!is_below_library && w->use.lock_count == 0)
         return esi_checks_hold(pc);
     kill_defer(w);

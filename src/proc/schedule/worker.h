@@ -173,7 +173,8 @@ struct esi_worker {
     _Atomic(uint32_t) want_place;      /* the watchdog asks the handler only for the place */
     /* deferred_kill.h: the last slice in which a kill was deferred, and the last whose grace period has expired */
     _Atomic(uint32_t) deferred_slice, overdue_slice;
-    uint32_t deferred_count; /* only the worker uses it: the checks in deferred_slice */
+    uint32_t deferred_count;      /* only the worker uses it: the checks in deferred_slice */
+    int64_t used_when_overdue_ns; /* likewise: its processor time at the first overdue signal, or 0 */
     /* held while the watchdog decides about `lost`; the node's lock is taken under it */
     pthread_mutex_t handover;
     /* the scheduler that a spare worker holds from now on; guarded by the node's lock */
