@@ -45,6 +45,10 @@ endif
 executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])
 executable('engset-bench-blocking', 'blocking.c', dependencies: engset_dep)
 executable('engset-bench-queues', 'queues.c', question_contract, dependencies: engset_dep)
+waits_stateless = shared_module('waits_stateless', 'waits_library.c')
+waits_static_tls = shared_module('waits_static_tls', 'waits_library.c', c_args: '-DSTATIC_TLS')
+executable('engset-bench-waits', 'waits.c', dependencies: [engset_dep, threads], link_depends: [waits_stateless, waits_static_tls],
+  c_args: ['-DSTATELESS_LIBRARY="@0@"'.format(waits_stateless.full_path()), '-DSTATIC_TLS_LIBRARY="@0@"'.format(waits_static_tls.full_path())])
 
 # scripts/bench-kv
 if has_guarded

@@ -1,6 +1,7 @@
 # What cannot be tried by running it often, run through all interleavings. Each seeded bug must be found, else the model proves nothing.
 models = {
   'inbox_park': ['BUG'],
+  'affinity': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7', 'BUG=8'],
   'alt': ['BUG=1', 'BUG=2', 'BUG=3'],
   'changeover': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'direct': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5'],

@@ -1,13 +1,13 @@
-/* sleep.pml - how schedulers go to sleep (proc/schedule/scheduler.c) while others push to a queue, ask for a scheduler, or look at the poller.
+/* sleep.pml - how schedulers go to sleep (proc/schedule/scheduler.c) while others push to a queue or to that of a worker, or look at the poller.
  *
- *   sleeper:  is_idle = 1; look at queues and `wanted`; sleep, one in the poller, the others each in its own park
+ *   sleeper:  is_idle = 1; look at the run queues and its own; sleep, one in the poller, the others each in its own park
  *   pusher:   lengthen the queue; an idle one? is_idle = 0, and wake it: by the poller's interrupt, by its park
  *
- * One process alone in a queue is left to its holder. Proved: what is pushed is run and who wants a scheduler is served, for
+ * One process alone in a queue is left to its holder. Proved: what is pushed is run, also a resident of the first holder, for
  * nobody sleeps for ever before.
  * BUG=1  the sleeper looks before it announces itself
  * BUG=2  a look at the poller beside the sleeper there takes his interrupt
- * BUG=3  the sleeper does not look at `wanted` */
+ * BUG=3  the sleeper does not look at its worker's queue */
 #ifndef BUG
 #define BUG 0
 #endif
@@ -15,7 +15,7 @@
 #define LOOKS  1
 
 byte queue[2], idle_count = 0, polling = 0, run_count = 0, served = 0, looks = 0;
-bool is_idle[2], permit[2], interrupt = false, wanted = false;
+bool is_idle[2], permit[2], interrupt = false, pinned = false;
 
 #define ALL_DONE (run_count == PUSHES && served == 1)
 
@@ -50,11 +50,11 @@ proctype Pusher()
     rouse_one()
 }
 
-proctype Wanter()
+proctype Picker()
 {
     bool was_idle;
-    wanted = true;
-    rouse_one()
+    pinned = true;
+    rouse(0)
 }
 
 proctype Scheduler(byte me)
@@ -65,7 +65,7 @@ proctype Scheduler(byte me)
     :: else ->
         /* a round of the loop */
         if
-        :: atomic { wanted -> wanted = false; served++ }
+        :: atomic { me == 0 && pinned -> pinned = false; served++ }
         :: else
         fi;
         if
@@ -87,7 +87,7 @@ proctype Scheduler(byte me)
         :: else ->
             /* nothing to do: sleep */
 #if BUG == 1
-            came = (queue[me] > 0 || queue[1 - me] > 1 || wanted || ALL_DONE);
+            came = (queue[me] > 0 || queue[1 - me] > 1 || (me == 0 && pinned) || ALL_DONE);
             idle_count++;
             is_idle[me] = true;
 #else
@@ -95,7 +95,7 @@ proctype Scheduler(byte me)
             is_idle[me] = true;
             came = (queue[me] > 0 || queue[1 - me] > 1);
 #if BUG != 3
-            came = came || wanted;
+            came = came || (me == 0 && pinned);
 #endif
 #endif
             if
@@ -129,7 +129,7 @@ init
 {
     byte i = 0;
     atomic {
-        run Scheduler(0); run Scheduler(1); run Wanter();
+        run Scheduler(0); run Scheduler(1); run Picker();
         do :: i < PUSHES -> run Pusher(); i++ :: else -> break od
     }
 }

@@ -145,6 +145,7 @@ if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
   subdir('gdb')
 endif
 subdir('boundary')
+subdir('affinity')
 # For the swarm, the guarded build makes the checks of AddressSanitizer.
 if not get_option('tests').disabled() and get_option('b_sanitize') in ['none', 'thread']
   subdir('swarm')

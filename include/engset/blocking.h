@@ -16,10 +16,10 @@ ES_BEGIN_DECLS
  * only the calling process wait, and not its thread. `library` is the name of its file ("libpq.so.5"), or the
  * part before a dot or a version ("libpq"). Call it before the library is used.
  *
- * The program thereby promises that the library keeps no thread-local state but errno, and no lock that it
- * implements itself, across a wait. While a process holds a pthread lock, a wait blocks the thread. So does
- * each wait in ES_BLOCKING, in a destructor and in a simulated world. After a wait the process continues in
- * the same thread, so it stands still while another process blocks or computes there.
+ * The program thereby promises that the library keeps no thread-local state in another library, and no lock that
+ * it implements itself, across a wait. The process keeps its thread during the wait if the library uses
+ * thread-local state of its own, or has the address of errno. While a process holds a pthread lock, a wait blocks
+ * the thread. So does each wait in ES_BLOCKING, in a destructor and in a simulated world.
  *
  * If a process is killed in such a wait, the library's call fails: on a connected stream socket as after a
  * reset by the peer, and otherwise with EINTR. The process ends when it next waits or receives, at the latest.
@@ -50,18 +50,14 @@ ES_API void esi_module_cooperate(const void *address);
 ES_API bool esi_blocking_begin(void);
 ES_API void esi_blocking_end(const bool *is_outermost);
 
-/* Runs the block that follows in a thread that the process has to itself. The other processes go on in a spare
- * thread at once.
+/* Runs the block that follows in a thread that the process has to itself. The other processes continue in another
+ * thread immediately.
  *
  *     ES_BLOCKING {
  *         status = sqlite3_step(statement);
  *     }
  *
- * If other processes are bound to its thread, as in a wait of es_cooperate(), the process first moves to
- * another one. It does not if it is pinned, holds a lock, was called by a library, or keeps the address of
- * errno: those processes then wait for the block.
- *
- * From then on the process stays in its thread, as after es_pin(), and until its next Engset call after the
+ * The process stays in its thread, as after es_pin(), until its next Engset call after the
  * block. So errno, thread-local variables and pthread locks stay right. A block costs a few thread switches,
  * even if nothing in it blocks. `break` and `continue` leave the block, not a loop around it; `return` and
  * `goto` may also leave it, and so may longjmp() unless the program is linked with -static.
@@ -70,7 +66,8 @@ ES_API void esi_blocking_end(const bool *is_outermost);
  * other processes as it does outside a block. Put that one into an inner block: blocks nest. A fault, es_exit() and
  * an exit signal act as in any code, and the destructors of es_own() run in the same thread.
  *
- * If the node has no spare thread left (es_options.spare_thread_limit), the block keeps its scheduler. In a
+ * Past es_options.dedicated_thread_limit the block takes a spare thread, and without one it keeps its scheduler.
+ * If other processes then share its thread, the process first moves to another one, provided that it can. In a
  * simulated world, in a node that the program's loop drives, and in a thread outside the runtime it is a plain
  * block. Any thread. */
 #define ES_BLOCKING ESI_BLOCKING(ESI_COUNTER)

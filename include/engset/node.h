@@ -40,7 +40,11 @@ typedef struct es_options {
     /* How many calls of es_blocking() run at once; at most 10,000. 0: the variable ES_BLOCKING_THREADS, or
      * else 32. */
     int blocking_thread_limit;
-    ESI_RESERVED(256);
+    /* How many threads may be dedicated to a process that cannot change threads, such as a pinned one; at most
+     * 10,000. Further such processes share threads. 0: the variable ES_DEDICATED_THREADS, or else as many as
+     * leave half of pids.max, ulimit -u and vm.max_map_count free. See docs/explanation/scheduling.md. */
+    int dedicated_thread_limit;
+    ESI_RESERVED(252);
 } es_options;
 
 /* The program's command line, as ES_MAIN receives it. */
@@ -187,9 +191,10 @@ typedef struct es_node_info {
     int64_t spawned;           /* processes spawned since the start of the program */
     int64_t crashes;           /* processes that ended by a fault or by abort() */
     int64_t crashes_contained; /* those of them whose end was not the end of the node */
-    int64_t handovers;    /* how often a spare thread took over from a process that blocked or computed */
-    int64_t forced_kills; /* processes that were killed while they computed */
-    ESI_RESERVED(128);
+    int64_t handovers;     /* how often a spare thread took over from a process that blocked or computed */
+    int64_t forced_kills;  /* processes that were killed while they computed */
+    int dedicated_threads; /* those of `threads` that one process has to itself */
+    ESI_RESERVED(124);
 } es_node_info;
 
 /* Writes the counters of the node to `*out`. Any thread. */

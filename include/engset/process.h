@@ -121,8 +121,9 @@ ES_API es_pid es_group_leader(void);
  * Any thread. Source: erlang:group_leader/2. */
 ES_API es_err es_set_group_leader(es_pid pid, es_pid leader);
 
-/* es_pin() keeps the process on its thread until es_unpin(), for libraries that keep thread-local state. The
- * calls nest: each es_pin() needs an es_unpin(). Process only. */
+/* es_pin() gives the process its thread to itself until es_unpin(), for libraries that keep thread-local state. The
+ * calls nest: each es_pin() needs an es_unpin(). Past es_options.dedicated_thread_limit, and in a node with a single
+ * thread, other processes also run there. Process only. Source: Go's runtime.LockOSThread(). */
 ES_API void es_pin(void);
 ES_API void es_unpin(void);
 

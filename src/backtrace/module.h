@@ -21,12 +21,13 @@ struct esi_module {
     const void *phdrs;           /* ElfW(Phdr)s in memory; unmapped with the module */
     uint64_t phdrs_hash;         /* esi_phdrs_hash() of them */
     uint16_t phdr_count;
-    uint8_t kind;    /* for the caller's own use; 0 unless its esi_module_describe sets it */
-    bool is_loader;  /* the dynamic loader itself */
-    bool is_lasting; /* it is never unloaded, or the table is built again when it is */
-    bool cooperates, has_thread_state; /* for the caller's own use, as `kind` */
-    char path[256];                    /* of its file; of the executable: ESI_MODULE_EXECUTABLE */
-    char name[ESI_MODULE_NAME_BYTES];  /* the last part of the path, "libkv.so" */
+    uint8_t kind;                     /* for the caller's own use; 0 unless its esi_module_describe sets it */
+    bool is_loader;                   /* the dynamic loader itself */
+    bool is_lasting;                  /* it is never unloaded, or the table is built again when it is */
+    bool cooperates;                  /* for the caller's own use, as `kind` */
+    uint8_t callers;                  /* likewise */
+    char path[256];                   /* of its file; of the executable: ESI_MODULE_EXECUTABLE */
+    char name[ESI_MODULE_NAME_BYTES]; /* the last part of the path, "libkv.so" */
 };
 
 /* Completes an entry of the table: `kind`, and `is_lasting` if the caller knows it to be true. The dynamic

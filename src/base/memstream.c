@@ -12,7 +12,7 @@ struct memstream {
     size_t *out_size;
 };
 
-static ssize_t memstream_write(void *cookie, const char *bytes, size_t length)
+ssize_t esi_memstream_write(void *cookie, const char *bytes, size_t length)
 {
     struct memstream *stream = cookie;
     if (stream->bytes && length > stream->capacity - stream->length) {
@@ -61,7 +61,7 @@ static int memstream_close(void *cookie)
 FILE *esi_memstream_open(char **text, size_t *size)
 {
     const cookie_io_functions_t functions = {
-        .write = memstream_write, .seek = memstream_seek, .close = memstream_close};
+        .write = esi_memstream_write, .seek = memstream_seek, .close = memstream_close};
     *text = NULL;
     *size = 0;
     struct memstream *stream = malloc(sizeof *stream);

@@ -12,4 +12,7 @@
  * not count the 0. If any byte was lost, fclose() fails with ENOMEM, and `*text` is NULL. Any thread. */
 FILE *esi_memstream_open(char **text, size_t *size);
 
+/* The function `write` of such a stream, by which it can be recognised. */
+ssize_t esi_memstream_write(void *cookie, const char *bytes, size_t length);
+
 #endif

@@ -5,8 +5,8 @@
 #include <string.h>
 #include "proc/process/memory.h"
 #include "proc/process/tentative.h"
+#include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 
 struct esi_saved {
     struct esi_saved *next;
@@ -130,14 +130,10 @@ struct esi_freed {
     void *memory;
 };
 
-/* relaxed: this thread has written both fields. */
 bool esi_move_is_preparing(void)
 {
-    struct esi_worker *worker = esi_worker_self();
-    const struct esi_process *self =
-        worker ? atomic_load_explicit(&worker->current, memory_order_relaxed) : NULL;
-    return self && !atomic_load_explicit(&worker->in_runtime, memory_order_relaxed) && self->defers_frees &&
-           !self->is_ending;
+    const struct esi_process *self = esi_current_process();
+    return self && !esi_current_is_in_runtime() && self->defers_frees && !self->is_ending;
 }
 
 /* Without memory for the entry, the block is never freed. */

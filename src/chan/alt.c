@@ -26,7 +26,6 @@
 #include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 
 ES_ATOMS(alt_changed);
 
@@ -359,11 +358,7 @@ enum { FEW_PROCESSES = 16 };
  * each channel, which takes longer. Not if there are many: a partner would then wake it earlier. */
 static bool let_others_run(struct round *r)
 {
-    const struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
-    int32_t others = scheduler ? atomic_load_explicit(&scheduler->runq.length, memory_order_relaxed) : 0;
-    if (r->alt->count < 2 || !scheduler || others > FEW_PROCESSES || (others == 0 && !scheduler->next))
-        return false;
-    if (esi_worker_now()->use.lock_count) /* the wait reports that */
+    if (r->alt->count < 2 || !esi_yield_is_short(FEW_PROCESSES))
         return false;
     esi_yield(r->self);
     return try_all(r);
@@ -492,10 +487,9 @@ static __attribute__((noinline)) void alt_choose(struct esi_alt *alt, uintptr_t 
         esi_misuse_badarg(
             self, "alt",
             "no guard can become ready: each is false or NULL. Add es_alt_after() or es_alt_skip");
-    struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
     const struct esi_guard *chosen;
     if (!alt->is_ordered && alt->count > 1)
-        r.random = (scheduler ? esi_random_next(&scheduler->random) : esi_random_u64()) | 1;
+        r.random = esi_random_here() | 1;
     do {
         r.bytes = 0;
         if (!try_all(&r) && (alt->deadline_ns != 0 ? !let_others_run(&r) : r.channels > 1))

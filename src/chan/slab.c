@@ -11,7 +11,8 @@
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
-#include "proc/schedule/worker.h"
+#include "proc/schedule/current.h"
+#include "proc/schedule/enter.h"
 
 /* slab_release() holds a lock for each channel, and ThreadSanitizer knows at most 64 of a thread. */
 enum { SLAB_CHANNELS = ESI_TSAN ? 32 : 128, SLAB_BYTES = SLAB_CHANNELS * sizeof(struct esi_chan) };
@@ -141,10 +142,8 @@ static void cache_release(struct cache *cache)
 /* NULL: the calling thread holds no scheduler, or a trim has the cache. */
 static struct cache *cache_take_own(void)
 {
-    const struct esi_worker *worker = esi_worker_self();
-    const struct esi_scheduler *scheduler =
-        worker ? atomic_load_explicit(&worker->holds, memory_order_relaxed) : NULL;
-    return scheduler && cache_try(&caches[scheduler->index]) ? &caches[scheduler->index] : NULL;
+    const int index = esi_current_scheduler();
+    return index != ESI_NO_SCHEDULER && cache_try(&caches[index]) ? &caches[index] : NULL;
 }
 
 /* Gives the `count` oldest channels to the central list. Under the lock. */
@@ -205,9 +204,7 @@ struct buffer {
 
 static void chan_charge(struct esi_chan *chan, struct buffer *buffer)
 {
-    const struct esi_worker *worker = esi_worker_here();
-    const struct esi_process *self = worker ? worker->current : NULL;
-    const uint64_t maker = self ? self->id : 0;
+    const uint64_t maker = esi_current_id();
     const size_t bytes = sizeof *chan + (size_t)chan->size * chan->capacity;
     chan->has_buffer = buffer != NULL;
     if (buffer) {
@@ -380,7 +377,7 @@ static void slab_release(struct slab *slab)
 /* Each channel in a cache would keep its slab. Under the lock. */
 static void slab_drain_caches(void)
 {
-    for (struct cache *cache = caches; cache < caches + esi_node.scheduler_count; cache++) {
+    for (struct cache *cache = caches; cache < caches + esi_scheduler_count(); cache++) {
         if (!cache_try(cache))
             continue;
         cache_drain(cache, cache->count);

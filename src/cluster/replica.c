@@ -16,6 +16,7 @@
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
 #include "proc/process/own.h"
+#include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "table/shard.h"
 #include "term/scan.h"
@@ -321,8 +322,7 @@ static es_err reader_run(struct reader *r, struct esi_process *self, es_term nam
     struct esi_replica *replica = replica_find(name);
     if (!replica)
         return ES_ECLOSED;
-    const struct esi_scheduler *scheduler = self ? esi_worker_self()->scheduler : NULL;
-    const int index = scheduler ? scheduler->index : ESI_NO_SCHEDULER;
+    const int index = self ? esi_scheduler_index_here() : ESI_NO_SCHEDULER;
     struct shard *shard = &replica->shards[digest % SHARDS];
     esi_shard_read_lock(&shard->lock, index);
     es_err error = reader_take(r, shard, key, digest);

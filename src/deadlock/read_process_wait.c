@@ -13,7 +13,6 @@
 #include "proc/mailbox/send_wait.h"
 #include "proc/process/mutex.h"
 #include "proc/schedule/hibernate.h"
-#include "proc/schedule/worker.h"
 
 /* ---- suspending ---- */
 

@@ -8,12 +8,14 @@
 #include "base/assert.h"
 #include "inspect/behaviour.h"
 #include "inspect/proc_files.h"
+#include "inspect/running.h"
 #include "platform/clock.h"
 #include "proc/fault/error_trace.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
 #include "backtrace/search.h"
 #include "proc/libc/check.h"
+#include "proc/node/status.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/stranded.h"
 
@@ -144,8 +146,8 @@ static void reading_take_samples(struct reading *reading, struct esi_sampler *sa
 
 static void reading_run(struct reading *reading, es_pid pid)
 {
-    uint64_t wait_ms = esi_worker_self() ? WAIT_IN_PROCESS_MS : WAIT_MS;
-    if (esi_node.is_sim)
+    uint64_t wait_ms = esi_is_worker_thread() ? WAIT_IN_PROCESS_MS : WAIT_MS;
+    if (esi_node_is_simulated())
         wait_ms = 0;
     const uint64_t deadline_ns = esi_clock_now_ns() + wait_ms * ESI_NS_PER_MS;
     struct esi_sampler *sampler = NULL;

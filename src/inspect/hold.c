@@ -15,6 +15,7 @@
 #include "proc/node/outside.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
+#include "proc/schedule/worker_slots.h"
 
 enum { PAUSE_NS = 200000, ATTEMPTS_MAX = 800 };
 
@@ -143,10 +144,8 @@ static void attempt_awake(struct attempt *attempt, int64_t *steps)
     struct esi_process *p = attempt->process;
     const struct esi_worker *self = esi_worker_self();
     bool is_removed = false;
-    for (int i = 0; i < esi_worker_slots() && !is_removed; i++) {
-        struct esi_worker *w = esi_node.workers[i];
-        if (!w)
-            continue;
+    for (struct esi_worker *w = esi_worker_next_active(0); w && !is_removed;
+         w = esi_worker_next_active(w->index + 1)) {
         if (w == self)
             attempt_caught(w, attempt);
         else if (worker_seems_to_have(w, p))
@@ -194,32 +193,4 @@ bool esi_process_hold(es_pid pid, esi_held_visit *visit, void *context)
         esi_hold_pause();
     }
     return false;
-}
-
-int esi_running_next(int from, struct esi_running *out)
-{
-    int found = -1;
-    if (!esi_outside_enter())
-        return -1;
-    pthread_rwlock_rdlock(&esi_workers_lock);
-    for (int i = from; i < esi_worker_slots() && found < 0; i++) {
-        const struct esi_worker *w = esi_node.workers[i];
-        if (!w)
-            continue;
-        const struct esi_process *p = w->current;
-        *out = (struct esi_running){w->tid, w->slice, p ? p->id : 0};
-        found = i;
-    }
-    pthread_rwlock_unlock(&esi_workers_lock);
-    esi_outside_leave();
-    return found;
-}
-
-pid_t esi_running_thread(es_pid pid)
-{
-    struct esi_running running;
-    for (int i = 0; (i = esi_running_next(i, &running)) >= 0; i++)
-        if (running.id == pid.id)
-            return running.tid;
-    return 0;
 }

@@ -40,17 +40,4 @@ enum esi_hold esi_hold_try(es_pid pid, int64_t *steps, esi_held_visit *visit, vo
 /* Sleeps between two attempts. */
 void esi_hold_pause(void);
 
-/* What a worker thread runs at this moment. */
-struct esi_running {
-    pid_t tid; /* 0: the thread has not begun */
-    uint32_t slice;
-    uint64_t id; /* of the process; 0: none */
-};
-
-/* Reads the first worker whose index is `from` or higher, and returns that index; -1: there is none. */
-int esi_running_next(int from, struct esi_running *out);
-
-/* Returns the thread that seems to run the process; 0: none. */
-pid_t esi_running_thread(es_pid pid);
-
 #endif

@@ -7,7 +7,7 @@
 #include "platform/sanitize.h"
 #include "platform/thread.h"
 #include "platform/valgrind.h"
-#include "proc/schedule/worker.h"
+#include "proc/schedule/current.h"
 
 struct retry {
     void (*reader)(void *);
@@ -27,7 +27,7 @@ void esi_proc_files_read(void (*reader)(void *context), void *context)
     errno = 0;
     reader(context);
     /* These tools assume that all threads have one descriptor table. */
-    if (errno != EMFILE || esi_worker_self() || ESI_TSAN || esi_valgrind_is_running())
+    if (errno != EMFILE || esi_is_worker_thread() || ESI_TSAN || esi_valgrind_is_running())
         return;
     struct retry retry = {reader, context};
     pthread_t thread;

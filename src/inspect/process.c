@@ -6,6 +6,7 @@
 #include "link/monitor.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
+#include "proc/node/status.h"
 
 enum { ATTEMPT_STEPS = 256, ATTEMPTS_MAX = 128 };
 
@@ -127,7 +128,7 @@ static __attribute__((noinline)) void info_complete(es_info *info)
     static __thread int64_t steps;
     static __thread uint64_t refill_ns;
     const uint64_t now_ns = esi_clock_now_ns();
-    if (now_ns >= refill_ns || esi_node.is_sim) {
+    if (now_ns >= refill_ns || esi_node_is_simulated()) {
         steps = ESI_HOLD_STEPS;
         refill_ns = now_ns + ESI_NS_PER_S / 2;
     }

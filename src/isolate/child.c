@@ -29,7 +29,7 @@
 #include "proc/fault/stack_hint.h"
 #include "proc/node/attach.h"
 #include "proc/node/hooks.h"
-#include "proc/node/node.h"
+#include "proc/node/status.h"
 #include "proc/schedule/schedule.h"
 #include "term/compare.h"
 

@@ -33,7 +33,7 @@
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
 #include "proc/process/signalled.h"
-#include "proc/schedule/callers.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/schedule.h"
 #include "term/atom.h"
 

@@ -3,8 +3,8 @@
 #ifndef LINK_STEP_H
 #define LINK_STEP_H
 
+#include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 
 enum { ESI_STEP_ENTRIES = 64, ESI_REDUCTIONS_AN_ENTRY = 8 };
 
@@ -12,8 +12,7 @@ enum { ESI_STEP_ENTRIES = 64, ESI_REDUCTIONS_AN_ENTRY = 8 };
  * the caller acts on behalf of a process that is stranded or has no stack. In the runtime. */
 static inline void esi_step_done(struct esi_process *self)
 {
-    const struct esi_worker *worker = esi_worker_self();
-    if (self && worker && worker->current == self && self->fiber.stack)
+    if (self && esi_current_process() == self && self->fiber.stack)
         esi_charge(self, ESI_STEP_ENTRIES * ESI_REDUCTIONS_AN_ENTRY);
 }
 

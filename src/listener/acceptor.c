@@ -11,8 +11,8 @@
 #include "port/share.h"
 #include "port/stream.h"
 #include "proc/mailbox/send.h"
+#include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 
 /* The start and the end of an acceptor cost the listener about as much as one connection that it starts itself. */
 enum { BATCH_MIN = 4, BATCH_MAX = 32, ACCEPT_REDUCTIONS = 30 };
@@ -106,7 +106,7 @@ static void listener_acceptor_main(es_term start)
 
 bool esi_acceptors_are_enough(const struct esi_acceptors *acceptors)
 {
-    return acceptors->count >= MAX(2, esi_node.scheduler_count);
+    return acceptors->count >= MAX(2, esi_scheduler_count());
 }
 
 /* Returns the index of the batch that it has opened; -1: none is free. Until the acceptor runs, `pids` has the listener,

@@ -13,7 +13,7 @@
 #include "log/handler.h"
 #include "platform/clock.h"
 #include "platform/os.h"
-#include "proc/node/node.h"
+#include "proc/node/status.h"
 #include "proc/process/own.h"
 #include "proc/process/process.h"
 #include "proc/schedule/enter.h"

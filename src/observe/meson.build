@@ -8,6 +8,7 @@ module_sources = files(
   'descriptors.c',
   'doctor/blocks_often.c',
   'doctor/crash_loops.c',
+  'doctor/dedicated_threads.c',
   'doctor/diagnose.c',
   'doctor/doctor.c',
   'doctor/expect.c',

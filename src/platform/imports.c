@@ -5,16 +5,20 @@
 #include <link.h>
 #include <pthread.h>
 #include <stdint.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 /* The relocations that store the address of a function: for calls, for code that takes it, and in data. */
 #if defined(__x86_64__)
 enum { FOR_CALLS = R_X86_64_JUMP_SLOT, FOR_POINTERS = R_X86_64_GLOB_DAT, IN_DATA = R_X86_64_64 };
+enum { FOR_INITIAL_EXEC = R_X86_64_TPOFF64, FOR_TLSDESC = R_X86_64_TLSDESC };
 #elif defined(__aarch64__)
 enum { FOR_CALLS = R_AARCH64_JUMP_SLOT, FOR_POINTERS = R_AARCH64_GLOB_DAT, IN_DATA = R_AARCH64_ABS64 };
+enum { FOR_INITIAL_EXEC = R_AARCH64_TLS_TPREL, FOR_TLSDESC = R_AARCH64_TLSDESC };
 #else
 enum { FOR_CALLS = -1, FOR_POINTERS = -2, IN_DATA = -3 };
+enum { FOR_INITIAL_EXEC = -4, FOR_TLSDESC = -5 };
 #endif
 
 /* ---- slots ---- */
@@ -63,12 +67,18 @@ static bool relocation_read(const struct esi_imports *imports, const ElfW(Rela) 
     return segment && (segment->p_flags & PF_W);
 }
 
+/* NULL: there is no further one. */
+static const ElfW(Rela) * relocation_next(struct esi_imports *imports)
+{
+    if (imports->index >= imports->data_count + imports->call_count)
+        return NULL;
+    const size_t i = imports->index++;
+    return i < imports->data_count ? &imports->of_data[i] : &imports->of_calls[i - imports->data_count];
+}
+
 bool esi_imports_next(struct esi_imports *imports, struct esi_import_slot *out)
 {
-    while (imports->index < imports->data_count + imports->call_count) {
-        const size_t i = imports->index++;
-        const ElfW(Rela) *relocation =
-            i < imports->data_count ? &imports->of_data[i] : &imports->of_calls[i - imports->data_count];
+    for (const ElfW(Rela) * relocation; (relocation = relocation_next(imports));) {
         if (relocation_read(imports, relocation, out))
             return true;
     }
@@ -87,6 +97,37 @@ const char *esi_import_version(const struct esi_dso *dso, const struct esi_impor
             version = (const void *)((const char *)version + version->vna_next);
         }
         file = (const void *)((const char *)file + file->vn_next);
+    }
+    return NULL;
+}
+
+/* libm, for one, reaches errno in this way. */
+bool esi_imports_have_static_tls(const struct esi_dso *dso)
+{
+    struct esi_imports imports;
+    esi_imports_begin(dso, &imports);
+    for (const ElfW(Rela) * relocation; (relocation = relocation_next(&imports));) {
+        const int type = (int)ELF64_R_TYPE(relocation->r_info);
+        if (type != FOR_INITIAL_EXEC && type != FOR_TLSDESC)
+            continue;
+        const struct esi_import_slot slot = {.symbol_index = ELF64_R_SYM(relocation->r_info)};
+        const char *version = esi_import_version(dso, &slot);
+        if (!version || strcmp(version, "GLIBC_PRIVATE") != 0)
+            return true;
+    }
+    return false;
+}
+
+const char *esi_import_library(const struct esi_dso *dso, size_t index)
+{
+    const ElfW(Dyn) *entry = NULL;
+    for (int i = 0; i < dso->segment_count; i++) {
+        if (dso->segments[i].p_type == PT_DYNAMIC)
+            entry = (const ElfW(Dyn) *)(dso->base + dso->segments[i].p_vaddr);
+    }
+    for (size_t seen = 0; entry && entry->d_tag != DT_NULL; entry++) {
+        if (entry->d_tag == DT_NEEDED && seen++ == index)
+            return (const char *)dynamic_address(dso, DT_STRTAB) + entry->d_un.d_val;
     }
     return NULL;
 }

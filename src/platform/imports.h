@@ -39,6 +39,12 @@ bool esi_imports_next(struct esi_imports *imports, struct esi_import_slot *out);
 /* Returns the version of the symbol that the module asks for; NULL: none. */
 const char *esi_import_version(const struct esi_dso *dso, const struct esi_import_slot *slot);
 
+/* Does the module reach thread-local variables by the initial-exec or the TLSDESC model? Those of libc do not count. */
+bool esi_imports_have_static_tls(const struct esi_dso *dso);
+
+/* Returns the name of the module's dependency number `index`; NULL: it has no more. */
+const char *esi_import_library(const struct esi_dso *dso, size_t index);
+
 /* Stores `function` in a slot that has held `before`. A pointer in data that the program has changed since
  * then stays. False: the kernel has refused to make the slot writable. Any thread; a process must not be
  * killed meanwhile. */

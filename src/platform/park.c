@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <linux/futex.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -87,4 +88,13 @@ void esi_park_wake(struct esi_park *park)
     int before = errno;
     (void)syscall(SYS_futex, &park->state, FUTEX_WAKE_PRIVATE, 1); /* only a bad address fails */
     errno = before;
+}
+
+/* No slots: the OS process uses the kernel's global table, which is large. */
+void esi_park_grow_table(int slots)
+{
+    enum { FUTEX_HASH = 78, SET_SLOTS = 1, GET_SLOTS = 2 }; /* PR_FUTEX_HASH of newer headers */
+    const int present = prctl(FUTEX_HASH, (long)GET_SLOTS, 0L, 0L, 0L);
+    if (present > 0 && present < slots)
+        (void)prctl(FUTEX_HASH, (long)SET_SLOTS, (long)slots, 0L, 0L); /* a refusal only costs time */
 }

@@ -26,4 +26,8 @@ bool esi_park_wait(struct esi_park *park, uint64_t deadline_ns);
  * the call returns, but may already have another use. Any thread, signal handlers too. */
 void esi_park_wake(struct esi_park *park);
 
+/* Asks the kernel for `slots`, a power of two, in the hash table of this OS process's futexes (Linux 6.17). Each
+ * wake-up searches the threads that sleep in one slot. Never shrinks the table. Any thread. */
+void esi_park_grow_table(int slots);
+
 #endif

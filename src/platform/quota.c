@@ -131,6 +131,28 @@ int esi_quota_cores(const struct esi_quota_source *source)
     return (int)((esi_quota_millicores(source) + 999) / 1000);
 }
 
+/* ---- threads ---- */
+
+static void pids_visit(const char *folder, bool is_version_2 __attribute__((unused)), void *result)
+{
+    int64_t *least = result;
+    char line[64];
+    if (!read_line(folder, "pids.max", line) || strncmp(line, "max", 3) == 0)
+        return;
+    int64_t left = strtoll(line, NULL, 10);
+    if (read_line(folder, "pids.current", line))
+        left -= strtoll(line, NULL, 10);
+    if (*least < 0 || left < *least)
+        *least = left > 0 ? left : 0;
+}
+
+int64_t esi_quota_pids_left(const struct esi_quota_source *source)
+{
+    int64_t least = -1;
+    walk_groups(&(struct walk){"pids", pids_visit, &least}, source);
+    return least;
+}
+
 /* ---- memory ---- */
 
 /* Returns the bytes that the kernel takes back before it kills. The files of tmpfs are on neither list. */

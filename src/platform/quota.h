@@ -1,4 +1,4 @@
-/* platform/quota.h - how many cores and how much memory the control groups of a container allow. */
+/* platform/quota.h - how many cores and threads, and how much memory, the control groups of a container allow. */
 #ifndef PLATFORM_QUOTA_H
 #define PLATFORM_QUOTA_H
 
@@ -21,6 +21,9 @@ int64_t esi_quota_millicores(const struct esi_quota_source *source);
 
 /* What that function has returned when the node chose its schedulers. Written before its threads start. */
 extern int64_t esi_quota_start_millicores;
+
+/* Returns how many more threads and OS processes the tightest group allows. -1: there is no limit. Any thread. */
+int64_t esi_quota_pids_left(const struct esi_quota_source *source);
 
 struct esi_quota_memory {
     int64_t used_bytes;  /* by all OS processes of the group, without the cache that the kernel can drop */

@@ -46,6 +46,8 @@
 
 struct esi_stack_slab;
 
+enum { ESI_STACK_CTYPE_CELLS = 3 };
+
 /* The caller that opened a stack owns it; while it is closed, the cache or the pool does. */
 struct esi_stack {
     uint16_t magic;
@@ -62,6 +64,7 @@ struct esi_stack {
     uintptr_t return_address; /* for the owner, while the reserve is open */
     uint32_t step_count;      /* likewise */
     unsigned valgrind_id;
+    const void *ctype_cells[ESI_STACK_CTYPE_CELLS]; /* for the owner: proc/libc/ctype_cells.h */
 #if ESI_ASAN || ESI_TSAN
     void *tsan_fiber;        /* kept while the stack is warm */
     void **(*entry)(void *); /* for the first switch: fiber.c */

@@ -211,18 +211,27 @@ static size_t thread_next_shift(size_t page)
     return shift;
 }
 
+size_t esi_thread_distinct_bytes(void)
+{
+    const size_t page = (size_t)getpagesize();
+    size_t bytes = PTHREAD_STACK_MIN;
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes) == 0) {
+        (void)pthread_attr_getstacksize(&attributes, &bytes); /* cannot fail */
+        pthread_attr_destroy(&attributes);
+    }
+    return (bytes + page - 1) / page * page + page + SHIFT_MAX_BYTES;
+}
+
 es_err esi_thread_open_distinct(void (*run)(void *argument), void *argument, const char *name,
                                 const sigset_t *unblocked, struct esi_thread *out)
 {
     const size_t page = (size_t)getpagesize();
     pthread_attr_t attributes;
-    size_t bytes = 0;
+    const size_t bytes = esi_thread_distinct_bytes();
     es_err error = ES_ELIMIT; /* as for a stack that glibc cannot map */
     if (pthread_attr_init(&attributes) != 0)
         return ES_ENOMEM;
-    if (pthread_attr_getstacksize(&attributes, &bytes) != 0)
-        goto destroy_attributes;
-    bytes = (bytes + page - 1) / page * page + page + SHIFT_MAX_BYTES;
     char *stack = mmap(NULL, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
     if (stack == MAP_FAILED)
         goto destroy_attributes;

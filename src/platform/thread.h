@@ -34,6 +34,9 @@ ES_CHECKED es_err esi_thread_open(void (*run)(void *argument), void *argument, c
 ES_CHECKED es_err esi_thread_open_distinct(void (*run)(void *argument), void *argument, const char *name,
                                            const sigset_t *unblocked, struct esi_thread *out);
 
+/* Returns the address space that the stack of such a thread takes. */
+size_t esi_thread_distinct_bytes(void);
+
 /* Waits until the thread ends. */
 void esi_thread_join(struct esi_thread *thread);
 

@@ -26,6 +26,7 @@
 #include "proc/node/hooks.h"
 #include "proc/process/signalled.h"
 #include "proc/schedule/deadline.h"
+#include "proc/schedule/library_wait.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 #include "proc/schedule/worker.h"
@@ -443,7 +444,7 @@ es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block,
     pthread_mutex_unlock(&pool.lock);
     const uint32_t since = esi_since_now();
     for (uint64_t wake_ns = until; !job_poll(job, &wake_ns); wake_ns = until) {
-        const bool is_killed = self->is_doomed && self->waits_in_library;
+        const bool is_killed = self->is_doomed && esi_waits_in_library(self);
         if (is_killed || (until != ESI_NO_DEADLINE && esi_clock_now_ns() >= until)) {
             esi_attachment_remove(self, &job->attachment);
             abandon(job);

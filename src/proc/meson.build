@@ -1,17 +1,19 @@
 module_sources = files(
-  'call/alive.c', 'call/answer.c', 'process/doom.c', 'node/ends.c', 'process/extra.c', 'process/external.c', 'process/memory_list.c', 'process/reference.c', 'call/reply.c', 'call/route.c', 'call/timeout_history.c', 'call/try_call.c', 'process/resource.c', 'call/ask.c', 'schedule/big_stack.c', 'process/attachment.c', 'process/build.c', 'call/call.c', 'process/end.c', 'schedule/enter.c', 'process/error.c', 'process/last_error.c', 'schedule/foreign.c', 'node/fork.c', 'call/held.c', 'schedule/hibernate.c', 'node/hooks.c', 'process/info.c',
+  'call/alive.c', 'call/answer.c', 'process/doom.c', 'node/ends.c', 'process/extra.c', 'process/external.c', 'process/memory_list.c', 'process/reference.c', 'call/reply.c', 'call/route.c', 'call/timeout_history.c', 'call/try_call.c', 'process/resource.c', 'call/ask.c', 'schedule/big_stack.c', 'process/attachment.c', 'process/build.c', 'call/call.c', 'process/end.c', 'schedule/enter.c', 'process/error.c', 'process/last_error.c', 'node/fork.c', 'call/held.c', 'schedule/hibernate.c', 'node/hooks.c', 'process/info.c',
   'process/become.c', 'process/tentative.c', 'process/label.c', 'process/leader.c', 'process/memory.c', 'process/mutex.c', 'node/node.c', 'node/options.c', 'node/outside.c', 'process/own.c', 'process/allocations.c', 'schedule/quiet.c', 'process/react.c',
   'process/spawn.c', 'process/stale.c', 'node/stop_signal.c', 'process/suspend.c', 'schedule/sweep.c', 'process/table.c', 'schedule/thread_exit.c', 'schedule/trim.c', 'node/waiter.c',
-  'node/counters.c', 'node/stages.c',
+  'node/counters.c', 'node/stages.c', 'node/status.c', 'schedule/current.c',
   'node/rights_check.c', 'process/fd_claim.c', 'process/misuse.c', 'process/queue.c', 'process/charge.c', 'process/must.c',
   # who runs when, and in which thread
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/sharing_trial.c', 'schedule/poll.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',
   'schedule/busy_time.c', 'schedule/spread.c',
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
-  'schedule/retire.c', 'schedule/stranded.c', 'schedule/deferred_kill.c', 'schedule/blocking_section.c',
+  'schedule/worker_slots.c', 'schedule/idle_workers.c', 'schedule/route.c', 'schedule/evict.c',
+  'schedule/stranded.c', 'schedule/deferred_kill.c', 'schedule/blocking_section.c',
   # what keeps a process on its thread
-  'schedule/binding.c', 'schedule/callers.c', 'schedule/free_thread.c', 'schedule/locked_wait.c',
+  'affinity/affinity.c', 'affinity/callers.c', 'affinity/dedicated.c', 'affinity/errno_search.c', 'affinity/library_state.c',
+  'affinity/notes.c', 'libc/ctype_cells.c', 'schedule/locked_wait.c',
   'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',
   # what an end leaves behind
   'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',

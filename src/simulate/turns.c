@@ -15,7 +15,7 @@
 #include "proc/process/end.h"
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
-#include "proc/schedule/callers.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/wait.h"
 #include "proc/process/root.h"

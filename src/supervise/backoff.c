@@ -8,7 +8,6 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "proc/node/ends.h"
-#include "proc/node/node.h"
 #include "proc/process/memory.h"
 
 ES_ATOMS(try_again_restart, module_closed);

@@ -5,7 +5,7 @@
 #include "base/last_message.h"
 #include "behaviour/retry.h"
 #include "proc/node/hooks.h"
-#include "proc/node/node.h"
+#include "proc/node/stages.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/application.h"

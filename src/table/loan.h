@@ -6,7 +6,8 @@
 #define TABLE_LOAN_H
 
 #include <engset/match.h>
-#include "proc/schedule/worker.h"
+#include "proc/process/process.h"
+#include "proc/schedule/current.h"
 
 enum { ESI_LOAN_SHORT_WORDS = 14 };
 

@@ -136,8 +136,7 @@ ESI_INLINE void esi_table_op_enter(struct esi_table_op *op)
     op->self = esi_enter_here();
     if (!op->self)
         esi_needs_process(op->function);
-    const struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
-    op->scheduler = __builtin_expect(scheduler != NULL, 1) ? scheduler->index : ESI_NO_SCHEDULER;
+    op->scheduler = esi_scheduler_index_here();
 }
 
 ESI_INLINE void esi_table_op_leave(struct esi_table_op *op)

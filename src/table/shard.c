@@ -71,6 +71,6 @@ void esi_shard_await_readers(struct esi_shard *shard)
         do {
             shard_await_reader(shard, scheduler);
             scheduler += ESI_SHARD_READER_BITS;
-        } while (scheduler < esi_node.scheduler_count);
+        } while (scheduler < esi_scheduler_count());
     }
 }

@@ -15,7 +15,7 @@
 #define TABLE_SHARD_H
 
 #include "platform/spin.h"
-#include "proc/schedule/worker.h"
+#include "proc/schedule/enter.h"
 #include "table/hash.h"
 #include "table/tree.h"
 
@@ -85,7 +85,7 @@ ESI_INLINE void esi_shard_lock(struct esi_shard *shard, uint64_t own)
 {
     esi_spin_lock(&shard->lock);
     const uint64_t readers = atomic_load_explicit(&shard->readers, memory_order_relaxed);
-    if (readers && (readers != own || esi_node.scheduler_count > ESI_SHARD_READER_BITS))
+    if (readers && (readers != own || esi_scheduler_count() > ESI_SHARD_READER_BITS))
         esi_shard_await_readers(shard);
 }
 

@@ -12,7 +12,7 @@
 #include "cluster/conn/control.h"
 #include "proc/mailbox/typed.h"
 #include "proc/process/sensitive.h"
-#include "proc/schedule/worker.h"
+#include "proc/schedule/current.h"
 #include "term/atom.h"
 #include "term/print.h"
 #include "term/tag.h"
@@ -23,13 +23,6 @@ static struct esi_process *event_process(uint64_t id)
 {
     struct esi_process *p = id ? esi_process_slot(id) : NULL;
     return p && esi_process_is(p, id) ? p : NULL;
-}
-
-static uint64_t event_running_id(void)
-{
-    struct esi_worker *worker = esi_worker_self();
-    struct esi_process *p = worker ? atomic_load_explicit(&worker->current, memory_order_relaxed) : NULL;
-    return p ? p->id : 0;
 }
 
 static bool event_is_of_library(uint64_t id)
@@ -118,7 +111,7 @@ bool esi_trace_decode(const struct esi_trace_probe *probe, struct esi_trace_even
         out->from.id = probe->a;
         return event_decode_message(probe, out);
     case ESI_PROBE_POST:
-        out->from.id = probe->a ? probe->a : event_running_id();
+        out->from.id = probe->a ? probe->a : esi_current_id();
         return event_decode_message(probe, out);
     case ESI_PROBE_TIMER:
         out->from.name = timer;
@@ -130,7 +123,7 @@ bool esi_trace_decode(const struct esi_trace_probe *probe, struct esi_trace_even
         return probe->b && event_decode_delivery(probe, out);
     case ESI_PROBE_REPLY:
         out->kind = ESI_TRACE_REPLY;
-        out->from.id = probe->a ? probe->a : event_running_id();
+        out->from.id = probe->a ? probe->a : esi_current_id();
         out->to.id = probe->b;
         out->term.w = probe->c;
         return probe->c != 0;

@@ -78,21 +78,25 @@ SERIAL_STORY(a_local_word_that_equals_the_address_of_errno_is_unchanged)
     expect_right_after_each_wait(word_is_unchanged);
 }
 
-SERIAL_STORY(errno_is_right_in_a_file_without_the_header)
+static void expect_errno_is_right(void)
 {
     expect_right_after_each_wait(plain_errno_is_right);
     expect_right_after_each_wait(plain_errno_pointer_is_right);
     expect_right_after_each_wait(plain_h_errno_pointer_is_right);
 }
 
-static bool library_keeps_thread(void (*wait)(void))
+CASE(errno_is_right_in_a_file_without_the_header, 1, "")
 {
-    const pid_t thread = gettid();
-    library_call(wait);
-    return gettid() == thread;
+    play_on_one_scheduler(expect_errno_is_right);
+    play_past_limit(expect_errno_is_right);
 }
 
-SERIAL_STORY(a_redirected_call_below_a_library_returns_in_its_thread)
+static bool library_keeps_thread(void (*wait)(void))
+{
+    return library_call_on_thread(wait);
+}
+
+SERIAL_STORY(a_redirected_call_below_a_library_with_thread_state_returns_in_its_thread)
 {
     check = library_keeps_thread;
     if (!ESI_TSAN)
@@ -108,7 +112,7 @@ static void expect_killed_in(void (*wait)(void))
     event_post(&release_count);
 }
 
-SERIAL_STORY(a_bound_process_can_be_killed_while_its_thread_is_blocked)
+STORY_WITH(a_process_can_be_killed_while_the_thread_that_it_shares_is_blocked, 1, "", play_past_limit)
 {
     check = plain_errno_pointer_is_right;
     event_fd = eventfd(0, EFD_CLOEXEC);

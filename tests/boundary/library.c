@@ -24,6 +24,14 @@ void library_call_locked(void (*callback)(void))
     pthread_mutex_unlock(&mutex);
 }
 
+int library_call_on_thread(void (*callback)(void))
+{
+    pthread_t (*volatile const self)(void) = pthread_self; /* or the compiler calls it once */
+    const pthread_t before = self();
+    callback();
+    return pthread_equal(self(), before);
+}
+
 int library_is_unlocked(void)
 {
     if (pthread_mutex_trylock(&mutex) != 0)

@@ -10,6 +10,9 @@
 void library_call(void (*callback)(void));
 void library_call_locked(void (*callback)(void));
 
+/* Calls `callback`, and returns whether pthread_self() is the same afterwards. */
+int library_call_on_thread(void (*callback)(void));
+
 /* Is the mutex of library_call_locked() free? */
 int library_is_unlocked(void);
 

@@ -327,14 +327,15 @@ static void waits_in_each_way(void)
     }
 }
 
-CASE(the_log_names_a_wait_under_a_lock_once, 1, "")
+CASE(the_log_names_a_wait_under_a_lock_on_a_shared_thread_once, 1, "")
 {
     static const char warning[] = "while it holds a lock";
     static char text[1 << 16];
     const int log_fd = memfd_create("log", MFD_CLOEXEC), saved_fd = dup(STDERR_FILENO);
     story_begin(waits_in_each_way);
     dup2(log_fd, STDERR_FILENO);
-    const int status = es_run(story_first, NULL, NULL);
+    const es_options options = {.schedulers = 1, .dedicated_thread_limit = 1};
+    const int status = es_run(story_first_past_limit, NULL, &options);
     dup2(saved_fd, STDERR_FILENO);
     story_check(status, "real node", 0);
     assert_true(pread(log_fd, text, sizeof text - 1, 0) > 0);

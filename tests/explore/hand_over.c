@@ -6,6 +6,7 @@
 #include "proc/node/node.h"
 #include "proc/process/end.h"
 #include "proc/schedule/enter.h"
+#include "proc/schedule/idle_workers.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 
@@ -45,7 +46,7 @@ void __wrap_esi_switch_out(struct esi_process *self, enum esi_request request)
     atomic_store_explicit(&w->current, NULL, memory_order_relaxed);
     esi_make_runnable(self, false);
     while (!w->scheduler)
-        esi_worker_wait_among_spares(w);
+        esi_worker_await_scheduler(w);
     use(w);
     explore_stop();
 }
@@ -74,7 +75,7 @@ static void wait_for_a_scheduler(void)
     struct esi_worker *w = stage_worker(1);
     esi_worker_become(w);
     while (!w->scheduler)
-        esi_worker_wait_among_spares(w);
+        esi_worker_await_scheduler(w);
     use(w);
 }
 

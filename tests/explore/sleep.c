@@ -1,10 +1,12 @@
-/* sleep.c - how schedulers lie down (proc/schedule/scheduler.c) while others push to a queue or ask for a scheduler: nobody sleeps beside work. */
+/* sleep.c - how schedulers lie down (proc/schedule/scheduler.c) while others push to a queue or pick their residents: nobody sleeps beside work. */
 #include "explorer.h"
 #include "stage.h"
 
 #include "platform/park.h"
 #include "platform/poller.h"
 #include "proc/node/node.h"
+#include "proc/affinity/affinity.h"
+#include "proc/schedule/idle_workers.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 
@@ -50,10 +52,6 @@ static void work(int number)
     struct esi_worker *w = stage_worker(number);
     esi_worker_become(w);
     while (w->scheduler && atomic_load_explicit(&esi_node.state, memory_order_acquire) != ESI_NODE_STOPPED) {
-        if (atomic_load_explicit(&esi_node.wanted, memory_order_relaxed)) {
-            esi_worker_lend_to_wanting(w);
-            continue;
-        }
         struct esi_process *got = esi_scheduler_pick(w);
         if (got)
             stop();
@@ -82,28 +80,54 @@ static void was_run_once(void)
     explore_expect(had == 1);
 }
 
-/* ------------------------------------------------------------ a spare that wants a scheduler */
+/* ------------------------------------------------------------ a resident of worker 0, picked by worker 1 */
 
-static void set_up_spare(void)
+static void set_up_resident(void)
 {
-    stage_open(1, 2);
+    stage_open(2, 2);
+    esi_node_options.dedicated_thread_limit = 1;
     p = stage_process();
-    p->is_pinned = true;
-    p->pin_count = 1;
-    p->last_worker = stage_worker(1);
-    esi_list_push_back(&esi_node.spares, &stage_worker(1)->in_spares);
-    esi_node.spare_count = 1;
+    stage_become(0, p);
+    esi_affinity_acquire(p, ESI_AFFINITY_PINNED);
+    p->state = ES_STATE_RUNNABLE;
+    stage_become(0, NULL);
+    esi_worker_become(NULL);
 }
 
-static void wake_pinned(void)
+static void pick_resident(void)
 {
-    esi_make_runnable(p, false);
+    esi_worker_become(stage_worker(1));
+    explore_expect(esi_worker_resume_resident(stage_worker(1), p));
 }
 
-static void was_lent(void)
+/* It has passed its scheduler on, as for ES_BLOCKING, and its process has come back. */
+static void set_up_resident_without_scheduler(void)
 {
-    explore_expect(stage_worker(1)->lent == &esi_node.schedulers[0]);
-    explore_expect(stage_worker(0)->scheduler == NULL);
+    set_up_resident();
+    stage_worker(0)->scheduler = NULL;
+    stage_worker(0)->holds = NULL;
+    esi_node.schedulers[0].holder = NULL;
+}
+
+static void become_idle(void)
+{
+    struct esi_worker *w = stage_worker(0);
+    esi_worker_become(w);
+    had = esi_worker_await_scheduler(w) == p;
+}
+
+/* The wake-up lets the other thread return if it has queued the process instead. */
+static void pick_resident_and_wake(void)
+{
+    pick_resident();
+    esi_park_wake(&stage_worker(0)->park);
+}
+
+static void was_given_or_queued(void)
+{
+    explore_expect(stage_worker(0)->pinned_count == 0);
+    explore_expect(had + esi_node.schedulers[0].runq.length == 1);
+    explore_expect(had == (stage_worker(0)->scheduler == &esi_node.schedulers[1]));
 }
 
 static const struct explore_script scripts[] = {
@@ -117,10 +141,15 @@ static const struct explore_script scripts[] = {
      {work_first, work_second, wake_from_outside},
      was_run_once,
      0},
-    {"who falls asleep while a spare wants a scheduler gives its own",
-     set_up_spare,
-     {work_first, wake_pinned},
-     was_lent,
+    {"a worker that falls asleep while another one picks its resident is woken",
+     set_up_resident,
+     {work_first, pick_resident},
+     was_run_once,
+     0},
+    {"a resident that is picked while its worker becomes idle gets a scheduler, or returns to a run queue",
+     set_up_resident_without_scheduler,
+     {become_idle, pick_resident_and_wake},
+     was_given_or_queued,
      0},
 };
 

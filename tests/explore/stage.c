@@ -10,6 +10,7 @@
 #include "proc/node/outside.h"
 #include "proc/schedule/default_stack.h"
 #include "proc/process/table.h"
+#include "proc/schedule/idle_workers.h"
 #include "proc/schedule/scheduler.h"
 
 enum { PROCESSES = 1000 };
@@ -44,7 +45,7 @@ void stage_open(int schedulers, int count)
     if (error == ES_OK)
         error = esi_pool_init(&esi_node.pool);
     esi_assert(error == ES_OK);
-    esi_list_init(&esi_node.spares);
+    esi_idle_workers_start();
     esi_node.scheduler_count = schedulers;
     esi_node.schedulers = esi_alloc_zeroed((size_t)schedulers, sizeof *esi_node.schedulers);
     for (int i = 0; i < schedulers; i++)

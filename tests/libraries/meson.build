@@ -15,7 +15,8 @@ if cmocka.found() and has_client_libraries
   libraries_env = test_env
   libraries_env.set('GLIBC_TUNABLES', 'glibc.malloc.tcache_count=0')
   every_library = ['libpq', 'libhiredis', 'libcurl']
-  foreach name, libraries : {'calls': every_library, 'kills': every_library, 'timeouts': every_library, 'lookups_and_shares': ['libcurl']}
+  foreach name, libraries : {'calls': every_library, 'kills': every_library, 'timeouts': every_library, 'lookups_and_shares': ['libcurl'],
+                             'pool': ['libpq']}
     # Those that stop the watchdog need the runtime's own names. The others link the library as users do.
     runtime = name in ['calls', 'lookups_and_shares'] ? module_dependencies[module_names[-1]] : engset_dep
     program = executable('test_libraries_' + name, name + '.c', include_directories: test_support_include,

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """test_no_thread.py ENGSET BLOCKERS - a node that has no thread left says so, and can be watched."""
 import fcntl
+import json
 import os
+import re
 import signal
 import sys
 import termios
@@ -61,6 +63,37 @@ class NoThread(unittest.TestCase):
         soon(lambda: not listener(self.node.pid))
         self.assertEqual(threads(self.node.pid)['blockers'], self.node.pid)
         self.assertEqual(self.node.engset(ENGSET, 'stop').returncode, 0)
+        self.assertEqual(self.node.wait(PATIENCE_S), 0)
+
+    def dedicated(self, key):
+        """Returns the status of doctor, and the texts and hints of its findings or notes about dedicated threads."""
+        result = self.node.engset(ENGSET, 'doctor', '--for', '500ms', '--json')
+        found = [f for f in json.loads(result.stdout)[key] if 'dedicated' in f['text']]
+        return result.returncode, sorted(f"{f['text']} {f['hint']}" for f in found)
+
+    def test_doctor_counts_dedicated_threads_by_reason_and_function(self):
+        self.start('pin', 'lock', ES_SCHEDULERS='1')
+        soon(lambda: len(self.dedicated('notes')[1]) == 2)
+        status, notes = self.dedicated('notes')
+        self.assertEqual(status, 0)
+        said = ' '.join(notes)
+        self.assertRegex(said, r'1[12] threads are dedicated to processes of waits_pinned that are pinned by es_pin\(\)[^;]*es_unpin')
+        self.assertRegex(said, r'1[12] threads are dedicated to processes of waits_with_lock that are waiting with a lock[^;]*es_mutex')
+        self.assertEqual(self.node.log(), '')
+
+    def test_the_limit_of_dedicated_threads_is_logged_once_and_is_a_finding(self):
+        self.start('pin', 'lock', ES_DEDICATED_THREADS='5')
+        soon(lambda: 'the limit of 5 dedicated threads is reached' in self.node.log())
+        soon(lambda: 'while it holds a lock' in self.node.log())
+        status, findings = self.dedicated('findings')
+        self.assertEqual(status, 1)
+        self.assertIn('The node uses 5 of its 5 dedicated threads', findings[0])
+        self.assertEqual(len(re.findall('ES_DEDICATED_THREADS sets the limit', self.node.log())), 1)
+
+    def test_a_thread_that_the_os_refuses_counts_as_that_limit(self):
+        self.start('limit', 'pin')
+        soon(lambda: 'because the OS refuses another thread' in self.node.log())
+        self.tell('end')
         self.assertEqual(self.node.wait(PATIENCE_S), 0)
 
     def test_a_listener_that_has_its_thread_serves_a_watcher_that_gets_none(self):

@@ -139,6 +139,22 @@ TEST(test_no_folder_above_the_mount_is_read)
     assert_int_equal(esi_quota_cores(&(struct esi_quota_source){groups, inner}), 0);
 }
 
+TEST(test_the_group_with_the_fewest_threads_left_counts)
+{
+    const struct esi_quota_source source = {groups, mount};
+    write_file("self", "0::/a/b\n");
+    write_file("a/b/pids.max", "max\n");
+    assert_int_equal(esi_quota_pids_left(&source), -1);
+    write_file("a/b/pids.max", "1000\n");
+    write_file("a/b/pids.current", "10\n");
+    assert_int_equal(esi_quota_pids_left(&source), 990);
+    write_file("a/pids.max", "2000\n");
+    write_file("a/pids.current", "1900\n");
+    assert_int_equal(esi_quota_pids_left(&source), 100);
+    write_file("a/pids.current", "2100\n");
+    assert_int_equal(esi_quota_pids_left(&source), 0);
+}
+
 static void expect_figures(int64_t used_bytes, int64_t limit_bytes)
 {
     const struct esi_quota_memory memory = esi_quota_memory(&(struct esi_quota_source){groups, mount});

@@ -9,6 +9,7 @@
 
 #include <sched.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -89,61 +90,35 @@ static void stay(void *argument)
     esi_park_wait(&may_end, ESI_NO_DEADLINE);
 }
 
-static void test_a_thread_is_lowered_from_outside_and_restored(void **state)
+/* 0: the kernel does not tell. */
+static uint64_t slice_ns_of(pid_t tid)
+{
+    uint64_t attributes[6] = {0}; /* struct sched_attr */
+    return syscall(SYS_sched_getattr, tid, attributes, sizeof attributes, 0) == 0 ? attributes[3] : 0;
+}
+
+static void test_the_time_slices_of_another_thread_change_and_its_priority_stays(void **state)
 {
     (void)state;
     struct esi_thread thread;
-    struct esi_thread_priority before;
     pid_t tid = 0;
+    if (!slice_ns_of(0) || sched_getscheduler(0) != SCHED_OTHER)
+        skip_since("time slices need Linux 6.12 and SCHED_OTHER");
     esi_park_init(&may_end);
     esi_park_init(&is_there);
-    assert_int_equal(esi_thread_open(stay, &tid, "low", NULL, &thread), ES_OK);
+    assert_int_equal(esi_thread_open(stay, &tid, "long", NULL, &thread), ES_OK);
     esi_park_wait(&is_there, ESI_NO_DEADLINE);
-    int nice = getpriority(PRIO_PROCESS, (id_t)tid);
-    assert_true(esi_thread_lower_priority(tid, &before));
-    assert_int_equal(sched_getscheduler(tid), SCHED_BATCH);
-    if (geteuid() == 0)
-        assert_int_equal(getpriority(PRIO_PROCESS, (id_t)tid), nice + 10 > 19 ? 19 : nice + 10);
-    assert_true(esi_thread_restore_priority(tid, &before));
+    esi_thread_set_slices(tid, ESI_SLICES_USUAL);
+    const uint64_t usual_ns = slice_ns_of(tid);
+    const int nice = getpriority(PRIO_PROCESS, (id_t)tid);
+    esi_thread_set_slices(tid, ESI_SLICES_LONG);
+    assert_true(slice_ns_of(tid) > usual_ns);
     assert_int_equal(sched_getscheduler(tid), SCHED_OTHER);
     assert_int_equal(getpriority(PRIO_PROCESS, (id_t)tid), nice);
-    assert_int_equal(getpriority(PRIO_PROCESS, 0), nice);
+    esi_thread_set_slices(tid, ESI_SLICES_USUAL);
+    assert_int_equal(slice_ns_of(tid), usual_ns);
     esi_park_wake(&may_end);
     esi_thread_join(&thread);
-}
-
-/* Gives up its privileges, and lowers and restores a thread's priority. The exit status tells the result. */
-static ES_NORETURN void lower_and_restore_without_rights(void)
-{
-    struct esi_thread_priority before;
-    pid_t tid = esi_thread_id();
-    int nice = getpriority(PRIO_PROCESS, 0);
-    if (geteuid() == 0 && setresuid(65534, 65534, 65534) != 0)
-        _exit(2);
-    for (int i = 0; i < 3; i++) {
-        if (!esi_thread_lower_priority(tid, &before) || sched_getscheduler(tid) != SCHED_BATCH)
-            _exit(3);
-        if (!esi_thread_restore_priority(tid, &before) || sched_getscheduler(tid) != SCHED_OTHER)
-            _exit(4);
-    }
-    _exit(getpriority(PRIO_PROCESS, 0) == nice ? 0 : 5);
-}
-
-/* The child gives up its rights once before the library knows that this program had them, and once after. */
-static void test_without_rights_a_thread_comes_back_from_long_computing(void **state)
-{
-    (void)state;
-    for (int i = 0; i < 2; i++) {
-        struct esi_thread_priority before;
-        int status = -1;
-        pid_t child = fork();
-        if (child == 0)
-            lower_and_restore_without_rights();
-        assert_int_equal(waitpid(child, &status, 0), child);
-        assert_int_equal(status, 0);
-        esi_thread_lower_priority(esi_thread_id(), &before); /* the library knows the rights from here on */
-        assert_true(esi_thread_restore_priority(esi_thread_id(), &before));
-    }
 }
 
 static void test_exactly_the_signals_of_faults_are_spared(void **state)
@@ -176,11 +151,9 @@ static void test_the_first_and_the_last_signal_can_be_unblocked(void **state)
 /* Notes whether a thread with a policy of the program's choice keeps it. */
 static void has_its_own_policy(void *is_kept)
 {
-    struct esi_thread_priority before;
-    *(bool *)is_kept =
-        sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0}) != 0 ||
-        (!esi_thread_lower_priority(esi_thread_id(), &before) &&
-         esi_thread_restore_priority(esi_thread_id(), &before) && sched_getscheduler(0) == SCHED_BATCH);
+    const bool is_batch = sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){0}) == 0;
+    esi_thread_set_slices(0, ESI_SLICES_LONG);
+    *(bool *)is_kept = !is_batch || sched_getscheduler(0) == SCHED_BATCH;
 }
 
 static void test_a_thread_with_another_policy_is_left_alone(void **state)
@@ -230,8 +203,7 @@ int main(void)
         cmocka_unit_test(test_a_thread_blocks_all_but_faults_and_what_it_was_told),
         cmocka_unit_test(test_a_thread_has_an_alternate_stack_that_holds_a_frame),
         cmocka_unit_test(test_removing_an_alternate_stack_brings_back_the_one_before),
-        cmocka_unit_test(test_a_thread_is_lowered_from_outside_and_restored),
-        cmocka_unit_test(test_without_rights_a_thread_comes_back_from_long_computing),
+        cmocka_unit_test(test_the_time_slices_of_another_thread_change_and_its_priority_stays),
         cmocka_unit_test(test_exactly_the_signals_of_faults_are_spared),
         cmocka_unit_test(test_the_first_and_the_last_signal_can_be_unblocked),
         cmocka_unit_test(test_a_thread_with_another_policy_is_left_alone),

@@ -197,7 +197,9 @@ REAL_STORY(a_library_that_waits_under_its_own_mutex_finishes_all_its_calls, 1, "
         wait_for_end(callers[i]);
 }
 
-/* ---- threads ---- */
+/* ---- shared threads ---- */
+
+#define SHARING_STORY(name) STORY_WITH(name, 1, "", play_past_limit)
 
 /* The asker and this process share a thread. This process then blocks it, until the asker has returned or waits
  * for that thread. */
@@ -228,12 +230,12 @@ static bool asker_moves(int (*function)(int fd))
     return thread_after != thread_before;
 }
 
-LIBRARY_STORY(beside_a_blocked_neighbour_a_timeout_is_in_the_errno_that_the_library_reads)
+SHARING_STORY(beside_a_blocked_neighbour_a_timeout_is_in_the_errno_that_the_library_reads)
 {
     EXPECT(!asker_moves(LIB.ask));
 }
 
-LIBRARY_STORY(a_library_with_thread_local_variables_stays_in_its_thread)
+SHARING_STORY(a_library_with_thread_local_variables_stays_in_its_thread)
 {
     expect_it_waits(library_local()->ask);
     EXPECT(!asker_moves(library_local()->ask));
@@ -244,7 +246,7 @@ static int asks_through_another_library(int fd)
     return library_unnamed()->relay(LIB.ask, fd);
 }
 
-LIBRARY_STORY(a_library_below_one_that_is_not_named_stays_in_its_thread)
+SHARING_STORY(a_library_below_one_that_is_not_named_stays_in_its_thread)
 {
     expect_it_waits(asks_through_another_library);
     EXPECT(!asker_moves(asks_through_another_library));

@@ -6,6 +6,7 @@
 #include "os_process.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
+#include "proc/affinity/affinity.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
 #include "proc/process/end.h"
@@ -169,10 +170,11 @@ static void a_monitor_is_removed_that_was_not_there(void)
     esi_attachment_count(&process, ESI_ATTACHMENT_MONITORS, -1);
 }
 
-static void a_process_is_unpinned_that_was_not_pinned(void)
+static void a_resident_is_not_counted_by_its_worker(void)
 {
     process.last_worker = &worker;
-    esi_pin_end(&process);
+    process.affinity = ESI_AFFINITY_BLOCKING;
+    esi_affinity_release(&process, ESI_AFFINITY_BLOCKING);
 }
 
 static void a_thread_leaves_that_did_not_enter(void)
@@ -242,7 +244,7 @@ static bool is_stopped(void (*error)(void), const char *condition)
     X(a_sleeping_process_goes_to_sleep, "expected > ESI_INBOX_WAITING")                    \
     X(a_message_is_uncounted_that_was_not_counted, "esi_room_count(before) > 0")           \
     X(a_monitor_is_removed_that_was_not_there, "count >= 0")                               \
-    X(a_process_is_unpinned_that_was_not_pinned, "before > 0")                             \
+    X(a_resident_is_not_counted_by_its_worker, "esi_worker_has_residents")                 \
     X(a_thread_leaves_that_did_not_enter, "before >= ONE")                                 \
     X(threads_may_enter_a_second_node, "!(before & OPEN)")                                 \
     X(a_node_without_a_start_is_closed, "before & OPEN")                                   \

@@ -12,6 +12,8 @@
 #include "case.h"
 #include "base/alloc.h"
 #include "proc/node/node.h"
+#include "proc/schedule/scheduler.h"
+#include "proc/schedule/worker_slots.h"
 
 /* The linker puts this one in the place of esi_thread_open_distinct(). */
 es_err __real_esi_thread_open_distinct(void (*run)(void *), void *argument, const char *name,
@@ -55,53 +57,44 @@ static es_err open_one(struct esi_worker **out)
     return error;
 }
 
-/* As a spare does that nobody needed. */
+/* As a spare does that nobody needed. Returns when its thread is joined. */
 static struct esi_worker *retired_one(void)
 {
     struct esi_worker *worker = NULL;
     assert_int_equal(open_one(&worker), ES_OK);
     atomic_store(&worker->holds, NULL);
-    worker->is_retired = true;
+    esi_worker_retire(worker);
+    while (worker->has_thread) {
+        sched_yield();
+        esi_workers_join_retired();
+    }
     return worker;
 }
 
 static void end_all(struct esi_worker *worker)
 {
-    if (!worker->is_retired)
+    if (worker->has_thread)
         esi_thread_join(&worker->thread);
+    esi_worker_set_active(worker, false);
+    esi_worker_slots_start();
+    esi_node.worker_count = 0;
     esi_node.workers[worker->index] = NULL;
     esi_free(worker->fault);
     esi_free(worker);
 }
 
-static void *open_another(void *out)
-{
-    assert_int_equal(open_one(out), ES_OK);
-    return NULL;
-}
-
-/* Somebody makes a process runnable that ran there last, and has just taken the lock to look whether the worker is retired. */
-static void test_a_lock_that_somebody_holds_outlives_the_thread(void **state)
+static void test_the_memory_of_a_retired_worker_is_not_cleared_under_a_reader(void **state)
 {
     (void)state;
-    struct esi_worker *worker = retired_one(), *again = NULL;
-    pthread_spin_lock(&worker->pinned_lock);
-    pthread_t opener;
-    assert_int_equal(pthread_create(&opener, NULL, open_another, &again), 0);
-    while (!atomic_load(&worker->holds))
-        sched_yield();
-    int taken = 0;
-    for (int i = 0; i < 1000 && !taken; i++) {
-        sched_yield();
-        taken = pthread_spin_trylock(&worker->pinned_lock) == 0;
-    }
-    bool was_retired = worker->is_retired;
-    pthread_spin_unlock(&worker->pinned_lock);
-    pthread_join(opener, NULL);
-    assert_false(taken);
-    assert_true(was_retired);
+    struct esi_worker *worker = retired_one(), *other = NULL, *again = NULL;
+    pthread_rwlock_rdlock(&esi_workers_lock);
+    assert_int_equal(open_one(&other), ES_OK);
+    pthread_rwlock_unlock(&esi_workers_lock);
+    assert_ptr_not_equal(other, worker);
+    assert_int_equal(open_one(&again), ES_OK);
     assert_ptr_equal(again, worker);
     assert_false(again->is_retired);
+    end_all(other);
     end_all(again);
 }
 
@@ -204,7 +197,7 @@ static void test_the_watchdog_has_short_time_slices_and_no_process_inherits_them
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_lock_that_somebody_holds_outlives_the_thread),
+        cmocka_unit_test(test_the_memory_of_a_retired_worker_is_not_cleared_under_a_reader),
         cmocka_unit_test(test_memory_that_a_process_may_point_at_stays_when_there_is_no_new_thread),
         cmocka_unit_test(test_nothing_runs_before_each_scheduler_has_its_thread),
         cmocka_unit_test(test_the_watchdog_has_short_time_slices_and_no_process_inherits_them),

@@ -1,5 +1,6 @@
 """test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py, and the context switch runs in
-an emulator, in assembly and with ucontext. So do the bugs of tests/faults and tests/guarded, and the node of tests/gdb.
+an emulator, in assembly and with ucontext. So do the bugs of tests/faults and tests/guarded, the thread-locals of
+tests/affinity, and the node of tests/gdb.
 
 Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run does not optimize
 them, and takes each of their functions for one that waits. The long run reads their machine code, too.
@@ -114,6 +115,19 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
     return guarded_tests.check_bugs(programs, names) + guarded_tests.check_correct(programs)
 
 
+def thread_locals(root: pathlib.Path, folder: pathlib.Path, emulator: str) -> list[str]:
+    """What is wrong with a library's thread-locals in each model. It follows bugs(), whose library it uses."""
+    here = root / 'tests/affinity'
+    build = fault_tests.Build(COMPILER, [], [str(folder / 'libengset-lower.so')], folder / 'affinity', [emulator, '-L', '/usr/aarch64-linux-gnu'])
+    program = build.compile('thread_locals', here / 'thread_locals.c', '-rdynamic', *build.library)
+    faults = []
+    for number, flag in enumerate(['-mtls-dialect=desc', '-mtls-dialect=trad', '-ftls-model=initial-exec', '-DKEPT_BY_KEY', '-DKEPT_IN_ERRNO']):
+        result = build.run(program, build.compile(f'lib{number}.so', '-fPIC', '-shared', flag, here / 'library.c'))
+        if result.returncode:
+            faults.append(f'thread-locals with {flag}: status {result.returncode}\n{result.stderr}')
+    return faults
+
+
 def debugged(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Path]) -> list[str]:
     """What is wrong with the commands for gdb."""
     library = folder / 'libengset.so'
@@ -147,6 +161,7 @@ def main() -> None:
         if emulator:
             lower = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in FAULT_MODULES and s.name not in PORTABLE]
             faults += bugs(folder, lower, str(emulator))
+            faults += thread_locals(root, folder, str(emulator))
             faults += guarded_bugs(root, build, folder, str(emulator))
             faults += debugged(root, build, folder, [o for s, o in objects.items() if s.name not in PORTABLE])
     source_tree.verdict(faults, looked_at)

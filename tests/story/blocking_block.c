@@ -39,7 +39,7 @@ static void play_on_two(void (*body)(void))
 
 static void play_with_two_spares(void (*body)(void))
 {
-    play_with_gate((es_options){.schedulers = 1, .spare_thread_limit = 2}, body);
+    play_with_gate((es_options){.schedulers = 1, .spare_thread_limit = 2, .dedicated_thread_limit = 1}, body);
 }
 
 static void await_count(int wanted)
@@ -152,8 +152,8 @@ STORY_WITH(a_block_keeps_a_pin_that_was_there, 1, "", play_on_two)
     }
     es_sleep(1);
     EXPECT(thread_now() == thread);
-    EXPECT(reserved_count() == 0);
     es_unpin();
+    EXPECT(reserved_count() == 0);
     EXPECT(is_unpinned(es_self()));
 }
 
@@ -378,6 +378,7 @@ STORY_WITH(without_spare_threads_all_blocks_run_in_turn, 1, "", play_with_two_sp
     enum { CALLERS = 20 };
     es_pid pids[CALLERS];
     is_over = false;
+    use_up_dedicated_threads();
     for (int i = 0; i < CALLERS; i++)
         pids[i] = es_spawn(goes_from_block_to_block);
     await_count(CALLERS);
@@ -386,11 +387,12 @@ STORY_WITH(without_spare_threads_all_blocks_run_in_turn, 1, "", play_with_two_sp
         wait_for_end(pids[i]);
     es_node_info node;
     es_node_info_get(&node);
-    EXPECT(node.threads == 3);
+    EXPECT(node.threads - node.dedicated_threads == 3);
 }
 
 STORY_WITH(without_spare_threads_a_block_keeps_its_scheduler_and_may_wait, 1, "", play_with_two_spares)
 {
+    use_up_dedicated_threads();
     const es_pid pids[] = {es_spawn(waits_at_the_gate), es_spawn(waits_at_the_gate)};
     await_count(2);
     observer = es_self();

@@ -3,6 +3,7 @@
 #define TESTS_STORY_BLOCKING_BLOCK_H
 
 #include <engset.h>
+#include "proc/affinity/affinity.h"
 #include "proc/schedule/worker.h"
 #include "story.h"
 
@@ -10,7 +11,7 @@
 static inline bool runs_alone(void)
 {
     const struct esi_worker *w = esi_worker_self();
-    return w->current->is_in_section && !w->holds;
+    return esi_is_in_blocking(w->current) && !w->holds;
 }
 
 /* Has the process left its block, and kept no pin? */
@@ -24,7 +25,7 @@ static inline int reserved_count(void)
 {
     int count = 0;
     for (int i = 0; i < esi_worker_slots(); i++)
-        count += esi_node.workers[i] ? esi_node.workers[i]->section_count : 0;
+        count += esi_node.workers[i] ? esi_node.workers[i]->resident_count : 0;
     return count;
 }
 

@@ -1,4 +1,4 @@
-/* foreign.c - a process that waits while a library's code is on its stack stays on its thread. Other
+/* foreign.c - a process that waits below a library that uses thread state stays on its thread. Other
  * processes may go on in another thread. */
 #include <pthread.h>
 #include <sys/syscall.h>
@@ -8,6 +8,7 @@
 #include "platform/sanitize.h"
 #include "proc/schedule/worker.h"
 #include "story.h"
+#include "real_node.h"
 
 enum { ROUNDS = 5, TRIES = 20 };
 
@@ -43,7 +44,7 @@ static int compute_and_wait(void *unused)
 
 static void waits_in_a_callback(void)
 {
-    EXPECT(call_back(compute_and_wait, NULL) == 1);
+    EXPECT(call_back_with_state(compute_and_wait, NULL) == 1);
 }
 
 REAL_STORY(a_process_that_waits_inside_a_librarys_callback_stays_on_its_thread, 1, "RES-11")
@@ -78,7 +79,7 @@ REAL_STORY(a_process_that_waits_in_its_own_code_may_go_on_in_another_thread, 1, 
  * use. */
 static void waits_after_a_callback(void)
 {
-    EXPECT(call_back(compute_and_wait, NULL) == 1);
+    EXPECT(call_back_with_state(compute_and_wait, NULL) == 1);
     waits_without();
 }
 
@@ -99,7 +100,7 @@ static int notes_its_caller(void *place)
 static void waits_with_an_old_return_address(void)
 {
     void *volatile address = NULL;
-    call_back(notes_its_caller, (void *)(uintptr_t)&address);
+    call_back_with_state(notes_its_caller, (void *)(uintptr_t)&address);
     waits_without();
     EXPECT(address != NULL);
 }
@@ -179,18 +180,11 @@ static void waits_in_the_callback(es_term boss)
 {
     es_pid pid = ES_NO_PID;
     EXPECT(es_get_pid(boss, &pid));
-    call_back(says_that_it_is_ready_and_waits, &pid);
-}
-
-static void play_on_one_scheduler(void (*body)(void))
-{
-    story_begin(body);
-    story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+    call_back_with_state(says_that_it_is_ready_and_waits, &pid);
 }
 
 /* The process may go on only in the thread of keeps_its_thread(), so it has to wait. */
-STORY_WITH(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_same, 1, "",
-           play_on_one_scheduler)
+STORY_WITH(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_same, 1, "", play_past_limit)
 {
     es_ref ref;
     atomic_store(&may_end, false);
@@ -207,39 +201,6 @@ STORY_WITH(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_s
     atomic_store(&may_end, true);
 }
 
-/* ---------------------------------------------------------------- the priority after a hand-over */
-
-static int64_t thread_cpu_ns(void)
-{
-    struct timespec used;
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-    return used.tv_sec * INT64_C(1000000000) + used.tv_nsec;
-}
-
-static void waits_and_then_computes(void)
-{
-    struct esi_worker *worker = esi_worker_here();
-    const int64_t used_before_ns = thread_cpu_ns();
-    const int policy = sched_getscheduler(0);
-    while (atomic_load(&worker->holds))
-        usleep(20000);
-    /* The hand-over is complete when its lock is free. */
-    pthread_mutex_lock(&worker->handover);
-    pthread_mutex_unlock(&worker->handover);
-    const bool is_right =
-        sched_getscheduler(0) == policy || thread_cpu_ns() - used_before_ns > ESI_TURN_NS / 4;
-    while (sched_getscheduler(0) == SCHED_OTHER)
-        continue;
-    EXPECT(is_right);
-}
-
-REAL_STORY(a_thread_gets_a_lower_priority_only_when_it_has_computed, 1, "")
-{
-    es_ref ref;
-    const es_pid pid = es_spawn_monitor(&ref, waits_and_then_computes);
-    EXPECT(got_down(ref, pid, es_am_normal));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,7 +210,6 @@ int main(void)
         cmocka_unit_test(an_old_return_address_binds_no_process_to_its_thread),
         cmocka_unit_test(pthread_self_is_right_after_a_wait_that_changed_the_thread),
         cmocka_unit_test(a_process_that_is_killed_while_its_thread_is_kept_busy_ends_all_the_same),
-        cmocka_unit_test(a_thread_gets_a_lower_priority_only_when_it_has_computed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,14 @@ int call_back(int (*callback)(void *), void *argument)
     return callback(argument) + 1; /* the addition keeps this function's frame on the stack */
 }
 
+int call_back_with_state(int (*callback)(void *), void *argument)
+{
+    static __thread volatile int depth;
+    const int own_depth = ++depth;
+    const int result = callback(argument);
+    return depth-- == own_depth ? result + 1 : -1;
+}
+
 int call_back_locked(pthread_mutex_t *lock, int (*callback)(void *), void *argument)
 {
     pthread_mutex_lock(lock);

@@ -450,7 +450,7 @@ static void both_outlive_the_retirement(void)
 
 CASE(the_thread_serves_only_the_processes_that_are_bound_to_it_and_ends_after_them, 1, "")
 {
-    play_on_one_scheduler(both_outlive_the_retirement);
+    play_past_limit(both_outlive_the_retirement);
 }
 
 static void occupies_the_thread(void)
@@ -484,7 +484,7 @@ static void is_killed_behind_another_process(void)
 
 CASE(a_kill_ends_the_process_also_if_its_thread_never_becomes_free, 1, "")
 {
-    play_on_one_scheduler(is_killed_behind_another_process);
+    play_past_limit(is_killed_behind_another_process);
 }
 
 static es_answer handler_event(int *self, es_term event)

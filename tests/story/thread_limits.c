@@ -1,14 +1,16 @@
 /* thread_limits.c - the options of a node that limit its spare threads and the threads of es_blocking(). */
 #include <engset.h>
-#include <semaphore.h>
+#include <poll.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 #include "story.h"
 #include "quiet.h"
 #include "real_node.h"
 
 enum { SCHEDULERS = 2, SPARES_DEFAULT = 256, CALLS_DEFAULT = 32, CALLERS_MAX = 400, BEYOND = 3 };
 
-static sem_t gate;
+static int gate; /* an eventfd: a wait for a semaphore would have a dedicated thread */
 static _Atomic(int) inside, inside_max;
 static int expected; /* how many calls may be inside at once */
 static void (*caller)(void);
@@ -21,15 +23,12 @@ static void waits_at_the_gate(void *unused)
     const int count = ++inside;
     for (int seen = inside_max; seen < count && !atomic_compare_exchange_weak(&inside_max, &seen, count);) {
     }
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += STORY_PATIENCE_MS / 1000;
     if (count == expected)
         nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
     else
-        EXPECT(sem_timedwait(&gate, &until) == 0);
+        EXPECT(poll(&(struct pollfd){.fd = gate, .events = POLLIN}, 1, STORY_PATIENCE_MS) == 1);
     inside--;
-    sem_post(&gate);
+    EXPECT(eventfd_write(gate, 1) == 0);
 }
 
 static void blocks_its_thread(void)
@@ -57,9 +56,9 @@ static void assert_at_once(int count, void (*function)(void), es_options options
     expected = count;
     caller = function;
     inside_max = 0;
-    sem_init(&gate, 0, 0);
+    gate = eventfd(0, EFD_CLOEXEC);
     play_with(starts_more_than_may_block, &options);
-    sem_destroy(&gate);
+    close(gate);
     assert_int_equal(inside_max, count);
 }
 

@@ -1,90 +1,65 @@
-/* thread_priority.c - a thread whose priority cannot be restored retires. A seccomp filter refuses the calls,
- * because only a privileged user has a right to give up. */
+/* thread_priority.c - a thread that computes without a scheduler gets long time slices, and keeps its priority. */
 #include <engset.h>
-#include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <sched.h>
-#include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "bounds.h"
+#include "expect.h"
+#include "proc/schedule/worker.h"
 #include "story.h"
 
-static pid_t lowered;
-
-static pid_t thread_now(void)
+static bool has_long_slices(struct esi_worker *worker)
 {
-    return (pid_t)syscall(SYS_gettid);
+    pthread_mutex_lock(&worker->handover);
+    const bool has = worker->has_long_slices;
+    pthread_mutex_unlock(&worker->handover);
+    return has;
 }
 
-static void compute_until_lowered(void)
+static void compute_until_slices_are_long(void)
 {
-    struct timespec start, now;
-    clock_gettime(CLOCK_MONOTONIC, &start);
-    do
-        clock_gettime(CLOCK_MONOTONIC, &now);
-    while (sched_getscheduler(0) != SCHED_BATCH && now.tv_sec - start.tv_sec < STORY_PATIENCE_MS / 1000);
-    EXPECT(sched_getscheduler(0) == SCHED_BATCH);
-    lowered = thread_now();
-}
-
-/* For the calling thread only. */
-static void refuse_to_restore(void)
-{
-    struct sock_filter code[] = {
-        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_sched_setscheduler, 1, 0),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_sched_setattr, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EPERM),
-        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
-    };
-    const struct sock_fprog filter = {sizeof code / sizeof *code, code};
-    EXPECT(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0);
-    EXPECT(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
-}
-
-static bool lowered_thread_ends(void)
-{
-    for (int ms = 0; ms < STORY_PATIENCE_MS; ms++) {
-        es_sleep(1);
-        if (syscall(SYS_tgkill, getpid(), lowered, 0) != 0)
-            return true;
+    struct esi_worker *worker = esi_worker_self();
+    while (!has_long_slices(worker)) {
+        for (volatile int i = 0; i < 10000; i++)
+            continue;
     }
-    return false;
 }
 
-static void loses_the_right(void)
+static int64_t thread_cpu_ns(void)
 {
-    compute_until_lowered();
-    refuse_to_restore();
-    EXPECT(lowered_thread_ends());
+    struct timespec used;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return used.tv_sec * INT64_C(1000000000) + used.tv_nsec;
 }
 
-static void loses_the_right_while_pinned(void)
+/* A child inherits both from the calling thread. */
+static void expect_priority_after_computing(void)
+{
+    const int nice = getpriority(PRIO_PROCESS, (id_t)getpid());
+    compute_until_slices_are_long();
+    EXPECT_INT(sched_getscheduler(0), sched_getscheduler(getpid()));
+    EXPECT_INT(getpriority(PRIO_PROCESS, 0), nice);
+}
+
+REAL_STORY(a_long_computation_keeps_the_policy_and_the_nice_value, 1, "")
+{
+    expect_priority_after_computing();
+    es_yield();
+    ES_BLOCKING {
+        expect_priority_after_computing();
+    }
+}
+
+REAL_STORY(a_thread_has_long_slices_only_while_it_computes_without_a_scheduler, 1, "")
 {
     es_pin();
-    compute_until_lowered();
-    refuse_to_restore();
-    for (int i = 0; i < 10; i++) {
-        es_sleep(1);
-        EXPECT(thread_now() == lowered);
-    }
-    es_unpin();
-    EXPECT(lowered_thread_ends());
-}
-
-static void play_with_priorities(void (*body)(void))
-{
-    if (sched_getscheduler(0) != SCHED_OTHER)
-        skip_since("the node lowers only threads of SCHED_OTHER");
-    play_real(body);
-}
-
-TEST(test_a_thread_whose_priority_cannot_be_restored_ends)
-{
-    play_with_priorities(loses_the_right);
-}
-
-TEST(test_it_first_serves_the_process_that_is_pinned_to_it)
-{
-    play_with_priorities(loses_the_right_while_pinned);
+    struct esi_worker *worker = esi_worker_self();
+    const int64_t used_before_ns = thread_cpu_ns();
+    while (atomic_load(&worker->holds))
+        usleep(20000);
+    EXPECT(!has_long_slices(worker) || thread_cpu_ns() - used_before_ns > ESI_TURN_NS / 4);
+    compute_until_slices_are_long();
+    es_yield();
+    EXPECT(!has_long_slices(worker));
 }

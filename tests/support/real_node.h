@@ -22,4 +22,33 @@ static inline es_node_info node_info(void)
     return info;
 }
 
+/* ---- past the limit of dedicated threads, where processes share threads ---- */
+
+static inline void keeps_a_thread(void)
+{
+    es_pin();
+    waits();
+}
+
+/* For a node with one scheduler and a limit of one dedicated thread. */
+static inline void use_up_dedicated_threads(void)
+{
+    es_spawn(keeps_a_thread);
+    while (node_info().dedicated_threads == 0)
+        es_sleep(1);
+}
+
+static inline void story_first_past_limit(void *unused)
+{
+    use_up_dedicated_threads();
+    story_first(unused);
+}
+
+static inline void play_past_limit(void (*body)(void))
+{
+    const es_options options = {.schedulers = 1, .dedicated_thread_limit = 1};
+    story_begin(body);
+    story_check(es_run(story_first_past_limit, NULL, &options), "real node", 0);
+}
+
 #endif

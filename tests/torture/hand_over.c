@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <engset/port.h>
 #include "story.h"
+#include "real_node.h"
 #include "needs.h"
 #include "platform/sanitize.h"
 #include "proc/fault/report.h"
@@ -356,7 +357,7 @@ static void pins_and_ends(void)
     EXPECT(es_own(NULL, unpins) == ES_OK);
 }
 
-/* All processes run on one thread, until that thread hangs. On a busy machine the thread may lose its
+/* Past the limit all processes run on one thread, until it hangs. On a busy machine the thread may lose its
  * scheduler before that; the story is then played again. */
 static void hung_one(void)
 {
@@ -400,8 +401,7 @@ static void a_process_that_hangs_answers_signals_and_takes_along_processes_pinne
     for (int tries = 0; !is_one_thread; tries++) {
         assert_true(tries < 100);
         atomic_store(&may_unpin, false);
-        story_begin(hung_one);
-        story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), "real node", 0);
+        play_past_limit(hung_one);
     }
     esi_report_set_sink(NULL);
 }

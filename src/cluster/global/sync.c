@@ -17,7 +17,7 @@
 #include "cluster/node/identity.h"
 #include "cluster/signal/send.h"
 #include "platform/clock.h"
-#include "proc/schedule/worker.h"
+#include "proc/node/status.h"
 
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, cancel_connect, locker, no_longer_a_pid,
          lock_is_set, lock_set, exchange, exchange_ops, resolved, unused, new_nodes, in_sync, lost_connection,
@@ -406,7 +406,7 @@ void esi_sync_down(struct esi_sync *s, es_atom node)
     struct esi_partner *partner = partner_of(s, node);
     if (!partner)
         return;
-    bool reports = !partner->is_removing && esi_is_member && esi_node.state == ESI_NODE_UP;
+    bool reports = !partner->is_removing && esi_is_member && esi_node_is_up();
     partner_remove(s, partner);
     partner_free(s, partner);
     if (reports)

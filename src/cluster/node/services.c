@@ -19,8 +19,8 @@
 #include "cluster/node/identity.h"
 #include "cluster/node/net_kernel.h"
 #include "cluster/rpc/server.h"
+#include "proc/node/status.h"
 #include "proc/process/memory.h"
-#include "proc/schedule/worker.h"
 
 ES_ATOMS(ready, global_name_server, global_registrar, rex, user, node_discovery);
 
@@ -150,7 +150,7 @@ bool esi_services_note_end(es_pid pid, es_term reason)
         return false;
     pids[service] = ES_NO_PID;
     es_print(text, sizeof text, reason);
-    if (esi_node.state == ESI_NODE_UP) /* otherwise the program ends */
+    if (esi_node_is_up()) /* otherwise the program ends */
         es_log(ES_LOG_WARNING, "the process %s of %s has ended with %s; it is started again%s",
                service_names[service < ACCEPTOR ? service : ACCEPTOR], esi_self()->name, text,
                service == NAMES ? ", and the global names of this node are lost" : "");

@@ -19,6 +19,7 @@
 #include "inspect/process.h"
 #include "cluster/observer/tree.h"
 #include "cluster/static_link.h"
+#include "proc/node/status.h"
 #include "term/atom.h"
 
 ES_ATOMS(system_info, dashboard, os_mon, nil, net_kernel_, pid, name_or_initial_call, memory, reductions,
@@ -55,7 +56,7 @@ EXPORT(capabilities_callback, 0, capabilities);
 static void build_usage(es_builder *b)
 {
     struct esi_memory used = esi_memory_used();
-    const int64_t runnable = esi_runnable_count();
+    const int64_t runnable = esi_node_runnable_count();
     es_node_info node;
     es_node_info_get(&node);
     es_build(b,

@@ -15,6 +15,7 @@
 #include "cluster/observer/process_info.h"
 #include "cluster/static_link.h"
 #include "platform/clock.h"
+#include "proc/node/status.h"
 #include "term/atom.h"
 
 ES_ATOMS(procs_info, etop_proc_info, etop_info, stats, input, output, total, processes, ets, atom_, code,
@@ -120,7 +121,7 @@ static es_term collect(es_term arguments)
     es_build(b, count);
     es_build(b, ES_TUPLE(esi_uptime_ms(), 0));
     build_scheduler_times(b);
-    es_build(b, esi_runnable_count());
+    es_build(b, esi_node_runnable_count());
     es_build(b, ES_NIL);
     es_build(b, ES_LIST(ES_TUPLE(total, used.total), ES_TUPLE(processes, used.processes), ES_TUPLE(ets, 0),
                         ES_TUPLE(atom_, 0), ES_TUPLE(code, 0), ES_TUPLE(binary, 0)));
@@ -172,7 +173,7 @@ static void build_numbers(es_builder *b)
         const char *key;
         int64_t value;
     } numbers[] = {{"uptime", esi_uptime_ms()},
-                   {"run_queue", esi_runnable_count()},
+                   {"run_queue", esi_node_runnable_count()},
                    {"io_input", 0},
                    {"io_output", 0},
                    {"logical_processors", node.schedulers},

@@ -9,6 +9,7 @@
 #include "inspect/process.h"
 #include "proc/mailbox/typed.h"
 #include "proc/process/memory.h"
+#include "proc/schedule/current.h"
 
 ES_ATOMS(engset, file_, line_, current_stacktrace, current_location, current_function, links, monitors,
          monitored_by, messages);
@@ -107,7 +108,7 @@ static void copies_make(const struct esi_held *held, void *context)
             message->is_typed ? esi_struct_to_message(message->type, message->words) : NULL;
         if (message->is_typed ? !copy : esi_message_copy(message->term, &copy) != ES_OK)
             return;
-        esi_memory_hang(esi_worker_self()->current, copy);
+        esi_memory_hang(esi_current_process(), copy);
         copies->blocks[copies->count++] = copy;
     }
 }

@@ -13,9 +13,9 @@
 #include "inspect/process.h"
 #include "platform/clock.h"
 #include "platform/proc_self.h"
-#include "proc/node/node.h"
+#include "proc/node/status.h"
 #include "proc/process/process.h"
-#include "proc/schedule/worker.h"
+#include "proc/process/table.h"
 
 ES_ATOMS(running, runnable, waiting, suspended, exiting, engset, normal_, high_, low_, max_, priority_);
 ES_ATOMS(registered_name, status, message_queue_len, trap_exit, group_leader, reductions, memory,
@@ -199,15 +199,6 @@ es_info *esi_all_processes(size_t *count)
 
 /* ---- the node ---- */
 
-int64_t esi_runnable_count(void)
-{
-    int64_t count = 0;
-    for (int i = 0; i < esi_node.scheduler_count; i++)
-        /* relaxed: the number is only shown. */
-        count += atomic_load_explicit(&esi_node.schedulers[i].runq.length, memory_order_relaxed);
-    return count;
-}
-
 struct esi_memory esi_memory_used(void)
 {
     struct esi_memory used = {.total = esi_proc_self_memory().all_bytes};
@@ -224,7 +215,7 @@ struct esi_memory esi_memory_used(void)
 struct esi_allocator esi_allocator_now(void)
 {
     const uint32_t before = esi_uninterrupted_begin();
-    const struct esi_pool_stats now = esi_pool_stats(&esi_node.pool);
+    const struct esi_pool_stats now = esi_pool_stats(esi_node_pool());
     esi_uninterrupted_end(before);
     /* Large blocks come from malloc(), and are not mapped by the pool. */
     return (struct esi_allocator){now.used_bytes,

@@ -26,9 +26,6 @@ bool esi_seems_a_supervisor(es_pid pid);
 /* Returns an array of the existing processes, and writes its length to `*count`. The caller frees it. */
 es_info *esi_all_processes(size_t *count);
 
-/* The number of processes that wait for a scheduler. */
-int64_t esi_runnable_count(void);
-
 /* Bytes of memory. */
 struct esi_memory {
     int64_t total, processes;

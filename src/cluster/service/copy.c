@@ -15,7 +15,6 @@
 #include "proc/process/table.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 #include "supervise/application.h"
 
 ES_ATOMS(ended, stopped, expires, not_started, heartbeat);

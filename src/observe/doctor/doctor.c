@@ -14,6 +14,7 @@
 #include "base/assert.h"
 #include "observe/doctor/blocks_often.h"
 #include "observe/doctor/crash_loops.h"
+#include "observe/doctor/dedicated_threads.h"
 #include "observe/doctor/growth/growth.h"
 #include "observe/doctor/held_thread.h"
 #include "observe/doctor/kinds.h"
@@ -330,6 +331,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_stranded(finding);
     esi_doctor_report_crash_loops(finding);
     esi_doctor_report_limits(finding);
+    esi_doctor_report_dedicated_threads(finding);
     esi_doctor_report_services(finding);
     esi_finding_examine(finding, ESI_KINDS_OF_DOCTOR);
     esi_findings_close(finding);

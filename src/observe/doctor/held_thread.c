@@ -1,7 +1,7 @@
-/* held_thread.c - reads the worker of a process that does not come back, and puts it into sentences. */
+/* held_thread.c - describes the thread of a process that does not come back. */
 #include "observe/doctor/held_thread.h"
 
-#include "inspect/hold.h"
+#include "inspect/running.h"
 #include "term/print.h"
 
 #define GIVE_AWAY \
@@ -22,16 +22,6 @@ static const struct {
     [ESI_BLOCKED_NOT_REDIRECTED] = {"this call is not redirected", GIVE_AWAY},
 };
 
-/* NULL: the process does not run. */
-static struct esi_worker *worker_running(uint64_t id)
-{
-    struct esi_running running;
-    for (int i = 0; (i = esi_running_next(i, &running)) >= 0; i++)
-        if (running.id == id)
-            return esi_node.workers[i];
-    return NULL;
-}
-
 const char *esi_finding_print_cause(struct esi_finding *finding, const struct esi_blocked_call *call)
 {
     if (!call->named_library[0])
@@ -46,9 +36,8 @@ const char *esi_finding_print_cause(struct esi_finding *finding, const struct es
 
 const char *esi_finding_print_cause_of(struct esi_finding *finding, uint64_t id)
 {
-    struct esi_worker *w = worker_running(id);
     struct esi_blocked_call call;
-    if (!w || !esi_blocked_call_read(w, &call) || call.id != id)
+    if (!esi_running_blocked_call(id, &call))
         return NULL;
     return esi_finding_print_cause(finding, &call);
 }
@@ -64,14 +53,8 @@ static void pid_print(struct esi_finding *finding, uint64_t id)
 
 bool esi_finding_print_bound(struct esi_finding *finding, uint64_t id)
 {
-    struct esi_worker *w = worker_running(id);
-    if (!w)
-        return false;
-    pthread_spin_lock(&w->pinned_lock);
-    const int count = esi_list_is_empty(&w->pinned) ? 0 : w->pinned_count;
-    const uint64_t first =
-        count ? ESI_CONTAINER_OF(esi_list_first(&w->pinned), struct esi_process, in_queue)->id : 0;
-    pthread_spin_unlock(&w->pinned_lock);
+    uint64_t first;
+    const int count = esi_running_count_sharers(id, &first);
     if (!count)
         return false;
 

@@ -3,10 +3,9 @@
 #include "observe/doctor/lock_waits.h"
 
 #include <stdlib.h>
+#include "inspect/running.h"
 #include "proc/fault/lock_wait.h"
 #include "proc/fault/report.h"
-#include "proc/node/outside.h"
-#include "proc/schedule/scheduler.h"
 
 static void lock_waits_report(struct esi_finding *finding, const struct esi_lock_wait *waits, size_t count)
 {
@@ -30,16 +29,8 @@ static void lock_waits_report(struct esi_finding *finding, const struct esi_lock
 
 void esi_doctor_report_lock_waits(struct esi_finding *finding, struct esi_sampling *sampling)
 {
-    struct esi_lock_wait *waits = NULL;
-    size_t count = 0;
-    if (esi_outside_enter()) {
-        /* Without memory the waiters are reported as blocked. */
-        waits = malloc((size_t)esi_worker_slots() * sizeof *waits);
-        pthread_rwlock_rdlock(&esi_workers_lock);
-        count = waits ? esi_lock_waits_read(waits, false) : 0;
-        pthread_rwlock_unlock(&esi_workers_lock);
-        esi_outside_leave();
-    }
+    size_t count; /* without memory it is 0, and the waiters are reported as blocked */
+    struct esi_lock_wait *waits = esi_running_lock_waits(&count);
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k < sampling->suspect_count; k++)
             if (sampling->suspects[k].id == waits[i].id)

@@ -14,8 +14,8 @@
 #include "platform/quota.h"
 #include "platform/stack.h"
 #include "platform/stack_guard.h"
+#include "proc/node/status.h"
 #include "proc/schedule/no_thread.h"
-#include "proc/schedule/worker.h"
 #include "term/atom.h"
 
 /* The guards of stacks may take all but 4096 mappings by design: platform/stack_guard.c. */
@@ -107,8 +107,9 @@ void esi_doctor_report_limits(struct esi_finding *finding)
                 "Atoms are never freed: make none from input.", "metrics");
     limit_check(finding, "descriptors", esi_descriptors_count(), sysconf(_SC_OPEN_MAX),
                 "Look for descriptors that are never closed, or raise `ulimit -n`.", "metrics");
-    limit_check(finding, "spare threads", node.threads - node.spare_threads - node.schedulers,
-                esi_node_options.spare_thread_limit,
+    limit_check(finding, "spare threads",
+                node.threads - node.spare_threads - node.dedicated_threads - node.schedulers,
+                esi_node_spare_thread_limit(),
                 "Each process that blocks or spins takes one. Without them it stops a scheduler. See "
                 "ES_SPARE_THREADS.",
                 "top");

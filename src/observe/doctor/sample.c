@@ -11,6 +11,7 @@
 #include "deadlock/build_graph.h"
 #include "inspect/proc_files.h"
 #include "inspect/process.h"
+#include "inspect/running.h"
 #include "platform/thread_clock.h"
 #include "proc/node/hooks.h"
 #include "proc/fault/place.h"
@@ -18,7 +19,6 @@
 #include "proc/node/outside.h"
 #include "proc/process/charge.h"
 #include "proc/schedule/active_time.h"
-#include "proc/schedule/worker.h"
 
 enum { PROBES_A_SAMPLE = 24, MESSAGE_WEIGHT_BYTES = 256 };
 

@@ -2,7 +2,7 @@
  * docs/reference/doctor.md states the rule `stranded` for users. */
 #include "observe/doctor/stranded.h"
 
-#include "inspect/hold.h"
+#include "inspect/running.h"
 #include "observe/doctor/held_thread.h"
 
 /* Its registered name is free again, but its label stays. */

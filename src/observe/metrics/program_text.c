@@ -9,8 +9,8 @@
 #include "platform/clock.h"
 #include "port/blocking.h"
 #include "proc/node/outside.h"
+#include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 
 struct collection {
     char *text; /* NULL: no memory */
@@ -38,7 +38,7 @@ static bool collection_ask(void (*answer)(struct esi_query *), struct esi_etf_pa
  * may wait for processes, so it must not ask them. */
 static bool collection_ask_runtime(struct esi_etf_packet replies[ESI_METRIC_REPLIES])
 {
-    if (esi_worker_self() || !esi_outside_enter())
+    if (esi_is_worker_thread() || !esi_outside_enter())
         return true;
     const bool is_answered = collection_ask(esi_answer_overview, &replies[ESI_FROM_OVERVIEW]) &&
                              collection_ask(esi_answer_processes, &replies[ESI_FROM_PROCESSES]) &&

@@ -2,7 +2,7 @@
 #include "observe/query/cpu_usage.h"
 
 #include <stdlib.h>
-#include "inspect/hold.h"
+#include "inspect/running.h"
 #include "platform/clock.h"
 #include "platform/thread_clock.h"
 
@@ -55,7 +55,7 @@ static void thread_sample(struct thread *thread, struct esi_running now, int64_t
 
 void esi_cpu_usage_measure(struct esi_query *query, int duration_ms, struct esi_cpu_usage *out)
 {
-    const int slots = esi_worker_slots();
+    const int slots = esi_running_slots();
     struct thread *threads = calloc((size_t)slots, sizeof *threads);
     struct esi_running running;
     const int64_t start_ns = (int64_t)esi_clock_now_ns();

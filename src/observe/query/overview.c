@@ -17,6 +17,7 @@
 #include "proc/fault/crash_history.h"
 #include "proc/node/counters.h"
 #include "proc/node/outside.h"
+#include "proc/node/status.h"
 #include "proc/process/table.h"
 #include "proc/schedule/busy_time.h"
 #include "supervise/snapshot.h"
@@ -64,7 +65,7 @@ static void overview_put_memory(struct esi_query *q, int64_t processes)
     esi_stack_stats(&stack_stats);
     const int64_t control = processes * (int64_t)sizeof(struct esi_process);
     const int64_t stacks = (int64_t)stack_stats.open_count * page_bytes;
-    const int64_t blocks = (int64_t)esi_pool_stats(&esi_node.pool).used_bytes;
+    const int64_t blocks = (int64_t)esi_pool_stats(esi_node_pool()).used_bytes;
     const int64_t other = resident - control - stacks - blocks - files;
     esi_put_int_if(q, "resident_bytes", resident > 0, resident);
     esi_put_object(q, "memory");
@@ -101,7 +102,8 @@ void esi_answer_overview(struct esi_query *q)
     (void)snprintf(version, sizeof version, "%d.%d.%d", ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH);
     esi_put_atom_text(q, "node", esi_node_name());
     esi_put_int(q, "os_pid", getpid());
-    esi_put_text(q, "program", esi_node.name ? esi_node.name : program_invocation_short_name);
+    const char *name = esi_node_program_name();
+    esi_put_text(q, "program", name ? name : program_invocation_short_name);
     esi_put_text(q, "engset_version", version);
     esi_put_int(q, "uptime_ms", esi_uptime_ms());
     esi_put_bool(q, "is_read_only", esi_query_restriction(q) != NULL);

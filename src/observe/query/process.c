@@ -16,6 +16,7 @@
 #include "observe/stack.h"
 #include "platform/proc_self.h"
 #include "port/descriptor.h"
+#include "proc/schedule/library_wait.h"
 #include "proc/call/call.h"
 #include "proc/fault/place.h"
 #include "proc/mailbox/typed.h"
@@ -131,7 +132,7 @@ static void details_read_memory(struct details *details, const struct esi_held *
 
 static void details_read_descriptors(struct details *details, struct esi_process *p)
 {
-    details->waits_in_library = p->waits_in_library;
+    details->waits_in_library = esi_waits_in_library(p);
     const struct esi_map_node *wait =
         esi_map_next_after(&p->attachments, (struct esi_key){ESI_ATTACHMENT_DESCRIPTOR - 1, UINT64_MAX});
     while (wait && wait->key.a == ESI_ATTACHMENT_DESCRIPTOR && details->awaited_fd_count < LISTED_MAX) {

@@ -5,10 +5,12 @@
 #include "backtrace/symbol_name.h"
 #include "backtrace/unwind.h"
 #include "base/fnv.h"
+#include "inspect/running.h"
 #include "observe/queries.h"
 #include "observe/query/processes.h"
 #include "observe/stack.h"
 #include "platform/clock.h"
+#include "proc/node/status.h"
 
 enum {
     DURATION_DEFAULT_MS = 5000,
@@ -109,7 +111,7 @@ static void profile_collect(struct profile *profile)
 static void profile_run(struct profile *profile, struct esi_query *query, int64_t duration_ms)
 {
     const uint64_t end_ns = esi_clock_now_ns() + (uint64_t)duration_ms * ESI_NS_PER_MS;
-    profile->thread_count = esi_worker_slots();
+    profile->thread_count = esi_running_slots();
     profile->threads = calloc((size_t)profile->thread_count, sizeof *profile->threads);
     if (!profile->threads) {
         profile->error = ENOMEM;
@@ -117,7 +119,7 @@ static void profile_run(struct profile *profile, struct esi_query *query, int64_
     }
     do
         profile_collect(profile);
-    while (!profile->error && esi_node.state == ESI_NODE_UP && esi_clock_now_ns() < end_ns &&
+    while (!profile->error && esi_node_is_up() && esi_clock_now_ns() < end_ns &&
            esi_query_sleep(query, INTERVAL_MS));
     for (int i = 0; i < profile->thread_count; i++)
         profile->dropped += esi_sampler_close(&profile->threads[i].sampler);

@@ -9,8 +9,7 @@
 #include "port/descriptor.h"
 #include "port/fd.h"
 #include "port/file_hold.h"
-#include "proc/schedule/enter.h"
-#include "proc/schedule/free_thread.h"
+#include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
 
 /* Another caller may take what an event has brought. After so many futile tries the event itself is of no use. */
@@ -89,14 +88,6 @@ static void waiting_await_event(struct esi_waiting *waiting, struct esi_process 
     esi_fds_unwatch(self);
 }
 
-static bool cooperate_take_thread(struct esi_process *self)
-{
-    if (esi_node.is_driven || esi_spares_are_at_limit() || !esi_free_thread_take(self) || self->is_doomed)
-        return false;
-    esi_worker_now()->use.is_rare_call = true;
-    return true;
-}
-
 static enum esi_waited waiting_wait(struct esi_waiting *waiting, struct esi_process *self)
 {
     esi_check(waiting->futile_count <= FUTILE_MAX);
@@ -106,7 +97,7 @@ static enum esi_waited waiting_wait(struct esi_waiting *waiting, struct esi_proc
     }
     /* The real call would begin its time limit anew. */
     const bool may_block = !waiting->pause_ns || waiting->until_ns == ESI_NO_DEADLINE;
-    if (may_block && cooperate_take_thread(self))
+    if (may_block && esi_library_block_begin(self))
         return ESI_WAITED_BLOCK;
     esi_fds_wait(self, waiting_pause_end(waiting, PAUSE_MAX_NS));
     waiting->futile_count = FUTILE_MAX - 1;
@@ -151,7 +142,7 @@ bool esi_cooperate_take_thread(void)
     struct esi_process *self = esi_library_wait_begin();
     if (!self)
         return true;
-    const bool has_thread = cooperate_take_thread(self);
+    const bool has_thread = esi_library_block_begin(self);
     esi_library_wait_end(self);
     return has_thread;
 }
@@ -163,8 +154,7 @@ ssize_t esi_cooperate_end(struct esi_waiting *waiting, ssize_t result, int error
         esi_file_user_close(self, waiting->user);
         esi_leave();
     }
-    if (esi_worker_now()->use.is_rare_call)
-        esi_worker_now()->use.is_rare_call = false;
+    esi_library_block_end();
     esi_errno_set(error ? error : errno_before);
     return error ? -1 : result;
 }
@@ -181,7 +171,7 @@ static _Atomic(uint64_t) *claim_of(const struct esi_waiting *waiting)
 bool esi_cooperate_claim(struct esi_waiting *waiting)
 {
     enum { CLAIM_WAIT_NS = 5 * ESI_NS_PER_MS };
-    const uint64_t self = esi_worker_now()->current->id;
+    const uint64_t self = esi_current_id();
     const uint64_t until_ns = esi_clock_now_ns() + CLAIM_WAIT_NS;
     while (esi_cooperate_events(waiting->one.fd, waiting->one.events) && esi_clock_now_ns() < until_ns) {
         uint64_t holder = *claim_of(waiting);

@@ -19,8 +19,8 @@
 #include <unistd.h>
 #include "platform/clock.h"
 #include "proc/libc/registry.h"
+#include "proc/schedule/current.h"
 #include "proc/schedule/library_wait.h"
-#include "proc/schedule/worker.h"
 
 /* The replacements in the other files of this folder. */
 extern const struct esi_layer esi_connection_layer, esi_poll_layer, esi_resolver_layer, esi_sleep_layer,

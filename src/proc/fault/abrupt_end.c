@@ -2,12 +2,12 @@
  * frames. */
 #include "proc/fault/abrupt_end.h"
 
-#include "platform/context.h"
 #include "platform/spin.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/report.h"
 #include "proc/node/node.h"
+#include "proc/schedule/library_wait.h"
 #include "proc/schedule/retire.h"
 
 enum { ENDS_KEPT = 256, THREAD_RINGS = 64, LIBRARY_RING = THREAD_RINGS, RINGS };
@@ -42,20 +42,7 @@ static inline void end_keep(const struct esi_process *p, const struct esi_worker
     esi_spin_unlock(&ring->lock);
 }
 
-/* A spare thread ends under that lock, if no process is pinned to it. */
-static void end_pin(struct esi_process *p, struct esi_worker *w)
-{
-    pthread_spin_lock(&w->pinned_lock);
-    if (!w->is_retired && !w->is_stranded) {
-        p->last_worker = w;
-        p->extra->is_pinned_for_end = true;
-        esi_pin_begin(p);
-    }
-    pthread_spin_unlock(&w->pinned_lock);
-}
-
-/* `reason` is none for a fault, which has its own report. Without memory for `extra` the thread retires all
- * the same. */
+/* `reason` is none for a fault, which has its own report. */
 static __attribute__((noinline)) void end_below_library(struct esi_process *p, struct esi_worker *w,
                                                         uintptr_t fault, uintptr_t library, es_term reason)
 {
@@ -66,12 +53,6 @@ static __attribute__((noinline)) void end_below_library(struct esi_process *p, s
     end_keep(p, w, fault, library);
     if (extra)
         extra->library_pc = library;
-    if (esi_threads_can_retire()) {
-        if (extra && !extra->is_pinned_for_end && !esi_has_lost_its_thread(p) &&
-            (w == esi_worker_self() || !esi_list_is_empty(&extra->owned)))
-            end_pin(p, w);
-        esi_retire_begin(w);
-    }
     if (!fault)
         esi_report_below_library(p, library, reason);
 }
@@ -83,6 +64,7 @@ void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t 
         if (!fault || esi_module_kind_of(library) != ESI_MODULE_LIBC)
             p->fiber.stack->is_abandoned = true;
         end_below_library(p, esi_worker_here(), fault, library, fault ? es_none() : p->reason);
+        esi_retire_with(esi_worker_here(), p);
     } else {
         end_keep(p, esi_worker_here(), fault, 0);
     }
@@ -90,45 +72,47 @@ void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t 
 
 /* Marks the stack if a library has frames on it. Returns the library, if it may also hold a lock. */
 static inline uintptr_t end_abandon_frames(const struct esi_process *p, const struct esi_fiber *fiber,
-                                           const struct esi_frame *at)
+                                           uintptr_t library)
 {
-    const uintptr_t library = esi_library_frame_find(at, esi_span_on(fiber));
     if (!library)
         return 0;
     fiber->stack->is_abandoned = true;
-    return p->holds_no_lock ? 0 : library;
+    return p->libc_wait ? 0 : library;
 }
 
 void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, es_term reason)
 {
-    const uintptr_t library = end_abandon_frames(self, &self->fiber, at);
-    if (library)
+    const uintptr_t library =
+        end_abandon_frames(self, &self->fiber, esi_callers_at(at, esi_span_of(self)).library);
+    if (library) {
         end_below_library(self, esi_worker_here(), 0, library, reason);
-    else if (!es_is(reason, es_am_normal))
+        esi_retire_with(esi_worker_here(), self);
+    } else if (!es_is(reason, es_am_normal)) {
         end_keep(self, esi_worker_here(), 0, 0);
+    }
 }
 
+/* A process that was waiting has kept its thread if it left anything there, and worker.c has retired that one. */
 void esi_abrupt_end_stopped(struct esi_process *p, const struct esi_fiber *fiber, struct esi_worker *last)
 {
-    struct esi_frame at = {.is_call = true};
-    if (!esi_context_place(fiber->sp, &at.pc, &at.sp, &at.fp))
-        return;
-    const uintptr_t library = end_abandon_frames(p, fiber, &at);
+    const bool is_current = fiber == &p->fiber;
+    const uintptr_t library = end_abandon_frames(p, fiber, esi_callers_of_fiber(fiber).library);
     if (!last)
         return;
-    p->holds_no_lock = false;
+    esi_libc_wait_set(p, ESI_LIBC_WAIT_NONE);
     if (library)
         end_below_library(p, last, 0, library, p->reason);
-    else if (fiber == &p->fiber && !p->ends_itself) /* else this end is noted already */
+    else if (is_current && !p->ends_itself) /* else this end is noted already */
         end_keep(p, last, 0, 0);
+    if (library && !is_current)
+        esi_retire_with(esi_worker_here(), p);
 }
 
 void esi_abrupt_end_revoke(struct esi_process *self)
 {
-    if (!self->extra)
-        return;
-    esi_unpin_for_end(self);
-    self->extra->library_pc = 0;
+    esi_affinity_release(self, ESI_AFFINITY_EXITING);
+    if (self->extra)
+        self->extra->library_pc = 0;
 }
 
 static bool ring_find(size_t index, bool (*matches)(const struct esi_abrupt_end *, const void *),

@@ -1,21 +1,21 @@
 /* proc/fault/abrupt_end.h - notes the processes that have left their frames without returning from them.
  *
  * Such a process may have held a lock, so the last of these ends are kept for lock_wait.h. If it was below a
- * library's frame (library_frame.h), its thread also retires. The process stays on that thread until it has
- * ended: its destructors may need the library's recursive lock. Its stack stays out of use (platform/stack_abandoned.h).
+ * library's frame (affinity/callers.h), its thread also retires (schedule/retire.h), and its stack
+ * stays out of use (platform/stack_abandoned.h).
  *
  * The functions that note an end run in the runtime, on behalf of `p`. */
 #ifndef PROC_FAULT_ABRUPT_END_H
 #define PROC_FAULT_ABRUPT_END_H
 
-#include "proc/fault/library_frame.h"
+#include "proc/affinity/callers.h"
 #include "proc/schedule/worker.h"
 
 struct esi_abrupt_end {
     uint64_t id, name;
     uintptr_t function; /* with which it was spawned */
     uintptr_t fault;    /* the place of its fault; 0: it has exited, or was killed */
-    uintptr_t library;  /* by esi_library_frame_find() */
+    uintptr_t library;  /* as in struct esi_callers */
     pthread_t thread;
     pid_t tid;
     uint32_t since; /* by esi_since_now() */
@@ -27,8 +27,7 @@ void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t 
 /* `self` is about to end with `reason`. Call it on the stack of `self`. */
 void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, es_term reason);
 
-/* `p` is doomed, and `fiber` will never go on. `last` has run it; NULL: that thread is gone.
- * Afterwards `p` may be pinned to `last`. */
+/* `p` is doomed, and `fiber` will never go on. `last` has run it, or is NULL. */
 void esi_abrupt_end_stopped(struct esi_process *p, const struct esi_fiber *fiber, struct esi_worker *last);
 
 /* The terminate hook of `self` has decided that it goes on. It does so on another thread. */

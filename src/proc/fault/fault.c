@@ -204,7 +204,7 @@ static ES_NORETURN void fault_contain(struct esi_worker *w, const struct esi_fau
     fault->address = found->address;
     fault->text[0] = '\0';
     const struct esi_process *p = esi_fault_process_of(w);
-    fault->library = esi_library_frame_find(found->caller.pc ? &found->caller : &found->at, esi_span_of(p));
+    fault->library = esi_callers_at(found->caller.pc ? &found->caller : &found->at, esi_span_of(p)).library;
     note_frames(fault, found, p);
     fault_leave(w);
 }
@@ -271,7 +271,7 @@ static void leave_if_safe(struct esi_worker *w, const struct esi_process *p, con
     if (!esi_kill_may_leave(p, context))
         return;
     const struct esi_frame at = esi_frame_of_context(context);
-    const uintptr_t library = esi_library_frame_find(&at, esi_span_of(p));
+    const uintptr_t library = esi_callers_at(&at, esi_span_of(p)).library;
     if (library && is_stranded && !esi_kill_is_deferred(w))
         return;
     if (esi_kill_defer_interrupt(w, at.pc, library != 0))
@@ -391,7 +391,7 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
     esi_fiber_was_left(&p->fiber);
     esi_cxx_discard();
     esi_defers_drop_after(p, 0); /* or an es_exit() in its terminate hook would run them */
-    w->use.has_lock_or_address = 0;
+    w->use.has_lock_or_note = 0;
     p->was_interrupted = true;
     if (fault->signo == 0) {
         landed_from_kill(p);
@@ -472,7 +472,7 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     fault->kind = kind;
     fault->rule = ESI_RULE_ABORT;
     fault->address = 0;
-    fault->library = esi_library_frame_find(at, esi_span_of(p));
+    fault->library = esi_callers_at(at, esi_span_of(p)).library;
     note_callers(fault, at, callee, p);
     const char *text = detail;
     if (kind == ESI_FAULT_VIOLATION) {
@@ -575,7 +575,7 @@ es_err esi_fault_start(void)
     esi_leaves_start();
     esi_unlocked_start();
     esi_loader_start();
-    esi_library_frames_start();
+    esi_callers_start();
     esi_lock_waits_start();
     esi_wrong_free_start();
     esi_fortify_start();

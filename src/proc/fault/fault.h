@@ -36,7 +36,7 @@ struct esi_fault {
     int frame_count;
     uintptr_t frames[ESI_FAULT_FRAMES]; /* pc, then return addresses */
     char text[ESI_FAULT_TEXT];          /* of a failed assertion: the condition and its place; otherwise "" */
-    uintptr_t library;                  /* by esi_library_frame_find() */
+    uintptr_t library;                  /* as in struct esi_callers */
     struct esi_violation violation;     /* of ESI_FAULT_VIOLATION */
     bool is_admitted;                   /* a report is made */
     uint64_t suppressed;                /* how many reports were suppressed before this one */

@@ -1,7 +1,7 @@
-/* proc/fault/frame_cache.c - fills and empties the cache of frames. */
+/* proc/fault/frame_cache.c - fills the cache of frames. */
 #include "proc/fault/frame_cache.h"
 
-#include "proc/fault/module_kind.h"
+#include "backtrace/module.h"
 
 enum { WORD = sizeof(uintptr_t) };
 
@@ -13,30 +13,33 @@ static void slot_store(struct esi_frame_slot *slot, uint64_t key, uint64_t word)
     atomic_store_explicit(&slot->entry, word, memory_order_relaxed);
 }
 
-struct esi_frame_entry esi_frame_entry_learn(uintptr_t pc, struct esi_frame_slot pair[2])
+/* Do the saved words lie between the register from which the frame is counted and the CFA? */
+static bool layout_fits(const struct esi_frame_layout *layout)
 {
+    if (layout->cfa_offset % WORD != 0 || layout->cfa_offset / WORD > UINT16_MAX)
+        return false;
+    return layout->back_below_cfa <= layout->cfa_offset && layout->fp_below_cfa <= layout->cfa_offset;
+}
+
+struct esi_frame_entry esi_frame_entry_learn(uintptr_t pc, uint64_t salt)
+{
+    struct esi_frame_slot *pair = esi_frame_pair_of(pc);
+    const struct esi_module *module = esi_module_of(pc - 1);
     struct esi_frame_entry entry = {.kind = (uint8_t)esi_module_kind_of(pc - 1)};
     struct esi_frame_layout layout;
     uint64_t word;
-    if (esi_frame_layout_find(pc, &layout) &&
-        (layout.cfa_offset | layout.back_below_cfa | layout.fp_below_cfa) / WORD <= UINT16_MAX) {
+    if (module)
+        entry.callers = module->callers;
+    if (esi_frame_layout_find(pc, &layout) && layout_fits(&layout)) {
         entry.cfa_words = (uint16_t)(layout.cfa_offset / WORD);
         entry.back_words = (uint16_t)(layout.back_below_cfa / WORD);
         entry.fp_words = (uint16_t)(layout.fp_below_cfa / WORD);
         entry.is_from_fp = layout.is_from_fp;
+        entry.is_plain = esi_module_is_ours(entry.kind) && entry.cfa_words && !entry.is_from_fp;
     }
     memcpy(&word, &entry, sizeof word);
-    slot_store(&pair[1], pair[0].key, pair[0].entry);
-    slot_store(&pair[0], pc ^ word, word);
+    slot_store(&pair[1], atomic_load_explicit(&pair[0].key, memory_order_relaxed),
+               atomic_load_explicit(&pair[0].entry, memory_order_relaxed));
+    slot_store(&pair[0], pc ^ salt ^ word, word);
     return entry;
-}
-
-void esi_frame_cache_clear(void)
-{
-    for (size_t i = 0; i < ESI_FRAME_CACHE_PAIRS; i++) {
-        if (!esi_frame_slots[i][0].key) /* its page may never have been written */
-            continue;
-        slot_store(&esi_frame_slots[i][0], 0, 0);
-        slot_store(&esi_frame_slots[i][1], 0, 0);
-    }
 }

@@ -240,18 +240,21 @@ static bool wait_goes_on(int index)
            p->state != ES_STATE_STRANDED;
 }
 
-size_t esi_lock_waits_read(struct esi_lock_wait *out, bool only_new)
+struct esi_lock_wait *esi_lock_waits_read(bool only_new, size_t *out_count)
 {
     size_t count = 0;
     pthread_mutex_lock(&lock);
-    for (int i = 0; i < wait_count; i++) {
+    struct esi_lock_wait *out = wait_count ? malloc((size_t)wait_count * sizeof *out) : NULL;
+    for (int i = 0; out && i < wait_count; i++) {
         if (waits[i].wait.evidence && (waits[i].is_new || !only_new) && wait_goes_on(i))
             out[count++] = waits[i].wait;
         waits[i].is_new &= !only_new;
     }
     pthread_mutex_unlock(&lock);
-    qsort(out, count, sizeof *out, wait_compare);
-    return count;
+    if (out)
+        qsort(out, count, sizeof *out, wait_compare);
+    *out_count = count;
+    return out;
 }
 
 size_t esi_lock_waits_alike(const struct esi_lock_wait *first, size_t count)

@@ -35,11 +35,11 @@ void esi_lock_waits_start(void);
 /* Checks `runner`, which has not come back for long. True: it waits for such a lock. Call from: the watchdog. */
 bool esi_lock_wait_check(struct esi_worker *worker, const struct esi_runner *runner);
 
-/* Copies the waits that go on, and returns their number: at most esi_worker_slots(). With `only_new` it copies
- * those that no such call has copied with the same evidence. The waits for one ended process stand together, the
- * best evidence first.
+/* Returns a copy of the waits that go on, for free(), and writes their number. Without memory there are none. With
+ * `only_new` it copies those that no such call has copied with the same evidence. The waits for one ended process stand
+ * together, the best evidence first.
  * Call from: the watchdog, or between esi_outside_enter() and esi_outside_leave(). */
-size_t esi_lock_waits_read(struct esi_lock_wait *out, bool only_new);
+struct esi_lock_wait *esi_lock_waits_read(bool only_new, size_t *count);
 
 /* Returns how many of the first `count` waits have the ended process and the evidence of the first. */
 size_t esi_lock_waits_alike(const struct esi_lock_wait *waits, size_t count);

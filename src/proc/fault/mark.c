@@ -10,7 +10,6 @@
 #include "base/log.h"
 #include "base/uninterrupted.h"
 #include "proc/fault/cxx_runtime.h"
-#include "proc/fault/frame_cache.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/layers.h"
 #include "proc/libc/redirect.h"
@@ -76,7 +75,6 @@ void esi_module_mark(const void *address, unsigned flags)
     const struct esi_dso dso = mark_module_of(address);
     if (!esi_module_kinds_add_mark((uintptr_t)address, dso.base, flags))
         return;
-    esi_frame_cache_clear();
     esi_cxx_find(mark_is_libc(&dso) ? NULL : dso.path);
     if (mark_is_libc(&dso))
         return;
@@ -92,7 +90,6 @@ void esi_module_mark(const void *address, unsigned flags)
 void esi_module_unmark(const void *address)
 {
     esi_module_kinds_remove_mark(mark_module_of(address).base);
-    esi_frame_cache_clear();
 }
 
 static bool mark_has_name(const struct esi_dso *dso, void *name)

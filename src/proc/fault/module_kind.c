@@ -16,8 +16,9 @@
 #include "base/log.h"
 #include "base/shadow.h"
 #include "base/uninterrupted.h"
-#include "platform/imports.h"
 #include "platform/sanitize.h"
+#include "proc/affinity/callers.h"
+#include "proc/affinity/library_state.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/schedule/worker.h"
 
@@ -48,7 +49,10 @@ static _Atomic bool has_libstdcxx;
 struct span {
     uintptr_t low, high;
 };
-static struct span foreign; /* all FOREIGN and CONTAINED code of the table that is built */
+static struct span foreign;      /* all FOREIGN and CONTAINED code of the table that is built */
+static bool some_has_static_tls; /* among that code */
+
+_Atomic(uint64_t) esi_module_kinds_version;
 
 /* The same for readers. relaxed: code in a module runs after both values were written for it, and all later
  * values include it while it is loaded. So a reader that sees the values of two different tables still finds
@@ -136,24 +140,15 @@ static void note_foreign(const struct esi_module *module)
     }
 }
 
-/* Has it thread-local variables, or does it ask which thread it is in? */
-static bool module_has_thread_state(const struct esi_module *module)
+static void module_kind_describe_library(struct esi_module *module)
 {
-    static const char *const names[] = {"pthread_getspecific", "pthread_self", "tss_get", "thrd_current",
-                                        "__tls_get_addr"};
-    const struct esi_dso dso = {
-        .base = module->base, .segments = module->phdrs, .segment_count = module->phdr_count};
-    for (int i = 0; i < dso.segment_count; i++)
-        if (dso.segments[i].p_type == PT_TLS)
-            return true;
-    struct esi_import_slot slot;
-    struct esi_imports imports;
-    esi_imports_begin(&dso, &imports);
-    while (esi_imports_next(&imports, &slot))
-        for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-            if (strcmp(slot.name, names[i]) == 0)
-                return true;
-    return false;
+    bool has_static_tls;
+    unsigned callers = esi_library_classify(module, &has_static_tls);
+    if (module->kind == ESI_MODULE_CONTAINED)
+        callers &= ~(unsigned)ESI_CALLER_UNCONTAINED;
+    module->callers = (uint8_t)callers;
+    some_has_static_tls |= has_static_tls;
+    note_foreign(module);
 }
 
 static void module_kind_describe(struct esi_module *module)
@@ -163,10 +158,8 @@ static void module_kind_describe(struct esi_module *module)
     module->cooperates = esi_library_cooperates(module->name);
     /* The table is built again when a marked module is unloaded. libc and the runtime stay. */
     module->is_lasting |= esi_module_is_ours(kind) || kind == ESI_MODULE_LIBC;
-    if (kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED) {
-        note_foreign(module);
-        module->has_thread_state = module_has_thread_state(module);
-    }
+    if (kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED)
+        module_kind_describe_library(module);
     if (strcmp(module->name, LIBSTDCXX) == 0)
         atomic_store_explicit(&has_libstdcxx, true, memory_order_relaxed);
 }
@@ -174,8 +167,12 @@ static void module_kind_describe(struct esi_module *module)
 static bool module_kind_build(void)
 {
     foreign = (struct span){0, 0};
+    some_has_static_tls = false;
     if (!esi_modules_build(module_kind_describe))
         return false;
+    esi_node_set_hazard(ESI_HAZARD_STATIC_TLS, some_has_static_tls && !esi_libc_is_static());
+    /* release: pairs with esi_frame_cache_salt(). The step is 2^64 divided by the golden ratio. */
+    atomic_fetch_add_explicit(&esi_module_kinds_version, UINT64_C(0x9e3779b97f4a7c15), memory_order_release);
     atomic_store_explicit(&foreign_low, foreign.low, memory_order_relaxed);
     atomic_store_explicit(&foreign_high, foreign.high, memory_order_relaxed);
     return true;

@@ -34,6 +34,9 @@ ES_CHECKED es_err esi_module_kinds_start(void);
 /* Builds the table again, if there is one and memory suffices. Any thread. */
 void esi_module_kinds_update(void);
 
+/* Changes with each table, to a value that looks random. */
+extern _Atomic(uint64_t) esi_module_kinds_version __attribute__((visibility("hidden")));
+
 /* Frees the table, unless a stranded thread may still read it. Call it when no other thread runs processes any
  * more. */
 void esi_module_kinds_stop(void);

@@ -29,7 +29,7 @@ static inline struct esi_stack_span esi_span_on(const struct esi_fiber *fiber)
     return span;
 }
 
-static inline struct esi_stack_span esi_span_of(const struct esi_process *p)
+static inline __attribute__((always_inline)) struct esi_stack_span esi_span_of(const struct esi_process *p)
 {
     return p ? esi_span_on(&p->fiber) : (struct esi_stack_span){0, 0};
 }

@@ -1,6 +1,7 @@
 /* proc/fault/report.c - writes the contents of reports: about a fault, an exit, or a process that does not
  * return to the runtime. */
 #include "proc/fault/report.h"
+#include "proc/fault/library_frame.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/trap.h"
 
@@ -20,7 +21,6 @@
 #include "proc/process/label.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/hibernate.h"
-#include "proc/schedule/retire.h"
 #include "proc/schedule/no_thread.h"
 #include "term/print.h"
 
@@ -295,7 +295,7 @@ static void add_library(struct esi_report_text *r, uintptr_t library)
         return;
     struct esi_text *text = esi_report_text_field(r);
     esi_library_frame_text(library, text);
-    esi_text_str(text, esi_threads_can_retire()
+    esi_text_str(text, !esi_node_has_one_thread()
                            ? ", which may still hold a lock: the thread retires"
                            : ", which may still hold a lock: the node's only thread keeps it");
     esi_report_text_finish(r, "below");
@@ -771,9 +771,10 @@ static const char *long_run_hint(const struct esi_long_run *run)
         return "no thread is left for other processes; use ES_COOPERATE or es_cooperate(), or raise "
                "RLIMIT_NPROC or pids.max";
     if (run->is_in_section)
-        return "processes that are bound to its thread wait for it; it could not move before its ES_BLOCKING";
+        return "processes that share its thread wait for it; raise ES_DEDICATED_THREADS";
     if (run->delays_others)
-        return "processes that are bound to its thread wait for it; put ES_BLOCKING { } around this code";
+        return "processes that share its thread wait for it; raise ES_DEDICATED_THREADS, or put ES_BLOCKING "
+               "{ } around this code";
     if (run->place && run->place[0])
         return "nothing is broken; es_wait_fd() and its like wait without a thread";
     if (run->pc)
@@ -842,6 +843,16 @@ void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *e
         esi_text_str(text, ", below ");
         esi_library_frame_text(end->library, text);
     }
+}
+
+int esi_report_fault_frames(const uintptr_t **out)
+{
+    const struct esi_worker *worker = esi_worker_self();
+    const struct esi_fault *fault = worker ? worker->fault : NULL;
+    if (!fault || !fault->is_handling)
+        return 0;
+    *out = fault->frames;
+    return fault->frame_count;
 }
 
 const char *esi_report_evidence_of(const struct esi_lock_wait *wait)

@@ -89,6 +89,10 @@ const char *esi_report_evidence_of(const struct esi_lock_wait *wait);
 struct esi_abrupt_end;
 void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *end);
 
+/* Returns how many frames the fault has that the calling thread is reporting, and writes their addresses, the innermost
+ * first. 0: there is no such fault. */
+int esi_report_fault_frames(const uintptr_t **out);
+
 /* Sets the function that receives finished reports, without the line end; NULL: stderr. For tests and the
  * dashboard. */
 typedef void esi_report_sink(const char *text, size_t length);

@@ -15,7 +15,7 @@
 #include "proc/mailbox/hand.h"
 #include "proc/node/hooks.h"
 #include "proc/process/defer.h"
-#include "proc/schedule/blocking_section.h"
+#include "proc/affinity/affinity.h"
 #include "proc/schedule/schedule.h"
 
 /* Lua nests at most 200 protected calls. */
@@ -139,7 +139,7 @@ static void target_add(struct esi_process *self, const void *buffer, uintptr_t s
         .defer_count = extra->defer_count,
         .receive_count = self->mailbox.receives,
         .par_count = self->frame_refs,
-        .is_in_section = self->is_in_section,
+        .is_in_section = esi_is_in_blocking(self),
         .is_unowned = extra->owner && extra->owner->is_suspended,
     };
 }
@@ -160,8 +160,8 @@ static void jump_close_blocks(struct esi_process *self, const void *buffer, uint
         esi_par_abandon_hook(self);
     if (self->mailbox.receives != target->receive_count)
         esi_receives_abandon(self, target->receive_count, sp);
-    if (self->is_in_section && !target->is_in_section)
-        esi_section_leave(self);
+    if (!target->is_in_section)
+        esi_affinity_release(self, ESI_AFFINITY_BLOCKING);
     if (self->extra->owner)
         self->extra->owner->is_suspended = target->is_unowned;
 }

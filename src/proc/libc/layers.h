@@ -13,8 +13,9 @@ void esi_layers_register(void);
  * as esi_libc_redirect_all(). */
 bool esi_layers_apply(void);
 
-/* Does that if a module was loaded since the last time, and gives the new modules their kinds. The locks of a
- * module that has a kind are counted, so call it before module_kind.h builds a table. Each dlsym() calls it. */
+/* Does that if a module was loaded or unloaded since the last time, and gives the new modules their kinds. The locks of a
+ * module that has a kind are counted, so call it before module_kind.h builds a table. Each dlsym() and
+ * dlclose() calls it. */
 void esi_layers_update(void);
 
 #endif

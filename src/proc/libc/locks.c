@@ -3,13 +3,12 @@
 
 #include <errno.h>
 #include <threads.h>
+#include "proc/affinity/callers.h"
 #include "proc/fault/fault_rules.h"
-#include "proc/fault/library_frame.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
 #include "proc/node/fork.h"
-#include "proc/schedule/callers.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -21,9 +20,20 @@ ESI_CHECK_INLINE struct esi_worker *lock_worker(void)
     return w && !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) ? w : NULL;
 }
 
-ESI_CHECK_INLINE void lock_count_take(struct esi_worker *w)
+ESI_CHECK_INLINE struct esi_worker *lock_take_begin(void)
 {
+    struct esi_worker *w = lock_worker();
     if (w)
+        w->use.awaited = ESI_AWAITED_LOCK;
+    return w;
+}
+
+ESI_CHECK_INLINE void lock_take_end(struct esi_worker *w, bool is_taken)
+{
+    if (!w)
+        return;
+    w->use.awaited = ESI_AWAITED_NOTHING;
+    if (is_taken)
         w->use.lock_count++;
 }
 
@@ -41,7 +51,7 @@ static __attribute__((noinline)) bool unlock_is_safe_point(uintptr_t caller)
         return !(esi_callers_find(self) & ESI_CALLER_LOCKING);
     if (!esi_kill_decide(esi_module_kind_of(caller - 1), false, ESI_MODULE_NONE))
         return false;
-    return !esi_library_frame_find(&at, esi_span_of(self));
+    return !esi_callers_at(&at, esi_span_of(self)).library;
 }
 
 /* Returns if the signal is no longer fatal, or a destructor is running. */
@@ -97,7 +107,7 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
     }
 /* A kill could interrupt a call between the lock and its count, so the worker is found first. */
 #define DEFINE_TAKE_IF(name, condition) \
-    DEFINE(name, struct esi_worker *w = lock_worker(), if (condition) lock_count_take(w))
+    DEFINE(name, struct esi_worker *w = lock_take_begin(), lock_take_end(w, condition))
 #define DEFINE_RELEASE_IF(name, condition) \
     DEFINE(name, , if (condition) lock_count_release(__builtin_return_address(0)))
 #define DEFINE_TAKING(name)    DEFINE_TAKE_IF(name, result == 0 || result == EOWNERDEAD)

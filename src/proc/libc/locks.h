@@ -1,7 +1,7 @@
 /* proc/libc/locks.h - counts the locks of pthreads, C11, stdio and C++ that a process holds.
  *
  * Such a lock belongs to a thread. So its holder keeps that thread: its turn does not end, and its redirected calls
- * block. schedule/callers.h finds the locks that libc takes itself, as in pthread_once(). */
+ * block. affinity/callers.h finds the locks that libc takes itself, as in pthread_once(). */
 #ifndef PROC_LIBC_LOCKS_H
 #define PROC_LIBC_LOCKS_H
 

@@ -40,6 +40,9 @@
 #include "proc/node/options.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/scheduler.h"
+#include "proc/affinity/dedicated.h"
+#include "proc/schedule/idle_workers.h"
+#include "proc/schedule/worker_slots.h"
 #include "proc/schedule/stranded.h"
 #include "proc/node/stages.h"
 #include "proc/node/stop_signal.h"
@@ -260,10 +263,10 @@ static es_err node_start(const es_options *options, uint64_t seed)
         return error;
     /* The spare threads of an earlier node are gone, whatever their state was. relaxed: there is one
      * thread. */
-    esi_list_init(&esi_node.spares);
-    atomic_store_explicit(&esi_node.spare_count, 0, memory_order_relaxed);
+    esi_worker_slots_start();
+    esi_idle_workers_start();
+    esi_dedicated_start();
     atomic_store_explicit(&esi_node.polling, 0, memory_order_relaxed);
-    atomic_store_explicit(&esi_node.wanted, 0, memory_order_relaxed);
     atomic_store_explicit(&esi_node.spinning, 0, memory_order_relaxed);
     esi_node.name = options ? options->name : NULL;
     esi_sweep_start(esi_node.is_sim ? 0 : esi_node_options.hibernate_after_ms);
@@ -430,6 +433,7 @@ static void stop_workers(void)
         is_over[i] = false;
         if (!esi_node.workers[i]->is_retired)
             atomic_fetch_sub_explicit(&esi_node.worker_count, 1, memory_order_relaxed);
+        esi_worker_set_active(esi_node.workers[i], false);
         esi_free(esi_node.workers[i]->fault);
         esi_free(esi_node.workers[i]);
         esi_node.workers[i] = NULL;

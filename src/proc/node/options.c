@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "platform/stack.h"
+#include "proc/affinity/dedicated.h"
 #include "proc/process/process.h"
 
-enum { SPARE_THREADS_DEFAULT = 256, BLOCKING_THREADS_DEFAULT = 32, WRONG_BYTES = 96 };
+enum { BLOCKING_THREADS_DEFAULT = 32, WRONG_BYTES = 96 };
 
 struct option_rule {
     const char *field, *variable;
@@ -16,8 +17,8 @@ struct option_rule {
     int64_t min; /* of a value that is not 0 */
 };
 
-struct esi_node_options esi_node_options = {ESI_STACK_DEFAULT, SPARE_THREADS_DEFAULT,
-                                            BLOCKING_THREADS_DEFAULT, SPARE_THREADS_DEFAULT, 0};
+struct esi_node_options esi_node_options = {
+    ESI_STACK_DEFAULT, ESI_SPARE_THREADS_DEFAULT, BLOCKING_THREADS_DEFAULT, ESI_SPARE_THREADS_DEFAULT, 0, 0};
 
 /* `given` says what is wrong; `unit` is that of its number. */
 static es_err option_refuse(const struct option_rule *rule, const char *given, int64_t unit)
@@ -82,13 +83,27 @@ static es_err option_read_hibernation(int64_t given_ms, int64_t *out)
     return option_read(&rule, given_ms, out);
 }
 
+static es_err option_read_dedicated(int given, int *out)
+{
+    const struct option_rule rule = {"dedicated_thread_limit",
+                                     "ES_DEDICATED_THREADS",
+                                     .unit = 1,
+                                     .usual = esi_dedicated_default_limit(),
+                                     .max = ESI_THREAD_LIMIT_MAX,
+                                     .min = 1};
+    int64_t count = 0;
+    const es_err error = option_read(&rule, given, &count);
+    *out = (int)count;
+    return error;
+}
+
 es_err esi_node_options_read(const es_options *given)
 {
     static const es_options none;
     static const struct option_rule stack = {"stack_size_bytes", "ES_STACK_KB", 1024,
                                              ESI_STACK_DEFAULT,  ESI_STACK_MAX, ESI_DEFAULT_STACK_MIN};
-    static const struct option_rule spares = {"spare_thread_limit",  "ES_SPARE_THREADS",   1,
-                                              SPARE_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX, 1};
+    static const struct option_rule spares = {"spare_thread_limit",      "ES_SPARE_THREADS",   1,
+                                              ESI_SPARE_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX, 1};
     static const struct option_rule blocking = {"blocking_thread_limit",  "ES_BLOCKING_THREADS", 1,
                                                 BLOCKING_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX,  1};
     if (!given)
@@ -101,6 +116,9 @@ es_err esi_node_options_read(const es_options *given)
         error = option_read(&blocking, given->blocking_thread_limit, &blocking_count);
     if (error == ES_OK)
         error = option_read_hibernation(given->hibernate_after_ms, &esi_node_options.hibernate_after_ms);
+    if (error == ES_OK)
+        error =
+            option_read_dedicated(given->dedicated_thread_limit, &esi_node_options.dedicated_thread_limit);
     if (error != ES_OK)
         return error;
     esi_node_options.stack_size_bytes = stack_size_at_least((size_t)stack_bytes);

@@ -6,7 +6,7 @@
 #include <stddef.h>
 #include <engset/node.h>
 
-enum { ESI_THREAD_LIMIT_MAX = 10000 };
+enum { ESI_THREAD_LIMIT_MAX = 10000, ESI_SPARE_THREADS_DEFAULT = 256 };
 
 /* Supervisors and the runtime's own processes have the default stack too, and are written for this size. */
 enum { ESI_DEFAULT_STACK_MIN = 64 << 10 };
@@ -15,12 +15,13 @@ struct esi_node_options {
     size_t stack_size_bytes;   /* the first value of proc/schedule/default_stack.h */
     int spare_thread_limit;    /* worker threads beyond one for each scheduler */
     int blocking_thread_limit; /* calls of es_blocking() that run at once */
-    /* The highest spare_thread_limit so far, and at least the default: a stranded worker outlives its node. */
+    /* The slots of workers beyond those for the schedulers. It never shrinks: a stranded worker outlives its node. */
     _Atomic(int) spare_slots;
     int64_t hibernate_after_ms; /* 0: never */
+    int dedicated_thread_limit; /* affinity/dedicated.h */
 };
 
-/* Written while a node starts, before it has threads. */
+/* Written while a node starts, before it has threads. Only `spare_slots` grows later. */
 extern struct esi_node_options esi_node_options;
 
 /* Sets esi_node_options. `given` may be NULL. ES_EINVAL, with a detail: a value is out of its range. */

@@ -56,9 +56,9 @@ static unsigned rights_check_thread(pid_t tid, const struct esi_rights *own)
 /* Returns a thread that differs, or 0. */
 static pid_t rights_check_find(const struct esi_rights *own)
 {
-    for (int i = 0; i < ESI_WORKERS_MAX; i++) {
+    for (int i = 0; i < esi_worker_slots(); i++) {
         const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
-        const pid_t tid = w ? w->tid : 0;
+        const pid_t tid = w && !esi_worker_is_dedicated(w) ? w->tid : 0; /* there may be thousands */
         if (tid && rights_check_thread(tid, own))
             return tid;
     }

@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <engset/node.h>
 
 /* Waits until the node has joined its cluster, or has failed to. NULL: it joins none when it starts. Set
  * before the node has threads. Any thread, outside the runtime. */
@@ -28,6 +29,10 @@ int64_t esi_stop_limit_ms(void);
 /* Returns true if the process `id` has yet to get the node's `shutdown`, which the caller then sends. So a
  * process gets that signal in only one stage. In the runtime, or the thread that stops the node. */
 bool esi_stop_claim_signal(uint64_t id);
+
+/* As es_run(), but SIGTERM or SIGINT at first sends the exit signal `shutdown` to the first process alone,
+ * which then ends in its own time. The next such signal stops the node. */
+int esi_run_to_the_end(void (*first)(void *), void *argument, const es_options *options);
 
 /* ---- the thread that stops the node ---- */
 

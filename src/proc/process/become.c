@@ -4,7 +4,7 @@
 #include "proc/mailbox/hand.h"
 #include "proc/process/end.h"
 #include "proc/process/memory.h"
-#include "proc/schedule/blocking_section.h"
+#include "proc/affinity/affinity.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "term/copy.h"
@@ -38,8 +38,7 @@ void esi_become(void (*function)(void), esi_argument argument)
         esi_no_term(self, "become", error);
     esi_branches_end(self);
     esi_defers_run(self);
-    if (self->is_in_section)
-        esi_section_leave(self);
+    esi_affinity_release(self, ESI_AFFINITY_BLOCKING);
     become_release_held(self);
     if (is_copied) { /* held from here on, so the next es_become() frees it */
         struct esi_message *block = esi_message_of((const void *)(uintptr_t)(term.w & ~(uint64_t)7));
@@ -50,5 +49,6 @@ void esi_become(void (*function)(void), esi_argument argument)
     self->react = NULL;
     self->argument = term.w;
     esi_process_set_function(self, function);
+    esi_affinity_keep_locks(self);
     esi_leave_for_good(self, ESI_REQUEST_BEGIN);
 }

@@ -32,7 +32,7 @@
 #include "proc/process/own.h"
 #include "proc/process/specific.h"
 #include "proc/process/stack_quarantine.h"
-#include "proc/schedule/blocking_section.h"
+#include "proc/affinity/affinity.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/thread_settings.h"
@@ -75,7 +75,7 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
         end_end(self);
         esi_leave_for_good(self, ESI_REQUEST_ENDED);
     }
-    esi_worker_now()->use.has_lock_or_address = 0; /* they were those of its frames */
+    esi_worker_now()->use.has_lock_or_note = 0; /* they were those of its frames */
     if (esi_stack_is_private(self))
         esi_fiber_again(&self->fiber, esi_end_main, self);
     for (;;) /* the worker thread starts the end at the top of the stack and does not return here */
@@ -100,8 +100,7 @@ static void end_go_on(struct esi_process *self)
     esi_abrupt_end_revoke(self);
     if (self->extra && self->extra->owner)
         self->extra->owner->is_suspended = false;
-    if (self->is_in_section)
-        esi_section_leave(self);
+    esi_affinity_release(self, ESI_AFFINITY_BLOCKING);
     esi_error_trace_free(self);
     esi_explanation_free(self);
     esi_hand_back(self);
@@ -359,8 +358,8 @@ ESI_INLINE void end_for_others(struct esi_process *self, bool may_yield, bool ke
 
 static void release_rest(struct esi_process *self)
 {
-    if (self->pin_count && self->is_pinned)
-        esi_pin_end(self);
+    if (self->affinity)
+        esi_affinity_release(self, self->affinity);
     if (atomic_load_explicit(&self->alarm_is_set, memory_order_relaxed)) {
         esi_timer_cancel(&self->timeout);
         atomic_store_explicit(&self->alarm_is_set, 0, memory_order_relaxed);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "platform/clock.h"
+#include "proc/affinity/affinity.h"
 #include "proc/process/charge.h"
 #include "proc/process/exited.h"
 #include "proc/process/kin.h"
@@ -30,7 +31,7 @@ static AS_THEY_ARE void info_read_plain(const struct esi_process *p, es_info *ou
     out->function = (const void *)v->function;
     out->priority = (es_priority)v->priority;
     out->has_stack = v->fiber.stack != NULL;
-    out->pinned = v->pin_count != 0;
+    out->pinned = v->affinity & ESI_AFFINITY_LASTING;
     out->memory_bytes = v->memory_bytes;
     out->messages = v->mailbox.count;
 }
@@ -167,6 +168,7 @@ void es_node_info_get(es_node_info *out)
     /* relaxed, all of them: figures to be shown. */
     *out = (es_node_info){
         .threads = atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed),
+        .dedicated_threads = atomic_load_explicit(&esi_node.dedicated_count, memory_order_relaxed),
         .spare_threads = atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed),
         .stranded = atomic_load_explicit(&esi_node.stranded_count, memory_order_relaxed),
         .crashes = atomic_load_explicit(&esi_node.crashes, memory_order_relaxed),

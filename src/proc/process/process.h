@@ -84,7 +84,7 @@ enum esi_request {
     /* As YIELD, for es_yield(): all other processes go first, also where a simulated order has priorities. */
     ESI_REQUEST_GIVE_WAY,
     ESI_REQUEST_BEGIN,         /* its function runs again, on a new stack: es_become() */
-    ESI_REQUEST_FREE_THREAD,   /* free_thread.h */
+    ESI_REQUEST_FREE_THREAD,   /* it continues on a thread without residents: route.h */
     ESI_REQUEST_BORROWERS,     /* borrowers.h */
     ESI_REQUEST_FOLLOW_PARENT, /* likewise */
 };
@@ -127,11 +127,8 @@ struct esi_process {
     uint8_t request;
     /* Its locale and signal mask move with it from thread to thread: thread_settings.h. */
     bool has_thread_settings;
-    uint8_t is_in_section : 1;    /* of ES_BLOCKING, which holds one of its pins: blocking_section.h */
-    uint8_t waits_in_library : 1; /* if it is killed, it goes on: library_wait.h */
-    uint8_t holds_no_lock : 1;    /* in that wait, whatever is on its stack */
-    uint8_t is_bound : 1;         /* binding.h; then it also has `is_pinned` */
-    uint8_t was_interrupted : 1;  /* es_was_interrupted() */
+    uint8_t libc_wait : 2;       /* enum esi_libc_wait of library_wait.h */
+    uint8_t was_interrupted : 1; /* es_was_interrupted() */
     uint8_t has_spawned : 1, is_counted_child : 1, has_lent_stack : 1; /* stack_quarantine.h */
     int errno_value; /* errno, while the process does not run */
     /* while the process is in a queue; guarded by the queue's lock */
@@ -154,7 +151,7 @@ struct esi_process {
     int32_t budget;             /* reductions left in this turn */
     uint16_t frame_refs : 15;   /* how many es_par have branches, which use its stack: hooks.h */
     uint16_t has_signalled : 1; /* signalled.h */
-    uint16_t pin_count;
+    uint16_t pin_count;         /* affinity.h */
 
     /* read by all threads, written seldom */
     _Alignas(64) struct esi_process_extra *extra; /* limits, label, destructors, defers; NULL: it has none */
@@ -177,8 +174,7 @@ struct esi_process {
     bool waits_for_stack : 1; /* without memory for a stack it stays runnable, and does not end */
     /* It was spawned with .hibernate_after_ms, which `timeout` holds. */
     bool has_hibernate_time : 1;
-    /* Only last_worker may run it: while pin_count is not 0, or once, when foreign code sends it back. */
-    bool is_pinned;
+    uint8_t affinity; /* enum esi_affinity. Not 0: only last_worker may run it */
     /* Published, as is all that follows in this cache line. Valid while LIMITED. */
     _Atomic(uint8_t) limit_policy;
     _Atomic(uint8_t) is_hibernated; /* enum esi_hibernated */
@@ -270,7 +266,7 @@ struct esi_process_extra {
     uint8_t is_on_big_stack : 1;         /* in es_on_big_stack() or es_uninterrupted() */
     uint8_t earlier_callers : 7;         /* esi_callers_find() of the stacks that it has left for a big one */
     uint8_t library_failure_count;       /* calls of a library that have failed since it was killed */
-    bool is_pinned_for_end;              /* for `library_pc` */
+    uint8_t lock_count;                  /* of the locks that it holds while it has no stack: affinity.h */
     struct esi_chan_waiter *chan_waiter; /* of chan/; NULL: it uses no channels */
     struct esi_par *pars;                /* of chan/: those that run, innermost first */
     /* Not NULL: it had a fault, and this runs at the top of its stack when its branches have ended. */

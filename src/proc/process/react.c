@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include "base/abort.h"
 #include "base/last_message.h"
+#include "proc/affinity/affinity.h"
 #include "proc/process/end.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -24,5 +25,6 @@ void es_react(es_next (*handler)(void *state, es_term message), void *state)
         esi_spent_release(self);
     self->react = handler;
     self->react_state = state;
+    esi_affinity_keep_locks(self);
     esi_react_from_here(self);
 }

@@ -1,13 +1,15 @@
-/* proc/schedule/address_wait.c - keeps the waiters in a hash table of lists. */
+/* proc/schedule/address_wait.c - keeps the waiters in a hash table of lists.
+ *
+ * I1  A waiter is listed until it is woken, so it takes at most one wake-up. */
 #include "proc/schedule/address_wait.h"
 
+#include "base/assert.h"
 #include "platform/clock.h"
 #include "proc/libc/check.h"
 #include "proc/node/outside.h"
 #include "proc/process/own.h"
-#include "proc/schedule/binding.h"
-#include "proc/schedule/callers.h"
 #include "proc/schedule/enter.h"
+#include "proc/schedule/library_wait.h"
 #include "proc/schedule/schedule.h"
 
 enum { BUCKETS = 127 };
@@ -34,22 +36,61 @@ ESI_CHECK_INLINE struct bucket *bucket_of(const void *address)
     return &buckets[(uintptr_t)address % BUCKETS];
 }
 
-/* ---- waiting ---- */
-
-static void wait_free(struct esi_address_wait *wait)
+/* Under `lock`. */
+static void wait_unlist(struct esi_address_wait *wait)
 {
-    pthread_mutex_lock(&lock);
+    esi_assert(!wait->is_woken); /* I1 */
     esi_list_remove(&wait->in_bucket);
     bucket_of(wait->address)->count--;
-    pthread_mutex_unlock(&lock);
-    esi_block_free(wait, sizeof *wait);
 }
 
-/* The process has ended in the wait. */
+/* `address` NULL: any. */
+static void bucket_wake(struct bucket *bucket, const void *address, bool wakes_all)
+{
+    pthread_mutex_lock(&lock);
+    if (bucket->count == 0)
+        esi_list_init(&bucket->waits);
+    ESI_LIST_EACH_SAFE(it, &bucket->waits)
+    {
+        struct esi_address_wait *wait = ESI_CONTAINER_OF(it, struct esi_address_wait, in_bucket);
+        if (address && wait->address != address)
+            continue;
+        wait_unlist(wait);
+        wait->is_woken = true;
+        esi_wake(wait->process);
+        if (!wakes_all)
+            break;
+    }
+    pthread_mutex_unlock(&lock);
+}
+
+/* ---- waiting ---- */
+
+/* Returns whether the waiter was woken. */
+static bool wait_free(struct esi_address_wait *wait)
+{
+    pthread_mutex_lock(&lock);
+    const bool is_woken = wait->is_woken;
+    if (!is_woken)
+        wait_unlist(wait);
+    pthread_mutex_unlock(&lock);
+    esi_block_free(wait, sizeof *wait);
+    return is_woken;
+}
+
+static void wait_abandon(struct esi_address_wait *wait)
+{
+    const void *address = wait->address;
+    const bool is_woken = wait_free(wait);
+    if (is_woken)
+        bucket_wake(bucket_of(address), address, false);
+}
+
+/* The process has exited in the wait. */
 static void wait_destroy(void *wait)
 {
     esi_enter();
-    wait_free(wait);
+    wait_abandon(wait);
     esi_leave();
 }
 
@@ -69,7 +110,7 @@ static struct esi_address_wait *wait_new(struct esi_process *self, const void *a
     const es_err error = esi_own(self, wait, wait_destroy);
     if (error == ES_OK)
         return wait;
-    wait_free(wait);
+    wait_abandon(wait);
     return NULL;
 }
 
@@ -85,45 +126,29 @@ struct esi_address_wait *esi_address_wait_begin(const void *address)
 
 bool esi_address_wait_sleep(struct esi_address_wait *wait, uint64_t until_ns)
 {
-    esi_binding_note_libc_wait(esi_worker_now(), esi_callers_find(wait->process) != 0);
+    esi_worker_note_errno_use(esi_worker_now());
     struct esi_process *self = esi_enter();
-    self->holds_no_lock = true;
+    esi_libc_wait_set(self, ESI_LIBC_WAIT_EXITS);
     while (!wait->is_woken && esi_clock_now_ns() < until_ns)
         esi_wait(self, until_ns);
-    self->holds_no_lock = false;
-    esi_worker_now()->use.address &= (uint8_t)~ESI_ADDRESS_KEPT;
+    esi_libc_wait_set(self, ESI_LIBC_WAIT_NONE);
+    esi_disown(self, wait, wait_destroy);
+    const bool is_woken = wait_free(wait);
     esi_leave();
-    return atomic_exchange(&wait->is_woken, false);
+    return is_woken;
 }
 
-void esi_address_wait_end(struct esi_address_wait *wait)
+void esi_address_wait_cancel(struct esi_address_wait *wait)
 {
     struct esi_process *self = esi_enter_in_place();
     if (!self) /* it is stranded, and its end frees the record */
         return;
     esi_disown(self, wait, wait_destroy);
-    wait_free(wait);
+    wait_abandon(wait);
     esi_leave();
 }
 
 /* ---- waking ---- */
-
-/* `address` NULL: any. */
-static void bucket_wake(struct bucket *bucket, const void *address, bool wakes_all)
-{
-    pthread_mutex_lock(&lock);
-    ESI_LIST_EACH(it, &bucket->waits)
-    {
-        struct esi_address_wait *wait = ESI_CONTAINER_OF(it, struct esi_address_wait, in_bucket);
-        if ((address && wait->address != address) || wait->is_woken)
-            continue;
-        wait->is_woken = true;
-        esi_wake(wait->process);
-        if (!wakes_all)
-            break;
-    }
-    pthread_mutex_unlock(&lock);
-}
 
 ESI_CHECK_CODE bool esi_address_wake(const void *address, bool wakes_all, bool may_lock)
 {

@@ -6,11 +6,16 @@
 
 struct esi_address_wait;
 
-/* A wait has three steps, all by the process itself, outside the runtime. A wake-up after
- * the first step is not lost. The second returns whether there was one before `until_ns`. NULL: no memory. */
+/* Registers the calling process. A wake-up after this call is not lost. NULL: no memory. Call this function and the
+ * next two from the process itself, outside the runtime. */
 struct esi_address_wait *esi_address_wait_begin(const void *address);
+
+/* Sleeps until a wake-up or `until_ns`, and frees `wait`. True: there was a wake-up. If the process is killed
+ * meanwhile, its wake-up goes to the next waiter. */
 bool esi_address_wait_sleep(struct esi_address_wait *wait, uint64_t until_ns);
-void esi_address_wait_end(struct esi_address_wait *wait);
+
+/* Frees `wait` without sleeping. Its wake-up, if there was one, goes to the next waiter. */
+void esi_address_wait_cancel(struct esi_address_wait *wait);
 
 /* Wakes the process that has waited longest, or all. Any thread; a signal handler unless it `may_lock`. False: the
  * caller must wake the watchdog, which does the rest. */

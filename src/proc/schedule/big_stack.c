@@ -5,11 +5,12 @@
  * the process can be preempted there as anywhere else. The original stack stays unchanged. The process
  * owns it, as by es_own(), so that it is also given back when the process ends on the big stack. */
 #include "platform/clock.h"
+#include "proc/affinity/callers.h"
 #include "proc/fault/abrupt_end.h"
+#include "proc/libc/ctype_cells.h"
 #include "proc/process/own.h"
 #include "proc/process/process.h"
 #include "proc/process/stack_quarantine.h"
-#include "proc/schedule/callers.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -113,6 +114,7 @@ static es_err visit_stack(const char *call, size_t size_bytes, struct visit what
                  error == ES_EINVAL ? "more than a stack may have (64 MiB)" : es_strerror(error));
     }
     esi_leave();
+    esi_ctype_cells_update(); /* the function may have changed the locale */
     return error;
 }
 

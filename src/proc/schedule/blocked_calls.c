@@ -7,10 +7,10 @@
 #include <sys/syscall.h>
 #include "backtrace/module.h"
 #include "backtrace/search.h"
+#include "proc/affinity/affinity.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
 #include "proc/node/node.h"
-#include "proc/schedule/blocking_section.h"
 
 /* A wrapper of a system call takes up to four frames of libc, and a sanitizer adds one. With more, libc waits for
  * its own socket, as in getaddrinfo(). */
@@ -85,7 +85,7 @@ call_find_cause(const struct esi_worker *w, const struct esi_blocked_call *call,
         return ESI_BLOCKED_IN_OPENSSL;
     if (call->socket_library[0])
         return ESI_BLOCKED_IN_OTHER;
-    return w->current->is_in_section ? ESI_BLOCKED_IN_SECTION : ESI_BLOCKED_NOT_REDIRECTED;
+    return esi_is_in_blocking(w->current) ? ESI_BLOCKED_IN_SECTION : ESI_BLOCKED_NOT_REDIRECTED;
 }
 
 static void call_read_libraries(struct esi_blocked_call *call, const struct esi_worker *w, int fd,
@@ -111,6 +111,7 @@ static void call_read(struct esi_worker *w, void *argument)
     struct esi_frame frame;
     uintptr_t arguments[ESI_SYSTEM_CALL_ARGUMENTS];
     call->id = p->id;
+    call->is_in_section = esi_is_in_blocking(p) && (esi_worker_is_dedicated(w) || !esi_spares_are_at_limit());
     call->name = atomic_load_explicit(&p->name, memory_order_relaxed);
     call->system_call = esi_system_call_read(w->tid, &frame, arguments);
     if (call->system_call == ESI_SYSTEM_CALL_HIDDEN)
@@ -123,8 +124,7 @@ static void call_read(struct esi_worker *w, void *argument)
 
 bool esi_blocked_call_read(struct esi_worker *w, struct esi_blocked_call *out)
 {
-    *out =
-        (struct esi_blocked_call){.is_in_section = esi_worker_is_reserved(w) && !esi_spares_are_at_limit()};
+    *out = (struct esi_blocked_call){0};
     if (!esi_worker_look_at(w, call_read, out) || !out->place)
         return false;
     esi_label_get(out->id, out->label);

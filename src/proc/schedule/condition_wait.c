@@ -1,7 +1,7 @@
 /* proc/schedule/condition_wait.c - replaces the waits and the wake-ups of condition variables and semaphores.
  *
- * A wake-up goes to libc and to the waiting processes. One that comes from another OS process is not seen, so a
- * process looks again after a time. POSIX lets a wait for a condition variable return without a cause. */
+ * A wake-up goes to libc and to the emulated waits. One that comes from another OS process is not seen, so an
+ * emulated wait checks again after a time. POSIX lets a wait for a condition variable return without a cause. */
 #include "proc/schedule/condition_wait.h"
 
 #include <errno.h>
@@ -9,14 +9,16 @@
 #include <sys/param.h>
 #include <threads.h>
 #include "platform/clock.h"
+#include "proc/affinity/affinity.h"
+#include "proc/affinity/callers.h"
+#include "proc/affinity/dedicated.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/check.h"
-#include "proc/node/fork.h"
 #include "proc/node/node.h"
 #include "proc/schedule/address_wait.h"
-#include "proc/schedule/binding.h"
-#include "proc/schedule/callers.h"
 #include "proc/schedule/enter.h"
+#include "proc/schedule/route.h"
+#include "proc/schedule/schedule.h"
 
 #define CONDITION_CHECK_NS ESI_NS_PER_S
 #define SEMAPHORE_CHECK_NS (100 * ESI_NS_PER_MS)
@@ -24,19 +26,71 @@
 /* Only glibc knows the clock of a condition variable. */
 enum { CLOCK_UNKNOWN = -1 };
 
-/* relaxed: this thread writes both words. */
-ESI_CHECK_INLINE bool wait_spares_thread(uint32_t lock_count, const void *caller)
+/* ---- the choice ---- */
+
+enum wait_kind { WAIT_PLAIN, WAIT_DEDICATED, WAIT_EMULATED };
+
+static bool wait_may_be_emulated(const struct esi_process *self, uint32_t lock_count, const void *caller)
 {
-    const struct esi_worker *w = esi_worker_now();
-    if (!w || !esi_worker_has_bound(w) || atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
+    const struct esi_worker *w = self->last_worker;
+    if (w->use.lock_count != lock_count || self->is_doomed)
         return false;
-    const struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
-    if (w->use.lock_count != lock_count || self->is_doomed || esi_fork_is_copy())
+    if (esi_is_in_blocking(self) && !w->scheduler && !esi_worker_is_shared(w, self)) /* it delays no other */
         return false;
     const unsigned callers = esi_callers_find(self);
-    if (callers & (ESI_CALLER_LOCKING | ESI_CALLER_THREAD_STATE))
+    if (callers & (ESI_CALLER_LOCKING | ESI_CALLER_OWN_STATE))
         return false;
     return !(callers & ESI_CALLER_UNNAMED) || esi_module_kind_of((uintptr_t)caller) == ESI_MODULE_MARKED;
+}
+
+/* A kill terminates the program's own code at a wait. It cannot do that in libc. relaxed: the flag is a hint. */
+static bool wait_must_exit(struct esi_process *self)
+{
+    if (!(atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT) || self->is_ending)
+        return false;
+    return !(esi_callers_find(self) & ESI_CALLER_LIBRARY) && esi_signals_must_end(self);
+}
+
+static bool wait_dedicate_thread(struct esi_worker *w, struct esi_process *self)
+{
+    if (esi_worker_is_shared(w, self) || !esi_dedicated_begin(w) || !esi_route_before_blocking(w))
+        return false;
+    esi_worker_show_resident(w, self, self->affinity);
+    w->use.awaited = ESI_AWAITED_CONDITION;
+    return true;
+}
+
+/* The caller is about to wait, and holds `lock_count` locks for that. */
+static __attribute__((noinline)) enum wait_kind wait_choose(uint32_t lock_count, const void *caller)
+{
+    struct esi_process *self = esi_enter_in_place();
+    if (!self)
+        return WAIT_PLAIN;
+    const int saved_errno = esi_errno_get();
+    enum wait_kind kind = WAIT_PLAIN;
+    if (!wait_must_exit(self) && wait_dedicate_thread(self->last_worker, self))
+        kind = WAIT_DEDICATED;
+    else if (wait_may_be_emulated(self, lock_count, caller))
+        kind = WAIT_EMULATED;
+    esi_errno_set(saved_errno);
+    esi_leave();
+    return kind;
+}
+
+/* relaxed: this thread writes the word. */
+ESI_CHECK_INLINE bool wait_is_of_process(void)
+{
+    const struct esi_worker *w = esi_worker_now();
+    return w && !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) && !esi_node_has_one_thread();
+}
+
+/* A process that was killed meanwhile has used up a wake-up, and is about to take what it has waited for. It gets to
+ * its es_own() instead of exiting at the unlock. */
+ESI_CHECK_INLINE void wait_finish_dedicated(void)
+{
+    struct esi_worker *w = esi_worker_now();
+    w->use.awaited = ESI_AWAITED_NOTHING;
+    w->use.is_kill_due = false;
 }
 
 /* Returns the time until `end`, at most `max_ns`. 0: it has come or is not valid, and libc gives the result. */
@@ -70,11 +124,10 @@ static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t 
         return false;
     *result = is_c11 ? mtx_unlock(mutex) : pthread_mutex_unlock(mutex);
     if (*result != 0) {
-        esi_address_wait_end(wait);
+        esi_address_wait_cancel(wait);
         return false;
     }
     const bool is_woken = esi_address_wait_sleep(wait, esi_clock_now_ns() + left_ns);
-    esi_address_wait_end(wait);
     *result = is_c11 ? mtx_lock(mutex) : pthread_mutex_lock(mutex);
     if (*result == 0 && !is_woken && time_left_ns(clock, end, 1) == 0)
         *result = is_c11 ? thrd_timedout : ETIMEDOUT;
@@ -83,25 +136,35 @@ static bool condition_wait(void *condition, void *mutex, bool is_c11, clockid_t 
 
 /* ---- semaphores ---- */
 
+static bool semaphore_take(sem_t *semaphore)
+{
+    const int saved_errno = esi_errno_get();
+    const bool is_taken = sem_trywait(semaphore) == 0;
+    esi_errno_set(saved_errno);
+    return is_taken;
+}
+
 /* False: libc must wait, or report the timeout or the error. */
 static bool semaphore_wait(sem_t *semaphore, clockid_t clock, const struct timespec *end)
 {
-    const int saved_errno = esi_errno_get();
-    struct esi_address_wait *wait = esi_address_wait_begin(semaphore);
-    if (!wait)
-        return false;
-    bool is_taken = false;
-    for (uint64_t pause_ns = ESI_NS_PER_MS; !is_taken; pause_ns = MIN(2 * pause_ns, SEMAPHORE_CHECK_NS)) {
+    for (uint64_t pause_ns = ESI_NS_PER_MS;; pause_ns = MIN(2 * pause_ns, SEMAPHORE_CHECK_NS)) {
         const uint64_t left_ns = time_left_ns(clock, end, pause_ns);
-        if (left_ns == 0)
-            break;
-        is_taken = sem_trywait(semaphore) == 0;
-        if (!is_taken)
-            esi_address_wait_sleep(wait, esi_clock_now_ns() + left_ns);
+        struct esi_address_wait *wait = left_ns ? esi_address_wait_begin(semaphore) : NULL;
+        if (!wait)
+            return semaphore_take(semaphore);
+        if (semaphore_take(semaphore)) {
+            esi_address_wait_cancel(wait);
+            return true;
+        }
+        esi_address_wait_sleep(wait, esi_clock_now_ns() + left_ns);
     }
-    esi_address_wait_end(wait);
-    esi_errno_set(saved_errno);
-    return is_taken;
+}
+
+/* A call that returns immediately needs no thread. */
+static bool semaphore_is_available(sem_t *semaphore)
+{
+    int value = 0;
+    return sem_getvalue(semaphore, &value) == 0 && value > 0;
 }
 
 /* ---- the replacements ---- */
@@ -111,7 +174,7 @@ typedef int call(void *a, void *b, void *c, void *d);
 #define CLOCK(argument) ((clockid_t)(intptr_t)(argument))
 
 /* clang-format off */
-/* The function, the number of locks that its caller holds, and the wait of the process. */
+/* The function, the number of locks that its caller holds (0 for a semaphore), and its emulation. */
 #define WAITS(X) \
     X(pthread_cond_wait, 1, condition_wait(a, b, false, CLOCK_UNKNOWN, NULL, &result)) \
     X(pthread_cond_timedwait, 1, condition_wait(a, b, false, CLOCK_UNKNOWN, c, &result)) \
@@ -132,13 +195,20 @@ typedef int call(void *a, void *b, void *c, void *d);
     X(sem_post, false, esi_worker_now() != NULL)
 /* clang-format on */
 
-#define DEFINE_WAIT(name, lock_count, waits)                                                         \
-    static esi_function *original_##name;                                                            \
-    static ESI_CHECK_CODE int shared_##name(void *a, void *b, void *c, void *d)                      \
-    {                                                                                                \
-        int result = 0;                                                                              \
-        const bool is_done = wait_spares_thread(lock_count, __builtin_return_address(0)) && (waits); \
-        return is_done ? result : ((call *)original_##name)(a, b, c, d);                             \
+#define DEFINE_WAIT(name, lock_count, emulation)                                          \
+    static esi_function *original_##name;                                                 \
+    static ESI_CHECK_CODE int shared_##name(void *a, void *b, void *c, void *d)           \
+    {                                                                                     \
+        if (!wait_is_of_process() || ((lock_count) == 0 && semaphore_is_available(a)))    \
+            return ((call *)original_##name)(a, b, c, d);                                 \
+        const enum wait_kind kind = wait_choose(lock_count, __builtin_return_address(0)); \
+        int result = 0;                                                                   \
+        if (kind == WAIT_EMULATED && (emulation))                                         \
+            return result;                                                                \
+        result = ((call *)original_##name)(a, b, c, d);                                   \
+        if (kind == WAIT_DEDICATED)                                                       \
+            wait_finish_dedicated();                                                      \
+        return result;                                                                    \
     }
 WAITS(DEFINE_WAIT)
 
@@ -159,7 +229,7 @@ WAKES(DEFINE_WAKE)
 static const struct esi_import condition_rows[] = {WAITS(ROW) WAKES(ROW){.name = NULL}};
 
 const struct esi_layer esi_condition_layer = {
-    .purpose = "leaves the thread to the processes that are bound to it",
+    .purpose = "dedicates the thread to the waiter; past the limit, makes only the process wait",
     .scope = ESI_SCOPE_ALL,
     .rows = condition_rows,
 };

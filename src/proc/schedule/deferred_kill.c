@@ -2,11 +2,10 @@
 #include "proc/schedule/deferred_kill.h"
 
 #include "platform/clock.h"
-#include "platform/context.h"
 #include "platform/thread_clock.h"
-#include "proc/fault/library_frame.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/schedule/library_wait.h"
 
 /* The grace period in a simulated world, whose clock does not advance meanwhile. */
 enum { SIMULATED_CALLS_MAX = 10000 };
@@ -50,7 +49,7 @@ bool esi_kill_defer_interrupt(struct esi_worker *w, uintptr_t pc, bool is_below_
 /* A suspended process waits, and a redirected call has its own rules: library_wait.h. */
 static bool process_may_continue(const struct esi_process *p)
 {
-    return !p->is_doomed && !p->suspend_count && !p->waits_in_library;
+    return !p->is_doomed && !p->suspend_count && !esi_waits_in_library(p);
 }
 
 /* Is the time slice over, on a scheduler that would stall for the rest of the grace period? */
@@ -79,7 +78,7 @@ __attribute__((noinline)) bool esi_kill_defer_pending(struct esi_process *self)
 {
     struct esi_worker *w = esi_worker_here();
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
-    if (!process_may_continue(self) || !esi_library_frame_find(&at, esi_span_of(self)))
+    if (!process_may_continue(self) || !esi_callers_at(&at, esi_span_of(self)).library)
         return false;
     if (!esi_kill_is_deferred(w) && !esi_signals_must_end(self))
         return false;
@@ -101,10 +100,7 @@ bool esi_is_preempted_below_library(const struct esi_process *p)
         return false;
     if (!process_may_continue(p) || !p->fiber.stack || !p->fiber.sp || p->is_hibernated != ESI_AWAKE)
         return false;
-    struct esi_frame at = {.is_call = true};
-    if (!esi_context_place(p->fiber.sp, &at.pc, &at.sp, &at.fp))
-        return false;
-    return esi_library_frame_find(&at, esi_span_of(p)) != 0;
+    return esi_callers_of_fiber(&p->fiber).library != 0;
 }
 
 /* Only signals that were examined are handled. The flags are cleared first, as in esi_signals_take(), so a later
@@ -118,6 +114,16 @@ void esi_kill_defer_resume(struct esi_worker *w, struct esi_process *p)
         esi_signals_take(p, ESI_BUDGET);
     if (p->taken)
         p->flags |= SIGNAL_FLAGS;
+}
+
+bool esi_kill_is_pending(struct esi_process *p)
+{
+    if (p->is_doomed || p->is_ending)
+        return true;
+    /* seq_cst: as in the handler of the kill signal: the flag is cleared before the inbox is read, and a
+     * signal that is pushed after that sets it again. */
+    atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
+    return esi_signals_must_end(p);
 }
 
 void esi_kill_deliver(struct esi_process *self)

@@ -9,6 +9,7 @@
 #ifndef PROC_SCHEDULE_DEFERRED_KILL_H
 #define PROC_SCHEDULE_DEFERRED_KILL_H
 
+#include "proc/affinity/callers.h"
 #include "proc/schedule/worker.h"
 
 /* relaxed, here and below: the worker writes `slice` and `deferred_slice`, and reads `overdue_slice` again at each
@@ -45,6 +46,10 @@ bool esi_is_preempted_below_library(const struct esi_process *p);
 /* Handles the signals of such a process before `worker` resumes it, unless one of them is fatal. */
 void esi_kill_defer_resume(struct esi_worker *worker, struct esi_process *p);
 
+/* Is `p` doomed, or does a fatal signal wait? If not, ESI_FLAG_EXIT_SENT is cleared and the next check starts afresh.
+ * On behalf of `p`, or while its worker is caught outside the runtime. */
+bool esi_kill_is_pending(struct esi_process *p);
+
 /* Handles the signals of `self` up to a fatal one, which dooms it. The process itself, in the runtime. */
 void esi_kill_deliver(struct esi_process *self);
 
@@ -53,6 +58,14 @@ static inline void esi_kill_deliver_deferred(const struct esi_worker *worker, st
 {
     if (__builtin_expect(esi_kill_is_deferred(worker), 0))
         esi_kill_deliver(self);
+}
+
+/* Must the process keep running in a call that need not wait? It does while it may hold a lock of its thread. */
+static inline bool esi_must_continue(const struct esi_worker *worker, struct esi_process *self)
+{
+    if (worker->use.lock_count > 0 || (esi_callers_find(self) & ESI_CALLER_LOCKING))
+        return true;
+    return esi_kill_defer_yield(self);
 }
 
 #endif

@@ -1,5 +1,5 @@
 /* enter.c - enters and leaves the runtime. */
-#include "proc/schedule/callers.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"

@@ -6,6 +6,7 @@
 #define PROC_SCHEDULE_ENTER_H
 
 #include "platform/barrier.h"
+#include "platform/random.h"
 #include "proc/schedule/worker.h"
 
 /* Returns the calling worker thread, loaded again at each call. A compiler may keep the address of a
@@ -54,6 +55,38 @@ static inline __attribute__((always_inline)) void esi_leave_here(void)
     /* release: what this thread did in the runtime is done before another thread may treat it as running
      * user code. */
     atomic_store_explicit(&esi_worker_now()->in_runtime, 0, memory_order_release);
+}
+
+/* Returns the index of the calling process's scheduler, or ESI_NO_SCHEDULER. In the runtime. */
+static inline __attribute__((always_inline)) int esi_scheduler_index_here(void)
+{
+    const struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
+    return __builtin_expect(scheduler != NULL, 1) ? scheduler->index : ESI_NO_SCHEDULER;
+}
+
+static inline int esi_scheduler_count(void)
+{
+    return esi_node.scheduler_count;
+}
+
+/* As esi_random_u64(), but faster. The process itself, in the runtime. */
+static inline uint64_t esi_random_here(void)
+{
+    struct esi_scheduler *scheduler = esi_worker_now()->scheduler;
+    return scheduler ? esi_random_next(&scheduler->random) : esi_random_u64();
+}
+
+/* Would a yield run other processes on this thread, and at most `count_max` from the queue? The process itself, in
+ * the runtime. relaxed: the length is a hint. */
+static inline bool esi_yield_is_short(int32_t count_max)
+{
+    const struct esi_worker *w = esi_worker_now();
+    if (!w->scheduler)
+        return false;
+    const int32_t count = atomic_load_explicit(&w->scheduler->runq.length, memory_order_relaxed);
+    if (count > count_max || (count == 0 && !w->scheduler->next))
+        return false;
+    return !w->use.lock_count; /* the holder of a lock would keep the thread */
 }
 
 #endif

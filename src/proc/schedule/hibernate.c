@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "platform/stack_protect.h"
 #include "platform/valgrind.h"
+#include "proc/affinity/affinity.h"
 #include "proc/schedule/worker.h"
 #include "term/print.h"
 
@@ -189,7 +190,7 @@ void esi_hibernate_await_watchdog(const struct esi_stack *stack)
 
 void esi_hibernate_stack(struct esi_process *p)
 {
-    if (p->frame_refs || p->pin_count || how(p) != ESI_AWAKE)
+    if (p->frame_refs || (p->affinity & ~ESI_AFFINITY_ERRNO) || how(p) != ESI_AWAKE)
         return;
     struct esi_stack *stack = p->fiber.stack;
     const void *sp = p->fiber.sp;

@@ -212,7 +212,7 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
         break;
     case ESI_REQUEST_FREE_THREAD:
         esi_show(p, ES_STATE_RUNNABLE);
-        esi_life.needs_thread(p);
+        esi_make_runnable(p, true);
         break;
     case ESI_REQUEST_BORROWERS:
         esi_borrowers_park(p);

@@ -1,14 +1,14 @@
-/* library_wait.c - decides whether a redirected call may wait, binds its process, and lets a killed one go on. */
+/* library_wait.c - decides whether a redirected call may wait, and lets a killed process go on. */
 #include "proc/schedule/library_wait.h"
 
 #include "base/uninterrupted.h"
+#include "proc/affinity/affinity.h"
+#include "proc/affinity/callers.h"
 #include "proc/fault/panic.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
-#include "proc/schedule/binding.h"
-#include "proc/schedule/callers.h"
 #include "proc/schedule/enter.h"
-#include "proc/schedule/foreign.h"
+#include "proc/schedule/route.h"
 #include "proc/schedule/schedule.h"
 
 /* libcurl makes up to ten calls before it gives up. */
@@ -47,7 +47,7 @@ enum esi_library_mode esi_library_mode(void)
     struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!self || esi_node.is_sim || esi_fork_is_copy())
         return ESI_LIBRARY_BLOCKS;
-    if (w->use.lock_count || self->is_in_section || self->is_deferring || library_is_ending(w, self))
+    if (w->use.lock_count || esi_is_in_blocking(self) || self->is_deferring || library_is_ending(w, self))
         return ESI_LIBRARY_BLOCKS;
 
     /* The library may run coroutines of its own. */
@@ -72,29 +72,25 @@ bool esi_library_charge(void)
 struct esi_process *esi_library_wait_begin(void)
 {
     struct esi_process *self = esi_enter_unscheduled();
-    const unsigned callers = esi_callers_find(self);
-    if (callers & ESI_CALLER_LOCKING) {
+    if (esi_callers_find(self) & ESI_CALLER_LOCKING) {
         esi_leave();
         return NULL;
     }
-    esi_binding_note_libc_wait(esi_worker_now(), callers != 0);
-    self->waits_in_library = !esi_process_was_stranded(self);
-    self->holds_no_lock = true;
+    esi_worker_note_errno_use(esi_worker_now());
+    esi_libc_wait_set(self, esi_process_was_stranded(self) ? ESI_LIBC_WAIT_EXITS : ESI_LIBC_WAIT_FAILS);
     return esi_enter(); /* it may have to wait for a scheduler */
 }
 
 /* The program's own code needs no failed call: it can end at any wait. */
 static __attribute__((noinline)) void library_end_unless_called(struct esi_process *self)
 {
-    if (!esi_frames_are_foreign(ESI_FRAME_OF_CALLER(), esi_span_of(self)))
+    if (!(esi_callers_find(self) & ESI_CALLER_LIBRARY))
         esi_end_now(self);
 }
 
 bool esi_library_wait_end(struct esi_process *self)
 {
-    esi_worker_now()->use.address &= (uint8_t)~ESI_ADDRESS_KEPT;
-    self->waits_in_library = false;
-    self->holds_no_lock = false;
+    esi_libc_wait_set(self, ESI_LIBC_WAIT_NONE);
     const bool is_killed = self->is_doomed;
     if (is_killed) {
         library_end_unless_called(self);
@@ -115,8 +111,27 @@ void esi_library_count_failure(void)
         esi_library_wait_end(self);
         return;
     }
-    self->waits_in_library = false;
+    esi_libc_wait_abandon(self);
+    if (esi_callers_find(self) & ESI_CALLER_UNNAMED) /* it may hold a lock that is not counted */
+        esi_libc_wait_set(self, ESI_LIBC_WAIT_NONE);
     self->was_interrupted = true;
-    self->holds_no_lock = !(esi_callers_find(self) & ESI_CALLER_UNNAMED);
     esi_end_now(self);
+}
+
+bool esi_library_block_begin(struct esi_process *self)
+{
+    if (esi_node.is_driven || esi_spares_are_at_limit())
+        return false;
+    const bool has_thread = esi_route_leave_shared_thread(self);
+    if (!has_thread || self->is_doomed)
+        return false;
+    esi_worker_now()->use.is_rare_call = true;
+    return true;
+}
+
+void esi_library_block_end(void)
+{
+    struct esi_worker *w = esi_worker_now();
+    if (w->use.is_rare_call)
+        w->use.is_rare_call = false;
 }

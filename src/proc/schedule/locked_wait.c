@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/place.h"
+#include "proc/schedule/worker.h"
 #include "term/print.h"
 
 /* False also when so many functions are known. */
@@ -37,7 +38,9 @@ __attribute__((noinline)) void esi_locked_wait_report(const struct esi_process *
     esi_log(
         ESI_LOG_WARNING,
         "process %s while it holds a lock of pthreads or stdio. That lock belongs to the thread, which now "
-        "runs other processes: it may let them in, or block them for good. Unlock before the wait, use "
-        "es_mutex, or put ES_BLOCKING { } around lock and unlock",
-        bytes);
+        "runs other processes because %s: it may let them in, or block them for good. Unlock before the "
+        "wait, or use "
+        "es_mutex",
+        bytes,
+        esi_node_has_one_thread() ? "the node has no other" : "the limit of dedicated threads is reached");
 }

@@ -1,4 +1,5 @@
-/* proc/schedule/locked_wait.h - logs that a process waits in a call of Engset while it holds a thread's lock. */
+/* proc/schedule/locked_wait.h - logs that a process waits in a call of Engset while it holds the lock of a
+ * thread that it shares. */
 #ifndef PROC_SCHEDULE_LOCKED_WAIT_H
 #define PROC_SCHEDULE_LOCKED_WAIT_H
 

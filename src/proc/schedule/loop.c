@@ -20,6 +20,7 @@
 #include "proc/node/outside.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
+#include "proc/schedule/worker_slots.h"
 
 static struct {
     struct esi_worker *worker;

@@ -1,40 +1,22 @@
-/* proc/schedule/retire.h - takes a worker thread out of service, because it may own a lock for ever, or because its
- * priority cannot be restored.
+/* proc/schedule/retire.h - takes a worker thread out of service, because an exiting process has abandoned a lock or
+ * a library's state in it.
  *
- * A recursive lock would let each later process on that thread into half-changed data. So the thread runs only
- * the processes that cannot go on elsewhere: those of es_pin(), and those that wait below foreign code. It
- * borrows a scheduler for each of their turns, and ends when none of them is left. */
+ * A recursive lock would let each later process on that thread into half-changed data. So the thread runs only its
+ * residents (route.h), and exits after the last of them (idle_workers.h). */
 #ifndef PROC_SCHEDULE_RETIRE_H
 #define PROC_SCHEDULE_RETIRE_H
 
+#include "proc/affinity/affinity.h"
 #include "proc/schedule/worker.h"
 
-/* The thread of a driven node is the program's, and a simulated world has only one. */
-static inline bool esi_threads_can_retire(void)
+/* Retires the calling worker. `self` stays on it until it has exited, since its destructors may need the lock. A node
+ * with a single thread cannot do this. In the runtime. */
+static inline void esi_retire_with(struct esi_worker *worker, struct esi_process *self)
 {
-    return !esi_node.is_driven && !esi_node.is_sim;
+    if (esi_node_has_one_thread())
+        return;
+    esi_affinity_acquire(self, ESI_AFFINITY_EXITING);
+    atomic_store_explicit(&worker->is_retiring, true, memory_order_relaxed);
 }
-
-/* From its next pick on `worker` retires (runnable.c). Call from: a worker, in the runtime. */
-void esi_retire_begin(struct esi_worker *worker);
-
-/* Waits while the watchdog gives the worker's scheduler to a spare or a new thread. If there is none, the worker
- * keeps it. Call from: any worker that holds a scheduler, in the runtime. */
-void esi_worker_await_successor(struct esi_worker *worker);
-
-/* A spare that is left over ends, unless a process must go on in its thread. Call from: that worker. */
-void esi_retire_unless_needed(struct esi_worker *worker);
-
-/* The following are for the retiring worker itself. */
-
-/* Takes a process that must run on this thread; NULL: none waits. The worker holds a scheduler. */
-struct esi_process *esi_retire_pick(struct esi_worker *worker);
-
-/* Has the watchdog give the worker's scheduler to another thread. False: there is no thread for it, and the
- * worker must serve the scheduler for now. */
-bool esi_retire_hand_over(struct esi_worker *worker);
-
-/* Waits for a while without a scheduler. Afterwards the worker may hold one again, or be retired. */
-void esi_retire_wait(struct esi_worker *worker);
 
 #endif

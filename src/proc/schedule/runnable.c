@@ -5,9 +5,7 @@
 #include "platform/clock.h"
 #include "platform/poller.h"
 #include "proc/node/node.h"
-#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/placement.h"
-#include "proc/schedule/retire.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
@@ -136,125 +134,7 @@ void esi_scheduler_update_placement(struct esi_scheduler *s, uint64_t now_ns)
         esi_rouse_one();
 }
 
-/* ---- pinned processes ---- */
-
-/* Asks a worker that holds a scheduler to give it to a spare one that has pinned processes to run. */
-void esi_want_a_scheduler(void)
-{
-    atomic_store_explicit(&esi_node.wanted, 1, memory_order_seq_cst);
-    esi_rouse_one();
-}
-
-/* The thread to which `p` was pinned is gone: any other thread may take it. If es_pin() had pinned it, no
- * other thread may run its code, and the one that takes it ends it (esi_has_lost_its_thread()). */
-static void unpin_lost(struct esi_process *p)
-{
-    if (p->pin_count) /* a stranded thread may come back, and must then be able to end */
-        esi_pin_end(p);
-    p->is_pinned = false;
-    p->last_worker = NULL;
-    esi_make_runnable(p, false);
-}
-
-/* Must `p` do without the thread of `w`? A stranded thread may come back, so a process that only its frames keep
- * there waits for it. Under pinned_lock. */
-static bool thread_is_lost_for(const struct esi_worker *w, const struct esi_process *p)
-{
-    esi_assert(!(w->is_retired && p->is_bound)); /* I2 of binding.h */
-    return w->is_retired || (w->is_stranded && p->pin_count);
-}
-
-/* `*why` is the worker's is_retired or is_stranded. */
-void esi_worker_orphan_pinned(struct esi_worker *w, bool *why)
-{
-    struct esi_list orphans;
-    esi_list_init(&orphans);
-    pthread_spin_lock(&w->pinned_lock);
-    *why = true; /* from now on esi_make_runnable_pinned() does the same */
-    ESI_LIST_EACH_SAFE(node, &w->pinned)
-    {
-        if (!thread_is_lost_for(w, ESI_CONTAINER_OF(node, struct esi_process, in_queue)))
-            continue;
-        esi_list_remove(node);
-        esi_list_push_back(&orphans, node);
-        atomic_fetch_sub_explicit(&w->pinned_count, 1, memory_order_relaxed);
-    }
-    pthread_spin_unlock(&w->pinned_lock);
-    while (!esi_list_is_empty(&orphans))
-        unpin_lost(ESI_CONTAINER_OF(esi_list_pop_front(&orphans), struct esi_process, in_queue));
-}
-
-void esi_make_runnable_pinned(struct esi_process *p)
-{
-    struct esi_worker *w = p->last_worker;
-    pthread_spin_lock(&w->pinned_lock);
-    if (thread_is_lost_for(w, p)) {
-        pthread_spin_unlock(&w->pinned_lock);
-        unpin_lost(p);
-        return;
-    }
-    esi_list_push_back(&w->pinned, &p->in_queue);
-    atomic_fetch_add_explicit(&w->pinned_count, 1, memory_order_seq_cst);
-    pthread_spin_unlock(&w->pinned_lock);
-    /* A hint: a thread that changes `holds` at this moment reads pinned_count afterwards. */
-    struct esi_scheduler *s = atomic_load_explicit(&w->holds, memory_order_seq_cst);
-    if (w == esi_worker_self()) /* without a scheduler it asks for one when it has joined the spares */
-        return;
-    if (s)
-        esi_scheduler_rouse(s);
-    else
-        esi_want_a_scheduler();
-}
-
-void esi_pin_begin(struct esi_process *self)
-{
-    if (self->pin_count++ > 0)
-        return;
-    self->is_pinned = true;
-    atomic_fetch_add_explicit(&self->last_worker->pin_holders, 1, memory_order_seq_cst);
-}
-
-void esi_pin_end(struct esi_process *self)
-{
-    esi_section_forget(self);
-    int32_t before = atomic_fetch_sub_explicit(&self->last_worker->pin_holders, 1, memory_order_seq_cst);
-    esi_assert(before > 0);
-    self->is_pinned = false;
-}
-
-void esi_section_leave(struct esi_process *self)
-{
-    esi_assert(self->pin_count > 0);
-    esi_section_forget(self);
-    if (--self->pin_count == 0)
-        esi_pin_end(self);
-}
-
-void esi_unpin_for_end(struct esi_process *p)
-{
-    if (p->extra->is_pinned_for_end && p->pin_count && --p->pin_count == 0)
-        esi_pin_end(p);
-    p->extra->is_pinned_for_end = false;
-}
-
-void esi_retire_begin(struct esi_worker *w)
-{
-    pthread_spin_lock(&w->pinned_lock);
-    if (!w->is_retired)
-        atomic_store_explicit(&w->is_retiring, true, memory_order_seq_cst);
-    pthread_spin_unlock(&w->pinned_lock);
-    /* A hint: a worker that gets a scheduler after this read sees the flag first. */
-    struct esi_scheduler *s = atomic_load_explicit(&w->holds, memory_order_seq_cst);
-    if (s) /* no process switches directly to the next one */
-        atomic_store_explicit(&s->ticked, 1, memory_order_relaxed);
-    if (w == esi_worker_self())
-        return;
-    if (s)
-        esi_scheduler_rouse(s);
-    esi_park_wake(&w->park);
-}
-
-/* ---- all processes ---- */
+/* ---- processes ---- */
 
 static __attribute__((noinline)) void runnable_bypass_next(struct esi_scheduler *s, struct esi_process *p)
 {
@@ -273,18 +153,14 @@ static __attribute__((noinline)) void runnable_bypass_next(struct esi_scheduler 
         rouse_for(s, 1, 1);
 }
 
-/* Queues a runnable process: on its thread if it is pinned, else on the caller's scheduler. A thread that
- * holds no scheduler uses the first one. */
+/* Queues a runnable process: on the caller's scheduler. A thread that holds no scheduler uses the first
+ * one. */
 void esi_make_runnable(struct esi_process *p, bool is_next)
 {
     esi_check(!esi_list_is_linked(&p->in_queue));
     esi_process_show(p, ES_STATE_RUNNABLE);
     struct esi_worker *w = esi_worker_here();
     struct esi_scheduler *s = w ? w->scheduler : NULL;
-    if (p->is_pinned) {
-        esi_make_runnable_pinned(p);
-        return;
-    }
     if (!s) {
         esi_runq_push(&esi_node.schedulers[0], p);
         esi_rouse_one();
@@ -358,14 +234,39 @@ void esi_events_queue(const struct esi_gathering *saved)
     rouse_for(s, count - 1, length - 1); /* the first one runs here */
 }
 
+/* `p` has returned from a blocking call, and its thread waits for a scheduler. That is an event like one of a
+ * descriptor. It goes to a scheduler that sleeps, if there is one. relaxed: a hint. */
+static __attribute__((noinline)) void runnable_after_blocking(struct esi_process *p)
+{
+    const int count = esi_node.scheduler_count, first = p->last_worker->index % count;
+    struct esi_scheduler *s = &esi_node.schedulers[first];
+    for (int i = 0; i < count; i++) {
+        struct esi_scheduler *other = &esi_node.schedulers[(first + i) % count];
+        if (atomic_load_explicit(&other->is_idle, memory_order_relaxed)) {
+            s = other;
+            break;
+        }
+    }
+    struct esi_list one;
+    int32_t put_count;
+    esi_list_init(&one);
+    esi_list_push_back(&one, &p->in_queue);
+    esi_runq_put_events(&s->runq, &one, &put_count);
+    rouse(s);
+}
+
 void esi_make_runnable_after_turn(struct esi_process *p)
 {
     struct esi_scheduler *s = esi_worker_here()->scheduler, *there = s;
+    if (!s && p->affinity) {
+        runnable_after_blocking(p);
+        return;
+    }
     if (esi_node.scheduler_count > 1 && s && p->budget <= 0) {
         /* A scheduler from which all else is stolen picks rarely. It must decide before `p` is stolen, too. */
         const uint64_t now_ns = esi_clock_now_ns();
         esi_scheduler_update_placement(s, now_ns);
-        there = p->is_pinned ? s : esi_placement_of_sender(s, now_ns);
+        there = p->affinity ? s : esi_placement_of_sender(s, now_ns);
     }
     if (there == s) {
         esi_make_runnable(p, false);

@@ -72,7 +72,6 @@ void esi_make_runnable(struct esi_process *p, bool is_next);
 void esi_make_runnable_after_turn(struct esi_process *p);
 /* For a new process: it takes the next slot if that is free, otherwise it goes into the run queue. */
 void esi_make_runnable_new(struct esi_process *p);
-void esi_make_runnable_pinned(struct esi_process *p);
 
 /* For a caller that wakes many processes at once. After esi_woken_gather() each of them takes the next slot
  * as usual, but those that lose it reach the run queue only in esi_woken_queue(): under one lock, and with at

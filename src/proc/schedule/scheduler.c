@@ -86,11 +86,6 @@ static struct esi_process *pop_pinned(struct esi_worker *w)
     return node ? ESI_CONTAINER_OF(node, struct esi_process, in_queue) : NULL;
 }
 
-struct esi_process *esi_worker_pop_pinned(struct esi_worker *w)
-{
-    return pop_pinned(w);
-}
-
 /* Returns the time. */
 static uint64_t fire_timers_now(struct esi_scheduler *s)
 {
@@ -179,12 +174,6 @@ static inline __attribute__((always_inline)) void look_around(struct esi_schedul
         esi_quiet_work_while_busy(&esi_sweep_job);
 }
 
-void esi_scheduler_look_around(struct esi_scheduler *s)
-{
-    atomic_store_explicit(&s->picks, s->picks + 1, memory_order_relaxed);
-    look_around(s);
-}
-
 /* The turn is over, but its process has sent several messages to the one in the next slot. That one gets a
  * turn of its own while they are in the cache. At most once between two processes of the queue, and
  * not before one that an event has woken. */
@@ -235,8 +224,6 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
     if (esi_node.is_sim) {
         p = draw(s);
         if (!p)
-            p = pop_pinned(w);
-        if (!p)
             return NULL;
         let_yields_take_time(s, p);
         p->budget = 1 + (int32_t)esi_random_below(&s->random, 64);
@@ -284,7 +271,6 @@ static bool something_came(struct esi_worker *w)
     if (esi_scheduler_waiting(w->scheduler))
         return true;
     return atomic_load_explicit(&w->pinned_count, memory_order_seq_cst) > 0 || w->scheduler->next ||
-           atomic_load_explicit(&esi_node.wanted, memory_order_seq_cst) ||
            atomic_load_explicit(&esi_node.state, memory_order_seq_cst) == ESI_NODE_STOPPED;
 }
 

@@ -19,9 +19,6 @@ void esi_runq_push_all(struct esi_scheduler *scheduler, struct esi_list *list);
  * one; NULL: none. */
 struct esi_process *esi_scheduler_pick(struct esi_worker *worker);
 
-/* Takes a process that only `worker` may run; NULL: none. The worker. */
-struct esi_process *esi_worker_pop_pinned(struct esi_worker *worker);
-
 /* After so many slices the scheduler reads the clock and the poller, even if the watchdog's tick did not ask
  * for it: 10 us of the shortest slices. */
 enum { ESI_SLICES_A_LOOK = 128 };
@@ -39,9 +36,7 @@ static inline struct esi_process *esi_scheduler_take_next(struct esi_worker *w)
 {
     struct esi_scheduler *s = w->scheduler;
     if (!esi_next_may_run(s) || s->slices + 1 >= ESI_SLICES_A_LOOK ||
-        atomic_load_explicit(&s->ticked, memory_order_relaxed) ||
-        atomic_load_explicit(&w->pinned_count, memory_order_relaxed) ||
-        atomic_load_explicit(&esi_node.wanted, memory_order_relaxed))
+        atomic_load_explicit(&s->ticked, memory_order_relaxed) || esi_worker_has_residents(w))
         return NULL;
     s->slices++;
     atomic_store_explicit(&s->picks, s->picks + 1, memory_order_relaxed);
@@ -75,9 +70,6 @@ void esi_scheduler_update_placement(struct esi_scheduler *scheduler, uint64_t no
  * time that one of them is seen waiting. So is the queue of one that keeps (placement.h), and a queue
  * that is locked while its holder does not come back. A hint. */
 bool esi_scheduler_has_backlog(struct esi_scheduler *scheduler);
-
-/* Counts a pick, and now and then reads the clock and the poller: for a holder that picks a process itself. */
-void esi_scheduler_look_around(struct esi_scheduler *scheduler);
 
 /* Fires the timers that are due. The holder. */
 void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns);

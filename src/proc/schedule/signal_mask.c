@@ -3,6 +3,7 @@
 #include <errno.h>
 #include "proc/fault/fault.h"
 #include "proc/libc/check.h"
+#include "proc/libc/ctype_cells.h"
 #include "proc/libc/registry.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/thread_settings.h"
@@ -73,6 +74,8 @@ locale_t es_uselocale(locale_t locale)
         esi_leave();
     if (!has_memory)
         *es_errno() = ENOMEM;
+    if (self && locale)
+        esi_ctype_cells_update();
     return before;
 }
 
@@ -86,7 +89,10 @@ static ESI_CHECK_CODE locale_t library_uselocale(locale_t locale)
         thread_settings_of(self);
         esi_leave();
     }
-    return ((__typeof__(uselocale) *)original_uselocale)(locale);
+    locale_t before = ((__typeof__(uselocale) *)original_uselocale)(locale);
+    if (self)
+        esi_ctype_cells_update();
+    return before;
 }
 
 static const struct esi_import locale_rows[] = {

@@ -15,14 +15,12 @@ static inline void esi_show(struct esi_process *p, es_state state)
 }
 
 /* From now on `w` runs `p`. Call from: the worker. */
-static inline void esi_slice_begin(struct esi_worker *w, struct esi_process *p)
+static inline __attribute__((always_inline)) void esi_slice_begin(struct esi_worker *w, struct esi_process *p)
 {
     /* relaxed: the watchdog reads both as hints and decides under barriers. */
     atomic_store_explicit(&w->current, p, memory_order_relaxed);
     atomic_store_explicit(&w->slice, w->slice + 1, memory_order_relaxed);
     p->last_worker = w;
-    if (__builtin_expect(p->is_pinned && !p->pin_count, 0))
-        p->is_pinned = p->is_bound;
     __builtin_memset(&w->use, 0, sizeof w->use);
     esi_show(p, ES_STATE_RUNNING);
     /* From now on the process checks what it waits for. An earlier wake-up is used up; a later one keeps the

@@ -105,8 +105,7 @@ static bool search_may_go_on(struct esi_worker *w)
     const int32_t spinning = atomic_load_explicit(&esi_node.spinning, memory_order_relaxed);
     return idle >= esi_node.surplus_count && idle + spinning < esi_node.scheduler_count &&
            !esi_scheduler_waiting(w->scheduler) &&
-           !atomic_load_explicit(&w->pinned_count, memory_order_relaxed) &&
-           !atomic_load_explicit(&esi_node.wanted, memory_order_relaxed);
+           !atomic_load_explicit(&w->pinned_count, memory_order_relaxed);
 }
 
 /* S1. relaxed: a thread that misses the new count wakes a scheduler without need. */

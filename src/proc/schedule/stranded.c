@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 #include "base/assert.h"
+#include "proc/schedule/library_wait.h"
 
 /* A worker's `handover` and the node's lock are taken under it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -64,9 +65,19 @@ static void stranded_reopen(struct esi_process *p)
     /* relaxed: esi_inbox_open() publishes both. The watchdog must not interrupt the destructors. */
     atomic_fetch_or_explicit(&p->origin, ESI_ORIGIN_STRANDED, memory_order_relaxed);
     atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_relaxed);
-    p->waits_in_library = false; /* it has ended for the others: its code must not go on */
+    esi_libc_wait_abandon(p); /* it has ended for the others: its code must not go on */
     esi_process_show(p, ES_STATE_RUNNING);
     esi_inbox_open(&p->inbox);
+}
+
+void esi_stranded_lock_resources(const struct esi_process *p)
+{
+    pthread_mutex_lock(&p->last_worker->handover);
+}
+
+void esi_stranded_unlock_resources(const struct esi_process *p)
+{
+    pthread_mutex_unlock(&p->last_worker->handover);
 }
 
 void esi_stranded_come_back(struct esi_worker *w)

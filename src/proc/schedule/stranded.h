@@ -24,4 +24,8 @@ bool esi_stranded_abandon(struct esi_worker *worker);
 void esi_stranded_lock(void);
 void esi_stranded_unlock(void);
 
+/* The watchdog changes the resources of `p` until it has stranded it. It does not between these calls. */
+void esi_stranded_lock_resources(const struct esi_process *p);
+void esi_stranded_unlock_resources(const struct esi_process *p);
+
 #endif

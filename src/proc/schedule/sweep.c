@@ -17,13 +17,13 @@
  *   a job of a blocking thread      its block may point into the stack
  *   uses a mutex on its own stack   the other users would fault, and no process could unlock it
  *   foreign code on the stack       a library may have given the stack's address to other threads
- *   pinned                          as in es_hibernate()
+ *   it keeps its thread             as in es_hibernate()
  *   at its end, or doomed           it goes on without a restore of the stack */
 
 #include <stdatomic.h>
 #include "platform/clock.h"
 #include "proc/node/node.h"
-#include "proc/schedule/foreign.h"
+#include "proc/affinity/callers.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/hibernate_time.h"
 #include "proc/process/mutex.h"
@@ -93,9 +93,9 @@ static bool sweep_sees_local_mutex(struct esi_process *p)
 /* This thread holds `p`. Its stack stays during a wait in a function of libc: threads may use it. */
 static bool may_hibernate(struct esi_process *p)
 {
-    return p->fiber.stack && !p->frame_refs && !p->pin_count && !p->call && !p->is_ending && !p->is_doomed &&
-           !p->taken && !p->turning && !p->waits_in_library && !p->holds_no_lock && !sweep_sees_job(p) &&
-           !sweep_sees_local_mutex(p) && !esi_stands_in_foreign_code(p);
+    return p->fiber.stack && !p->frame_refs && !p->affinity && !p->call && !p->is_ending && !p->is_doomed &&
+           !p->taken && !p->turning && !p->libc_wait && !sweep_sees_job(p) && !sweep_sees_local_mutex(p) &&
+           !(esi_callers_of_fiber(&p->fiber).kinds & ESI_CALLER_LIBRARY);
 }
 
 static bool sweep_finds_due(const struct esi_process *p, uint64_t now)

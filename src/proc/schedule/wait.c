@@ -5,14 +5,12 @@
  * arrives there then does what the one that left asked for (esi_arrived). */
 #include "platform/clock.h"
 #include "platform/stack_announce.h"
+#include "proc/affinity/affinity.h"
+#include "proc/affinity/dedicated.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
-#include "proc/schedule/binding.h"
-#include "proc/schedule/blocking_section.h"
-#include "proc/schedule/callers.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
-#include "proc/schedule/foreign.h"
 #include "proc/schedule/locked_wait.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
@@ -21,15 +19,14 @@
 #include "proc/schedule/worker.h"
 
 /* May `q` run without a check by the worker's loop? */
-static inline bool is_plainly_ready(struct esi_worker *w, struct esi_process *q)
+static inline bool is_plainly_ready(struct esi_process *q)
 {
     /* One branch for conditions that are rare. */
-    uintptr_t hindrances = (uintptr_t)q->taken | (uintptr_t)q->turning | q->is_pinned |
+    uintptr_t hindrances = (uintptr_t)q->taken | (uintptr_t)q->turning | q->affinity |
                            q->has_thread_settings | q->is_doomed | q->is_ending | q->suspend_count;
     return !hindrances && (q->fiber.stack || !q->react) &&
            !(atomic_load_explicit(&q->flags, memory_order_relaxed) & (ESI_FLAG_SIGNALS | ESI_FLAG_WOKEN)) &&
-           !atomic_load_explicit(&q->is_hibernated, memory_order_relaxed) &&
-           (q->last_worker == w || !q->fiber.stack || !esi_stands_in_foreign_code(q));
+           !atomic_load_explicit(&q->is_hibernated, memory_order_relaxed);
 }
 
 /* Returns where to switch to: the process in the next slot, which from now on is the running one, or the
@@ -41,10 +38,8 @@ static inline __attribute__((always_inline)) struct esi_fiber *wait_leave_for(st
     struct esi_process *q = w->scheduler ? esi_scheduler_take_next(w) : NULL;
     if (!q)
         return &w->fiber;
-    if (__builtin_expect(
-            !is_plainly_ready(w, q) ||
-                (!q->fiber.stack && (esi_worker_has_bound(w) || !esi_has_stack(w, q, esi_life.main))),
-            0)) {
+    if (__builtin_expect(!is_plainly_ready(q) || (!q->fiber.stack && !esi_has_stack(w, q, esi_life.main)),
+                         0)) {
         w->scheduler->next = q;
         return &w->fiber;
     }
@@ -75,18 +70,25 @@ static __attribute__((noinline)) void wait_switch_out_in_cxx(struct esi_process 
     esi_cxx_put(&exceptions);
 }
 
-/* For a process that holds a lock, or may have the address of a thread's variable. */
+/* Will other processes run on this thread while `self` waits? */
+static bool wait_shares_thread(const struct esi_worker *w, const struct esi_process *self)
+{
+    if (esi_worker_is_shared(w, self))
+        return true;
+    return !esi_worker_is_dedicated(w) && !esi_dedicated_is_available();
+}
+
+/* For a process that keeps its thread for `reasons`. Its locks and notes stay on its stack meanwhile. */
 static __attribute__((noinline)) void wait_switch_out_with_use(struct esi_process *self,
-                                                               enum esi_request request)
+                                                               enum esi_request request, unsigned reasons)
 {
     struct esi_worker *w = esi_worker_now();
-    struct esi_thread_use use = w->use;
-    if (use.lock_count && request == ESI_REQUEST_PARK && !self->is_in_section && !self->is_doomed)
+    const struct esi_thread_use use = w->use;
+    const bool waits_with_lock = use.lock_count && request == ESI_REQUEST_PARK && !self->is_doomed;
+    if (waits_with_lock && !esi_is_in_blocking(self) && wait_shares_thread(w, self))
         esi_locked_wait_report(self);
-    if (use.address == ESI_ADDRESS_ASKED && !esi_binding_finds_address(w, self))
-        use.address = 0;
-    if (use.address)
-        esi_binding_begin(self);
+    if (reasons)
+        esi_affinity_acquire(self, reasons);
     if (esi_cxx_is_used())
         wait_switch_out_in_cxx(self, request);
     else
@@ -94,10 +96,20 @@ static __attribute__((noinline)) void wait_switch_out_with_use(struct esi_proces
     esi_worker_now()->use = use;
 }
 
+/* Returns the reasons for which `self` keeps its thread in this wait. Most processes need no examination. */
+static inline unsigned wait_find_reasons(struct esi_worker *w, struct esi_process *self)
+{
+    if (__builtin_expect(w->use.has_lock_or_note | esi_node_hazards(), 0))
+        return esi_affinity_examine(w, self);
+    return 0;
+}
+
 __attribute__((noinline)) void esi_switch_out(struct esi_process *self, enum esi_request request)
 {
-    if (__builtin_expect(esi_worker_now()->use.has_lock_or_address, 0))
-        wait_switch_out_with_use(self, request);
+    struct esi_worker *w = esi_worker_now();
+    const unsigned reasons = wait_find_reasons(w, self);
+    if (__builtin_expect(reasons, 0))
+        wait_switch_out_with_use(self, request, reasons);
     else if (esi_cxx_is_used())
         wait_switch_out_in_cxx(self, request);
     else
@@ -161,9 +173,10 @@ struct esi_fiber *esi_wait_begin(struct esi_process *self, uint64_t deadline_ns)
     if (deadline_ns != ESI_NO_DEADLINE)
         set_alarm(self, deadline_ns);
     struct esi_worker *w = esi_worker_now();
-    if (w->use.has_lock_or_address || (esi_cxx_is_used() && esi_cxx_has_exceptions())) {
+    const unsigned reasons = wait_find_reasons(w, self);
+    if (reasons || (esi_cxx_is_used() && esi_cxx_has_exceptions())) {
         esi_show(self, ES_STATE_WAITING);
-        esi_switch_out(self, ESI_REQUEST_PARK);
+        wait_switch_out_with_use(self, ESI_REQUEST_PARK, reasons);
         return NULL;
     }
     self->request = ESI_REQUEST_PARK;
@@ -202,7 +215,7 @@ void esi_end_turn(struct esi_process *self)
 
 ES_NORETURN void esi_react_from_here(struct esi_process *self)
 {
-    if (self->is_in_section)
-        esi_section_leave(self);
+    if (esi_is_in_blocking(self))
+        esi_affinity_release(self, ESI_AFFINITY_BLOCKING);
     esi_leave_for_good(self, ESI_REQUEST_REACT);
 }

@@ -19,15 +19,14 @@
  *                  (stranded.h)
  *   another process asks whether it is alive, and it has computed for 5 ms since, or sleeps in the kernel:
  *                  the watchdog answers for it (proc/call/alive.c)
- *   others wait to continue in its thread, because foreign code is on their stacks, and a signal that ends
- *   them has arrived:
- *                  they end in another thread
+ *   others share its thread, and a signal that ends them has arrived:
+ *                  they end in another thread (evict.h)
  *
  * While it finds blocked threads and processes wait in a queue, it checks the holders of the schedulers between its
  * ticks too, and a thread that is blocked at such a check loses its scheduler.
  *
- * The watchdog also ensures that a worker reads the poller while others compute, it finds a successor for a
- * thread that retires (retire.h), and it checks for cycles of waiting processes after a process has run. Now and
+ * The watchdog also ensures that a worker reads the poller while others compute, it starts the threads that workers ask
+ * for (route.h), and it checks for cycles of waiting processes after a process has run. Now and
  * then it compares the rights of the threads (proc/node/rights_check.h). It also sends the messages for OS
  * signals (proc/node/os_signal.h), and frees the stacks that a burst has left (platform/stack_surplus.h).
  *
@@ -47,9 +46,12 @@
 #include "base/random.h"
 #include "platform/clock.h"
 #include "platform/park.h"
+#include "platform/priority.h"
 #include "platform/stack_surplus.h"
 #include "platform/thread.h"
 #include "platform/thread_clock.h"
+#include "proc/affinity/affinity.h"
+#include "proc/affinity/dedicated.h"
 #include "proc/fault/fault.h"
 #include "proc/fault/lock_wait.h"
 #include "proc/node/attach.h"
@@ -62,15 +64,15 @@
 #include "proc/fault/report.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/address_wait.h"
-#include "proc/schedule/binding.h"
 #include "proc/schedule/blocked_calls.h"
-#include "proc/schedule/free_thread.h"
+#include "proc/schedule/evict.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/spread.h"
 #include "proc/schedule/stranded.h"
+#include "proc/schedule/worker_slots.h"
 
 /* Where one process blocks, others follow, each on the scheduler that the one before had. So after the hand-over
  * from a blocked thread, QUICK_CHECKS quick checks follow. The kernel adds its timer slack of 50 us to QUICK_NS. */
@@ -95,7 +97,8 @@ enum {
     RELEASE_BUSY_NS = 100000,   /* of a tick, for freeing stacks */
     RELEASE_IDLE_NS = 1000000,
     QUIET_TICKS = 8,
-    KILL_BURST = 3
+    KILL_BURST = 3,
+    VISITS_MAX = 512 /* of workers without a scheduler, in one check */
 };
 #define REPORT_AFTER_NS        ESI_NS_PER_S
 #define REPORT_DRIVEN_AFTER_NS UINT64_C(100000000) /* sooner, because no other thread takes over */
@@ -119,6 +122,8 @@ static struct {
     uint64_t looked_at_ns, lived_ns;
     uint64_t report_locks_at_ns; /* 0: no report is due */
     uint64_t check_stranded_at_ns;
+    int next_index; /* where the round over the workers without a scheduler continues */
+    bool this_round_is_busy, last_round_was_busy;
     uint32_t seen_polls; /* at the last check */
     struct esi_random random;
 } dog;
@@ -156,7 +161,7 @@ static uint64_t running_for(struct esi_worker *w)
     if (slice != w->seen_slice) {
         w->seen_slice = slice;
         w->seen_since_ns = dog.lived_ns;
-        w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = w->check_priority_at_ns = 0;
+        w->kill_since_ns = w->place_since_ns = w->used_when_asked_ns = w->check_slices_at_ns = 0;
         w->check_lock_at_ns = LOCK_CHECK_NS;
         w->is_reported = false;
         atomic_store_explicit(&w->interrupted_at, 0, memory_order_relaxed);
@@ -215,7 +220,7 @@ static void see_runner(struct esi_worker *w, void *seen)
     runner->id = p->id;
     runner->name = atomic_load_explicit(&p->name, memory_order_relaxed);
     runner->function = p->function;
-    runner->is_in_section = p->is_in_section;
+    runner->is_in_section = esi_is_in_blocking(p) || w->use.awaited == ESI_AWAITED_CONDITION;
     esi_hibernate_hold_off(p->fiber.stack);
     if (p->fiber.stack)
         runner->span =
@@ -240,7 +245,7 @@ static bool watchdog_describe(struct esi_worker *w, uint64_t ran_ns, struct esi_
         .pc = atomic_load_explicit(&w->interrupted_at, memory_order_relaxed),
         .place = is_blocked ? place->bytes : NULL,
         .is_in_section = runner.is_in_section,
-        .delays_others = esi_worker_has_bound(w) && w->pinned_count > 0,
+        .delays_others = w->pinned_count > 0,
         .spare_count =
             atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) - esi_node.scheduler_count,
     };
@@ -329,8 +334,8 @@ static void watchdog_report_locks(uint64_t now)
     if (!dog.report_locks_at_ns || now < dog.report_locks_at_ns)
         return;
     dog.report_locks_at_ns = 0;
-    struct esi_lock_wait *waits = malloc((size_t)esi_worker_slots() * sizeof *waits);
-    const size_t count = waits ? esi_lock_waits_read(waits, true) : 0;
+    size_t count;
+    struct esi_lock_wait *waits = esi_lock_waits_read(true, &count);
     for (size_t i = 0, alike; i < count; i += alike) {
         alike = esi_lock_waits_alike(waits + i, count - i);
         esi_report_lock_waits(waits + i, alike);
@@ -439,7 +444,7 @@ static bool watchdog_hand_over(struct esi_worker *w)
     if (!esi_worker_hand_over(w))
         return false;
     if (!dog.has_short_slices)
-        esi_thread_set_short_slices(true);
+        esi_thread_set_slices(0, ESI_SLICES_SHORT);
     dog.has_short_slices = true;
     return true;
 }
@@ -487,20 +492,20 @@ static void watchdog_check_holder(struct esi_worker *w, struct esi_scheduler *sc
         watchdog_hand_over(w);
 }
 
-/* Only a thread that has computed gets a lower priority. One that has waited for a core would then wait ten times
- * as long: for seconds, on a machine that is overloaded. Hundreds may be blocked, so the checks become rarer. */
-static void watchdog_lower_priority(struct esi_worker *w, uint64_t ran_ns)
+/* A thread that computes without a scheduler should not delay those that wake up with one. Its share of the processor
+ * stays the same. Hundreds may be blocked instead, so the checks become rarer. */
+static void watchdog_lengthen_slices(struct esi_worker *w, uint64_t ran_ns)
 {
-    if (ran_ns < w->check_priority_at_ns)
+    if (ran_ns < w->check_slices_at_ns)
         return;
-    w->check_priority_at_ns = ran_ns + (ran_ns < ESI_NS_PER_S ? ran_ns : ESI_NS_PER_S) / 8;
+    w->check_slices_at_ns = ran_ns + (ran_ns < ESI_NS_PER_S ? ran_ns : ESI_NS_PER_S) / 8;
     const uint64_t used = used_ns(w->tid);
     if (!w->used_when_seen_ns) /* it had no scheduler then: ES_BLOCKING */
         w->used_when_seen_ns = used;
     if (used - w->used_when_seen_ns < ESI_TURN_NS / 2)
         return;
-    w->check_priority_at_ns = UINT64_MAX;
-    esi_worker_lower_priority(w);
+    w->check_slices_at_ns = UINT64_MAX;
+    esi_worker_lengthen_slices(w);
 }
 
 /* A tick does not end the turn of a process that has mostly waited for a core since the tick before. */
@@ -522,7 +527,7 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
 {
     if (atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_STRANDED &&
         esi_worker_is_stranded(w)) {
-        esi_worker_free_killed(w, true);
+        esi_evict_killed(w, true);
         return atomic_load_explicit(&w->pinned_count, memory_order_relaxed) > 0; /* these may be killed yet */
     }
     if (atomic_load_explicit(&w->wants_successor, memory_order_seq_cst))
@@ -544,13 +549,13 @@ static bool watchdog_look_at(struct esi_worker *w, uint64_t now)
     if (may_hand_over && ran_ns)
         watchdog_check_holder(w, scheduler, ran_ns);
     if (ran_ns && !atomic_load_explicit(&w->holds, memory_order_relaxed))
-        watchdog_lower_priority(w, ran_ns);
+        watchdog_lengthen_slices(w, ran_ns);
     if (ran_ns && (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_ASKED))
         look_at_question(w, ran_ns);
     if (ran_ns >= TICK_NS)
         look_at_kill(w, p, ran_ns);
     if (ran_ns >= TICK_NS && atomic_load_explicit(&w->pinned_count, memory_order_relaxed))
-        esi_worker_free_killed(w, ran_ns >= STRAND_AFTER_NS);
+        esi_evict_killed(w, ran_ns >= STRAND_AFTER_NS);
     watchdog_check_lock(w, ran_ns, now);
     if (ran_ns >= report_after_ns() && !w->is_reported)
         report_long_run(w, ran_ns);
@@ -565,9 +570,8 @@ static void watchdog_check_stranded(uint64_t now)
     if (now < dog.check_stranded_at_ns)
         return;
     uint64_t next_ns = ESI_NO_DEADLINE;
-    for (int i = 0; i < esi_worker_slots(); i++) {
-        struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
-        if (!w || !atomic_load_explicit(&w->may_leave_stranded, memory_order_relaxed))
+    for (struct esi_worker *w = esi_worker_next_active(0); w; w = esi_worker_next_active(w->index + 1)) {
+        if (!atomic_load_explicit(&w->may_leave_stranded, memory_order_relaxed))
             continue;
         const uint64_t used = used_ns(w->tid);
         const bool has_computed = used - w->used_at_kill_ns >= KILL_AFTER_NS;
@@ -599,6 +603,36 @@ static void see_to_the_poller(void)
         esi_rouse_one();
 }
 
+static bool watchdog_check_holders(uint64_t now)
+{
+    bool needs_ticks = false;
+    for (int i = 0; i < esi_node.scheduler_count; i++) {
+        struct esi_worker *w = atomic_load_explicit(&esi_node.schedulers[i].holder, memory_order_acquire);
+        if (w && watchdog_look_at(w, now))
+            needs_ticks = true;
+    }
+    return needs_ticks;
+}
+
+/* Thousands of dedicated threads may be blocked, so a round over them may take several checks. */
+static bool watchdog_check_others(uint64_t now)
+{
+    for (int visits = 0; visits < VISITS_MAX; visits++) {
+        struct esi_worker *w = esi_worker_next_active(dog.next_index);
+        if (!w) {
+            dog.last_round_was_busy = dog.this_round_is_busy;
+            dog.this_round_is_busy = false;
+            dog.next_index = 0;
+            break;
+        }
+        dog.next_index = w->index + 1;
+        if (!atomic_load_explicit(&w->holds, memory_order_relaxed) && watchdog_look_at(w, now))
+            dog.this_round_is_busy = true;
+    }
+    dog.needs_slow_ticks |= dog.next_index != 0;
+    return dog.this_round_is_busy || dog.last_round_was_busy;
+}
+
 static bool look_at_all(void)
 {
     uint64_t now = esi_clock_now_ns();
@@ -610,12 +644,10 @@ static bool look_at_all(void)
     dog.needs_slow_ticks = false;
     bool is_busy = esi_spread_at_tick();
     see_to_the_poller();
-    esi_free_threads_start();
-    for (int i = 0; i < esi_worker_slots(); i++) {
-        struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
-        if (w && watchdog_look_at(w, now))
-            is_busy = true;
-    }
+    is_busy |= watchdog_check_others(now);
+    is_busy |= watchdog_check_holders(now);
+    esi_workers_join_retired();
+    esi_dedicated_tick(now);
     watchdog_report_locks(now);
     watchdog_check_stranded(now);
     return is_busy;

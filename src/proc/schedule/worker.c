@@ -6,17 +6,16 @@
 #include "base/assert.h"
 #include "base/probe.h"
 #include "platform/clock.h"
+#include "platform/priority.h"
+#include "proc/affinity/affinity.h"
+#include "proc/affinity/dedicated.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/process/stack_quarantine.h"
-#include "proc/schedule/binding.h"
-#include "proc/schedule/blocking_section.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/fault/abrupt_end.h"
 #include "proc/fault/fault.h"
-#include "proc/schedule/foreign.h"
-#include "proc/schedule/free_thread.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/no_stack.h"
@@ -24,7 +23,10 @@
 #include "proc/mailbox/hand.h"
 #include "proc/mailbox/stream.h"
 #include "proc/node/node.h"
+#include "proc/schedule/idle_workers.h"
+#include "proc/schedule/library_wait.h"
 #include "proc/schedule/retire.h"
+#include "proc/schedule/route.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
@@ -109,6 +111,14 @@ static __attribute__((noinline)) bool react_safe_point(struct esi_process *self)
     return !self->is_held && !self->is_doomed;
 }
 
+/* A handler may return with a lock that a later one releases. */
+static inline void **react_leave(struct esi_process *self)
+{
+    if (__builtin_expect(self->last_worker->use.lock_count, 0))
+        esi_affinity_keep_locks(self);
+    return esi_leave_at_top(self, ESI_REQUEST_REACT);
+}
+
 static void **react_main(void *argument)
 {
     struct esi_process *self = argument;
@@ -121,9 +131,9 @@ static void **react_main(void *argument)
         /* relaxed: a flag that is missed here keeps the process from its sleep. */
         uint32_t flags = atomic_load_explicit(&self->flags, memory_order_relaxed);
         if (__builtin_expect(flags & (ESI_FLAG_SIGNALS | ESI_FLAG_SAFE_POINT), 0) && !react_safe_point(self))
-            return self->is_doomed ? esi_end_at_top(self) : esi_leave_at_top(self, ESI_REQUEST_REACT);
+            return self->is_doomed ? esi_end_at_top(self) : react_leave(self);
         if (!self->mailbox.count || self->budget <= 0 || self->suspend_count)
-            return esi_leave_at_top(self, ESI_REQUEST_REACT);
+            return react_leave(self);
         self->budget--;
         react_once(self);
     }
@@ -168,15 +178,18 @@ static inline void worker_take_signals(struct esi_worker *w, struct esi_process 
         esi_signals_take(p, ESI_BUDGET);
 }
 
+/* `p` never returns to the wait for which it has kept this thread. */
+static __attribute__((noinline)) void worker_abandon_wait(struct esi_worker *w, struct esi_process *p)
+{
+    if (p->affinity & (ESI_AFFINITY_LOCK | ESI_AFFINITY_LIBRARY))
+        esi_retire_with(w, p);
+    esi_affinity_release(p, ESI_AFFINITY_FOR_WAIT);
+}
+
 /* Prepares the process to run its function, its handler or its end. `last` has run it before. False: it cannot
  * run now. */
 static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_worker *last)
 {
-    if (esi_has_lost_its_thread(p)) {
-        p->pin_count = 0; /* also for a process that ends already: its destructors may call es_unpin() */
-        p->waits_in_library = p->holds_no_lock = false;
-        esi_process_doom(p, es_from_atom(es_am_killed));
-    }
     if (p->is_ending) {
         forget_signals(p);
         return esi_has_stack(w, p, esi_end_main); /* a follower has none: borrowers.h */
@@ -187,12 +200,12 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
         (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS))
         worker_take_signals(w, p);
     if (p->is_doomed && !p->is_deferring) {
-        if (p->waits_in_library) /* the library's call fails, and returns */
+        if (esi_waits_in_library(p)) /* the library's call fails, and returns */
             return esi_has_stack(w, p, process_main);
         const bool had_stack = p->fiber.stack != NULL;
         const bool has_frames = had_stack && p->fiber.sp;
-        if (p->is_bound)
-            esi_binding_end(p);
+        if (p->affinity)
+            worker_abandon_wait(w, p);
         if (!may_leave_frames(p) || !esi_has_stack(w, p, esi_end_main))
             return false;
         if (has_frames)
@@ -201,7 +214,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
             esi_stack_restart(p, esi_end_main);
         else
             esi_fiber_restart(&p->fiber, esi_end_main, p);
-        return p->last_worker == w;
+        return true;
     }
     if (p->suspend_count)
         return p->suspend_count == 1 && p->extra && p->extra->then && make_ready_for_hook(p);
@@ -221,14 +234,9 @@ static bool owns_something(const struct esi_process *p)
     return p->extra && !esi_list_is_empty(&p->extra->owned);
 }
 
-/* The process cannot run: it must end on another thread, is suspended, has no message for its handler, or
- * there is no memory for a stack. */
+/* The process cannot run: it is suspended, has no message for its handler, or there is no memory for a stack. */
 static void cannot_run(struct esi_process *p)
 {
-    if (p->last_worker != esi_worker_self()) {
-        esi_make_runnable(p, false);
-        return;
-    }
     if (!p->is_doomed && (p->suspend_count || (p->react && (!p->mailbox.count || p->is_held)))) {
         if (!p->suspend_count && esi_process_may_react(p)) /* its safe point waits for a stack */
             esi_no_stack_retry(p);
@@ -253,54 +261,15 @@ static void cannot_run(struct esi_process *p)
     esi_process_gone(p);
 }
 
-/* The process ran in another thread last, and foreign code on its stack may depend on that thread: it goes
- * back there. */
-static bool goes_back(struct esi_worker *w, struct esi_process *p)
-{
-    if (p->last_worker == w || !p->fiber.stack || (p->extra && p->extra->then))
-        return false;
-    if (p->is_doomed && !p->is_deferring && !p->waits_in_library)
-        return false;
-    esi_hibernate_restore(p);
-    if (!esi_stands_in_foreign_code(p))
-        return false;
-    p->is_pinned = true;
-    esi_make_runnable_pinned(p);
-    return true;
-}
-
-/* No scheduler can steal a bound process. So a thread that has some deals new processes out in turn, to those
- * that have fewer. True: `p` has gone to another scheduler. */
-static __attribute__((noinline)) bool worker_deal_out(struct esi_worker *w, struct esi_process *p)
-{
-    struct esi_scheduler *other =
-        &esi_node.schedulers[w->scheduler->dealt_count++ % (uint32_t)esi_node.scheduler_count];
-    const struct esi_worker *holder = atomic_load_explicit(&other->holder, memory_order_acquire);
-    if (!holder || holder == w || holder->bound_count >= w->bound_count)
-        return false;
-    p->last_worker = w; /* it is dealt only once */
-    esi_runq_push(other, p);
-    esi_scheduler_rouse(other);
-    return true;
-}
-
-/* True: `p` runs in another thread. */
-static inline bool worker_pass_on(struct esi_worker *w, struct esi_process *p)
-{
-    if (p->last_worker)
-        return goes_back(w, p);
-    return esi_worker_has_bound(w) && !p->fiber.stack && worker_deal_out(w, p);
-}
-
 static void worker_run(struct esi_worker *w, struct esi_process *p)
 {
-    if (worker_pass_on(w, p))
+    if (esi_route(w, p))
         return;
     struct esi_worker *last = p->last_worker;
     esi_slice_begin(w, p);
     if (make_ready(w, p, last)) {
-        if (__builtin_expect(p->is_bound, 0))
-            esi_binding_end(p);
+        if (__builtin_expect(p->affinity & ESI_AFFINITY_FOR_WAIT, 0))
+            esi_affinity_resume(w, p);
         if (__builtin_expect(p->has_thread_settings, 0))
             esi_thread_settings_on(p);
         esi_check(!atomic_load_explicit(&p->is_hibernated, memory_order_relaxed));
@@ -326,7 +295,7 @@ static void landed(struct esi_worker *w)
         (void)uselocale(LC_GLOBAL_LOCALE); /* cannot fail */
     esi_fault_landed(w, p);
     p->is_deferring = false;
-    p->waits_in_library = false;
+    esi_libc_wait_set(p, ESI_LIBC_WAIT_NONE);
     if (p->is_ending) { /* in a destructor: the end continues after it */
         esi_stack_restart(p, esi_end_main);
         p->request = ESI_REQUEST_YIELD;
@@ -341,50 +310,21 @@ static void landed(struct esi_worker *w)
     esi_make_runnable(p, w->scheduler != NULL);
 }
 
-/* The process is about to block, and needs no scheduler for that. */
-static __attribute__((noinline)) void worker_run_taken(struct esi_worker *w)
+static __attribute__((noinline)) void worker_await_scheduler(struct esi_worker *w)
 {
-    struct esi_process *p = w->taken;
-    w->taken = NULL;
-    pthread_mutex_lock(&w->handover);
-    atomic_store_explicit(&w->lost, ESI_LOST_SCHEDULER, memory_order_relaxed);
-    w->may_be_lowered = true;
-    pthread_mutex_unlock(&w->handover);
-    esi_watchdog_rouse();
-    worker_run(w, p);
+    struct esi_process *first = esi_worker_await_scheduler(w);
+    if (w->is_retired) /* the watchdog joins its thread */
+        esi_watchdog_rouse();
+    if (w->scheduler && !w->slice) /* the start of a thread is no work of processes */
+        w->scheduler->placement.since_ns = esi_clock_now_ns();
+    if (first)
+        worker_run(w, first);
 }
 
-/* One step of a worker that retires. False: it must serve its scheduler for now. */
-static __attribute__((noinline)) bool worker_retire_step(struct esi_worker *w)
+/* relaxed: the watchdog sets the flag only while a process runs. */
+static bool worker_must_exit(struct esi_worker *w)
 {
-    if (!w->scheduler) {
-        esi_retire_wait(w);
-        if (w->taken)
-            worker_run_taken(w);
-        return true;
-    }
-    struct esi_process *p = esi_retire_pick(w);
-    if (p)
-        worker_run(w, p);
-    return !w->scheduler || esi_retire_hand_over(w);
-}
-
-/* A reserved worker has borrowed a scheduler for one turn of a process that is pinned to it. Any other process
- * might block the thread, or change its thread-local variables. */
-static __attribute__((noinline)) void worker_serve_section(struct esi_worker *w)
-{
-    esi_scheduler_look_around(w->scheduler);
-    struct esi_process *p = esi_retire_pick(w);
-    if (p)
-        worker_run(w, p);
-    if (w->scheduler && esi_worker_is_reserved(w))
-        esi_section_give_scheduler(w); /* if no thread takes it, the worker serves it as any other does */
-}
-
-static void worker_needs_thread(struct esi_process *p)
-{
-    if (!esi_free_thread_find(p))
-        esi_watchdog_wake();
+    return atomic_load_explicit(&w->is_retiring, memory_order_relaxed) && !esi_worker_has_residents(w);
 }
 
 static void worker_loop(struct esi_worker *w)
@@ -392,28 +332,19 @@ static void worker_loop(struct esi_worker *w)
     int looks = 0;
     while (atomic_load_explicit(&esi_node.state, memory_order_acquire) != ESI_NODE_STOPPED &&
            !w->is_retired) {
-        /* relaxed: esi_retire_begin() brings the worker here again. */
-        if (__builtin_expect(atomic_load_explicit(&w->is_retiring, memory_order_relaxed), 0) &&
-            worker_retire_step(w))
-            continue;
-        if (w->scheduler &&
-            __builtin_expect(atomic_load_explicit(&esi_node.wanted, memory_order_relaxed) != 0, 0))
-            esi_worker_lend_to_wanting(w);
         if (!w->scheduler) {
-            const bool is_surplus = esi_worker_wait_among_spares(w);
-            if (is_surplus)
-                esi_retire_unless_needed(w);
-            if (w->taken)
-                worker_run_taken(w);
-            if (w->scheduler && esi_worker_is_reserved(w))
-                worker_serve_section(w);
+            worker_await_scheduler(w);
             continue;
         }
+        if (__builtin_expect(worker_must_exit(w), 0) && esi_route_leave_scheduler(w))
+            continue;
         struct esi_process *p = esi_scheduler_pick(w);
         if (p) {
             looks = 0;
             worker_run(w, p);
         } else if (++looks > 2) {
+            if (!esi_worker_has_residents(w))
+                esi_dedicated_end(w);
             esi_scheduler_sleep(w);
             esi_watchdog_rouse();
             looks = 0;
@@ -455,7 +386,7 @@ void esi_worker_main(void *argument)
     pthread_mutex_lock(&esi_node.lock);
     pthread_mutex_unlock(&esi_node.lock);
     if (atomic_load_explicit(&esi_node.handovers, memory_order_relaxed))
-        esi_thread_set_short_slices(false); /* it has inherited the watchdog's */
+        esi_thread_set_slices(0, ESI_SLICES_USUAL); /* it has inherited the watchdog's */
     w->errno_address = es_errno();
     esi_worker_become(w);
     w->self = pthread_self();
@@ -479,5 +410,4 @@ __attribute__((constructor(150))) static void worker_register(void)
 {
     esi_life.main = process_main;
     esi_life.worker = esi_worker_main;
-    esi_life.needs_thread = worker_needs_thread;
 }

@@ -1,8 +1,8 @@
 /* proc/schedule/worker.h - the OS threads that run processes, and the schedulers that they hold, one at a
  * time.
  *
- * A scheduler is data: queues, caches, a timer wheel. A worker is a thread. It holds a scheduler, or waits
- * among the spare threads, or runs a process that did not come back in time and so lost its scheduler to a
+ * A scheduler is data: queues, caches, a timer wheel. A worker is a thread. It holds a scheduler, or is idle
+ * (idle_workers.h), or runs a process that blocks or did not come back in time, and so has lost its scheduler to a
  * spare thread. */
 #ifndef PROC_SCHEDULE_WORKER_H
 #define PROC_SCHEDULE_WORKER_H
@@ -16,23 +16,18 @@
 #include "platform/barrier.h"
 #include "platform/fiber.h"
 #include "platform/park.h"
-#include "platform/priority.h"
 #include "platform/thread.h"
 #include "proc/node/options.h"
 #include "proc/process/process.h"
+#include "proc/schedule/current.h"
 #include "proc/schedule/poll_spin.h"
 #include "proc/schedule/runq.h"
 
-enum { ESI_SCHEDULERS_MAX = 256, ESI_BUDGET = 4000 };
-
-/* In place of an index, for the holder of a lock whose thread has lost its scheduler. */
-enum { ESI_NO_SCHEDULER = -1 };
-
 /* For static arrays, whose unused pages cost nothing. Loops and other arrays take esi_worker_slots(). */
-enum { ESI_WORKERS_MAX = ESI_SCHEDULERS_MAX + ESI_THREAD_LIMIT_MAX };
+enum { ESI_WORKERS_MAX = ESI_SCHEDULERS_MAX + 2 * ESI_THREAD_LIMIT_MAX };
 
-/* Returns how many slots of esi_node.workers may be in use. Async-signal-safe. relaxed: the number grows only
- * while a node starts, before it has workers. */
+/* Returns how many slots of esi_node.workers may be in use. The number only grows. Async-signal-safe.
+ * relaxed: a reader may miss a new worker. */
 static inline int esi_worker_slots(void)
 {
     return ESI_SCHEDULERS_MAX + atomic_load_explicit(&esi_node_options.spare_slots, memory_order_relaxed);
@@ -105,8 +100,6 @@ struct esi_scheduler {
     _Atomic(uint32_t) seen_picks;        /* `picks` at its last tick; only the watchdog writes it */
     _Atomic(uint32_t) is_idle;           /* its holder sleeps */
     _Atomic(bool) has_slept;             /* since the last tick; relaxed, for the watchdog */
-    uint32_t dealt_count;                /* new processes that it has dealt out: binding.h */
-    uint32_t kept_until_picks;           /* the holder does not lend it before this next pick */
     char apart[64];                      /* the next scheduler's queue lies in another cache line */
 };
 
@@ -133,25 +126,40 @@ enum esi_lost {
     ESI_LOST_TURN,
 };
 
-/* The bits of `address`, below. */
-enum {
-    ESI_ADDRESS_ASKED = 1, /* it has asked libc for the address of a thread's variable: binding.h */
-    ESI_ADDRESS_KEPT = 2,  /* it is bound in this wait, without a search */
+/* The bits of `notes`, below: what the process has asked of libc (affinity/notes.h). */
+enum esi_thread_note {
+    ESI_NOTE_ERRNO = 1,         /* the address of errno or h_errno, in marked code */
+    ESI_NOTE_LIBRARY_ERRNO = 2, /* the same, in any code */
+    ESI_NOTE_THREAD_STATE = 4,
 };
 
+/* The bits of esi_node.hazards: ways in which code may depend on its thread without a note. */
+enum esi_hazard {
+    ESI_HAZARD_STATIC_TLS = 1,     /* a library has initial-exec or TLSDESC variables */
+    ESI_HAZARD_UNKNOWN_MODULE = 2, /* dlopen() may have loaded a module that is not redirected yet */
+    ESI_HAZARD_COOKIE_STREAM = 4,  /* fopencookie() was called */
+};
+
+/* For what the running process may be blocked in libc. */
+enum esi_blocked_for { ESI_AWAITED_NOTHING, ESI_AWAITED_LOCK, ESI_AWAITED_CONDITION };
+
+/* Where an idle worker waits: idle_workers.h. */
+enum esi_idle { ESI_IDLE_NOT, ESI_IDLE_SPARE, ESI_IDLE_SHARED, ESI_IDLE_RESERVED };
+
 /* What the running process has of its thread. Only that thread writes it. It is zero when a turn begins; a
- * process with a lock or an address keeps it on its stack while it waits. */
+ * process with a lock or a note keeps it on its stack while it waits. */
 struct esi_thread_use {
     union {
         struct {
             uint32_t lock_count : 24; /* libc/locks.h */
-            uint32_t address : 8;
+            uint32_t notes : 8;
         };
-        uint32_t has_lock_or_address;
+        uint32_t has_lock_or_note;
     };
     bool has_used_errno; /* es_errno() has returned the address */
     bool is_rare_call;   /* it is in a redirected call that needs the thread; for `engset doctor` */
     bool is_kill_due;    /* at its last unlock: deferred_kill.h */
+    uint8_t awaited;     /* enum esi_blocked_for */
 };
 
 struct esi_worker {
@@ -177,33 +185,41 @@ struct esi_worker {
     int64_t used_when_overdue_ns; /* likewise: its processor time at the first overdue signal, or 0 */
     /* held while the watchdog decides about `lost`; the node's lock is taken under it */
     pthread_mutex_t handover;
-    /* the scheduler that a spare worker holds from now on; guarded by the node's lock */
-    struct esi_scheduler *lent;
-    /* the process that it runs next, without a scheduler (free_thread.h): as `lent`, and once it has taken it */
-    struct esi_process *given, *taken;
-    uint32_t lent_at_slice; /* only the worker uses it: `slice` when it was lent its scheduler */
-    sigjmp_buf jump;        /* to its loop, from a fault or a kill */
+    /* The node's lock guards these three. idle_workers.h */
+    enum esi_idle idle;
+    struct esi_scheduler *lent;      /* the scheduler that it holds from now on */
+    struct esi_process *given;       /* the process that it runs first, or NULL */
+    _Atomic(int32_t) resident_count; /* affinity/affinity.h */
+    _Atomic(bool) is_dedicated;      /* affinity/dedicated.h */
+    /* The last process that has needed this thread, for `engset doctor`. relaxed: hints. */
+    struct {
+        _Atomic(uint64_t) id;
+        _Atomic(uintptr_t) function;
+        _Atomic(uint8_t) reasons; /* enum esi_affinity; 0: see enum esi_blocked_for */
+    } resident;
+    uint32_t locale_generation; /* only the worker uses it: libc/ctype_cells.c */
+    sigjmp_buf jump;            /* to its loop, from a fault or a kill */
     bool jump_is_set;
-    struct esi_list in_spares; /* while spare; guarded by the node's lock */
-    struct esi_thread_priority priority_before;
-    bool may_be_lowered; /* from a hand-over until it is a spare; guarded by `handover` */
+    struct esi_list in_spares; /* while idle or retired; guarded by the node's lock */
+    bool has_long_slices;      /* guarded by `handover` */
     bool is_sleeping;
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
-    /* retire.c; only the worker uses them */
-    int retire_tries;
-    uint64_t retire_retry_ns, retire_wait_ns;
-    _Atomic(bool) wants_successor; /* it waits until the watchdog has called esi_worker_replace() */
+    uint64_t retire_retry_ns; /* retire.c; only the worker uses it */
+    /* It waits until the watchdog has started a successor, and passes it the two fields below: route.h. */
+    _Atomic(bool) wants_successor;
+    bool successor_must_be_free;
+    struct esi_process *for_successor;
     /* only the watchdog uses these */
     uint32_t seen_slice;
     uint64_t seen_since_ns, kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
     /* processor time; 0: no process asked in this slice whether the running one is alive */
     uint64_t used_when_asked_ns;
-    uint64_t used_at_kill_ns;      /* processor time at the first check for a kill; if stranded, the last */
-    uint64_t used_at_tick_ns;      /* processor time at the last tick that counted for a turn */
-    uint64_t used_when_seen_ns;    /* and when this slice was first seen */
-    uint64_t check_priority_at_ns; /* counted from then */
-    uint64_t check_lock_at_ns;     /* counted from then */
-    uint64_t used_at_place_ns;     /* processor time when the report of a long run became due */
+    uint64_t used_at_kill_ns;    /* processor time at the first check for a kill; if stranded, the last */
+    uint64_t used_at_tick_ns;    /* processor time at the last tick that counted for a turn */
+    uint64_t used_when_seen_ns;  /* and when this slice was first seen */
+    uint64_t check_slices_at_ns; /* counted from then */
+    uint64_t check_lock_at_ns;   /* counted from then */
+    uint64_t used_at_place_ns;   /* processor time when the report of a long run became due */
     /* without /proc: the processor time at the check of that time, and whether it had grown */
     uint64_t used_at_check_ns, checked_at_ns;
     uint64_t used_when_stranded_ns;
@@ -224,21 +240,52 @@ struct esi_worker {
     /* `scheduler` as a hint for other threads, relaxed; decisions are made under `handover` */
     _Atomic(struct esi_scheduler *) holds;
     pthread_spinlock_t pinned_lock; /* guards pinned */
-    struct esi_list pinned;         /* runnable processes that only this worker may run */
+    struct esi_list pinned;         /* residents that were picked while this worker was busy */
     _Atomic(int32_t) pinned_count;
-    _Atomic(int32_t) pin_holders;   /* living processes that es_pin() ties to it */
-    _Atomic(int32_t) section_count; /* those of them that are in ES_BLOCKING */
-    _Atomic(int32_t) bound_count;   /* binding.h */
     /* Only fields under pinned_lock share a word with the next one: GCC reads the word to test two of them. */
-    /* its thread ends, or it has none; guarded by both the node's lock and pinned_lock */
+    /* its thread ends, or it has none; guarded by the node's lock */
     bool is_retired;
-    _Atomic(bool) is_retiring;        /* retire.h; written under pinned_lock */
+    _Atomic(bool) is_retiring;        /* retire.h; others write it under pinned_lock */
     bool is_stranded;                 /* stranded.h; guarded by pinned_lock, as is the next one */
     bool is_abandoned;                /* it was stranded when its node stopped */
     _Atomic(bool) may_leave_stranded; /* the kill signal may end the code of its stranded process */
     /* only the worker uses it: the last process that it picked was pinned to it */
     bool was_pinned;
 };
+
+/* relaxed, here and below: exact for the worker itself, and under the node's lock while it is idle. Otherwise a
+ * hint. */
+static inline bool esi_worker_has_residents(const struct esi_worker *worker)
+{
+    return atomic_load_explicit(&worker->resident_count, memory_order_relaxed) > 0;
+}
+
+static inline bool esi_worker_is_dedicated(const struct esi_worker *worker)
+{
+    return atomic_load_explicit(&worker->is_dedicated, memory_order_relaxed);
+}
+
+/* Do processes other than `current`, which it runs, need the thread of `worker`? */
+static inline bool esi_worker_is_shared(const struct esi_worker *worker, const struct esi_process *current)
+{
+    return atomic_load_explicit(&worker->resident_count, memory_order_relaxed) > (current->affinity != 0);
+}
+
+/* The process is about to wait in a function of libc. In `errno = connect_to(host)` even a file with engset.h has
+ * the address across that call. */
+static inline void esi_worker_note_errno_use(struct esi_worker *worker)
+{
+    if (worker->use.has_used_errno)
+        worker->use.notes |= ESI_NOTE_ERRNO;
+}
+
+static inline void esi_worker_show_resident(struct esi_worker *worker, struct esi_process *p,
+                                            unsigned reasons)
+{
+    atomic_store_explicit(&worker->resident.id, esi_process_pid(p).id, memory_order_relaxed);
+    atomic_store_explicit(&worker->resident.function, (uintptr_t)p->function, memory_order_relaxed);
+    atomic_store_explicit(&worker->resident.reasons, (uint8_t)reasons, memory_order_relaxed);
+}
 
 /* Returns the calling worker; NULL: the thread is not one. A caller must not keep the result over a wait. */
 struct esi_worker *esi_worker_self(void);
@@ -252,10 +299,6 @@ static inline struct esi_worker *esi_worker_here(void)
 {
     return esi_this_worker;
 }
-
-/* Read and write errno, and leave no copy of its address on the stack: binding.h. Any thread. */
-int esi_errno_get(void);
-void esi_errno_set(int value);
 
 /* From now on the calling thread is this worker; NULL: none. */
 void esi_worker_become(struct esi_worker *worker);
@@ -289,7 +332,6 @@ struct esi_life {
     esi_fiber_entry *main;               /* runs a process from its beginning: its function, then its end */
     void (*gone)(struct esi_process *p); /* its stack was given back: the last step of its end */
     void (*worker)(void *worker);        /* the main function of a worker thread */
-    void (*needs_thread)(struct esi_process *p); /* free_thread.h */
 };
 extern struct esi_life esi_life;
 
@@ -310,7 +352,7 @@ struct esi_node {
     struct esi_scheduler *schedulers; /* array */
     struct esi_poller *poller;
     _Atomic(uint64_t) coarse_ns; /* the clock, at most some ms old while a process runs */
-    _Atomic(uint32_t) wanted;    /* workers without a scheduler may have pinned processes to run */
+    _Atomic(uint32_t) hazards;   /* enum esi_hazard */
     _Atomic(uint32_t) state;     /* enum esi_node_state */
     _Atomic(uint32_t) decisions; /* of placement.c, up to ESI_WARM_DECISIONS */
     bool is_sim;
@@ -328,9 +370,9 @@ struct esi_node {
     _Atomic(int32_t) spinning; /* schedulers that search again and again: steal.h */
 
     struct esi_pool pool;
-    _Atomic(int32_t) worker_count, spare_count, stranded_count;
-    pthread_mutex_t lock; /* guards spares and the making of workers */
-    struct esi_list spares;
+    _Atomic(int32_t) worker_count, spare_count, stranded_count, dedicated_count;
+    pthread_mutex_t lock; /* guards the idle workers and the making of workers */
+    struct esi_list spares, shared_spares;
     _Atomic(int64_t) crashes, contained, handovers, forced_kills, spawned;
     _Atomic(int64_t) forced_stops; /* for tests: nodes that `shutdown` alone did not end in time */
     int exit_status;
@@ -341,17 +383,36 @@ struct esi_node {
 enum esi_node_state { ESI_NODE_DOWN, ESI_NODE_UP, ESI_NODE_STOPPING, ESI_NODE_STOPPED, ESI_NODE_FORKED };
 extern struct esi_node esi_node;
 
-/* Has the node as many worker threads as it may have? Certain only under the node's lock. */
+/* Do as many threads block or compute without a scheduler as may do so? Dedicated ones do not count. Certain only
+ * under the node's lock. */
 static inline bool esi_spares_are_at_limit(void)
 {
-    return atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) >=
-           esi_node.scheduler_count + esi_node_options.spare_thread_limit;
+    const int32_t busy_count = atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) -
+                               atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) -
+                               atomic_load_explicit(&esi_node.dedicated_count, memory_order_relaxed);
+    return busy_count >= esi_node.scheduler_count + esi_node_options.spare_thread_limit;
 }
 
-/* es_pin() had pinned `p` to a thread that is stranded or gone: `p` ends. */
-static inline bool esi_has_lost_its_thread(const struct esi_process *p)
+/* The thread of a driven node is the program's, and a simulated world has only one. */
+static inline bool esi_node_has_one_thread(void)
 {
-    return p->pin_count && !p->is_pinned;
+    return esi_node.is_sim || esi_node.is_driven;
+}
+
+/* relaxed: the program orders the load of a module, or the opening of a stream, before its use. */
+static inline unsigned esi_node_hazards(void)
+{
+    return atomic_load_explicit(&esi_node.hazards, memory_order_relaxed);
+}
+
+static inline void esi_node_set_hazard(enum esi_hazard hazard, bool is_present)
+{
+    if (is_present == ((esi_node_hazards() & hazard) != 0))
+        return;
+    if (is_present)
+        atomic_fetch_or_explicit(&esi_node.hazards, hazard, memory_order_relaxed);
+    else
+        atomic_fetch_and_explicit(&esi_node.hazards, ~(uint32_t)hazard, memory_order_relaxed);
 }
 
 /* Returns the time in the unit of a process's `since`, about a millisecond. Async-signal-safe. */

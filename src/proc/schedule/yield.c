@@ -12,7 +12,7 @@
 /* The holder of a lock keeps its thread. The others go on when the watchdog gives them another one. */
 static inline void yield_give_way(struct esi_process *self)
 {
-    if (esi_worker_now()->use.lock_count && !esi_node.is_sim && !esi_node.is_driven)
+    if (esi_worker_now()->use.lock_count && !esi_node_has_one_thread())
         sched_yield();
     else if (!esi_kill_defer_yield(self))
         esi_switch_out(self, ESI_REQUEST_GIVE_WAY);

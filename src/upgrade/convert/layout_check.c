@@ -15,7 +15,7 @@
 #include <unistd.h>
 #include "base/alloc.h"
 #include "platform/proc_self.h"
-#include "proc/schedule/worker.h"
+#include "proc/node/status.h"
 
 enum { REPORTS = 2 * ESI_VERSIONS, REPORT_MAX_BYTES = 64 << 20, RUN_S = 60 };
 enum { PROGRAM_BYTES = PATH_MAX + 32 };
@@ -157,7 +157,7 @@ es_err esi_layout_report(const struct esi_version *older, const struct esi_versi
 {
     char hashes[sizeof reports->hashes], program[PROGRAM_BYTES];
     *out = "both absent a simulated world reads no debug information\n";
-    if (esi_node.is_sim)
+    if (esi_node_is_simulated())
         return ES_OK;
     snprintf(hashes, sizeof hashes, "%s %s", older->loaded.files.hash, newer->loaded.files.hash);
     reports_choose(hashes);

@@ -289,12 +289,11 @@ int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found
     return s.count;
 }
 
-/* The watchdog changes the resources of a process until it has stranded it, under `handover`. */
 static bool stranded_resources_hold(const struct esi_process *p, struct esi_span span)
 {
-    pthread_mutex_lock(&p->last_worker->handover);
+    esi_stranded_lock_resources(p);
     const enum esi_hold hold = resources_hold(p, span);
-    pthread_mutex_unlock(&p->last_worker->handover);
+    esi_stranded_unlock_resources(p);
     return hold != ESI_HOLD_NONE;
 }
 

@@ -14,9 +14,9 @@
 #include "behaviour/retry.h"
 #include "upgrade/convert/deferred_free.h"
 #include "upgrade/load/try_in_child.h"
+#include "proc/node/status.h"
 #include "proc/process/process.h"
 #include "proc/schedule/default_stack.h"
-#include "proc/schedule/worker.h"
 
 static struct esi_version *_Atomic loading;
 
@@ -240,7 +240,8 @@ static es_err job_load(struct job *job)
     version->may_unmap = job->release->auto_purge;
     version->loaded.files = job->files;
     loading = version;
-    es_err error = esi_module_load(&version->loaded, job->release->folder, version->name, !esi_node.is_sim);
+    es_err error =
+        esi_module_load(&version->loaded, job->release->folder, version->name, !esi_node_is_simulated());
     if (error == ES_OK)
         error = esi_probe_application(&version->loaded, version->name, &version->application);
     if (error == ES_OK && current && strcmp(current->application->name, version->application->name) != 0)
@@ -311,7 +312,7 @@ static es_err version_load_builtin(const es_application *application, struct esi
 static es_err version_load_files(struct job *job)
 {
     es_err error = version_take_slot(job->name, &job->version);
-    if (error == ES_OK && !esi_node.is_sim) /* a simulated world has no other OS process */
+    if (error == ES_OK && !esi_node_is_simulated()) /* a simulated world has no other OS process */
         error = esi_probe(job->release, job->name, job->files.hash);
     if (error == ES_OK) {
         error = job_do(job, job_load);

@@ -5,11 +5,10 @@
 #include <engset/match.h>
 #include "base/assert.h"
 #include "platform/clock.h"
-#include "proc/fault/fault.h"
+#include "proc/fault/report.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
-#include "proc/schedule/worker.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 
@@ -101,10 +100,10 @@ static bool is_due_to_pause(es_term reason)
  * run in processes of the runtime. NULL: the process has no fault, or had it outside of all modules. */
 static struct esi_version *version_of_fault(void)
 {
-    const struct esi_worker *worker = esi_worker_self();
-    const struct esi_fault *fault = worker ? worker->fault : NULL;
-    for (int i = 0; fault && fault->is_handling && i < fault->frame_count; i++) {
-        struct esi_version *version = esi_version_at(fault->frames[i]);
+    const uintptr_t *frames;
+    const int count = esi_report_fault_frames(&frames);
+    for (int i = 0; i < count; i++) {
+        struct esi_version *version = esi_version_at(frames[i]);
         if (version && !version->is_builtin)
             return version;
     }

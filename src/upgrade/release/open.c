@@ -27,7 +27,7 @@
 #include "upgrade/trial/promotion.h"
 #include "proc/call/timeout.h"
 #include "proc/node/hooks.h"
-#include "proc/node/node.h"
+#include "proc/node/stages.h"
 #include "supervise/application.h"
 
 ES_ATOMS(opened);

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "base/text.h"
-#include "proc/schedule/worker.h"
+#include "proc/node/status.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/state.h"
 
@@ -43,7 +43,7 @@ static void record_io_open_crashes(void)
 void esi_release_follow_link(void)
 {
     char path[PATH_MAX + 16];
-    if (esi_node.is_sim || !esi_release_resolve_folder())
+    if (esi_node_is_simulated() || !esi_release_resolve_folder())
         return;
     is_recorded = false;
     record_io_open_crashes();
@@ -60,8 +60,9 @@ es_err esi_release_save(void)
     char path[PATH_MAX + 16];
     esi_release_follow_link();
     size_t length = esi_record_print(&esi_release_record, text);
-    es_err error =
-        esi_node.is_sim ? ES_OK : es_file_write_all(record_io_path("record", path), es_bytes(text, length));
+    es_err error = esi_node_is_simulated()
+                       ? ES_OK
+                       : es_file_write_all(record_io_path("record", path), es_bytes(text, length));
     is_recorded |= error == ES_OK;
     return error == ES_OK ? ES_OK : esi_fail_within(error, "the record cannot be written");
 }
@@ -136,7 +137,7 @@ es_err esi_release_read(void)
     es_bin bytes = {0};
     esi_release_record.good_count = esi_release_record.refused_count = 0;
     crashed_good[0] = '\0';
-    if (esi_node.is_sim)
+    if (esi_node_is_simulated())
         return ES_OK;
     es_err error = es_file_read_all(record_io_path("record", path), &text);
     if (error == ES_OK && es_get_bin(text, &bytes)) {

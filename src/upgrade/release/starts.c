@@ -8,7 +8,7 @@
 #include <string.h>
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
-#include "proc/schedule/worker.h"
+#include "proc/node/status.h"
 
 enum { LINES_BYTES = 4096, LINE_BYTES = ESI_VERSION_BYTES + ESI_HASH_DIGITS + 4 };
 
@@ -47,14 +47,14 @@ static bool starts_read(const struct esi_version *version, struct starts *out)
 static bool starts_has(const struct esi_version *version)
 {
     struct starts starts;
-    return !esi_node.is_sim && starts_read(version, &starts);
+    return !esi_node_is_simulated() && starts_read(version, &starts);
 }
 
 static void starts_add(const struct esi_version *version)
 {
     char text[sizeof format + LINE_BYTES + LINES_BYTES];
     struct starts starts;
-    if (esi_node.is_sim || starts_read(version, &starts))
+    if (esi_node_is_simulated() || starts_read(version, &starts))
         return;
     snprintf(text, sizeof text, "%s%.*s%.*s", format, LINE_BYTES, starts.line + 1, LINES_BYTES,
              starts.lines + 1);

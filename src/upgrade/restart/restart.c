@@ -20,9 +20,9 @@
 #include "platform/clock.h"
 #include "platform/proc_self.h"
 #include "platform/program.h"
+#include "proc/node/status.h"
 #include "proc/process/process.h"
 #include "proc/schedule/active_time.h"
-#include "proc/schedule/worker.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
@@ -316,7 +316,7 @@ static es_err restart_check(const struct esi_release_request *request)
         return es_fail(ES_EINVAL,
                        "this node is PID 1: its container would end with it, and the new OS process too. "
                        "Start a new container instead");
-    if (!esi_release_options.node || esi_node.is_sim)
+    if (!esi_release_options.node || esi_node_is_simulated())
         return es_fail(ES_EINVAL, "this node cannot pass on its name: start it by engset run, or with .node "
                                   "in its release options");
     if (start_has_name_from_stdin())

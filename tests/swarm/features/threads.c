@@ -58,6 +58,45 @@ static void thread_state_step(void)
 }
 SWARM_FEATURE(thread_state);
 
+/* ------------------------ dedicated_threads: no other process uses the thread of one that is pinned or holds a lock */
+
+static __attribute__((noinline)) volatile int *thread_cell(void)
+{
+    static __thread volatile int cell;
+    __asm__ volatile("" ::: "memory"); /* the compiler would keep the address */
+    return &cell;
+}
+
+static void check_thread_is_own(void)
+{
+    const int value = swarm_unique();
+    *thread_cell() = value;
+    es_sleep(swarm_below(2));
+    swarm_jitter();
+    CHECK_INT("RES-11", *thread_cell(), ==, value);
+}
+
+#ifdef SWARM_THREAD_SANITIZER /* it defines the functions of pthreads in the program, where no lock is counted */
+enum { LOCKS_ARE_COUNTED = false };
+#else
+enum { LOCKS_ARE_COUNTED = true };
+#endif
+
+static void dedicated_threads_step(void)
+{
+    pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    if (!LOCKS_ARE_COUNTED || swarm_one_in(2)) {
+        es_pin();
+        check_thread_is_own();
+        es_unpin();
+    } else {
+        pthread_mutex_lock(&mutex);
+        check_thread_is_own();
+        pthread_mutex_unlock(&mutex);
+    }
+}
+SWARM_FEATURE(dedicated_threads);
+
 /* ------------------------ outside_threads: a new thread sends to the worker and calls it */
 
 static void *thread_main(void *argument)

@@ -9,10 +9,11 @@
 #include "link/timer_sample.h"
 #include "observe/descriptors.h"
 #include "platform/clock.h"
-#include "proc/node/node.h"
+#include "proc/node/status.h"
 #include "proc/process/charge.h"
 #include "proc/process/fd_claim.h"
-#include "proc/schedule/worker.h"
+#include "proc/process/table.h"
+#include "proc/schedule/current.h"
 #include "term/atom.h"
 #include "term/atom_hook.h"
 
@@ -120,8 +121,8 @@ static void census_count_processes(struct esi_ledger *ledger)
             esi_ledger_add(ledger, ESI_FIGURE_REDUCTIONS, owner, process.id, process.reductions);
     }
     /* The two overlap: only processes count long binaries, and only the pool counts messages on their way. */
-    const int64_t malloc_bytes = (int64_t)esi_pool_malloc_bytes(&esi_node.pool);
-    const int64_t pool_bytes = (int64_t)esi_pool_stats(&esi_node.pool).used_bytes;
+    const int64_t malloc_bytes = (int64_t)esi_pool_malloc_bytes(esi_node_pool());
+    const int64_t pool_bytes = (int64_t)esi_pool_stats(esi_node_pool()).used_bytes;
     esi_ledger_add(ledger, ESI_FIGURE_KNOWN_BYTES, ESI_NODE_OWNER, 0, bytes + pool_bytes);
     esi_ledger_add(ledger, ESI_FIGURE_PROCESS_BYTES, ESI_NODE_OWNER, 0, bytes);
     esi_ledger_add(ledger, ESI_FIGURE_CHUNK_BYTES, ESI_NODE_OWNER, 0, pool_bytes - malloc_bytes);
@@ -169,8 +170,7 @@ static _Atomic(uint64_t) maker_id, maker_function;
 
 static void maker_record(void)
 {
-    const struct esi_worker *worker = esi_worker_self();
-    const struct esi_process *self = worker ? worker->current : NULL;
+    const struct esi_process *self = esi_current_process();
     maker_id = self ? self->id : 0;
     maker_function = self ? (uintptr_t)self->function : 0;
 }

@@ -2,7 +2,7 @@
  *
  * Busy schedulers and long run queues alone are healthy: many short turns take little time. */
 #include <sys/param.h>
-#include "inspect/hold.h"
+#include "inspect/running.h"
 #include "observe/doctor/waiting/checks.h"
 
 enum { RUNNABLE_MIN = 4, SAMPLED_MAX = 128, ROUNDS = 4 };

@@ -1,0 +1,271 @@
+/* reasons.c - proves that a process has its thread to itself for each reason, and for no other (RES-11). */
+#include <ctype.h>
+#include <locale.h>
+#include <stdio.h>
+#include "../boundary/plain.h"
+#include "affinity.h"
+
+enum { CROWD = 12 };
+
+static library_call_function *call;
+
+static void expect_a_thread_each(void (*function)(void))
+{
+    const struct crowd crowd = crowd_start(CROWD, function);
+    EXPECT_DEDICATED(CROWD);
+    crowd_finish(crowd);
+    EXPECT_DEDICATED(0);
+}
+
+/* ---- the reasons ---- */
+
+SERIAL_STORY(a_pinned_process_has_its_thread_to_itself)
+{
+    expect_a_thread_each(waits_pinned);
+}
+
+static void waits_in_blocking(void)
+{
+    ES_BLOCKING {
+        waits_with_own_thread();
+    }
+}
+
+NODE_STORY(es_blocking_needs_no_spare_thread, .schedulers = 1, .spare_thread_limit = 1)
+{
+    expect_a_thread_each(waits_in_blocking);
+}
+
+static void waits_with_lock(void)
+{
+    pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&mutex);
+    waits_with_own_thread();
+    pthread_mutex_unlock(&mutex);
+}
+
+PTHREAD_STORY(the_holder_of_a_lock_has_its_thread_to_itself)
+{
+    expect_a_thread_each(waits_with_lock);
+}
+
+static pthread_mutex_t recursive = PTHREAD_RECURSIVE_MUTEX_INITIALIZER_NP;
+
+static es_next toggles_lock(void *state __attribute__((unused)), es_term text __attribute__((unused)))
+{
+    static bool is_locked;
+    is_locked = !is_locked;
+    EXPECT_INT(is_locked ? pthread_mutex_lock(&recursive) : pthread_mutex_unlock(&recursive), 0);
+    return ES_CONTINUE;
+}
+
+static void reacts(void)
+{
+    es_react(toggles_lock, NULL);
+}
+
+PTHREAD_STORY(a_lock_that_is_held_between_two_handlers_excludes_other_processes)
+{
+    const es_pid pid = start_waiting(reacts);
+    es_send(pid, go);
+    EXPECT_DEDICATED(1);
+    EXPECT_INT(pthread_mutex_trylock(&recursive), EBUSY);
+    es_send(pid, go);
+    EXPECT_DEDICATED(0);
+    EXPECT_INT(pthread_mutex_trylock(&recursive), 0);
+    pthread_mutex_unlock(&recursive);
+}
+
+static void waits_with_errno(void)
+{
+    EXPECT(plain_errno_pointer_is_right(waits_with_own_thread));
+}
+
+SERIAL_STORY(a_process_with_the_address_of_errno_has_its_thread_to_itself)
+{
+    expect_a_thread_each(waits_with_errno);
+}
+
+static void waits_below_library(void)
+{
+    EXPECT(call((long)es_self().id, waits_for_go));
+}
+
+SERIAL_STORY(a_callback_of_a_library_with_thread_state_has_its_thread_to_itself)
+{
+    static const char *const variants[] = {"errno", "key", "global_dynamic", "initial_exec"};
+    for (size_t i = 0; i < COUNT_OF(variants); i++) {
+        void *library = library_open(variants[i]);
+        call = library_function(library);
+        expect_a_thread_each(waits_below_library);
+        dlclose(library);
+    }
+}
+
+/* ---- no reason ---- */
+
+static void expect_no_thread_each(void (*function)(void))
+{
+    const struct crowd crowd = crowd_start(rounds(100000), function);
+    EXPECT_INT(node_info().dedicated_threads, 0);
+    crowd_finish(crowd);
+}
+
+static void waits_below_stateless_library(void)
+{
+    call = library_function(library_open("stack"));
+    expect_no_thread_each(waits_below_library);
+}
+
+SERIAL_STORY(a_callback_of_a_stateless_library_takes_no_thread)
+{
+    waits_below_stateless_library();
+}
+
+SERIAL_STORY(it_takes_none_either_while_each_wait_unwinds)
+{
+    void *library = library_open("initial_exec");
+    library_function(library);
+    waits_below_stateless_library();
+    dlclose(library);
+}
+
+static void returns_from_library_and_waits(void)
+{
+    EXPECT(call(1, returns));
+    waits_for_go();
+}
+
+SERIAL_STORY(a_library_that_has_returned_takes_no_thread)
+{
+    static const char *const variants[] = {"errno", "key", "initial_exec"};
+    for (size_t i = 0; i < COUNT_OF(variants); i++) {
+        void *library = library_open(variants[i]);
+        call = library_function(library);
+        expect_no_thread_each(returns_from_library_and_waits);
+        dlclose(library);
+    }
+}
+
+/* ---- ctype.h ---- */
+
+static void waits_between_digits(void)
+{
+    const unsigned short **volatile cell = __ctype_b_loc();
+    waits_for_go();
+    EXPECT((*cell)['7'] & _ISdigit);
+}
+
+SERIAL_STORY(isdigit_around_a_wait_takes_no_thread)
+{
+    expect_no_thread_each(waits_between_digits);
+}
+
+static locale_t other_locale;
+
+static void uses_locale_on_big_stack(void *locale)
+{
+    uselocale(locale);
+}
+
+static void changes_its_locale(void)
+{
+    const unsigned short **volatile classes = __ctype_b_loc();
+    const int32_t **volatile lower = __ctype_tolower_loc();
+    const unsigned short *before = *classes;
+    uselocale(other_locale);
+    waits_for_go();
+    EXPECT(*classes == other_locale->__ctype_b);
+    EXPECT(*lower == other_locale->__ctype_tolower);
+    EXPECT_INT(es_on_big_stack(1 << 20, uses_locale_on_big_stack, LC_GLOBAL_LOCALE), ES_OK);
+    EXPECT(*classes == before);
+}
+
+/* The pinned processes take the caller's thread, and later give it another. */
+static void migrates(void)
+{
+    crowd_finish(crowd_start(2, waits_pinned));
+}
+
+SERIAL_STORY(the_tables_of_ctype_follow_the_locale_of_each_process_and_the_global_one)
+{
+    const unsigned short **volatile classes = __ctype_b_loc();
+    const unsigned short *before = *classes;
+    other_locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    EXPECT(other_locale->__ctype_b != before);
+    const struct crowd crowd = crowd_start(2, changes_its_locale);
+    EXPECT(*classes == before);
+    crowd_finish(crowd);
+
+    migrates();
+    setlocale(LC_CTYPE, "C.UTF-8");
+    EXPECT(*classes == other_locale->__ctype_b);
+    for (int i = 0; i < 4; i++) {
+        const unsigned short **(*volatile locate)(void) = __ctype_b_loc;
+        migrates();
+        EXPECT(*locate() == other_locale->__ctype_b);
+    }
+    setlocale(LC_CTYPE, "C");
+    freelocale(other_locale);
+}
+
+/* ---- kills ---- */
+
+SERIAL_STORY(a_process_that_keeps_its_thread_can_be_inspected_and_killed)
+{
+    void (*const functions[])(void) = {waits_pinned, waits_in_blocking, waits_with_errno};
+    for (size_t i = 0; i < COUNT_OF(functions); i++) {
+        crowd_kill(crowd_start(CROWD, functions[i]));
+        EXPECT_DEDICATED(0);
+    }
+}
+
+static _Atomic(pid_t) locking_thread;
+
+static void mutex_destroy(void *mutex)
+{
+    EXPECT_INT(gettid(), locking_thread);
+    EXPECT_INT(pthread_mutex_unlock(mutex), 0);
+}
+
+static void owns_lock_and_waits(void)
+{
+    locking_thread = gettid();
+    pthread_mutex_lock(&recursive);
+    EXPECT_INT(es_own(&recursive, mutex_destroy), ES_OK);
+    waits_for_go();
+}
+
+PTHREAD_STORY(a_holder_that_is_killed_runs_its_destructors_on_its_thread_which_then_exits)
+{
+    crowd_kill(crowd_start(1, owns_lock_and_waits));
+    REPEAT_UNTIL(tgkill(getpid(), locking_thread, 0) != 0, es_sleep(1));
+}
+
+NODE_STORY(the_threads_exit_when_they_are_no_longer_needed, .schedulers = 2)
+{
+    crowd_finish(crowd_start(CROWD, waits_pinned));
+    REPEAT_UNTIL(node_info().threads <= 4, es_sleep(10));
+}
+
+/* ---- streams. This test is the last: after it each wait of the program unwinds its stack ---- */
+
+static ssize_t cookie_write(void *cookie __attribute__((unused)), const char *bytes __attribute__((unused)),
+                            size_t size)
+{
+    waits_with_own_thread();
+    return (ssize_t)size;
+}
+
+static void waits_in_stream(void)
+{
+    FILE *stream = fopencookie(NULL, "w", (cookie_io_functions_t){.write = cookie_write});
+    fputc('x', stream);
+    fflush(stream);
+    fclose(stream);
+}
+
+SERIAL_STORY(a_callback_of_a_stream_has_its_thread_to_itself)
+{
+    expect_a_thread_each(waits_in_stream);
+}
