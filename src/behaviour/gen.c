@@ -72,6 +72,7 @@ static bool gen_terminate_hook(struct esi_process *self, es_term reason)
     }
     esi_leave();
     bool goes_on = gen->kind->crashed && gen->kind->crashed(gen, reason);
+    gen->has_crashed = !goes_on;
     if (goes_on)
         come_again(gen);
     else if (gen->more && !es_is_none(gen->more->last_reply))

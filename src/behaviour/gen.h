@@ -77,7 +77,9 @@ struct esi_gen {
     uint8_t phase, at;
     /* ESI_AT_CONTINUE or ESI_AT_TIMEOUT: what the last answer asked for at once; also ESI_DUE_LATER. */
     uint8_t due;
-    bool has_parent; /* it was linked to the process that started it */
+    bool has_parent : 1; /* it was linked to the process that started it */
+    /* Terminate runs after an error. The state may be half changed, and the last message may be unhandled. */
+    bool has_crashed : 1;
     _Alignas(8) char state[];
 };
 _Static_assert(sizeof(struct esi_gen) <= 40, "with 24 bytes of state it is the smallest block that there is");

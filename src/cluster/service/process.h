@@ -30,7 +30,6 @@ struct esi_service {
     es_term failure; /* why this process is to end */
     struct esi_service_timer timer;
     int64_t began_ns, copy_began_ns;
-    bool is_deciding;                              /* still true after a crash */
     struct {                                       /* of peers.c */
         es_pid published[ESI_LEASE_NODES_MAX];     /* by the last status of each node */
         int64_t connected_ns[ESI_LEASE_NODES_MAX]; /* the last attempt */

@@ -129,7 +129,6 @@ static void service_decide(struct esi_service *s, int64_t now_ns)
     const int64_t floor = (int64_t)(esi_clock_wall_ns() / 1000);
     const int64_t beat_ns = now_ns + esi_service_lease_ns(s) / 4;
     struct esi_lease_plan plan = {.next_ns = beat_ns};
-    s->is_deciding = true;
     const bool is_voter = service_follow_name(s, now_ns);
     if (is_voter && s->config.number_file && !esi_service_is_alone(s))
         service_reserve_numbers(s, floor, now_ns);
@@ -148,7 +147,6 @@ static void service_decide(struct esi_service *s, int64_t now_ns)
     esi_service_observe(s, now_ns);
     if (service_needs_timer(s, now_ns))
         esi_service_timer_set(&s->timer, plan.next_ns < beat_ns ? plan.next_ns : beat_ns);
-    s->is_deciding = false;
 }
 
 /* ---- events ---- */
@@ -176,7 +174,6 @@ static void service_handle(struct esi_service *s, es_term message)
     const int64_t now_ns = es_now_ns();
     es_term term;
     es_pid top;
-    s->is_deciding = true;
     if (es_is(message, tick)) {
         esi_service_timer_on_tick(&s->timer);
     } else if (esi_service_has_copy(s) && es_match(message, ES_TUPLE(es_am_EXIT, s->copy.guard, &term))) {
@@ -236,12 +233,13 @@ static void service_await_successor(struct esi_service *s)
     }
 }
 
-/* After a crash of this process the guard kills the copy, and the lease runs out. */
+/* After a crash of this process the guard kills the copy, and the lease runs out. An orderly stop could
+ * wait for the message that the crash has consumed. */
 static void service_terminate(void *self, es_term reason)
 {
     struct esi_service *s = self;
     (void)reason;
-    if (s->is_deciding || !s->lease.count)
+    if (esi_gen_self()->has_crashed || !s->lease.count)
         return;
     if (es_is_none(s->failure)) /* otherwise the lease rests already */
         esi_lease_leave(&s->lease, s->about->spec->hand_over_at_stop);

@@ -42,7 +42,7 @@ struct entities {
     char *database; /* until the writers start. Never shown: it may have a password */
     bool has_writers, has_warned_of_nodes, is_drained, is_stopping;
     bool is_due;     /* `decide` is in the mailbox */
-    bool is_working; /* false after a crash, and when the host or a writer has ended */
+    bool is_working; /* false when the host or a writer has ended */
     struct esi_service_timer timer;
     int64_t warn_ns;
 };
@@ -144,7 +144,6 @@ static void entities_check(const struct entities *s) /* after each decision */
 static void entities_decide(struct entities *s)
 {
     const int position = entities_position(s);
-    s->is_working = false;
     const es_err error = entities_start_writers(s, position);
     if (error != ES_OK)
         es_exit(esi_service_refusal(s->about->behaviour.name, error));
@@ -156,7 +155,6 @@ static void entities_decide(struct entities *s)
     entities_warn(s);
     entities_check_nodes(s);
     entities_check(s);
-    s->is_working = true;
 }
 
 /* A decision visits all shards, so the messages that wait share one. */
@@ -385,8 +383,7 @@ static void entities_linger(struct entities *s)
         entities_serve_one(s, esi_ms_until(clients_ns));
 }
 
-/* The host limits the stop of the entities. This limit lies behind that one: a crash may have taken the message
- * that would end the wait. */
+/* The shard hosts limit the stop of the entities. This later limit is for one that does not respond. */
 static bool entities_may_wait(const struct entities *s, uint64_t begun_ns)
 {
     const uint64_t now_ns = esi_clock_now_ns();
@@ -394,12 +391,13 @@ static bool entities_may_wait(const struct entities *s, uint64_t begun_ns)
     return now_ns < from_ns || now_ns - from_ns < (uint64_t)STOP_MS * ESI_NS_PER_MS;
 }
 
-/* After a failure the entities end with the host, and the leases run out. */
+/* After a failure the entities end with the host, and the leases run out. An orderly stop is not possible
+ * after a crash: it could wait for the message that the crash has consumed. */
 static void entities_terminate(void *self, es_term reason)
 {
     struct entities *s = self;
     (void)reason;
-    if (!s->is_working)
+    if (esi_gen_self()->has_crashed || !s->is_working)
         return;
     s->is_stopping = true;
     entities_decide(s);
@@ -476,6 +474,7 @@ static es_answer entities_init(void *self, es_term args)
         return es_stop(esi_service_refusal(s->about->behaviour.name, error));
     es_set_priority(ES_PRIORITY_HIGH);
     esi_holding_init(&s->holding);
+    s->is_working = true;
     entities_decide(s);
     return es_ok();
 }

@@ -12,8 +12,7 @@ enum {
     CALLS_UNTIL_MS = 16000,
     INTERVAL_MS = 400,
     TIMEOUT_MS = 1000,
-    IDLE_MS = 1500,
-    STOP_MS = 10000 /* how long a service that has crashed may take to end */
+    IDLE_MS = 1500
 };
 enum disturbance { PAUSE, DRAIN, UNDRAIN, RESTART, DISTURBANCES, DRAWS = 100 };
 
@@ -61,7 +60,7 @@ static void machine(void *history)
     join();
     /* At the end all calls have returned, the service runs, and all entities have stopped: the check reads the
      * store. */
-    while (is_listed || now_ms() < CALLS_UNTIL_MS + STOP_MS + LEASE_MS) {
+    while (is_listed || now_ms() < CALLS_UNTIL_MS + 3 * LEASE_MS + IDLE_MS) {
         if (!es_process_info(service, &(es_info){0}))
             service = es_start(&lists, 0);
         es_sleep((int64_t)(es_random() % INTERVAL_MS) * 2);
