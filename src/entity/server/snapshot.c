@@ -54,13 +54,9 @@ void esi_snapshot_take(struct esi_snapshot *snapshot, const struct es_struct_des
     esi_leave();
 }
 
-bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct es_struct_descriptor *type,
-                             const void *state)
+/* Returns the number of marked blocks at the head of the memory list. */
+static int32_t snapshot_count_marked(void)
 {
-    if (snapshot->is_suspect || !esi_transient_is_rest_equal(type, snapshot->bytes, state))
-        return false;
-    if (snapshot->marked_count == 0)
-        return true;
     int32_t count = 0;
     struct esi_list *memory = &esi_enter()->memory;
     ESI_LIST_EACH(it, memory)
@@ -72,5 +68,17 @@ bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct e
         count++;
     }
     esi_leave();
-    return count == snapshot->marked_count;
+    return count;
+}
+
+/* The blocks are counted before the bytes are compared. A simulation injects faults at calls of the runtime,
+ * so their number must not depend on whether a new term has the address of a dropped one. */
+bool esi_snapshot_is_current(const struct esi_snapshot *snapshot, const struct es_struct_descriptor *type,
+                             const void *state)
+{
+    if (snapshot->is_suspect)
+        return false;
+    if (snapshot->marked_count > 0 && snapshot_count_marked() != snapshot->marked_count)
+        return false;
+    return esi_transient_is_rest_equal(type, snapshot->bytes, state);
 }
