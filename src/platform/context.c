@@ -16,10 +16,14 @@ void esi_context_entry(void);
 
 #if defined(__x86_64__)
 
-struct picture {
+struct floating_point {
     uint32_t mxcsr;
     uint16_t x87_control;
-    uint16_t unused;
+    uint16_t x87_status;
+};
+
+struct picture {
+    struct floating_point floating_point;
     uint64_t r15, r14, r13, argument /* r12 */, entry /* rbx */, rbp;
     uint64_t goes_on;
     uint64_t behind[2]; /* where a caller's frame would be: zero, and keeps the stack aligned */
@@ -30,25 +34,30 @@ _Static_assert(offsetof(struct picture, behind) % 16 == 0, "a call finds the sta
 ESI_LAYOUT({"context.size", offsetof(struct picture, behind)}, SAVED(rip, goes_on), SAVED(rbp, rbp),
            SAVED(rbx, entry), SAVED(r12, argument), SAVED(r13, r13), SAVED(r14, r14), SAVED(r15, r15));
 
-static void save_floating_point_control(struct picture *picture)
+/* The caller's control, without flags. */
+static struct floating_point floating_point_control(void)
 {
-    __asm__ volatile("stmxcsr %0\n\tfnstcw %1" : "=m"(picture->mxcsr), "=m"(picture->x87_control));
-    /* The sticky flags come from the maker's own calculations, not from the new stack's. */
-    picture->mxcsr &= ~UINT32_C(0x3f);
+    struct floating_point control = {0};
+    __asm__ volatile("stmxcsr %0\n\tfnstcw %1" : "=m"(control.mxcsr), "=m"(control.x87_control));
+    control.mxcsr &= ~UINT32_C(0x3f);
+    return control;
 }
 
 #elif defined(__aarch64__)
+
+struct floating_point {
+    uint64_t fpcr, fpsr;
+};
 
 struct picture {
     uint64_t d8_to_d15[8];
     uint64_t entry /* x19 */, argument /* x20 */, x21_to_x28[8];
     uint64_t x29, goes_on /* x30 */;
-    uint64_t fpcr;
-    uint64_t unused;
+    struct floating_point floating_point;
     uint64_t behind[2]; /* where a caller's frame would be: zero */
 };
 _Static_assert(offsetof(struct picture, goes_on) == 152, "as context_aarch64.S has it");
-_Static_assert(offsetof(struct picture, fpcr) == 160, "as context_aarch64.S has it");
+_Static_assert(offsetof(struct picture, floating_point) == 160, "as context_aarch64.S has it");
 _Static_assert(offsetof(struct picture, behind) == 176, "as context_aarch64.S has it");
 
 ESI_LAYOUT({"context.size", offsetof(struct picture, behind)}, SAVED(pc, goes_on), SAVED(x19, entry),
@@ -57,14 +66,30 @@ ESI_LAYOUT({"context.size", offsetof(struct picture, behind)}, SAVED(pc, goes_on
            SAVED(x26, x21_to_x28[5]), SAVED(x27, x21_to_x28[6]), SAVED(x28, x21_to_x28[7]), SAVED(x29, x29),
            SAVED(x30, goes_on));
 
-static void save_floating_point_control(struct picture *picture)
+static struct floating_point floating_point_control(void)
 {
-    __asm__ volatile("mrs %0, fpcr" : "=r"(picture->fpcr));
+    struct floating_point control = {0};
+    __asm__ volatile("mrs %0, fpcr" : "=r"(control.fpcr));
+    return control;
 }
 
 #else
 #error "no context switch for this machine: configure with -Dcontext=ucontext"
 #endif
+
+/* A new stack does not take its maker's control: the maker is whichever process has run last. */
+static __thread struct floating_point of_thread __attribute__((tls_model("initial-exec")));
+
+void esi_context_init_thread(void)
+{
+    of_thread = floating_point_control();
+}
+
+void esi_context_inherit(void *made)
+{
+    struct picture *picture = made;
+    picture->floating_point = floating_point_control();
+}
 
 void *esi_context_make(void *low, void *high, void **(*entry)(void *argument), void *argument)
 {
@@ -72,7 +97,7 @@ void *esi_context_make(void *low, void *high, void **(*entry)(void *argument), v
     esi_assert((uintptr_t)high - (uintptr_t)low >= sizeof(struct picture));
     struct picture *picture = (struct picture *)(void *)((char *)high - sizeof *picture);
     memset(picture, 0, sizeof *picture);
-    save_floating_point_control(picture);
+    picture->floating_point = of_thread;
     picture->entry = (uint64_t)(uintptr_t)entry;
     picture->argument = (uint64_t)(uintptr_t)argument;
     picture->goes_on = (uint64_t)(uintptr_t)esi_context_entry;

@@ -1,9 +1,9 @@
 /* platform/context.h - switches from one stack to another.
  *
  * Written in assembly for x86-64 and aarch64, with ucontext elsewhere (Meson option `context`). A switch
- * saves and restores the registers that a function must preserve, the rounding mode and the rest of the
- * floating-point control (mxcsr with its flags and the x87 control word; fpcr). It does not save the signal
- * mask, errno and thread-locals. It does not inform the sanitizers: use fiber.h. */
+ * saves and restores the registers that a function must preserve, and the floating-point environment: the
+ * rounding mode, the traps and the exception flags. It does not save the signal mask, errno and thread-locals.
+ * It does not inform the sanitizers: use fiber.h. */
 #ifndef PLATFORM_CONTEXT_H
 #define PLATFORM_CONTEXT_H
 
@@ -16,11 +16,18 @@
  * left. */
 void esi_context_switch(void **from, void *to);
 
+/* Notes the floating-point control of the calling thread. Call it before that thread makes a stack. */
+void esi_context_init_thread(void);
+
 /* Prepares an unused stack, so that the first switch to the result calls `entry(argument)`. The stack is
  * [low, high), `high` 16-aligned. `entry` returns the address of the stack pointer with which the thread
  * continues; that stack pointer is what would be the second argument of a switch. This stack is then left for
- * good. It starts with the floating-point control that the caller has now. A backtrace ends at the entry. */
+ * good. It starts with the floating-point control of esi_context_init_thread(), and without exception flags. A
+ * backtrace ends at the entry. */
 void *esi_context_make(void *low, void *high, void **(*entry)(void *argument), void *argument);
+
+/* Gives `made`, a result of esi_context_make(), the floating-point control that the caller has now. */
+void esi_context_inherit(void *made);
 
 /* Tells where a stack that was left at `from` continues, in the form that an unwinder needs: the return
  * address, and the stack pointer and the frame pointer after the return. False: this is not known, because

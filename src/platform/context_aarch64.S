@@ -3,7 +3,7 @@
  * The layout of a stopped stack, from its stack pointer up:
  *
  *      0  d8 .. d15          64  x19 .. x28
- *    144  x29   152  x30, where it continues     160  fpcr   168  unused
+ *    144  x29   152  x30, where it continues     160  fpcr   168  fpsr
  *
  * context.c builds the same layout for a new stack. The tables for unwinders describe this
  * layout, so they are right on both sides of the instruction that changes the stack pointer.
@@ -51,15 +51,19 @@ esi_context_switch:
         .cfi_offset x29, -32
         .cfi_offset x30, -24
         mrs     x2, fpcr
-        str     x2, [sp, #160]
+        mrs     x7, fpsr
+        stp     x2, x7, [sp, #160]
         mov     x3, sp
         str     x3, [x0]
         mov     sp, x1
 .Lgo_on:
-        ldr     x4, [sp, #160]
-        cmp     x2, x4                  /* writing fpcr is slow, and it hardly ever differs */
+        ldp     x4, x8, [sp, #160]
+        cmp     x2, x4                  /* writing either is slow, so only one that differs is written */
         b.ne    .Lload_fpcr
 .Lfpcr_is_right:
+        cmp     x7, x8
+        b.ne    .Lload_fpsr
+.Lfpsr_is_right:
         /* A jump leads to a new stack: a ret would use up the processor's prediction of where the
          * caller's own ret leads. */
         adr     x5, esi_context_entry
@@ -104,6 +108,9 @@ esi_context_switch:
         .cfi_restore_state
         msr     fpcr, x4
         b       .Lfpcr_is_right
+.Lload_fpsr:
+        msr     fpsr, x8
+        b       .Lfpsr_is_right
         .cfi_endproc
         .size   esi_context_switch, .-esi_context_switch
 
@@ -128,6 +135,7 @@ esi_context_entry:
         blr     x9
         ldr     x1, [x0]
         mrs     x2, fpcr
+        mrs     x7, fpsr
         mov     sp, x1
         b       .Lgo_on
         .cfi_endproc

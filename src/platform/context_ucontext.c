@@ -2,7 +2,7 @@
  *
  * It is slow, because each switch saves and restores the signal mask by a system call. So it also saves the
  * mask, which context.h does not promise. The "stack pointer" of a stopped stack is its ucontext_t, which is
- * stored on that stack. */
+ * stored on that stack. A new stack starts with the whole floating-point environment of its maker. */
 #include "platform/context.h"
 
 #include <stdint.h>
@@ -16,6 +16,15 @@ void esi_context_switch(void **from, void *to)
     *from = &here;
     int failed = swapcontext(&here, to);
     esi_assert(!failed);
+}
+
+void esi_context_init_thread(void)
+{
+}
+
+void esi_context_inherit(void *made)
+{
+    (void)made;
 }
 
 /* makecontext() passes only ints, so each pointer is passed as two. */

@@ -2,7 +2,7 @@
  *
  * The layout of a stopped stack, from its stack pointer up:
  *
- *      0  mxcsr (4 bytes), x87 control word (2 bytes), 2 bytes unused
+ *      0  mxcsr (4 bytes), x87 control word (2 bytes), x87 status word (2 bytes)
  *      8  r15    16  r14    24  r13    32  r12    40  rbx    48  rbp
  *     56  the address where it continues
  *
@@ -30,6 +30,7 @@ esi_context_switch:
         /* These are slow, so they begin first. They store to the red zone, at the place of the layout. */
         stmxcsr -56(%rsp)
         fnstcw  -52(%rsp)
+        fnstsw  -50(%rsp)
         pushq   %rbp
         .cfi_def_cfa_offset 16
         .cfi_offset rbp, -16
@@ -51,15 +52,16 @@ esi_context_switch:
         subq    $8, %rsp
         .cfi_def_cfa_offset 64
         movl    (%rsp), %eax
-        movzwl  4(%rsp), %ecx
+        movl    4(%rsp), %ecx
         movq    %rsp, (%rdi)
         movq    %rsi, %rsp
 .Lgo_on:
-        /* Loading either is slow, and they hardly ever differ. */
+        /* Loading any of them is slow, and they hardly ever differ. */
         cmpl    (%rsp), %eax
         jne     .Lload_mxcsr
 .Lmxcsr_is_right:
-        cmpw    4(%rsp), %cx
+        xorl    4(%rsp), %ecx
+        testl   $0xffffff, %ecx         /* the control word, and the byte of the status word with the flags */
         jne     .Lload_x87
 .Lx87_is_right:
         /* A jump leads to a new stack: a ret would use up the processor's prediction of where the
@@ -94,7 +96,19 @@ esi_context_switch:
         ldmxcsr (%rsp)
         jmp     .Lmxcsr_is_right
 .Lload_x87:
+        fnclex                          /* or fldcw would trap on a flag of the stack that is left */
+        movzbl  6(%rsp), %edx
+        testl   %edx, %edx
+        jnz     .Lload_x87_flags
         fldcw   4(%rsp)
+        jmp     .Lx87_is_right
+.Lload_x87_flags:
+        /* Only a whole environment sets flags. It has the control word at 0 and the status word at 4. */
+        fnstenv -32(%rsp)
+        movzwl  4(%rsp), %ecx
+        movw    %cx, -32(%rsp)
+        movb    %dl, -28(%rsp)
+        fldenv  -32(%rsp)
         jmp     .Lx87_is_right
         .cfi_endproc
         .size   esi_context_switch, .-esi_context_switch
@@ -121,8 +135,9 @@ esi_context_entry:
         movq    (%rax), %rsi
         stmxcsr (%rsp)
         fnstcw  4(%rsp)
+        fnstsw  6(%rsp)
         movl    (%rsp), %eax
-        movzwl  4(%rsp), %ecx
+        movl    4(%rsp), %ecx
         movq    %rsi, %rsp
         jmp     .Lgo_on
         .cfi_endproc

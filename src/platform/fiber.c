@@ -33,6 +33,7 @@ static void **fiber_begin(void *argument)
 void esi_fiber_init_thread(struct esi_fiber *fiber)
 {
     *fiber = (struct esi_fiber){0};
+    esi_context_init_thread();
 #if ESI_ASAN
     learn_thread_bounds(fiber);
 #endif

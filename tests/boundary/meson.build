@@ -25,6 +25,9 @@ boundary_tests = {
   'quarantine': {'suites': ['threads']},
   'specific': {'suites': ['threads']},
 }
+if get_option('context') == 'auto' # with ucontext a new stack takes the flags of its maker
+  boundary_tests += {'floating_point': {'dependencies': cc.find_library('m', required: false)}}
+endif
 foreach name, options : boundary_tests
   suites = options.get('suites', [])
   program = executable('test_boundary_' + name, options.get('source', name) + '.c',
@@ -33,7 +36,7 @@ foreach name, options : boundary_tests
     link_args: options.get('link_args', []),
     link_with: boundary_libraries,
     override_options: 'compiler' in suites ? compiler_test_optimization : unoptimized,
-    dependencies: [engset_dep, cmocka, threads])
+    dependencies: [engset_dep, cmocka, threads, options.get('dependencies', [])])
   arguments = options.get('args', [])
   thread_test_programs += 'threads' in suites ? [program, arguments] : []
   compiler_test_programs += 'compiler' in suites ? [program, arguments] : []

@@ -110,6 +110,31 @@ static void keeps_rounding(struct esi_stack *stack)
     esi_fiber_abandon(&other);
 }
 
+static volatile double zero;
+
+static void **divide_by_zero(void *argument)
+{
+    volatile double *quotient = argument;
+    *quotient = one / zero;
+    for (;;) {
+        esi_fiber_switch(&other, &self);
+        check(fetestexcept(FE_DIVBYZERO), "an exception flag survives a switch");
+    }
+    return NULL; /* it never does */
+}
+
+static void keeps_flags(struct esi_stack *stack)
+{
+    double quotient;
+    esi_fiber_make(&other, stack, divide_by_zero, &quotient);
+    for (int i = 0; i < 3; i++) {
+        esi_fiber_switch(&self, &other);
+        check(!fetestexcept(FE_DIVBYZERO), "an exception flag stays with its fiber");
+        feclearexcept(FE_ALL_EXCEPT);
+    }
+    esi_fiber_abandon(&other);
+}
+
 /* ---- unwinding ---- */
 
 static void **trace_and_finish(void *argument)
@@ -162,6 +187,7 @@ int main(void)
     takes_turns(stack);
     keeps_registers(stack);
     keeps_rounding(stack);
+    keeps_flags(stack);
     unwinds(stack);
     esi_stack_close(NULL, &stack);
     glance_at_the_rest();

@@ -86,6 +86,7 @@ static void go_and_return(struct esi_process *self, struct visit *visit, struct 
     self->extra->is_on_big_stack = true;
     visit->home = self->fiber;
     esi_fiber_make(&self->fiber, stack, visit_main, visit);
+    esi_context_inherit(self->fiber.sp);
     esi_fiber_switch(&visit->home, &self->fiber);
     /* Back on the original stack, perhaps on another thread. */
     stack = self->fiber.stack;
