@@ -26,8 +26,12 @@ ES_API pthread_t es_pthread_self(void) __attribute__((noinline));
  * signal mask that a process sets belong to that process. They move with it to the thread in which it
  * continues after a wait, and the next process on its old thread does not see them.
  *
- * A process cannot block the signal by which the runtime ends a process that does not return, nor the signals
- * of faults (SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT): a blocked fault signal would end the
+ * A process begins with the mask of the thread that started the node. The threads and programs that it starts
+ * inherit its mask, and raise() obeys it. Its worker thread still blocks each signal from outside until the
+ * process unblocks it explicitly; see docs/reference/libc.md.
+ *
+ * No mask holds back the signal by which the runtime ends a process that does not return, nor the signals of
+ * its faults (SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT): a blocked fault signal would end the
  * whole program. The functions fail with ENOMEM besides their usual errors. In a thread that is not a process
  * they behave as usual. Any thread. */
 #if defined(_POSIX_C_SOURCE) && _POSIX_C_SOURCE >= 200809L /* these types exist */

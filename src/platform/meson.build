@@ -24,7 +24,7 @@ module_sources = files(
   'proc_self.c',
   'quota.c',
   'random.c',
-  'spin.c',
+  'signal_set.c', 'spin.c',
   'stack.c',
   'stack_abandoned.c',
   'stack_guard.c',

@@ -23,6 +23,7 @@
 #include "base/map.h"
 #include "platform/clock.h"
 #include "platform/thread.h"
+#include "proc/libc/process_mask.h"
 #include "proc/node/hooks.h"
 #include "proc/process/signalled.h"
 #include "proc/schedule/deadline.h"
@@ -258,6 +259,7 @@ static void blocking_thread_main(void *unused)
     (void)unused;
     enum esi_job_kind last = ESI_JOB_KINDS; /* none */
     pthread_detach(pthread_self());
+    esi_process_mask_adopt_thread();
     pthread_mutex_lock(&pool.lock);
     pool.starting--;
     for (struct job *job; (job = next_job(last));) {

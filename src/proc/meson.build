@@ -36,4 +36,5 @@ module_sources = files(
   'libc/registry.c', 'libc/redirect.c', 'libc/layers.c',
   'libc/aborts.c', 'libc/closes.c', 'libc/format_checks.c', 'libc/free_checks.c', 'libc/sort.c', 'libc/stdio_checks.c',
   'libc/locks.c', 'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
+  'libc/mask_users.c', 'libc/process_mask.c',
 )

@@ -68,6 +68,33 @@ int library_read(int fd)
     return count < 0 ? errno : 0;
 }
 
+void library_call_blocking(const sigset_t *set, void (*callback)(void))
+{
+    sigset_t before;
+    pthread_sigmask(SIG_BLOCK, set, &before);
+    callback();
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+int library_write_without_sigpipe(int fd)
+{
+    sigset_t only, before;
+    sigemptyset(&only);
+    sigaddset(&only, SIGPIPE);
+    sigprocmask(SIG_BLOCK, &only, &before);
+    const int error = write(fd, "x", 1) < 0 ? errno : 0;
+    if (!sigismember(&before, SIGPIPE))
+        sigprocmask(SIG_UNBLOCK, &only, NULL);
+    return error;
+}
+
+void library_run_thread(void *(*function)(void *))
+{
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, function, NULL) == 0)
+        pthread_join(thread, NULL);
+}
+
 const char *library_name_of(const void *function)
 {
     if (function == (const void *)fread)

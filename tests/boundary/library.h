@@ -3,6 +3,7 @@
 #define TESTS_BOUNDARY_LIBRARY_H
 
 #include <locale.h>
+#include <signal.h>
 
 #pragma GCC visibility push(default)
 
@@ -27,6 +28,15 @@ void library_await(_Atomic(int) *flag);
 
 /* Reads eight bytes. Returns 0 or errno. */
 int library_read(int fd);
+
+/* Calls `callback` with the signals of `set` blocked, and restores the mask. */
+void library_call_blocking(const sigset_t *set, void (*callback)(void));
+
+/* Writes a byte with SIGPIPE blocked, and unblocks it if it was not blocked before. Returns 0 or errno. */
+int library_write_without_sigpipe(int fd);
+
+/* Runs `function` in a new thread, and waits for its end. */
+void library_run_thread(void *(*function)(void *));
 
 /* Returns the name of the function of libc that has this address, or "unknown". */
 const char *library_name_of(const void *function);

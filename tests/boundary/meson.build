@@ -23,6 +23,7 @@ boundary_tests = {
   'locks': {'suites': ['compiler', 'threads'], 'args': [boundary_module]},
   'overflow': {'suites': ['compiler']},
   'quarantine': {'suites': ['threads']},
+  'signal_masks': {},
   'specific': {'suites': ['threads']},
 }
 if get_option('context') == 'auto' # with ucontext a new stack takes the flags of its maker

@@ -10,6 +10,8 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 #include "base/fail.h"
 #include "base/probe.h"
 #include "platform/sanitize.h"
@@ -335,22 +337,27 @@ static locale_t
     comma; /* A locale with another decimal point may not be installed. So the test compares handles. */
 static locale_t usual;
 
+/* Asks the kernel: pthread_sigmask() reports the mask of the process, not that of its thread. */
+static bool thread_blocks(int number)
+{
+    sigset_t mask;
+    sigemptyset(&mask);
+    EXPECT(syscall(SYS_rt_sigprocmask, SIG_BLOCK, NULL, &mask, sizeof(uint64_t)) == 0);
+    return sigismember(&mask, number);
+}
+
 /* Is the thread in the state in which every process should find it? */
 static bool is_as_usual(void)
 {
-    sigset_t mask;
     double third = 1.0 / 3.0;
     volatile double n = 1.0, d = 3.0;
-    pthread_sigmask(SIG_SETMASK, NULL, &mask);
-    return uselocale((locale_t)0) == usual && sigismember(&mask, SIGUSR2) && fegetround() == FE_TONEAREST &&
+    return uselocale((locale_t)0) == usual && thread_blocks(SIGUSR2) && fegetround() == FE_TONEAREST &&
            n / d == third;
 }
 
 static bool is_mine(int number)
 {
-    sigset_t mask;
-    pthread_sigmask(SIG_SETMASK, NULL, &mask);
-    return uselocale((locale_t)0) == comma && !sigismember(&mask, SIGUSR2) && fegetround() == FE_UPWARD &&
+    return uselocale((locale_t)0) == comma && !thread_blocks(SIGUSR2) && fegetround() == FE_UPWARD &&
            errno == number;
 }
 

@@ -16,6 +16,7 @@
 #include "proc/libc/jumps.h"
 #include "proc/libc/locks.h"
 #include "proc/libc/lookups.h"
+#include "proc/libc/mask_users.h"
 #include "proc/libc/redirect.h"
 #include "proc/libc/signalfd.h"
 #include "proc/libc/sort.h"
@@ -142,6 +143,8 @@ __attribute__((constructor(101))) void esi_layers_register(void)
     esi_libc_register(&esi_lookup_layer);
     esi_libc_register(&esi_marked_note_layer);
     esi_libc_register(&esi_note_layer);
+    esi_libc_register(&esi_mask_layer);
+    esi_libc_register(&esi_mask_user_layer);
     esi_libc_register(&esi_signalfd_layer);
     esi_libc_register(&esi_sort_layer);
     esi_libc_register(&esi_stdio_layer);

@@ -129,15 +129,31 @@ static struct esi_libc_entry *slot_choose(struct pass *pass, const struct esi_im
     return NULL;
 }
 
-/* glibc for x86-64 still has the condition variables of 2002, with another layout. A module gets them also if it
- * was linked without versions. An executable lacks the version only if a sanitizer defines the function. */
-static bool slot_has_old_condition(const struct pass *pass, const struct esi_import_slot *slot)
+/* glibc keeps these versions for old modules: condition variables with another layout, a posix_spawn() that falls
+ * back to the shell, and a pthread_kill() that fails for a thread which has ended. */
+static const struct {
+    const char *prefix, *version;
+} old_functions[] = {
+    {"pthread_cond_", "GLIBC_2.2.5"},
+    {"posix_spawn", "GLIBC_2.2.5"},
+    {"pthread_kill", "GLIBC_2.2.5"},
+    {"pthread_kill", "GLIBC_2.17"},
+};
+
+/* A module gets the old function also if it was linked without versions. An executable lacks the version only if a
+ * sanitizer defines the function. */
+static bool slot_has_old_function(const struct pass *pass, const struct esi_import_slot *slot)
 {
-    static const char prefix[] = "pthread_cond_";
-    if (strncmp(slot->name, prefix, strlen(prefix)) != 0)
-        return false;
-    const char *version = esi_import_version(pass->dso, slot);
-    return version ? strcmp(version, "GLIBC_2.2.5") == 0 : !pass->dso->is_executable;
+    for (size_t i = 0; i < sizeof old_functions / sizeof *old_functions; i++) {
+        if (strncmp(slot->name, old_functions[i].prefix, strlen(old_functions[i].prefix)) != 0)
+            continue;
+        const char *version = esi_import_version(pass->dso, slot);
+        if (!version)
+            return !pass->dso->is_executable;
+        if (strcmp(version, old_functions[i].version) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* Is a slot that holds `now` bound to the program's definition, or will the loader bind it so? */
@@ -152,7 +168,7 @@ static bool slot_leads_to_definition(const struct pass *pass, const struct esi_i
         return scope != ESI_SCOPE_ALL && !pass->dso->is_executable;
     if (slot->kind != ESI_SLOT_CALLS || !esi_dso_holds(pass->dso, (const void *)now))
         return false;
-    if (slot_has_old_condition(pass, slot))
+    if (slot_has_old_function(pass, slot))
         return false;
     /* These two scopes must have the call, also if a preloaded library defines the function. */
     if (pass->dso->is_executable || scope == ESI_SCOPE_ALL || scope == ESI_SCOPE_COOPERATING)

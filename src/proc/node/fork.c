@@ -7,25 +7,42 @@
 #include <signal.h>
 #include <unistd.h>
 #include "base/last_message.h"
+#include "proc/libc/process_mask.h"
+#include "proc/schedule/thread_settings.h"
 #include "proc/schedule/worker.h"
 
 enum { MISUSED = 70 };
 
 static pthread_once_t once = PTHREAD_ONCE_INIT;
-static sigset_t mask;
 static bool is_child;
 bool esi_is_forked_copy;
+
+/* In the program's loop and with -static, the changes of a process are those of its thread's mask. */
+static esi_signal_set fork_mask_of(const struct esi_process *p)
+{
+    const struct esi_thread_settings *settings = p && p->extra ? p->extra->thread_settings : NULL;
+    if (!settings || !settings->has_mask)
+        return esi_process_mask_get();
+    const esi_signal_set now = esi_kernel_mask_get();
+    const esi_signal_set changed = now ^ esi_signal_set_read(&settings->mask_of_thread);
+    return (esi_process_mask_get() & ~changed) | (now & changed);
+}
 
 static void in_the_copy(void)
 {
     struct esi_worker *w = esi_worker_self();
     is_child = true;
-    if (!w)
+    if (esi_is_forked_copy) /* the copy has forked again */
         return;
+    if (!w) {
+        if (esi_process_mask_is_adopted())
+            esi_process_mask_end(esi_process_mask_get());
+        return;
+    }
     esi_is_forked_copy = true;
     /* relaxed: there is no other thread. */
     atomic_store_explicit(&w->lost, ESI_LOST_STRANDED, memory_order_relaxed);
-    pthread_sigmask(SIG_SETMASK, &mask, NULL);
+    esi_process_mask_end(fork_mask_of(atomic_load_explicit(&w->current, memory_order_relaxed)));
 }
 
 static esi_function *original_fork;
@@ -64,7 +81,7 @@ void esi_fork_start(void)
 {
     if (is_child)
         is_child = false;
-    pthread_sigmask(SIG_SETMASK, NULL, &mask);
+    esi_process_mask_start();
     pthread_once(&once, fork_install);
 }
 

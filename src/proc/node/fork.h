@@ -1,7 +1,7 @@
 /* proc/node/fork.h - what happens to the copy of the node that a fork() in a process's code makes.
  *
  * The copy can exec another program: all descriptors of the library close on exec, and the copy gets the
- * signal mask that the program had when the node started. The copy cannot be a node: it has none of the
+ * signal mask of its process (libc/process_mask.h). The copy cannot be a node: it has none of the
  * other threads. Its first call of the runtime ends it. */
 #ifndef PROC_NODE_FORK_H
 #define PROC_NODE_FORK_H

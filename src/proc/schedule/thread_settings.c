@@ -14,6 +14,7 @@ void esi_thread_settings_on(struct esi_process *p)
     struct esi_thread_settings *h = p->extra->thread_settings;
     if (h->has_mask)
         pthread_sigmask(SIG_SETMASK, &h->mask, &h->mask_of_thread);
+    esi_process_mask_put(p->id, h->process_mask);
     h->locale_of_thread = uselocale(h->locale);
     h->are_on = true;
 }
@@ -32,9 +33,11 @@ void esi_thread_settings_off(struct esi_process *p)
         return;
     if (h->has_mask)
         pthread_sigmask(SIG_SETMASK, &h->mask_of_thread, &h->mask);
+    h->process_mask = esi_process_mask_take(p->id);
     h->locale = uselocale(h->locale_of_thread);
     h->are_on = false;
-    if (!h->has_mask && h->locale == h->locale_of_thread) /* it has restored the locale, as libraries do */
+    const bool has_own_mask = h->has_mask || h->process_mask.changed || h->process_mask.accepted;
+    if (!has_own_mask && h->locale == h->locale_of_thread) /* it has restored both, as libraries do */
         thread_settings_free(p);
 }
 
