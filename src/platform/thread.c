@@ -15,7 +15,6 @@
 #include "platform/bare.h"
 #include "base/unmap.h"
 #include "platform/proc_self.h"
-#include "platform/sanitize.h"
 #include "platform/thread_count.h"
 
 /* ---- the alternate signal stack ---- */
@@ -51,7 +50,7 @@ es_err esi_thread_altstack_install(struct esi_altstack *altstack)
 {
     size_t page = (size_t)getpagesize();
     long frame = sysconf(_SC_SIGSTKSZ); /* grows with the registers that the machine has */
-    size_t spare = ESI_ASAN || ESI_TSAN ? 64u << 10 : 16u << 10;
+    size_t spare = 64u << 10; /* also for a sanitizer, and for the program's own handler of faults */
     size_t size = ((frame > 0 ? (size_t)frame : (size_t)SIGSTKSZ) + spare + page - 1) / page * page;
     char *mapping =
         mmap(NULL, page + size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);

@@ -27,7 +27,7 @@ module_sources = files(
   # locks that an ended process has left
   'fault/abrupt_end.c', 'fault/library_frame.c', 'fault/lock_wait.c',
   # what happens when code of a process faults, and what is said of it
-  'fault/instruction.c',
+  'fault/chain.c', 'fault/instruction.c',
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',
   'fault/contain_hint.c', 'fault/crash_history.c', 'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',

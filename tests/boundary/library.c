@@ -95,6 +95,11 @@ void library_run_thread(void *(*function)(void *))
         pthread_join(thread, NULL);
 }
 
+void library_touch(char *address)
+{
+    *(volatile char *)address = 1;
+}
+
 const char *library_name_of(const void *function)
 {
     if (function == (const void *)fread)

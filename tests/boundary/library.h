@@ -38,6 +38,9 @@ int library_write_without_sigpipe(int fd);
 /* Runs `function` in a new thread, and waits for its end. */
 void library_run_thread(void *(*function)(void *));
 
+/* Writes to `address`. */
+void library_touch(char *address);
+
 /* Returns the name of the function of libc that has this address, or "unknown". */
 const char *library_name_of(const void *function);
 

@@ -15,6 +15,7 @@ boundary_tests = {
   'binding': {'suites': ['compiler', 'threads']},
   'conditions': {'suites': ['threads']},
   'descriptors': {}, # ThreadSanitizer defines read() in the program
+  'fault_handlers': {},
   'fork': {},
   'interrupted': {},
   'jumps': {'suites': ['compiler']},

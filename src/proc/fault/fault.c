@@ -25,6 +25,8 @@
 #include "base/uninterrupted.h"
 #include "platform/barrier.h"
 #include "platform/fiber.h"
+#include "platform/signal_set.h"
+#include "proc/fault/chain.h"
 #include "proc/fault/contain_hint.h"
 #include "proc/process/defer.h"
 #include "proc/process/end.h"
@@ -55,10 +57,7 @@
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/schedule.h"
 
-static const int fault_signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGABRT};
-enum { FAULT_SIGNALS = sizeof fault_signals / sizeof *fault_signals };
-
-static struct sigaction before[FAULT_SIGNALS], before_kill;
+static struct sigaction before_kill;
 static bool is_started;
 
 void (*esi_fault_test_hook)(void);
@@ -80,6 +79,7 @@ static ES_NORETURN void fault_leave(struct esi_worker *w)
 {
     atomic_store_explicit(&w->in_runtime, 1, memory_order_relaxed);
     esi_asymmetric_light(); /* as in esi_enter(); the loop reads `lost` */
+    esi_chain_forget();
     esi_fiber_forget_libc_records();
     esi_fiber_before_longjmp(&w->fiber);
     siglongjmp(w->jump, 1);
@@ -140,20 +140,11 @@ static const char *signal_name(int signo)
  * faults again. Then the earlier handler, or the kernel, gets the signal with all its details. */
 static void end_as_before(int signo, int code)
 {
-    bool has_handler = false;
-    for (int i = 0; i < FAULT_SIGNALS; i++) {
-        if (fault_signals[i] == signo) {
-            sigaction(signo, &before[i], NULL);
-            has_handler = (before[i].sa_flags & SA_SIGINFO) || before[i].sa_handler != SIG_DFL;
-        }
-    }
+    const bool has_handler = esi_chain_restore(signo);
     if (code > 0 && signo != SIGTRAP)
         return;
-    sigset_t only;
-    sigemptyset(&only);
-    sigaddset(&only, signo);
     raise(signo);
-    pthread_sigmask(SIG_UNBLOCK, &only, NULL);
+    esi_kernel_mask_change(SIG_UNBLOCK, ESI_SIGNAL_BIT(signo));
     /* The kernel does not end the first process of a container (PID 1) by a default action. */
     if (!has_handler)
         _exit(128 + signo);
@@ -209,6 +200,17 @@ static ES_NORETURN void fault_contain(struct esi_worker *w, const struct esi_fau
     fault_leave(w);
 }
 
+/* True: the earlier handler has dealt with the signal. That handler may jump out, so `is_handling` is clear meanwhile. */
+static bool fault_pass_on(struct esi_fault *fault, siginfo_t *info, void *context)
+{
+    if (fault)
+        fault->is_handling = 0;
+    const bool is_handled = esi_chain_pass(info, context);
+    if (fault && !is_handled)
+        fault->is_handling = 1;
+    return is_handled;
+}
+
 static void on_fault(int signo, siginfo_t *info, void *context)
 {
     int saved_errno = errno;
@@ -233,7 +235,7 @@ static void on_fault(int signo, siginfo_t *info, void *context)
         fault_contain(w, &found, &verdict);
     if (fault && verdict.may_finish && fault_let_finish(&found, context))
         fault->is_handling = 0;
-    else
+    else if (is_nested || !fault_pass_on(fault, info, context))
         fault_end_node(info, context, &found, &verdict);
     errno = saved_errno;
 }
@@ -592,8 +594,7 @@ es_err esi_fault_start(void)
     /* The kill signal is blocked while a fault is handled: that handler leaves the process, or ends the
      * node. */
     sigaddset(&action.sa_mask, esi_fault_kill_signal());
-    for (int i = 0; i < FAULT_SIGNALS; i++)
-        sigaction(fault_signals[i], &action, &before[i]);
+    esi_chain_start(&action);
     /* No SA_RESTART: an interrupted system call fails with EINTR, so that the process returns to the
      * runtime. */
     action.sa_sigaction = on_kill;
@@ -627,8 +628,7 @@ void esi_fault_stop(void)
     if (!is_started)
         return;
     is_started = false;
-    for (int i = 0; i < FAULT_SIGNALS; i++)
-        sigaction(fault_signals[i], &before[i], NULL);
+    esi_chain_stop();
     struct sigaction after = kill_action_of_after();
     sigaction(esi_fault_kill_signal(), &after, NULL);
     esi_panic_hook = NULL;

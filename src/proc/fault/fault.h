@@ -3,7 +3,8 @@
  *
  * After a contained fault, the handler leaves the process's code by siglongjmp() to the worker thread's loop.
  * The loop calls esi_fault_landed() and lets the process end. A fault that may not be contained
- * (fault_rules.h) writes a crash dump (dump.h) and ends the OS process by the same signal. A process that
+ * (fault_rules.h) goes to the earlier handler (chain.h). Unless that one recovers, the fault writes a crash dump
+ * (dump.h) and ends the OS process by the same signal. A process that
  * does not return to the runtime is killed by the same jump. es_abort() and failed assertions run in no
  * handler. They begin the process's end on its own stack, or jump as well where that stack cannot be
  * restarted (fiber.h).

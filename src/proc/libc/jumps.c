@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "platform/valgrind.h"
+#include "proc/fault/chain.h"
 #include "proc/fault/fault.h"
 #include "proc/libc/check.h"
 #include "proc/libc/trampoline.h"
@@ -188,6 +189,7 @@ ESI_CHECK_CODE void esi_jump_before_set(const void *buffer, uintptr_t sp)
 void esi_jump_before_jump(const void *buffer, uintptr_t sp);
 ESI_CHECK_CODE void esi_jump_before_jump(const void *buffer, uintptr_t sp)
 {
+    esi_chain_before_jump();
     struct esi_process *self = jump_enter();
     if (!self)
         return;
