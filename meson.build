@@ -29,7 +29,8 @@ add_project_arguments(
   language: 'c')
 
 # What whoever uses the library compiles with: the same in engset.pc, in CMake and as a subproject.
-consumer_cflags = ['-fstack-clash-protection', '-fstack-protector-strong', '-Wuninitialized', '-DES_CFLAGS=1']
+# Only with -fexceptions does a C++ exception run the cleanups that close the blocks of our macros.
+consumer_cflags = ['-fstack-clash-protection', '-fstack-protector-strong', '-fexceptions', '-Wuninitialized', '-DES_CFLAGS=1']
 
 # Where each variable stands at each instruction, for a debugger: a quarter of gcc's time when it has all the sanitizers' checks to follow.
 if get_option('b_sanitize') != 'none'

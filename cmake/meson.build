@@ -16,7 +16,7 @@ foreach name : ['engsetConfig.cmake', 'engsetConfigVersion.cmake']
     'LIBDIR': get_option('libdir'),
     'BINDIR': get_option('bindir'),
     'INCLUDEDIR': get_option('includedir'),
-    'CFLAGS': ';'.join(consumer_cflags),
+    'CFLAGS': ';'.join(consumer_cflags).replace('-fexceptions', '$<$<COMPILE_LANGUAGE:C>:-fexceptions>'), # C++ may have chosen -fno-exceptions
     'HAS_HTTP': has_http ? 'TRUE' : 'FALSE',
     'HAS_GUARDED': has_guarded ? 'TRUE' : 'FALSE',
     'GUARDED_CFLAGS': has_guarded ? ';'.join(guarded_cflags) : '',

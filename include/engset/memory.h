@@ -205,9 +205,10 @@ ES_API void esi_defer_run(struct esi_defer *defer);
 #ifndef __cplusplus
 /* Runs `function(argument)` when the program leaves the enclosing block, also by es_exit() in a function
  * called from there. It does not run after a fault, nor when an exit signal ends the process while it waits or has
- * branches (es_par): see es_own(). It never runs if longjmp() leaves the block. Without memory the function runs
- * at once, and the process ends with system_limit. After es_exit() a receive or a call ends the function, and no
- * exit signal does. Any thread. */
+ * branches (es_par): see es_own(). It never runs if longjmp() leaves the block. It runs if a C++ exception does,
+ * in code that is compiled with -fexceptions, as by engset.pc. Without memory the function runs at once, and the
+ * process ends with system_limit. After es_exit() a receive or a call ends the function, and no exit signal does.
+ * Any thread. */
 #define es_defer(function, argument)     ESI_DEFER(function, argument, ESI_COUNTER)
 #define ESI_DEFER(function, argument, n) ESI_DEFER_(function, argument, n)
 #define ESI_DEFER_(function, argument, n)                                                                \

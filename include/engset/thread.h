@@ -6,7 +6,9 @@
 #ifndef ENGSET_THREAD_H
 #define ENGSET_THREAD_H
 
+#include <pthread.h>
 #include <engset/base.h>
+#include <engset/memory.h>
 
 ES_BEGIN_DECLS
 
@@ -24,6 +26,22 @@ ES_API void esi_cleanup_push(void *buffer);
 ES_API void esi_cleanup_pop(void *buffer);
 ES_API ES_NORETURN void esi_cleanup_next(void *buffer);
 
+/* The block of pthread_cleanup_push() with -fexceptions. */
+struct esi_cleanup {
+    struct esi_defer record;
+    void (*handler)(void *);
+    void *argument;
+    int runs_at_end;
+};
+ES_API void esi_cleanup_begin(struct esi_cleanup *block);
+
+static inline void esi_cleanup_end(struct esi_cleanup *block)
+{
+    esi_defer_run(&block->record);
+    if (block->runs_at_end)
+        block->handler(block->argument);
+}
+
 ES_END_DECLS
 
 #if !defined(ES_NO_MARK) && !defined(__cplusplus)
@@ -33,6 +51,29 @@ ES_END_DECLS
 #pragma redefine_extname __pthread_register_cancel esi_cleanup_push
 #pragma redefine_extname __pthread_unregister_cancel esi_cleanup_pop
 #pragma redefine_extname __pthread_unwind_next esi_cleanup_next
+#endif
+
+/* With -fexceptions glibc's macros leave the handler to the unwinder, which the end of a process does not use. These
+ * do the same, and also tell the runtime. */
+#ifdef __EXCEPTIONS
+#if __INCLUDE_LEVEL__ > 0
+#pragma GCC system_header /* an inner block shadows the variable of an outer one */
+#endif
+#undef pthread_cleanup_push
+#undef pthread_cleanup_pop
+/* clang-format off */
+#define pthread_cleanup_push(routine, arg)                                                 \
+    do {                                                                                   \
+        struct esi_cleanup esi_cleanup_block __attribute__((cleanup(esi_cleanup_end))) = { \
+            {0, 0, 0}, (routine), (arg), 1};                                               \
+        esi_cleanup_begin(&esi_cleanup_block);                                             \
+        do {
+#define pthread_cleanup_pop(execute)               \
+            do { } while (0); /* for a label */    \
+        } while (0);                               \
+        esi_cleanup_block.runs_at_end = (execute); \
+    } while (0)
+/* clang-format on */
 #endif
 #endif
 #endif

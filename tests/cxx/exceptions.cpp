@@ -115,6 +115,16 @@ static void throw_from_block(void (*function)())
 }
 #endif
 
+static int catches(void (*function)())
+{
+    try {
+        function();
+    } catch (int) {
+        return 1;
+    }
+    return 0;
+}
+
 const struct cxx cxx_functions = {
     in_catch,
     in_unwinding,
@@ -130,4 +140,5 @@ const struct cxx cxx_functions = {
     [] { shop::count(std::make_integer_sequence<int, 150>()); },
     [](void (*handler)()) -> void (*)() { return std::set_terminate(handler); },
     throw_from_block,
+    catches,
 };

@@ -24,6 +24,8 @@ struct cxx {
     void (*(*set_terminate)(void (*handler)(void)))(void);
     /* Calls `function` in ES_BLOCKING, and leaves the block by an exception. NULL without engset.h. */
     void (*throw_from_block)(void (*function)(void));
+    /* Calls `function`. Returns whether it has thrown an int. */
+    int (*catches)(void (*function)(void));
 };
 
 extern const struct cxx cxx_functions;

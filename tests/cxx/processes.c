@@ -462,6 +462,83 @@ static void test_an_exception_leaves_es_blocking(void)
     CHECK(!is_pinned());
 }
 
+/* ---- exceptions that pass through C ---- */
+
+static int cleanup_count;
+static es_pid branch;
+
+static void counts_and_waits(void *unused)
+{
+    (void)unused;
+    es_sleep(1);
+    cleanup_count++;
+}
+
+static void throws_over_cleanups(void)
+{
+    es_defer(counts_and_waits, NULL);
+    pthread_cleanup_push(counts_and_waits, NULL);
+    cxx->throw_int();
+    pthread_cleanup_pop(0);
+}
+
+static void throws_over_receive(void)
+{
+    static const char payload[1000];
+    es_send(es_self(), es_bytes(payload, sizeof payload));
+    es_receive
+        es_case(ES_ANY)
+            cxx->throw_int();
+}
+
+static void sleeps_as_a_branch(es_term parent)
+{
+    es_send(parent, es_self());
+    es_sleep(ES_INFINITY);
+}
+
+static void throws_over_par(void)
+{
+    es_par {
+        es_branch(sleeps_as_a_branch, es_self());
+        es_receive
+            es_case(&branch)
+                cxx->throw_int();
+    }
+}
+
+static void throws_over_blocking(void)
+{
+    ES_BLOCKING
+        cxx->throw_int();
+}
+
+static int64_t memory_bytes(void)
+{
+    es_info info;
+    return es_process_info(es_self(), &info) ? info.memory_bytes : -1;
+}
+
+static void catches_above_each_block(void)
+{
+    CHECK(cxx->catches(throws_over_cleanups));
+    CHECK(cleanup_count == 2);
+    const int64_t before_bytes = memory_bytes();
+    CHECK(cxx->catches(throws_over_receive));
+    CHECK(memory_bytes() == before_bytes);
+    CHECK(cxx->catches(throws_over_par));
+    CHECK(!es_is_alive(branch));
+    CHECK(cxx->catches(throws_over_blocking));
+    CHECK(!is_pinned());
+    es_exit(es_am_normal);
+}
+
+static void test_an_exception_closes_the_blocks_of_c_code(void)
+{
+    check_has(run_process(catches_above_each_block), "normal", __LINE__);
+    CHECK(cleanup_count == 2);
+}
+
 static void first_process(void *is_static)
 {
     first = es_self();
@@ -473,6 +550,7 @@ static void first_process(void *is_static)
         test_exceptions_move_to_another_thread();
     if (cxx->throw_from_block)
         test_an_exception_leaves_es_blocking();
+    test_an_exception_closes_the_blocks_of_c_code();
 }
 
 int main(int count, char **arguments)

@@ -37,7 +37,8 @@ def main() -> None:
         os_process.run(cc, in_c, *engset, '-o', program)
         if 'libstdc++' in os_process.output('ldd', program):
             sys.exit('libengset links libstdc++')
-        for code, options, arguments in ((marked, '', ''), (marked, '-static-libstdc++', ''), (unmarked, '', 'unmarked')):
+        for code, options, arguments in ((marked, '', ''), (marked, '-static-libstdc++', ''),
+                                         (marked, '-static-libstdc++ -static-libgcc', ''), (unmarked, '', 'unmarked')):
             print('module of', code.name, options, flush=True)
             os_process.run(cxx, '-shared', '-Wl,-Bsymbolic', code, *engset, *options.split(), '-o', module)
             os_process.run(program, module, *arguments.split())

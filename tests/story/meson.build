@@ -131,6 +131,15 @@ module_tests += ['thread_exit', 'thread_limits', 'blocking_block', 'blocking_ser
 module_compiler_tests += 'blocking_block'
 module_thread_tests += ['thread_limits', 'blocking_block', 'blocking_server', 'blocking_stress']
 module_tests += ['fork', 'marked']
+# pthread_cleanup_push() is another macro without -fexceptions.
+test('story/thread_exit_without_exceptions',
+  executable('test_story_thread_exit_without_exceptions', 'thread_exit.c',
+    include_directories: [source_include, test_support_include],
+    dependencies: [module_dependencies[module_names[-1]], cmocka],
+    c_args: [test_args, '-fno-exceptions'],
+    link_args: test_link_args,
+    override_options: unoptimized),
+  suite: 'story', env: test_env, timeout: test_timeout)
 
 module_tests += ['os_signal', 'thread_priority']
 module_thread_tests += ['os_signal', 'thread_priority', 'charges']

@@ -6,12 +6,16 @@
 #include "proc/fault/cxx_runtime.h"
 
 #include <dlfcn.h>
+#include <gnu/lib-names.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 #include "backtrace/demangle.h"
 #include "base/abort.h"
 #include "base/log.h"
 #include "base/uninterrupted.h"
+#include "platform/dso.h"
+#include "platform/imports.h"
 
 typedef void cxx_handler(void);
 
@@ -205,6 +209,30 @@ static void cxx_find_in(void *module, const char *path)
             path, ESI_CXX_RUNTIMES_MAX);
 }
 
+static bool cxx_is_libgcc(const struct esi_dso *dso, void *unused)
+{
+    (void)unused;
+    return strcmp(dso->name, LIBGCC_S_SO) == 0;
+}
+
+static int cxx_stop_backtrace(void *context, void *unused)
+{
+    (void)context, (void)unused;
+    return 1;
+}
+
+/* libgcc_s runs the cleanups of C code, and fills a table at its first unwinding. Before that it aborts at an
+ * exception from a module that has its own unwinder (-static-libgcc). */
+static void cxx_prepare_unwinder(void)
+{
+    if (!esi_dso_find(cxx_is_libgcc, NULL, NULL))
+        return;
+    int (*backtrace)(int (*visit)(void *, void *), void *) =
+        (__typeof__(backtrace))esi_import_definition_below(LIBGCC_S_SO, "_Unwind_Backtrace");
+    if (backtrace)
+        backtrace(cxx_stop_backtrace, NULL);
+}
+
 void esi_cxx_find(const char *path)
 {
     struct runtime linked = {linked_globals,       linked_end_catch,     linked_demangle,
@@ -213,6 +241,8 @@ void esi_cxx_find(const char *path)
     uint32_t before = esi_uninterrupted_begin();
     if (linked.globals && !cxx_is_known(&linked))
         cxx_add(&linked); /* the first: the table has space */
+    if (path)
+        cxx_prepare_unwinder();
     void *module = path && path[0] ? dlopen(path, RTLD_LAZY | RTLD_NOLOAD) : NULL;
     if (module) {
         cxx_find_in(module, path);
