@@ -4,6 +4,7 @@
  * Usage: signal_masks [DESCRIPTOR]. With the argument it is such a child program, and writes its mask there. */
 #include <fcntl.h>
 #include <spawn.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <threads.h>
 #include "boundary.h"
@@ -165,6 +166,22 @@ static void runs_a_thread(void)
 {
     mask_of_thread = -1;
     library_run_thread(thread_notes_mask);
+}
+
+TEST(test_a_new_thread_takes_no_signal_from_a_signalfd_that_is_younger_than_the_node)
+{
+    const sigset_t set = set_of(BIT(SIGUSR2));
+    story_begin(runs_a_thread);
+    assert_int_equal(es_node_start(NULL), ES_OK);
+    mask_change(SIG_BLOCK, BIT(SIGUSR2));
+    const int fd = signalfd(-1, &set, SFD_CLOEXEC);
+    const es_pid first = es_spawn(story_first, (void *)NULL);
+    while (!story_notes.is_told && es_is_alive(first))
+        usleep(1000);
+    story_check(es_node_stop(ES_INFINITY), "real node", 0);
+    close(fd);
+    mask_change(SIG_UNBLOCK, BIT(SIGUSR2));
+    assert_int_equal(mask_of_thread, PROGRAM_MASK | BIT(SIGUSR2));
 }
 
 MASK_STORY(a_new_thread_has_the_mask_of_its_process, "RES-09")

@@ -127,11 +127,11 @@ class Doctor(unittest.TestCase):
         self.assertNotIn('es_cooperate', finding['hint'])
 
     def test_processes_that_wait_for_a_blocked_thread_are_named(self):
-        with start('binder', ES_SCHEDULERS='1') as node:
+        with start('binder', ES_SCHEDULERS='1', ES_DEDICATED_THREADS='1') as node:
             finding = self.finding_of(node, 'blocked')
-            support.soon(lambda: 'processes that are bound to its thread wait for it' in node.log())
+            support.soon(lambda: 'processes that share its thread wait for it' in node.log())
         self.assertIn('es_cooperate() names libtest_client.so, but this call is not redirected', finding['text'])
-        self.assertRegex(finding['text'], r'<[\d.]+> (is|and \d more are) ready, but bound to the thread of <')
+        self.assertRegex(finding['text'], r'<[\d.]+> (is|and \d more are) ready, but must continue on the thread of <')
 
     def test_it_answers_while_all_schedulers_are_stuck(self):
         with start('hoarder ticker stuck=300') as node:

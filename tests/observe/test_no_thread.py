@@ -73,7 +73,7 @@ class NoThread(unittest.TestCase):
 
     def test_doctor_counts_dedicated_threads_by_reason_and_function(self):
         self.start('pin', 'lock', ES_SCHEDULERS='1')
-        soon(lambda: len(self.dedicated('notes')[1]) == 2)
+        soon(lambda: len([note for note in self.dedicated('notes')[1] if re.match('1[12] threads', note)]) == 2)
         status, notes = self.dedicated('notes')
         self.assertEqual(status, 0)
         said = ' '.join(notes)

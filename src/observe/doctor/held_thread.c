@@ -61,7 +61,7 @@ bool esi_finding_print_bound(struct esi_finding *finding, uint64_t id)
     pid_print(finding, first);
     if (count > 1)
         esi_finding_print(finding, " and %d more", count - 1);
-    esi_finding_print(finding, " %s ready, but bound to the thread of", count > 1 ? "are" : "is");
+    esi_finding_print(finding, " %s ready, but must continue on the thread of", count > 1 ? "are" : "is");
     pid_print(finding, id);
     esi_finding_print(finding, ".");
     return true;

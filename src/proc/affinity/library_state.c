@@ -9,7 +9,6 @@
 
 #define NAME(function) #function,
 static const char *const state_functions[] = {ESI_THREAD_STATE_FUNCTIONS(NAME) NULL};
-static const char *const mask_functions[] = {"pthread_sigmask", "sigprocmask", NULL};
 
 /* The state of the C++ runtime is its exceptions, which move with their process. */
 static const char *const cxx_runtimes[] = {"libstdc++.", "libgcc_s.", NULL};
@@ -25,13 +24,13 @@ static bool name_has_prefix(const char *name, const char *const *prefixes)
     return false;
 }
 
-static bool library_imports(const struct esi_dso *dso, const char *const *functions)
+static bool library_imports_state(const struct esi_dso *dso)
 {
     struct esi_import_slot slot;
     struct esi_imports imports;
     esi_imports_begin(dso, &imports);
     while (esi_imports_next(&imports, &slot)) {
-        for (const char *const *name = functions; *name; name++) {
+        for (const char *const *name = state_functions; *name; name++) {
             if (strcmp(slot.name, *name) == 0)
                 return true;
         }
@@ -76,14 +75,12 @@ unsigned esi_library_classify(const struct esi_module *module, bool *has_static_
     *has_static_tls = library_has_static_tls(module, &dso);
     if (*has_static_tls)
         kinds |= ESI_CALLER_STATIC_TLS;
-    if (library_imports(&dso, state_functions))
+    if (library_imports_state(&dso))
         kinds |= ESI_CALLER_THREAD_STATE;
     if (module->cooperates) /* the program has promised that it keeps no state across a wait */
         return kinds | ESI_CALLER_NAMED;
     if (kinds & (ESI_CALLER_THREAD_STATE | ESI_CALLER_STATIC_TLS))
         kinds |= ESI_CALLER_OWN_STATE;
-    if (library_imports(&dso, mask_functions))
-        kinds |= ESI_CALLER_THREAD_STATE;
     if (library_needs_others(&dso))
         kinds |= ESI_CALLER_THREAD_STATE | ESI_CALLER_STATIC_TLS;
     return kinds | ESI_CALLER_UNNAMED;

@@ -39,7 +39,7 @@ typedef uintptr_t noted_function(uintptr_t, uintptr_t, uintptr_t);
 
 /* clang-format off */
 #define ERRNO_FUNCTIONS(X) X(__errno_location) X(__h_errno_location)
-#define STATE_FUNCTIONS(X) ESI_THREAD_STATE_FUNCTIONS(X) X(pthread_sigmask) X(sigprocmask) X(dl_iterate_phdr)
+#define STATE_FUNCTIONS(X) ESI_THREAD_STATE_FUNCTIONS(X) X(dl_iterate_phdr)
 /* clang-format on */
 
 /* The server of children calls some of these after it has unmapped most of .bss. */

@@ -20,6 +20,9 @@ static struct {
     esi_signal_set blockable; /* all but SIGKILL, SIGSTOP and those of libc */
 } node;
 
+/* The signals that the program reads from a signalfd(). relaxed: it orders that call before their arrival. */
+static _Atomic(esi_signal_set) reserved;
+
 static __thread struct {
     struct esi_process_mask mask;
     uint64_t owner; /* the process that has `mask`, or 0. A stranded one ends without taking it off. */
@@ -31,6 +34,7 @@ static __thread struct {
 void esi_process_mask_start(void)
 {
     sigset_t set;
+    atomic_store_explicit(&reserved, 0, memory_order_relaxed);
     node.pid = getpid();
     node.of_program = esi_kernel_mask_get();
     sigfillset(&set);
@@ -196,7 +200,14 @@ esi_signal_set esi_process_mask_expose(void)
         return NOT_EXPOSED;
     const struct esi_process_mask mask = mask_of(mask_running_id());
     const esi_signal_set kept = mask_discard_stale(mask_withheld(mask) & ~mask_blocked(mask));
-    return esi_kernel_mask_change(SIG_SETMASK, mask_blocked(mask) | kept);
+    const esi_signal_set for_program =
+        atomic_load_explicit(&reserved, memory_order_relaxed) & mask_withheld(mask);
+    return esi_kernel_mask_change(SIG_SETMASK, mask_blocked(mask) | kept | for_program);
+}
+
+void esi_process_mask_reserve(esi_signal_set signals)
+{
+    atomic_fetch_or_explicit(&reserved, signals, memory_order_relaxed);
 }
 
 esi_signal_set esi_process_mask_expose_one(int number)

@@ -49,6 +49,10 @@ esi_signal_set esi_process_mask_change(int how, esi_signal_set set);
 esi_signal_set esi_process_mask_expose(void);
 void esi_process_mask_hide(esi_signal_set kernel_mask);
 
+/* From now on an exposed mask also blocks `signals`, which a thread of the program reads from a signalfd(). That
+ * thread may have blocked them after the start of the node. Any thread. */
+void esi_process_mask_reserve(esi_signal_set signals);
+
 /* Lets the kernel deliver the signal `number` if only the worker thread blocks it. esi_process_mask_hide() gets the
  * result. */
 esi_signal_set esi_process_mask_expose_one(int number);
