@@ -1,13 +1,16 @@
-/* channel.c - opens the descriptors of a channel. */
+/* channel.c - opens the descriptors of a channel, and finds out whether the kernel still works on it. */
 #include <fcntl.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 #include "program.h"
+
+/* netinet/tcp.h has these states, but lacks the newer fields of struct tcp_info. */
+enum { STATE_ESTABLISHED = 1, STATE_CLOSE = 7, STATE_CLOSE_WAIT = 8 };
 
 struct end ends[ENDS];
 
@@ -96,4 +99,44 @@ void channel_open(int index)
         pair[i].fd = MUST(fcntl(low_fd, F_DUPFD, FIRST_FD));
         close(low_fd);
     }
+}
+
+static struct tcp_info tcp_info_of(const struct end *end)
+{
+    struct tcp_info info = {.tcpi_state = STATE_CLOSE};
+    if (end->fd != NONE)
+        MUST(getsockopt(end->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}));
+    return info;
+}
+
+/* An open receiver may delay its acknowledgement by 40 ms, so its count of bytes decides. A FIN is a byte. */
+static bool tcp_is_in_transit(const struct tcp_info *sender, const struct tcp_info *receiver)
+{
+    if (sender->tcpi_state == STATE_CLOSE)
+        return false;
+    if (sender->tcpi_notsent_bytes > 0)
+        return true;
+    if (sender->tcpi_unacked == 0)
+        return false;
+    if (receiver->tcpi_state == STATE_CLOSE)
+        return true;
+    const bool has_fin = sender->tcpi_state != STATE_ESTABLISHED && sender->tcpi_state != STATE_CLOSE_WAIT;
+    return sender->tcpi_bytes_sent - sender->tcpi_bytes_retrans + has_fin > receiver->tcpi_bytes_received;
+}
+
+/* Even on loopback a segment may arrive after its call has returned. Linux may pace it, or leave it to
+ * ksoftirqd. It drops one that reaches a closed socket while another core moves that socket to the TIME-WAIT
+ * table, and the reset then follows a retransmission. A full channel never delivers all its data, so the
+ * generator has rules for it instead. */
+bool channel_is_in_transit(int index)
+{
+    const struct channel *channel = &program->channels[index];
+    const int first_end = 2 * index;
+    const struct end *pair = &ends[first_end];
+    if (channel->shape != PAIR || channel->type != SOCK_STREAM || channel->family == AF_UNIX)
+        return false;
+    if (pair[0].owed_bytes > 0 || pair[1].owed_bytes > 0)
+        return false;
+    const struct tcp_info even = tcp_info_of(&pair[0]), odd = tcp_info_of(&pair[1]);
+    return tcp_is_in_transit(&even, &odd) || tcp_is_in_transit(&odd, &even);
 }

@@ -1,7 +1,8 @@
 /* conductor.c - a plain thread that gives the steps to the tasks, one at a time, and keeps the record.
  *
- * A step is over when each call that is due has returned and, if a call is pending, all other threads sleep
- * in the kernel. A task that spins never gets there. Time decides nothing but when the run gives up. */
+ * A step is over when each call that is due has returned, TCP has delivered what was sent and, if a call is
+ * pending, all other threads sleep in the kernel. A task that spins never gets there. Time decides nothing
+ * but when the run gives up. */
 #include <fcntl.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -53,15 +54,21 @@ static const char *conductor_check(int index)
     }
     if (lock_contenders > 0)
         return "a contender does not get the lock";
+    /* Two equal counts show that all threads have slept during the checks between them. */
+    const long sleeps = has_pending ? sleepers_count_switches() : 0;
+    if (sleeps == NONE)
+        return "a task spins";
+    for (int i = 0; i < CHANNELS; i++) {
+        if (channel_is_in_transit(i))
+            return "TCP does not deliver";
+    }
     if (!has_pending)
         return NULL;
-    /* Two equal counts show that all threads have slept at the same time. */
-    const long sleeps = sleepers_count_switches();
     for (int task = 0; task < TASKS; task++) {
         if (tasks[task].phase == CALLING && task_is_runnable(task))
             return "a task spins, or gets no thread";
     }
-    return sleeps != NONE && sleeps == sleepers_count_switches() ? NULL : "a task spins";
+    return sleeps == sleepers_count_switches() ? NULL : "a task spins";
 }
 
 static bool conductor_await(int index)

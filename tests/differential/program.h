@@ -94,6 +94,7 @@ int result_require(long result, const char *call);
 void generate_setup(void);
 bool generate_step(int index, int task); /* false: the program ends here */
 void channel_open(int index);
+bool channel_is_in_transit(int index); /* TCP has not yet delivered all that an end has sent */
 struct outcome call_run(const struct step *step);
 long sleepers_count_switches(void); /* of all other threads, or NONE if one is awake */
 int lock_run(const struct step *step);
