@@ -5,12 +5,15 @@
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <sys/param.h>
+#include <sys/time.h>
 #include <sys/timerfd.h>
 #include <sys/uio.h>
 #include <unistd.h>
 #include "program.h"
 
 enum { CHUNK_BYTES = 2048, STACK_WORDS = 32, ERRNO_MARK = 1000, HASH_PRIME = 16777619 };
+
+sem_t semaphores[SEMAPHORES];
 
 struct call {
     const struct step *step;
@@ -240,6 +243,54 @@ static long call_sleep(struct call *c)
     return c->step->form ? usleep(100) : nanosleep(&(struct timespec){.tv_nsec = 100000}, NULL);
 }
 
+static long call_acquire(struct call *c)
+{
+    return wrappers_acquire(c->step);
+}
+
+static int semaphore_wait(sem_t *semaphore, int timeout_ms)
+{
+    if (timeout_ms < 0)
+        return sem_wait(semaphore);
+    struct timeval until, limit = timeval_of(timeout_ms);
+    gettimeofday(&until, NULL);
+    timeradd(&until, &limit, &until);
+    return sem_timedwait(semaphore, &(struct timespec){until.tv_sec, until.tv_usec * 1000});
+}
+
+/* The wait keeps the thread, so the program's own thread-local variables need no pin. An enclosing wrapper
+ * stores the same value. */
+static long call_sem_wait(struct call *c)
+{
+    program_cell = step_number(c->step);
+    const int result = semaphore_wait(&semaphores[c->step->form], c->step->timeout_ms);
+    call_note(c, program_cell);
+    return result;
+}
+
+static long call_sem_post(struct call *c)
+{
+    return sem_post(&semaphores[c->step->form]);
+}
+
+static long call_receive(struct call *c)
+{
+    task_receive(c->step->task);
+    return 0;
+}
+
+static long call_send(struct call *c)
+{
+    task_wake(c->step->form);
+    return 0;
+}
+
+static long call_yield(struct call *c)
+{
+    task_yield(c->step->form);
+    return 0;
+}
+
 static long call_lock(struct call *c)
 {
     return lock_run(c->step);
@@ -263,6 +314,12 @@ const struct action_row actions[ACTIONS] = {
     [CLOSE] = {"close", call_close, 4},
     [RESET] = {"reset", call_close, 12},
     [SLEEP] = {"sleep", call_sleep, 1},
+    [ACQUIRE] = {"acquire", call_acquire, 20},
+    [SEM_WAIT] = {"sem-wait", call_sem_wait, 3},
+    [SEM_POST] = {"sem-post", call_sem_post, 2},
+    [RECEIVE] = {"receive", call_receive, 2},
+    [SEND] = {"send", call_send, 20},
+    [YIELD] = {"yield", call_yield, 2},
     [LOCK] = {"lock", call_lock, 1},
 };
 
@@ -278,7 +335,7 @@ struct outcome call_run(const struct step *step)
         words[i] = ~complement;
     errno = ERRNO_MARK + step->task;
     struct outcome outcome = {.result = (int)actions[step->action].run(&c)};
-    if (step->action != LOCK) /* the start of a task may change errno */
+    if (step->action < SEND) /* a send or a spawn may change errno */
         outcome.error = kept_errno ? *kept_errno : errno;
     outcome.hash = c.hash;
     for (int i = 0; i < STACK_WORDS; i++) {

@@ -4,7 +4,6 @@
  * pending, all other threads sleep in the kernel. A task that spins never gets there. Time decides nothing
  * but when the run gives up. */
 #include <fcntl.h>
-#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +16,7 @@ enum { DEADLINE_MS = 20000, RECHECK_NS = 50000, NS_PER_MS = 1000000, NS_PER_S = 
 enum phase { IDLE, WOKEN, CALLING, RETURNED };
 
 struct program *program;
+atomic_int helper_count;
 static sem_t returns;
 static struct {
     _Atomic enum phase phase; /* the other fields belong to the task while it is WOKEN or CALLING */
@@ -52,8 +52,8 @@ static const char *conductor_check(int index)
         if (phase == CALLING)
             has_pending = true;
     }
-    if (lock_contenders > 0)
-        return "a contender does not get the lock";
+    if (helper_count > 0)
+        return "a helper gets no thread, or not its lock";
     /* Two equal counts show that all threads have slept during the checks between them. */
     const long sleeps = has_pending ? sleepers_count_switches() : 0;
     if (sleeps == NONE)
@@ -115,7 +115,7 @@ static bool conductor_collect(struct record *record, int index)
 void conductor_serve(int task)
 {
     tasks[task].phase = CALLING;
-    tasks[task].outcome = call_run(&program->steps[tasks[task].index]);
+    tasks[task].outcome = wrappers_run(&program->steps[tasks[task].index]);
     tasks[task].phase = RETURNED;
     sem_post(&returns);
 }
@@ -127,6 +127,9 @@ void conductor_run(struct record *record, bool (*has_step)(int index, int task))
     MUST(dup2(open("/dev/null", O_RDWR), STDIN_FILENO)); /* steps pass and duplicate it */
     for (int i = 0; i < CHANNELS; i++)
         channel_open(i);
+    for (int i = 0; i < SEMAPHORES; i++)
+        sem_init(&semaphores[i], 0, 0);
+    wrappers_setup();
     for (int index = 0; index < STEPS_MAX; index++) {
         int task = 0;
         while (task < TASKS && tasks[task].phase != IDLE)
@@ -134,6 +137,7 @@ void conductor_run(struct record *record, bool (*has_step)(int index, int task))
         const bool goes_on = task < TASKS && has_step(index, task);
         if (!goes_on)
             break;
+        wrappers_load(&program->steps[index]);
         record->outcomes[index].returned_after = NONE;
         record->step_count++;
         tasks[task].index = index;

@@ -1,10 +1,7 @@
 /* generate.c - makes a program from a seed, step by step, while the reference run plays it.
  *
  * The generator has no model of Linux: the record tells it which calls are pending. It draws random steps,
- * and rejects each one whose outcome could depend on a race or on the size of a buffer.
- *
- * A rare call may block its thread, which holds up the processes that errno's address binds to that thread.
- * So a program that keeps this address has no SO_RCVLOWAT, and no MSG_PEEK with MSG_WAITALL. */
+ * and rejects each one whose outcome could depend on a race or on the size of a buffer. */
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -39,6 +36,7 @@ static struct {
 static bool is_cut[CHANNELS]; /* data may be lost, or a write may fail */
 static bool was_filled[CHANNELS];
 static bool is_left_out[ACTIONS]; /* so that a frequent fault does not hide the others */
+static bool uses_wrapper[WRAPPERS];
 
 static int random_below(int limit)
 {
@@ -48,6 +46,12 @@ static int random_below(int limit)
 static int random_flag(int flag, int one_in)
 {
     return random_below(one_in) == 0 ? flag : 0;
+}
+
+static int random_timeout_ms(void)
+{
+    static const int timeouts_ms[] = {-1, -1, 0, SHORT_MS, LONG_MS};
+    return timeouts_ms[random_below(sizeof timeouts_ms / sizeof *timeouts_ms)];
 }
 
 static bool ipv6_is_available(void)
@@ -67,13 +71,18 @@ void generate_setup(void)
     program->keeps_errno = random_below(2);
     for (int action = POLL; action < ACTIONS; action++)
         is_left_out[action] = random_below(action == LOCK ? 4 : 2);
+    is_left_out[ACQUIRE] = is_left_out[SEND] = false;
+    is_left_out[SEM_POST] = is_left_out[SEM_WAIT];
+    for (int wrapper = 0; wrapper < WRAPPERS; wrapper++)
+        uses_wrapper[wrapper] =
+            random_below(wrapper == IN_INITIAL_EXEC || wrapper == IN_TLSDESC ? 6 : 3) == 0;
     for (int i = 0; i < CHANNELS; i++) {
         struct channel *channel = &program->channels[i];
         *channel = kinds[random_below(i % 3 ? KINDS : STREAM_KINDS)];
         const bool wants_ipv6 = random_below(2);
         if (channel->family == AF_INET && wants_ipv6 && ipv6_is_available())
             channel->family = AF_INET6;
-        if (channel->shape == PAIR && channel->type == SOCK_STREAM && !program->keeps_errno)
+        if (channel->shape == PAIR && channel->type == SOCK_STREAM)
             channel->low_water_bytes = random_flag(SMALL_BYTES / 2, 5);
     }
 }
@@ -85,7 +94,8 @@ static int end_waiters(int end, struct step **out)
     *out = NULL;
     for (int i = 0; i < program->reference.step_count; i++) {
         struct step *step = &program->steps[i];
-        if (step->due_after == NONE && (step->end == end || step->second_end == end)) {
+        const bool uses_end = step->action < SLEEP && (step->end == end || step->second_end == end);
+        if (step->due_after == NONE && uses_end) {
             *out = step;
             count++;
         }
@@ -116,8 +126,7 @@ static void step_draw_transfer(struct step *step, const struct channel *channel)
         return;
     step->flags |= random_flag(MSG_WAITALL, 2);
     step->flags |= random_flag(MSG_TRUNC, 8);
-    if (!program->keeps_errno || !(step->flags & MSG_WAITALL))
-        step->flags |= random_flag(MSG_PEEK, 6);
+    step->flags |= random_flag(MSG_PEEK, 6);
 }
 
 static void step_draw_poll(struct step *step, const struct channel *channel)
@@ -137,8 +146,7 @@ static void step_draw_poll(struct step *step, const struct channel *channel)
 
 static void step_draw_arguments(struct step *step, const struct channel *channel)
 {
-    static const int timeouts_ms[] = {-1, -1, 0, SHORT_MS, LONG_MS};
-    const int timeout_ms = timeouts_ms[random_below(sizeof timeouts_ms / sizeof *timeouts_ms)];
+    const int timeout_ms = random_timeout_ms();
     const enum action action = step->action;
     if (action <= WRITE_LONG) {
         step_draw_transfer(step, channel);
@@ -150,9 +158,6 @@ static void step_draw_arguments(struct step *step, const struct channel *channel
         if (action == CONFIGURE || (action == CONNECT && channel->family == AF_UNIX))
             step->timeout_ms = timeout_ms;
         step->flags = random_flag(O_NONBLOCK, 4);
-    } else if (action == LOCK) {
-        step->form = random_below(LOCKS);
-        step->flags = random_below(2);
     } else if (action >= SHUTDOWN && action != SHUTDOWN_CLOSE) {
         step->form = random_below(action == SHUTDOWN ? SHUT_RDWR + 1 : 2);
     }
@@ -207,17 +212,6 @@ static bool step_depends_on_tcp_timer(const struct step *step, const struct chan
     return action == RESET && has_full_output;
 }
 
-/* A shutdown does not wake a call that waits for the queue of another Unix socket, but fails it if it wakes for any
- * other reason. Beside bound processes such a call is tried again after pauses, which is a documented limit. */
-static bool step_depends_on_pauses(const struct step *step, const struct channel *channel,
-                                   const struct step *waiter)
-{
-    const bool shuts_down = step->action == SHUTDOWN || step->action == SHUTDOWN_CLOSE;
-    if (!shuts_down || !program->keeps_errno || channel->family != AF_UNIX || !waiter)
-        return false;
-    return waiter->action == CONNECT || (waiter->action == WRITE && channel->shape == UNCONNECTED);
-}
-
 static bool step_has_one_answer(const struct step *step, const struct channel *channel)
 {
     const int end = step->end, peer = end ^ 1;
@@ -232,8 +226,6 @@ static bool step_has_one_answer(const struct step *step, const struct channel *c
     if (local && remote && ends[peer].fd == NONE)
         return false;
     if (is_tcp && step_depends_on_tcp_timer(step, channel, is_intact))
-        return false;
-    if (step_depends_on_pauses(step, channel, local) || step_depends_on_pauses(step, channel, remote))
         return false;
     /* Only one of two waiters would get an error. */
     if (step->action >= SHUTDOWN && (local_count > 1 || remote_count > 1))
@@ -303,6 +295,91 @@ static void step_commit(struct step *step, int index, const struct channel *chan
         is_cut[end / 2] = true;
 }
 
+/* `form` of a RECEIVE is its own task. */
+static bool call_is_pending(enum action action, int form)
+{
+    for (int i = 0; i < program->reference.step_count; i++) {
+        const struct step *step = &program->steps[i];
+        if (step->due_after == NONE && step->action == action && step->form == form)
+            return true;
+    }
+    return false;
+}
+
+static bool wrapper_is_pending(enum wrapper wrapper)
+{
+    for (int i = 0; i < program->reference.step_count; i++) {
+        const struct step *step = &program->steps[i];
+        for (int depth = 0; depth < step->wrapper_count; depth++) {
+            if (step->due_after == NONE && step->wrappers[depth] == wrapper)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Completes a step that uses no end. False: it is rejected. */
+static bool step_draw_without_end(struct step *step, int index)
+{
+    switch (step->action) {
+    case ACQUIRE: /* each waiter releases the lock immediately, so their order does not matter */
+        step->form = random_below(2) ? IN_MUTEX : IN_FLOCK;
+        return wrapper_is_pending(step->form);
+    case SEM_WAIT: /* a post could wake either of two waiters */
+        step->form = random_below(SEMAPHORES);
+        step->timeout_ms = random_timeout_ms();
+        if (step->timeout_ms == 0 || step->timeout_ms == SHORT_MS)
+            step->due_after = index;
+        return !call_is_pending(SEM_WAIT, step->form);
+    case RECEIVE:
+        step->form = step->task;
+        return true;
+    case SEND:
+        step->form = random_below(TASKS);
+        step->due_after = index;
+        return call_is_pending(RECEIVE, step->form);
+    case SEM_POST:
+        step->form = random_below(SEMAPHORES);
+        break;
+    case YIELD:
+        step->form = random_below(YIELDS);
+        break;
+    case LOCK:
+        step->form = random_below(LOCKS);
+        step->flags = random_below(2);
+        break;
+    default:
+        step->form = random_below(2);
+    }
+    step->due_after = index;
+    return true;
+}
+
+/* Completes a step that uses an end. False: it is rejected. */
+static bool step_draw_with_end(struct step *step, int index, const struct channel *channel)
+{
+    if (ends[step->end].fd == NONE)
+        return false;
+    step_draw_arguments(step, channel);
+    if (!step_fits(step, channel) || !step_has_one_answer(step, channel))
+        return false;
+    step_commit(step, index, channel);
+    return true;
+}
+
+/* Wrappers do not change what a call returns, so any step may have any of them. */
+static void step_draw_wrappers(struct step *step)
+{
+    const bool stays_plain = random_below(step->action < SLEEP ? 2 : 4) == 0;
+    for (int i = 0; i < NESTING_MAX && !stays_plain; i++) {
+        const enum wrapper wrapper = random_below(WRAPPERS);
+        if (uses_wrapper[wrapper])
+            step->wrappers[step->wrapper_count++] = wrapper;
+    }
+    if (step->wrapper_count > 0 || step->action == SEM_WAIT)
+        step->has_intruder = random_below(2);
+}
+
 bool generate_step(int index, int task)
 {
     for (int i = 0; i < DRAWS_MAX; i++) {
@@ -315,11 +392,12 @@ bool generate_step(int index, int task)
         step->end = 2 * number + random_below(2);
         step->action = random_below(ACTIONS);
         const bool is_drawn = random_below(100) < actions[step->action].percent;
-        if (!is_drawn || is_left_out[step->action] || ends[step->end].fd == NONE)
+        if (!is_drawn || is_left_out[step->action])
             continue;
-        step_draw_arguments(step, channel);
-        if (step_fits(step, channel) && step_has_one_answer(step, channel)) {
-            step_commit(step, index, channel);
+        const bool is_accepted = step->action < SLEEP ? step_draw_with_end(step, index, channel)
+                                                      : step_draw_without_end(step, index);
+        if (is_accepted) {
+            step_draw_wrappers(step);
             return true;
         }
     }

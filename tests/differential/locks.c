@@ -5,7 +5,6 @@
 
 enum { CONTENDERS = 2 };
 
-atomic_int lock_contenders;
 static atomic_int lock_violations;
 static atomic_bool is_held;
 static pthread_rwlock_t rwlock = PTHREAD_RWLOCK_INITIALIZER;
@@ -28,7 +27,7 @@ static void *lock_contend(void *step)
     const enum lock lock = ((const struct step *)step)->form;
     lock_check(lock == LOCK_READ_WRITE ? pthread_rwlock_rdlock(&rwlock) : pthread_mutex_lock(&mutexes[lock]));
     lock_release(lock);
-    lock_contenders--;
+    helper_count--;
     return NULL;
 }
 
@@ -41,10 +40,10 @@ int lock_run(const struct step *step)
         lock_release(lock);
     }
     is_held = true;
-    lock_contenders = CONTENDERS;
+    helper_count += CONTENDERS;
     for (int i = 0; i < CONTENDERS; i++)
         task_spawn(lock_contend, (void *)step);
-    task_use_runtime(step->flags);
+    task_yield(step->flags ? YIELD_SPAWNS : YIELD_SENDS);
     is_held = false;
     lock_release(lock);
     return lock_violations;

@@ -1,4 +1,5 @@
 /* processes.c - tasks as processes. The executable replays the program that its standard input holds. */
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #include <engset.h>
@@ -11,7 +12,11 @@ enum { SPAWNS = 300, SENDS = 5000 }; /* either is more than one turn */
 
 static es_pid pids[TASKS];
 static es_pid sink;
-static void *(*_Atomic spawned_function)(void *);
+
+struct helper {
+    void *(*function)(void *);
+    void *argument;
+};
 
 static void task_main(void *pid)
 {
@@ -25,16 +30,21 @@ static void task_main(void *pid)
     }
 }
 
-static void task_run_spawned(void *argument)
+static void noise_main(void)
 {
-    if (argument)
-        spawned_function(argument);
+}
+
+static void helper_main(struct helper *helper)
+{
+    helper->function(helper->argument);
+    free(helper);
 }
 
 void task_spawn(void *(*function)(void *), void *argument)
 {
-    spawned_function = function;
-    es_spawn(task_run_spawned, argument);
+    struct helper *helper = malloc(sizeof *helper);
+    *helper = (struct helper){function, argument};
+    es_spawn(helper_main, helper);
 }
 
 void task_wake(int task)
@@ -51,12 +61,36 @@ bool task_is_runnable(int task)
     return !exists || info.state == ES_STATE_RUNNABLE;
 }
 
-void task_use_runtime(bool spawns)
+void task_receive(int task __attribute__((unused)))
 {
-    for (int i = 0; i < (spawns ? SPAWNS : SENDS); i++) {
-        if (spawns)
-            es_spawn(task_run_spawned, (void *)NULL);
-        else
+    es_receive {
+        es_case(wake)
+            break;
+    }
+}
+
+bool task_keep_thread(enum wrapper how, bool (*function)(void *), void *argument)
+{
+    if (how == IN_BLOCKING) {
+        ES_BLOCKING {
+            return function(argument);
+        }
+    }
+    es_pin();
+    const bool result = function(argument);
+    es_unpin();
+    return result;
+}
+
+void task_yield(enum yield how)
+{
+    if (how == YIELD_SLEEPS) {
+        es_sleep(SHORT_MS);
+    } else if (how == YIELD_SPAWNS) {
+        for (int i = 0; i < SPAWNS; i++)
+            es_spawn(noise_main);
+    } else {
+        for (int i = 0; i < SENDS; i++)
             es_send(sink, noise);
     }
 }

@@ -1,7 +1,6 @@
 /* threads.c - tasks as threads, without Engset. */
 #include <pthread.h>
 #include <sched.h>
-#include <semaphore.h>
 #include "program.h"
 
 static sem_t wakes[TASKS];
@@ -39,7 +38,17 @@ bool task_is_runnable(int task __attribute__((unused)))
     return false;
 }
 
-void task_use_runtime(bool spawns __attribute__((unused)))
+void task_receive(int task)
+{
+    MUST(sem_wait(&wakes[task]));
+}
+
+bool task_keep_thread(enum wrapper how __attribute__((unused)), bool (*function)(void *), void *argument)
+{
+    return function(argument);
+}
+
+void task_yield(enum yield how __attribute__((unused)))
 {
     sched_yield();
 }
