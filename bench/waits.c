@@ -90,12 +90,21 @@ static void player_main(void)
 static void waits(void)
 {
     es_send(players[0], ready);
-    es_sleep(ES_INFINITY);
+    es_receive
+        es_case(ball) {
+        }
 }
 
 static void waiter_main(void)
 {
     caller(waits);
+}
+
+static void await_exit(es_ref monitor)
+{
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
 }
 
 static void trips_measure(const char *name)
@@ -107,26 +116,29 @@ static void trips_measure(const char *name)
     es_send(players[0], ready);
     es_send(players[1], ready);
     es_send(players[0], ball);
-    for (int i = 0; i < 2; i++) {
-        es_receive
-            es_case(ES_TUPLE(es_am_DOWN, ends[i], ES_ANY, ES_ANY, ES_ANY)) {
-            }
-    }
+    await_exit(ends[0]);
+    await_exit(ends[1]);
     usage_print(name, before);
 }
 
 static void waiters_measure(void)
 {
+    static es_pid waiters[WAITERS];
+    static es_ref ends[WAITERS];
     const long before_kib = memory_kib();
     players[0] = es_self();
     for (int i = 0; i < WAITERS; i++) {
-        es_spawn(waiter_main);
+        waiters[i] = es_spawn_monitor(&ends[i], waiter_main);
         es_receive
             es_case(ready) {
             }
     }
     printf("  %4.0f KiB for each of %d waiters, %ld threads\n", (double)(memory_kib() - before_kib) / WAITERS,
            WAITERS, proc_number("/proc/self/status", "Threads:"));
+    for (int i = 0; i < WAITERS; i++) {
+        es_send(waiters[i], ball);
+        await_exit(ends[i]);
+    }
 }
 
 static void case_main(void *name)

@@ -41,8 +41,8 @@ typedef struct es_options {
      * else 32. */
     int blocking_thread_limit;
     /* How many threads may be dedicated to a process that cannot change threads, such as a pinned one; at most
-     * 10,000. Further such processes share threads. 0: the variable ES_DEDICATED_THREADS, or else as many as
-     * leave half of pids.max, ulimit -u and vm.max_map_count free. See docs/explanation/scheduling.md. */
+     * 10,000. Further such processes share threads. 0: the variable ES_DEDICATED_THREADS, or else a number that
+     * leaves room under the limits of the OS. See docs/explanation/scheduling.md. */
     int dedicated_thread_limit;
     ESI_RESERVED(252);
 } es_options;
@@ -95,10 +95,10 @@ ES_API int es_run_simulated(uint64_t seed, void (*first)(void *), void *argument
  *
  * Unlike es_run(), it does not change the program's signal actions: SIGTERM and SIGINT end the OS process at
  * once, unless the program handles them itself (for example, a thread in sigwait(3) that calls
- * es_node_stop()). Only the program's threads handle signals from outside. The node's threads block them all,
- * also SIGPIPE, so that a write(2) of a process to a closed pipe gives EPIPE. With is_driven, processes run
- * in the loop's thread, with its signal mask: there SIGPIPE ends the program unless the program ignores it.
- * (es_write() raises no SIGPIPE.)
+ * es_node_stop()). Only the program's threads handle signals from outside, or a process in a call like
+ * system(). The node's threads block them, also SIGPIPE, so that a write(2) of a process to a closed pipe
+ * gives EPIPE. With is_driven, processes run in the loop's thread, with its signal mask: there SIGPIPE ends
+ * the program unless the program ignores it. (es_write() raises no SIGPIPE.)
  *
  * Call from: a thread that is not a process. Source: Erlang's erl_start, embedded; application:start/1. */
 ES_API es_err es_node_start(const es_options *options);

@@ -50,7 +50,7 @@ module_sources = files(
   'query/log_level.c',
   'query/nodes.c',
   'query/overview.c',
-  'query/process.c',
+  'query/process.c', 'query/thread_cause.c',
   'query/processes.c',
   'query/profile.c',
   'query/ranking.c',

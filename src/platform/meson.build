@@ -6,6 +6,7 @@ endif
 module_sources = files(
   'all_threads.c',
   'arenas.c',
+  'tasks.c',
   'advise.c',
   'barrier.c',
   'clock.c',

@@ -40,7 +40,10 @@ static inline esi_signal_set esi_kernel_mask_get(void)
     return esi_kernel_mask_change(SIG_BLOCK, 0);
 }
 
-/* Discards those of `signals` that are pending, and returns their number. -1: no descriptor is free. */
+/* Returns the signals that are pending for the calling thread; all if /proc does not tell. */
+esi_signal_set esi_signals_pending(void);
+
+/* Discards those of `signals` that are pending for the calling thread, and returns their number. -1: no descriptor is free. */
 int esi_signals_discard(esi_signal_set signals);
 
 #endif

@@ -1,5 +1,6 @@
-/* limit.c - proves what holds at and past the limit of dedicated threads. */
+/* limit.c - proves what holds at and past the limit of dedicated threads, and for waits in libc. */
 #include <semaphore.h>
+#include <threads.h>
 #include "affinity.h"
 
 enum { LIMIT = 3, CROWD = 40 };
@@ -132,13 +133,6 @@ STORY_WITH(more_waiters_than_threads_do_not_stall_the_process_that_wakes_them, 1
     crowd_expect_exits(crowd, es_am_normal);
 }
 
-STORY_WITH(a_kill_terminates_a_process_that_waits_for_a_semaphore, 1, "", play_with_one_spare)
-{
-    sem_init(&semaphore, 0, 0);
-    crowd_kill(waiters_start(2 * LIMIT, takes_semaphore));
-    EXPECT_INT(node_info().stranded, 0);
-}
-
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 
 static void locks_and_waits(void)
@@ -152,6 +146,32 @@ static void locks_and_waits(void)
 STORY_WITH(waiters_for_a_lock_do_not_stall_its_holder_when_the_spares_run_out, 1, "", play_with_one_spare)
 {
     crowd_finish(waiters_start(LIMIT + 1, locks_and_waits));
+}
+
+static FILE *stream;
+
+static void locks_stream_and_waits(void)
+{
+    flockfile(stream);
+    waits_for_go();
+    funlockfile(stream);
+}
+
+static void prints(void)
+{
+    waiter_count++;
+    fprintf(stream, "%d\n", waiter_count);
+}
+
+STORY_WITH(nor_do_those_for_a_lock_that_libc_takes_itself, 1, "", play_with_one_spare)
+{
+    stream = fopen("/dev/null", "we");
+    const struct crowd holder = crowd_start(1, locks_stream_and_waits);
+    EXPECT_DEDICATED(1);
+    const struct crowd printers = waiters_start(LIMIT, prints);
+    crowd_finish(holder);
+    crowd_expect_exits(printers, es_am_normal);
+    fclose(stream);
 }
 
 static pthread_cond_t condition = PTHREAD_COND_INITIALIZER;
@@ -218,4 +238,110 @@ static void kills_the_first_and_signals(struct crowd waiters)
 STORY_WITH(a_killed_waiter_passes_its_signal_on, 1, "", play_with_one_spare)
 {
     expect_signalled(kills_the_first_and_signals);
+}
+
+/* ---- kills ---- */
+
+enum { WAIT_KINDS = 8 };
+static mtx_t c11_mutex;
+static cnd_t c11_condition;
+
+static void waits_for_condition(int kind, const struct timespec *end)
+{
+    pthread_mutex_lock(&mutex);
+    if (kind == 0)
+        pthread_cond_wait(&condition, &mutex);
+    else if (kind == 1)
+        pthread_cond_timedwait(&condition, &mutex, end);
+    else
+        pthread_cond_clockwait(&condition, &mutex, CLOCK_MONOTONIC, end);
+}
+
+static void waits_for_c11_condition(int kind, const struct timespec *end)
+{
+    mtx_lock(&c11_mutex);
+    if (kind == 0)
+        cnd_wait(&c11_condition, &c11_mutex);
+    else
+        cnd_timedwait(&c11_condition, &c11_mutex, end);
+}
+
+static void waits_for_semaphore(int kind, const struct timespec *end)
+{
+    if (kind == 0)
+        sem_wait(&semaphore);
+    else if (kind == 1)
+        sem_timedwait(&semaphore, end);
+    else
+        sem_clockwait(&semaphore, CLOCK_MONOTONIC, end);
+}
+
+static int wait_kind;
+static _Atomic(int) return_count;
+
+/* Nothing ends the wait, and the result is not checked. */
+static void waits_in_vain(void)
+{
+    const struct timespec end = {.tv_sec = time(NULL) + 3600};
+    waiter_count++;
+    if (wait_kind < 3)
+        waits_for_condition(wait_kind, &end);
+    else if (wait_kind < 5)
+        waits_for_c11_condition(wait_kind - 3, &end);
+    else
+        waits_for_semaphore(wait_kind - 5, &end);
+    return_count++;
+}
+
+static void waits_in_vain_in_a_block(void)
+{
+    ES_BLOCKING {
+        waits_in_vain();
+    }
+}
+
+static void waiters_prepare(void)
+{
+    sem_init(&semaphore, 0, 0);
+    mtx_init(&c11_mutex, mtx_plain);
+    cnd_init(&c11_condition);
+    return_count = 0;
+}
+
+PTHREAD_STORY(a_kill_terminates_a_real_wait_and_leaves_the_mutex_unlocked)
+{
+    waiters_prepare();
+    for (wait_kind = 0; wait_kind < WAIT_KINDS; wait_kind++) {
+        REPEAT_UNTIL(node_info().dedicated_threads == 0, es_sleep(1));
+        const struct crowd crowd =
+            waiters_start(LIMIT, wait_kind % 2 ? waits_in_vain : waits_in_vain_in_a_block);
+        EXPECT_DEDICATED(LIMIT);
+        crowd_kill(crowd);
+        EXPECT_INT(node_info().stranded, 0);
+        EXPECT_INT(return_count, 0);
+        EXPECT_INT(pthread_mutex_trylock(&mutex), 0);
+        pthread_mutex_unlock(&mutex);
+    }
+}
+
+STORY_WITH(a_kill_terminates_real_and_emulated_waits_alike, 1, "", play_with_one_spare)
+{
+    waiters_prepare();
+    wait_kind = WAIT_KINDS - 1;
+    crowd_kill(waiters_start(2 * LIMIT, waits_in_vain));
+    EXPECT_INT(node_info().stranded, 0);
+}
+
+static void starts_many_waiters(void)
+{
+    waiters_prepare();
+    wait_kind = 0;
+    waiters_start(300, waits_in_vain);
+}
+
+TEST(test_a_node_with_many_real_waits_stops_without_stranding_them)
+{
+    play_with_pthreads(starts_many_waiters);
+    assert_int_equal(pthread_cond_destroy(&condition), 0); /* it would wait for a stranded waiter */
+    assert_int_equal(pthread_cond_init(&condition, NULL), 0);
 }

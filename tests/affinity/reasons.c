@@ -3,6 +3,8 @@
 #include <locale.h>
 #include <stdio.h>
 #include "../boundary/plain.h"
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include "affinity.h"
 
 enum { CROWD = 12 };
@@ -246,6 +248,35 @@ NODE_STORY(the_threads_exit_when_they_are_no_longer_needed, .schedulers = 2)
 {
     crowd_finish(crowd_start(CROWD, waits_pinned));
     REPEAT_UNTIL(node_info().threads <= 4, es_sleep(10));
+}
+
+static pid_t child, forking_thread;
+
+/* The child sleeps until its parent thread exits, or until a kill. */
+static void forks_pinned(void)
+{
+    es_pin();
+    child = fork();
+    if (child == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        pause();
+        _exit(0);
+    }
+    forking_thread = gettid();
+    waits_for_go();
+}
+
+SERIAL_STORY(but_a_thread_that_has_forked_stays)
+{
+    const struct crowd forker = crowd_start(1, forks_pinned);
+    const struct crowd others = crowd_start(CROWD, waits_pinned);
+    crowd_finish(forker);
+    crowd_finish(others);
+    REPEAT_UNTIL(node_info().threads <= 3, es_sleep(10));
+    EXPECT_INT(tgkill(getpid(), forking_thread, 0), 0);
+    EXPECT_INT(waitpid(child, NULL, WNOHANG), 0);
+    kill(child, SIGKILL);
+    EXPECT_INT(waitpid(child, NULL, 0), child);
 }
 
 /* ---- streams. This test is the last: after it each wait of the program unwinds its stack ---- */

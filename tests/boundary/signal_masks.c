@@ -3,8 +3,9 @@
  *
  * Usage: signal_masks [DESCRIPTOR]. With the argument it is such a child program, and writes its mask there. */
 #include <fcntl.h>
+#include <poll.h>
 #include <spawn.h>
-#include <sys/signalfd.h>
+#include <sys/epoll.h>
 #include <sys/wait.h>
 #include <threads.h>
 #include "boundary.h"
@@ -16,6 +17,8 @@
 
 /* The program blocks this signal before each node starts. */
 #define PROGRAM_MASK BIT(SIGWINCH)
+
+#define WRITE_SIGNALS (BIT(SIGPIPE) | BIT(SIGXFSZ))
 
 static char *program;
 
@@ -168,27 +171,31 @@ static void runs_a_thread(void)
     library_run_thread(thread_notes_mask);
 }
 
-TEST(test_a_new_thread_takes_no_signal_from_a_signalfd_that_is_younger_than_the_node)
+/* SIGPIPE has its default action on a node of es_node_start(). The caller blocks `later` after the start. */
+static void play_started(void (*body)(void), long long later)
 {
-    const sigset_t set = set_of(BIT(SIGUSR2));
-    story_begin(runs_a_thread);
-    assert_int_equal(es_node_start(NULL), ES_OK);
-    mask_change(SIG_BLOCK, BIT(SIGUSR2));
-    const int fd = signalfd(-1, &set, SFD_CLOEXEC);
+    story_begin(body);
+    assert_ptr_not_equal(signal(SIGPIPE, SIG_DFL), SIG_ERR);
+    assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
+    mask_change(SIG_BLOCK, later);
     const es_pid first = es_spawn(story_first, (void *)NULL);
     while (!story_notes.is_told && es_is_alive(first))
         usleep(1000);
-    story_check(es_node_stop(ES_INFINITY), "real node", 0);
-    close(fd);
-    mask_change(SIG_UNBLOCK, BIT(SIGUSR2));
-    assert_int_equal(mask_of_thread, PROGRAM_MASK | BIT(SIGUSR2));
+    story_check(es_node_stop(ES_INFINITY), "started node", 0);
+    mask_change(SIG_UNBLOCK, later);
+}
+
+TEST(test_a_new_thread_takes_no_signal_that_main_has_blocked_since_the_start)
+{
+    play_started(runs_a_thread, BIT(SIGTERM));
+    assert_int_equal(mask_of_thread, PROGRAM_MASK | BIT(SIGTERM) | WRITE_SIGNALS);
 }
 
 MASK_STORY(a_new_thread_has_the_mask_of_its_process, "RES-09")
 {
     thrd_t thread;
     runs_a_thread();
-    EXPECT_INT(mask_of_thread, PROGRAM_MASK);
+    EXPECT_INT(mask_of_thread & ~WRITE_SIGNALS, PROGRAM_MASK);
 
     mask_change(SIG_BLOCK, BIT(SIGUSR2));
     mask_change(SIG_UNBLOCK, BIT(SIGWINCH));
@@ -196,7 +203,7 @@ MASK_STORY(a_new_thread_has_the_mask_of_its_process, "RES-09")
     if (!ESI_TSAN) { /* it does not know such threads */
         EXPECT_INT(thrd_create(&thread, c11_thread_notes_mask, NULL), thrd_success);
         EXPECT_INT(thrd_join(thread, NULL), thrd_success);
-        EXPECT_INT(mask_of_thread, BIT(SIGUSR2));
+        EXPECT_INT(mask_of_thread & ~WRITE_SIGNALS, BIT(SIGUSR2));
     }
 }
 
@@ -209,7 +216,7 @@ MASK_STORY(a_library_that_blocks_all_signals_starts_a_thread_with_all_blocked, "
     library_call_blocking(&all, runs_a_thread);
     EXPECT_INT(mask_of_thread, mask_of_all);
     runs_a_thread();
-    EXPECT_INT(mask_of_thread, PROGRAM_MASK);
+    EXPECT_INT(mask_of_thread & ~WRITE_SIGNALS, PROGRAM_MASK);
 }
 
 static void job_runs_a_thread(void *unused)
@@ -221,7 +228,7 @@ static void job_runs_a_thread(void *unused)
 SERIAL_STORY(a_thread_of_a_blocking_job_has_the_mask_of_the_program)
 {
     EXPECT_INT(es_blocking(job_runs_a_thread, &(char){0}, 1, ES_INFINITY), ES_OK);
-    EXPECT_INT(mask_of_thread, PROGRAM_MASK);
+    EXPECT_INT(mask_of_thread & ~WRITE_SIGNALS, PROGRAM_MASK);
 }
 
 /* ---- child programs ---- */
@@ -470,6 +477,33 @@ WORKER_STORY(the_sigpipe_of_a_failed_write_is_never_delivered, "")
     EXPECT_INT(raise(SIGPIPE), 0);
     EXPECT_INT(handled_count, 1);
     close(ends[1]);
+}
+
+static void waits_with_its_mask_after_a_failed_write(void)
+{
+    int ends[2];
+    struct epoll_event event;
+    const struct timespec zero = {0};
+    const sigset_t own = set_of(mask_reported());
+    const int poller = epoll_create1(EPOLL_CLOEXEC);
+    es_pin();
+    EXPECT_INT(pipe(ends), 0);
+    close(ends[0]);
+    EXPECT_INT(write(ends[1], "x", 1), -1);
+    EXPECT_INT(ppoll(NULL, 0, &zero, &own), 0);
+    EXPECT_INT(pselect(0, NULL, NULL, NULL, &zero, &own), 0);
+    EXPECT_INT(epoll_pwait(poller, &event, 1, 1, &own), 0);
+    runs_a_thread();
+    close(poller);
+    close(ends[1]);
+}
+
+TEST(test_it_does_not_end_the_program_in_a_wait_with_a_mask_or_in_a_new_thread)
+{
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer defines these functions in the program");
+    play_started(waits_with_its_mask_after_a_failed_write, 0);
+    assert_true(mask_of_thread & BIT(SIGPIPE));
 }
 
 int main(int count, char **words)

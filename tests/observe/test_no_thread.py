@@ -72,14 +72,16 @@ class NoThread(unittest.TestCase):
         return result.returncode, sorted(f"{f['text']} {f['hint']}" for f in found)
 
     def test_doctor_counts_dedicated_threads_by_reason_and_function(self):
-        self.start('pin', 'lock', ES_SCHEDULERS='1')
-        soon(lambda: len([note for note in self.dedicated('notes')[1] if re.match('1[12] threads', note)]) == 2)
+        self.start('pin', 'lock')  # the last two may still hold the schedulers
+        soon(lambda: len([note for note in self.dedicated('notes')[1] if re.match('1[012] threads', note)]) == 2)
         status, notes = self.dedicated('notes')
         self.assertEqual(status, 0)
         said = ' '.join(notes)
-        self.assertRegex(said, r'1[12] threads are dedicated to processes of waits_pinned that are pinned by es_pin\(\)[^;]*es_unpin')
-        self.assertRegex(said, r'1[12] threads are dedicated to processes of waits_with_lock that are waiting with a lock[^;]*es_mutex')
+        self.assertRegex(said, r'1[012] threads are dedicated to processes of waits_pinned that are pinned by es_pin\(\)[^;]*es_unpin')
+        self.assertRegex(said, r'1[012] threads are dedicated to processes of waits_with_lock that are waiting with a lock[^;]*es_mutex')
         self.assertEqual(self.node.log(), '')
+        example = re.search(r'es_pin\(\), such as <([\d.]+)>', said).group(1)
+        self.assertRegex(self.node.engset(ENGSET, 'inspect', example).stdout, r'own thread +pinned by es_pin')
 
     def test_the_limit_of_dedicated_threads_is_logged_once_and_is_a_finding(self):
         self.start('pin', 'lock', ES_DEDICATED_THREADS='5')
@@ -89,6 +91,14 @@ class NoThread(unittest.TestCase):
         self.assertEqual(status, 1)
         self.assertIn('The node uses 5 of its 5 dedicated threads', findings[0])
         self.assertEqual(len(re.findall('ES_DEDICATED_THREADS sets the limit', self.node.log())), 1)
+
+    @unittest.skipUnless(os.geteuid() == 0, 'it needs a user without other tasks')
+    def test_the_default_limit_leaves_half_of_the_tasks_that_were_free(self):
+        self.start(*['pin'] * 5, 'block', TASKS_MAX='100')
+        soon(lambda: 'The limit leaves room under ulimit -u' in self.node.log())
+        soon(lambda: 'nothing is broken' in self.node.log() or 'share its thread' in self.node.log())
+        self.assertLessEqual(int(re.search(r'the limit of (\d+) dedicated', self.node.log()).group(1)), 25)
+        self.assertNotIn('refuses', self.node.log())
 
     def test_a_thread_that_the_os_refuses_counts_as_that_limit(self):
         self.start('limit', 'pin')

@@ -10,6 +10,7 @@ if not get_option('b_lto')
 endif
 
 module_tests = [
+  'thread_limit',
   'batch',
   'checks',
   'fault_dump',

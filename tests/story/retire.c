@@ -507,6 +507,28 @@ REAL_STORY(an_event_manager_that_survives_its_handler_goes_on_in_another_thread,
     }
 }
 
+static void wakes_the_observer_and_exits(void)
+{
+    es_send(observer, inside);
+    es_exit(es_am_badarg);
+}
+
+/* The observer is in the next slot, to which the manager's wait could switch directly. */
+STORY_WITH(no_other_process_follows_that_manager_on_its_thread, 1, "", play_on_one_scheduler)
+{
+    const es_pid manager = es_event_start(NULL);
+    observer = es_self();
+    ending = wakes_the_observer_and_exits;
+    for (int i = 0; i < 10; i++) {
+        lock_init(&lock);
+        EXPECT(es_event_add(manager, ES_HANDLER(failing_handler), es_nil(), NULL) == ES_OK);
+        es_event_notify(manager, go);
+        EXPECT(got(inside));
+        finds_the_lock_held();
+        EXPECT(thread_ends(ending_thread));
+    }
+}
+
 /* ---- many ends ---- */
 
 static long status_figure(const char *key)

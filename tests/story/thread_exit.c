@@ -185,6 +185,33 @@ TEST(test_a_library_that_exits_a_processs_thread_ends_the_node)
     assert_has(outcome.dump, "label crasher");
 }
 
+static _Atomic(bool) is_spinning;
+
+static void *spins_until_cancelled(void *unused)
+{
+    pthread_cleanup_push(note, one);
+    pthread_setcanceltype(PTHREAD_CANCEL_ASYNCHRONOUS, NULL);
+    for (is_spinning = true; is_spinning;)
+        continue;
+    pthread_cleanup_pop(0);
+    return unused;
+}
+
+/* The compiler expects no exception in that loop. */
+TEST(test_a_handler_runs_when_a_plain_thread_is_cancelled_anywhere)
+{
+    pthread_t thread;
+    if (ESI_ASAN || ESI_TSAN)
+        skip_since("the sanitizers do not support asynchronous cancellation");
+    notes = 0;
+    assert_int_equal(pthread_create(&thread, NULL, spins_until_cancelled, NULL), 0);
+    while (!is_spinning)
+        sched_yield();
+    assert_int_equal(pthread_cancel(thread), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(notes, 1);
+}
+
 int main(void)
 {
     return run_all_tests(make_folder, remove_folder);

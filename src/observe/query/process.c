@@ -16,6 +16,7 @@
 #include "observe/stack.h"
 #include "platform/proc_self.h"
 #include "port/descriptor.h"
+#include "observe/query/thread_cause.h"
 #include "proc/schedule/library_wait.h"
 #include "proc/call/call.h"
 #include "proc/fault/place.h"
@@ -52,6 +53,7 @@ struct details {
     es_info info;
     struct esi_source_stack stack;
     bool is_sensitive, is_asleep, must_ask_state, waits_in_library;
+    unsigned affinity;
     struct esi_awaited awaited;
     int awaited_fds[LISTED_MAX];
     size_t awaited_fd_count;
@@ -163,6 +165,7 @@ static void details_read(const struct esi_held *held, void *context)
     details->is_sensitive = esi_is_sensitive(details->info.pid);
     details->is_asleep = held->is_asleep && !p->suspend_count;
     details->info.has_stack = p->fiber.stack != NULL;
+    details->affinity = p->affinity;
     if (details->is_asleep && p->fiber.stack)
         details->awaited = esi_waits_get(p, 0);
     esi_text_init(&text, details->behaviour, sizeof details->behaviour);
@@ -357,6 +360,8 @@ static void details_put(struct esi_query *query, const struct details *details)
     esi_text_init(&text, wait, sizeof wait);
     wait_describe(details, &text);
     esi_put_text(query, "waits_for", wait[0] ? wait : NULL);
+    esi_put_text(query, "keeps_thread",
+                 details->affinity ? esi_thread_cause_of(details->affinity)->text : NULL);
     esi_put_text(query, "behaviour", details->behaviour[0] ? details->behaviour : NULL);
     if (details->must_ask_state)
         esi_put_formatted_state(query, "behaviour_state", info->pid);

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include <sys/select.h>
 #include "port/cooperate/wait.h"
+#include "proc/libc/process_mask.h"
 
 ES_NORETURN void __chk_fail(void);
 
@@ -87,6 +88,8 @@ static int poll_reset(struct poll_call *call, int ready)
 
 static int poll_ppoll(struct pollfd *fds, nfds_t count, const struct timespec *limit, const sigset_t *mask)
 {
+    sigset_t own_mask;
+    mask = esi_process_mask_for_wait(mask, &own_mask);
     const enum esi_library_mode mode = poll_begin(limit);
     if (mode == ESI_LIBRARY_BLOCKS)
         return esi_libc.ppoll(fds, count, limit, mask);
@@ -203,6 +206,8 @@ static int select_readable_count(int count)
 static int select_pselect(int count, fd_set *in, fd_set *out, fd_set *urgent, const struct timespec *limit,
                           const sigset_t *mask)
 {
+    sigset_t own_mask;
+    mask = esi_process_mask_for_wait(mask, &own_mask);
     const enum esi_library_mode mode = poll_begin(limit);
     if (mode == ESI_LIBRARY_BLOCKS || count < 0)
         return esi_libc.pselect(count, in, out, urgent, limit, mask);
@@ -261,6 +266,8 @@ static int epoll_run(struct poll_call *call, const struct timespec *limit)
 static int epoll_epoll_pwait(int fd, struct epoll_event *events, int count, int limit_ms,
                              const sigset_t *mask)
 {
+    sigset_t own_mask;
+    mask = esi_process_mask_for_wait(mask, &own_mask);
     struct timespec duration;
     const struct timespec *limit = duration_of_ms(limit_ms, &duration);
     const enum esi_library_mode mode = poll_begin(limit);
@@ -295,4 +302,5 @@ const struct esi_layer esi_poll_layer = {
     .purpose = "makes only the process wait",
     .scope = ESI_SCOPE_COOPERATING,
     .rows = poll_rows,
+    .hides = "ppoll __ppoll_chk pselect epoll_pwait", /* they adjust the mask themselves */
 };

@@ -4,20 +4,16 @@
 #include "proc/affinity/dedicated.h"
 
 #include <sys/param.h>
-#include <sys/resource.h>
 #include "base/assert.h"
 #include "base/log.h"
 #include "platform/clock.h"
-#include "platform/quota.h"
-#include "platform/stack_guard.h"
+#include "proc/affinity/thread_limit.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/worker.h"
 
 #define REFUSAL_LASTS_NS (100 * ESI_NS_PER_MS)
+#define REVIEW_REPEAT_NS ESI_NS_PER_S
 #define LOG_REPEAT_NS    (60 * ESI_NS_PER_S)
-
-/* A thread's stack and its signal stack each have a guard. */
-enum { MAPPINGS_PER_THREAD = 4 };
 
 /* The kernel's table of futexes grows with the cores, not with the threads that sleep in it. */
 enum { FUTEX_SLOTS_FROM_THREADS = 128, FUTEX_SLOTS = 16384 };
@@ -26,38 +22,13 @@ enum shortage { SHORTAGE_NONE, SHORTAGE_LIMIT, SHORTAGE_REFUSED };
 
 static _Atomic(uint64_t) refused_until_ns;
 static _Atomic(enum shortage) shortage; /* since the last tick */
-static uint64_t log_at_ns;
+static _Atomic(int) limit;
+
+/* Only the watchdog uses these, once the node has started. */
+static const char *limit_source;
+static int last_count, review_at_count;
+static uint64_t review_at_ns, log_at_ns;
 static bool has_futex_slots;
-
-/* ---- the default limit ---- */
-
-/* Lowers `*limit` to `available / divisor`. A negative value is no limit. */
-static void limit_lower(int64_t *limit, int64_t available, int64_t divisor)
-{
-    if (available >= 0)
-        *limit = MIN(*limit, available / divisor);
-}
-
-static int64_t resource_limit(int resource)
-{
-    struct rlimit limit;
-    if (getrlimit(resource, &limit) != 0 || limit.rlim_cur > INT64_MAX)
-        return -1;
-    return (int64_t)limit.rlim_cur;
-}
-
-int esi_dedicated_default_limit(void)
-{
-    const struct esi_quota_source source = esi_quota_system();
-    const int64_t thread_bytes = (int64_t)esi_thread_distinct_bytes();
-    int64_t limit = ESI_THREAD_LIMIT_MAX;
-    limit_lower(&limit, esi_quota_pids_left(&source), 2);
-    limit_lower(&limit, resource_limit(RLIMIT_NPROC), 2);
-    limit_lower(&limit, esi_kernel_mappings_max(), 2 * (int64_t)MAPPINGS_PER_THREAD);
-    limit_lower(&limit, resource_limit(RLIMIT_AS), 4 * thread_bytes);
-    limit_lower(&limit, resource_limit(RLIMIT_DATA), 4 * thread_bytes);
-    return (int)MAX(limit, 1);
-}
 
 /* ---- the count ---- */
 
@@ -66,12 +37,21 @@ void esi_dedicated_start(void)
     atomic_store_explicit(&esi_node.dedicated_count, 0, memory_order_relaxed);
     atomic_store_explicit(&refused_until_ns, 0, memory_order_relaxed);
     atomic_store_explicit(&shortage, SHORTAGE_NONE, memory_order_relaxed);
-    log_at_ns = 0;
+    atomic_store_explicit(&limit, esi_node_options.dedicated_thread_limit, memory_order_relaxed);
+    limit_source = NULL;
+    last_count = 0;
+    review_at_count = 1;
+    review_at_ns = log_at_ns = 0;
+}
+
+int esi_dedicated_limit(void)
+{
+    return atomic_load_explicit(&limit, memory_order_relaxed);
 }
 
 static enum shortage dedicated_shortage(int32_t count)
 {
-    if (count >= esi_node_options.dedicated_thread_limit)
+    if (count >= esi_dedicated_limit())
         return SHORTAGE_LIMIT;
     if (atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) > 0)
         return SHORTAGE_NONE;
@@ -134,11 +114,16 @@ void esi_dedicated_note_refusal(void)
 
 static void shortage_log(enum shortage cause, int count)
 {
-    if (cause == SHORTAGE_LIMIT)
+    if (cause == SHORTAGE_LIMIT && limit_source)
+        esi_log(ESI_LOG_WARNING,
+                "the limit of %d dedicated threads is reached. " CONSEQUENCE
+                "The limit leaves room under %s: raise that, or set ES_DEDICATED_THREADS",
+                esi_dedicated_limit(), limit_source);
+    else if (cause == SHORTAGE_LIMIT)
         esi_log(ESI_LOG_WARNING,
                 "the limit of %d dedicated threads is reached. " CONSEQUENCE
                 "ES_DEDICATED_THREADS sets the limit",
-                esi_node_options.dedicated_thread_limit);
+                esi_dedicated_limit());
     else
         esi_log(ESI_LOG_WARNING,
                 "the limit of dedicated threads is reached at %d, because the OS refuses another "
@@ -146,9 +131,28 @@ static void shortage_log(enum shortage cause, int count)
                 count);
 }
 
+/* Other programs draw on the same limits of the OS. So the default limit is found again each time that the node has
+ * used a quarter of the rest, and once a second while the count grows or the limit is reached. */
+static void limit_review(int count, uint64_t now_ns)
+{
+    const bool is_reached = atomic_load_explicit(&shortage, memory_order_relaxed) != SHORTAGE_NONE;
+    const bool is_due = now_ns >= review_at_ns && (is_reached || count > last_count);
+    last_count = count;
+    if (count < review_at_count && !is_due)
+        return;
+    const struct esi_thread_limit found = esi_thread_limit_find(count);
+    const int new_limit = MIN(found.count, esi_node_options.dedicated_thread_limit);
+    atomic_store_explicit(&limit, new_limit, memory_order_relaxed);
+    limit_source = found.source;
+    review_at_count = count + MAX((new_limit - count) / 4, 1);
+    review_at_ns = now_ns + REVIEW_REPEAT_NS;
+}
+
 void esi_dedicated_tick(uint64_t now_ns)
 {
     const int count = atomic_load_explicit(&esi_node.dedicated_count, memory_order_relaxed);
+    if (esi_node_options.has_default_dedicated_limit)
+        limit_review(count, now_ns);
     if (!has_futex_slots && count >= FUTEX_SLOTS_FROM_THREADS) {
         has_futex_slots = true;
         esi_park_grow_table(FUTEX_SLOTS);

@@ -13,11 +13,11 @@
 
 struct esi_worker;
 
-/* Returns a limit that leaves half of the OS's threads and mappings, and most address space, to other uses. */
-int esi_dedicated_default_limit(void);
-
 /* Forgets the state of an earlier node. */
 void esi_dedicated_start(void);
+
+/* Returns the present limit. Unless an option has set it, it follows those of the OS (thread_limit.h). Any thread. */
+int esi_dedicated_limit(void);
 
 /* Could another thread become dedicated now? A hint. Any thread. */
 bool esi_dedicated_is_available(void);
@@ -31,7 +31,7 @@ void esi_dedicated_end(struct esi_worker *worker);
 /* The OS has refused a thread. For a short time that counts as reaching the limit. */
 void esi_dedicated_note_refusal(void);
 
-/* Logs that the limit was reached, at most once a minute. Call from: the watchdog, without a lock. */
+/* Adjusts the limit, and logs that it was reached, at most once a minute. Call from: the watchdog, without a lock. */
 void esi_dedicated_tick(uint64_t now_ns);
 
 #endif

@@ -54,6 +54,7 @@
 #include "proc/fault/wrong_free.h"
 #include "proc/process/memory.h"
 #include "proc/process/stack_quarantine.h"
+#include "proc/schedule/condition_wait.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/schedule.h"
 
@@ -296,8 +297,10 @@ static void try_to_leave(struct esi_worker *w, struct esi_process *p, const void
     /* acquire: pairs with esi_worker_strand(). */
     if (!is_ours && atomic_load_explicit(&w->may_leave_stranded, memory_order_acquire))
         leave_if_safe(w, p, context, true);
-    if (is_ours && !wants_place && must_leave(p))
+    if (is_ours && !wants_place && must_leave(p)) {
+        esi_condition_wait_cut(w);
         leave_if_safe(w, p, context, false);
+    }
     /* The place of a kill that failed is for the report of a stranded process. */
     if (is_ours && (wants_place || !atomic_load_explicit(&w->interrupted_at, memory_order_relaxed))) {
         uintptr_t place = esi_place_of_running(esi_frame_of_context(context), esi_span_of(p), p->function);

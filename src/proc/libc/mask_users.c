@@ -1,10 +1,11 @@
-/* proc/libc/mask_users.c - replaces the functions that start a thread or a program, or that signal the calling
- * thread. They run with the signal mask of the process (process_mask.h), and not with that of its worker thread.
+/* proc/libc/mask_users.c - replaces the functions that start a thread or a program, wait with a mask, or
+ * signal the calling thread. They run with the signal mask of the process (process_mask.h), and not with that of its worker thread.
  *
  * fork() has a handler instead (node/fork.c). A child of vfork() gets its mask when it calls exec. */
 #include "proc/libc/mask_users.h"
 
 #include <alloca.h>
+#include <poll.h>
 #include <pthread.h>
 #include <spawn.h>
 #include <stdarg.h>
@@ -23,29 +24,29 @@
 
 /* clang-format off */
 #define FUNCTIONS(X) \
-    X(int, pthread_create, (pthread_t *a, const pthread_attr_t *b, void *(*c)(void *), void *d), (a, b, c, d)) \
-    X(int, thrd_create, (thrd_t *a, thrd_start_t b, void *c), (a, b, c)) \
-    X(int, posix_spawn, SPAWN_PARAMETERS, (a, b, c, d, e, f)) \
-    X(int, posix_spawnp, SPAWN_PARAMETERS, (a, b, c, d, e, f)) \
-    X(int, system, (const char *a), (a)) \
-    X(FILE *, popen, (const char *a, const char *b), (a, b)) \
-    X(int, wordexp, (const char *a, wordexp_t *b, int c), (a, b, c)) \
-    X(int, execv, (const char *a, char *const *b), (a, b)) \
-    X(int, execvp, (const char *a, char *const *b), (a, b)) \
-    X(int, execve, (const char *a, char *const *b, char *const *c), (a, b, c)) \
-    X(int, execvpe, (const char *a, char *const *b, char *const *c), (a, b, c)) \
-    X(int, fexecve, (int a, char *const *b, char *const *c), (a, b, c)) \
-    X(int, execveat, (int a, const char *b, char *const *c, char *const *d, int e), (a, b, c, d, e))
+    X(int, pthread_create, (pthread_t *a, const pthread_attr_t *b, void *(*c)(void *), void *d), (a, b, c, d), THREAD) \
+    X(int, thrd_create, (thrd_t *a, thrd_start_t b, void *c), (a, b, c), THREAD) \
+    X(int, posix_spawn, SPAWN_PARAMETERS, (a, b, c, d, e, f), PROGRAM) \
+    X(int, posix_spawnp, SPAWN_PARAMETERS, (a, b, c, d, e, f), PROGRAM) \
+    X(int, system, (const char *a), (a), PROGRAM) \
+    X(FILE *, popen, (const char *a, const char *b), (a, b), PROGRAM) \
+    X(int, wordexp, (const char *a, wordexp_t *b, int c), (a, b, c), PROGRAM) \
+    X(int, execv, (const char *a, char *const *b), (a, b), PROGRAM) \
+    X(int, execvp, (const char *a, char *const *b), (a, b), PROGRAM) \
+    X(int, execve, (const char *a, char *const *b, char *const *c), (a, b, c), PROGRAM) \
+    X(int, execvpe, (const char *a, char *const *b, char *const *c), (a, b, c), PROGRAM) \
+    X(int, fexecve, (int a, char *const *b, char *const *c), (a, b, c), PROGRAM) \
+    X(int, execveat, (int a, const char *b, char *const *c, char *const *d, int e), (a, b, c, d, e), PROGRAM)
 /* clang-format on */
 
-#define DEFINE(type, name, parameters, arguments)                     \
-    static esi_function *original_##name;                             \
-    static ESI_CHECK_CODE type exposed_##name parameters              \
-    {                                                                 \
-        const esi_signal_set kernel_mask = esi_process_mask_expose(); \
-        type result = ((type(*) parameters)original_##name)arguments; \
-        esi_process_mask_hide(kernel_mask);                           \
-        return result;                                                \
+#define DEFINE(type, name, parameters, arguments, heir)                              \
+    static esi_function *original_##name;                                            \
+    static ESI_CHECK_CODE type exposed_##name parameters                             \
+    {                                                                                \
+        const esi_signal_set kernel_mask = esi_process_mask_expose(ESI_HEIR_##heir); \
+        type result = ((type(*) parameters)original_##name)arguments;                \
+        esi_process_mask_hide(kernel_mask);                                          \
+        return result;                                                               \
     }
 FUNCTIONS(DEFINE)
 
@@ -85,6 +86,33 @@ DEFINE_LIST(execl, LIST_PLAIN)
 DEFINE_LIST(execlp, LIST_SEARCHES)
 DEFINE_LIST(execle, LIST_HAS_ENVIRONMENT)
 
+/* ---- waits with a mask ---- */
+
+/* clang-format off */
+#define WAITS(X) \
+    X(int, sigsuspend, (const sigset_t *mask), (mask)) \
+    X(int, ppoll, (void *a, nfds_t b, const void *c, const sigset_t *mask), (a, b, c, mask)) \
+    X(int, __ppoll_chk, (void *a, nfds_t b, const void *c, const sigset_t *mask, size_t e), (a, b, c, mask, e)) \
+    X(int, pselect, (int a, void *b, void *c, void *d, const void *e, const sigset_t *mask), (a, b, c, d, e, mask)) \
+    X(int, epoll_pwait, (int a, void *b, int c, int d, const sigset_t *mask), (a, b, c, d, mask)) \
+    X(int, epoll_pwait2, (int a, void *b, int c, const void *d, const sigset_t *mask), (a, b, c, d, mask))
+/* clang-format on */
+
+/* Without a mask it is a tail call, which leaves no frame for reports. */
+#define DEFINE_WAIT(type, name, parameters, arguments)                                          \
+    static esi_function *original_##name;                                                       \
+    static __attribute__((noinline)) type masked_##name parameters                              \
+    {                                                                                           \
+        sigset_t buffer;                                                                        \
+        mask = esi_process_mask_for_wait(mask, &buffer);                                        \
+        return ((type(*) parameters)original_##name)arguments;                                  \
+    }                                                                                           \
+    static ESI_CHECK_CODE type exposed_##name parameters                                        \
+    {                                                                                           \
+        return mask ? masked_##name arguments : ((type(*) parameters)original_##name)arguments; \
+    }
+WAITS(DEFINE_WAIT)
+
 /* ---- a signal to the calling thread ---- */
 
 static esi_function *original_raise, *original_pthread_kill;
@@ -117,7 +145,7 @@ static const struct esi_import mask_user_rows[] = {
     {.name = "execl", .replacement = (esi_function *)exposed_execl},
     {.name = "execlp", .replacement = (esi_function *)exposed_execlp},
     {.name = "execle", .replacement = (esi_function *)exposed_execle},
-    FUNCTIONS(ROW){.name = NULL},
+    FUNCTIONS(ROW) WAITS(ROW){.name = NULL},
 };
 
 const struct esi_layer esi_mask_user_layer = {

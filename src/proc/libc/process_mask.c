@@ -15,12 +15,14 @@
 /* Written while no process runs. */
 static struct {
     pid_t pid;
+    pthread_t starter;
     esi_signal_set of_program;
     esi_signal_set of_worker;
     esi_signal_set blockable; /* all but SIGKILL, SIGSTOP and those of libc */
 } node;
 
-/* The signals that the program reads from a signalfd(). relaxed: it orders that call before their arrival. */
+/* What the thread that started the node has blocked since, perhaps for sigwait(). relaxed: the program orders that call
+ * before the arrival of a signal. */
 static _Atomic(esi_signal_set) reserved;
 
 static __thread struct {
@@ -36,6 +38,7 @@ void esi_process_mask_start(void)
     sigset_t set;
     atomic_store_explicit(&reserved, 0, memory_order_relaxed);
     node.pid = getpid();
+    node.starter = pthread_self();
     node.of_program = esi_kernel_mask_get();
     sigfillset(&set);
     sigdelset(&set, SIGKILL);
@@ -194,20 +197,47 @@ static esi_signal_set mask_discard_stale(esi_signal_set signals)
     return stale && esi_signals_discard(stale) < 0 ? stale : 0;
 }
 
-esi_signal_set esi_process_mask_expose(void)
+/* Returns those signals of a failed write() that would end the OS process, or are left from an earlier one. */
+static esi_signal_set mask_harmful(esi_signal_set signals)
+{
+    static const int numbers[] = {SIGPIPE, SIGXFSZ};
+    esi_signal_set fatal = 0;
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        struct sigaction action;
+        if (sigaction(numbers[i], NULL, &action) != 0 || action.sa_handler == SIG_DFL)
+            fatal |= ESI_SIGNAL_BIT(numbers[i]);
+    }
+    return signals & (fatal | (WRITE_SIGNALS & esi_signals_pending()));
+}
+
+esi_signal_set esi_process_mask_expose(enum esi_mask_heir heir)
 {
     if (!esi_process_mask_applies())
         return NOT_EXPOSED;
     const struct esi_process_mask mask = mask_of(mask_running_id());
-    const esi_signal_set kept = mask_discard_stale(mask_withheld(mask) & ~mask_blocked(mask));
-    const esi_signal_set for_program =
-        atomic_load_explicit(&reserved, memory_order_relaxed) & mask_withheld(mask);
-    return esi_kernel_mask_change(SIG_SETMASK, mask_blocked(mask) | kept | for_program);
+    const esi_signal_set opened = mask_withheld(mask) & ~mask_blocked(mask);
+    const esi_signal_set kept = heir == ESI_HEIR_THREAD ? mask_harmful(opened) : mask_discard_stale(opened);
+    const esi_signal_set for_starter = opened & atomic_load_explicit(&reserved, memory_order_relaxed);
+    return esi_kernel_mask_change(SIG_SETMASK, mask_blocked(mask) | kept | for_starter);
 }
 
-void esi_process_mask_reserve(esi_signal_set signals)
+const sigset_t *esi_process_mask_for_wait(const sigset_t *given, sigset_t *buffer)
 {
-    atomic_fetch_or_explicit(&reserved, signals, memory_order_relaxed);
+    if (!given || !esi_process_mask_applies())
+        return given;
+    const esi_signal_set withheld = mask_withheld(mask_of(mask_running_id()));
+    const esi_signal_set kept =
+        withheld & (WRITE_SIGNALS | atomic_load_explicit(&reserved, memory_order_relaxed));
+    *buffer = *given;
+    esi_signal_set_write(esi_signal_set_read(given) | kept, buffer);
+    return buffer;
+}
+
+void esi_process_mask_note_kernel_change(void)
+{
+    if (esi_worker_self() || !pthread_equal(pthread_self(), node.starter))
+        return;
+    atomic_store_explicit(&reserved, esi_kernel_mask_get() & ~node.of_program, memory_order_relaxed);
 }
 
 esi_signal_set esi_process_mask_expose_one(int number)

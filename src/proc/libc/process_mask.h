@@ -44,14 +44,21 @@ void esi_process_mask_end(esi_signal_set mask);
 /* Changes the mask as pthread_sigmask() does, and returns the one before. `how` is valid, and the mask applies. */
 esi_signal_set esi_process_mask_change(int how, esi_signal_set set);
 
-/* Gives the mask to the kernel, for a call that passes the kernel's mask on. Does nothing if no mask applies.
- * esi_process_mask_hide() gets the result. The process must not wait in between. */
-esi_signal_set esi_process_mask_expose(void);
+/* Gives the mask to the kernel, for a call that passes the kernel's mask on to `heir`. Does nothing if no mask applies.
+ * esi_process_mask_hide() gets the result. The process must not wait in between.
+ *
+ * Unless the process has accepted them, these signals stay blocked: those that the node's starter has blocked since the
+ * start; and for a thread SIGPIPE and SIGXFSZ, if they would end the OS process or are pending. */
+enum esi_mask_heir { ESI_HEIR_THREAD, ESI_HEIR_PROGRAM };
+esi_signal_set esi_process_mask_expose(enum esi_mask_heir heir);
 void esi_process_mask_hide(esi_signal_set kernel_mask);
 
-/* From now on an exposed mask also blocks `signals`, which a thread of the program reads from a signalfd(). That
- * thread may have blocked them after the start of the node. Any thread. */
-void esi_process_mask_reserve(esi_signal_set signals);
+/* Returns the mask for a call like ppoll(): `given`, which may be NULL, or a copy in `buffer` that also blocks those
+ * signals. */
+const sigset_t *esi_process_mask_for_wait(const sigset_t *given, sigset_t *buffer);
+
+/* A thread to which no mask applies has changed its mask in the kernel. */
+void esi_process_mask_note_kernel_change(void);
 
 /* Lets the kernel deliver the signal `number` if only the worker thread blocks it. esi_process_mask_hide() gets the
  * result. */

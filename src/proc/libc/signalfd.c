@@ -1,12 +1,11 @@
-/* proc/libc/signalfd.c - replaces signalfd(), whose descriptor gets only the signals that all threads block.
+/* proc/libc/signalfd.c - replaces signalfd(), to warn a process whose descriptor will not get its signals.
  *
- * A process cannot block one in the thread that started the node, and gets a warning. For another caller, the threads
- * that processes start must block them too. */
+ * The descriptor gets only the signals that all threads block, and a process cannot block one in the thread that
+ * started the node. */
 #include "proc/libc/signalfd.h"
 
 #include <signal.h>
 #include "base/log.h"
-#include "proc/libc/process_mask.h"
 #include "proc/node/os_signal.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -29,14 +28,10 @@ static int signalfd_first_missed(const sigset_t *mask)
 static int signalfd_checked(int fd, const sigset_t *mask, int flags)
 {
     const int result = ((signalfd_function *)original)(fd, mask, flags);
-    if (result < 0)
+    if (result < 0 || !esi_worker_here())
         return result;
-    if (!esi_worker_here()) {
-        esi_process_mask_reserve(esi_signal_set_read(mask));
-        return result;
-    }
     const int missed = signalfd_first_missed(mask);
-    if (!missed || !esi_enter_in_place())
+    if (!missed || !esi_enter())
         return result;
     esi_log_limited(
         1, ESI_LOG_WARNING,
@@ -53,8 +48,8 @@ static const struct esi_import signalfd_rows[] = {
 };
 
 const struct esi_layer esi_signalfd_layer = {
-    .purpose = "keeps its signals from new threads, or warns that they will not come",
-    .scope = ESI_SCOPE_ALL,
+    .purpose = "warns of signals that will not come",
+    .scope = ESI_SCOPE_MARKED,
     .rows = signalfd_rows,
     .only_checks = true,
 };

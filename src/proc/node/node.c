@@ -393,8 +393,13 @@ static bool wait_until_nobody(int64_t time_ms)
 static bool node_wait_for_killed(void)
 {
     enum { STEP_MS = 50 };
-    if (!esi_node.is_sim)
-        return wait_until_nobody(STOP_KILL_MS);
+    if (!esi_node.is_sim) {
+        bool have_ended = wait_until_nobody(STOP_KILL_MS);
+        /* The watchdog needs more time to strand thousands of processes. The others would never be joined. */
+        while (!have_ended && esi_workers_have_blocked_process())
+            have_ended = wait_until_nobody(STEP_MS);
+        return have_ended;
+    }
     const struct esi_scheduler *scheduler = &esi_node.schedulers[0];
     for (int64_t waited_ms = 0; waited_ms < STOP_KILL_MS;) {
         const uint32_t picks = scheduler->picks; /* it also grows while the world is idle */

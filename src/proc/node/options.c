@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include "platform/stack.h"
-#include "proc/affinity/dedicated.h"
+#include "proc/affinity/thread_limit.h"
 #include "proc/process/process.h"
 
 enum { BLOCKING_THREADS_DEFAULT = 32, WRONG_BYTES = 96 };
@@ -17,8 +17,13 @@ struct option_rule {
     int64_t min; /* of a value that is not 0 */
 };
 
-struct esi_node_options esi_node_options = {
-    ESI_STACK_DEFAULT, ESI_SPARE_THREADS_DEFAULT, BLOCKING_THREADS_DEFAULT, ESI_SPARE_THREADS_DEFAULT, 0, 0};
+struct esi_node_options esi_node_options = {ESI_STACK_DEFAULT,
+                                            ESI_SPARE_THREADS_DEFAULT,
+                                            BLOCKING_THREADS_DEFAULT,
+                                            ESI_SPARE_THREADS_DEFAULT,
+                                            0,
+                                            0,
+                                            false};
 
 /* `given` says what is wrong; `unit` is that of its number. */
 static es_err option_refuse(const struct option_rule *rule, const char *given, int64_t unit)
@@ -83,17 +88,21 @@ static es_err option_read_hibernation(int64_t given_ms, int64_t *out)
     return option_read(&rule, given_ms, out);
 }
 
-static es_err option_read_dedicated(int given, int *out)
+static es_err option_read_dedicated(int64_t given)
 {
+    esi_thread_limit_start();
     const struct option_rule rule = {"dedicated_thread_limit",
                                      "ES_DEDICATED_THREADS",
                                      .unit = 1,
-                                     .usual = esi_dedicated_default_limit(),
+                                     .usual = esi_thread_limit_find(0).count,
                                      .max = ESI_THREAD_LIMIT_MAX,
                                      .min = 1};
     int64_t count = 0;
-    const es_err error = option_read(&rule, given, &count);
-    *out = (int)count;
+    es_err error = given ? ES_OK : option_read_variable(&rule, &given);
+    if (error == ES_OK)
+        error = option_read(&rule, given, &count);
+    esi_node_options.dedicated_thread_limit = (int)count;
+    esi_node_options.has_default_dedicated_limit = given == 0;
     return error;
 }
 
@@ -108,7 +117,7 @@ es_err esi_node_options_read(const es_options *given)
                                                 BLOCKING_THREADS_DEFAULT, ESI_THREAD_LIMIT_MAX,  1};
     if (!given)
         given = &none;
-    int64_t stack_bytes, spare_count, blocking_count;
+    int64_t stack_bytes = 0, spare_count, blocking_count;
     es_err error = option_read(&stack, (int64_t)given->stack_size_bytes, &stack_bytes);
     if (error == ES_OK)
         error = option_read(&spares, given->spare_thread_limit, &spare_count);
@@ -117,8 +126,7 @@ es_err esi_node_options_read(const es_options *given)
     if (error == ES_OK)
         error = option_read_hibernation(given->hibernate_after_ms, &esi_node_options.hibernate_after_ms);
     if (error == ES_OK)
-        error =
-            option_read_dedicated(given->dedicated_thread_limit, &esi_node_options.dedicated_thread_limit);
+        error = option_read_dedicated(given->dedicated_thread_limit);
     if (error != ES_OK)
         return error;
     esi_node_options.stack_size_bytes = stack_size_at_least((size_t)stack_bytes);

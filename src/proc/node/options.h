@@ -17,8 +17,9 @@ struct esi_node_options {
     int blocking_thread_limit; /* calls of es_blocking() that run at once */
     /* The slots of workers beyond those for the schedulers. It never shrinks: a stranded worker outlives its node. */
     _Atomic(int) spare_slots;
-    int64_t hibernate_after_ms; /* 0: never */
-    int dedicated_thread_limit; /* affinity/dedicated.h */
+    int64_t hibernate_after_ms;       /* 0: never */
+    int dedicated_thread_limit;       /* affinity/dedicated.h */
+    bool has_default_dedicated_limit; /* so it may be lowered */
 };
 
 /* Written while a node starts, before it has threads. Only `spare_slots` grows later. */

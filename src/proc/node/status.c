@@ -1,4 +1,5 @@
 /* proc/node/status.c - reads the node's state and options for other modules. */
+#include "proc/affinity/dedicated.h"
 #include "proc/node/status.h"
 
 #include "proc/schedule/worker.h"
@@ -25,7 +26,7 @@ int esi_node_spare_thread_limit(void)
 
 int esi_node_dedicated_thread_limit(void)
 {
-    return esi_node_options.dedicated_thread_limit;
+    return esi_dedicated_limit();
 }
 
 /* relaxed: the number is only shown. */

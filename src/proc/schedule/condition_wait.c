@@ -23,19 +23,20 @@
 #define CONDITION_CHECK_NS ESI_NS_PER_S
 #define SEMAPHORE_CHECK_NS (100 * ESI_NS_PER_MS)
 
+/* The year 2223 on the real-time clock, and later on the monotonic one. */
+#define NEVER_S INT64_C(8000000000)
+
 /* Only glibc knows the clock of a condition variable. */
 enum { CLOCK_UNKNOWN = -1 };
 
 /* ---- the choice ---- */
 
-enum wait_kind { WAIT_PLAIN, WAIT_DEDICATED, WAIT_EMULATED };
+enum wait_kind { WAIT_PLAIN, WAIT_DEDICATED, WAIT_KILLABLE, WAIT_EMULATED };
 
-static bool wait_may_be_emulated(const struct esi_process *self, uint32_t lock_count, const void *caller)
+/* May the process give up its thread in this wait, or exit in it? */
+static bool wait_is_independent(const struct esi_process *self, uint32_t lock_count, const void *caller)
 {
-    const struct esi_worker *w = self->last_worker;
-    if (w->use.lock_count != lock_count || self->is_doomed)
-        return false;
-    if (esi_is_in_blocking(self) && !w->scheduler && !esi_worker_is_shared(w, self)) /* it delays no other */
+    if (self->last_worker->use.lock_count != lock_count || self->is_doomed)
         return false;
     const unsigned callers = esi_callers_find(self);
     if (callers & (ESI_CALLER_LOCKING | ESI_CALLER_OWN_STATE))
@@ -56,41 +57,61 @@ static bool wait_dedicate_thread(struct esi_worker *w, struct esi_process *self)
     if (esi_worker_is_shared(w, self) || !esi_dedicated_begin(w) || !esi_route_before_blocking(w))
         return false;
     esi_worker_show_resident(w, self, self->affinity);
-    w->use.awaited = ESI_AWAITED_CONDITION;
     return true;
 }
 
-/* The caller is about to wait, and holds `lock_count` locks for that. */
-static __attribute__((noinline)) enum wait_kind wait_choose(uint32_t lock_count, const void *caller)
+/* Past the limit, ES_BLOCKING may have got a spare thread. */
+static bool wait_has_thread(const struct esi_worker *w, const struct esi_process *self)
 {
+    return esi_is_in_blocking(self) && !w->scheduler && !esi_worker_is_shared(w, self);
+}
+
+static enum wait_kind wait_decide(struct esi_worker *w, struct esi_process *self, bool is_independent)
+{
+    if (!wait_must_exit(self) && (wait_dedicate_thread(w, self) || wait_has_thread(w, self)))
+        return is_independent ? WAIT_KILLABLE : WAIT_DEDICATED;
+    return is_independent ? WAIT_EMULATED : WAIT_PLAIN;
+}
+
+/* The caller is about to wait until `end`, which may be NULL, and holds `lock_count` locks for that. */
+static __attribute__((noinline)) enum wait_kind wait_choose(uint32_t lock_count, const struct timespec *end,
+                                                            const void *caller)
+{
+    const struct timespec own_end = end ? *end : (struct timespec){.tv_sec = NEVER_S};
     struct esi_process *self = esi_enter_in_place();
     if (!self)
         return WAIT_PLAIN;
     const int saved_errno = esi_errno_get();
-    enum wait_kind kind = WAIT_PLAIN;
-    if (!wait_must_exit(self) && wait_dedicate_thread(self->last_worker, self))
-        kind = WAIT_DEDICATED;
-    else if (wait_may_be_emulated(self, lock_count, caller))
-        kind = WAIT_EMULATED;
+    struct esi_worker *w = self->last_worker;
+    const enum wait_kind kind = wait_decide(w, self, wait_is_independent(self, lock_count, caller));
+    w->wait_end = own_end;
+    if (kind == WAIT_DEDICATED)
+        w->use.awaited = ESI_AWAITED_CONDITION;
+    if (kind == WAIT_KILLABLE)
+        w->use.awaited = ESI_AWAITED_KILLABLE_CONDITION;
     esi_errno_set(saved_errno);
     esi_leave();
     return kind;
 }
 
-/* relaxed: this thread writes the word. */
+/* False also for the call that a killable wait makes. relaxed: this thread writes the word. */
 ESI_CHECK_INLINE bool wait_is_of_process(void)
 {
     const struct esi_worker *w = esi_worker_now();
-    return w && !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) && !esi_node_has_one_thread();
+    if (!w || atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
+        return false;
+    return w->use.awaited < ESI_AWAITED_KILLABLE_CONDITION && !esi_node_has_one_thread();
 }
 
-/* A process that was killed meanwhile has used up a wake-up, and is about to take what it has waited for. It gets to
- * its es_own() instead of exiting at the unlock. */
-ESI_CHECK_INLINE void wait_finish_dedicated(void)
+/* Returns whether a kill has cut the wait short. A process that has used up a wake-up all the same is about to take
+ * what it has waited for. It gets to its es_own() instead of exiting at the unlock. */
+ESI_CHECK_INLINE bool wait_finish_dedicated(void)
 {
     struct esi_worker *w = esi_worker_now();
+    const bool is_cut = w->use.awaited == ESI_AWAITED_KILLED_CONDITION;
     w->use.awaited = ESI_AWAITED_NOTHING;
     w->use.is_kill_due = false;
+    return is_cut;
 }
 
 /* Returns the time until `end`, at most `max_ns`. 0: it has come or is not valid, and libc gives the result. */
@@ -174,16 +195,22 @@ typedef int call(void *a, void *b, void *c, void *d);
 #define CLOCK(argument) ((clockid_t)(intptr_t)(argument))
 
 /* clang-format off */
-/* The function, the number of locks that its caller holds (0 for a semaphore), and its emulation. */
+/* The function, the number of locks that its caller holds (0 for a semaphore), its deadline, a call that ends at
+ * `own_end` or at a signal, the result of that call in those cases, and the emulation. */
 #define WAITS(X) \
-    X(pthread_cond_wait, 1, condition_wait(a, b, false, CLOCK_UNKNOWN, NULL, &result)) \
-    X(pthread_cond_timedwait, 1, condition_wait(a, b, false, CLOCK_UNKNOWN, c, &result)) \
-    X(pthread_cond_clockwait, 1, condition_wait(a, b, false, CLOCK(c), d, &result)) \
-    X(cnd_wait, 1, condition_wait(a, b, true, CLOCK_REALTIME, NULL, &result)) \
-    X(cnd_timedwait, 1, condition_wait(a, b, true, CLOCK_REALTIME, c, &result)) \
-    X(sem_wait, 0, semaphore_wait(a, CLOCK_REALTIME, NULL)) \
-    X(sem_timedwait, 0, semaphore_wait(a, CLOCK_REALTIME, b)) \
-    X(sem_clockwait, 0, semaphore_wait(a, CLOCK(b), c))
+    X(pthread_cond_wait, 1, NULL, pthread_cond_timedwait(a, b, own_end), ETIMEDOUT, \
+      condition_wait(a, b, false, CLOCK_UNKNOWN, end, &result)) \
+    X(pthread_cond_timedwait, 1, c, pthread_cond_timedwait(a, b, own_end), ETIMEDOUT, \
+      condition_wait(a, b, false, CLOCK_UNKNOWN, end, &result)) \
+    X(pthread_cond_clockwait, 1, d, pthread_cond_clockwait(a, b, CLOCK(c), own_end), ETIMEDOUT, \
+      condition_wait(a, b, false, CLOCK(c), end, &result)) \
+    X(cnd_wait, 1, NULL, cnd_timedwait(a, b, own_end), thrd_timedout, \
+      condition_wait(a, b, true, CLOCK_REALTIME, end, &result)) \
+    X(cnd_timedwait, 1, c, cnd_timedwait(a, b, own_end), thrd_timedout, \
+      condition_wait(a, b, true, CLOCK_REALTIME, end, &result)) \
+    X(sem_wait, 0, NULL, sem_wait(a), -1, semaphore_wait(a, CLOCK_REALTIME, end)) \
+    X(sem_timedwait, 0, b, sem_timedwait(a, own_end), -1, semaphore_wait(a, CLOCK_REALTIME, end)) \
+    X(sem_clockwait, 0, c, sem_clockwait(a, CLOCK(b), own_end), -1, semaphore_wait(a, CLOCK(b), end))
 
 /* The function, whether it wakes all, and whether it may take locks. Outside the runtime, sem_post() may run in a
  * signal handler that has interrupted a call of Engset. */
@@ -195,20 +222,29 @@ typedef int call(void *a, void *b, void *c, void *d);
     X(sem_post, false, esi_worker_now() != NULL)
 /* clang-format on */
 
-#define DEFINE_WAIT(name, lock_count, emulation)                                          \
-    static esi_function *original_##name;                                                 \
-    static ESI_CHECK_CODE int shared_##name(void *a, void *b, void *c, void *d)           \
-    {                                                                                     \
-        if (!wait_is_of_process() || ((lock_count) == 0 && semaphore_is_available(a)))    \
-            return ((call *)original_##name)(a, b, c, d);                                 \
-        const enum wait_kind kind = wait_choose(lock_count, __builtin_return_address(0)); \
-        int result = 0;                                                                   \
-        if (kind == WAIT_EMULATED && (emulation))                                         \
-            return result;                                                                \
-        result = ((call *)original_##name)(a, b, c, d);                                   \
-        if (kind == WAIT_DEDICATED)                                                       \
-            wait_finish_dedicated();                                                      \
-        return result;                                                                    \
+#define DEFINE_WAIT(name, lock_count, deadline, killable_call, cut_result, emulation)             \
+    static esi_function *original_##name;                                                         \
+    static ESI_CHECK_CODE int shared_##name(void *a, void *b, void *c, void *d)                   \
+    {                                                                                             \
+        if (!wait_is_of_process() || ((lock_count) == 0 && semaphore_is_available(a)))            \
+            return ((call *)original_##name)(a, b, c, d);                                         \
+        const struct timespec *end = (deadline);                                                  \
+        const enum wait_kind kind = wait_choose(lock_count, end, __builtin_return_address(0));    \
+        int result = 0;                                                                           \
+        if (kind == WAIT_KILLABLE) {                                                              \
+            __attribute__((unused)) const struct timespec *own_end = &esi_worker_now()->wait_end; \
+            result = (killable_call);                                                             \
+            const bool is_cut = wait_finish_dedicated();                                          \
+            if (!is_cut || result != (cut_result))                                                \
+                return result;                                                                    \
+            result = 0;                                                                           \
+        }                                                                                         \
+        if (kind >= WAIT_KILLABLE && (emulation))                                                 \
+            return result;                                                                        \
+        result = ((call *)original_##name)(a, b, c, d);                                           \
+        if (kind == WAIT_DEDICATED)                                                               \
+            wait_finish_dedicated();                                                              \
+        return result;                                                                            \
     }
 WAITS(DEFINE_WAIT)
 

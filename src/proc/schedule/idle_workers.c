@@ -11,7 +11,7 @@
 
 #define WORKER_OF(node) ESI_CONTAINER_OF((node), struct esi_worker, in_spares)
 
-/* Further spares exit when they have not been needed for a while. */
+/* Further spares exit when they have not been needed for a while, unless they are the parent of a child program. */
 enum { SPARES_KEPT = 2 };
 #define SPARE_LINGERS_NS ESI_NS_PER_S
 
@@ -103,7 +103,7 @@ static bool worker_is_surplus(const struct esi_worker *w, bool has_lingered)
 {
     if (w->idle == ESI_IDLE_RESERVED)
         return !esi_worker_has_residents(w);
-    return w->idle == ESI_IDLE_SPARE && has_lingered &&
+    return w->idle == ESI_IDLE_SPARE && has_lingered && !w->has_forked &&
            atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) > SPARES_KEPT;
 }
 
@@ -123,7 +123,7 @@ struct esi_process *esi_worker_await_scheduler(struct esi_worker *w)
     if (!w->lent && w->idle == ESI_IDLE_NOT)
         idle_enter(w, &esi_node.schedulers[0]);
     if (!w->lent && !worker_is_surplus(w, false)) {
-        const bool may_exit = w->idle == ESI_IDLE_SPARE;
+        const bool may_exit = w->idle == ESI_IDLE_SPARE && !w->has_forked;
         pthread_mutex_unlock(&esi_node.lock);
         has_lingered =
             !esi_park_wait(&w->park, may_exit ? esi_clock_now_ns() + SPARE_LINGERS_NS : ESI_NO_DEADLINE);

@@ -38,6 +38,8 @@ static inline struct esi_process *esi_scheduler_take_next(struct esi_worker *w)
     if (!esi_next_may_run(s) || s->slices + 1 >= ESI_SLICES_A_LOOK ||
         atomic_load_explicit(&s->ticked, memory_order_relaxed) || esi_worker_has_residents(w))
         return NULL;
+    if (atomic_load_explicit(&w->is_retiring, memory_order_relaxed)) /* retire.h */
+        return NULL;
     s->slices++;
     atomic_store_explicit(&s->picks, s->picks + 1, memory_order_relaxed);
     struct esi_process *p = s->next;

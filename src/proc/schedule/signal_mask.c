@@ -108,8 +108,12 @@ static esi_function *original_pthread_sigmask, *original_sigprocmask;
 static ESI_CHECK_CODE int library_change_mask(esi_function *original, int how, const sigset_t *set,
                                               sigset_t *old)
 {
-    if ((set && !how_is_valid(how)) || !esi_process_mask_applies())
-        return ((int (*)(int, const sigset_t *, sigset_t *))original)(how, set, old);
+    if ((set && !how_is_valid(how)) || !esi_process_mask_applies()) {
+        const int result = ((int (*)(int, const sigset_t *, sigset_t *))original)(how, set, old);
+        if (set)
+            esi_process_mask_note_kernel_change();
+        return result;
+    }
     uint32_t was_in_runtime = esi_uninterrupted_begin();
     const esi_signal_set wanted = set ? esi_signal_set_read(set) : 0;
     esi_uninterrupted_end(was_in_runtime);

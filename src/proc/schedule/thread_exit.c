@@ -4,7 +4,7 @@
  * buffer into a list of the thread. Code that jumps to that place runs the handler, and calls
  * __pthread_unwind_next() after it. A process may change its thread at each wait, so it needs a list of
  * its own. Here each buffer is an es_defer(), whose record is in the words of the buffer that glibc
- * reserves for the owner of the list. With -fexceptions the header has its own macros, which need no jump. */
+ * reserves for the owner of the list. */
 
 /* With -fexceptions <pthread.h> does not declare the functions that a program without that flag calls. */
 #undef __EXCEPTIONS
@@ -50,18 +50,6 @@ void esi_cleanup_push(void *buffer)
     esi_defer_push(record);
 }
 
-/* As leaves_handler_alone(), for a struct esi_cleanup. */
-static void leaves_block_alone(void *block)
-{
-    esi_assert(block != NULL);
-}
-
-void esi_cleanup_begin(struct esi_cleanup *block)
-{
-    block->record = (struct esi_defer){NULL, leaves_block_alone, block};
-    esi_defer_push(&block->record);
-}
-
 void esi_cleanup_pop(void *buffer)
 {
     if (is_process())
@@ -100,10 +88,6 @@ static void leave_blocks(struct esi_process *self)
         if (defer.function == leaves_handler_alone) {
             go_to_handler(self, defer.argument);
             continue;
-        }
-        if (defer.function == leaves_block_alone) {
-            const struct esi_cleanup *block = defer.argument;
-            defer = (struct esi_defer){NULL, block->handler, block->argument};
         }
         esi_leave();
         defer.function(defer.argument);

@@ -220,7 +220,7 @@ static void see_runner(struct esi_worker *w, void *seen)
     runner->id = p->id;
     runner->name = atomic_load_explicit(&p->name, memory_order_relaxed);
     runner->function = p->function;
-    runner->is_in_section = esi_is_in_blocking(p) || w->use.awaited == ESI_AWAITED_CONDITION;
+    runner->is_in_section = esi_is_in_blocking(p) || w->use.awaited >= ESI_AWAITED_CONDITION;
     esi_hibernate_hold_off(p->fiber.stack);
     if (p->fiber.stack)
         runner->span =

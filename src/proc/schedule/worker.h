@@ -141,7 +141,13 @@ enum esi_hazard {
 };
 
 /* For what the running process may be blocked in libc. */
-enum esi_blocked_for { ESI_AWAITED_NOTHING, ESI_AWAITED_LOCK, ESI_AWAITED_CONDITION };
+enum esi_blocked_for {
+    ESI_AWAITED_NOTHING,
+    ESI_AWAITED_LOCK,
+    ESI_AWAITED_CONDITION,          /* or a semaphore: condition_wait.h */
+    ESI_AWAITED_KILLABLE_CONDITION, /* the same, until `wait_end` */
+    ESI_AWAITED_KILLED_CONDITION,   /* a kill has moved `wait_end` into the past */
+};
 
 /* Where an idle worker waits: idle_workers.h. */
 enum esi_idle { ESI_IDLE_NOT, ESI_IDLE_SPARE, ESI_IDLE_SHARED, ESI_IDLE_RESERVED };
@@ -197,12 +203,14 @@ struct esi_worker {
         _Atomic(uintptr_t) function;
         _Atomic(uint8_t) reasons; /* enum esi_affinity; 0: see enum esi_blocked_for */
     } resident;
+    struct timespec wait_end;   /* only the worker and its signal handler use it */
     uint32_t locale_generation; /* only the worker uses it: libc/ctype_cells.c */
     sigjmp_buf jump;            /* to its loop, from a fault or a kill */
     bool jump_is_set;
     struct esi_list in_spares; /* while idle or retired; guarded by the node's lock */
     bool has_long_slices;      /* guarded by `handover` */
     bool is_sleeping;
+    bool has_forked;      /* only the worker uses it */
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
     uint64_t retire_retry_ns; /* retire.c; only the worker uses it */
     /* It waits until the watchdog has started a successor, and passes it the two fields below: route.h. */

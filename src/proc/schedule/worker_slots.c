@@ -90,6 +90,20 @@ void esi_workers_join_retired(void)
     pthread_mutex_unlock(&esi_node.lock);
 }
 
+/* relaxed: the caller asks again. */
+bool esi_workers_have_blocked_process(void)
+{
+    bool has = false;
+    pthread_rwlock_rdlock(&esi_workers_lock);
+    for (struct esi_worker *w = esi_worker_next_active(0); w && !has;
+         w = esi_worker_next_active(w->index + 1)) {
+        const bool runs_process = atomic_load_explicit(&w->current, memory_order_relaxed) != NULL;
+        has = runs_process && atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_SCHEDULER;
+    }
+    pthread_rwlock_unlock(&esi_workers_lock);
+    return has;
+}
+
 /* ---- new workers ---- */
 
 /* Returns -1 if there is none. */

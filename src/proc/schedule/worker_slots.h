@@ -42,4 +42,7 @@ static inline void esi_worker_hold(struct esi_worker *worker, struct esi_schedul
     atomic_store_explicit(&worker->holds, scheduler, memory_order_seq_cst);
 }
 
+/* Does a worker run a process without a scheduler, and is not stranded? Call from: a thread outside the runtime. */
+bool esi_workers_have_blocked_process(void);
+
 #endif

@@ -14,12 +14,14 @@
  * reads it again afterwards. */
 #include "proc/node/node.h"
 
+#include <sys/syscall.h>
 #include "base/assert.h"
 #include "base/probe.h"
 #include "platform/clock.h"
 #include "platform/priority.h"
 #include "proc/affinity/dedicated.h"
 #include "proc/call/alive.h"
+#include "proc/fault/place.h"
 #include "proc/process/end.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/evict.h"
@@ -67,12 +69,25 @@ void esi_worker_end_turn(struct esi_worker *w)
                                             memory_order_relaxed);
 }
 
+/* libc takes the locks of streams, of pthread_once() and of the loader without a call that is redirected. A holder that
+ * waits has a dedicated thread. `w` is caught outside the runtime. */
+static bool worker_may_await_lock(const struct esi_worker *w)
+{
+    if (w->use.awaited == ESI_AWAITED_LOCK)
+        return true;
+    if (atomic_load_explicit(&esi_node.dedicated_count, memory_order_relaxed) == 0)
+        return false;
+    struct esi_frame frame;
+    const long call = esi_system_call_of(w->tid, &frame);
+    return call == SYS_futex || call == ESI_SYSTEM_CALL_HIDDEN;
+}
+
 /* `w` is caught outside the runtime, and holds a scheduler. */
 static enum esi_pass scheduler_take_away(struct esi_worker *w)
 {
     w->scheduler->slice_budget = 0; /* no process continues this turn */
     /* The holder of that lock may be waiting, and then needs a scheduler before it can unlock. */
-    const bool needs_more_threads = w->use.awaited == ESI_AWAITED_LOCK && esi_spares_are_at_limit();
+    const bool needs_more_threads = esi_spares_are_at_limit() && worker_may_await_lock(w);
     if (needs_more_threads)
         esi_worker_show_resident(w, w->current, w->current->affinity);
     if (needs_more_threads || esi_worker_has_residents(w))

@@ -175,6 +175,7 @@ void esi_show_process(FILE *out, const json_t *process)
         detail_print(out, "label", esi_field_text(process, "label", NULL));
     detail_print(out, "function", esi_field_text(process, "function", NULL));
     detail_print(out, "waits for", esi_field_text(process, "waits_for", NULL));
+    detail_print(out, "own thread", esi_field_text(process, "keeps_thread", NULL));
     details_print_stack(out, process);
     detail_print(out, "behaviour", esi_field_text(process, "behaviour", NULL));
     detail_print(out, "state", esi_field_text(process, "behaviour_state", details_state_hint(process)));

@@ -1,0 +1,11 @@
+/* platform/tasks.h - counts the kernel's tasks, that is, the threads of all OS processes. */
+#ifndef PLATFORM_TASKS_H
+#define PLATFORM_TASKS_H
+
+#include <stdint.h>
+
+/* Returns how many more tasks this user may have under a limit of `max`. If at least `enough` are left, it may return
+ * a smaller number that is still that large. Tasks that /proc hides are not counted. -1: it cannot be found out. */
+int64_t esi_tasks_left(int64_t max, int64_t enough);
+
+#endif

@@ -1,0 +1,16 @@
+/* proc/affinity/thread_limit.h - finds how many dedicated threads the limits of the OS leave room for. */
+#ifndef PROC_AFFINITY_THREAD_LIMIT_H
+#define PROC_AFFINITY_THREAD_LIMIT_H
+
+struct esi_thread_limit {
+    int count;          /* at least 1 */
+    const char *source; /* the OS's limit that decides, such as "ulimit -u"; NULL: none does */
+};
+
+/* Reads the limits that do not depend on other programs. Call it before the node has threads. */
+void esi_thread_limit_start(void);
+
+/* Returns the limit for a node that has `dedicated_count` such threads now. It reads files. */
+struct esi_thread_limit esi_thread_limit_find(int dedicated_count);
+
+#endif
