@@ -130,15 +130,17 @@ static __attribute__((noinline)) struct esi_callers callers_classify(struct esi_
     return walk.found;
 }
 
-/* Each es_exit() asks, and some nodes at each wait. Most stacks have only our own frames, for which this loop is
- * enough. False: the stack must be classified. */
-static inline __attribute__((always_inline)) bool stack_is_plain(uintptr_t pc, uintptr_t sp, uintptr_t high)
+/* Each es_exit() asks, and some nodes at each wait. For most stacks this loop finds the kinds. False: the stack must be
+ * classified. */
+static inline __attribute__((always_inline)) bool stack_is_plain(uintptr_t pc, uintptr_t sp, uintptr_t high,
+                                                                 unsigned *kinds)
 {
     const uint64_t salt = esi_frame_cache_salt();
     struct esi_frame_entry entry;
     while (esi_frame_entry_find(pc, salt, &entry)) {
         if (!entry.is_plain)
             return esi_module_is_ours(entry.kind) && !entry.cfa_words && high - sp <= OUTERMOST_BYTES;
+        *kinds |= entry.callers;
         sp += entry.cfa_words * sizeof(uintptr_t);
         if (sp > high)
             return false;
@@ -166,7 +168,10 @@ static __attribute__((noinline)) struct esi_callers callers_classify_from(const 
 
 struct esi_callers esi_callers_at(const struct esi_frame *frame, struct esi_stack_span stack)
 {
-    if (frame->is_call && frame->sp >= stack.low && stack_is_plain(frame->pc, frame->sp, stack.high))
+    unsigned kinds = 0;
+    const bool is_plain =
+        frame->is_call && frame->sp >= stack.low && stack_is_plain(frame->pc, frame->sp, stack.high, &kinds);
+    if (is_plain && !kinds)
         return (struct esi_callers){0};
     return callers_classify_from(frame, stack);
 }
@@ -177,10 +182,10 @@ __attribute__((noinline)) unsigned esi_callers_find(const struct esi_process *se
     const struct esi_frame frame = esi_frame_for_cache(__builtin_frame_address(0));
     if (frame.sp < stack.low || frame.sp >= stack.high)
         return UNKNOWN_CODE;
-    const unsigned earlier = self->extra ? self->extra->earlier_callers : 0;
-    if (stack_is_plain(frame.pc, frame.sp, stack.high))
-        return earlier;
-    return earlier | callers_classify(frame, stack).kinds;
+    unsigned kinds = self->extra ? self->extra->earlier_callers : 0;
+    if (stack_is_plain(frame.pc, frame.sp, stack.high, &kinds))
+        return kinds;
+    return kinds | callers_classify(frame, stack).kinds;
 }
 
 struct esi_callers esi_callers_of_fiber(const struct esi_fiber *fiber)

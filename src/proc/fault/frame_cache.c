@@ -21,6 +21,14 @@ static bool layout_fits(const struct esi_frame_layout *layout)
     return layout->back_below_cfa <= layout->cfa_offset && layout->fp_below_cfa <= layout->cfa_offset;
 }
 
+/* Frames of libc are classified together, and with a static libc no code can be told from a library's. */
+static bool kind_is_plain(enum esi_module_kind kind)
+{
+    if (esi_module_is_ours(kind))
+        return true;
+    return kind != ESI_MODULE_NONE && kind != ESI_MODULE_LIBC && !esi_libc_is_static();
+}
+
 struct esi_frame_entry esi_frame_entry_learn(uintptr_t pc, uint64_t salt)
 {
     struct esi_frame_slot *pair = esi_frame_pair_of(pc);
@@ -28,14 +36,14 @@ struct esi_frame_entry esi_frame_entry_learn(uintptr_t pc, uint64_t salt)
     struct esi_frame_entry entry = {.kind = (uint8_t)esi_module_kind_of(pc - 1)};
     struct esi_frame_layout layout;
     uint64_t word;
-    if (module)
+    if (module && !esi_module_is_ours(entry.kind))
         entry.callers = module->callers;
     if (esi_frame_layout_find(pc, &layout) && layout_fits(&layout)) {
         entry.cfa_words = (uint16_t)(layout.cfa_offset / WORD);
         entry.back_words = (uint16_t)(layout.back_below_cfa / WORD);
         entry.fp_words = (uint16_t)(layout.fp_below_cfa / WORD);
         entry.is_from_fp = layout.is_from_fp;
-        entry.is_plain = esi_module_is_ours(entry.kind) && entry.cfa_words && !entry.is_from_fp;
+        entry.is_plain = kind_is_plain(entry.kind) && entry.cfa_words && !entry.is_from_fp;
     }
     memcpy(&word, &entry, sizeof word);
     slot_store(&pair[1], atomic_load_explicit(&pair[0].key, memory_order_relaxed),

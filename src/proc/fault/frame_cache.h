@@ -16,7 +16,7 @@ enum { ESI_FRAME_CACHE_PAIRS = 1024 };
 /* struct esi_frame_layout, in words. */
 struct esi_frame_entry {
     uint8_t kind : 7;     /* enum esi_module_kind */
-    uint8_t is_plain : 1; /* it is our own code, and its caller is found from `sp` alone */
+    uint8_t is_plain : 1; /* `callers` says all about it, and its caller is found from `sp` alone */
     uint8_t is_from_fp : 1;
     uint8_t callers : 7; /* of its module: affinity/callers.h */
     uint16_t back_words, fp_words;
