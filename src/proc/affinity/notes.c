@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include "base/memstream.h"
+#include "platform/bare.h"
 #include "proc/libc/check.h"
 #include "proc/libc/trampoline.h"
 #include "proc/schedule/enter.h"
@@ -42,13 +43,14 @@ typedef uintptr_t noted_function(uintptr_t, uintptr_t, uintptr_t);
 #define STATE_FUNCTIONS(X) ESI_THREAD_STATE_FUNCTIONS(X) X(dl_iterate_phdr)
 /* clang-format on */
 
-/* The server of children calls some of these after it has unmapped most of .bss. */
-#define DEFINE(name, note)                                                              \
-    static esi_function *original_##name __attribute__((section(".data")));             \
-    static ESI_CHECK_CODE uintptr_t noted_##name(uintptr_t a, uintptr_t b, uintptr_t c) \
-    {                                                                                   \
-        note_add(note);                                                                 \
-        return ((noted_function *)original_##name)(a, b, c);                            \
+/* The server of children calls some of these after it has unmapped most of .bss. A sanitizer that is linked into the
+ * executable calls them under its own locks, and before it has initialized a new thread. */
+#define DEFINE(name, note)                                                                       \
+    static esi_function *original_##name __attribute__((section(".data")));                      \
+    static ESI_CHECK_CODE ESI_BARE uintptr_t noted_##name(uintptr_t a, uintptr_t b, uintptr_t c) \
+    {                                                                                            \
+        note_add(note);                                                                          \
+        return ((noted_function *)original_##name)(a, b, c);                                     \
     }
 #define DEFINE_ERRNO(name) DEFINE(name, ESI_NOTE_LIBRARY_ERRNO) DEFINE(marked##name, ESI_NOTE_ERRNO)
 #define DEFINE_STATE(name) DEFINE(name, ESI_NOTE_THREAD_STATE)

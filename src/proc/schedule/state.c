@@ -1,5 +1,6 @@
 /* state.c - the variables that all of proc/ reads: the node, and the worker of the calling thread. */
 #include <errno.h>
+#include "platform/bare.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/worker.h"
 
@@ -14,7 +15,8 @@ const struct esi_rules *esi_rules;
 
 __thread struct esi_worker *esi_this_worker __attribute__((tls_model("initial-exec")));
 
-__attribute__((noinline)) struct esi_worker *esi_worker_self(void)
+/* A sanitizer's own code reaches it through affinity/notes.c. */
+ESI_BARE __attribute__((noinline)) struct esi_worker *esi_worker_self(void)
 {
     struct esi_worker *worker = esi_this_worker;
     __asm__ volatile("" : "+r"(worker)); /* the compiler may not assume that two calls return the same */
