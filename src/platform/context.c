@@ -22,6 +22,9 @@ struct floating_point {
     uint16_t x87_status;
 };
 
+/* As the ABI starts a program: rounding to nearest, and no trap. All bits 0 would enable every trap. */
+#define FLOATING_POINT_DEFAULT .mxcsr = 0x1f80, .x87_control = 0x037f
+
 struct picture {
     struct floating_point floating_point;
     uint64_t r15, r14, r13, argument /* r12 */, entry /* rbx */, rbp;
@@ -48,6 +51,8 @@ static struct floating_point floating_point_control(void)
 struct floating_point {
     uint64_t fpcr, fpsr;
 };
+
+#define FLOATING_POINT_DEFAULT .fpcr = 0
 
 struct picture {
     uint64_t d8_to_d15[8];
@@ -78,7 +83,8 @@ static struct floating_point floating_point_control(void)
 #endif
 
 /* A new stack does not take its maker's control: the maker is whichever process has run last. */
-static __thread struct floating_point of_thread __attribute__((tls_model("initial-exec")));
+static __thread struct floating_point of_thread
+    __attribute__((tls_model("initial-exec"))) = {FLOATING_POINT_DEFAULT};
 
 void esi_context_init_thread(void)
 {

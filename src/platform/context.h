@@ -16,7 +16,8 @@
  * left. */
 void esi_context_switch(void **from, void *to);
 
-/* Notes the floating-point control of the calling thread. Call it before that thread makes a stack. */
+/* Notes the floating-point control of the calling thread for the stacks that it makes. Without this call they get
+ * the default control. */
 void esi_context_init_thread(void);
 
 /* Prepares an unused stack, so that the first switch to the result calls `entry(argument)`. The stack is

@@ -204,6 +204,41 @@ static void test_the_rounding_mode_of_a_fiber_ends_with_it(void **state)
     }
 }
 
+struct side_job {
+    void *caller_sp;
+    int traps;
+    double third;
+};
+
+static void **side_job_divide(void *argument)
+{
+    struct side_job *job = argument;
+    volatile double three = 3;
+    job->traps = fegetexcept();
+    job->third = 1 / three;
+    return &job->caller_sp;
+}
+
+static void *side_job_run(void *argument)
+{
+    static _Alignas(16) char side_stack[1 << 16];
+    struct side_job *job = argument;
+    void *made = esi_context_make(side_stack, side_stack + sizeof side_stack, side_job_divide, job);
+    esi_context_switch(&job->caller_sp, made);
+    return NULL;
+}
+
+static void test_a_stack_of_a_thread_without_fibers_has_no_floating_point_traps(void **state)
+{
+    (void)state;
+    struct side_job job = {.traps = -1};
+    pthread_t thread;
+    assert_int_equal(pthread_create(&thread, NULL, side_job_run, &job), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(job.traps, 0);
+    assert_true(job.third == 1.0 / 3);
+}
+
 static void **note_rounding(void *argument)
 {
     *(int *)argument = fegetround();
@@ -408,6 +443,7 @@ int main(void)
         cmocka_unit_test(test_the_rounding_mode_travels_with_its_fiber),
         cmocka_unit_test(test_the_rounding_mode_of_a_fiber_ends_with_it),
         cmocka_unit_test(test_a_new_fiber_has_the_rounding_mode_of_its_maker),
+        cmocka_unit_test(test_a_stack_of_a_thread_without_fibers_has_no_floating_point_traps),
         cmocka_unit_test(test_a_fiber_goes_on_in_another_thread),
         cmocka_unit_test(test_a_backtrace_ends_at_the_entry),
         cmocka_unit_test(test_an_overflow_faults_in_the_guard_and_the_fiber_starts_afresh),
