@@ -70,10 +70,11 @@ LIMITED_STORY(below_the_limit_again_new_processes_avoid_the_shared_threads, 1)
 {
     const struct crowd first = crowd_start(LIMIT, waits_pinned);
     EXPECT_DEDICATED(LIMIT);
-    const struct crowd sharers = crowd_start(2, stays_on_its_thread);
+    const struct crowd sharers = crowd_start(1, stays_on_its_thread);
     crowd_finish(first);
-    EXPECT_DEDICATED(1);
-    crowd_finish(crowd_start(LIMIT - 1, waits_pinned));
+    const struct crowd later = crowd_start(LIMIT - 1, waits_pinned);
+    EXPECT_DEDICATED(LIMIT);
+    crowd_finish(later);
     crowd_finish(sharers);
 }
 

@@ -189,7 +189,7 @@ static void migrates(void)
     crowd_finish(crowd_start(2, waits_pinned));
 }
 
-SERIAL_STORY(the_tables_of_ctype_follow_the_locale_of_each_process_and_the_global_one)
+PTHREAD_STORY(the_tables_of_ctype_follow_the_locale_of_each_process_and_the_global_one)
 {
     const unsigned short **volatile classes = __ctype_b_loc();
     const unsigned short *before = *classes;
@@ -296,7 +296,7 @@ static void waits_in_stream(void)
     fclose(stream);
 }
 
-SERIAL_STORY(a_callback_of_a_stream_has_its_thread_to_itself)
+PTHREAD_STORY(a_callback_of_a_stream_has_its_thread_to_itself)
 {
     expect_a_thread_each(waits_in_stream);
 }

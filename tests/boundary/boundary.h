@@ -28,7 +28,8 @@
 static inline void play_with_pthreads(void (*body)(void))
 {
     if (ESI_TSAN)
-        skip_since("ThreadSanitizer defines the functions of pthreads in the program");
+        skip_since("ThreadSanitizer defines the functions of pthreads, setlocale() and fopencookie() in the "
+                   "program");
     play_with(body, &(es_options){.schedulers = 1});
 }
 

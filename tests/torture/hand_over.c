@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <sched.h>
 #include <semaphore.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 #include <engset/port.h>
@@ -411,14 +412,19 @@ static void a_process_that_hangs_answers_signals_and_takes_along_processes_pinne
 
 static sem_t may_take_signals, has_taken_signals;
 
+/* pthread_sigmask() in a process never blocks the kill signal. */
+static void kernel_mask_set(uint64_t mask)
+{
+    syscall(SYS_rt_sigprocmask, SIG_SETMASK, &mask, NULL, sizeof mask);
+}
+
 static void blocks_signals(void)
 {
-    block_all_signals();
+    kernel_mask_set(UINT64_MAX);
     sem_post(&ready);
-    comes_in_time(&may_take_signals);
-    sigset_t none;
-    sigemptyset(&none);
-    pthread_sigmask(SIG_SETMASK, &none, NULL);
+    while (sem_trywait(&may_take_signals) != 0) /* a pending kill takes effect at the start of sem_wait() */
+        block_thread_ms(1);
+    kernel_mask_set(0);
     sem_post(&has_taken_signals);
     for (;;)
         pause();
