@@ -137,10 +137,22 @@ ES_API es_err es_application_env(const char *name, es_atom key, es_term *out);
  * An integer is from `min` to `max`. A text is a binary, a string or an atom, without a zero byte; the caller
  * owns the result until es_free(), or until it ends. Defaults belong in .env. If the setting is missing or has
  * another value, the caller exits with {bad_setting, Text}, such as "shop.limit is 0, and must be an integer
- * from 1 to 1000". Text never shows a secret. Without memory it exits with system_limit. Process only. */
+ * from 1 to 1000". Text never shows a secret. Without memory it exits with system_limit.
+ *
+ * An environment variable has no type until it is read. es_setting_text() returns 007 or {a as it is written, and
+ * es_setting_bool() also accepts 1, 0, yes, no, on and off, in any case. Process only. */
 ES_API int64_t es_setting_int(const char *name, const char *key, int64_t min, int64_t max);
 ES_API char *es_setting_text(const char *name, const char *key);
 ES_API bool es_setting_bool(const char *name, const char *key);
+
+/* How the library's own modules read an optional setting. `name` may be NULL. ES_ENOTFOUND: the setting is missing
+ * or `undefined`. If a similar key is set instead, they log a warning that begins with `reader`, such as "services
+ * do", unless that is NULL. The caller owns `*out`. ES_EINVAL: the value is neither a path nor a URI. Other errors:
+ * there is no memory. Process only. */
+ES_API ES_CHECKED es_err esi_setting_find(const char *reader, const char *name, const char *key,
+                                          es_term *out);
+ES_API ES_CHECKED es_err esi_setting_find_database(const char *reader, const char *name, const char *key,
+                                                   char **out);
 
 ES_API es_err esi_application_set_env(const char *name, es_atom key, es_term value);
 #ifndef __cplusplus

@@ -75,7 +75,6 @@ module_sources = files(
   'service/copy.c',
   'service/hand_over.c',
   'service/lease.c',
-  'service/mistyped.c',
   'service/number_file.c',
   'service/peers.c',
   'service/publish.c',

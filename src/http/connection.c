@@ -59,31 +59,26 @@ static const struct esi_http_site *connection_site(void)
     return esi_protocol_host()->server()->calls;
 }
 
-static int64_t limit_read(es_atom application, const char *key, int64_t min, int64_t max, int64_t otherwise)
+static int64_t limit_read(const char *reader, const char *name, const char *key, int64_t min,
+                          int64_t otherwise)
 {
-    es_atom atom;
-    es_term value;
-    if (!application.w)
-        return otherwise;
-    es_must(es_atom_make(key, strlen(key), &atom));
-    const es_err error = es_application_env(es_atom_text(application), atom, &value);
-    if (error == ES_ENOTFOUND)
-        return otherwise;
-    if (error == ES_OK)
-        es_drop(value);
-    return es_setting_int(es_atom_text(application), key, min, max);
+    es_term value = es_none();
+    const es_err error = esi_setting_find(reader, name, key, &value);
+    es_drop(value);
+    return error == ES_ENOTFOUND ? otherwise : es_setting_int(name, key, min, INT32_MAX);
 }
 
-struct esi_http_limits esi_http_limits_read(const es_http_spec *spec)
+struct esi_http_limits esi_http_limits_read(const es_http_spec *spec, const char *reader)
 {
     const es_atom application = spec->reads_settings ? es_application_of(es_self()) : (es_atom){0};
+    const char *name = application.w ? es_atom_text(application) : NULL;
     const int64_t body_bytes_max =
         spec->body_bytes_max > INT64_MAX ? INT64_MAX : (int64_t)spec->body_bytes_max;
     return (struct esi_http_limits){
-        .request_ms = limit_read(application, "request_ms", 1, INT32_MAX, spec->request_ms ?: REQUEST_MS),
-        .client_ms = limit_read(application, "client_ms", 1, INT32_MAX, spec->client_ms ?: CLIENT_MS),
+        .request_ms = limit_read(reader, name, "request_ms", 1, spec->request_ms ?: REQUEST_MS),
+        .client_ms = limit_read(reader, name, "client_ms", 1, spec->client_ms ?: CLIENT_MS),
         .body_bytes_max =
-            (size_t)limit_read(application, "body_bytes_max", 0, INT32_MAX, body_bytes_max ?: BODY_BYTES_MAX),
+            (size_t)limit_read(reader, name, "body_bytes_max", 0, body_bytes_max ?: BODY_BYTES_MAX),
     };
 }
 
@@ -516,7 +511,7 @@ static es_answer server_init(void *state, es_term args)
     (void)args;
     struct connection *c = *(struct connection **)state = es_alloc(sizeof *c);
     c->start.connection = es_self();
-    c->start.limits = esi_http_limits_read(connection_site()->spec);
+    c->start.limits = esi_http_limits_read(connection_site()->spec, NULL);
     c->start.is_encrypted = es_connection_tls() != NULL;
     if (es_connection_addresses(&c->start.peer, NULL) != ES_OK)
         return es_stop(es_am_normal); /* the client has gone */

@@ -69,6 +69,7 @@ void esi_http_main(const struct esi_http_site *site, const es_behaviour *listene
 {
     if (site_check(site->spec) != ES_OK)
         es_exit(ES_TUPLE(listen_failed, es_last_detail()));
-    esi_http_limits_read(site->spec); /* a wrong setting fails here, and not in each connection */
+    /* A wrong setting is reported here, and not by each connection. */
+    esi_http_limits_read(site->spec, "this HTTP server does");
     esi_listener_main(listener, args);
 }

@@ -10,7 +10,6 @@
 #include "base/fnv.h"
 #include "behaviour/say.h"
 #include "behaviour/why.h"
-#include "cluster/service/mistyped.h"
 #include "listener/tls_transport.h"
 #include "platform/platform.h"
 #include "port/address.h"
@@ -80,15 +79,10 @@ static bool settings_take_map(struct settings *s, es_term map, bool is_encrypted
 static es_err settings_read(struct settings *s, const es_listener_spec *spec)
 {
     const es_atom application = es_application_of(es_self());
-    es_atom key;
     es_term value;
     if (!application.w)
         return es_last_error() == ES_ENOMEM ? ES_ENOMEM : ES_OK;
-    if (es_atom_make(spec->setting, strlen(spec->setting), &key) != ES_OK)
-        return es_fail(ES_EINVAL, "there is no atom for .setting");
-    es_err error = es_application_env(es_atom_text(application), key, &value);
-    if (error == ES_ENOTFOUND)
-        esi_setting_warn_if_mistyped("this listener does", es_atom_text(application), key);
+    es_err error = esi_setting_find("this listener does", es_atom_text(application), spec->setting, &value);
     if (error != ES_OK)
         return error == ES_ENOTFOUND ? ES_OK : error;
     if (es_is_map(value) ? !settings_take_map(s, value, spec->tls) : !settings_take_address(s, value))

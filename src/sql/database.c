@@ -186,21 +186,18 @@ static es_err database_migrate(database *self)
 static es_err database_read_address(database *self, const es_sql_spec *spec)
 {
     const es_atom application = es_application_of(es_self());
-    es_atom key;
-    es_term value = es_none();
-    if (spec->setting && application.w &&
-        es_must(es_atom_make(spec->setting, strlen(spec->setting), &key)) == ES_OK &&
-        es_application_env(es_atom_text(application), key, &value) != ES_ENOTFOUND)
-        self->address = es_setting_text(es_atom_text(application), spec->setting);
-    else
+    const char *name = spec->setting && application.w ? es_atom_text(application) : NULL;
+    const es_err error = esi_setting_find_database("this database does", name, spec->setting, &self->address);
+    const bool is_set = error == ES_OK;
+    if (error == ES_ENOTFOUND)
         self->address = esi_sql_string(esi_sql_bytes(spec->address ? spec->address : ""));
-    const bool is_set = !es_is_none(value);
-    es_drop(value);
+    else if (error != ES_OK)
+        return ES_EINVAL;
     if (esi_sql_driver_of(self->address))
         return ES_OK;
     return es_fail(ES_EINVAL,
                    "%s.%s must begin with postgresql://, or be the path of an SQLite file without : and =",
-                   is_set ? es_atom_text(application) : "", is_set ? spec->setting : "address");
+                   is_set ? name : "", is_set ? spec->setting : "address");
 }
 
 static es_err database_start(database *self, const es_behaviour *behaviour)

@@ -14,7 +14,7 @@
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(already_loaded, env, set_env, runs, stop_all, of, not_running, give_up, start_failed, master_of,
-         renew, set_secret, is_secret);
+         renew, set_secret, is_secret, set_variable, misspelt);
 
 /* ------------------------------------------------------------ requests to the controller */
 
@@ -154,7 +154,7 @@ es_err es_application_env(const char *name, es_atom key, es_term *out)
     if (is_no_process())
         return application_refuse();
     es_err error = application_ask(ES_TUPLE(env, application_atom_of(name), key), ES_INFINITY, &answer);
-    if (error == ES_OK && es_match(answer, ES_TUPLE(es_am_ok, &value)))
+    if (error == ES_OK && es_match(answer, ES_TUPLE(es_am_ok, &value, ES_ANY)))
         *out = es_keep(value);
     else if (error == ES_OK)
         error = es_fail(ES_ENOTFOUND, "application %s: it has no setting '%s'", name, es_atom_text(key));
@@ -178,6 +178,37 @@ es_err esi_application_set_secret(const char *name, es_atom key, es_bin text)
     const es_err error =
         application_ask(ES_TUPLE(set_secret, application_atom_of(name), key, text), ES_INFINITY, &answer);
     return error == ES_OK ? verdict(name, answer, NULL) : error;
+}
+
+es_err esi_application_set_variable(const char *name, es_atom key, es_term value, es_bin text)
+{
+    es_term reply = es_none();
+    const es_err error = application_ask(ES_TUPLE(set_variable, application_atom_of(name), key, value, text),
+                                         ES_INFINITY, &reply);
+    return error == ES_OK ? verdict(name, reply, NULL) : error;
+}
+
+es_err esi_application_read(const char *name, const char *key, struct esi_setting *out)
+{
+    es_atom atom;
+    *out = (struct esi_setting){es_none(), es_none(), es_none()};
+    if (is_no_process())
+        return application_refuse();
+    es_err error = es_atom_make(key, strlen(key), &atom);
+    if (error == ES_OK)
+        error = application_ask(ES_TUPLE(env, application_atom_of(name), atom), ES_INFINITY, &out->owner);
+    if (error != ES_OK)
+        return error;
+    return es_match(out->owner, ES_TUPLE(es_am_ok, &out->value, &out->variable)) ? ES_OK : ES_ENOTFOUND;
+}
+
+const char *esi_application_find_misspelt(const char *name, const char *key)
+{
+    es_atom typed;
+    const es_err error = es_try_ask(esi_application_controller(),
+                                    ES_TUPLE(misspelt, application_atom_of(name), application_atom_of(key)),
+                                    ES_INFINITY, &typed);
+    return error == ES_OK && !es_atom_equal(typed, es_am_undefined) ? es_atom_text(typed) : NULL;
 }
 
 bool esi_application_is_secret(const char *name, const char *key)

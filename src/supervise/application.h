@@ -39,8 +39,26 @@ ES_NORETURN void esi_program_fail(const char *what);
 /* As es_application_set_env(), with a binary that no error shows. */
 es_err esi_application_set_secret(const char *name, es_atom key, es_bin text);
 
+/* As es_application_set_env(), for a `value` that was made of the `text` of an environment variable. */
+es_err esi_application_set_variable(const char *name, es_atom key, es_term value, es_bin text);
+
+struct esi_setting {
+    es_term value;
+    es_term variable; /* the text of its environment variable, as a binary; otherwise an atom */
+    es_term owner;    /* holds both until es_drop() */
+};
+
+/* As es_application_env(). After an error `value` is es_none(), and there is nothing to drop. */
+es_err esi_application_read(const char *name, const char *key, struct esi_setting *out);
+
+/* Returns a key that is set and may be a misspelling of `key`, or NULL. */
+const char *esi_application_find_misspelt(const char *name, const char *key);
+
 /* Returns true also if the controller does not answer. */
 bool esi_application_is_secret(const char *name, const char *key);
+
+/* Returns `value` as a string, which the caller owns until es_free(). NULL: it is no text. */
+char *esi_setting_new_text(es_term value);
 
 /* Prints `value` for an error message: a string or a binary as text in quotes, cut if it does not fit, and
  * without a password. `size` is at least 16. Process only. */

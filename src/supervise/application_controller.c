@@ -35,10 +35,11 @@
 #include "proc/schedule/default_stack.h"
 #include "proc/schedule/enter.h"
 #include "supervise/application.h"
+#include "supervise/setting_syntax.h"
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
          application_controller, give_up, node_ends, start_failed, top_is_up, go_on, master_of, renew,
-         invalid_limit, set_secret, is_secret);
+         invalid_limit, set_secret, is_secret, set_variable, misspelt);
 
 enum app_state {
     APP_LOADED,
@@ -72,6 +73,7 @@ struct app {
 struct setting {
     struct esi_map_node node; /* its key is the atom */
     es_term value;            /* from es_keep() */
+    es_term variable;         /* likewise; see struct esi_setting */
     bool is_secret;
 };
 
@@ -224,6 +226,7 @@ static void unload(controller *c, struct app *app)
         struct setting *set = ESI_CONTAINER_OF(node, struct setting, node);
         esi_map_remove(&app->set, node);
         es_drop(set->value);
+        es_drop(set->variable);
         es_free(set);
     }
     es_free(app);
@@ -515,11 +518,33 @@ static es_answer get_setting(controller *c, es_atom name, es_atom key)
     es_term value = app ? setting(app, key) : es_none();
     if (es_is_none(value))
         return REPLY(es_am_undefined);
-    return REPLY(ES_TUPLE(es_am_ok, value));
+    const struct setting *set = set_before(app, key);
+    return REPLY(ES_TUPLE(es_am_ok, value, set ? set->variable : es_from_atom(es_am_undefined)));
+}
+
+/* Returns `undefined` if there is none. */
+static es_atom setting_find_misspelt(const struct app *app, const char *key)
+{
+    es_term other, value;
+    es_atom typed;
+    if (!app)
+        return es_am_undefined;
+    for (const struct esi_map_node *node = esi_map_first(&app->set); node;
+         node = esi_map_next_after(&app->set, node->key)) {
+        typed = (es_atom){node->key.a};
+        if (esi_setting_is_misspelt(es_atom_text(typed), key))
+            return typed;
+    }
+    for (size_t i = 0; !es_is_none(app->env) && es_map_at(app->env, i, &other, &value); i++) {
+        if (es_get_atom(other, &typed) && esi_setting_is_misspelt(es_atom_text(typed), key))
+            return typed;
+    }
+    return es_am_undefined;
 }
 
 /* A new value replaces the old one. */
-static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term value, bool is_hidden)
+static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term value, es_term variable,
+                             bool is_hidden)
 {
     es_term fault = es_none();
     struct app *app = loaded(c, name, &fault);
@@ -529,11 +554,13 @@ static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term v
     struct setting *set = set_before(app, key);
     if (set) {
         es_drop(set->value);
+        es_drop(set->variable);
     } else {
         set = controller_alloc(sizeof *set);
         esi_map_insert(&app->set, &set->node, (struct esi_key){key.w, 0});
     }
     set->value = kept;
+    set->variable = KEEP(variable);
     set->is_secret = is_hidden;
     return REPLY(es_am_ok);
 }
@@ -613,7 +640,7 @@ static bool is_running(controller *c, es_atom name)
 static es_answer controller_call(controller *c, es_term request, es_from from)
 {
     es_atom name, key;
-    es_term value;
+    es_term value, variable = es_from_atom(es_am_undefined);
     es_pid pid;
     int64_t type;
     unload_closed(c);
@@ -632,9 +659,13 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(env, &name, &key)))
         return get_setting(c, name, key);
     if (es_match(request, ES_TUPLE(set_env, &name, &key, &value)))
-        return set_setting(c, name, key, value, false);
+        return set_setting(c, name, key, value, variable, false);
     if (es_match(request, ES_TUPLE(set_secret, &name, &key, &value)))
-        return set_setting(c, name, key, value, true);
+        return set_setting(c, name, key, value, variable, true);
+    if (es_match(request, ES_TUPLE(set_variable, &name, &key, &value, &variable)))
+        return set_setting(c, name, key, value, variable, false);
+    if (es_match(request, ES_TUPLE(misspelt, &name, &key)))
+        return REPLY(setting_find_misspelt(app_named(c, name), es_atom_text(key)));
     if (es_match(request, ES_TUPLE(is_secret, &name, &key)))
         return REPLY(setting_is_secret(app_named(c, name), key));
     if (es_match(request, ES_TUPLE(es_am_load, &name)))

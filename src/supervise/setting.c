@@ -1,26 +1,25 @@
-/* setting.c - reads a setting of an application as a C value. */
+/* setting.c - reads a setting of an application as a C value, for programs and for the library's modules. */
 #include <engset/application.h>
 #include <engset/link.h>
+#include <engset/logger.h>
 #include <engset/memory.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "base/utf8.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
+#include "supervise/setting_syntax.h"
 
 ES_ATOMS(bad_setting);
 
-/* Returns the value, which the caller owns; es_none(): there is none. */
-static es_term setting_read(const char *name, const char *key)
+static struct esi_setting setting_read(const char *name, const char *key)
 {
-    es_term value = es_none();
-    es_atom atom;
-    es_err error = es_atom_make(key, strlen(key), &atom);
-    if (error == ES_OK)
-        error = es_application_env(name, atom, &value);
+    struct esi_setting setting;
+    const es_err error = esi_application_read(name, key, &setting);
     if (error == ES_ENOMEM || error == ES_ECLOSED) /* the controller ends without memory */
         es_exit(es_am_system_limit);
-    return value;
+    return setting;
 }
 
 /* Returns the length of `value` as text, or -1 if it is none. Writes the text to `out` unless that is NULL. */
@@ -47,6 +46,28 @@ static int64_t setting_to_text(es_term value, char *out)
     return es_is_nil(value) ? length : -1;
 }
 
+char *esi_setting_new_text(es_term value)
+{
+    const int64_t length = es_is_none(value) ? -1 : setting_to_text(value, NULL);
+    if (length < 0)
+        return NULL;
+    char *text = es_alloc((size_t)length + 1);
+    setting_to_text(value, text);
+    text[length] = '\0';
+    return text;
+}
+
+/* Returns the term that has the text of the setting. A variable such as 007 or [65] only looks like another term. */
+static es_term setting_get_text(const struct esi_setting *setting)
+{
+    es_bin variable, bytes;
+    if (es_is_none(setting->value) || !es_get_bin(setting->variable, &variable))
+        return setting->value;
+    if (es_is_atom(setting->value) || es_get_bin(setting->value, &bytes) || esi_setting_is_quoted(variable))
+        return setting->value;
+    return setting->variable;
+}
+
 static bool text_is_printable(const char *text)
 {
     for (const char *at = text; *at; at++)
@@ -71,14 +92,10 @@ static size_t text_public_length(const char *text)
 
 void esi_setting_print(char *out, size_t size, es_term value)
 {
-    es_atom atom;
-    const int64_t length = es_get_atom(value, &atom) || es_is_nil(value) ? -1 : setting_to_text(value, NULL);
+    char *text = es_is_atom(value) || es_is_nil(value) ? NULL : esi_setting_new_text(value);
     es_print(out, size, value);
-    if (length < 0)
+    if (!text)
         return;
-    char *text = es_alloc((size_t)length + 1);
-    setting_to_text(value, text);
-    text[length] = '\0';
     size_t shown = text_public_length(text);
     if (shown > size - sizeof "\"...\"")
         shown = size - sizeof "\"...\"";
@@ -103,43 +120,132 @@ static ES_NORETURN void setting_refuse(const char *name, const char *key, es_ter
         snprintf(found, sizeof found, "a secret");
     else if (!es_is_none(value))
         esi_setting_print(found, sizeof found, value);
-    es_drop(value);
     snprintf(text, sizeof text, "%s.%s is %s, and must be %s", name, key, found, expected);
     es_exit(ES_TUPLE(bad_setting, text));
 }
 
 int64_t es_setting_int(const char *name, const char *key, int64_t min, int64_t max)
 {
-    const es_term value = setting_read(name, key);
+    const struct esi_setting setting = setting_read(name, key);
     int64_t number;
-    if (!es_get_int64(value, &number) || number < min || number > max) {
+    if (!es_get_int64(setting.value, &number) || number < min || number > max) {
         char expected[64];
         snprintf(expected, sizeof expected, "an integer from %lld to %lld", (long long)min, (long long)max);
-        setting_refuse(name, key, value, expected);
+        setting_refuse(name, key, setting.value, expected);
     }
-    es_drop(value);
+    es_drop(setting.owner);
     return number;
+}
+
+static bool setting_get_bool(const struct esi_setting *setting, bool *out)
+{
+    es_bin variable;
+    if (es_get_bool(setting->value, out))
+        return true;
+    return es_get_bin(setting->variable, &variable) && esi_setting_get_switch(variable, out);
 }
 
 bool es_setting_bool(const char *name, const char *key)
 {
-    const es_term value = setting_read(name, key);
+    const struct esi_setting setting = setting_read(name, key);
     bool is_true;
-    if (!es_get_bool(value, &is_true))
-        setting_refuse(name, key, value, "true or false");
-    es_drop(value);
+    if (!setting_get_bool(&setting, &is_true))
+        setting_refuse(name, key, setting.value, "true or false");
+    es_drop(setting.owner);
     return is_true;
 }
 
 char *es_setting_text(const char *name, const char *key)
 {
-    const es_term value = setting_read(name, key);
-    const int64_t length = es_is_none(value) ? -1 : setting_to_text(value, NULL);
-    if (length < 0)
-        setting_refuse(name, key, value, "a text in quotes, without a zero byte");
-    char *text = es_alloc((size_t)length + 1);
-    setting_to_text(value, text);
-    text[length] = '\0';
-    es_drop(value);
+    const struct esi_setting setting = setting_read(name, key);
+    char *text = esi_setting_new_text(setting_get_text(&setting));
+    if (!text)
+        setting_refuse(name, key, setting.value, "a text in quotes, without a zero byte");
+    es_drop(setting.owner);
     return text;
+}
+
+/* ---- the library's own settings ---- */
+
+static es_err setting_read_optional(const char *reader, const char *name, const char *key,
+                                    struct esi_setting *out)
+{
+    if (!name)
+        return ES_ENOTFOUND;
+    const es_err error = esi_application_read(name, key, out);
+    const char *typed = error == ES_ENOTFOUND && reader ? esi_application_find_misspelt(name, key) : NULL;
+    if (typed)
+        es_log(ES_LOG_WARNING, "%s not read the setting %s.%s: did you mean %s.%s?", reader, name, typed,
+               name, key);
+    if (error != ES_OK && error != ES_ENOTFOUND)
+        return es_fail(error, "the setting %s.%s cannot be read: %s", name, key, es_strerror(error));
+    return error;
+}
+
+es_err esi_setting_find(const char *reader, const char *name, const char *key, es_term *out)
+{
+    struct esi_setting setting;
+    const es_err error = setting_read_optional(reader, name, key, &setting);
+    if (error != ES_OK)
+        return error;
+    const bool is_set = !es_is(setting.value, es_am_undefined);
+    if (is_set)
+        *out = es_keep(setting.value);
+    es_drop(setting.owner);
+    return is_set ? ES_OK : ES_ENOTFOUND;
+}
+
+/* Returns the address that the user has meant, or NULL. A URI keeps its line end: no connection creates a database,
+ * and the server may have one with that name. */
+static char *database_new_address(const struct esi_setting *setting)
+{
+    if (es_is(setting->value, es_am_undefined))
+        return NULL;
+    char *address = esi_setting_new_text(setting_get_text(setting));
+    if (address && !strstr(address, "://"))
+        address[esi_setting_line_length(address)] = '\0';
+    return address;
+}
+
+/* Releases up to 0.4.0 take the value literally. Returns the path of such a file if it exists, or NULL. */
+static char *database_find_misnamed(const struct esi_setting *setting, const char *meant)
+{
+    char *literal = esi_setting_new_text(setting->value);
+    if (!literal)
+        return NULL;
+    const bool differs = !meant || strcmp(literal, meant) != 0;
+    if (differs && access(literal, F_OK) == 0)
+        return literal;
+    es_free(literal);
+    return NULL;
+}
+
+es_err esi_setting_find_database(const char *reader, const char *name, const char *key, char **out)
+{
+    struct esi_setting setting;
+    const es_err error = setting_read_optional(reader, name, key, &setting);
+    if (error != ES_OK)
+        return error;
+    const bool is_undefined = es_is(setting.value, es_am_undefined);
+    char *address = database_new_address(&setting);
+    char *misnamed = database_find_misnamed(&setting, address);
+    es_drop(setting.owner);
+    if (misnamed) {
+        const int length = (int)esi_setting_line_length(misnamed);
+        es_log(ES_LOG_WARNING,
+               "%s.%s: using the existing database \"%.*s\"%s. Stop the node, and rename its files to %s",
+               name, key, length, misnamed, misnamed[length] ? ", whose name ends in a line break" : "",
+               address ? address : "the default name");
+        es_free(address);
+        address = misnamed;
+    }
+    if (address && *address) {
+        *out = address;
+        return ES_OK;
+    }
+    es_free(address);
+    if (is_undefined)
+        return ES_ENOTFOUND;
+    /* The value may contain a password. */
+    return es_fail(ES_EINVAL, "%s.%s must be a text in quotes: a path, or \"postgresql://...\"", name, key);
 }

@@ -73,10 +73,15 @@ static es_term reader_get_defaults(struct reader *r, const char *application)
     return r->defaults;
 }
 
-static bool reader_has_default(struct reader *r, const struct assignment *a)
+static es_term reader_get_default(struct reader *r, const struct assignment *a)
 {
     const es_term defaults = reader_get_defaults(r, a->application);
-    return !es_is_none(defaults) && !es_is_none(es_map_get(defaults, es_from_atom(a->key)));
+    return es_is_none(defaults) ? es_none() : es_map_get(defaults, es_from_atom(a->key));
+}
+
+static bool reader_has_default(struct reader *r, const struct assignment *a)
+{
+    return !es_is_none(reader_get_default(r, a));
 }
 
 /* A key need not be in .env, so only one that is nearly there is suspect. */
@@ -104,36 +109,51 @@ static void reader_set(struct reader *r, const struct assignment *a, es_term val
 
 /* ---- values ---- */
 
+/* Frees the term of `result`, for which the parser has returned `error`. The caller owns the copy in `*out`. */
+static es_err settings_keep(es_err error, struct esi_parse_result *result, es_term *out)
+{
+    *out = es_none();
+    if (error != ES_OK)
+        return es_fail(error, "error[%s]: term, line %zu, column %zu: %s", result->code, result->line,
+                       result->column, result->expected);
+    if (!es_is_none(result->term))
+        error = esi_keep_try(result->term, out);
+    esi_enter();
+    esi_parse_free(result);
+    esi_leave();
+    return error == ES_OK ? ES_OK : es_fail(error, "%s", es_strerror(error));
+}
+
 /* As es_parse_term(), by the rules of esi_parse_settings(). */
 static es_err settings_parse(const char *text, size_t length, es_term *out)
 {
     struct esi_parse_result result;
-    *out = es_none();
     esi_enter();
-    es_err error = esi_parse_settings(text, length, &result);
+    const es_err error = esi_parse_settings(text, length, &result);
     esi_leave();
-    if (error != ES_OK)
-        return es_fail(error, "error[%s]: term, line %zu, column %zu: %s", result.code, result.line,
-                       result.column, result.expected);
-    if (!es_is_none(result.term))
-        error = esi_keep_try(result.term, out);
-    esi_enter();
-    esi_parse_free(&result);
-    esi_leave();
-    return error == ES_OK ? ES_OK : es_fail(error, "%s", es_strerror(error));
+    return settings_keep(error, &result, out);
+}
+
+/* Returns the term in a->text, which the caller owns. es_none(): es_last_detail() says why there is none. */
+static es_term value_parse(const struct reader *r, const struct assignment *a)
+{
+    es_term value;
+    const es_err error = settings_parse(a->text, strlen(a->text), &value);
+    if (error == ES_ENOMEM)
+        reader_fail(r, a);
+    if (error == ES_OK && es_is_none(value))
+        es_fail(ES_ESYNTAX, "expected a term or a text");
+    return value;
 }
 
 /* Sets the term in a->text, or else that text as a binary. */
 static void value_set(struct reader *r, const struct assignment *a)
 {
     const bool must_be_term = esi_setting_must_be_term(a->text);
-    es_term value;
-    es_err error = settings_parse(a->text, strlen(a->text), &value);
-    if (error == ES_OK && es_is_none(value))
-        error = es_fail(ES_ESYNTAX, "expected a term or a text");
-    if (error == ES_ENOMEM || (error != ES_OK && must_be_term))
+    const es_term value = value_parse(r, a);
+    if (es_is_none(value) && must_be_term)
         reader_fail(r, a);
-    if (error != ES_OK) {
+    if (es_is_none(value)) {
         reader_set(r, a, es_lend(ES_T(a->text)));
         return;
     }
@@ -144,15 +164,49 @@ static void value_set(struct reader *r, const struct assignment *a)
     es_drop(value);
 }
 
-/* As value_set(), but a text loses neither a full stop at its end nor what follows a %. */
+/* Returns NULL for a variable that is empty, or has only the CR of a file with CRLF. */
+static const char *variable_get(const char *name)
+{
+    const char *text = secure_getenv(name);
+    return text && esi_setting_line_length(text) > 0 ? text : NULL;
+}
+
+/* The variable is a malformed term, or a string such as a password. Its default tells which. */
+static void variable_check_malformed(struct reader *r, const struct assignment *a, es_term by_default)
+{
+    const bool has_type = !es_is_none(by_default) && !es_is_atom(by_default) && !es_is_nil(by_default);
+    char *text = esi_setting_new_text(by_default);
+    const bool is_text = text != NULL;
+    es_free(text);
+    if (!has_type)
+        reader_warn(r, "%s.%s: the value is not a term, so it is read as a string (%s)", a->application,
+                    es_atom_text(a->key), es_last_detail());
+    else if (!is_text)
+        reader_fail(r, a);
+}
+
+/* As value_set(), but the text is kept too. It loses neither a full stop at its end nor what follows a %. */
 static void value_set_from_variable(struct reader *r, const struct assignment *a)
 {
     esi_assert(a->text[0]); /* an empty variable sets nothing */
-    const bool would_be_cut = strchr(a->text, '%') || a->text[strlen(a->text) - 1] == '.';
-    if (would_be_cut && !esi_setting_must_be_term(a->text))
-        reader_set(r, a, es_lend(ES_T(a->text)));
-    else
-        value_set(r, a);
+    const es_term by_default = reader_get_default(r, a);
+    const char last = a->text[strlen(a->text) - 1];
+    const bool must_be_term = esi_setting_must_be_term(a->text);
+    const bool would_be_cut = strchr(a->text, '%') || last == '.';
+    es_term value = would_be_cut && !must_be_term ? es_none() : value_parse(r, a);
+    if (es_is_none(value)) {
+        if (must_be_term)
+            variable_check_malformed(r, a, by_default);
+        if (last == '\r')
+            reader_warn(r, "%s.%s: the value ends in a carriage return: save its file with LF line ends",
+                        a->application, es_atom_text(a->key));
+        value = es_keep(a->text);
+    }
+    const es_bin text = es_bytes(a->text, esi_setting_line_length(a->text));
+    if (esi_application_set_variable(a->application, a->key, value, text) != ES_OK)
+        esi_program_fail(r->source);
+    es_drop(value);
+    reader_warn_if_misspelt(r, a);
 }
 
 /* ---- files ---- */
@@ -249,13 +303,19 @@ static es_term config_parse(const struct reader *r)
     size_t length = 0;
     char *text;
     es_term all;
-    const es_err error = file_read(r->source, &length, &text);
+    struct esi_parse_result result;
+    es_err error = file_read(r->source, &length, &text);
     if (!text)
         esi_program_fail(error == ES_EOS ? "--config" : r->source);
     config_refuse_zeros(r->source, text, length);
     const size_t skipped = strncmp(text, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
-    if (settings_parse(text + skipped, length - skipped, &all) != ES_OK)
+    esi_enter();
+    error = esi_parse_config(text + skipped, length - skipped, &result);
+    esi_leave();
+    if (settings_keep(error, &result, &all) != ES_OK)
         esi_program_fail(r->source);
+    if (result.line)
+        reader_warn(r, "line %zu: ${...} is not expanded: use --set-env to read a variable", result.line);
     if (length == 0) /* a failed export leaves such a file */
         reader_warn(r, "the file is empty, and changes no setting");
     else if (es_is_none(all))
@@ -347,8 +407,6 @@ static void config_refuse_duplicates(const struct reader *r, const char *applica
 static void config_read_entry(struct reader *r, es_term entry)
 {
     es_term pairs = es_tuple_get(entry, 1), pair;
-    if (es_is_list(entry))
-        config_refuse(r, "{Application, [{Key, Value}]} (give an included file by its own --config)", entry);
     if (es_tuple_size(entry) != 2 || !config_is_pair_list(pairs))
         config_refuse(r, "{Application, [{Key, Value}]}", entry);
     const char *application = config_get_application(r, es_tuple_get(entry, 0));
@@ -362,7 +420,23 @@ static void config_read_entry(struct reader *r, es_term entry)
                    es_tuple_get(pair, 1));
 }
 
-static void config_read(struct reader *r, const char *path)
+/* Returns the path of a file that r->source includes, which the caller owns. As in OTP, the name may lack
+ * ".config", and the directory of the including file comes before the working directory. */
+static char *config_find_included(const struct reader *r, const char *name)
+{
+    static const char extension[] = ".config";
+    const char *dot = strrchr(name, '.'), *slash = strrchr(r->source, '/');
+    const char *added = dot && strcmp(dot, extension) == 0 ? "" : extension;
+    const int directory_length = slash && *name != '/' ? (int)(slash + 1 - r->source) : 0;
+    const size_t size = (size_t)directory_length + strlen(name) + sizeof extension;
+    char *path = es_alloc(size);
+    snprintf(path, size, "%.*s%s%s", directory_length, r->source, name, added);
+    if (access(path, F_OK) != 0)
+        snprintf(path, size, "%s%s", name, added);
+    return path;
+}
+
+static void config_read_file(struct reader *r, const char *path, bool is_included)
 {
     r->source = path;
     const es_term all = config_parse(r);
@@ -372,9 +446,29 @@ static void config_read(struct reader *r, const char *path)
         config_read_map(r, all);
     else if (es_list_length(all) < 0)
         config_refuse(r, "#{Application => #{Key => Value}}, or the list of a sys.config", all);
-    for (es_term rest = all, entry; es_get_cons(rest, &entry, &rest);)
-        config_read_entry(r, entry);
+    for (es_term rest = all, entry; es_get_cons(rest, &entry, &rest);) {
+        char *name = es_list_length(entry) > 0 ? esi_setting_new_text(entry) : NULL;
+        if (!name) {
+            config_read_entry(r, entry);
+            continue;
+        }
+        if (is_included) {
+            es_fail(ES_ESYNTAX, "an included file cannot include another: move \"%s\" to the main file",
+                    name);
+            esi_program_fail(path);
+        }
+        char *included = config_find_included(r, name);
+        config_read_file(r, included, true);
+        r->source = path;
+        es_free(included);
+        es_free(name);
+    }
     es_drop(all);
+}
+
+static void config_read(struct reader *r, const char *path)
+{
+    config_read_file(r, path, false);
 }
 
 /* ---- the command line ---- */
@@ -434,8 +528,8 @@ static void option_set_env(struct reader *r, const char *text)
         es_fail(ES_EINVAL, "expected the name of a variable, without $");
         reader_fail(r, &a);
     }
-    a.text = secure_getenv(name);
-    if (a.text && *a.text)
+    a.text = variable_get(name);
+    if (a.text)
         value_set_from_variable(r, &a);
     else
         reader_warn(r, "the variable %s has no value, and does not change %s.%s", name, a.application,
@@ -511,8 +605,8 @@ static void variable_read(struct reader *r, const char *application, const char 
 {
     static const char suffix[] = "_file";
     char plain[ESI_VARIABLE_BYTES];
-    const char *value = secure_getenv(r->source);
-    if (!value || !*value || variable_is_of_kubernetes(r->source, value))
+    const char *value = variable_get(r->source);
+    if (!value || variable_is_of_kubernetes(r->source, value))
         return;
     const size_t length = strlen(key);
     struct assignment a = {application, variable_make_key(r, key, length), value};
@@ -523,8 +617,8 @@ static void variable_read(struct reader *r, const char *application, const char 
     }
     a.key = variable_make_key(r, key, length - strlen(suffix));
     snprintf(plain, sizeof plain, "%.*s", (int)(strlen(r->source) - strlen(suffix)), r->source);
-    const char *other = secure_getenv(plain);
-    if (other && *other && !variable_is_of_kubernetes(plain, other)) {
+    const char *other = variable_get(plain);
+    if (other && !variable_is_of_kubernetes(plain, other)) {
         es_fail(ES_EINVAL, "%s sets it too: remove one of the two, or make it empty", plain);
         reader_fail(r, &a);
     }

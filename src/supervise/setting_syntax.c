@@ -68,6 +68,48 @@ bool esi_setting_must_be_term(const char *value)
     return false;
 }
 
+size_t esi_setting_line_length(const char *value)
+{
+    size_t length = strlen(value);
+    while (length > 0 && (value[length - 1] == '\n' || value[length - 1] == '\r'))
+        length--;
+    return length;
+}
+
+/* Every other term that contains a quote has one of these characters before it. */
+bool esi_setting_is_quoted(es_bin value)
+{
+    for (size_t i = 0; i < value.size; i++) {
+        if (strchr("\"[{<'$", value.data[i]))
+            return value.data[i] == '"';
+    }
+    return false;
+}
+
+static bool value_is_word(es_bin value, const char *word)
+{
+    if (value.size != strlen(word))
+        return false;
+    for (size_t i = 0; i < value.size; i++) {
+        if (character_to_lower((char)value.data[i]) != word[i])
+            return false;
+    }
+    return true;
+}
+
+bool esi_setting_get_switch(es_bin value, bool *out)
+{
+    static const struct {
+        const char *on, *off;
+    } words[] = {{"true", "false"}, {"yes", "no"}, {"on", "off"}, {"1", "0"}};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        *out = value_is_word(value, words[i].on);
+        if (*out || value_is_word(value, words[i].off))
+            return true;
+    }
+    return false;
+}
+
 /* ---- keys ---- */
 
 bool esi_setting_is_misspelt(const char *typed, const char *key)

@@ -11,6 +11,15 @@ enum { ESI_VARIABLE_BYTES = 256 };
  * no term, the user has made an error. Any other is then a text, and so is an IPv6 address in brackets. */
 bool esi_setting_must_be_term(const char *value);
 
+/* Returns the length of `value` without the line ends at its end. */
+size_t esi_setting_line_length(const char *value);
+
+/* Returns true if `value`, which is a term, is a string in double quotes. */
+bool esi_setting_is_quoted(es_bin value);
+
+/* Reads true, false, yes, no, on, off, 1 or 0, in any case. False: `value` is none of these. */
+bool esi_setting_get_switch(es_bin value, bool *out);
+
 /* Returns true if `typed` differs from `key` by one typing error, by its case, or by the lack of "_ms". A digit
  * is no typing error: port2 is another key than port. */
 bool esi_setting_is_misspelt(const char *typed, const char *key);

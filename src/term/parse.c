@@ -21,9 +21,10 @@ struct parser {
     struct esi_builder builder;
     char *bytes; /* the text of the token without escapes, as UTF-8; or a bitstring */
     size_t byte_count, byte_size;
-    bool is_settings;
-    bool is_bytewise;    /* each byte of the text counts as a character */
-    size_t binary_bytes; /* of all binaries so far */
+    bool is_settings, is_config;
+    size_t placeholder_at; /* the first ${NAME in quotes; 0: there is none */
+    bool is_bytewise;      /* each byte of the text counts as a character */
+    size_t binary_bytes;   /* of all binaries so far */
 };
 
 /* ---- failing ---- */
@@ -224,19 +225,125 @@ static bool read_escape(struct parser *p, uint32_t *out)
     return parse_read_plain(p, out);
 }
 
-/* Reads the text up to `quote` into p->bytes. The opening quote has been read. */
-static bool read_quoted(struct parser *p, int quote, const char *what)
+/* The scripts that start an Erlang release replace ${NAME} in a file. */
+static bool starts_placeholder(const struct parser *p)
 {
-    uint32_t c;
-    p->byte_count = 0;
+    return p->is_config && peek(p) == '$' && peek_at(p, 1) == '{' && digit_of(peek_at(p, 2)) < 36;
+}
+
+static bool append_character(struct parser *p, bool has_escapes)
+{
+    uint32_t c = 0;
+    if (!p->placeholder_at && starts_placeholder(p))
+        p->placeholder_at = p->at;
+    const bool is_read = has_escapes && accept(p, "\\") ? read_escape(p, &c) : parse_read_plain(p, &c);
+    return is_read && push_character(p, c);
+}
+
+/* Appends the text up to `quote` to p->bytes. The opening quote has been read. */
+static bool append_quoted(struct parser *p, int quote, bool has_escapes, const char *what)
+{
     while (peek(p) != quote) {
         if (p->at >= p->length)
             return fail_here(p, what);
-        if (!(accept(p, "\\") ? read_escape(p, &c) : parse_read_plain(p, &c)) || !push_character(p, c))
+        if (!append_character(p, has_escapes))
             return false;
     }
     p->at++;
     return true;
+}
+
+/* ---- the forms of strings ---- */
+
+enum { TRIPLE_QUOTES = 3 };
+
+/* Returns how many of the characters from `at` on are in `set`. */
+static size_t text_span(const struct parser *p, size_t at, const char *set)
+{
+    size_t end = at;
+    while (end < p->length && p->text[end] && strchr(set, p->text[end]))
+        end++;
+    return end - at;
+}
+
+static bool starts_triple_quotes(const struct parser *p)
+{
+    return p->is_config && text_span(p, p->at, "\"") >= TRIPLE_QUOTES;
+}
+
+/* Returns the start of the first line from p->at on that begins with `count` quotes, after blanks. 0: none does. */
+static size_t triple_find_last_line(const struct parser *p, size_t count)
+{
+    for (size_t line = p->at;;) {
+        if (text_span(p, line + text_span(p, line, " \t"), "\"") >= count)
+            return line;
+        const char *end = memchr(p->text + line, '\n', p->length - line);
+        if (!end)
+            return 0;
+        line = (size_t)(end + 1 - p->text);
+    }
+}
+
+/* The indentation of the closing quotes is removed from each line, and so is the last line end (EEP 64). */
+static bool append_triple_quoted(struct parser *p, bool has_escapes)
+{
+    const size_t count = text_span(p, p->at, "\"");
+    p->at += count;
+    p->at += text_span(p, p->at, " \t\r");
+    if (!accept(p, "\n"))
+        return fail_here(p, "expected a new line after \"\"\"");
+    const size_t last_line = triple_find_last_line(p, count);
+    if (!last_line)
+        return parse_fail(p, "expected \"\"\" at the start of a line, to end this string");
+    const size_t indent = text_span(p, last_line, " \t");
+    const size_t end = last_line - strlen(p->text[last_line - 2] == '\r' ? "\r\n" : "\n");
+    while (p->at < end) {
+        const bool is_indented = p->text[p->at - 1] == '\n' && peek(p) != '\n' && peek(p) != '\r';
+        if (is_indented && memcmp(p->text + p->at, p->text + last_line, indent) != 0)
+            return fail_here(p, "expected the indentation of the closing \"\"\"");
+        if (is_indented)
+            p->at += indent;
+        if (p->at < end && !append_character(p, has_escapes))
+            return false;
+    }
+    p->at = last_line + indent + count;
+    return true;
+}
+
+/* Reads a string into p->bytes. In a file, the strings that follow it belong to it. */
+static bool read_strings(struct parser *p)
+{
+    const size_t start = p->at;
+    p->byte_count = 0;
+    do {
+        const bool is_read =
+            starts_triple_quotes(p)
+                ? append_triple_quoted(p, false)
+                : accept(p, "\"") && append_quoted(p, '"', true, "expected \" at the end of a string");
+        if (!is_read)
+            return false;
+        skip_space(p);
+    } while (p->is_config && peek(p) == '"');
+    p->start = start;
+    return true;
+}
+
+/* Reads what follows a ~ into p->bytes (EEP 66). */
+static bool read_sigil_text(struct parser *p, bool *is_binary)
+{
+    static const char opening[] = "([{</|'\"`#", closing[] = ")]}>/|'\"`#";
+    const int kind = text_span(p, p->at, "bBsS") ? p->text[p->at++] : 0;
+    const bool has_escapes = kind == 'b' || kind == 's';
+    *is_binary = kind != 's' && kind != 'S';
+    p->byte_count = 0;
+    if (starts_triple_quotes(p))
+        return append_triple_quoted(p, has_escapes);
+    const char *delimiter = peek(p) > 0 ? strchr(opening, peek(p)) : NULL;
+    if (!delimiter)
+        return parse_fail(p, "expected ~, ~b, ~B, ~s or ~S, and a string");
+    p->at++;
+    return append_quoted(p, closing[delimiter - opening], has_escapes || !kind,
+                         "expected the end of a sigil");
 }
 
 /* ---- atoms ---- */
@@ -268,8 +375,9 @@ static bool read_atom(struct parser *p, es_term *out)
     size_t start = p->at;
     uint32_t c = 0;
     p->last = "atom";
+    p->byte_count = 0;
     if (accept(p, "'"))
-        return read_quoted(p, '\'', "expected ' at the end of an atom") &&
+        return append_quoted(p, '\'', true, "expected ' at the end of an atom") &&
                make_atom(p, p->bytes, p->byte_count, out);
     for (;;) {
         unsigned step = esi_utf8_decode(p->text + p->at, p->length - p->at, &c);
@@ -371,6 +479,8 @@ static bool read_number(struct parser *p, es_term *out)
     if (!minus)
         accept(p, "+");
     p->last = "number";
+    if (starts_placeholder(p))
+        return parse_fail(p, "${...} is not expanded: use --set-env to read a variable");
     if (peek(p) == '$') {
         uint32_t c;
         p->at++;
@@ -396,13 +506,12 @@ static bool read_number(struct parser *p, es_term *out)
 
 /* ---- strings and bitstrings ---- */
 
-static bool read_string(struct parser *p, es_term *out)
+/* Makes a list of the characters in p->bytes. */
+static bool make_string(struct parser *p, es_term *out)
 {
     es_term list = es_nil(), *tail = &list;
     uint64_t *last = NULL;
     p->last = "string";
-    if (!read_quoted(p, '"', "expected \" at the end of a string"))
-        return false;
     for (size_t at = 0; at < p->byte_count;) {
         uint32_t c = 0;
         uint64_t *words = need_words(p, 2);
@@ -578,9 +687,9 @@ static bool push_code_point(struct bits *b, es_term value)
 static bool parse_reread_bytewise(struct parser *p)
 {
     const size_t end = p->at;
-    p->at = p->start + 1;
+    p->at = p->start;
     p->is_bytewise = true;
-    const bool good = read_quoted(p, '"', "expected \" at the end of a string");
+    const bool good = read_strings(p);
     p->is_bytewise = false;
     p->at = end;
     return good;
@@ -596,8 +705,8 @@ static bool read_segment(struct parser *p, struct bits *b)
     bool is_string;
     skip_space(p);
     start = p->at;
-    is_string = accept(p, "\"");
-    if (is_string ? !read_quoted(p, '"', "expected \" at the end of a string") : !read_number(p, &value))
+    is_string = peek(p) == '"';
+    if (is_string ? !read_strings(p) : !read_number(p, &value))
         return false;
     if (es_is_float(value))
         return parse_fail(p, "expected an integer, a string or >> in a binary");
@@ -639,10 +748,16 @@ static bool read_segments(struct parser *p, struct bits *b)
     }
 }
 
-static bool read_bitstring(struct parser *p, es_term *out)
+static bool push_sigil_text(struct parser *p, struct bits *b)
+{
+    (void)p;
+    return push_string(b, true);
+}
+
+static bool make_bitstring(struct parser *p, bool (*fill)(struct parser *, struct bits *), es_term *out)
 {
     struct bits b = {p, NULL, 0, 0};
-    bool good = read_segments(p, &b);
+    bool good = fill(p, &b);
     if (good) {
         uint64_t *words = need_words(p, esi_bits_words(b.count));
         good = words != NULL;
@@ -656,6 +771,14 @@ static bool read_bitstring(struct parser *p, es_term *out)
     esi_free(b.bytes);
     p->last = "binary";
     return good;
+}
+
+static bool read_sigil(struct parser *p, es_term *out)
+{
+    bool is_binary;
+    if (!read_sigil_text(p, &is_binary))
+        return false;
+    return is_binary ? make_bitstring(p, push_sigil_text, out) : make_string(p, out);
 }
 
 /* ---- fun m:f/1 ---- */
@@ -740,9 +863,11 @@ static bool read_value(struct parser *p, bool *complete)
         return open_bracket(p, ESI_IN_MAP);
     *complete = true;
     if (accept(p, "<<"))
-        good = read_bitstring(p, &term);
-    else if (accept(p, "\""))
-        good = read_string(p, &term);
+        good = make_bitstring(p, read_segments, &term);
+    else if (c == '"')
+        good = read_strings(p) && make_string(p, &term);
+    else if (p->is_config && accept(p, "~"))
+        good = read_sigil(p, &term);
     else if (starts_fun(p) && accept(p, "fun"))
         good = read_export(p, &term);
     else if (c == '\'' || starts_name(p))
@@ -846,15 +971,19 @@ static bool parse_finish(struct parser *p, struct esi_parse_result *out)
     return no_memory(p);
 }
 
-static es_err parse_text(const char *text, size_t length, bool is_settings, struct esi_parse_result *out)
+static es_err parse_text(struct parser p, struct esi_parse_result *out)
 {
-    struct parser p = {.text = text, .length = length, .last = "nothing", .is_settings = is_settings};
+    p.last = "nothing";
     memset(out, 0, sizeof *out);
     skip_space(&p);
-    if (is_settings && p.at == length)
+    if (p.is_settings && p.at == p.length)
         out->term = es_none();
     else if (!read_term(&p) || !parse_finish(&p, out))
         parse_find_place(out, &p);
+    if (p.err == ES_OK && p.placeholder_at) {
+        p.start = p.placeholder_at;
+        parse_find_place(out, &p);
+    }
     esi_builder_fini(&p.builder);
     esi_free(p.bytes);
     return p.err;
@@ -862,12 +991,18 @@ static es_err parse_text(const char *text, size_t length, bool is_settings, stru
 
 es_err esi_parse(const char *text, size_t length, struct esi_parse_result *out)
 {
-    return parse_text(text, length, false, out);
+    return parse_text((struct parser){.text = text, .length = length}, out);
 }
 
 es_err esi_parse_settings(const char *text, size_t length, struct esi_parse_result *out)
 {
-    return parse_text(text, length, true, out);
+    return parse_text((struct parser){.text = text, .length = length, .is_settings = true}, out);
+}
+
+es_err esi_parse_config(const char *text, size_t length, struct esi_parse_result *out)
+{
+    return parse_text((struct parser){.text = text, .length = length, .is_settings = true, .is_config = true},
+                      out);
 }
 
 void esi_parse_free(struct esi_parse_result *result)

@@ -42,6 +42,10 @@ ES_CHECKED es_err esi_parse(const char *text, size_t length, struct esi_parse_re
  *     have more than ESI_SETTINGS_BYTES_MAX. */
 ES_CHECKED es_err esi_parse_settings(const char *text, size_t length, struct esi_parse_result *out);
 
+/* As esi_parse_settings(), for a file. It also reads the strings of OTP 27: adjacent ones, triple quotes and sigils.
+ * On ES_OK, `out->line` is that of the first ${NAME} in quotes, or 0. */
+ES_CHECKED es_err esi_parse_config(const char *text, size_t length, struct esi_parse_result *out);
+
 /* Frees the term. After a failed parse the call is optional. */
 void esi_parse_free(struct esi_parse_result *result);
 

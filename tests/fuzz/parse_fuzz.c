@@ -71,5 +71,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     check_parser(esi_parse, data, size);
     check_parser(esi_parse_settings, data, size);
+    check_parser(esi_parse_config, data, size);
     return 0;
 }

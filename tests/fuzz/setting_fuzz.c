@@ -36,6 +36,8 @@ static void value_check(char *value)
     }
     es_bin bytes;
     const es_term term = result.term;
+    if (!es_is_none(term) && !strchr(value, '%') && esi_setting_is_quoted(es_bytes(value, strlen(value))))
+        require(es_is_list(term));
     if (!es_is_none(term) &&
         (es_is_tuple(term) || es_is_map(term) || es_is_list(term) || es_get_bin(term, &bytes))) {
         value[strlen(value) - 1] = '\0';

@@ -3,6 +3,9 @@ foreach name : ['Sqlite', 'Postgres']
   test('sql/' + name.to_lower(), import('python').find_installation(), args: [files('test_sql.py'), sql_driver, name],
     suite: 'sql', env: test_env, timeout: 600)
 endforeach
+test('sql/settings', import('python').find_installation(),
+  args: [files('test_settings.py'), executable('sql_settings', 'settings.c', dependencies: engset_sql_dep, override_options: unoptimized)],
+  suite: 'sql', env: test_env, timeout: test_timeout)
 if cmocka.found()
   # mallinfo2() counts the free blocks in each thread's cache as used, and SQLite runs on many threads.
   sql_env = test_env

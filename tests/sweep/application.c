@@ -167,6 +167,28 @@ SWEEP(es_setting_text, MAY_END)
     end();
 }
 
+SWEEP(esi_setting_find, MAY_END)
+{
+    es_term value = es_none();
+    begin();
+    EXPECT(es_application_load("below") == ES_OK);
+    if (is_done(TRY(esi_setting_find(NULL, "below", "port", &value))))
+        EXPECT(es_match(value, 5060));
+    es_drop(value);
+    end();
+}
+
+SWEEP(esi_setting_find_database, MAY_END)
+{
+    char *address = NULL;
+    begin();
+    EXPECT(es_application_set_env("below", r, "shop.db\r") == ES_OK);
+    if (is_done(TRY(esi_setting_find_database(NULL, "below", "r", &address))))
+        EXPECT(strcmp(address, "shop.db") == 0);
+    es_free(address);
+    end();
+}
+
 SWEEP(esi_application_set_env, MAY_END)
 {
     es_term value = es_none();

@@ -8,6 +8,23 @@ from release_node import SCRATCH, compiled, main
 import os_process
 
 FILE_BYTES_MAX = 16 << 20
+STRINGS = (
+    ('"a" % one\n "b"', '[97,98]'),
+    ('<<"a" "b", "c">>', 'abc'),
+    ('"""\n  a\n  """ "b"', '[97,98]'),
+    ('"""\n"""', '[]'),
+    ('<<"""\n a\n """>>', 'a'),
+    ('~"""  \n  a\\n\n\n   "b"\n  """', 'a\\n\n\n "b"'),
+    ('~"""\r\n\ta\r\n\r\n\tb\r\n\t"""', 'a\r\n\r\nb'),
+    ('~""""\n"""\n""""', '"""'),
+    ('~b"""\n a\\tb\n """', 'a\tb'),
+    ('~"ü\\t"', 'ü\t'),
+    ('~""', ''),
+    ('~b[a\\]]', 'a]'),
+    ('~B/a\\/', 'a\\'),
+    ('~s{\\t}', '[9]'),
+    ('~S<\\t>', '[92,116]'),
+)
 
 
 def saved(text: str, encoding: str = 'utf-8') -> str:
@@ -17,8 +34,8 @@ def saved(text: str, encoding: str = 'utf-8') -> str:
 
 
 class Settings(unittest.TestCase):
-    def read(self, *arguments: str, status: int = 0, **variables: str) -> bytes:
-        done = os_process.run(compiled('setting.c', package='engset'), *arguments, status=None, input=b'', text=False,
+    def read(self, *arguments: str, status: int = 0, program: str = 'setting.c', **variables: str) -> bytes:
+        done = os_process.run(compiled(program, package='engset'), *arguments, status=None, input=b'', text=False,
                               env={**os.environ, **variables})
         self.assertEqual(done.returncode, status, done.stderr)
         self.stderr = done.stderr
@@ -66,8 +83,8 @@ class Settings(unittest.TestCase):
 
     def test_a_malformed_term_is_an_error_that_names_the_setting(self) -> None:
         for text in '[sesame', ' {sesame,}', '\x85[sesame', '#{sesame}', '# {sesame', '"sesame', "'sesame", '<<"sesame">', '[a:b]', '%{a: sesame}', '“sesame”':
-            for said in self.read('--set', 'shop.name=' + text, status=1), self.read(status=1, SHOP_NAME=text):
-                self.assertIn(b': shop.name: ', said)
+            for said in self.read('--set', 'shop.port=' + text, status=1), self.read(status=1, SHOP_PORT=text):
+                self.assertIn(b': shop.port: ', said)
                 self.assertNotIn(b'sesame', said)
 
     def test_a_variable_sets_its_key(self) -> None:
@@ -78,6 +95,38 @@ class Settings(unittest.TestCase):
         self.assertEqual(self.read('--set', 'shop.name=2', SHOP_NAME='1'), b'2')
         self.assertEqual(self.read(SHOPNAME='1', SHOP_='1', shop_name='1', SHOP_LOG_FILE='/missing'), b'default')
         self.assertIn(b'without $', self.read('--set-env', 'shop.name=$OTHER', status=1))
+
+    def typed(self, *arguments: str, **options) -> str:
+        return self.read(*arguments, program='typed_setting.c', **options).decode()
+
+    def test_a_variable_that_is_read_as_a_string_keeps_its_text(self) -> None:
+        for text in '483920', '007', '1.10', '%k!', '{Zq', "'tis", '<<a', '{"type": "a"}', '[]', '[65]', '["a"]', '$"', 'a b', 'x.', 'Key\n':
+            self.assertEqual(self.typed(SHOP_NAME=text), '0 ' + text)
+            self.assertEqual(self.typed('--set-env', 'shop.name=OTHER', OTHER=text), '0 ' + text)
+            self.assertEqual(self.stderr, b'')
+        self.assertIn('must be a text', self.typed('--set', 'shop.name=2', status=1, SHOP_NAME='1'))
+
+    def test_a_quoted_variable_loses_its_quotes(self) -> None:
+        for text in '"007"', ' "007" ', "'007'", '<<"007">>':
+            self.assertEqual(self.typed(SHOP_NAME=text), '0 007')
+
+    def test_the_default_tells_whether_a_malformed_variable_is_an_error(self) -> None:
+        self.assertIn('SHOP_PEERS: shop.peers: error', self.typed(status=1, SHOP_PEERS='[a, b'))
+        self.assertEqual(self.read(SHOP_NAME='[sesame'), b'[sesame')
+        self.assertIn(b'shop.name: the value is not a term', self.stderr)
+        self.assertNotIn(b'sesame', self.stderr)
+
+    def test_a_switch_has_the_usual_spellings(self) -> None:
+        for value, texts in ('1', ('true', '1', 'TRUE', 'Yes', 'on', 'True\r')), ('0', ('false', '0', 'False', 'no', 'OFF')):
+            for text in texts:
+                self.assertEqual(self.typed(SHOP_DEBUG=text), value + ' default')
+        for text in '2', 'TRUER', 'o':
+            self.assertIn('must be true or false', self.typed(status=1, SHOP_DEBUG=text))
+
+    def test_a_carriage_return_is_dropped_or_reported(self) -> None:
+        for text, value in ('007\r', '007'), ('plum\r', 'plum'), ('\r', 'default'), ('Plum\r', 'Plum\r'):
+            self.assertEqual(self.typed(SHOP_NAME=text), '0 ' + value)
+            self.assertEqual(b'ends in a carriage return' in self.stderr, value.endswith('\r'))
 
     def test_the_variables_of_kubernetes_set_nothing(self) -> None:
         pod = {'KUBERNETES_SERVICE_HOST': '127.0.0.1', 'SHOP_SERVICE_HOST': '127.0.0.1'}
@@ -99,10 +148,39 @@ class Settings(unittest.TestCase):
     def test_a_sys_config_is_read(self) -> None:
         self.assertEqual(self.read('--config', saved('[{kernel, [{a, 1}]},\n {shop, []}, {shop, [{name, 81}]}].\n')), b'81')
         self.assertIn(b'has no application kernel', self.stderr)
-        for text, cause in (('[{shop, [{name, 1}, {a, 1}, {name, 2}]}]', b'shop.name: it is set twice'), ('["more.config"]', b'its own --config'),
+        for text, cause in (('[{shop, [{name, 1}, {a, 1}, {name, 2}]}]', b'shop.name: it is set twice'), ('["more.config"]', b'more.config cannot be read'),
                             ('[{shop, [name]}]', b'expected {Application, [{Key, Value}]}'), ('[{shop, []} | 1]', b'sys.config'),
                             ('[{shop, [{"name", 1}]}]', b'found "name"'), ('#{shop => #{"name" => 1}}', b'found "name"')):
             self.assertIn(cause, self.read('--config', saved(text), status=1))
+
+    def test_a_sys_config_includes_files_in_their_order(self) -> None:
+        base = pathlib.Path(SCRATCH.name) / 'base.config'
+        base.write_text('[{shop, [{name, 1}]}].')
+        for name in 'base', 'base.config', base:
+            self.assertEqual(self.read('--config', saved(f'[{{shop, [{{name, 2}}]}}, "{name}"].')), b'1')
+        self.assertEqual(self.read('--config', saved('["base", {shop, [{name, 2}]}].')), b'2')
+        self.assertIn(b'a=b.config: expected', self.read('--config', saved('["base", 1].'), status=1))
+        base.write_text('["base"].')
+        self.assertIn(b'base.config: an included file cannot include', self.read('--config', saved('["base"].'), status=1))
+
+    def test_a_file_has_the_strings_of_otp_27(self) -> None:
+        for text, expected in STRINGS:
+            self.assertEqual(self.value(text), expected.encode(), text)
+        for text, cause in (('"""a"""', b'a new line'), ('"""\na"""', b'to end this string'), ('"""\n a\n  """', b'line 2, column 1: expected the indent'),
+                            ('~x"a"', b'expected ~, ~b'), ('~(a', b'the end of a sigil'), ('~"a" "b"', b"expected ','")):
+            self.assertIn(cause, self.value(text, status=1))
+
+    def test_a_path_on_the_command_line_is_no_sigil(self) -> None:
+        self.assertEqual(self.read('--set', 'shop.name=~/data/'), b'~/data/')
+        self.assertEqual(self.read(SHOP_NAME='~/data/'), b'~/data/')
+
+    def test_a_placeholder_is_reported(self) -> None:
+        self.assertEqual(self.value('\n<<"sesame${TOKEN}">>'), b'sesame${TOKEN}')
+        self.assertIn(b'line 2: ${...} is not expanded', self.stderr)
+        self.assertNotIn(b'sesame', self.stderr)
+        self.assertIn(b'is not expanded', self.value('${PORT}', status=1))
+        self.assertEqual(self.value('[${] % "${TOKEN}"\n'), b'[123]')
+        self.assertEqual(self.stderr, b'')
 
     def test_a_misspelt_key_gets_a_warning(self) -> None:
         for key, meant in ('nme', 'name'), ('naem', 'name'), ('names', 'name'), ('nane', 'name'), ('Name', 'name'), ('wait', 'wait_ms'):

@@ -9,7 +9,6 @@
 #include "behaviour/why.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/service/lease.h"
-#include "cluster/service/mistyped.h"
 #include "supervise/application.h"
 
 ES_ATOMS(nodes, lease_ms, number_folder);
@@ -70,11 +69,9 @@ es_err esi_service_spec_check(const es_service_spec *spec)
 static es_term config_setting(const es_service_spec *spec, es_atom key)
 {
     es_term value = es_none();
-    const es_err error = spec->settings ? es_application_env(spec->settings, key, &value) : ES_ENOTFOUND;
+    const es_err error = esi_setting_find("services do", spec->settings, es_atom_text(key), &value);
     if (error != ES_OK && error != ES_ENOTFOUND)
         es_exit(es_am_system_limit);
-    if (error == ES_ENOTFOUND)
-        esi_setting_warn_if_mistyped("services do", spec->settings, key);
     return value;
 }
 

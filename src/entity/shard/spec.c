@@ -5,12 +5,9 @@
 #include <engset/logger.h>
 #include <string.h>
 #include "behaviour/part.h"
-#include "cluster/service/mistyped.h"
 #include "entity/row.h"
 #include "entity/shard/record.h"
 #include "supervise/spec.h"
-
-ES_ATOMS(database);
 
 enum { SHARDS_DEFAULT = 64 };
 
@@ -97,29 +94,11 @@ bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server
     return service->state_bytes && spec->server == server && spec->stored_version;
 }
 
-/* Checked here, since es_setting_text() would show a value that it refuses, and this one may have a
- * password. */
-static bool setting_is_text(es_term value)
-{
-    enum { SURROGATES = 0xd800 };
-    es_bin bytes;
-    if (es_get_bin(value, &bytes))
-        return bytes.size && !memchr(bytes.data, 0, bytes.size);
-    if (es_list_length(value) <= 0)
-        return false;
-    for (uint32_t character; es_match(value, ES_CONS(&character, &value));)
-        if (!character || character >= SURROGATES)
-            return false;
-    return es_is_nil(value);
-}
-
 es_err esi_entities_read_database(const es_entities_spec *spec, char **out)
 {
-    es_term value = es_none();
-    const es_err error = spec->settings ? es_application_env(spec->settings, database, &value) : ES_ENOTFOUND;
     *out = NULL;
+    const es_err error = esi_setting_find_database("services do", spec->settings, "database", out);
     if (error == ES_ENOTFOUND) {
-        esi_setting_warn_if_mistyped("services do", spec->settings, database);
         if (spec->database) {
             const size_t size = strlen(spec->database) + 1;
             *out = es_alloc(size);
@@ -128,15 +107,12 @@ es_err esi_entities_read_database(const es_entities_spec *spec, char **out)
         return ES_OK;
     }
     if (error != ES_OK)
-        return es_fail(ES_ENOMEM, "there is no memory to read its settings");
-    const bool is_text = setting_is_text(value);
-    es_drop(value);
-    if (!is_text)
-        return es_fail(ES_EINVAL, "database must be a text in quotes: a path, or \"postgresql://...\"");
-    if (!spec->stored_version) /* no error: the setting may be for another service */
+        return error == ES_EINVAL ? error : ES_ENOMEM;
+    if (!spec->stored_version) { /* no error: the setting may be for another service */
         es_log(ES_LOG_WARNING, "the entities of %s do not use %s.database: they have no .stored_version",
                spec->server->name, spec->settings);
-    else
-        *out = es_setting_text(spec->settings, "database");
+        es_free(*out);
+        *out = NULL;
+    }
     return ES_OK;
 }
