@@ -191,6 +191,48 @@ TEST(test_a_new_thread_takes_no_signal_that_main_has_blocked_since_the_start)
     assert_int_equal(mask_of_thread, PROGRAM_MASK | BIT(SIGTERM) | WRITE_SIGNALS);
 }
 
+static void restores_its_mask_beside_a_pending_signal(void)
+{
+    const long long own = mask_reported();
+    const sigset_t wanted = set_of(BIT(SIGUSR1));
+    EXPECT_INT(kill(getpid(), SIGUSR1), 0);
+    mask_change(SIG_SETMASK, own);
+    mask_change(SIG_BLOCK, BIT(SIGUSR1));
+    mask_change(SIG_SETMASK, own);
+    EXPECT_INT(sigtimedwait(&wanted, NULL, &(struct timespec){0}), SIGUSR1);
+}
+
+TEST(test_nor_does_a_process_that_restores_its_mask)
+{
+    const sighandler_t before = signal(SIGUSR1, SIG_DFL);
+    mask_change(SIG_UNBLOCK, PROGRAM_MASK);
+    play_started(restores_its_mask_beside_a_pending_signal, BIT(SIGUSR1));
+    mask_change(SIG_BLOCK, PROGRAM_MASK);
+    assert_ptr_equal(signal(SIGUSR1, before), SIG_DFL);
+}
+
+static volatile sig_atomic_t awaited_signal;
+
+static void notes_awaited_signal(int number)
+{
+    awaited_signal = number;
+}
+
+static void awaits_a_signal(void)
+{
+    const sigset_t none = set_of(0);
+    EXPECT_INT(kill(getpid(), SIGUSR1), 0);
+    EXPECT_INT(ppoll(NULL, 0, &(struct timespec){.tv_sec = 1}, &none), -1);
+    EXPECT_INT(awaited_signal, SIGUSR1);
+}
+
+TEST(test_but_a_wait_with_a_mask_takes_one_that_has_a_handler)
+{
+    const sighandler_t before = signal(SIGUSR1, notes_awaited_signal);
+    play_started(awaits_a_signal, BIT(SIGUSR1));
+    assert_ptr_equal(signal(SIGUSR1, before), notes_awaited_signal);
+}
+
 MASK_STORY(a_new_thread_has_the_mask_of_its_process, "RES-09")
 {
     thrd_t thread;

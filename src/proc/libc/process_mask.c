@@ -137,6 +137,20 @@ void esi_process_mask_end(esi_signal_set mask)
         esi_kernel_mask_change(SIG_SETMASK, mask);
 }
 
+/* Returns the reserved signals that have no handler. Only sigwait() or signalfd() can be meant to take them. */
+static esi_signal_set reserved_unhandled(void)
+{
+    esi_signal_set signals = atomic_load_explicit(&reserved, memory_order_relaxed) & node.blockable;
+    for (int number = 1; number < NSIG; number++) {
+        struct sigaction action;
+        if (!(signals & ESI_SIGNAL_BIT(number)) || sigaction(number, NULL, &action) != 0)
+            continue;
+        if (action.sa_handler != SIG_DFL && action.sa_handler != SIG_IGN)
+            signals &= ~ESI_SIGNAL_BIT(number);
+    }
+    return signals;
+}
+
 /* ---- a change ---- */
 
 static esi_signal_set mask_apply(int how, esi_signal_set set, esi_signal_set before)
@@ -156,7 +170,7 @@ static esi_signal_set mask_requested(int how, esi_signal_set set, esi_signal_set
     if (how == SIG_UNBLOCK) /* libraries block SIGPIPE around a write(), and then unblock it */
         return unlike_program | (set & ~(before & WRITE_SIGNALS));
     if (how == SIG_SETMASK && !set && !before) /* there is nothing to restore */
-        return ~WRITE_SIGNALS;
+        return ~(WRITE_SIGNALS | reserved_unhandled());
     return unlike_program;
 }
 
@@ -178,7 +192,8 @@ esi_signal_set esi_process_mask_change(int how, esi_signal_set set)
     const esi_signal_set kernel_before = esi_kernel_mask_change(how, for_kernel);
 
     /* A signal that was raised while the process blocked it is due now. */
-    const esi_signal_set due = before & ~after & withheld & ~WRITE_SIGNALS;
+    const esi_signal_set for_starter = atomic_load_explicit(&reserved, memory_order_relaxed);
+    const esi_signal_set due = before & ~after & withheld & ~(WRITE_SIGNALS | for_starter);
     if (due) {
         esi_kernel_mask_change(SIG_UNBLOCK, due);
         esi_kernel_mask_change(SIG_BLOCK, due);
@@ -226,8 +241,7 @@ const sigset_t *esi_process_mask_for_wait(const sigset_t *given, sigset_t *buffe
     if (!given || !esi_process_mask_applies())
         return given;
     const esi_signal_set withheld = mask_withheld(mask_of(mask_running_id()));
-    const esi_signal_set kept =
-        withheld & (WRITE_SIGNALS | atomic_load_explicit(&reserved, memory_order_relaxed));
+    const esi_signal_set kept = withheld & (WRITE_SIGNALS | reserved_unhandled());
     *buffer = *given;
     esi_signal_set_write(esi_signal_set_read(given) | kept, buffer);
     return buffer;

@@ -54,7 +54,7 @@ esi_signal_set esi_process_mask_expose(enum esi_mask_heir heir);
 void esi_process_mask_hide(esi_signal_set kernel_mask);
 
 /* Returns the mask for a call like ppoll(): `given`, which may be NULL, or a copy in `buffer` that also blocks those
- * signals. */
+ * signals. A signal of the starter that has a handler is left to `given`. */
 const sigset_t *esi_process_mask_for_wait(const sigset_t *given, sigset_t *buffer);
 
 /* A thread to which no mask applies has changed its mask in the kernel. */
