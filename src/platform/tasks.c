@@ -1,14 +1,16 @@
-/* platform/tasks.c - reads the numbers of tasks from /proc. */
+/* platform/tasks.c - asks the kernel about its tasks. */
 #include "platform/tasks.h"
 
 #include <ctype.h>
 #include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 /* The file has a line like "0.20 0.18 0.12 1/80 11206". Returns -1 without it. */
@@ -53,4 +55,13 @@ int64_t esi_tasks_left(int64_t max, int64_t enough)
         return max - of_machine;
     const int64_t of_user = tasks_of_user();
     return of_user < 0 ? -1 : MAX(max - of_user, 0);
+}
+
+bool esi_task_may_have_child(void)
+{
+    siginfo_t info;
+    if (prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != 0) /* a filter may kill for the call below */
+        return true;
+    const int result = waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT | __WALL | __WNOTHREAD);
+    return result == 0 || errno != ECHILD;
 }

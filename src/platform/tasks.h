@@ -2,10 +2,14 @@
 #ifndef PLATFORM_TASKS_H
 #define PLATFORM_TASKS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns how many more tasks this user may have under a limit of `max`. If at least `enough` are left, it may return
  * a smaller number that is still that large. Tasks that /proc hides are not counted. -1: it cannot be found out. */
 int64_t esi_tasks_left(int64_t max, int64_t enough);
+
+/* False: the calling thread is the parent of no OS process. */
+bool esi_task_may_have_child(void);
 
 #endif

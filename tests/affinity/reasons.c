@@ -1,6 +1,7 @@
 /* reasons.c - proves that a process has its thread to itself for each reason, and for no other (RES-11). */
 #include <ctype.h>
 #include <locale.h>
+#include <spawn.h>
 #include <stdio.h>
 #include "../boundary/plain.h"
 #include <sys/prctl.h>
@@ -266,9 +267,18 @@ static void forks_pinned(void)
     waits_for_go();
 }
 
-SERIAL_STORY(but_a_thread_that_has_forked_stays)
+static void spawns_pinned(void)
 {
-    const struct crowd forker = crowd_start(1, forks_pinned);
+    char name[] = "sleep", seconds[] = "1000";
+    es_pin();
+    EXPECT_INT(posix_spawnp(&child, name, NULL, NULL, (char *[]){name, seconds, NULL}, environ), 0);
+    forking_thread = gettid();
+    waits_for_go();
+}
+
+static void expect_parent_thread_to_stay(void (*starts_child)(void))
+{
+    const struct crowd forker = crowd_start(1, starts_child);
     const struct crowd others = crowd_start(CROWD, waits_pinned);
     crowd_finish(forker);
     crowd_finish(others);
@@ -277,6 +287,39 @@ SERIAL_STORY(but_a_thread_that_has_forked_stays)
     EXPECT_INT(waitpid(child, NULL, WNOHANG), 0);
     kill(child, SIGKILL);
     EXPECT_INT(waitpid(child, NULL, 0), child);
+}
+
+SERIAL_STORY(but_a_thread_that_has_forked_stays)
+{
+    expect_parent_thread_to_stay(forks_pinned);
+}
+
+PTHREAD_STORY(so_does_one_that_has_called_posix_spawn)
+{
+    expect_parent_thread_to_stay(spawns_pinned);
+}
+
+static void reaps_a_child_pinned(void)
+{
+    es_pin();
+    const pid_t pid = fork();
+    if (pid == 0)
+        _exit(0);
+    EXPECT_INT(waitpid(pid, NULL, 0), pid);
+    waits_for_go();
+}
+
+static void play_without_filter(void (*body)(void))
+{
+    if (prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != 0)
+        skip_since("under a system call filter the runtime does not ask for children");
+    play_with_pthreads(body);
+}
+
+STORY_WITH(it_exits_when_its_children_are_gone, 1, "", play_without_filter)
+{
+    crowd_finish(crowd_start(CROWD, reaps_a_child_pinned));
+    REPEAT_UNTIL(node_info().threads <= 3, es_sleep(10));
 }
 
 /* ---- streams. This test is the last: after it each wait of the program unwinds its stack ---- */

@@ -28,7 +28,7 @@
 static inline void play_with_pthreads(void (*body)(void))
 {
     if (ESI_TSAN)
-        skip_since("ThreadSanitizer defines the functions of pthreads, setlocale() and fopencookie() in the "
+        skip_since("ThreadSanitizer defines these functions of libc in the "
                    "program");
     play_with(body, &(es_options){.schedulers = 1});
 }

@@ -227,6 +227,8 @@ static esi_signal_set mask_harmful(esi_signal_set signals)
 
 esi_signal_set esi_process_mask_expose(enum esi_mask_heir heir)
 {
+    if (heir == ESI_HEIR_PROGRAM)
+        esi_worker_note_child();
     if (!esi_process_mask_applies())
         return NOT_EXPOSED;
     const struct esi_process_mask mask = mask_of(mask_running_id());

@@ -66,18 +66,10 @@ const struct esi_layer esi_fork_layer = {
     .rows = fork_rows,
 };
 
-/* The kernel sends the signal of PR_SET_PDEATHSIG when the thread exits that has forked. */
-static void before_the_fork(void)
-{
-    struct esi_worker *w = esi_worker_self();
-    if (w)
-        w->has_forked = true;
-}
-
 static void fork_install(void)
 {
     /* Without memory for this, a copy that calls the runtime gets no error message. */
-    (void)pthread_atfork(before_the_fork, NULL, in_the_copy);
+    (void)pthread_atfork(esi_worker_note_child, NULL, in_the_copy);
 }
 
 bool esi_fork_is_child(void)

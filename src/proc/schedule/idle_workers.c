@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "platform/clock.h"
 #include "platform/priority.h"
+#include "platform/tasks.h"
 #include "proc/affinity/affinity.h"
 #include "proc/affinity/dedicated.h"
 #include "proc/schedule/scheduler.h"
@@ -103,7 +104,7 @@ static bool worker_is_surplus(const struct esi_worker *w, bool has_lingered)
 {
     if (w->idle == ESI_IDLE_RESERVED)
         return !esi_worker_has_residents(w);
-    return w->idle == ESI_IDLE_SPARE && has_lingered && !w->has_forked &&
+    return w->idle == ESI_IDLE_SPARE && has_lingered && !w->may_be_parent &&
            atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) > SPARES_KEPT;
 }
 
@@ -123,10 +124,12 @@ struct esi_process *esi_worker_await_scheduler(struct esi_worker *w)
     if (!w->lent && w->idle == ESI_IDLE_NOT)
         idle_enter(w, &esi_node.schedulers[0]);
     if (!w->lent && !worker_is_surplus(w, false)) {
-        const bool may_exit = w->idle == ESI_IDLE_SPARE && !w->has_forked;
+        const bool may_exit = w->idle == ESI_IDLE_SPARE;
         pthread_mutex_unlock(&esi_node.lock);
         has_lingered =
             !esi_park_wait(&w->park, may_exit ? esi_clock_now_ns() + SPARE_LINGERS_NS : ESI_NO_DEADLINE);
+        if (has_lingered && w->may_be_parent)
+            w->may_be_parent = esi_task_may_have_child();
         pthread_mutex_lock(&esi_node.lock);
     }
     if (worker_is_surplus(w, has_lingered))

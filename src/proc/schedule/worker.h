@@ -210,7 +210,7 @@ struct esi_worker {
     struct esi_list in_spares; /* while idle or retired; guarded by the node's lock */
     bool has_long_slices;      /* guarded by `handover` */
     bool is_sleeping;
-    bool has_forked;      /* only the worker uses it */
+    bool may_be_parent;   /* of an OS process; only the worker uses it */
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
     uint64_t retire_retry_ns; /* retire.c; only the worker uses it */
     /* It waits until the watchdog has started a successor, and passes it the two fields below: route.h. */
@@ -306,6 +306,14 @@ extern __thread struct esi_worker *esi_this_worker
 static inline struct esi_worker *esi_worker_here(void)
 {
     return esi_this_worker;
+}
+
+/* The calling thread starts an OS process. The kernel sends that its PR_SET_PDEATHSIG when this thread exits. */
+static inline void esi_worker_note_child(void)
+{
+    struct esi_worker *worker = esi_worker_self();
+    if (worker)
+        worker->may_be_parent = true;
 }
 
 /* From now on the calling thread is this worker; NULL: none. */
