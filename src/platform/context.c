@@ -46,6 +46,13 @@ static struct floating_point floating_point_control(void)
     return control;
 }
 
+void esi_context_load_control(uint64_t control)
+{
+    struct floating_point words;
+    memcpy(&words, &control, sizeof words);
+    __asm__ volatile("ldmxcsr %0\n\tfnclex\n\tfldcw %1" : : "m"(words.mxcsr), "m"(words.x87_control));
+}
+
 #elif defined(__aarch64__)
 
 struct floating_point {
@@ -78,6 +85,11 @@ static struct floating_point floating_point_control(void)
     return control;
 }
 
+void esi_context_load_control(uint64_t control)
+{
+    __asm__ volatile("msr fpcr, %0\n\tmsr fpsr, xzr" : : "r"(control));
+}
+
 #else
 #error "no context switch for this machine: configure with -Dcontext=ucontext"
 #endif
@@ -89,6 +101,14 @@ static __thread struct floating_point of_thread
 void esi_context_init_thread(void)
 {
     of_thread = floating_point_control();
+}
+
+/* On both machines the control is in the first word. */
+uint64_t esi_context_thread_control(void)
+{
+    uint64_t control;
+    memcpy(&control, &of_thread, sizeof control);
+    return control;
 }
 
 void esi_context_inherit(void *made)

@@ -20,6 +20,10 @@ void esi_context_switch(void **from, void *to);
  * the default control. */
 void esi_context_init_thread(void);
 
+/* Returns that control, for esi_context_load_control() in any thread. The latter also clears the exception flags. */
+uint64_t esi_context_thread_control(void);
+void esi_context_load_control(uint64_t control);
+
 /* Prepares an unused stack, so that the first switch to the result calls `entry(argument)`. The stack is
  * [low, high), `high` 16-aligned. `entry` returns the address of the stack pointer with which the thread
  * continues; that stack pointer is what would be the second argument of a switch. This stack is then left for

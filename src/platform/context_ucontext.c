@@ -22,6 +22,16 @@ void esi_context_init_thread(void)
 {
 }
 
+uint64_t esi_context_thread_control(void)
+{
+    return 0;
+}
+
+void esi_context_load_control(uint64_t control)
+{
+    (void)control;
+}
+
 void esi_context_inherit(void *made)
 {
     (void)made;

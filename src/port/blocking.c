@@ -22,6 +22,7 @@
 #include "base/fnv.h"
 #include "base/map.h"
 #include "platform/clock.h"
+#include "platform/context.h"
 #include "platform/thread.h"
 #include "proc/libc/process_mask.h"
 #include "proc/node/hooks.h"
@@ -254,9 +255,9 @@ static struct job *next_job(enum esi_job_kind last)
     }
 }
 
-static void blocking_thread_main(void *unused)
+/* Each job begins with the floating-point `control` of a new process. */
+static void blocking_thread_main(void *control)
 {
-    (void)unused;
     enum esi_job_kind last = ESI_JOB_KINDS; /* none */
     pthread_detach(pthread_self());
     esi_process_mask_adopt_thread();
@@ -264,6 +265,7 @@ static void blocking_thread_main(void *unused)
     pool.starting--;
     for (struct job *job; (job = next_job(last));) {
         last = job->kind;
+        esi_context_load_control((uintptr_t)control);
         run_job(job);
     }
     pthread_cond_broadcast(&pool.ended);
@@ -287,7 +289,8 @@ static bool thread_add(void)
     struct esi_thread thread;
     pool.starting++;
     pthread_mutex_unlock(&pool.lock);
-    es_err error = esi_thread_open(blocking_thread_main, NULL, "engset-blocking", NULL, &thread);
+    void *control = (void *)(uintptr_t)esi_context_thread_control();
+    es_err error = esi_thread_open(blocking_thread_main, control, "engset-blocking", NULL, &thread);
     pthread_mutex_lock(&pool.lock);
     if (error == ES_OK)
         return true;

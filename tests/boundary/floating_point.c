@@ -98,6 +98,23 @@ STORY(the_rounding_mode_reaches_a_big_stack_and_no_new_process, "RES-10")
     EXPECT_INT(es_on_big_stack(1 << 20, rounds_upward, NULL), ES_OK);
 }
 
+static void job_checks_and_changes_its_environment(void *unused)
+{
+    (void)unused;
+    rounds_to_nearest();
+    finds_no_flag();
+    divides();
+    divides_long();
+    EXPECT_INT(fesetround(FE_DOWNWARD), 0);
+}
+
+SERIAL_STORY(a_blocking_job_inherits_nothing_from_a_process_or_another_job)
+{
+    EXPECT_INT(fesetround(FE_UPWARD), 0);
+    for (int i = 0; i < 3; i++)
+        EXPECT_INT(es_blocking(job_checks_and_changes_its_environment, &(char){0}, 1, ES_INFINITY), ES_OK);
+}
+
 TEST(test_the_programs_loop_keeps_its_own_flags)
 {
     feclearexcept(FE_ALL_EXCEPT);
