@@ -25,6 +25,17 @@ ES_API void esi_cleanup_push(void *buffer);
 ES_API void esi_cleanup_pop(void *buffer);
 ES_API ES_NORETURN void esi_cleanup_next(void *buffer);
 
+/* The block of pthread_cleanup_push() with -fexceptions. */
+struct esi_cleanup {
+    void (*handler)(void *);
+    void *argument;
+    int runs_at_end;
+    /* Not first: glibc takes a record at the stack pointer for one of a frame that is already unwound. */
+    struct _pthread_cleanup_buffer record;
+};
+ES_API void esi_cleanup_begin(struct esi_cleanup *block);
+ES_API void esi_cleanup_end(struct esi_cleanup *block);
+
 ES_END_DECLS
 
 #if !defined(ES_NO_MARK) && !defined(__cplusplus)
@@ -41,49 +52,16 @@ ES_END_DECLS
 #pragma GCC system_header /* an inner block shadows the variable of an outer one */
 #endif
 
-struct esi_cleanup {
-    __pthread_unwind_buf_t buffer;
-    void (*handler)(void *);
-    void *argument;
-    volatile int is_open; /* the handler is due if the block is left abruptly */
-    int runs_at_end;
-};
-
-static __inline__ void esi_cleanup_end(struct esi_cleanup *block)
-{
-    if (!block->is_open)
-        return;
-    block->is_open = 0;
-    esi_cleanup_pop(&block->buffer);
-    if (block->runs_at_end)
-        block->handler(block->argument);
-}
-
-static __inline__ ES_NORETURN void esi_cleanup_unwind(struct esi_cleanup *block)
-{
-    const int was_open = block->is_open;
-    block->is_open = 0;
-    if (was_open)
-        block->handler(block->argument);
-    esi_cleanup_next(&block->buffer);
-}
-
 #undef pthread_cleanup_push
 #undef pthread_cleanup_pop
 /* clang-format off */
 /* With -fexceptions glibc's macros leave the handler to the unwinder. The exit of a process does not use that, and it
  * misses a cancellation where the compiler expects no exception. These macros serve all three. */
-#define pthread_cleanup_push(routine, arg)                                              \
-    do {                                                                                \
-        struct esi_cleanup esi_cleanup_block __attribute__((cleanup(esi_cleanup_end))); \
-        esi_cleanup_block.is_open = 0;                                                  \
-        esi_cleanup_block.handler = (routine);                                          \
-        esi_cleanup_block.argument = (arg);                                             \
-        if (__sigsetjmp_cancel(esi_cleanup_block.buffer.__cancel_jmp_buf, 0))           \
-            esi_cleanup_unwind(&esi_cleanup_block);                                     \
-        esi_cleanup_push(&esi_cleanup_block.buffer);                                    \
-        esi_cleanup_block.runs_at_end = 1;                                              \
-        esi_cleanup_block.is_open = 1;                                                  \
+#define pthread_cleanup_push(routine, arg)                                                 \
+    do {                                                                                   \
+        struct esi_cleanup esi_cleanup_block __attribute__((cleanup(esi_cleanup_end))) = { \
+            (routine), (arg), 1, {0, 0, 0, 0}};                                            \
+        esi_cleanup_begin(&esi_cleanup_block);                                             \
         do {
 #define pthread_cleanup_pop(execute)               \
             do { } while (0); /* for a label */    \

@@ -212,6 +212,28 @@ TEST(test_a_handler_runs_when_a_plain_thread_is_cancelled_anywhere)
     assert_int_equal(notes, 1);
 }
 
+#ifdef __EXCEPTIONS
+static void *exits_between_cleanups(void *unused)
+{
+    pthread_cleanup_push(note, three);
+    es_defer(note, two);
+    pthread_cleanup_push(note, one);
+    pthread_exit(NULL);
+    pthread_cleanup_pop(0);
+    pthread_cleanup_pop(0);
+    return unused;
+}
+
+TEST(test_a_plain_thread_runs_each_cleanup_of_a_frame_once)
+{
+    pthread_t thread;
+    notes = 0;
+    assert_int_equal(pthread_create(&thread, NULL, exits_between_cleanups, NULL), 0);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(notes, 123);
+}
+#endif
+
 int main(void)
 {
     return run_all_tests(make_folder, remove_folder);

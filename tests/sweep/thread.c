@@ -19,6 +19,20 @@ SWEEP(esi_cleanup_push, MAY_END)
     esi_cleanup_pop(&buffer);
 }
 
+SWEEP(esi_cleanup_begin, MAY_END)
+{
+    struct esi_cleanup block = {0};
+    TRY_VOID(esi_cleanup_begin(&block));
+    esi_cleanup_end(&block);
+}
+
+SWEEP(esi_cleanup_end, TAKES_NOTHING)
+{
+    struct esi_cleanup block = {0};
+    esi_cleanup_begin(&block);
+    TRY_VOID(esi_cleanup_end(&block));
+}
+
 SWEEP(esi_cleanup_pop, TAKES_NOTHING)
 {
     __pthread_unwind_buf_t buffer;

@@ -4,7 +4,7 @@
  * buffer into a list of the thread. Code that jumps to that place runs the handler, and calls
  * __pthread_unwind_next() after it. A process may change its thread at each wait, so it needs a list of
  * its own. Here each buffer is an es_defer(), whose record is in the words of the buffer that glibc
- * reserves for the owner of the list. */
+ * reserves for the owner of the list. With -fexceptions the header has its own macros, which need no jump. */
 
 /* With -fexceptions <pthread.h> does not declare the functions that a program without that flag calls. */
 #undef __EXCEPTIONS
@@ -65,6 +65,52 @@ void esi_cleanup_next(void *buffer)
     es_pthread_exit(NULL);
 }
 
+/* glibc exports these, and no longer declares them. A cancellation runs such a record after it has unwound the frame,
+ * so only if the compiler has emitted no cleanup for that place. */
+void _pthread_cleanup_push(struct _pthread_cleanup_buffer *buffer, void (*handler)(void *), void *argument);
+void _pthread_cleanup_pop(struct _pthread_cleanup_buffer *buffer, int execute);
+
+/* As leaves_handler_alone(), for a struct esi_cleanup. */
+static void leaves_block_alone(void *block)
+{
+    esi_assert(block != NULL);
+}
+
+static struct esi_defer *record_of_block(struct esi_cleanup *block)
+{
+    _Static_assert(sizeof block->record >= sizeof(struct esi_defer), "the record fits");
+    return (struct esi_defer *)(void *)&block->record;
+}
+
+/* Both ways may lead here if a sanitizer has moved the block off the stack. */
+static void block_run_once(void *given)
+{
+    struct esi_cleanup *block = given;
+    const bool is_due = block->runs_at_end;
+    block->runs_at_end = false;
+    if (is_due)
+        block->handler(block->argument);
+}
+
+void esi_cleanup_begin(struct esi_cleanup *block)
+{
+    if (!is_process()) {
+        _pthread_cleanup_push(&block->record, block_run_once, block);
+        return;
+    }
+    *record_of_block(block) = (struct esi_defer){NULL, leaves_block_alone, block};
+    esi_defer_push(record_of_block(block));
+}
+
+void esi_cleanup_end(struct esi_cleanup *block)
+{
+    if (is_process())
+        esi_defer_run(record_of_block(block));
+    else
+        _pthread_cleanup_pop(&block->record, 0);
+    block_run_once(block);
+}
+
 /* Jumps to the handler, which runs there. Does nothing if the buffer is on another stack than the current
  * one: es_on_big_stack(). */
 static void go_to_handler(struct esi_process *self, void *given)
@@ -88,6 +134,10 @@ static void leave_blocks(struct esi_process *self)
         if (defer.function == leaves_handler_alone) {
             go_to_handler(self, defer.argument);
             continue;
+        }
+        if (defer.function == leaves_block_alone) {
+            const struct esi_cleanup *block = defer.argument;
+            defer = (struct esi_defer){NULL, block->handler, block->argument};
         }
         esi_leave();
         defer.function(defer.argument);
