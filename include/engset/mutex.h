@@ -7,7 +7,7 @@
  *     table.count++;
  *     es_mutex_unlock(&lock);
  *
- * A pthread_mutex_t is not for processes: it blocks the thread, and stays locked when its owner ends. */
+ * A pthread_mutex_t takes a thread for each process that waits, and stays locked when its owner ends. */
 #ifndef ENGSET_MUTEX_H
 #define ENGSET_MUTEX_H
 
