@@ -180,11 +180,11 @@ es_err esi_application_set_secret(const char *name, es_atom key, es_bin text)
     return error == ES_OK ? verdict(name, answer, NULL) : error;
 }
 
-es_err esi_application_set_variable(const char *name, es_atom key, es_term value, es_bin text)
+es_err esi_application_set_variable(const char *name, es_atom key, es_term value, es_bin text, bool is_hidden)
 {
     es_term reply = es_none();
-    const es_err error = application_ask(ES_TUPLE(set_variable, application_atom_of(name), key, value, text),
-                                         ES_INFINITY, &reply);
+    const es_err error = application_ask(
+        ES_TUPLE(set_variable, application_atom_of(name), key, value, text, is_hidden), ES_INFINITY, &reply);
     return error == ES_OK ? verdict(name, reply, NULL) : error;
 }
 

@@ -39,8 +39,10 @@ ES_NORETURN void esi_program_fail(const char *what);
 /* As es_application_set_env(), with a binary that no error shows. */
 es_err esi_application_set_secret(const char *name, es_atom key, es_bin text);
 
-/* As es_application_set_env(), for a `value` that was made of the `text` of an environment variable. */
-es_err esi_application_set_variable(const char *name, es_atom key, es_term value, es_bin text);
+/* As es_application_set_env(), for a `value` that was made of the `text` of an environment variable. With
+ * `is_hidden` it counts as a secret. */
+es_err esi_application_set_variable(const char *name, es_atom key, es_term value, es_bin text,
+                                    bool is_hidden);
 
 struct esi_setting {
     es_term value;

@@ -643,6 +643,7 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     es_term value, variable = es_from_atom(es_am_undefined);
     es_pid pid;
     int64_t type;
+    bool is_hidden;
     unload_closed(c);
     if (es_match(request, ES_TUPLE(es_am_start, &name, &type)))
         return controller_start(c, name, type, from);
@@ -662,8 +663,8 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
         return set_setting(c, name, key, value, variable, false);
     if (es_match(request, ES_TUPLE(set_secret, &name, &key, &value)))
         return set_setting(c, name, key, value, variable, true);
-    if (es_match(request, ES_TUPLE(set_variable, &name, &key, &value, &variable)))
-        return set_setting(c, name, key, value, variable, false);
+    if (es_match(request, ES_TUPLE(set_variable, &name, &key, &value, &variable, &is_hidden)))
+        return set_setting(c, name, key, value, variable, is_hidden);
     if (es_match(request, ES_TUPLE(misspelt, &name, &key)))
         return REPLY(setting_find_misspelt(app_named(c, name), es_atom_text(key)));
     if (es_match(request, ES_TUPLE(is_secret, &name, &key)))

@@ -195,14 +195,31 @@ es_err esi_setting_find(const char *reader, const char *name, const char *key, e
     return is_set ? ES_OK : ES_ENOTFOUND;
 }
 
+/* These words mean that there is no database, and a term or a malformed one names no file either. */
+static bool database_is_no_name(const struct esi_setting *setting, const char *address)
+{
+    static const char *const words[] = {"undefined", "nil", "null", "none", "false", "true"};
+    for (size_t i = 0; es_is_atom(setting->value) && i < sizeof words / sizeof *words; i++) {
+        if (strcmp(address, words[i]) == 0)
+            return true;
+    }
+    es_bin variable;
+    if (!es_get_bin(setting->variable, &variable))
+        return false;
+    const bool is_verbatim = strlen(address) >= variable.size;
+    return is_verbatim && esi_setting_must_be_term(address);
+}
+
 /* Returns the address that the user has meant, or NULL. A URI keeps its line end: no connection creates a database,
  * and the server may have one with that name. */
 static char *database_new_address(const struct esi_setting *setting)
 {
-    if (es_is(setting->value, es_am_undefined))
-        return NULL;
     char *address = esi_setting_new_text(setting_get_text(setting));
-    if (address && !strstr(address, "://"))
+    if (!address || database_is_no_name(setting, address)) {
+        es_free(address);
+        return NULL;
+    }
+    if (!strstr(address, "://"))
         address[esi_setting_line_length(address)] = '\0';
     return address;
 }
@@ -233,9 +250,10 @@ es_err esi_setting_find_database(const char *reader, const char *name, const cha
     if (misnamed) {
         const int length = (int)esi_setting_line_length(misnamed);
         es_log(ES_LOG_WARNING,
-               "%s.%s: using the existing database \"%.*s\"%s. Stop the node, and rename its files to %s",
-               name, key, length, misnamed, misnamed[length] ? ", whose name ends in a line break" : "",
-               address ? address : "the default name");
+               "%s.%s: using the existing database \"%.*s\"%s. It may be a second one that was created by "
+               "mistake. "
+               "Stop the node, check which file has your data, and correct the setting",
+               name, key, length, misnamed, misnamed[length] ? ", whose name ends in a line break" : "");
         es_free(address);
         address = misnamed;
     }

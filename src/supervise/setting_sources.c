@@ -171,17 +171,26 @@ static const char *variable_get(const char *name)
     return text && esi_setting_line_length(text) > 0 ? text : NULL;
 }
 
+/* An atom often stands for a missing value. A string cannot be told from a list of small integers. */
+static bool default_may_be_string(es_term value)
+{
+    if (es_is_none(value) || es_is_atom(value))
+        return true;
+    for (uint8_t character; es_match(value, ES_CONS(&character, &value));) {
+        if (character < ' ')
+            return false;
+    }
+    return es_is_nil(value);
+}
+
 /* The variable is a malformed term, or a string such as a password. Its default tells which. */
 static void variable_check_malformed(struct reader *r, const struct assignment *a, es_term by_default)
 {
-    const bool has_type = !es_is_none(by_default) && !es_is_atom(by_default) && !es_is_nil(by_default);
-    char *text = esi_setting_new_text(by_default);
-    const bool is_text = text != NULL;
-    es_free(text);
-    if (!has_type)
+    es_bin bytes;
+    if (default_may_be_string(by_default))
         reader_warn(r, "%s.%s: the value is not a term, so it is read as a string (%s)", a->application,
                     es_atom_text(a->key), es_last_detail());
-    else if (!is_text)
+    else if (!es_get_bin(by_default, &bytes))
         reader_fail(r, a);
 }
 
@@ -194,16 +203,17 @@ static void value_set_from_variable(struct reader *r, const struct assignment *a
     const bool must_be_term = esi_setting_must_be_term(a->text);
     const bool would_be_cut = strchr(a->text, '%') || last == '.';
     es_term value = would_be_cut && !must_be_term ? es_none() : value_parse(r, a);
+    const bool is_malformed = es_is_none(value) && must_be_term;
+    if (is_malformed)
+        variable_check_malformed(r, a, by_default);
     if (es_is_none(value)) {
-        if (must_be_term)
-            variable_check_malformed(r, a, by_default);
         if (last == '\r')
             reader_warn(r, "%s.%s: the value ends in a carriage return: save its file with LF line ends",
                         a->application, es_atom_text(a->key));
         value = es_keep(a->text);
     }
     const es_bin text = es_bytes(a->text, esi_setting_line_length(a->text));
-    if (esi_application_set_variable(a->application, a->key, value, text) != ES_OK)
+    if (esi_application_set_variable(a->application, a->key, value, text, is_malformed) != ES_OK)
         esi_program_fail(r->source);
     es_drop(value);
     reader_warn_if_misspelt(r, a);
@@ -436,6 +446,15 @@ static char *config_find_included(const struct reader *r, const char *name)
     return path;
 }
 
+/* A stray string may be a URI with a password. */
+static ES_NORETURN void config_reject_include(const struct reader *r, es_term name, const char *cause)
+{
+    char shown[120];
+    esi_setting_print(shown, sizeof shown, name);
+    es_fail(ES_EINVAL, "%s cannot be included: %s", shown, cause);
+    esi_program_fail(r->source);
+}
+
 static void config_read_file(struct reader *r, const char *path, bool is_included)
 {
     r->source = path;
@@ -452,12 +471,12 @@ static void config_read_file(struct reader *r, const char *path, bool is_include
             config_read_entry(r, entry);
             continue;
         }
-        if (is_included) {
-            es_fail(ES_ESYNTAX, "an included file cannot include another: move \"%s\" to the main file",
-                    name);
-            esi_program_fail(path);
-        }
+        if (is_included)
+            config_reject_include(r, entry, "only the file of --config may include others");
         char *included = config_find_included(r, name);
+        if (access(included, F_OK) != 0)
+            config_reject_include(
+                r, entry, "there is no such .config file beside this one or in the working directory");
         config_read_file(r, included, true);
         r->source = path;
         es_free(included);

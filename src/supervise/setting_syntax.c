@@ -102,6 +102,8 @@ bool esi_setting_get_switch(es_bin value, bool *out)
     static const struct {
         const char *on, *off;
     } words[] = {{"true", "false"}, {"yes", "no"}, {"on", "off"}, {"1", "0"}};
+    while (value.size > 0 && value.data[value.size - 1] <= ' ')
+        value.size--;
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
         *out = value_is_word(value, words[i].on);
         if (*out || value_is_word(value, words[i].off))

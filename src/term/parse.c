@@ -303,6 +303,8 @@ static bool append_triple_quoted(struct parser *p, bool has_escapes)
             return fail_here(p, "expected the indentation of the closing \"\"\"");
         if (is_indented)
             p->at += indent;
+        if (has_escapes && p->at + 1 == end && peek(p) == '\\') /* it escapes the line end that is removed */
+            break;
         if (p->at < end && !append_character(p, has_escapes))
             return false;
     }
@@ -322,6 +324,8 @@ static bool read_strings(struct parser *p)
                 : accept(p, "\"") && append_quoted(p, '"', true, "expected \" at the end of a string");
         if (!is_read)
             return false;
+        if (p->is_config && peek(p) == '"')
+            return fail_here(p, "expected a blank between two strings; write a quote as \\\"");
         skip_space(p);
     } while (p->is_config && peek(p) == '"');
     p->start = start;

@@ -36,7 +36,7 @@ class Settings(unittest.TestCase):
         self.assertEqual(self.written('--set', 'shop.database=undefined'), ['default.db'])
 
     def test_a_database_that_has_such_a_name_is_still_used(self):
-        for name in 'data.db\r', 'undefined':
+        for name in 'data.db\r', 'undefined', 'none':
             self.assertEqual(self.written(existing=['data.db', name], SHOP_DATABASE=name), [name])
             self.assertIn(f'using the existing database "{name.strip()}"', self.log)
 
@@ -44,6 +44,11 @@ class Settings(unittest.TestCase):
         self.assertEqual(self.written('--set', 'shop.databse=sesame.db'), ['default.db'])
         self.assertIn('shop.databse: did you mean shop.database?', self.log)
         self.assertNotIn('sesame', self.log)
+
+    def test_no_file_is_named_after_a_mistake(self):
+        for text in 'none', 'nil', 'false', '[]', '{sqlite, "a.db"}', '"a.db', ' ':
+            self.assertEqual(self.written(status=1, SHOP_DATABASE=text), [])
+        self.assertEqual(self.written(SHOP_DATABASE='"[a]"'), ['[a]'])
 
     def test_another_term_is_rejected_and_not_shown(self):
         self.assertEqual(self.written('--set', 'shop.database={sesame}', status=1), [])

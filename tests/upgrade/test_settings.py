@@ -20,6 +20,8 @@ STRINGS = (
     ('~b"""\n a\\tb\n """', 'a\tb'),
     ('~"ü\\t"', 'ü\t'),
     ('~""', ''),
+    ('~b"""\n a\\\n """', 'a'),
+    *((f'~{opening}a{closing}', 'a') for opening, closing in ('()', '||', "''", '``', '##')),
     ('~b[a\\]]', 'a]'),
     ('~B/a\\/', 'a\\'),
     ('~s{\\t}', '[9]'),
@@ -112,12 +114,16 @@ class Settings(unittest.TestCase):
 
     def test_the_default_tells_whether_a_malformed_variable_is_an_error(self) -> None:
         self.assertIn('SHOP_PEERS: shop.peers: error', self.typed(status=1, SHOP_PEERS='[a, b'))
+        self.assertIn('shop.ports: error', self.typed(status=1, SHOP_PORTS='[80'))
+        self.assertNotIn('sesame', self.typed(status=1, SHOP_DEBUG='[sesame'))
+        self.typed(SHOP_OWNER='[a', SHOP_OTHER='[a')
+        self.assertEqual(self.stderr.count(b'is not a term'), 2)
         self.assertEqual(self.read(SHOP_NAME='[sesame'), b'[sesame')
         self.assertIn(b'shop.name: the value is not a term', self.stderr)
         self.assertNotIn(b'sesame', self.stderr)
 
     def test_a_switch_has_the_usual_spellings(self) -> None:
-        for value, texts in ('1', ('true', '1', 'TRUE', 'Yes', 'on', 'True\r')), ('0', ('false', '0', 'False', 'no', 'OFF')):
+        for value, texts in ('1', ('true', '1', 'TRUE', 'Yes', 'on ', 'True\r')), ('0', ('false', '0', 'False', 'no', 'OFF')):
             for text in texts:
                 self.assertEqual(self.typed(SHOP_DEBUG=text), value + ' default')
         for text in '2', 'TRUER', 'o':
@@ -148,7 +154,7 @@ class Settings(unittest.TestCase):
     def test_a_sys_config_is_read(self) -> None:
         self.assertEqual(self.read('--config', saved('[{kernel, [{a, 1}]},\n {shop, []}, {shop, [{name, 81}]}].\n')), b'81')
         self.assertIn(b'has no application kernel', self.stderr)
-        for text, cause in (('[{shop, [{name, 1}, {a, 1}, {name, 2}]}]', b'shop.name: it is set twice'), ('["more.config"]', b'more.config cannot be read'),
+        for text, cause in (('[{shop, [{name, 1}, {a, 1}, {name, 2}]}]', b'shop.name: it is set twice'), ('["more.config"]', b'a=b.config: "more.config" cannot be included'),
                             ('[{shop, [name]}]', b'expected {Application, [{Key, Value}]}'), ('[{shop, []} | 1]', b'sys.config'),
                             ('[{shop, [{"name", 1}]}]', b'found "name"'), ('#{shop => #{"name" => 1}}', b'found "name"')):
             self.assertIn(cause, self.read('--config', saved(text), status=1))
@@ -161,13 +167,23 @@ class Settings(unittest.TestCase):
         self.assertEqual(self.read('--config', saved('["base", {shop, [{name, 2}]}].')), b'2')
         self.assertIn(b'a=b.config: expected', self.read('--config', saved('["base", 1].'), status=1))
         base.write_text('["base"].')
-        self.assertIn(b'base.config: an included file cannot include', self.read('--config', saved('["base"].'), status=1))
+        self.assertIn(b'base.config: "base" cannot be included', self.read('--config', saved('["base"].'), status=1))
+
+    def test_an_included_file_is_looked_for_in_the_working_directory_last(self) -> None:
+        beside, current = pathlib.Path(SCRATCH.name, 'near.config'), pathlib.Path(SCRATCH.name, 'current')
+        current.mkdir()
+        (current / 'near.config').write_text('[{shop, [{name, 1}]}].')
+        command = compiled('setting.c', package='engset'), '--config', saved('["near"].')
+        self.assertEqual(os_process.run(*command, cwd=current).stdout, '1')
+        beside.write_text('[{shop, [{name, 2}]}].')
+        self.assertEqual(os_process.run(*command, cwd=current).stdout, '2')
+        self.assertNotIn(b'sesame', self.read('--config', saved('["postgresql://u:sesame@h/d"].'), status=1))
 
     def test_a_file_has_the_strings_of_otp_27(self) -> None:
         for text, expected in STRINGS:
             self.assertEqual(self.value(text), expected.encode(), text)
         for text, cause in (('"""a"""', b'a new line'), ('"""\na"""', b'to end this string'), ('"""\n a\n  """', b'line 2, column 1: expected the indent'),
-                            ('~x"a"', b'expected ~, ~b'), ('~(a', b'the end of a sigil'), ('~"a" "b"', b"expected ','")):
+                            ('"a""b"', b'a blank between'), ('~x"a"', b'expected ~, ~b'), ('~(a', b'the end of a sigil'), ('~"a" "b"', b"expected ','")):
             self.assertIn(cause, self.value(text, status=1))
 
     def test_a_path_on_the_command_line_is_no_sigil(self) -> None:

@@ -167,6 +167,8 @@ SIMULATED_STORY(a_mistyped_key_gets_a_warning_without_its_value, "")
     EXPECT(strstr(warning_for("lease-ms"), "bank.lease_ms?"));
     EXPECT(strstr(warning_for("nodse"), "bank.nodes?"));
     EXPECT_TEXT(warning_for("data"), "");
+    es_application_set_env("bank", nodes, es_am_undefined);
+    EXPECT_TEXT(warning_for("nodse"), "");
     es_application_set_env("bank", database, "bank.db");
     EXPECT_TEXT(warning_for("databases"), "");
     es_application_set_env("bank", database, "bank.db");
