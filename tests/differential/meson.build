@@ -16,8 +16,8 @@ differential_libraries = []
 foreach name, args : {'stateless': '-DSTATELESS', 'key': '-DKEY', 'self': '-DSELF', 'initial_exec': '-ftls-model=initial-exec'}
   differential_libraries += shared_module('differential_' + name, 'library.c', name_prefix: '', c_args: args, dependencies: threads)
 endforeach
-# These are custom targets because clang-tidy rejects -mtls-dialect in compile_commands.json. A compiler without that option
-# uses its one dialect for all three.
+# As custom targets these get neither the project's TLS model nor a sanitizer. A compiler without -mtls-dialect uses its one
+# dialect for all three.
 tls_by_call = cc.first_supported_argument('-mtls-dialect=gnu', '-mtls-dialect=trad')
 foreach name, args : {
   'global_dynamic': tls_by_call,

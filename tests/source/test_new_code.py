@@ -119,6 +119,15 @@ def compiled_sources(root, build):
     return {str(p.relative_to(root)) for p in paths if p.is_relative_to(root)}
 
 
+def commands_for_clang(build):
+    """Returns a directory with the build's commands, without an option that clang rejects."""
+    directory = build / 'clang-tidy'
+    directory.mkdir(exist_ok=True)
+    commands = (build / 'compile_commands.json').read_text()
+    (directory / 'compile_commands.json').write_text(re.sub(r' -mtls-dialect=\w+', '', commands))
+    return directory
+
+
 def source_for(tree, header, compiled, chosen):
     """Returns a compiled source that includes `header`, or None. Prefers that of its own name, then one in `chosen`."""
     def rank(source):
@@ -151,9 +160,10 @@ def lint_c(tree, build):
         else:
             print(f'{file} is not linted: this build does not compile it')
     only = json.dumps([{'name': file, 'lines': ranges} for file, ranges in lines.items()])
+    commands = commands_for_clang(build)
 
     def lint(source):
-        return clang_tidy(tree, source, '-p', build, f'--line-filter={only}', '--header-filter=.*')
+        return clang_tidy(tree, source, '-p', commands, f'--line-filter={only}', '--header-filter=.*')
 
     faults = dict(zip(sorted(chosen), source_tree.in_parallel(lint, sorted(chosen))))
     for source, output in faults.items():
