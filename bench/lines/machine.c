@@ -6,7 +6,6 @@
 #include "machine.h"
 
 #include <asm/prctl.h>
-#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,8 +20,6 @@ enum { AHEAD_NS = 50, STACK_BYTES = 1 << 20, HAS_FSGSBASE = 2 };
 #define END_NS   (START_NS + UINT64_C(5000000000))
 
 int __real_pthread_create(pthread_t *, const pthread_attr_t *, void *(*)(void *), void *);
-int __real_sem_wait(sem_t *);
-int __real_sem_post(sem_t *);
 long __real_syscall(long, ...);
 
 static struct core {
@@ -36,7 +33,7 @@ static struct core {
 static uint64_t goes_on_ns[MACHINE_CORES_MAX]; /* of each core that does not run: its clock or its deadline */
 static int core_count = 1, holds;
 static bool has_fsgsbase;
-static sem_t has_thread_pointer;
+static _Atomic(bool) has_thread_pointer;
 
 int machine_core;
 uint64_t machine_now_ns = START_NS, machine_turn_ends_ns = MACHINE_NEVER;
@@ -128,14 +125,14 @@ void machine_wake(const volatile void *key, int most)
     }
 }
 
+/* The runtime redirects functions of libc to its own code, which only a simulated core may run. */
 static void *machine_lend_thread_pointer(void *given)
 {
     struct core *core = given;
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, NULL);
+    const uint64_t all = UINT64_MAX;
+    __real_syscall(SYS_rt_sigprocmask, SIG_SETMASK, &all, NULL, sizeof all);
     core->thread_pointer = __builtin_thread_pointer();
-    __real_sem_post(&has_thread_pointer);
+    has_thread_pointer = true;
     for (;;)
         __real_syscall(SYS_pause); /* pause() would write to the thread's own data */
     return NULL;
@@ -156,7 +153,6 @@ pthread_t machine_start(void *(*run)(void *), void *argument)
     if (core_count == 1) {
         cores[0].thread_pointer = __builtin_thread_pointer();
         has_fsgsbase = getauxval(AT_HWCAP2) & HAS_FSGSBASE;
-        sem_init(&has_thread_pointer, 0, 0);
     }
     struct core *core = &cores[core_count];
     *core = (struct core){.start = malloc(sizeof *core->start), .run = run, .argument = argument};
@@ -165,8 +161,9 @@ pthread_t machine_start(void *(*run)(void *), void *argument)
     if (!stack || !core->start || getcontext(core->start) != 0 ||
         __real_pthread_create(&thread, NULL, machine_lend_thread_pointer, core) != 0)
         machine_fail("no memory or no thread for another core");
-    while (__real_sem_wait(&has_thread_pointer) != 0) {
-    }
+    while (!has_thread_pointer)
+        __real_syscall(SYS_sched_yield);
+    has_thread_pointer = false;
     core->start->uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_BYTES};
     sigemptyset(&core->start->uc_sigmask); /* SIGINT and SIGTERM must reach the one thread that runs */
     makecontext(core->start, machine_begin, 0);
