@@ -13,7 +13,7 @@ module_sources = files(
   'schedule/stranded.c', 'schedule/deferred_kill.c', 'schedule/blocking_section.c',
   # what keeps a process on its thread
   'affinity/affinity.c', 'affinity/callers.c', 'affinity/dedicated.c', 'affinity/errno_search.c', 'affinity/library_state.c',
-  'affinity/notes.c', 'affinity/thread_limit.c', 'libc/ctype_cells.c', 'schedule/locked_wait.c',
+  'affinity/notes.c', 'affinity/pin.c', 'affinity/thread_limit.c', 'libc/ctype_cells.c', 'schedule/locked_wait.c',
   'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',
   # what an end leaves behind
   'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',

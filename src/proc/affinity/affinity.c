@@ -112,28 +112,3 @@ void esi_affinity_resume(struct esi_worker *w, struct esi_process *p)
         w->use.lock_count = p->extra->lock_count;
     esi_affinity_release(p, ESI_AFFINITY_FOR_WAIT);
 }
-
-/* ---- pins ---- */
-
-void es_pin(void)
-{
-    struct esi_process *self = esi_enter();
-    if (!self)
-        return;
-    if (self->pin_count == UINT16_MAX) /* it stays pinned for good */
-        self->pin_count--;
-    esi_affinity_acquire(self, ESI_AFFINITY_PINNED);
-    esi_leave();
-}
-
-void es_unpin(void)
-{
-    struct esi_process *self = esi_enter();
-    if (!self)
-        return;
-    if (self->pin_count == 1)
-        esi_affinity_release(self, ESI_AFFINITY_PINNED);
-    else if (self->pin_count > 1 && self->pin_count < UINT16_MAX)
-        self->pin_count--;
-    esi_leave();
-}

@@ -9,7 +9,7 @@
  * I3  The thread of a worker does not exit while the worker has a resident.
  * I4  A process has ESI_AFFINITY_PINNED exactly while its `pin_count` is above 0.
  *
- * Only affinity.c writes these fields. models/affinity.pml checks the protocol. */
+ * Only affinity.c and pin.c write these fields. models/affinity.pml checks the protocol. */
 #ifndef PROC_AFFINITY_AFFINITY_H
 #define PROC_AFFINITY_AFFINITY_H
 
