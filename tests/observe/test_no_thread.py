@@ -95,7 +95,7 @@ class NoThread(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, 'it needs a user without other tasks')
     def test_the_default_limit_leaves_half_of_the_tasks_that_were_free(self):
         self.start(*['pin'] * 5, 'block', TASKS_MAX='100')
-        soon(lambda: 'The limit leaves room under ulimit -u' in self.node.log())
+        soon(lambda: 'under ulimit -u: raise that' in self.node.log())
         soon(lambda: 'nothing is broken' in self.node.log() or 'share its thread' in self.node.log())
         self.assertLessEqual(int(re.search(r'the limit of (\d+) dedicated', self.node.log()).group(1)), 25)
         self.assertNotIn('refuses', self.node.log())

@@ -270,9 +270,16 @@ class Flow:
                 if not ends and following is not None and (following in leaders or goes):
                     goes, ends = goes + [following], True
                 for goal in goes:
-                    reach(goal, state)
+                    reach(goal, self.without_null(state, is_taken=goal != following))
                 address = None if ends else following
         return self.came_back
+
+    def without_null(self, state, is_taken):
+        """`worker ? worker->current : NULL` may return the register that aarch64 has just found to be 0."""
+        test = re.match(r'(cbz|cbnz)\s+(x\d+),', self.text)
+        if not test or is_taken != (test[1] == 'cbz'):
+            return state
+        return {place: value for place, value in state.items() if place != test[2]}
 
     def leaders(self):
         """Where blocks begin: what is jumped to, and what stands behind a jump."""

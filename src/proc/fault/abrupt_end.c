@@ -64,7 +64,7 @@ void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t 
         if (!fault || esi_module_kind_of(library) != ESI_MODULE_LIBC)
             p->fiber.stack->is_abandoned = true;
         end_below_library(p, esi_worker_here(), fault, library, fault ? es_none() : p->reason);
-        esi_retire_with(esi_worker_here(), p);
+        esi_retire_with(esi_worker_self(), p);
     } else {
         end_keep(p, esi_worker_here(), fault, 0);
     }
@@ -86,7 +86,7 @@ void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, e
         end_abandon_frames(self, &self->fiber, esi_callers_at(at, esi_span_of(self)).library);
     if (library) {
         end_below_library(self, esi_worker_here(), 0, library, reason);
-        esi_retire_with(esi_worker_here(), self);
+        esi_retire_with(esi_worker_self(), self);
     } else if (!es_is(reason, es_am_normal)) {
         end_keep(self, esi_worker_here(), 0, 0);
     }
