@@ -1,7 +1,9 @@
-/* calls.c - many processes call a library at once after es_cooperate(). Each gets its own answer, and none needs a
- * thread while it waits. */
+/* calls.c - many processes call a library at once after es_cooperate(). Each gets its own answer, also if no
+ * further thread is left. */
+#include "bounds.h"
 #include "callers.h"
-#include "without_watchdog.h"
+#include "platform/sanitize.h"
+#include "proc/node/node.h"
 
 enum { CALLERS = 100, CALLS = 20, LARGE_BYTES = 16 << 20 };
 
@@ -29,6 +31,9 @@ static void all_callers_wait_at_once(void)
         pids[i] = es_spawn_monitor(&monitor, calls);
     EXPECT_SOON(mock_held() == CALLERS);
     EXPECT_SOON(all_wait(pids, CALLERS));
+    /* libpq and AddressSanitizer leave the address of errno in unused parts of their frames. */
+    if (client != &client_libpq && !ESI_ASAN)
+        EXPECT_COMPARE(node_info().dedicated_threads, <, CALLERS / 2);
     mock_release();
     expect_ends(CALLERS, es_am_normal);
     EXPECT_INT(destructors_run, CALLERS);
@@ -36,10 +41,25 @@ static void all_callers_wait_at_once(void)
 
 static void no_scheduler_is_handed_over(void)
 {
-    const int64_t before = node_info().handovers;
+    const es_node_info before = node_info();
     all_callers_wait_at_once();
-    EXPECT_INT(node_info().handovers, before);
-    EXPECT_INT(node_info().threads, 1);
+    EXPECT_INT(node_info().handovers, before.handovers);
+    EXPECT_COMPARE(node_info().threads, <=, before.threads);
+}
+
+/* The watchdog would also take the scheduler from a process that computes for long, as under load. */
+static void play_past_limit_without_watchdog(void (*body)(void))
+{
+    story_begin(body);
+    assert_int_equal(es_node_start(&(es_options){.schedulers = 1, .dedicated_thread_limit = 1}), ES_OK);
+    const es_pid pid = es_spawn(use_up_dedicated_threads);
+    while (es_is_alive(pid))
+        usleep(1000);
+    esi_watchdog_stop();
+    es_spawn(story_first, (void *)NULL);
+    while (!story_notes.is_told)
+        usleep(1000);
+    story_check(es_node_stop(STORY_PATIENCE_MS), "node without a watchdog", 0);
 }
 
 /* The text is larger than the buffers of the sockets, so the library's write must wait too. */
@@ -68,10 +88,9 @@ CASE(each_process_gets_its_own_answers, 1, "")
     play_plain_and_with_tls(play_real, all_callers_wait_at_once);
 }
 
-/* The watchdog would also take the scheduler from a process that computes for long, as under load. */
-CASE(one_thread_serves_all_callers, 1, "")
+CASE(past_the_limit_one_thread_serves_all_callers, 1, "")
 {
-    play_plain_and_with_tls(play_without_watchdog, no_scheduler_is_handed_over);
+    play_plain_and_with_tls(play_past_limit_without_watchdog, no_scheduler_is_handed_over);
 }
 
 CASE(a_large_text_arrives_whole, 1, "")

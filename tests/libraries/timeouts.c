@@ -1,5 +1,5 @@
 /* timeouts.c - a library's own time limits hold after es_cooperate(), with the error that a thread gets. They do
- * so too beside a neighbour that blocks until the process has ended, and began in the same thread. */
+ * so too beside a neighbour that blocks until the process has ended, also if the two share a thread. */
 #include <errno.h>
 #include <poll.h>
 #include "callers.h"
@@ -45,6 +45,12 @@ static void times_out(void)
     thread_after = gettid();
 }
 
+static void times_out_pinned(void)
+{
+    es_pin();
+    times_out();
+}
+
 /* AddressSanitizer leaves the address of errno in the frame, and a process that has it there does not move. The
  * array keeps that frame away from those of the next call. */
 static void errno_set_in_deep_frame(int value, int depth)
@@ -56,7 +62,7 @@ static void errno_set_in_deep_frame(int value, int depth)
         errno = value;
 }
 
-/* Blocks until the waiter has ended. That one is bound to this thread, so the section must move to another. */
+/* Blocks until the waiter has ended. If that one needs this thread, the section must move to another. */
 static void blocks_its_thread(void)
 {
     char byte;
@@ -84,10 +90,10 @@ static void times_out_alone(void)
 }
 
 /* Returns whether the two have shared a thread. Under load its limit may expire before the neighbour runs. */
-static bool times_out_beside_a_neighbour(void)
+static bool times_out_beside_a_neighbour(void (*function)(void))
 {
     es_ref monitor;
-    const es_pid waiter = es_spawn_monitor(&monitor, times_out);
+    const es_pid waiter = es_spawn_monitor(&monitor, function);
     EXPECT_SOON(waits_or_has_ended(waiter));
     es_spawn_monitor(&monitor, blocks_its_thread);
     expect_ends(1, es_am_normal);
@@ -96,35 +102,44 @@ static bool times_out_beside_a_neighbour(void)
     return thread_blocked == thread_before && thread_after == thread_before;
 }
 
+static void times_out_below_the_limit(void)
+{
+    cooperate();
+    times_out_beside_a_neighbour(times_out);
+}
+
 static void times_out_in_a_shared_thread(void)
 {
     bool has_shared = false;
     cooperate();
+    use_up_dedicated_threads();
     for (int i = 0; i < ATTEMPTS && !has_shared && !story_notes.failures; i++)
-        has_shared = times_out_beside_a_neighbour();
+        has_shared = times_out_beside_a_neighbour(times_out_pinned);
     EXPECT(has_shared);
 }
 
 /* With one scheduler the neighbour runs in the thread in which the waiter ran last. */
-static void play_each_limit(void (*body)(void))
+static void play_each_limit(void (*body)(void), int dedicated_thread_limit)
 {
+    const es_options options = {.schedulers = 1, .dedicated_thread_limit = dedicated_thread_limit};
     for (limit = limits; limit < limits + sizeof limits / sizeof *limits; limit++) {
         if (limit->client != client)
             continue;
         story_begin(body);
-        story_check(es_run(story_first, NULL, &(es_options){.schedulers = 1}), limit->error, 0);
+        story_check(es_run(story_first, NULL, &options), limit->error, 0);
     }
 }
 
 CASE(each_limit_gives_its_error, 1, "")
 {
-    play_each_limit(times_out_alone);
+    play_each_limit(times_out_alone, 0);
 }
 
 CASE(each_limit_gives_its_error_beside_a_neighbour_that_blocks, 1, "")
 {
     assert_int_equal(pipe(wake_neighbour), 0);
-    play_each_limit(times_out_in_a_shared_thread);
+    play_each_limit(times_out_below_the_limit, 0);
+    play_each_limit(times_out_in_a_shared_thread, 1);
 }
 
 int main(int argc, char **argv)
