@@ -553,6 +553,10 @@ int main(int count, char **words)
     if (count > 1)
         return child_main(words[1]);
     program = words[0];
+    while (fcntl(STDERR_FILENO, F_GETFD) < 0) { /* popen() and the test runner must not get the pipe */
+        if (open("/dev/null", O_RDWR) < 0)
+            return 1;
+    }
     if (pipe(printed) != 0 ||
         pthread_atfork(fork_blocks_all, fork_restores_the_mask, fork_restores_the_mask) != 0)
         return 1;
