@@ -271,22 +271,34 @@ static void spawns_pinned(void)
 {
     char name[] = "sleep", seconds[] = "1000";
     es_pin();
-    EXPECT_INT(posix_spawnp(&child, name, NULL, NULL, (char *[]){name, seconds, NULL}, environ), 0);
+    if (posix_spawnp(&child, name, NULL, NULL, (char *[]){name, seconds, NULL}, environ) != 0)
+        _exit(1); /* the caller would kill another pid */
     forking_thread = gettid();
     waits_for_go();
 }
 
+/* There are more parents than spare threads that stay anyway. */
 static void expect_parent_thread_to_stay(void (*starts_child)(void))
 {
-    const struct crowd forker = crowd_start(1, starts_child);
+    enum { PARENTS = 5 };
+    struct crowd parents[PARENTS];
+    pid_t children[PARENTS], threads[PARENTS];
+    for (int i = 0; i < PARENTS; i++) {
+        parents[i] = crowd_start(1, starts_child);
+        children[i] = child;
+        threads[i] = forking_thread;
+    }
     const struct crowd others = crowd_start(CROWD, waits_pinned);
-    crowd_finish(forker);
+    for (int i = 0; i < PARENTS; i++)
+        crowd_finish(parents[i]);
     crowd_finish(others);
-    REPEAT_UNTIL(node_info().threads <= 3, es_sleep(10));
-    EXPECT_INT(tgkill(getpid(), forking_thread, 0), 0);
-    EXPECT_INT(waitpid(child, NULL, WNOHANG), 0);
-    kill(child, SIGKILL);
-    EXPECT_INT(waitpid(child, NULL, 0), child);
+    REPEAT_UNTIL(node_info().threads <= PARENTS + 1, es_sleep(10));
+    for (int i = 0; i < PARENTS; i++) {
+        EXPECT_INT(tgkill(getpid(), threads[i], 0), 0);
+        EXPECT_INT(waitpid(children[i], NULL, WNOHANG), 0);
+        kill(children[i], SIGKILL);
+        EXPECT_INT(waitpid(children[i], NULL, 0), children[i]);
+    }
 }
 
 SERIAL_STORY(but_a_thread_that_has_forked_stays)
