@@ -200,6 +200,17 @@ void esi_yield(struct esi_process *self)
     esi_switch_out(self, ESI_REQUEST_YIELD);
 }
 
+/* Returns after how many reductions a process that must continue asks again. Without a counted lock the answer takes
+ * a walk of the stack. If each call made one, the watchdog would hardly ever find the process outside the runtime, and
+ * could not hand its scheduler over. relaxed: a later kill is seen at the next question. */
+static int32_t turn_extension(const struct esi_worker *w, const struct esi_process *self)
+{
+    enum { BETWEEN_WALKS = 251 }; /* a prime, so that a loop does not ask at the same place each time */
+    if (w->use.lock_count || esi_node_has_one_thread())
+        return 1;
+    return atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT ? 1 : BETWEEN_WALKS;
+}
+
 void esi_end_turn(struct esi_process *self)
 {
     struct esi_worker *w = esi_worker_now();
@@ -207,10 +218,11 @@ void esi_end_turn(struct esi_process *self)
         esi_yield(self);
         return;
     }
-    /* Its next reduction asks again. The sum of those that it has used stays right, until it would overflow. */
+    const int32_t extension = turn_extension(w, self);
+    /* The sum of the reductions that it has used stays right, until it would overflow. */
     if (w->budget_given < INT32_MAX / 2)
-        w->budget_given += 1 - self->budget;
-    self->budget = 1;
+        w->budget_given += extension - self->budget;
+    self->budget = extension;
 }
 
 ES_NORETURN void esi_react_from_here(struct esi_process *self)
