@@ -304,11 +304,10 @@ static void a_sleeping_scheduler_takes_over_a_poller_that_another_left(__attribu
 
 /* ---------------------------------------------------------------- processes that never return */
 
-static void block_all_signals(void)
+/* pthread_sigmask() in a process never blocks the kill signal. */
+static void kernel_mask_set(uint64_t mask)
 {
-    sigset_t all;
-    sigfillset(&all);
-    pthread_sigmask(SIG_BLOCK, &all, NULL);
+    syscall(SYS_rt_sigprocmask, SIG_SETMASK, &mask, NULL, sizeof mask);
 }
 
 /* A signal ends this process only if it arrives between two calls of libc. */
@@ -326,7 +325,7 @@ static void hangs_in_their_thread(void)
 {
     is_one_thread = esi_thread_id() == orphans_thread && orphans_thread == enders_thread;
     if (is_one_thread) {
-        block_all_signals(); /* the thread must be lost */
+        kernel_mask_set(UINT64_MAX); /* the thread must be lost */
         never_comes_back();
     }
     sem_post(&ready);
@@ -411,12 +410,6 @@ static void a_process_that_hangs_answers_signals_and_takes_along_processes_pinne
  * stopped. */
 
 static sem_t may_take_signals, has_taken_signals;
-
-/* pthread_sigmask() in a process never blocks the kill signal. */
-static void kernel_mask_set(uint64_t mask)
-{
-    syscall(SYS_rt_sigprocmask, SIG_SETMASK, &mask, NULL, sizeof mask);
-}
 
 static void blocks_signals(void)
 {
