@@ -15,6 +15,9 @@ static const char *const cxx_runtimes[] = {"libstdc++.", "libgcc_s.", NULL};
 static const char *const system_libraries[] = {"libc.",  "libm.",    "libdl.",    "libpthread.",
                                                "librt.", "ld-linux", "libengset", NULL};
 
+/* The runtime tells a sanitizer of each switch of stacks. */
+static const char *const sanitizers[] = {"libasan.", "libubsan.", "libtsan.", "libclang_rt.", NULL};
+
 static bool name_has_prefix(const char *name, const char *const *prefixes)
 {
     for (; *prefixes; prefixes++) {
@@ -43,6 +46,8 @@ static bool library_needs_others(const struct esi_dso *dso)
 {
     for (size_t i = 0; esi_import_library(dso, i); i++) {
         const char *name = esi_import_library(dso, i);
+        if (name_has_prefix(name, sanitizers))
+            continue;
         if (!name_has_prefix(name, system_libraries) && !name_has_prefix(name, cxx_runtimes))
             return true;
     }
