@@ -156,7 +156,8 @@ static void reopened(const struct esi_allocations *owner, word stream)
     ((call *)(atomic_load_explicit(&next_##name, memory_order_relaxed) \
                   ?: esi_next_function(&next_##name, #name)))
 
-/* The first function is no check, so no kill comes between libc's call and the owner. */
+/* The first function is no check, so no kill comes between libc's call and the owner. A signal nearly always
+ * arrives at the return of a system call, so a loop of such calls needs a safe point of its own. */
 #define DEFINE_OPENING(name, takes, ...)                                               \
     DECLARE(name)                                                                      \
     static __attribute__((noinline))                                                   \
@@ -179,6 +180,7 @@ static void reopened(const struct esi_allocations *owner, word stream)
         const word r = owning_##name(owner, (const word[]){ARGUMENTS});                \
         if (owner->admitted_bytes < 0)                                                 \
             esi_runtime.admit(0, true);                                                \
+        esi_runtime.kill_if_due();                                                     \
         return r;                                                                      \
     }
 OPENING(DEFINE_OPENING)

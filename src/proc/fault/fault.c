@@ -269,7 +269,8 @@ static bool must_leave(struct esi_process *p)
 static void leave_if_safe(struct esi_worker *w, const struct esi_process *p, const void *context,
                           bool is_stranded)
 {
-    if (w->use.lock_count > 0)
+    const bool owns_allocations = p->extra && p->extra->owner;
+    if (w->use.lock_count > 0 || owns_allocations)
         w->use.is_kill_due = true;
     if (!esi_kill_may_leave(p, context))
         return;

@@ -16,6 +16,7 @@
 #include "proc/libc/format_checks.h"
 #include "proc/libc/stdio_checks.h"
 #include "proc/mailbox/quarantine.h"
+#include "proc/libc/locks.h"
 #include "proc/node/fork.h"
 #include "proc/process/allocations.h"
 #include "term/print.h"
@@ -92,6 +93,7 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .owner = esi_allocations_owner,
         .admit = esi_allocations_admit,
         .own_fd = esi_allocations_own_fd,
+        .kill_if_due = esi_kill_if_due,
         .charge = esi_allocations_charge,
         .process = guarded_process,
         .is_alive = guarded_is_alive,

@@ -19,6 +19,7 @@ struct esi_guarded_runtime {
     bool (*admit)(size_t bytes, bool may_end);
     /* The calling owner takes `fd`; with `only_again`, only if it has it already. False: it does not own it. */
     bool (*own_fd)(int fd, bool only_again);
+    void (*kill_if_due)(void);                       /* libc/locks.h */
     void (*charge)(uint64_t process, int64_t bytes); /* negative: a credit */
     /* The id of the calling process; 0 outside the runtime, and in a child of fork(). Async-signal-safe. */
     uint64_t (*process)(void);

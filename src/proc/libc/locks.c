@@ -69,6 +69,16 @@ static __attribute__((noinline)) void unlock_deliver_kill(void)
     esi_leave();
 }
 
+__attribute__((noinline)) void esi_kill_if_due(void)
+{
+    const struct esi_worker *w = lock_worker();
+    if (!w || !w->use.is_kill_due || w->use.lock_count > 0)
+        return;
+    const struct esi_frame at = ESI_FRAME_OF_CALLER();
+    if (!esi_callers_at(&at, esi_span_of(w->current)).library)
+        unlock_deliver_kill();
+}
+
 /* The lock may have been taken before its module was redirected. */
 ESI_CHECK_INLINE void lock_count_release(const void *caller)
 {

@@ -9,4 +9,8 @@
 
 extern const struct esi_layer esi_lock_layer;
 
+/* A safe point like the last unlock: delivers a kill that the kill signal could not, unless the process holds a lock
+ * or is below a library. Call from: a check that the program's own code has called. */
+void esi_kill_if_due(void);
+
 #endif

@@ -164,7 +164,7 @@ struct esi_thread_use {
     };
     bool has_used_errno; /* es_errno() has returned the address */
     bool is_rare_call;   /* it is in a redirected call that needs the thread; for `engset doctor` */
-    bool is_kill_due;    /* at its last unlock: deferred_kill.h */
+    bool is_kill_due;    /* at its next safe point: libc/locks.h */
     uint8_t awaited;     /* enum esi_blocked_for */
 };
 
