@@ -46,7 +46,7 @@ typedef struct es_application {
     const es_behaviour *supervisor; /* the top supervisor */
     const char *args;               /* for the init of the top supervisor: a term as text; NULL: [] */
     /* Instead of .supervisor: a function that starts the top process, linked to the caller, and gives its
-     * pid. */
+     * pid. An upgrade does not run it: see .setup. */
     es_err (*start)(es_term args, es_started *out);
     const char *const *needs; /* applications that must run before it: ES_NEEDS(); NULL: none */
     const char *env;          /* the settings: a map as text */
@@ -76,7 +76,17 @@ typedef struct es_application {
      * application `shop`, SHOP_PORT=80 sets `port`. SHOP_TOKEN_FILE=PATH sets `token` as --set-secret does,
      * unless .env has the key `token_file`. An empty variable sets nothing. The command line overrides them. */
     bool reads_environment;
-    ESI_RESERVED(127);
+    /* An upgrade to this version is rejected if a process would keep a configuration that differs from a fresh
+     * start, as with `strict` of es_release_command. */
+    bool strict_upgrades;
+    /* Sets up the static variables and libraries of a version: es_contain(), allocator hooks, keys. It runs before
+     * the supervision tree starts, and whenever this version is about to become current or a canary, but never in
+     * a dry run. So it may run several times, while another version serves. It can read its version's settings,
+     * and must not call the application's servers. What its process owns, such as the result of
+     * es_setting_text(), lasts until the version is retired or the application stops. An error or a crash fails
+     * the start, the upgrade or the rollback. NULL: there is none. */
+    es_err (*setup)(void);
+    ESI_RESERVED(112);
 } es_application;
 
 /* ------------------------ running */

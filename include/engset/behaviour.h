@@ -78,7 +78,8 @@ struct esi_part {
     const char *version;
     es_err (*convert)(void *to, const void *from, es_term extra);
     struct esi_part *next;
-    ESI_RESERVED(32);
+    const void *init; /* as `code_change`; NULL: unknown */
+    ESI_RESERVED(24);
 };
 ES_API void esi_part_add(struct esi_part *part);
 ES_API const void *esi_part_current(const struct esi_part *part);
@@ -102,7 +103,7 @@ ES_API const void *esi_part_current(const struct esi_part *part);
     ESI_TYPE_MARKER(state_##name_, S);                                                                      \
     static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_, .state_name = #S, \
                     .state_bytes = sizeof(S), .layout = &name_##_has.state,                                 \
-                    .code_change = &name_##_has.code_change)
+                    .code_change = &name_##_has.code_change, .init = &name_##_has.init)
 
 /* The caller that waits for a reply. Valid during the callback that received it; es_keep() keeps it longer.
  */

@@ -34,6 +34,8 @@
  *                                 {stop, Reason}         the handler's supervisor ended
  *                                 {error, {'EXIT', R}}   an error in a callback
  *                                 {error, {bad_return_value, What}}   a callback returned an invalid value
+ *   configure(self)                 as in engset/server.h. At a change of version, a crash in it terminates
+ *                                   the manager
  *   code_change(self, old, extra)   returns ES_OK if it has converted the state to the new version
  *   format_status(self, why)        returns the state as a term (es_keep() it), see engset/server.h; or set
  *                                   .state = ES_STATE(S)
@@ -67,7 +69,8 @@ typedef struct es_event_handler {
     es_term (*format_status)(void *self, es_atom why);
     es_err (*replace_state)(void *self, es_term state);
     struct es_event_handler *next; /* the next one in the list of all that the program defines */
-    ESI_RESERVED(64);
+    void (*configure)(void *self); /* NULL: none */
+    ESI_RESERVED(56);
 } es_event_handler;
 
 /* Identifies a handler of a manager. Made by ES_HANDLER(). */
@@ -192,7 +195,13 @@ ES_END_DECLS
         es_err (*code_change)(S *, es_term, es_term);                                                      \
         es_term (*format_status)(S *, es_atom);                                                            \
         const struct es_struct_descriptor *state;                                                          \
+        void (*configure)(S *);                                                                            \
     } handler##_has = {__VA_ARGS__};                                                                       \
+    static void esi_configure_##handler(void *self)                                                        \
+    {                                                                                                      \
+        if (handler##_has.configure)                                                                       \
+            handler##_has.configure((S *)self);                                                            \
+    }                                                                                                      \
     static es_answer handler##_init_(void *self, es_term args)                                             \
     {                                                                                                      \
         return handler##_has.init ? handler##_has.init((S *)self, args) : es_ok();                         \
@@ -237,6 +246,7 @@ ES_END_DECLS
                                 handler##_format_status_,                                                  \
                                 handler##_replace_state_,                                                  \
                                 NULL,                                                                      \
+                                esi_configure_##handler,                                                   \
                                 {0}};                                                                      \
     __attribute__((constructor(200))) static void handler##_announce_(void)                                \
     {                                                                                                      \

@@ -280,7 +280,8 @@ ES_END_DECLS
     static const struct {                                                                                \
         const struct es_struct_descriptor *state;                                                        \
         void (*code_change)(void);                                                                       \
-    } web##_connection_has = {NULL, NULL};                                                               \
+        void (*init)(void);                                                                              \
+    } web##_connection_has = {NULL, NULL, NULL};                                                         \
     ESI_PART_OF(web, ESI_PART_SUPERVISOR)                                                                \
     ESI_PART_WITH_STATE(web##_connection, ESI_PART_SERVER, uintptr_t)                                    \
     ESI_CLOSES(web)                                                                                      \

@@ -51,8 +51,8 @@ ES_BEGIN_DECLS
 /* ------------------------ the listener */
 
 /* Describes a listener. ES_LISTENER() takes its fields. A field that is 0 has its default. After an upgrade
- * the limits apply to new connections. The address and the socket and TLS options apply from the next
- * start. */
+ * the limits and the TLS options apply to new connections, and a new address is bound before the old one is
+ * closed. A change of the socket that keeps its port needs a restart. */
 typedef struct es_listener_spec {
     const es_behaviour *server; /* the ES_SERVER() that each connection runs */
     const char *address;        /* as for es_address_parse(); NULL: the setting or .socket_name is required */

@@ -117,7 +117,7 @@ typedef struct es_release_command {
     const char *node;    /* NULL: this one */
     const char *version; /* a name in the release folder */
     const char *extra;   /* for conversions: a term as text; NULL: [] */
-    bool dry_run;        /* upgrade, rollback: converts copies of the states, and changes nothing */
+    bool dry_run;        /* upgrade, rollback: prints the plan, and converts copies of the states */
     bool again;          /* upgrade: also to a version that is refused */
     /* purge: ends the processes that use the version. rollback: as `skip_busy`, and then ends the processes
      * that are still busy after another `timeout_ms`, except supervisors. */
@@ -143,7 +143,14 @@ typedef struct es_release_command {
     /* upgrade: names of nodes with spaces between them, less than 16 KiB. The version stays on trial until all
      * of them run it. If it runs here already, only this list changes. NULL: none. */
     const char *peers;
-    ESI_RESERVED(128);
+    /* upgrade, rollback: restarts the children whose new configuration cannot be applied in place. They lose their
+     * states. Otherwise they keep running, and the status lists them until they restart. */
+    bool restart_children;
+    /* upgrade: is rejected with ES_EINVAL if such a child would keep running. A change to the known good version
+     * is never rejected. */
+    bool strict;
+    bool json; /* upgrade, rollback: `say` gets each entry of the plan as a JSON object, on one line */
+    ESI_RESERVED(125);
 } es_release_command;
 
 /* Sends a command, and waits until it has finished. The command continues if the caller ends. After an error
@@ -153,7 +160,8 @@ typedef struct es_release_command {
  *   ES_EBUSY      another command runs; purge: something uses the version; promote: see `peers`
  *   ES_ENOTFOUND  no such version, file or server
  *   ES_EEXIST     that version runs already, or is loaded with other contents
- *   ES_EINVAL     the module cannot be used, a conversion is missing or has failed, or the version is refused
+ *   ES_EINVAL     the module cannot be used, a conversion is missing or has failed, the version is refused,
+ *                 or a step of the plan has failed
  *   ES_EPROTO     a proxy has found the new version worse
  *   ES_ETIMEOUT   a process did not reach a safe point, or a constructor did not return
  *   ES_ELIMIT, ES_ENOMEM, ES_EOS

@@ -16,6 +16,9 @@
  *
  *   init(self, args)                   returns es_ok(), es_ignore(), es_stop(). Default: es_ok(). `self` is
  *                                      zeroed before
+ *   configure(self)                    runs after init has returned es_ok(), and after each change of version,
+ *                                      before the next message. Read settings and set constants here, because
+ *                                      an upgrade does not run init. A crash in it fails the upgrade
  *   call(self, request, from)          returns es_reply(), es_noreply(), es_stop(), es_stop_reply(),
  *                                      es_unknown(). Default: es_unknown()
  *   cast(self, message)                returns es_noreply(), es_stop(), es_unknown(). Default: es_unknown()
@@ -76,7 +79,9 @@ struct esi_server_calls {
     struct esi_connection_calls (*connection)(void); /* NULL: it is no ES_SERVER() */
     const bool *blocks;                              /* NULL: false */
     const void *terminate_field; /* the address of the program's .terminate; NULL: unknown */
-    ESI_RESERVED(56);
+    void (*configure)(void *self);
+    const void *configure_field; /* as `terminate_field` */
+    ESI_RESERVED(40);
 };
 
 /* The function that a server's process runs. Process only. */
@@ -111,7 +116,13 @@ ES_END_DECLS
         int framing;                                                                                   \
         bool blocks;                                                                                   \
         es_answer (*sent)(S *);                                                                        \
+        void (*configure)(S *);                                                                        \
     } server##_has = {__VA_ARGS__};                                                                    \
+    static void esi_configure_##server(void *self)                                                     \
+    {                                                                                                  \
+        if (server##_has.configure)                                                                    \
+            server##_has.configure((S *)self);                                                         \
+    }                                                                                                  \
     static es_answer server##_init_(void *self, es_term args)                                          \
     {                                                                                                  \
         return server##_has.init ? server##_has.init((S *)self, args) : es_ok();                       \
@@ -201,6 +212,8 @@ ES_END_DECLS
                                                            server##_connection_,                       \
                                                            &server##_has.blocks,                       \
                                                            &server##_has.terminate,                    \
+                                                           esi_configure_##server,                     \
+                                                           &server##_has.configure,                    \
                                                            {0}};                                       \
     const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls, {0}};             \
     ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \

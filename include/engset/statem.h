@@ -34,6 +34,7 @@
  *   terminate(self, reason, state)     called when the machine ends because a callback or es_stop_process()
  *                                      stopped it, because of an error in a callback, or because its parent
  *                                      ended while it traps exits. Not called if init has failed
+ *   configure(self)                    as in engset/server.h. It takes no actions, such as timeouts
  *   code_change(self, old, extra)      returns ES_OK if it has converted the data to the new version
  *   format_status(self, why)           returns the data as a term (es_keep() it). Default: as .state says, or
  *                                      undefined. sys shows {State, Data}
@@ -203,8 +204,9 @@ struct esi_statem_calls {
     es_err (*replace_state)(void *self, es_term data);
     const es_atom *names; /* of the listed states; w 0: no more */
     const bool *enter, *has_handler;
-    const void *terminate_field; /* the address of the program's .terminate; NULL: unknown */
-    ESI_RESERVED(56);
+    const void *terminate_field;   /* the address of the program's .terminate; NULL: unknown */
+    void (*configure)(void *self); /* NULL: none */
+    ESI_RESERVED(48);
 };
 
 /* The function that a machine's process runs. Process only. */
@@ -250,7 +252,13 @@ static inline __attribute__((unused)) es_literal esi_t_function(esi_cell *cell, 
         es_err (*code_change)(S *, es_term, es_term);                                                \
         es_term (*format_status)(S *, es_atom);                                                      \
         const struct es_struct_descriptor *state;                                                    \
+        void (*configure)(S *);                                                                      \
     } machine##_has = {__VA_ARGS__};                                                                 \
+    static void esi_configure_##machine(void *self)                                                  \
+    {                                                                                                \
+        if (machine##_has.configure)                                                                 \
+            machine##_has.configure((S *)self);                                                      \
+    }                                                                                                \
     static es_atom machine##_names[ESI_STATES_MOST + 1];                                             \
     static bool machine##_has_handler;                                                               \
     __attribute__((constructor(200))) static void machine##_names_(void)                             \
@@ -297,18 +305,14 @@ static inline __attribute__((unused)) es_literal esi_t_function(esi_cell *cell, 
         return esi_state_from_term(machine##_has.state, data, self);                                 \
     }                                                                                                \
     static void machine##_main(es_term args);                                                        \
-    static const struct esi_statem_calls machine##_calls = {machine##_init_,                         \
-                                                            machine##_event_,                        \
-                                                            machine##_place_,                        \
-                                                            machine##_terminate_,                    \
-                                                            machine##_code_change_,                  \
-                                                            machine##_format_status_,                \
-                                                            machine##_replace_state_,                \
-                                                            machine##_names,                         \
-                                                            &machine##_has.enter,                    \
-                                                            &machine##_has_handler,                  \
-                                                            &machine##_has.terminate, /* field */    \
-                                                            {0}};                                    \
+    static const struct esi_statem_calls machine##_calls = {                                         \
+        machine##_init_,          machine##_event_,                                                  \
+        machine##_place_,         machine##_terminate_,                                              \
+        machine##_code_change_,   machine##_format_status_,                                          \
+        machine##_replace_state_, machine##_names,                                                   \
+        &machine##_has.enter,     &machine##_has_handler,                                            \
+        &machine##_has.terminate, /* field */                                                        \
+        esi_configure_##machine,  {0}};                                                              \
     const es_behaviour machine = {                                                                   \
         #machine, machine##_main, sizeof(es_term) + sizeof(S), &machine##_calls, {0}};               \
     ESI_PART_WITH_STATE(machine, ESI_PART_STATEM, S)                                                 \

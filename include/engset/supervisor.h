@@ -124,19 +124,18 @@ typedef struct es_child_spec {
     es_isolation isolation; /* for .isolated */
     /* As in es_spawn_options: limits for the child's own process, from before its init on, at each start.
      * With .start they apply to each process that the function spawns and links in one step; if there is
-     * none, the start fails with {invalid_limit, Text}. At an upgrade a child that runs keeps its limits. */
+     * none, the start fails with {invalid_limit, Text}. An upgrade applies them to a running child. */
     int64_t message_limit;
     es_limit_policy message_limit_policy;
     size_t memory_limit_bytes;
     /* For a behaviour: its name in a registry (engset/registry.h), as the text of {Registry, Key}. Not for
      * ES_SIMPLE_ONE_FOR_ONE, see es_find_or_start_child(). */
     const char *via;
-    /* The stack of the child's own process, at most 64 MiB; 0: the node's default. It applies as the limits
-     * above do, also with .start. The workers of a pool and the connections of a listener have their own
-     * field. */
+    /* The stack of the child's own process, at most 64 MiB; 0: the node's default. It applies at each start,
+     * also with .start. The workers of a pool and the connections of a listener have their own field. */
     size_t stack_size_bytes;
     bool counts_all_memory; /* as in es_spawn_options, for .memory_limit_bytes */
-    bool owns_allocations;  /* as in es_spawn_options. It applies as the limits above do */
+    bool owns_allocations;  /* as in es_spawn_options. It applies as .stack_size_bytes does */
     ESI_RESERVED(134);
 } es_child_spec;
 

@@ -15,6 +15,7 @@
 #include "behaviour/event.h"
 #include "behaviour/gen.h"
 #include "behaviour/move.h"
+#include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "behaviour/unknown.h"
@@ -296,6 +297,15 @@ static void after_init(struct esi_gen *gen)
     forget_answer(m);
 }
 
+/* A crash in `configure` counts as one in init. */
+static void event_configure_new(struct esi_gen *gen)
+{
+    struct manager *m = manager_of(gen);
+    m->step = after_init;
+    if (es_is_none(m->crash) && m->answer.what == ESI_ANSWER_OK && m->at->kind->configure)
+        m->at->kind->configure(m->at->state);
+}
+
 /* Installs `newcomer`. */
 static void event_install(struct esi_gen *gen)
 {
@@ -314,7 +324,7 @@ static void event_install(struct esi_gen *gen)
         refuse_newcomer(m, es_lend(ES_TUPLE(es_am_error, es_am_system_limit)));
         return;
     }
-    event_begin(gen, h, ESI_AT_INIT, after_init);
+    event_begin(gen, h, ESI_AT_INIT, event_configure_new);
     m->answer = kind->init(h->state, m->newcomer.args);
 }
 
@@ -844,6 +854,17 @@ static void event_commit(struct esi_gen *gen, struct esi_move *move)
     }
 }
 
+static void event_configure(struct esi_gen *gen)
+{
+    drop_closed(gen);
+    ESI_LIST_EACH(it, &manager_of(gen)->handlers)
+    {
+        struct handler *h = handler_at(it);
+        if (h->kind->configure && esi_is_current(h->kind))
+            h->kind->configure(h->state);
+    }
+}
+
 static const struct esi_gen_kind event_kind = {
     .name = "gen_event",
     .handle = event_handle,
@@ -856,6 +877,7 @@ static const struct esi_gen_kind event_kind = {
     .go_on = event_run,
     .prepare = event_prepare,
     .commit = event_commit,
+    .configure = event_configure,
     .has_handlers = true,
 };
 

@@ -90,12 +90,9 @@ static bool gen_has_terminate(struct esi_gen *gen)
     const size_t offset = gen->kind->terminate_field_offset;
     if (!offset || esi_closed_since(gen->behaviour, 0))
         return false;
-    void (*terminate)(void) = NULL; /* its parameters depend on the program's state type */
     const void *field;
     memcpy((void *)&field, (const char *)gen->behaviour->calls + offset, sizeof field);
-    if (field)
-        memcpy((void *)&terminate, field, sizeof terminate);
-    return terminate != NULL;
+    return esi_has_callback(field);
 }
 
 static void gen_terminate_skipped(struct esi_process *self)

@@ -44,7 +44,8 @@ struct esi_gen_kind {
     /* The kind's part of esi_move_prepare() and esi_move_commit(). */
     es_err (*prepare)(struct esi_gen *gen, struct esi_move *move);
     void (*commit)(struct esi_gen *gen, struct esi_move *move);
-    bool has_handlers;              /* they have versions, and its own behaviour has none */
+    void (*configure)(struct esi_gen *gen); /* runs that callback after the commit; NULL: the kind has none */
+    bool has_handlers;                      /* they have versions, and its own behaviour has none */
     uint8_t terminate_field_offset; /* of `terminate_field` in the behaviour's calls; 0: they have none */
 };
 
@@ -80,6 +81,7 @@ struct esi_gen {
     bool has_parent : 1; /* it was linked to the process that started it */
     /* Terminate runs after an error. The state may be half changed, and the last message may be unhandled. */
     bool has_crashed : 1;
+    bool is_configuring : 1; /* for a change of version */
     _Alignas(8) char state[];
 };
 _Static_assert(sizeof(struct esi_gen) <= 40, "with 24 bytes of state it is the smallest block that there is");

@@ -222,7 +222,8 @@ void esi_move_commit(struct esi_move *move)
         free(freed->memory);
         es_free(freed);
     }
-    if (move_has_work(move, gen))
+    const bool has_work = move_has_work(move, gen);
+    if (has_work)
         gen->kind->commit(gen, move);
     while (move->saved) {
         struct esi_saved *saved = move->saved;
@@ -230,6 +231,11 @@ void esi_move_commit(struct esi_move *move)
         es_free(saved);
     }
     es_free(move);
+    if (has_work && gen->kind->configure) {
+        gen->is_configuring = true;
+        gen->kind->configure(gen);
+        gen->is_configuring = false;
+    }
     esi_gen_less(gen);
 }
 

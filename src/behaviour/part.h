@@ -32,6 +32,8 @@ struct esi_version_hooks {
     void (*declares)(void);
     /* False: `address` lies in a version that is loaded, but not the current one. */
     bool (*is_current)(const void *address);
+    /* True: `address` lies in the version that is about to become current. */
+    bool (*is_next)(const void *address);
     /* True: `address` lies in a version that was loaded from the release folder. */
     bool (*is_in_module)(const void *address);
     /* Returns the behaviour or event handler of the same name in the current version, or `what`. */
@@ -43,6 +45,8 @@ struct esi_version_hooks {
     /* A supervisor would give up over the code at `address`. True: the node goes back to another version.
      * Outside the runtime. */
     bool (*goes_back)(const void *address);
+    /* The calling supervisor could not restart a child whose code is at `address`. */
+    void (*restart_failed)(const void *address);
     /* An error with `reason` has left a conversion of `self`, which goes on. In the runtime. */
     void (*conversion_failed)(struct esi_process *self, es_term reason);
 };
@@ -55,10 +59,25 @@ static inline void esi_declares(void)
         hooks->declares();
 }
 
+/* Does the program have the callback whose pointer is at `field`? */
+static inline bool esi_has_callback(const void *field)
+{
+    void (*callback)(void) = NULL; /* its parameters depend on the program's state type */
+    if (field)
+        __builtin_memcpy((void *)&callback, field, sizeof callback);
+    return callback != NULL;
+}
+
 static inline bool esi_is_current(const void *address)
 {
     const struct esi_version_hooks *hooks = esi_version_hooks;
     return !hooks || hooks->is_current(address);
+}
+
+static inline bool esi_is_next(const void *address)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    return hooks && hooks->is_next(address);
 }
 
 static inline const void *esi_current(const void *what)

@@ -486,21 +486,19 @@ static void pool_renew(void *self, const es_behaviour *pool)
     p->args = args;
 }
 
-static const struct esi_server_calls pool_calls = {pool_init,
-                                                   pool_call,
-                                                   pool_cast,
-                                                   pool_info,
-                                                   pool_cast,
-                                                   nothing,
-                                                   pool_terminate,
-                                                   pool_code_change,
-                                                   format_status,
-                                                   pool_replace_state,
-                                                   pool_renew,
-                                                   NULL,
-                                                   NULL,
-                                                   NULL,
-                                                   {0}};
+static const struct esi_server_calls pool_calls = {
+    .init = pool_init,
+    .call = pool_call,
+    .cast = pool_cast,
+    .info = pool_info,
+    .continued = pool_cast,
+    .timeout = nothing,
+    .terminate = pool_terminate,
+    .code_change = pool_code_change,
+    .format_status = format_status,
+    .replace_state = pool_replace_state,
+    .renew = pool_renew,
+};
 
 bool esi_pool_is_used_up(const struct esi_process *p, struct esi_pool_usage *out)
 {

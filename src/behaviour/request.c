@@ -94,8 +94,9 @@ es_request esi_send_request(es_term to, es_term request)
 {
     if (es_pid_is_none(es_self()))
         return (es_request){0};
-    if (esi_is_via(to)) { /* once, so that the monitor and the request go to the same process */
-        const uint64_t id = esi_receiver_pid(to).id;
+    if (esi_is_via(to) || (es_is_atom(to) && esi_name_hooks.resolve)) {
+        /* once, so that the monitor and the request go to the same process */
+        const uint64_t id = esi_name_resolve(to, esi_receiver_pid(to).id, ES_INFINITY);
         to = id ? esi_from_local_pid(id) : es_from_atom(es_am_undefined); /* no process has that name */
     } else if (es_is_tuple(to) && esi_router_of(to)) {
         const es_pid proxy = es_spawn(proxy_main, ES_TUPLE(to, es_self()));

@@ -9,6 +9,7 @@
 #include "behaviour/blocks.h"
 #include "behaviour/gen.h"
 #include "behaviour/move.h"
+#include "behaviour/part.h"
 #include "behaviour/server.h"
 #include "behaviour/unknown.h"
 #include "proc/process/table.h"
@@ -132,6 +133,23 @@ static void then(struct esi_gen *gen, es_answer answer)
     see_to_what_is_due(gen);
 }
 
+static void server_configure(struct esi_gen *gen)
+{
+    const struct esi_server_calls *calls = server_calls_of(gen);
+    if (!esi_has_callback(calls->configure_field))
+        return;
+    const uint8_t at = gen->at;
+    gen->at = ESI_AT_NOTHING;
+    if (esi_server_blocks(gen)) {
+        ES_BLOCKING {
+            calls->configure(esi_gen_state(gen));
+        }
+    } else {
+        calls->configure(esi_gen_state(gen));
+    }
+    gen->at = at;
+}
+
 static __attribute__((noinline)) void carry_out_rest(struct esi_gen *gen, es_answer answer)
 {
     if (answer.what >= ESI_ANSWERS || !may_answer[gen->at][answer.what]) {
@@ -141,6 +159,8 @@ static __attribute__((noinline)) void carry_out_rest(struct esi_gen *gen, es_ans
     }
     if (gen->at == ESI_AT_INIT && answer.what != ESI_ANSWER_OK)
         server_not_up(answer);
+    if (gen->at == ESI_AT_INIT)
+        server_configure(gen);
     switch (answer.what) {
     case ESI_ANSWER_STOP:
         esi_gen_stop(gen, answer.term);
@@ -352,5 +372,6 @@ const struct esi_gen_kind esi_server_kind = {
     .code_change = server_code_change,
     .prepare = server_prepare,
     .commit = server_commit,
+    .configure = server_configure,
     .terminate_field_offset = offsetof(struct esi_server_calls, terminate_field),
 };

@@ -281,6 +281,15 @@ static ES_NORETURN void statem_not_up(struct esi_gen *gen, es_step step)
     esi_gen_not_up(gen, ES_TUPLE(es_am_error, reason), reason);
 }
 
+static void statem_configure(struct esi_gen *gen)
+{
+    const uint8_t at = gen->at;
+    gen->at = ESI_AT_NOTHING;
+    if (statem_calls_of(gen)->configure)
+        statem_calls_of(gen)->configure(here_of(gen)->data);
+    gen->at = at;
+}
+
 ES_NORETURN void esi_statem_main(const es_behaviour *machine, es_term args)
 {
     struct esi_gen *gen = esi_gen_open(machine, &statem_kind);
@@ -294,6 +303,7 @@ ES_NORETURN void esi_statem_main(const es_behaviour *machine, es_term args)
         here_of(gen)->state = step.term;
     else if (step.what != ESI_STEP_KEEP)
         statem_not_up(gen, step);
+    statem_configure(gen);
     esi_gen_ready(gen);
     statem_enter(gen, here_of(gen)->state);
     statem_settle(gen, NULL, NULL, here_of(gen)->state); /* there is no event yet, so none is postponed */
@@ -432,6 +442,7 @@ static const struct esi_gen_kind statem_kind = {
     .code_change = statem_code_change,
     .prepare = statem_prepare,
     .commit = statem_commit,
+    .configure = statem_configure,
     .terminate_field_offset = offsetof(struct esi_statem_calls, terminate_field),
 };
 

@@ -4,6 +4,7 @@
  * A suspended process handles only such requests and its parent's end. It keeps a stack meanwhile. Source:
  * OTP sys. */
 #include <engset/receive.h>
+#include <engset/registry.h>
 #include <engset/link.h>
 #include <engset/sys.h>
 #include "behaviour/debug.h"
@@ -128,6 +129,17 @@ bool esi_gen_keeps_idle_time(es_term request)
     return es_is(request, heartbeat) || es_is(request, peek_state);
 }
 
+/* For an upgrade: the process takes or gives up `name`, {Registry, Key}. Replies the error code. */
+static void sys_set_via(es_from from, es_term name, bool takes)
+{
+    es_atom registry;
+    es_term key;
+    es_err error = ES_EINVAL;
+    if (es_match(name, ES_TUPLE(&registry, &key)))
+        error = takes ? es_registry_register(registry, key) : es_registry_unregister(registry, key);
+    ESI_RETRY(es_reply_to(from, (int)error));
+}
+
 static void sys_answer(struct esi_gen *gen, es_from from, es_term request)
 {
     es_term a, b;
@@ -149,6 +161,8 @@ static void sys_answer(struct esi_gen *gen, es_from from, es_term request)
         sys_replace_state(gen, from, a);
     } else if (es_match(request, ES_TUPLE(es_am_change_code, ES_ANY, &a, &b))) {
         change_code(gen, from, a, b);
+    } else if (es_match(request, ES_TUPLE(es_am_via, &a, &b))) {
+        sys_set_via(from, a, es_is(b, es_am_true));
     } else if (es_match(request, ES_TUPLE(es_am_debug, &a))) {
         esi_debug_ask(gen, from, a);
     } else if (es_match(request, ES_TUPLE(es_am_terminate, &a))) {

@@ -18,6 +18,7 @@
 #include "base/alloc.h"
 #include "link/known.h"
 #include "link/name.h"
+#include "proc/node/hooks.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/schedule.h"
 
@@ -216,7 +217,7 @@ es_err esi_name_move(es_atom name, es_pid to)
 
 es_pid es_whereis(es_atom name)
 {
-    return (es_pid){.id = esi_name_find(name)};
+    return (es_pid){.id = esi_name_resolve(es_from_atom(name), esi_name_find(name), 0)};
 }
 
 static int64_t list_chunk(int64_t number, entry *chunk, es_atom *names, int64_t max, int64_t count)

@@ -491,6 +491,14 @@ static void connection_commit(struct esi_gen *gen, struct esi_move *move)
         esi_notifier_fire(c->notifier);
 }
 
+/* The callback may have written output. */
+static void connection_configure(struct esi_gen *gen)
+{
+    esi_server_kind.configure(gen);
+    if (esi_has_callback(((const struct esi_server_calls *)gen->behaviour->calls)->configure_field))
+        esi_notifier_fire(esi_connection_self()->notifier);
+}
+
 static struct esi_gen_kind connection_kind;
 
 __attribute__((constructor(150))) static void connection_register(void)
@@ -500,6 +508,7 @@ __attribute__((constructor(150))) static void connection_register(void)
     connection_kind.after = connection_after;
     connection_kind.terminate = connection_terminate;
     connection_kind.commit = connection_commit;
+    connection_kind.configure = connection_configure;
 }
 
 /* ---- the processes ---- */

@@ -13,6 +13,7 @@
 #include <sys/param.h>
 #include "base/uninterrupted.h"
 #include "behaviour/move.h"
+#include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "link/timer.h"
@@ -25,6 +26,7 @@
 #include "port/address.h"
 #include "port/stream.h"
 #include "proc/fault/stack_hint.h"
+#include "proc/node/hooks.h"
 #include "proc/process/allocations.h"
 #include "proc/process/lender.h"
 #include "proc/process/memory.h"
@@ -43,6 +45,7 @@ enum {
     DRAIN_MS = 2000,
     SHUTDOWN_MS = 1000,
     PAUSE_MS = 100,
+    EARLY_MS = 5,
     ACCEPTS_A_TURN = 64,
     ACCEPTS_ALONE = 4, /* after so many in one turn it starts an acceptor */
 };
@@ -74,6 +77,9 @@ struct listener {
     bool is_paused; /* it lacks descriptors, processes or memory, and waits for accept_again */
     bool is_draining;
 };
+
+es_err (*esi_listener_report_hook)(const es_behaviour *const behaviours[2],
+                                   const struct esi_listener_config configs[2]);
 
 static _Atomic bool is_retired;
 static _Atomic int64_t connection_count, accepted_count; /* of all listeners; only shown */
@@ -347,12 +353,23 @@ static bool listener_start_acceptor(struct listener *l)
     return esi_acceptors_start(&l->acceptors, &plan, listener_free_slots(l));
 }
 
+static void listener_pause(struct listener *l, int64_t time_ms)
+{
+    es_ref timer;
+    l->is_paused = true;
+    ESI_RETRY(esi_remind_try(time_ms, ES_T(accept_again), &timer));
+}
+
 /* While acceptors run it does nothing: the end of the last one begins the next turn. */
 static void listener_accept(struct listener *l, bool was_paused)
 {
     if (!listener_may_accept(l) || l->acceptors.count > 0)
         return;
     esi_assert(l->socket.fd >= 0);
+    if (esi_is_next(l->spec)) { /* an upgrade has started it early, and may yet fail */
+        listener_pause(l, EARLY_MS);
+        return;
+    }
     esi_notifier_arm(l->notifier);
     for (int i = 0; i < ACCEPTS_A_TURN; i++) {
         l->is_full = listener_free_slots(l) <= 0;
@@ -378,9 +395,7 @@ static void listener_accept(struct listener *l, bool was_paused)
         if (fd == ES_EOS || fd == ES_ECLOSED)
             es_exit(ES_TUPLE(listen_failed, es_last_detail()));
         if (fd < 0 || !listener_serve(l, fd)) {
-            es_ref timer;
-            l->is_paused = true;
-            ESI_RETRY(esi_remind_try(PAUSE_MS, ES_T(accept_again), &timer));
+            listener_pause(l, PAUSE_MS);
             return;
         }
     }
@@ -450,10 +465,51 @@ static void listener_reload(struct listener *l, es_from from)
     ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_error, ES_TUPLE((int)error, es_bytes(cause, strlen(cause))))));
 }
 
+static void listener_log_address(const struct listener *l)
+{
+    char text[ESI_ADDRESS_TEXT];
+    esi_address_text(&l->socket.address, text);
+    ESI_SAY(ESI_LOG_NOTICE, "listener %s serves %s", l->supervisor->name, text);
+}
+
+/* Serves the clients that are already in the backlog of the socket that it leaves. */
+static void listener_leave_socket(struct listener *l, int old_fd)
+{
+    enum { BACKLOG_MAX = 65536 };
+    queue_watch_stop(&l->watch);
+    esi_notifier_watch(l->notifier, ESI_IN, false);
+    for (int i = 0; i < BACKLOG_MAX && !l->is_suspended && listener_free_slots(l) > 0; i++) {
+        const int fd = esi_stream_try_accept(esi_enter(), old_fd, true);
+        esi_leave();
+        if (fd < 0 || !listener_serve(l, fd))
+            break;
+    }
+    esi_notifier_move(l->notifier, l->socket.fd);
+    es_close(old_fd);
+    esi_notifier_watch(l->notifier, ESI_IN, true);
+    listener_log_address(l);
+}
+
+static void listener_on_update(struct listener *l, bool may_move, es_from from)
+{
+    const int old_fd = l->socket.fd;
+    listener_stop_acceptors(l);
+    const es_err error =
+        esi_listener_socket_update(esi_gen_self()->behaviour, &l->socket, may_move && !l->is_draining);
+    if (l->socket.fd != old_fd)
+        listener_leave_socket(l, old_fd);
+    if (error == ES_OK)
+        ESI_RETRY(es_reply_to(from, es_am_ok));
+    else
+        ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_error, es_last_detail())));
+    listener_accept(l, false);
+}
+
 /* False: the request is for the supervisor. */
 static bool listener_call(struct listener *l, es_term request, es_from from)
 {
     char text[ESI_ADDRESS_TEXT];
+    bool may_move;
     if (es_is(request, get_address)) {
         esi_address_text(&l->socket.address, text);
         ESI_RETRY(es_reply_to(from, es_bytes(text, strlen(text))));
@@ -467,6 +523,8 @@ static bool listener_call(struct listener *l, es_term request, es_from from)
         listener_stop_acceptors(l);
         listener_reload(l, from);
         listener_accept(l, false); /* its limit may be higher */
+    } else if (es_match(request, ES_TUPLE(listener_update, &may_move)) && esi_caller_may_change(from)) {
+        listener_on_update(l, may_move, from);
     } else if (es_is(request, socket_drain) && is_retired) {
         listener_drain(l);
         ESI_RETRY(es_reply_to(from, listener_count(l)));
@@ -580,7 +638,15 @@ static es_err listener_prepare(struct esi_gen *gen, struct esi_move *move)
     const es_listener_spec *spec = ((const es_behaviour *)move->route->to->what)->calls;
     if (!spec->tls != !(*listener_slot(gen))->spec->tls)
         return es_fail(ES_EINVAL, "it cannot change to or from TLS");
-    return listener_check(spec);
+    const es_behaviour *const behaviours[] = {gen->behaviour, move->route->to->what};
+    struct esi_listener_config configs[2];
+    es_err error = listener_check(spec);
+    if (error != ES_OK)
+        return error;
+    error = esi_listener_socket_compare(&(*listener_slot(gen))->socket, behaviours[1], configs);
+    if (error == ES_OK)
+        return esi_listener_report_hook(behaviours, configs);
+    return esi_is_current(spec) ? ES_OK : error; /* after the commit an error would terminate it */
 }
 
 static void listener_commit(struct esi_gen *gen, struct esi_move *move)
@@ -604,13 +670,6 @@ __attribute__((constructor(150))) static void listener_register(void)
     listener_kind.code_change = listener_code_change;
     listener_kind.prepare = listener_prepare;
     listener_kind.commit = listener_commit;
-}
-
-static void listener_log_address(const struct listener *l)
-{
-    char text[ESI_ADDRESS_TEXT];
-    esi_address_text(&l->socket.address, text);
-    ESI_SAY(ESI_LOG_NOTICE, "listener %s serves %s", l->supervisor->name, text);
 }
 
 ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)

@@ -2,9 +2,14 @@
 #ifndef LISTENER_LISTENER_H
 #define LISTENER_LISTENER_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "listener/socket.h"
+
+/* The call {'$update', MayMove} follows an upgrade: see esi_listener_socket_update(). Its reply is `ok` or {error, Text}. */
+ES_ATOM(listener_update, "$update");
+
+/* The calling listener has prepared to change from `behaviours[0]` to `behaviours[1]`. Set before a release opens. */
+extern es_err (*esi_listener_report_hook)(const es_behaviour *const behaviours[2],
+                                          const struct esi_listener_config configs[2]);
 
 /* Another OS process has the sockets now. A listener that starts from now on accepts nothing. Any thread. */
 void esi_listeners_retire(void);

@@ -67,6 +67,12 @@ void *esi_notifier_context(void)
     return found ? ESI_CONTAINER_OF(found, struct esi_notifier, attachment)->context : NULL;
 }
 
+void esi_notifier_move(struct esi_notifier *n, int fd)
+{
+    esi_assert(!n->watch.wanted);
+    n->watch.descriptor = esi_descriptor_find(fd);
+}
+
 void esi_notifier_watch(struct esi_notifier *n, enum esi_direction direction, bool is_wanted)
 {
     const uint32_t event = direction == ESI_IN ? ESI_POLL_IN : ESI_POLL_OUT;

@@ -17,6 +17,9 @@ struct esi_notifier *esi_notifier_open(int fd, void *context);
 /* Returns the `context` of the caller's notifier. NULL: it has none. Any thread. */
 void *esi_notifier_context(void);
 
+/* Changes the descriptor of a notifier that watches nothing. */
+void esi_notifier_move(struct esi_notifier *n, int fd);
+
 void esi_notifier_watch(struct esi_notifier *n, enum esi_direction direction, bool is_wanted);
 void esi_notifier_arm(struct esi_notifier *n);
 bool esi_notifier_is_armed(struct esi_notifier *n);

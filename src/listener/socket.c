@@ -103,6 +103,19 @@ static es_err settings_init(struct settings *s, const es_listener_spec *spec)
     return spec->setting ? settings_read(s, spec) : ES_OK;
 }
 
+static uint64_t settings_hash_tls(const es_tls_options *tls)
+{
+    const char *const strings[] = {tls->ca_file,  tls->ca_directory, tls->certificate_file,
+                                   tls->key_file, tls->key_password, tls->alpn};
+    const int numbers[] = {(int)tls->verify, (int)tls->min_version};
+    uint64_t hash = esi_fnv(numbers, sizeof numbers);
+    for (size_t i = 0; i < sizeof strings / sizeof *strings; i++) {
+        const char *string = strings[i] ? strings[i] : "";
+        hash = esi_fnv_add(hash, string, strlen(string) + 1);
+    }
+    return hash;
+}
+
 /* NULL: the address has no port. */
 static in_port_t *address_port(es_address *at)
 {
@@ -218,7 +231,18 @@ static es_err socket_bind(struct esi_listener_socket *socket, const es_behaviour
     esi_enter();
     esi_inherit_keep_path(socket->fd);
     esi_leave();
+    char tag[ESI_STORE_TAG_BYTES];
+    if (esi_store_find(socket_key(listener), tag)) /* the listener moves to another address */
+        es_socket_remove(socket_key(listener));
     return esi_store_put(socket_key(listener), socket->name, socket->fd);
+}
+
+static void socket_offer(const struct esi_listener_socket *socket, const es_behaviour *listener)
+{
+    if (!socket_pass(socket, socket->fd))
+        ESI_SAY(ESI_LOG_WARNING,
+                "listener %s: a restart passes on too many descriptors to take its socket, too",
+                listener->name);
 }
 
 static es_err socket_listen(struct esi_listener_socket *socket, const es_behaviour *listener)
@@ -232,11 +256,7 @@ static es_err socket_listen(struct esi_listener_socket *socket, const es_behavio
         return error;
     if (esi_own_private(socket, socket_withdraw) != ES_OK)
         return ES_ENOMEM;
-    const bool is_passed = socket_pass(socket, socket->fd);
-    if (!is_passed)
-        ESI_SAY(ESI_LOG_WARNING,
-                "listener %s: a restart passes on too many descriptors to take its socket, too",
-                listener->name);
+    socket_offer(socket, listener);
     return ES_OK;
 }
 
@@ -282,6 +302,7 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
         socket_warn_of_numbered(listener);
     out->requested = out->address;
     out->max_connections = s.max_connections;
+    out->tls_hash = settings_hash_tls(&s.tls);
     out->tls_context = spec->tls ? spec->tls->transport()->context(&s.tls) : 0;
     if (out->tls_context < 0)
         return (es_err)out->tls_context;
@@ -318,9 +339,74 @@ es_err esi_listener_socket_reload(const es_behaviour *listener, struct esi_liste
         error = socket_check_address(socket, spec, &s);
     if (error == ES_OK && spec->tls)
         error = spec->tls->transport()->renew(socket->tls_context, &s.tls);
+    if (error != ES_OK)
+        return error;
+    socket->max_connections = s.max_connections;
+    socket->tls_hash = settings_hash_tls(&s.tls);
+    return ES_OK;
+}
+
+/* ---- another version ---- */
+
+/* A socket that another has bound stays, and so does one whose listener has no address any more. */
+static es_err socket_read_config(const struct esi_listener_socket *socket, const es_behaviour *listener,
+                                 struct settings *s, struct esi_listener_config *out)
+{
+    const es_listener_spec *spec = listener->calls;
+    const es_err error = settings_init(s, spec);
+    *out = (struct esi_listener_config){socket->requested, settings_hash_tls(&s->tls), s->max_connections};
+    if (error != ES_OK || socket->requested.length == 0 || socket_is_brought(listener, s))
+        return error;
+    return settings_address(s, spec->setting, &out->address);
+}
+
+es_err esi_listener_socket_compare(const struct esi_listener_socket *socket, const es_behaviour *next,
+                                   struct esi_listener_config out[2])
+{
+    struct settings s;
+    out[0] = (struct esi_listener_config){socket->requested, socket->tls_hash, socket->max_connections};
+    return socket_read_config(socket, next, &s, &out[1]);
+}
+
+static es_err socket_move(struct esi_listener_socket *socket, const es_behaviour *listener,
+                          const es_address *to)
+{
+    struct esi_listener_socket next = *socket;
+    next.address = *to;
+    next.requested = *to;
+    if (!esi_platform_is_sim())
+        socket_make_name(&next, listener->name);
+    es_err error = socket_bind(&next, listener);
     if (error == ES_OK)
-        socket->max_connections = s.max_connections;
-    return error;
+        error = es_local_address(next.fd, &next.address);
+    if (error != ES_OK) {
+        if (next.fd >= 0)
+            es_close(next.fd);
+        return error;
+    }
+    socket_withdraw(socket);
+    *socket = next;
+    socket_offer(socket, listener);
+    return ES_OK;
+}
+
+es_err esi_listener_socket_update(const es_behaviour *listener, struct esi_listener_socket *socket,
+                                  bool may_move)
+{
+    const es_listener_spec *spec = listener->calls;
+    struct settings s;
+    struct esi_listener_config config;
+    es_err error = socket_read_config(socket, listener, &s, &config);
+    if (error == ES_OK && spec->tls && config.tls_hash != socket->tls_hash)
+        error = spec->tls->transport()->renew(socket->tls_context, &s.tls);
+    if (error != ES_OK)
+        return error;
+    socket->tls_hash = config.tls_hash;
+    socket->max_connections = config.max_connections;
+    const bool is_same =
+        config.address.length == socket->requested.length &&
+        memcmp(&config.address.storage, &socket->requested.storage, config.address.length) == 0;
+    return may_move && !is_same ? socket_move(socket, listener, &config.address) : ES_OK;
 }
 
 void esi_listener_socket_close(struct esi_listener_socket *socket)

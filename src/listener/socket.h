@@ -19,6 +19,7 @@ struct esi_listener_socket {
     es_address address;
     es_address requested; /* `address` before the bind; length 0: another has bound the socket */
     int64_t tls_context;
+    uint64_t tls_hash;       /* of the options of that context */
     int64_t max_connections; /* of the setting; 0: it has none */
     char name[32];           /* for es_release_pass_fd(), and its tag in the store; "": it has none */
 };
@@ -29,6 +30,22 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
 
 /* As es_listener_reload(). */
 es_err esi_listener_socket_reload(const es_behaviour *listener, struct esi_listener_socket *socket);
+
+/* What a description and its setting amount to. */
+struct esi_listener_config {
+    es_address address; /* length 0: another has bound the socket */
+    uint64_t tls_hash;
+    int64_t max_connections;
+};
+
+/* Writes what `socket` has, and what `next` asks for. ES_EINVAL, ES_ESYNTAX, ES_ENOMEM. */
+es_err esi_listener_socket_compare(const struct esi_listener_socket *socket, const es_behaviour *next,
+                                   struct esi_listener_config out[2]);
+
+/* After an upgrade: takes the new TLS options and limit. With `may_move` it also binds a new address. If `fd` is another
+ * one afterwards, the caller closes the earlier one. */
+es_err esi_listener_socket_update(const es_behaviour *listener, struct esi_listener_socket *socket,
+                                  bool may_move);
 
 void esi_listener_socket_close(struct esi_listener_socket *socket);
 

@@ -148,17 +148,69 @@ void esi_applications_renew(void)
 
 /* ------------------------------------------------------------ settings */
 
+struct esi_setting_hooks esi_setting_hooks;
+
+/* The controller marks a default by the atom `env` in place of a variable. */
+static bool setting_is_set(const struct esi_setting *setting)
+{
+    return !es_is_none(setting->value) && !es_is(setting->variable, env);
+}
+
+static es_err setting_read_default(const es_application *version, es_atom key, struct esi_setting *out)
+{
+    es_term defaults = es_none();
+    es_drop(out->owner);
+    *out = (struct esi_setting){es_none(), es_from_atom(env), es_none()};
+    if (version->env && es_parse_term(version->env, &defaults) == ES_ENOMEM)
+        return ES_ENOMEM;
+    if (es_is_map(defaults))
+        out->value = es_map_get(defaults, es_from_atom(key));
+    if (es_is_none(out->value)) {
+        es_drop(defaults);
+        return ES_ENOTFOUND;
+    }
+    out->owner = defaults;
+    return ES_OK;
+}
+
+es_err esi_application_read_in(const es_application *version, const char *name, es_atom key,
+                               struct esi_setting *out)
+{
+    *out = (struct esi_setting){es_none(), es_none(), es_none()};
+    const es_err error =
+        application_ask(ES_TUPLE(env, application_atom_of(name), key), ES_INFINITY, &out->owner);
+    if (error != ES_OK)
+        return error;
+    const bool is_found = es_match(out->owner, ES_TUPLE(es_am_ok, &out->value, &out->variable));
+    if (version && !setting_is_set(out))
+        return setting_read_default(version, key, out);
+    return is_found ? ES_OK : ES_ENOTFOUND;
+}
+
+static es_err setting_read_for_caller(const char *name, es_atom key, struct esi_setting *out)
+{
+    if (!esi_code_hooks.has_versions)
+        return esi_application_read_in(NULL, name, key, out);
+    es_err error = esi_application_read_in(esi_setting_hooks.next(name), name, key, out);
+    const es_application *own = error == ES_ENOTFOUND ? esi_setting_hooks.own(name) : NULL;
+    if (own)
+        error = setting_read_default(own, key, out);
+    if ((error == ES_OK || error == ES_ENOTFOUND) && !setting_is_set(out))
+        esi_setting_hooks.read_default(name, key, out->value);
+    return error;
+}
+
 es_err es_application_env(const char *name, es_atom key, es_term *out)
 {
-    es_term answer = es_none(), value;
+    struct esi_setting setting;
     if (is_no_process())
         return application_refuse();
-    es_err error = application_ask(ES_TUPLE(env, application_atom_of(name), key), ES_INFINITY, &answer);
-    if (error == ES_OK && es_match(answer, ES_TUPLE(es_am_ok, &value, ES_ANY)))
-        *out = es_keep(value);
-    else if (error == ES_OK)
-        error = es_fail(ES_ENOTFOUND, "application %s: it has no setting '%s'", name, es_atom_text(key));
-    es_drop(answer);
+    const es_err error = setting_read_for_caller(name, key, &setting);
+    if (error == ES_OK)
+        *out = es_keep(setting.value);
+    else if (error == ES_ENOTFOUND)
+        es_fail(error, "application %s: it has no setting '%s'", name, es_atom_text(key));
+    es_drop(setting.owner);
     return error;
 }
 
@@ -194,12 +246,8 @@ es_err esi_application_read(const char *name, const char *key, struct esi_settin
     *out = (struct esi_setting){es_none(), es_none(), es_none()};
     if (is_no_process())
         return application_refuse();
-    es_err error = es_atom_make(key, strlen(key), &atom);
-    if (error == ES_OK)
-        error = application_ask(ES_TUPLE(env, application_atom_of(name), atom), ES_INFINITY, &out->owner);
-    if (error != ES_OK)
-        return error;
-    return es_match(out->owner, ES_TUPLE(es_am_ok, &out->value, &out->variable)) ? ES_OK : ES_ENOTFOUND;
+    const es_err error = es_atom_make(key, strlen(key), &atom);
+    return error == ES_OK ? setting_read_for_caller(name, atom, out) : error;
 }
 
 const char *esi_application_find_misspelt(const char *name, const char *key)

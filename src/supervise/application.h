@@ -13,6 +13,11 @@ const es_application *esi_application_find(const char *name);
  * NULL: there is none. */
 const es_application *esi_application_within(uintptr_t start, uintptr_t end, const char *version);
 
+/* Returns the next application that is defined there, in the order of their definition. NULL stands before the first and
+ * after the last. */
+const es_application *esi_application_next_within(uintptr_t start, uintptr_t end,
+                                                  const es_application *after);
+
 /* Another version is the current one: the controller takes the descriptions and default settings from there.
  * Waits for that. */
 void esi_applications_renew(void);
@@ -52,6 +57,20 @@ struct esi_setting {
 
 /* As es_application_env(). After an error `value` is es_none(), and there is nothing to drop. */
 es_err esi_application_read(const char *name, const char *key, struct esi_setting *out);
+
+/* The same with the defaults of `version`. NULL: the current one. */
+es_err esi_application_read_in(const es_application *version, const char *name, es_atom key,
+                               struct esi_setting *out);
+
+/* Which version's defaults the calling process sees. Set before a release opens; each runs in that process. */
+extern struct esi_setting_hooks {
+    /* The application `name` of the version that is about to become current, if the caller runs its code; or NULL. */
+    const es_application *(*next)(const char *name);
+    /* That of the caller's own version, for a key that is missing otherwise; or NULL. */
+    const es_application *(*own)(const char *name);
+    /* The caller has read a key that is not set. `value` is its default, or es_none(). */
+    void (*read_default)(const char *name, es_atom key, es_term value);
+} esi_setting_hooks;
 
 /* Returns a key that is set and may be a misspelling of `key`, or NULL. */
 const char *esi_application_find_misspelt(const char *name, const char *key);

@@ -24,6 +24,7 @@
 #include "base/map.h"
 #include "behaviour/closed.h"
 #include "behaviour/gen.h"
+#include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "behaviour/say.h"
 #include "link/monitor.h"
@@ -242,21 +243,29 @@ static void unload_closed(controller *c)
     }
 }
 
+/* Takes the description and the defaults of the current version. */
+static void app_renew(struct app *app)
+{
+    const es_application *about = esi_application_find(es_atom_text(app->name));
+    es_term defaults = es_none();
+    if (!about || about == app->about)
+        return;
+    app->about = about;
+    app->stamp = esi_closed_stamp();
+    if (about->env)
+        ESI_RETRY(es_parse_term(about->env, &defaults));
+    if (about->env && !es_is_map(defaults)) {
+        es_drop(defaults);
+        return;
+    }
+    es_drop(app->env);
+    app->env = defaults;
+}
+
 static es_answer controller_renew(controller *c)
 {
-    for (struct app *app = c->apps; app; app = app->next) {
-        const es_application *about = esi_application_find(es_atom_text(app->name));
-        es_term env_map = es_none(), fault = es_none();
-        if (!about || about == app->about)
-            continue;
-        app->about = about;
-        app->stamp = esi_closed_stamp();
-        if (reads_env(app->name, about->env, &env_map, &fault)) {
-            es_drop(app->env);
-            app->env = env_map;
-        }
-        es_drop(fault);
-    }
+    for (struct app *app = c->apps; app; app = app->next)
+        app_renew(app);
     return REPLY(es_am_ok);
 }
 
@@ -514,12 +523,14 @@ static es_term setting(const struct app *app, es_atom key)
 
 static es_answer get_setting(controller *c, es_atom name, es_atom key)
 {
-    const struct app *app = app_named(c, name);
+    struct app *app = app_named(c, name);
+    if (app && esi_version_hooks) /* new code may ask before the request `renew` arrives */
+        app_renew(app);
     es_term value = app ? setting(app, key) : es_none();
     if (es_is_none(value))
         return REPLY(es_am_undefined);
     const struct setting *set = set_before(app, key);
-    return REPLY(ES_TUPLE(es_am_ok, value, set ? set->variable : es_from_atom(es_am_undefined)));
+    return REPLY(ES_TUPLE(es_am_ok, value, set ? set->variable : es_from_atom(env)));
 }
 
 /* Returns `undefined` if there is none. */

@@ -48,6 +48,19 @@ const es_application *esi_application_within(uintptr_t start, uintptr_t end, con
     return found;
 }
 
+const es_application *esi_application_next_within(uintptr_t start, uintptr_t end, const es_application *after)
+{
+    const es_application *found = NULL;
+    uint32_t before = esi_uninterrupted_lock(&lock);
+    for (const struct esi_application_link *link = known; link && link->application != after;
+         link = link->next) {
+        if ((uintptr_t)link >= start && (uintptr_t)link < end)
+            found = link->application;
+    }
+    esi_uninterrupted_unlock(&lock, before);
+    return found;
+}
+
 __attribute__((constructor(150))) static void application_list_register(void)
 {
     static struct esi_closed_list list = {&lock, (void *)&known, offsetof(struct esi_application_link, next),

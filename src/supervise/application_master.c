@@ -22,7 +22,7 @@
 #include "proc/process/table.h"
 #include "supervise/application.h"
 
-ES_ATOMS(go_on, top_is_up, phases_are_over, phases_failed, ended, phase, no_such_application);
+ES_ATOMS(go_on, top_is_up, phases_are_over, phases_failed, ended, phase, no_such_application, setup);
 
 struct master {
     es_atom name; /* the description is looked up at each use: an upgrade replaces it */
@@ -171,6 +171,13 @@ static es_term args_of(const es_application *a)
     return args;
 }
 
+static void master_set_up(const es_application *a)
+{
+    const es_err error = a->setup ? a->setup() : ES_OK;
+    if (error != ES_OK)
+        es_exit(ES_TUPLE(setup, es_last_error() == error ? es_last_detail() : es_strerror(error)));
+}
+
 static es_pid start_top(const es_application *a)
 {
     es_started top = {.pid = ES_NO_PID, .info = es_none()};
@@ -259,6 +266,7 @@ void esi_application_master(es_term args)
     esi_start_marks(false); /* the tree is the program's */
     esi_stack_hint_declare(ESI_STACK_BY_NODE);
     m.controller_watch = es_monitor(m.controller);
+    master_set_up(application_of(m.name));
     m.top = start_top(application_of(m.name));
     ESI_RETRY(es_cast(m.controller, ES_TUPLE(top_is_up, m.name)));
     if (master_next_event(&m) != GOES_ON)

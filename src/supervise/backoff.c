@@ -1,6 +1,7 @@
 /* backoff.c - carries out what restart.c decides when a child ends. To try a start again, the supervisor
  * casts a message to itself, so that other messages get their turn. */
 #include "supervise/supervisor.h"
+#include "supervise/transition.h"
 
 #include <engset/link.h>
 #include <engset/receive.h>
@@ -64,10 +65,25 @@ static void try_when_there_is_room(struct esi_supervisor *s, struct esi_child *c
                                                    : waiting);
 }
 
+enum { DUE_RETRY_MS = 1000 };
+
+/* A child that a change of version has left due never makes its supervisor give up. A version on trial falls back,
+ * unless a backoff says that failed starts are expected. */
+static void restart_failed_in_release(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child)
+{
+    const struct esi_version_hooks *hooks = esi_version_hooks;
+    if (!hooks)
+        return;
+    s->failed_ticket = esi_child_ticket(child);
+    hooks->restart_failed(gen->behaviour);
+    hooks->restart_failed(esi_current(child->spec->behaviour));
+    if (child->is_due && child->spec->backoff.first_ms <= 0)
+        hooks->goes_back(gen->behaviour);
+}
+
 static void could_not(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child, es_term why)
 {
     enum esi_lack lack = esi_sup_lack_of(why);
-    (void)gen;
     if (!lack)
         esi_sup_say(s, child, "could not be started again", why);
     else if (es_now_ns() >= s->says_short_ns) {
@@ -76,9 +92,14 @@ static void could_not(struct esi_gen *gen, struct esi_supervisor *s, struct esi_
     }
     es_drop(why);
     esi_child_go(&s->children, child, ESI_CHILD_RESTARTING, ES_NO_PID);
-    child->waits_for_room = lack;
-    if (lack)
+    child->waits_for_room = lack || child->is_due;
+    if (lack) {
         try_when_there_is_room(s, child, lack);
+        return;
+    }
+    restart_failed_in_release(gen, s, child);
+    if (child->is_due)
+        tries_again_in(child, DUE_RETRY_MS);
     else if (backs_off(s, child) < 0)
         try_again(child);
 }
@@ -248,9 +269,16 @@ void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct e
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
         return;
     }
-    struct esi_verdict verdict =
-        esi_fault_apply_rules(child->spec->restart, esi_ending_of(reason, child->spec->escalate));
-    bool is_significant = child->spec->significant;
+    if (esi_version_hooks && !child->is_guest &&
+        es_match(reason, ES_TUPLE(es_am_shutdown, started_too_early))) {
+        esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID); /* the commit has overtaken its exit */
+        child->is_due = true;
+        esi_sup_watch_leader(s);
+        return;
+    }
+    const es_restart restart = child->is_guest ? ES_TEMPORARY : child->spec->restart;
+    struct esi_verdict verdict = esi_fault_apply_rules(restart, esi_ending_of(reason, child->spec->escalate));
+    bool is_significant = child->spec->significant && !child->is_guest;
     struct esi_ended told, *ended = NULL;
     if (verdict.is_error && esi_sup_tells()) {
         told = (struct esi_ended){.pid = child->pid, .reason = reason, .at_ns = es_now_ns()};
@@ -271,7 +299,7 @@ void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct e
     }
     if (ended)
         esi_sup_decided(s, child, ended, "is not restarted, as it is %s",
-                        child->spec->restart == ES_TEMPORARY ? "temporary" : "transient");
+                        restart == ES_TEMPORARY ? "temporary" : "transient");
     if (verdict.deed == ESI_FORGET || esi_sup_is_simple(s))
         esi_child_list_remove(&s->children, child);
     else

@@ -8,6 +8,7 @@
 #include "behaviour/retry.h"
 #include "behaviour/start.h"
 #include "link/timer.h"
+#include "platform/clock.h"
 #include "proc/call/timeout.h"
 #include "proc/mailbox/send.h"
 #include "proc/process/memory.h"
@@ -16,6 +17,7 @@
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "supervise/spec.h"
+#include "supervise/transition.h"
 
 ES_ATOMS(duplicate_child_name, bad_start_spec, bad_return, heartbeat, failed_to_start_child, process_limit,
          module_closed, invalid_limit);
@@ -38,13 +40,25 @@ static void watch_heart(struct esi_child *child)
     await_heartbeat(child);
 }
 
+static bool heartbeat_was_delayed(int64_t period_ms)
+{
+    const int64_t waited_ns = (int64_t)esi_transition_waited_ns;
+    if (waited_ns && (es_now_ns() - waited_ns) / ESI_NS_PER_MS <= period_ms)
+        return true;
+    return esi_pause_ended_within(period_ms);
+}
+
 void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child)
 {
+    if (child->spec->heartbeat_ms <= 0) { /* since an upgrade */
+        esi_child_note_timer(child, (es_ref){0});
+        return;
+    }
     if (child->has_answered) {
         watch_heart(child);
         return;
     }
-    if (esi_pause_ended_within(child->spec->heartbeat_ms)) { /* the child has not had its time */
+    if (heartbeat_was_delayed(child->spec->heartbeat_ms)) { /* the child has not had its time */
         await_heartbeat(child);
         return;
     }
@@ -233,6 +247,8 @@ es_err esi_sup_start(struct esi_supervisor *s, struct esi_child *child, enum esi
     es_err error = child_do_start(s, child, &pid, why);
     ESI_CHILD_PUBLISH(s->children.starting, NULL);
     child->waits_for_room = false;
+    if (error == ES_OK || error == ES_EIGNORE)
+        child->is_due = false;
     if (error == ES_OK) {
         esi_sup_adopt(pid);
         esi_child_go(&s->children, child, ESI_CHILD_UP, pid);

@@ -101,11 +101,21 @@ void esi_child_list_describe(struct esi_child_list *f, struct esi_child *child, 
     child->spec = spec;
     esi_child_summarize(esi_child_summary(f, child), spec);
     child->has_own_spec = false;
+    child->is_guest = false;
     es_free(before);
 }
 
 /* Removes the record from the list first, and then frees what it pointed to. If the supervisor crashes in
  * between, it stops all children in the list, and must not find this one. */
+static void child_list_add_gone(struct esi_child_list *f, struct esi_named_child *child)
+{
+    struct esi_map_node *earlier = esi_map_take(&f->gone, child->by_id.key);
+    if (earlier)
+        esi_block_free(ESI_CONTAINER_OF(earlier, struct esi_named_child, by_id), bytes_of(true));
+    child->last_restart = child->child.spec->restart;
+    esi_map_insert(&f->gone, &child->by_id, child->by_id.key);
+}
+
 void esi_child_list_remove(struct esi_child_list *f, struct esi_child *child)
 {
     es_child_spec *spec = own_spec(child);
@@ -121,7 +131,10 @@ void esi_child_list_remove(struct esi_child_list *f, struct esi_child *child)
     if (child->is_named)
         esi_map_remove(&f->by_id, &named(child)->by_id);
     f->supervisors -= child->spec->type == ES_CHILD_SUPERVISOR;
-    esi_block_free(child, bytes_of(child->is_named));
+    if (child->is_named && !child->has_own_spec)
+        child_list_add_gone(f, named(child));
+    else
+        esi_block_free(child, bytes_of(child->is_named));
     esi_leave();
     es_drop(args);
     es_free(spec);
@@ -133,6 +146,29 @@ void esi_child_list_fini(struct esi_child_list *f)
         struct esi_child *child = ESI_CHILD_OF(node);
         esi_block_free(child, bytes_of(child->is_named)); /* the process's memory held the rest */
     }
+    for (struct esi_map_node *node; (node = f->gone.root);) {
+        esi_map_remove(&f->gone, node);
+        esi_block_free(ESI_CONTAINER_OF(node, struct esi_named_child, by_id), bytes_of(true));
+    }
+}
+
+bool esi_child_list_is_gone(const struct esi_child_list *f, es_atom id, es_restart restart)
+{
+    struct esi_map_node *node = esi_map_find(&f->gone, (struct esi_key){id.w, 0});
+    return node && ESI_CONTAINER_OF(node, struct esi_named_child, by_id)->last_restart == restart;
+}
+
+void esi_child_list_move_last(struct esi_child_list *f, struct esi_child *child)
+{
+    esi_enter();
+    esi_spin_lock(&f->lock);
+    if (f->cursor == &child->in_order)
+        f->cursor = f->cursor->next;
+    esi_list_remove(&child->in_order);
+    child->number = f->next_number++;
+    esi_list_push_back(&f->order, &child->in_order);
+    esi_spin_unlock(&f->lock);
+    esi_leave();
 }
 
 struct esi_child *esi_child_list_by_pid(const struct esi_child_list *f, es_pid pid)
@@ -143,7 +179,7 @@ struct esi_child *esi_child_list_by_pid(const struct esi_child_list *f, es_pid p
 
 uint64_t esi_child_ticket(const struct esi_child *child)
 {
-    return child->is_named ? (uint64_t)child->number : child->pid.id;
+    return child->is_named ? named(child)->id.w : child->pid.id;
 }
 
 struct esi_child *esi_child_list_restarting(const struct esi_child_list *f, uint64_t ticket)

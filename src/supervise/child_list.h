@@ -41,8 +41,9 @@ struct esi_child {
     bool is_named : 1;     /* it is the first member of a struct esi_named_child */
     /* Its last start found no place or no memory. The next try does not count as another restart. */
     bool waits_for_room : 1;
-    bool is_proxied : 1; /* a proxy has its name: proxied.h */
-    bool has_via : 1;    /* from es_find_or_start_child(): `args` is {Name, Args} */
+    bool is_proxied : 1;           /* a proxy has its name: proxied.h */
+    bool has_via : 1;              /* from es_find_or_start_child(): `args` is {Name, Args} */
+    bool is_guest : 1, is_due : 1; /* transition.h */
 };
 _Static_assert(sizeof(struct esi_child) <= 128, "a million of them are to be small");
 
@@ -58,12 +59,17 @@ struct esi_named_child {
     struct esi_child child;
     struct esi_map_node by_id; /* {the atom's word, 0} */
     es_atom id;
+    bool was_waiting;        /* for respec.c */
+    es_restart last_restart; /* once it is gone */
     struct esi_child_summary summary;
 };
 
 struct esi_child_list {
     struct esi_list order;
     struct esi_map by_pid, by_id, by_ticket; /* by_ticket: the children that are restarting */
+    /* The records of declared children that have finished or were deleted, so that no upgrade brings them back. Only
+     * their `by_id` and `last_restart` are valid. */
+    struct esi_map gone;
     int64_t count, next_number, up, restarting, supervisors;
 
     /* For snapshot.c. The lock guards the changes of order, count, next_number and cursor; it is taken last. */
@@ -96,7 +102,13 @@ void esi_child_summarize(struct esi_child_summary *summary, const es_child_spec 
 /* Counts a try to restart the child. */
 void esi_child_count_restart(struct esi_child_list *children, struct esi_child *child, int64_t now_ns);
 
-/* Removes the child's record and frees it. */
+/* Makes the child the last one of the order. */
+void esi_child_list_move_last(struct esi_child_list *children, struct esi_child *child);
+
+/* A child with another restart type counts as a new one. */
+bool esi_child_list_is_gone(const struct esi_child_list *children, es_atom id, es_restart restart);
+
+/* Removes the child's record. The caller must not use it again. */
 void esi_child_list_remove(struct esi_child_list *children, struct esi_child *child);
 
 /* Frees all records when the process and its memory are gone. Sends no message. Call from inside the
@@ -106,8 +118,7 @@ void esi_child_list_fini(struct esi_child_list *children);
 struct esi_child *esi_child_list_by_pid(const struct esi_child_list *children, es_pid pid);
 struct esi_child *esi_child_list_by_id(const struct esi_child_list *children, es_term id);
 
-/* The key of a child that is restarting: its number, or, for a child without an id, the id of its last
- * pid. */
+/* The key of a child that is restarting: its id, or else the id of its last pid. */
 uint64_t esi_child_ticket(const struct esi_child *child);
 
 /* Finds the child that is restarting with that ticket. */

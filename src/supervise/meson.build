@@ -23,4 +23,5 @@ module_sources = files(
   'spec.c',
   'stop.c',
   'supervisor.c',
+  'transition.c',
 )

@@ -29,20 +29,25 @@ static void proxied_mark(struct esi_supervisor *s, es_pid pid, es_from from)
     ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_ok, esi_child_id(child))));
 }
 
-static void proxied_start_twin(const struct esi_child *child, es_from from)
+/* `next` may be NULL. */
+static void proxied_start_twin(const struct esi_child *child, const es_child_spec *next, es_from from)
 {
     const struct esi_version_hooks *hooks = esi_version_hooks;
-    const es_behaviour *behaviour = hooks ? hooks->candidate(esi_current(child->spec->behaviour)) : NULL;
-    es_term why = es_none();
+    const es_child_spec *spec = next ? next : child->spec;
+    const es_behaviour *behaviour = hooks ? hooks->candidate(esi_current(spec->behaviour)) : NULL;
+    es_term why = es_none(), args = es_nil();
     es_pid pid;
     es_spawn_options options = {.link = true, .start_timeout_ms = ANSWER_MS / 2};
-    esi_spec_copy_limits(child->spec, &options);
-    if (behaviour && es_try_start(&options, behaviour, child->args, &pid, &why) == ES_OK)
+    esi_spec_copy_limits(spec, &options);
+    if (spec->args)
+        ESI_RETRY(es_parse_term(spec->args, &args));
+    if (behaviour && es_try_start(&options, behaviour, args, &pid, &why) == ES_OK)
         ESI_RETRY(es_reply_to(from, pid));
     else
         ESI_RETRY(
             es_reply_to(from, ES_TUPLE(es_am_error, es_is_none(why) ? es_from_atom(es_am_undef) : why)));
     es_drop(why);
+    es_drop(args);
 }
 
 static void proxied_unmark(struct esi_supervisor *s, struct esi_child *child, es_pid twin, bool takes_twin)
@@ -81,8 +86,13 @@ bool esi_sup_serve_proxy(struct esi_supervisor *s, es_term request, es_from from
     struct esi_child *child = esi_child_list_by_id(&s->children, id);
     if (!child || !child->is_proxied)
         return false;
-    if (es_is(what, twin_of)) {
-        proxied_start_twin(child, from);
+    es_bin packed;
+    if (es_match(what, ES_TUPLE(twin_of, &packed))) {
+        es_child_spec *next = NULL;
+        while (esi_is_packed_spec(packed) && !(next = esi_spec_unpack(packed)))
+            es_sleep(1);
+        proxied_start_twin(child, next, from);
+        es_free(next);
         return true;
     }
     if (es_match(what, ES_TUPLE(end_of, &pid, &takes_twin)))
@@ -118,10 +128,18 @@ es_err esi_proxied_pid(struct esi_proxied child, es_pid *out)
     return error == ES_EPROTO ? es_fail(ES_EBUSY, "it does not run") : error;
 }
 
-es_err esi_proxied_canary(struct esi_proxied child, es_pid *out)
+es_err esi_proxied_canary(struct esi_proxied child, const es_child_spec *spec, es_pid *out)
 {
     es_term answer = es_none();
-    es_err error = es_try_call(child.supervisor, ES_TUPLE(proxy, twin_of, child.id), ANSWER_MS, &answer);
+    size_t size = 0;
+    uint64_t packed_id = 0;
+    const void *packed = spec ? esi_spec_pack(spec, &size, &packed_id) : "";
+    if (!packed)
+        return es_fail(ES_ENOMEM, "there is no memory");
+    es_err error =
+        es_try_call(child.supervisor, ES_TUPLE(proxy, ES_TUPLE(twin_of, es_bytes(packed, size)), child.id),
+                    ANSWER_MS, &answer);
+    esi_spec_withdraw(packed_id);
     if (error == ES_OK && !es_get_pid(answer, out))
         error = esi_fail_why(ES_ECLOSED, es_tuple_get(answer, 1), "its start has failed");
     es_drop(answer);

@@ -7,6 +7,7 @@
 #ifndef SUPERVISE_PROXIED_H
 #define SUPERVISE_PROXIED_H
 
+#include <engset/supervisor.h>
 #include <engset/proc.h>
 
 struct esi_proxied {
@@ -21,8 +22,8 @@ es_err esi_proxied_begin(es_pid service, struct esi_proxied *out);
 /* Gives the pid that the child has now. ES_EBUSY: it does not run. */
 es_err esi_proxied_pid(struct esi_proxied child, es_pid *out);
 
-/* Starts a twin with the child's arguments. */
-es_err esi_proxied_canary(struct esi_proxied child, es_pid *out);
+/* Starts a twin with the behaviour, arguments and limits of `spec`; NULL: of the child. */
+es_err esi_proxied_canary(struct esi_proxied child, const es_child_spec *spec, es_pid *out);
 
 /* Takes the mark away, and gives the child its name back. If `twin` lives, it is the child from now on. The
  * other one of the two is told to shut down. Returns the pid of the child; ES_NO_PID: it does not run. */

@@ -141,6 +141,7 @@ static void terminate_child(struct esi_gen *gen, struct esi_supervisor *s, es_te
             ANSWER_ERROR(es_am_not_found);
     } else {
         esi_sup_stop(s, child);
+        child->is_due = false;
         if (child->spec->restart == ES_TEMPORARY || esi_sup_is_simple(s))
             esi_child_list_remove(&s->children, child);
         ANSWER(es_am_ok);
@@ -359,7 +360,7 @@ void esi_sup_call(struct esi_gen *gen, es_term request, es_from from)
         which_children(gen, s);
     } else if (es_is(request, es_am_count_children)) {
         count_children(gen, s);
-    } else if (!esi_sup_serve_proxy(s, request, from)) {
+    } else if (!esi_sup_serve_proxy(s, request, from) && !esi_sup_serve_transition(gen, request)) {
         esi_refuse_call(from, es_lend(ES_TUPLE(es_am_undef, request)));
     }
     gen->at = ESI_AT_NOTHING;

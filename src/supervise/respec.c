@@ -4,9 +4,11 @@
 #include "base/text.h"
 #include "behaviour/answer.h"
 #include "behaviour/move.h"
+#include "behaviour/retry.h"
 #include "proc/process/memory.h"
 #include "supervise/spec.h"
 #include "supervise/supervisor.h"
+#include "supervise/transition.h"
 
 es_answer esi_sup_wanted_spec(const es_behaviour *behaviour, const struct esi_supervisor *s,
                               es_supervisor_spec *spec)
@@ -59,12 +61,34 @@ static es_err respec_check(const struct esi_supervisor *s, const es_supervisor_s
     return ES_OK;
 }
 
-static struct esi_child *respec_child_of(struct esi_supervisor *s, const es_child_spec *spec)
+static es_atom respec_id_of(const es_child_spec *spec)
 {
     es_atom id;
-    if (es_atom_make(spec->id, strlen(spec->id), &id) != ES_OK)
-        id = es_am_undefined;
-    return esi_child_list_by_id(&s->children, es_from_atom(id));
+    return es_atom_make(spec->id, strlen(spec->id), &id) == ES_OK ? id : es_am_undefined;
+}
+
+static struct esi_child *respec_child_of(struct esi_supervisor *s, const es_child_spec *spec)
+{
+    return esi_child_list_by_id(&s->children, es_from_atom(respec_id_of(spec)));
+}
+
+/* Returns true if the specification lists the children one by one. The caller then updates them. */
+static bool respec_take_flags(struct esi_supervisor *s, const es_supervisor_spec *spec)
+{
+    s->spec = *spec;
+    esi_sup_take_flags(s);
+    if (esi_sup_is_on_top(spec, s->partition)) {
+        s->spec.strategy = ES_ONE_FOR_ONE; /* each partition gets its own change */
+        return false;
+    }
+    if (!esi_sup_is_simple(s))
+        return true;
+    ESI_LIST_EACH(node, &s->children.order)
+    {
+        ESI_CHILD_OF(node)->spec = spec->children;
+    }
+    s->children.supervisors = spec->children->type == ES_CHILD_SUPERVISOR ? s->children.count : 0;
+    return false;
 }
 
 /* Children that run stay; their new spec holds from the next restart on. A new child is down. A child that
@@ -72,19 +96,8 @@ static struct esi_child *respec_child_of(struct esi_supervisor *s, const es_chil
 static void respec_take(struct esi_supervisor *s, const es_supervisor_spec *spec)
 {
     es_term fault = es_none();
-    s->spec = *spec;
-    esi_sup_take_flags(s);
-    if (esi_sup_is_on_top(spec, s->partition)) {
-        s->spec.strategy = ES_ONE_FOR_ONE; /* each partition gets its own change */
+    if (!respec_take_flags(s, spec))
         return;
-    }
-    if (esi_sup_is_simple(s)) {
-        ESI_LIST_EACH(node, &s->children.order)
-        {
-            ESI_CHILD_OF(node)->spec = spec->children;
-        }
-        return;
-    }
     for (int64_t i = 0; i < spec->child_count; i++) {
         struct esi_child *child = respec_child_of(s, &spec->children[i]);
         if (child)
@@ -111,6 +124,24 @@ es_err esi_sup_code_change(struct esi_gen *gen, es_term old, es_term extra)
 
 /* ---- another version ---- */
 
+/* Afterwards the commit can lack only memory. */
+static es_err respec_check_children(const es_supervisor_spec *spec)
+{
+    for (int64_t i = 0; spec->strategy != ES_SIMPLE_ONE_FOR_ONE && i < spec->child_count; i++) {
+        const es_child_spec *child = &spec->children[i];
+        es_term args = es_none();
+        es_atom id;
+        es_err error = es_atom_make(child->id, strlen(child->id), &id);
+        if (error != ES_OK)
+            return es_fail(error, "the .id of its child %s cannot be an atom", child->id);
+        error = child->args ? es_parse_term(child->args, &args) : ES_OK;
+        es_drop(args);
+        if (error != ES_OK)
+            return es_fail(error, "the .args of its child %s: %s", child->id, es_last_detail());
+    }
+    return ES_OK;
+}
+
 es_err esi_sup_prepare(struct esi_gen *gen, struct esi_move *move)
 {
     struct esi_supervisor *s = esi_sup_of(gen);
@@ -121,7 +152,10 @@ es_err esi_sup_prepare(struct esi_gen *gen, struct esi_move *move)
         return es_fail(ES_EINVAL, "its init, which an upgrade calls again, has not returned es_ok()");
     if (spec->partitions != s->spec.partitions)
         return es_fail(ES_EINVAL, "its number of partitions cannot change");
-    return respec_check(s, spec);
+    es_err error = respec_check(s, spec);
+    if (error == ES_OK)
+        error = respec_check_children(spec);
+    return error == ES_OK ? esi_transition_hooks.report(s, spec) : error;
 }
 
 static bool respec_has(const es_supervisor_spec *spec, const struct esi_child *child)
@@ -129,41 +163,137 @@ static bool respec_has(const es_supervisor_spec *spec, const struct esi_child *c
     return child->spec >= spec->children && child->spec < spec->children + spec->child_count;
 }
 
-/* Each child of the list has its spec of the new version, if there is one. Those from `first_new` on are new. */
-static void respec_settle(struct esi_supervisor *s, int64_t first_new)
+static void respec_update(struct esi_supervisor *s, struct esi_child *child, const es_child_spec *spec)
 {
-    for (struct esi_list *node = s->children.order.prev, *before; node != &s->children.order; node = before) {
+    es_term args = es_nil();
+    if (spec->args)
+        ESI_RETRY(es_parse_term(spec->args, &args));
+    es_drop(child->args);
+    child->args = args;
+    esi_child_list_describe(&s->children, child, spec);
+}
+
+static void respec_add_due(struct esi_supervisor *s, const es_child_spec *spec)
+{
+    es_term fault;
+    struct esi_child *child;
+    while (!(child = esi_sup_admit(s, spec, &fault))) {
+        esi_assert(es_is(fault, es_am_system_limit));
+        es_sleep(1);
+    }
+    child->is_due = true;
+    ESI_CONTAINER_OF(child, struct esi_named_child, child)->was_waiting = false;
+    esi_sup_watch_leader(s);
+}
+
+/* The copy of the spec keeps the old version loaded until the child has stopped. */
+static void respec_make_guest(struct esi_supervisor *s, struct esi_child *child)
+{
+    void *memory;
+    while (!(memory = esi_alloc_try(esi_spec_size(child->spec))))
+        es_sleep(1);
+    child->spec = esi_spec_copy(child->spec, memory);
+    child->has_own_spec = true;
+    child->is_guest = true;
+    esi_sup_watch_leader(s);
+}
+
+/* The declared children come first, as after a fresh start. A list that has this order keeps its numbers, by which the
+ * history of restarts knows a child. */
+static void respec_sort(struct esi_supervisor *s)
+{
+    struct esi_list *all = &s->children.order, *unsorted = all->next;
+    const int64_t first_moved = s->children.next_number;
+    for (int64_t i = 0; i < s->spec.child_count; i++) {
+        struct esi_child *child = respec_child_of(s, &s->spec.children[i]);
+        if (!child)
+            continue;
+        if (&child->in_order == unsorted && s->children.next_number == first_moved)
+            unsorted = unsorted->next;
+        else
+            esi_child_list_move_last(&s->children, child);
+    }
+    if (s->children.next_number == first_moved)
+        return;
+    for (struct esi_list *node = all->next, *next; ESI_CHILD_OF(node)->number < first_moved; node = next) {
+        next = node->next;
+        if (ESI_CHILD_OF(node)->has_own_spec)
+            esi_child_list_move_last(&s->children, ESI_CHILD_OF(node));
+    }
+}
+
+/* Children may be down until an earlier sibling has restarted. Those that no longer follow it after the commit become
+ * due, since nothing else would start them. */
+static void respec_check_waiting(struct esi_supervisor *s, bool is_committed)
+{
+    bool is_waiting = false;
+    if (esi_sup_is_simple(s))
+        return;
+    ESI_LIST_EACH(node, &s->children.order)
+    {
         struct esi_child *child = ESI_CHILD_OF(node);
-        es_term args = es_nil();
-        before = node->prev;
-        if (child->has_own_spec) {
-            esi_spec_renew((es_child_spec *)(uintptr_t)child->spec);
-        } else if (!respec_has(&s->spec, child)) {
-            esi_sup_stop(s, child);
-            esi_child_list_remove(&s->children, child);
-        } else if (!child->spec->args || es_parse_term(child->spec->args, &args) == ES_OK) {
-            es_drop(child->args);
-            child->args = args;
+        struct esi_named_child *named = ESI_CONTAINER_OF(child, struct esi_named_child, child);
+        if (!child->is_named)
+            continue;
+        if (is_committed && named->was_waiting && !is_waiting) {
+            child->is_due = true;
+            esi_sup_watch_leader(s);
         }
+        named->was_waiting = !is_committed && is_waiting && child->state == ESI_CHILD_DOWN;
+        is_waiting |=
+            child->state == ESI_CHILD_RESTARTING && !child->is_guest && s->spec.strategy != ES_ONE_FOR_ONE;
+    }
+}
+
+/* Starts and stops nothing: transition.h. */
+static void respec_commit_children(struct esi_supervisor *s)
+{
+    for (int64_t i = 0; i < s->spec.child_count; i++) {
+        const es_child_spec *spec = &s->spec.children[i];
+        struct esi_child *child = respec_child_of(s, spec);
+        if (child)
+            respec_update(s, child, spec);
+        else if (!esi_child_list_is_gone(&s->children, respec_id_of(spec), spec->restart))
+            respec_add_due(s, spec);
     }
     ESI_LIST_EACH(node, &s->children.order)
     {
-        if (ESI_CHILD_OF(node)->number >= first_new)
-            esi_sup_start_soon(s, ESI_CHILD_OF(node));
+        struct esi_child *child = ESI_CHILD_OF(node);
+        if (child->has_own_spec)
+            esi_spec_renew((es_child_spec *)(uintptr_t)child->spec);
+        else if (!respec_has(&s->spec, child))
+            respec_make_guest(s, child);
+    }
+    respec_sort(s);
+    respec_check_waiting(s, true);
+}
+
+/* The new version may have added a heartbeat. */
+static void respec_start_heartbeats(struct esi_supervisor *s)
+{
+    if (esi_sup_is_simple(s) && s->spec.children->heartbeat_ms <= 0)
+        return;
+    ESI_LIST_EACH(node, &s->children.order)
+    {
+        struct esi_child *child = ESI_CHILD_OF(node);
+        if (child->state != ESI_CHILD_UP || child->timer.id)
+            continue;
+        child->has_answered = true;
+        esi_sup_heartbeat(s, child);
     }
 }
 
 void esi_sup_commit(struct esi_gen *gen, struct esi_move *move)
 {
     struct esi_supervisor *s = esi_sup_of(gen);
-    int64_t first_new = s->children.next_number;
     gen->behaviour = move->route->to->what;
     s->name = gen->behaviour->name;
     s->intensity.count = 0; /* the restarts of one version do not count for the other */
-    respec_take(s, move->prepared);
+    respec_check_waiting(s, false);
+    if (respec_take_flags(s, move->prepared))
+        respec_commit_children(s);
     es_free(move->prepared);
     if (esi_sup_is_on_top(&s->spec, s->partition))
         esi_partitions_renew(s, gen->behaviour);
-    else if (!esi_sup_is_simple(s))
-        respec_settle(s, first_new);
+    respec_start_heartbeats(s);
 }

@@ -198,7 +198,7 @@ static const char **strings_of(es_child_spec *spec, size_t number)
     return number < sizeof all / sizeof all[0] ? all[number] : NULL;
 }
 
-static size_t packed_size(const es_child_spec *spec)
+size_t esi_spec_size(const es_child_spec *spec)
 {
     size_t size = sizeof(struct packed);
     es_child_spec copy = *spec;
@@ -207,23 +207,33 @@ static size_t packed_size(const es_child_spec *spec)
     return size;
 }
 
+es_child_spec *esi_spec_copy(const es_child_spec *spec, void *memory)
+{
+    struct packed *packed = memory;
+    packed->spec = *spec;
+    packed->stamp = esi_closed_stamp();
+    char *to = packed->strings;
+    for (size_t i = 0; strings_of(&packed->spec, i); i++) {
+        const char **string = strings_of(&packed->spec, i);
+        const char *original = *string;
+        if (!original)
+            continue;
+        *string = to;
+        to = stpcpy(to, original) + 1;
+    }
+    return &packed->spec;
+}
+
 const void *esi_spec_pack(const es_child_spec *spec, size_t *out_size, uint64_t *out_id)
 {
-    size_t size = *out_size = packed_size(spec);
+    size_t size = *out_size = esi_spec_size(spec);
     struct issued *issued = esi_alloc_zeroed(1, offsetof(struct issued, packed) + size);
     *out_id = 0;
     if (!issued)
         return NULL;
     struct packed *packed = &issued->packed;
     issued->size = size;
-    packed->spec = *spec;
-    packed->stamp = esi_closed_stamp();
-    char *to = packed->strings;
-    for (size_t i = 0; strings_of(&packed->spec, i); i++) {
-        const char *string = *strings_of(&packed->spec, i);
-        if (string)
-            to = stpcpy(to, string) + 1;
-    }
+    esi_spec_copy(spec, packed);
     uint32_t before = esi_uninterrupted_lock(&lock);
     *out_id = packed->id = ++last_id;
     esi_list_push_back(&all_issued, &issued->in_all);

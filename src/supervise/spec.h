@@ -48,6 +48,11 @@ bool esi_is_packed_spec(es_bin bytes);
 /* Takes a packed spec: copies it into one block, which the process owns until es_free(). NULL: no memory. */
 es_child_spec *esi_spec_unpack(es_bin bytes);
 
+/* Copies `spec` with its strings to `memory`, which has esi_spec_size() bytes, and returns that address. The result is
+ * like one of esi_spec_unpack(). */
+size_t esi_spec_size(const es_child_spec *spec);
+es_child_spec *esi_spec_copy(const es_child_spec *spec, void *memory);
+
 /* True: the module that held the behaviour or the start function of `unpacked` has been closed. */
 bool esi_spec_is_closed(const es_child_spec *unpacked);
 

@@ -106,7 +106,7 @@ void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
 static void stop_and_settle(struct esi_supervisor *s, struct esi_child *child)
 {
     esi_sup_stop(s, child);
-    if (child->spec->restart == ES_TEMPORARY)
+    if (child->is_guest || (child->spec->restart == ES_TEMPORARY && !child->is_due))
         esi_child_list_remove(&s->children, child);
 }
 

@@ -15,6 +15,7 @@
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
 #include "supervise/spec.h"
+#include "supervise/transition.h"
 
 ES_ATOMS(start_spec, failed_to_start_child, try_again_restart, ignore, bad_return, heartbeat);
 
@@ -31,6 +32,8 @@ static void supervisor_cast(struct esi_gen *gen, es_term message)
     else if (es_match(message, ES_TUPLE(try_again_restart, &ticket)) &&
              (child = esi_child_list_restarting(&s->children, (uint64_t)ticket)))
         esi_sup_restart(gen, s, child, NULL);
+    else if (es_is(message, transition_request))
+        esi_sup_check_leader(s);
 }
 
 static void supervisor_info(struct esi_gen *gen, es_term message)

@@ -32,7 +32,9 @@ struct esi_supervisor {
     esi_sup_failure *if_it_fails;
     es_term crash;
     struct esi_sup_entry entry;
-    int64_t restart_ns; /* when the last restart began */
+    int64_t restart_ns;     /* when the last restart began */
+    uint64_t failed_ticket; /* of the child whose restart has failed last */
+    int leader_check_ms;    /* of the timer that leads to esi_sup_check_leader(); 0: none */
 };
 
 static inline struct esi_supervisor *esi_sup_of(struct esi_gen *gen)
@@ -196,6 +198,15 @@ void esi_sup_take_flags(struct esi_supervisor *s);
 es_err esi_sup_code_change(struct esi_gen *gen, es_term old, es_term extra);
 es_err esi_sup_prepare(struct esi_gen *gen, struct esi_move *move);
 void esi_sup_commit(struct esi_gen *gen, struct esi_move *move);
+
+/* ---- transition.c ---- */
+
+/* Call the first function when the list has a guest or a due child. The cast '$transition' then calls the second. */
+void esi_sup_watch_leader(struct esi_supervisor *s);
+void esi_sup_check_leader(struct esi_supervisor *s);
+
+/* Serves a call of transition.h. False: `request` is none. */
+bool esi_sup_serve_transition(struct esi_gen *gen, es_term request);
 
 /* ---- proxied.c ---- */
 

@@ -25,6 +25,7 @@ source_tests = {
   'replaced': [],             # what a newcomer reads uses no name that has a better replacement
   'site': [],                 # the site builds; its search and its diagrams work in a browser
   'tables': [],               # each report code and environment variable has a row in its page
+  'upgrade_rules': [],        # each field of a specification has a rule for upgrades
   'exports': [libengset.get_shared_lib(), tls_both, store_libraries],
   'symbols': [libengset.get_shared_lib(), libengset.get_static_lib(), libengset_preempt, tls_both, store_libraries],  # their versions and prefixes
   'sweeps': [libengset.get_shared_lib(), tls_both],  # each exported function is swept

@@ -7,6 +7,12 @@ foreach version : ['1', '2', '3', '10']
   upgrade_modules += shared_module('shop_' + version, 'fixtures/shop.c', receipt_contract, c_args: test_args + ('-DVERSION=' + version),
     link_args: module_link_args, kwargs: upgrade_module_options)
 endforeach
+forest_modules = []
+foreach version : ['1', '2']
+  forest_modules += shared_module('forest_' + version, 'fixtures/forest.c', c_args: test_args + ('-DVERSION=' + version),
+    link_args: module_link_args, kwargs: upgrade_module_options)
+endforeach
+upgrade_modules += forest_modules
 # Its file has another name than its soname, so that only a release folder has it.
 odd_library = shared_module('odd_foreign', 'fixtures/odd.c', c_args: test_args + '-DODD_foreign',
   link_args: module_link_args + '-Wl,-soname,libodd.so', kwargs: upgrade_module_options)
@@ -27,7 +33,7 @@ endforeach
 upgrade_args = test_args + ['-DMODULES="@0@"'.format(meson.current_build_dir()), '-DSAMPLES="@0@"'.format(meson.current_source_dir())]
 upgrade_more_sources = {'builtin': ['fixtures/shop.c', receipt_contract], 'trial': receipt_contract}
 upgrade_programs = {}
-foreach name : ['changeover', 'load', 'trial', 'record', 'builtin']
+foreach name : ['changeover', 'load', 'trial', 'record', 'builtin', 'fresh_start']
   program = executable('test_upgrade_' + name, name + '.c', upgrade_more_sources.get(name, []),
     include_directories: [source_include, test_support_include],
     c_args: upgrade_args + '-DVERSION=1',
@@ -36,11 +42,11 @@ foreach name : ['changeover', 'load', 'trial', 'record', 'builtin']
     override_options: ['optimization=0'],
     dependencies: [module_dependencies['upgrade'], cmocka])
   upgrade_programs += {name: program}
-  races = name in ['changeover', 'trial']
+  races = name in ['changeover', 'trial', 'fresh_start']
   test('upgrade/' + name, program, depends: upgrade_modules, suite: races ? ['upgrade', 'threads'] : 'upgrade', env: test_env, timeout: test_timeout)
   thread_test_programs += races ? [program] : []
 endforeach
-thread_test_programs += [upgrade_modules[0], upgrade_modules[1], upgrade_modules[2]]
+thread_test_programs += [upgrade_modules[0], upgrade_modules[1], upgrade_modules[2], forest_modules]
 
 # An Erlang node of each release as a client. Only this one of the modules in tests/cluster is compiled.
 configure_file(input: '../cluster/erlang/node_test.erl', output: 'node_test.erl', copy: true)
@@ -64,7 +70,7 @@ if get_option('b_sanitize') == 'none'
   endforeach
   test('upgrade/command', find_program('test_command.py'), args: [meson.project_build_root(), command_modules],
     depends: [engset_command, engset_node], suite: 'upgrade', env: test_env, timeout: 3 * test_timeout)
-  foreach name : ['daemon', 'failover', 'faulty', 'hibernation', 'library_update', 'listener', 'restart', 'rollout', 'run', 'settings', 'signals', 'sockets', 'stacks', 'tables'] + (libdw.found() ? ['channels', 'layout', 'layout_generated', 'representation'] : [])
+  foreach name : ['daemon', 'failover', 'faulty', 'hibernation', 'library_update', 'listener', 'plan', 'restart', 'rollout', 'run', 'settings', 'signals', 'sockets', 'stacks', 'tables'] + (libdw.found() ? ['channels', 'layout', 'layout_generated', 'representation'] : [])
     test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
       depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach

@@ -68,17 +68,22 @@ static inline void put(const char *version, const char *name, const char *built)
     put_longer(version, name, built, 0);
 }
 
-static inline void folder_make(void)
+static inline void folder_make_empty(void)
 {
     snprintf(folder, sizeof folder, "/tmp/engset-release-XXXXXX");
     umask(022);
     assert_non_null(mkdtemp(folder));
+    release =
+        (es_release_options){.folder = folder, .version = "1", .trial_ms = ES_INFINITY, .auto_purge = true};
+}
+
+static inline void folder_make(void)
+{
+    folder_make_empty();
     put("1", "shop.so", "shop_1.so");
     put("2", "shop.so", "shop_2.so");
     put("3", "shop.so", "shop_3.so");
     memset(shop_switches(), 0, sizeof(struct shop_switches));
-    release =
-        (es_release_options){.folder = folder, .version = "1", .trial_ms = ES_INFINITY, .auto_purge = true};
 }
 
 static inline bool opens(void)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/utf8.h"
 #include "cli/node/join.h"
 #include "cli/node/options.h"
 #include "cli/node/rollout.h"
@@ -55,6 +56,50 @@ static void say(const char *line, void *node)
     print_line(stdout, start, line + length);
 }
 
+/* ---- --json: {"plan": [ENTRY...], "error": null or a string} ---- */
+
+static void json_print_string(const char *string)
+{
+    const bool is_utf8 =
+        esi_utf8_is_valid(string, strlen(string)); /* a long line may be truncated anywhere */
+    putchar('"');
+    for (const unsigned char *c = (const unsigned char *)string; *c; c++) {
+        if (*c < ' ' || *c == '"' || *c == '\\' || *c == 0x7f || (*c > 0x7f && !is_utf8))
+            printf("\\u%04x", *c);
+        else
+            putchar(*c);
+    }
+    putchar('"');
+}
+
+/* The node sends an entry of the plan as an object. Any other line becomes an entry `message`. */
+static void json_print_entry(const char *line, void *node)
+{
+    static bool has_entries;
+    printf("%s{\"node\":", has_entries ? "," : " ");
+    has_entries = true;
+    json_print_string(node ? node : given.node);
+    if (*line == '{') {
+        print_line(stdout, ",", line + 1);
+        return;
+    }
+    fputs(",\"action\":\"message\",\"subject\":\"\",\"field\":\"\",\"processes\":0,\"detail\":", stdout);
+    json_print_string(line + strspn(line, " "));
+    print_line(stdout, "}", "");
+}
+
+static void json_print_end(void)
+{
+    fputs("],\"error\":", stdout);
+    if (status == ESI_DONE)
+        fputs("null", stdout);
+    else
+        json_print_string(es_last_detail());
+    print_line(stdout, "}", "");
+}
+
+/* ---- commands ---- */
+
 static es_err admit(void)
 {
     es_atom node;
@@ -91,11 +136,15 @@ static void give_command(void *unused)
     /* After --restart the node calls this command, and another host may have no port mapper to find it by. */
     given.join.never_mapper =
         !given.command.restart || strcmp(strchr(given.name, '@'), strchr(given.node, '@')) == 0;
-    given.command.say = say;
+    given.command.say = given.command.json ? json_print_entry : say;
+    if (given.command.json)
+        print_line(stdout, "{\"plan\":[", "");
     if (node_join(given.name, &given.join) == ES_OK && command_run() == ES_OK)
         status = ESI_DONE;
     else
         print_line(stderr, "error: ", es_last_detail());
+    if (given.command.json)
+        json_print_end();
     es_node_leave(LEAVE_MS);
 }
 

@@ -91,7 +91,9 @@ static void member_take_back(struct esi_cluster_member *member)
                                .extra = given.extra,
                                .timeout_ms = given.proxy.service ? 0 : given.timeout_ms,
                                .skip_busy = !given.restart,
-                               .unchecked = given.unchecked};
+                               .unchecked = given.unchecked,
+                               .restart_children = given.restart_children,
+                               .json = given.json};
     /* A rollback stays in the OS process, and leads only to the known good version. */
     if (given.restart || state_is_on_trial(&member->before)) {
         back.verb = ES_RELEASE_UPGRADE;

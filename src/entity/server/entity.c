@@ -590,6 +590,15 @@ static void entity_commit(struct esi_gen *gen, struct esi_move *move)
         stored->type = *to->layout;
 }
 
+/* The callback may have changed the stored state. */
+static void entity_configure(struct esi_gen *gen)
+{
+    esi_server_kind.configure(gen);
+    gen->is_configuring = false; /* a failure of the store is no fault of the version */
+    if (esi_has_callback(((const struct esi_server_calls *)gen->behaviour->calls)->configure_field))
+        entity_settle(gen);
+}
+
 /* ---- the start ---- */
 
 static struct entity *entity_new(struct esi_gen *gen)
@@ -611,6 +620,7 @@ static struct entity *entity_new(struct esi_gen *gen)
     e->kind.forget = entity_forget;
     e->kind.prepare = entity_prepare;
     e->kind.commit = entity_commit;
+    e->kind.configure = entity_configure;
     gen->kind = &e->kind;
     esi_leave();
     return e;

@@ -5,6 +5,7 @@
 #include "link/known.h"
 #include "link/registry.h"
 #include "link/registry/store.h"
+#include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
@@ -37,6 +38,8 @@ es_pid esi_registry_whereis(es_atom registry, es_term key)
     struct esi_process *self = esi_enter();
     const es_err error = name_find(name, &pid.id);
     esi_registry_return(self, "registry_whereis", error);
+    if (error == ES_OK)
+        pid.id = esi_name_resolve(name, pid.id, 0);
     return pid;
 }
 

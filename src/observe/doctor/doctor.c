@@ -20,6 +20,7 @@
 #include "observe/doctor/kinds.h"
 #include "observe/doctor/lock_waits.h"
 #include "observe/doctor/node_limits.h"
+#include "observe/doctor/pending_restart.h"
 #include "observe/doctor/rules.h"
 #include "observe/doctor/service_health.h"
 #include "observe/doctor/stranded.h"
@@ -333,6 +334,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_limits(finding);
     esi_doctor_report_dedicated_threads(finding);
     esi_doctor_report_services(finding);
+    esi_doctor_report_pending_restarts(finding);
     esi_finding_examine(finding, ESI_KINDS_OF_DOCTOR);
     esi_findings_close(finding);
 }

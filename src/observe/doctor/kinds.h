@@ -7,8 +7,9 @@
 
 /* One space stands between two kinds. The first list has the rules that doctor.c runs itself, and each of the
  * others those of a folder. */
-#define ESI_KINDS_OF_DOCTOR \
-    "deadlock lock blocked blocking spinning mailbox memory stranded crash_loop limit service"
+#define ESI_KINDS_OF_DOCTOR                                                                     \
+    "deadlock lock blocked blocking spinning mailbox memory stranded crash_loop limit service " \
+    "pending_restart"
 #define ESI_KINDS_OF_WAITING "bottleneck backlog no_reply pool init backoff peer timeouts overload errors"
 #define ESI_KINDS_OF_GROWTH  "timers monitors table processes descriptors atoms threads malloc"
 

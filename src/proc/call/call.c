@@ -34,8 +34,8 @@ static __attribute__((noinline, cold)) uint64_t call_resolve_tuple(es_term to)
     es_atom name;
     if (es_tuple_size(to) == 2 && !esi_router_of(to) && !esi_is_remote(to) &&
         es_get_atom(es_tuple_get(to, 0), &name))
-        return esi_id_by_name(name);
-    return esi_is_via(to) ? esi_id_by_via(to) : 0;
+        return esi_name_resolve(es_from_atom(name), esi_id_by_name(name), 0);
+    return esi_is_via(to) ? esi_name_resolve(to, esi_id_by_via(to), 0) : 0;
 }
 
 /* The id of the process that `to` names, or 0. */
@@ -46,8 +46,19 @@ static uint64_t call_resolve(es_term to)
     if (es_get_pid(to, &pid))
         return pid.node ? 0 : pid.id;
     if (es_get_atom(to, &name))
-        return esi_id_by_name(name);
+        return esi_name_resolve(to, esi_id_by_name(name), 0);
     return call_resolve_tuple(to);
+}
+
+/* An upgrade may be about to start the server. Returns what is left of `timeout_ms`. */
+static __attribute__((noinline, cold)) int64_t call_await_name(struct esi_call *call, es_term to,
+                                                               int64_t timeout_ms)
+{
+    if (!esi_name_hooks.resolve || !(es_is_atom(to) || esi_is_via(to)))
+        return timeout_ms;
+    const uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
+    call->server = esi_name_resolve(to, 0, timeout_ms);
+    return esi_ms_until(deadline_ns);
 }
 
 /* `is_vain` may be NULL. Otherwise it is called before each wait, so also after a signal that was not the
@@ -254,8 +265,11 @@ static inline __attribute__((always_inline)) es_err call_and_wait(struct esi_pro
     esi_note_signal(self);
     call->server = call_resolve(to);
     call->reference = esi_reference_any();
-    if (__builtin_expect(!call->server, 0))
-        return call_elsewhere(call, to, label, request, timeout_ms);
+    if (__builtin_expect(!call->server, 0)) {
+        timeout_ms = call_await_name(call, to, timeout_ms);
+        if (!call->server)
+            return call_elsewhere(call, to, label, request, timeout_ms);
+    }
     if (call->server == self->id) {
         call->answer = es_from_atom(es_am_calling_self);
         return ES_ECLOSED;

@@ -127,6 +127,8 @@ static inline bool is_of(uint64_t word, uint64_t id)
  * it is taken back. */
 static enum esi_room room_take(struct esi_process *p, uint64_t to, bool may_overdraw)
 {
+    /* acquire: pairs with process/limits.c, which stores a new limit before the flag that the caller has seen. */
+    (void)atomic_load_explicit(&p->flags, memory_order_acquire);
     uint64_t word = atomic_load_explicit(&p->queued, memory_order_relaxed);
     do {
         if (!is_of(word, to))

@@ -345,7 +345,7 @@ es_err esi_send_tagged(es_pid to, es_atom tag, es_term message)
 
 static es_err send_name(struct esi_process *self, es_atom to, es_term message)
 {
-    uint64_t id = esi_id_by_name(to);
+    uint64_t id = esi_name_resolve(es_from_atom(to), esi_id_by_name(to), ES_INFINITY);
     if (!id)
         return esi_fail(self, ES_ENAME, "send: no process is registered as '%s'", es_atom_text(to));
     return send_local(self, id, message);
@@ -482,7 +482,7 @@ es_pid esi_receiver_pid(es_term to)
 static __attribute__((noinline)) es_err send_via(es_term to, es_term message)
 {
     char name[96];
-    const es_pid pid = esi_receiver_pid(to);
+    const es_pid pid = {.id = esi_name_resolve(to, esi_receiver_pid(to).id, ES_INFINITY)};
     if (!es_pid_is_none(pid))
         return esi_send_pid(pid, message);
     es_print(name, sizeof name, to);

@@ -143,9 +143,9 @@ static es_err send_wait_to(struct esi_process *self, es_term to, es_term term, i
         return send_wait(self, pid.id, term, timeout_ms);
     uint64_t id;
     if (es_get_atom(to, &name) || es_match(to, ES_TUPLE(&name, &node)))
-        id = esi_id_by_name(name);
+        id = esi_name_resolve(es_from_atom(name), esi_id_by_name(name), timeout_ms);
     else if (esi_is_via(to))
-        id = esi_id_by_via(to);
+        id = esi_name_resolve(to, esi_id_by_via(to), timeout_ms);
     else
         esi_badarg(self, "send_wait");
     return id ? send_wait(self, id, term, timeout_ms) : ES_ENAME;

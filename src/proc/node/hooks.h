@@ -8,6 +8,7 @@
 #define PROC_NODE_HOOKS_H
 
 #include <engset/base.h>
+#include <stdatomic.h>
 #include <engset/proc.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,8 +23,20 @@ struct esi_name_hooks {
     uint64_t (*find)(es_atom name);                       /* the pid's id; 0: no such name. Any thread */
     es_err (*give)(es_atom name, struct esi_process *to); /* `to` is not started yet */
     uint64_t (*find_via)(es_term name);                   /* as `find`, for ES_VIA(). In the runtime */
+    /* For esi_name_resolve(). NULL, except around a change of version. */
+    uint64_t (*_Atomic resolve)(es_term name, uint64_t found, int64_t timeout_ms);
 };
 extern struct esi_name_hooks esi_name_hooks;
+
+/* The program has looked up a local `name`, and `found` has it, or 0. Returns the process that the name means for the
+ * caller's version: upgrade/plan/names.h. May wait up to `timeout_ms`, or doom the caller. Any thread, in the runtime
+ * or outside. relaxed: the hook is set before the code that needs it is started. */
+static inline uint64_t esi_name_resolve(es_term name, uint64_t found, int64_t timeout_ms)
+{
+    uint64_t (*resolve)(es_term, uint64_t, int64_t) =
+        atomic_load_explicit(&esi_name_hooks.resolve, memory_order_relaxed);
+    return __builtin_expect(resolve != NULL, 0) ? resolve(name, found, timeout_ms) : found;
+}
 
 /* Returns the id of the process with that name, or 0. Any thread. */
 static inline uint64_t esi_id_by_name(es_atom name)

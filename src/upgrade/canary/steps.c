@@ -20,6 +20,7 @@ enum { POLL_MS = 5, DRAIN_MS = 600000, ANSWERS_MS = 1000, PROXIES_MAX = 64 };
 static struct {
     bool runs;
     struct esi_proxied child;
+    const es_child_spec *spec; /* of the canary, during esi_canary_run() */
     es_pid proxy, pids[ESI_SIDES];
 } trial;
 
@@ -58,8 +59,7 @@ static es_err trial_open(const struct esi_release_request *request, struct esi_v
     trial.runs = true;
     trial.pids[ESI_OLD] = old;
     trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
-    esi_version_candidate = version;
-    error = esi_proxied_canary(trial.child, &trial.pids[ESI_NEW]);
+    error = esi_proxied_canary(trial.child, trial.spec, &trial.pids[ESI_NEW]);
     if (error != ES_OK)
         return esi_fail_within(ES_EINVAL, "in version %s", version->name);
     trial.proxy = esi_proxy_spawn(name, &request->command.proxy);
@@ -78,8 +78,8 @@ static es_err trial_renew(enum esi_side side)
     es_pid pid;
     if (es_process_info(trial.pids[side], &info))
         return ES_OK;
-    es_err error =
-        side == ESI_OLD ? esi_proxied_pid(trial.child, &pid) : esi_proxied_canary(trial.child, &pid);
+    es_err error = side == ESI_OLD ? esi_proxied_pid(trial.child, &pid)
+                                   : esi_proxied_canary(trial.child, trial.spec, &pid);
     if (error == ES_OK) {
         trial.pids[side] = pid;
         esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, side, pid);
@@ -183,10 +183,12 @@ static es_err trial_drain(int64_t limit_ms)
     return error;
 }
 
-es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version)
+es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version,
+                      const es_child_spec *spec)
 {
     const int64_t limit_ms = request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS;
     const es_release_proxy *options = &request->command.proxy;
+    trial.spec = spec;
     es_err error = trial_open(request, version);
     if (error != ES_OK)
         return esi_fail_within(error, "no proxy for %s", request->service);
@@ -216,7 +218,6 @@ void esi_canary_end(bool takes_new)
         es_send_exit(trial.pids[ESI_NEW], es_am_kill);
     if (has_proxy)
         esi_proxy_control(trial.proxy, ESI_PROXY_LAST, side, pid);
-    esi_version_candidate = NULL;
     trial.runs = false;
     if (esi_release_alarm() == ESI_ALARM_ASKED)
         esi_release_end_alarm(ESI_ALARM_NONE);

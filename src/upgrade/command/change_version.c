@@ -1,18 +1,21 @@
-/* change_version.c - makes another version the current one, begins its trial, and updates the record. */
+/* change_version.c - changes the version at the request of an operator, and updates the record. */
 #include "upgrade/command/change_version.h"
 
+#include <engset/link.h>
 #include <engset/logger.h>
+#include <stdio.h>
 #include <string.h>
 #include "platform/clock.h"
 #include "proc/process/process.h"
-#include "supervise/application.h"
+#include "proc/schedule/schedule.h"
+#include "upgrade/command/commands.h"
 #include "upgrade/convert/warnings.h"
+#include "upgrade/load/setup.h"
+#include "upgrade/plan/steps.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
-#include "upgrade/release/rates.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
-#include "upgrade/trial/promotion.h"
 
 /* ---- the record ---- */
 
@@ -47,106 +50,158 @@ void esi_change_version_refuse(const char *version, const char *reason)
 
 /* ---- the change ---- */
 
-/* Holds the routes until a change takes them. It is static because the handler may end before that. */
-static struct esi_routes routes;
-
-es_err esi_change_version_find_routes(const struct esi_version *from, const struct esi_version *to,
-                                      struct esi_route_options options)
+static es_err change_check_strictly(const struct esi_upgrade_plan *plan, const es_release_command *command)
 {
-    esi_routes_close(&routes);
-    return esi_routes_open(&esi_release_options, from, to, options, &routes);
+    if (plan->pending_count == 0 || plan->is_way_back || !plan->is_strict)
+        return ES_OK;
+    return es_fail(ES_EINVAL, "the upgrade is strict, and the changes marked with ! need a restart: use %s",
+                   command->restart_children ? "--restart"
+                                             : "--restart-children, which drops those states, or --restart");
 }
 
-static void change_list_route(const struct esi_route *route, int64_t processes)
+/* A rejected upgrade runs no setup. But the init of a supervisor may need the setup, so the plan is then made again. */
+static es_err change_plan(struct esi_transition *t, const es_release_command *command)
 {
-    const char *how = !route                                     ? "their handlers change over"
-                      : route->from->kind == ESI_PART_SUPERVISOR ? "new specification"
-                      : route->step_count > 0                    ? "state converted"
-                      : esi_route_may_fail(route)                ? "state checked"
-                                                                 : "state as it is";
-    esi_release_reply("  %-24s %7lld %s  %s", route ? route->from->name : "event managers",
-                      (long long)processes, processes == 1 ? "process  " : "processes", how);
-}
-
-void esi_change_version_begin_count(struct esi_version *version)
-{
-    version->crashes = 0;
-    version->violations = 0;
-    version->starts = 0;
-    esi_release_begin_rates(version);
-}
-
-/* The trial begins before the commit: the first crashes may come at once. */
-es_err esi_change_version_run(struct esi_changeover *change)
-{
-    struct esi_version *from = esi_version_current;
-    const bool was_on_trial = esi_release_is_on_trial();
-    const bool is_good = strcmp(change->to->name, esi_release_good()) == 0;
-    if (!was_on_trial)
-        esi_release_keep_good_rates(from);
-    esi_change_version_begin_count(change->to);
-    esi_release_set_on_trial(was_on_trial || !is_good);
-    es_err error = esi_changeover_run(change, &routes);
-    if (error != ES_OK) {
-        esi_release_set_on_trial(was_on_trial);
-        if (!was_on_trial)
-            esi_release_end_alarm(ESI_ALARM_NONE);
+    const bool runs_setup = !command->dry_run && esi_version_has_setup(t->plan.to);
+    es_err error = esi_transition_plan(t);
+    if (error != ES_OK && !(error == ES_EINVAL && runs_setup))
         return error;
-    }
-    esi_release_set_on_trial(!is_good);
-    const int64_t faults = change->to->crashes + esi_release_timeouts_of(change->to).count +
-                           esi_release_failures_of(change->to).count;
-    if (is_good || esi_release_alarm() == ESI_ALARM_STUCK || esi_release_alarm() == ESI_ALARM_HEALTH ||
-        faults == 0)
-        esi_release_end_alarm(ESI_ALARM_NONE);
-    from->may_retire = change->to->may_retire = true;
-    esi_promotion_reset();
-    esi_applications_renew();
-    esi_promotion_count_work(is_good ? NULL : change->to);
-    return ES_OK;
+    error = change_check_strictly(&t->plan, command);
+    if (error != ES_OK || command->dry_run)
+        return error;
+    error = esi_transition_set_up(t);
+    if (error == ES_OK && runs_setup)
+        error = esi_transition_plan(t);
+    return error == ES_OK ? change_check_strictly(&t->plan, command) : error;
 }
 
-es_err esi_change_version_by_request(struct esi_version *to, const struct esi_release_request *request)
+/* Returns the new spec of the child that a canary replaces, or NULL. */
+static const es_child_spec *change_find_canary_spec(es_pid replaced)
+{
+    es_info info;
+    const struct esi_spec_report *report =
+        es_process_info(replaced, &info) ? esi_survey_find_supervisor(info.parent) : NULL;
+    for (int64_t i = 0; report && i < report->child_count; i++) {
+        if (es_pid_equal(report->children[i].pid, replaced) && report->children[i].change)
+            return report->children[i].change->specs[ESI_AFTER];
+    }
+    return NULL;
+}
+
+static es_err change_commit(struct esi_transition *t, const struct esi_release_request *request)
+{
+    char cause[ESI_DETAIL_BYTES];
+    const bool has_canary = request->command.proxy.service && request->command.verb == ES_RELEASE_UPGRADE;
+    es_err error = esi_steps_start_early(&t->plan, !has_canary);
+    if (error == ES_OK && has_canary)
+        error = esi_canary_run(request, t->plan.to, change_find_canary_spec(t->plan.replaced));
+    if (error == ES_OK)
+        error = esi_transition_commit(t);
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    esi_canary_end(error == ES_OK);
+    return error == ES_OK ? ES_OK : es_fail(error, "%s", cause);
+}
+
+/* A step after the commit has failed. */
+static es_err change_go_back(struct esi_transition *t, es_err failure)
+{
+    char cause[ESI_DETAIL_BYTES];
+    snprintf(cause, sizeof cause, "%s", es_last_detail());
+    esi_plan_print(&t->plan);
+    esi_release_log("a step has failed, so the node returns to version %s: %s", t->plan.from->name, cause);
+    const uint64_t deadline_ns = esi_deadline_in_ms(2 * (int64_t)ESI_CHANGE_VERSION_MS);
+    es_err error;
+    for (;; es_sleep(10)) {
+        error = esi_transition_go_back(t->plan.from, ESI_RESTART_STARTED_IN_FROM, t->plan.is_json);
+        if ((error != ES_EBUSY && error != ES_ENOMEM) || esi_clock_now_ns() >= deadline_ns)
+            break;
+    }
+    if (error != ES_OK)
+        esi_plan_add(&t->plan, ESI_PLAN_NOT_UNDONE, t->plan.to->application->name, NULL, 0, "%s",
+                     es_last_detail());
+    return es_fail(failure, "%s", cause);
+}
+
+static es_err change_run(struct esi_transition *t, const struct esi_release_request *request,
+                         es_err (*prepare)(const struct esi_version *to))
+{
+    es_err error = change_plan(t, &request->command);
+    if (error != ES_OK)
+        return error;
+    esi_plan_print(&t->plan);
+    if (request->command.dry_run)
+        return esi_transition_commit(t);
+    if (prepare)
+        error = prepare(t->plan.to);
+    if (error == ES_OK)
+        error = change_commit(t, request);
+    if (error != ES_OK)
+        return error;
+    error = esi_transition_finish(t);
+    return error == ES_OK ? ES_OK : change_go_back(t, error);
+}
+
+static void change_report(const struct esi_transition *t, es_release_verb verb)
+{
+    const struct esi_version *from = t->plan.from, *to = t->plan.to;
+    const struct esi_changeover *change = &t->change;
+    esi_warnings_on_processes(from, to);
+    if (t->plan.is_dry) {
+        esi_release_reply("dry run: %lld processes can change from %s to %s; nothing has changed",
+                          (long long)change->processes, from->name, to->name);
+        return;
+    }
+    esi_release_log("version %s runs%s: %lld processes changed over from %s in %.1f ms; the longest "
+                    "pause was %.1f ms",
+                    to->name, esi_release_is_on_trial() ? ", on trial" : "",
+                    (long long)(change->processes - change->late), from->name,
+                    (double)t->time_ns / ESI_NS_PER_MS, (double)change->longest_pause_ns / ESI_NS_PER_MS);
+    if (change->late == 0)
+        return;
+    if (change->kills) {
+        esi_changeover_kill_late(from, change->timeout_ms);
+        return;
+    }
+    esi_release_reply("%lld more change over when their callback has returned", (long long)change->late);
+    if (verb == ES_RELEASE_ROLLBACK)
+        esi_release_reply("if they hang, engset rollback NODE %s --kill ends them", from->name);
+}
+
+es_err esi_change_version_by_request(struct esi_version *to, const struct esi_release_request *request,
+                                     es_err (*prepare)(const struct esi_version *to))
 {
     const es_release_command *command = &request->command;
     const struct esi_version *from = esi_version_current;
-    const bool kills = command->kill && command->verb == ES_RELEASE_ROLLBACK;
-    struct esi_changeover change = {.mode = command->dry_run ? ESI_CHANGEOVER_DRY : ESI_CHANGEOVER_WHOLE,
-                                    .to = to,
-                                    .timeout_ms = command->timeout_ms && !command->proxy.service
-                                                      ? command->timeout_ms
-                                                      : ESI_CHANGE_VERSION_MS,
-                                    .skips = command->skip_busy || kills,
-                                    .kills = kills,
-                                    .on_route = change_list_route};
-    const struct esi_route_options options = {
-        .extra = request->extra,
-        .is_unchecked = command->unchecked || (command->verb == ES_RELEASE_ROLLBACK && from->is_unchecked),
-        .shows_warnings = true};
-    es_err error = esi_change_version_find_routes(from, to, options);
-    const int64_t begun_ns = es_now_ns();
+    const bool is_rollback = command->verb == ES_RELEASE_ROLLBACK, kills = command->kill && is_rollback;
+    struct esi_transition t = {
+        .plan = {.policy = command->restart_children ? ESI_RESTART_ALL : ESI_RESTART_NONE,
+                 .is_way_back = is_rollback || strcmp(to->name, esi_release_good()) == 0,
+                 .is_strict = command->strict,
+                 .is_json = command->json},
+        .change = {.mode = command->dry_run ? ESI_CHANGEOVER_DRY : ESI_CHANGEOVER_WHOLE,
+                   .to = to,
+                   .timeout_ms = command->timeout_ms && !command->proxy.service ? command->timeout_ms
+                                                                                : ESI_CHANGE_VERSION_MS,
+                   .skips = command->skip_busy || kills,
+                   .kills = kills},
+    };
+    es_atom service;
+    if (!is_rollback && command->proxy.service &&
+        es_atom_find(request->service, strlen(request->service), &service) == ES_OK)
+        t.plan.replaced = es_whereis(service);
+    const struct esi_route_options options = {.extra = request->extra,
+                                              .is_unchecked =
+                                                  command->unchecked || (is_rollback && from->is_unchecked),
+                                              .shows_warnings = true};
+    es_err error = esi_transition_find_routes(from, to, options);
+    if (error == ES_OK) {
+        esi_transition_open(&t);
+        error = change_run(&t, request, prepare);
+        esi_transition_close(&t);
+    }
     if (error == ES_OK)
-        error = command->dry_run ? esi_changeover_run(&change, &routes) : esi_change_version_run(&change);
-    if (error != ES_OK)
-        return esi_fail_within(error, "version %s stays", from->name);
-    const int64_t time_ns = es_now_ns() - begun_ns;
-    esi_warnings_on_processes(from, to);
-    if (command->dry_run)
-        esi_release_reply("dry run: %lld processes can change from %s to %s; nothing has changed",
-                          (long long)change.processes, from->name, to->name);
-    else
-        esi_release_log("version %s runs%s: %lld processes changed over from %s in %.1f ms; the longest "
-                        "pause was %.1f ms",
-                        to->name, esi_release_is_on_trial() ? ", on trial" : "",
-                        (long long)(change.processes - change.late), from->name,
-                        (double)time_ns / ESI_NS_PER_MS, (double)change.longest_pause_ns / ESI_NS_PER_MS);
-    if (change.late == 0 || command->dry_run)
-        return ES_OK;
-    if (kills)
-        esi_changeover_kill_late(from, change.timeout_ms);
-    else
-        esi_release_reply("%lld more change over when their callback has returned", (long long)change.late);
-    if (!kills && command->verb == ES_RELEASE_ROLLBACK)
-        esi_release_reply("if they hang, engset rollback NODE %s --kill ends them", from->name);
-    return ES_OK;
+        change_report(&t, command->verb);
+    else if (error != ES_EPROTO)
+        esi_fail_within(error, "version %s stays", esi_version_current->name);
+    return error;
 }

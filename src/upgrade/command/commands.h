@@ -55,8 +55,10 @@ bool esi_restart_drains(void);
 /* ---- canary/steps.c ---- */
 
 /* Lets a proxy try `version` until all conversations of the service are with it. After ES_OK
- * esi_canary_end() must follow. ES_EPROTO: the version is worse. */
-es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version);
+ * esi_canary_end() must follow. ES_EPROTO: the version is worse. `spec` describes the canary; NULL: as the
+ * running child. */
+es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version,
+                      const es_child_spec *spec);
 
 /* Gives the name to the new process, or back to the old one. Does nothing if no trial runs. */
 void esi_canary_end(bool takes_new);

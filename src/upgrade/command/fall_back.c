@@ -6,6 +6,7 @@
 #include "proc/process/process.h"
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
+#include "upgrade/plan/steps.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
@@ -37,6 +38,8 @@ static void fall_back_explain(const struct esi_version *bad, char reason[static 
         snprintf(reason, ESI_REFUSAL_BYTES,
                  "a supervisor would have given up, after %lld crashes and %lld timeouts",
                  (long long)crashes.count, timeouts);
+    else if (esi_release_alarm() == ESI_ALARM_INTENSITY && crashes.count == 0 && bad->failing_supervisor)
+        snprintf(reason, ESI_REFUSAL_BYTES, "a supervisor would have given up, because a child cannot start");
     else if (esi_release_alarm() == ESI_ALARM_INTENSITY)
         snprintf(reason, ESI_REFUSAL_BYTES, "a supervisor would have given up, after %lld crashes",
                  (long long)crashes.count);
@@ -50,35 +53,46 @@ static void fall_back_explain(const struct esi_version *bad, char reason[static 
                              ESI_REFUSAL_BYTES - strlen(reason));
 }
 
+/* Returns the supervisor of a child whose failed starts may have raised the alarm, or none. */
+static es_pid fall_back_find_failing(const struct esi_version *bad)
+{
+    const enum esi_alarm alarm = esi_release_alarm();
+    return (es_pid){.id = alarm == ESI_ALARM_INTENSITY || alarm == ESI_ALARM_CRASHES ? bad->failing_supervisor
+                                                                                     : 0};
+}
+
 void esi_upgrade_fall_back(void)
 {
     const struct esi_version *bad = esi_version_current;
-    struct esi_changeover change = {
-        .mode = ESI_CHANGEOVER_FORCED, .timeout_ms = ESI_CHANGE_VERSION_MS, .kills = true};
+    struct esi_version *good;
     char reason[ESI_REFUSAL_BYTES], cause[ESI_DETAIL_BYTES];
     if (!esi_release_is_on_trial() || esi_release_alarm() == ESI_ALARM_ASKED) {
         esi_release_end_alarm(ESI_ALARM_NONE);
         return;
     }
     fall_back_explain(bad, reason);
-    const struct esi_route_options options = {.extra = es_nil(),
-                                              .is_unchecked = bad->is_unchecked,
-                                              .is_fall_back = true,
-                                              .is_loaded = bad->has_way_back};
-    es_err error = esi_version_load(&esi_release_options, esi_release_good(), false, &change.to);
+    const es_pid failing = fall_back_find_failing(bad);
+    es_err error = esi_version_load(&esi_release_options, esi_release_good(), false, &good);
+    if (!es_pid_is_none(failing))
+        esi_release_delay_giving_up();
     if (error == ES_OK)
-        error = esi_change_version_find_routes(bad, change.to, options);
-    if (error == ES_OK)
-        error = esi_change_version_run(&change);
+        error = esi_transition_go_back(good, ESI_RESTART_STARTED_ON_TRIAL, false);
     if (error == ES_EBUSY || error == ES_ENOMEM) { /* the handler tries again */
-        if (!esi_record_refusal(&esi_release_record, bad->name))
+        if (es_pid_is_none(failing) && !esi_record_refusal(&esi_release_record, bad->name))
             esi_change_version_refuse(bad->name, reason);
         return;
     }
     snprintf(cause, sizeof cause, "%s", es_last_detail());
+    if (error == ES_OK && !es_pid_is_none(failing) && !esi_steps_retry(failing)) {
+        es_log(ES_LOG_ERROR,
+               "release: version %s runs again, but cannot start that child either, so %s is not refused: %s",
+               good->name, bad->name, reason);
+        esi_changeover_kill_late(bad, ESI_CHANGE_VERSION_MS);
+        return;
+    }
     if (error == ES_OK) {
-        es_log(ES_LOG_ERROR, "release: version %s is refused, and %s runs again: %s", bad->name,
-               change.to->name, reason);
+        es_log(ES_LOG_ERROR, "release: version %s is refused, and %s runs again: %s", bad->name, good->name,
+               reason);
     } else {
         esi_release_end_alarm(ESI_ALARM_STUCK);
         es_log(ES_LOG_ERROR, "release: version %s is refused: %s. Only a restart leads back: %s", bad->name,

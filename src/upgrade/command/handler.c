@@ -10,6 +10,7 @@
 #include "behaviour/retry.h"
 #include "upgrade/switch/changeover.h"
 #include "upgrade/command/commands.h"
+#include "upgrade/command/transition.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/release/alarm.h"
@@ -163,6 +164,7 @@ static void handler_recover(void)
     esi_release_set_on_trial(strcmp(esi_version_current->name, esi_release_good()) != 0);
     if (esi_starts_was_up())
         esi_applications_renew();
+    esi_transition_recover();
 }
 
 void esi_release_handler_main(void)

@@ -44,7 +44,7 @@ es_err esi_prepare_version(const struct esi_version *version)
         struct esi_part *part = version->parts[i];
         const es_err error = part->kind == ESI_PART_PREPARE ? prepare_part(part) : ES_OK;
         if (error != ES_OK)
-            return esi_fail_within(error, "version %s stays: %s", esi_version_current->name, part->name);
+            return esi_fail_within(error, "%s", part->name);
     }
     return ES_OK;
 }

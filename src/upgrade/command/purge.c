@@ -4,6 +4,7 @@
 #include "proc/call/call.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/load/holders.h"
+#include "upgrade/load/setup.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/state.h"
@@ -39,6 +40,8 @@ static es_err purge_unload(struct esi_version *version, bool may_unmap)
 {
     const char *obstacle;
     version->may_unmap = may_unmap;
+    if (may_unmap)
+        esi_setup_release(esi_version_span(version));
     es_err error = esi_version_unload(version, &obstacle);
     if (error == ES_OK && may_unmap)
         purge_log_unloaded(version->name, obstacle);
@@ -130,8 +133,10 @@ static es_err purge_retired(struct esi_retired *retired, bool kills)
     const char *obstacle;
     memcpy(name, retired->name, sizeof name);
     es_err error = purge_check_holders(name, retired->objects.span, kills);
-    if (error == ES_OK)
-        error = esi_version_unload_retired(retired, &obstacle);
+    if (error != ES_OK)
+        return error;
+    esi_setup_release(retired->objects.span);
+    error = esi_version_unload_retired(retired, &obstacle);
     if (error == ES_OK)
         purge_log_unloaded(name, obstacle);
     return error;

@@ -8,7 +8,8 @@
 #include "upgrade/trial/peers.h"
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
-         step_calls, key, at_random, idle_ms, skip_busy, unchecked, peers);
+         step_calls, key, at_random, idle_ms, skip_busy, unchecked, peers, restart_children, strict, json,
+         planned);
 
 enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, PERCENT_MAX = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
@@ -43,16 +44,22 @@ es_err esi_release_request_write(const es_release_command *c, es_term *out)
     es_err error = c->extra ? es_parse_term(c->extra, &more) : ES_OK;
     if (error != ES_OK)
         return esi_fail_within(error, "extra");
+    /* A node of 0.4.0 would ignore these options, but it rejects this form of the verb. */
+    const bool needs_plan = c->restart_children || c->strict || c->json;
+    const es_term full_verb = needs_plan ? es_lend(ES_TUPLE(planned, name)) : es_from_atom(name);
     es_builder *map = es_builder_new();
     es_build_map(map);
     request_add_pairs(
-        map, es_lend(ES_TUPLE(verb, name, version, c->version ? c->version : "", extra, more, dry_run,
+        map, es_lend(ES_TUPLE(verb, full_verb, version, c->version ? c->version : "", extra, more, dry_run,
                               c->dry_run, again, c->again, kill_, c->kill, restart, c->restart, timeout_ms,
                               c->timeout_ms, skip_busy, c->skip_busy, unchecked, c->unchecked)));
     request_add_pairs(map, es_lend(ES_TUPLE(service, c->proxy.service ? c->proxy.service : "", steps,
                                             es_bytes(shares, count), step_ms, c->proxy.step_ms, step_calls,
                                             c->proxy.step_calls, key, c->proxy.key, at_random,
                                             c->proxy.at_random, idle_ms, c->proxy.idle_ms)));
+    if (needs_plan)
+        request_add_pairs(
+            map, es_lend(ES_TUPLE(restart_children, c->restart_children, strict, c->strict, json, c->json)));
     if (c->peers)
         request_add_pairs(map, es_lend(ES_TUPLE(peers, c->peers)));
     es_build_end(map);
@@ -124,8 +131,10 @@ static bool read_peers(es_term map, es_bin *out)
 static bool read_verb(es_term map, es_release_verb *out)
 {
     es_atom name;
-    return es_get_atom(es_map_get(map, es_from_atom(verb)), &name) &&
-           esi_command_find(es_atom_text(name), out);
+    const es_term value = es_map_get(map, es_from_atom(verb));
+    if (!es_get_atom(value, &name) && !es_match(value, ES_TUPLE(planned, &name)))
+        return false;
+    return esi_command_find(es_atom_text(name), out);
 }
 
 es_err esi_release_request_read(es_term map, struct esi_release_request *out)
@@ -159,6 +168,9 @@ es_err esi_release_request_read(es_term map, struct esi_release_request *out)
     c->kill = is_on(map, kill_);
     c->restart = is_on(map, restart);
     c->unchecked = is_on(map, unchecked);
+    c->restart_children = is_on(map, restart_children);
+    c->strict = is_on(map, strict);
+    c->json = is_on(map, json);
     c->skip_busy = is_on(map, skip_busy);
     return ES_OK;
 }

@@ -30,11 +30,13 @@ static es_err rollback_good(struct esi_version *to, const struct esi_release_req
     if (error != ES_OK)
         return esi_fail_within(error, "version %s stays (an upgrade to %s leaves it until the next start)",
                                name, to->name);
-    error = esi_change_version_by_request(to, request);
+    error = esi_change_version_by_request(to, request, NULL);
     if (error == ES_OK)
         return ES_OK;
     snprintf(cause, sizeof cause, "%s", es_last_detail());
     esi_change_version_restore_record();
+    esi_release_set_on_trial(strcmp(esi_version_current->name, esi_release_good()) !=
+                             0); /* it may have gone and returned */
     if (esi_release_save() != ES_OK)
         esi_release_log("the record cannot be written: the next start runs version %s", to->name);
     return es_fail(error, "%s", cause);
@@ -58,12 +60,12 @@ es_err esi_command_rollback(const struct esi_release_request *request)
         return error;
     to->may_retire = true;
     if (request->command.dry_run)
-        return esi_change_version_by_request(to, request);
+        return esi_change_version_by_request(to, request, NULL);
     esi_change_version_back_up_record();
     esi_record_refuse(&esi_release_record, from->name, "it was rolled back by command");
     if (!esi_release_is_on_trial())
         return rollback_good(to, request);
-    error = esi_change_version_by_request(to, request);
+    error = esi_change_version_by_request(to, request, NULL);
     if (error != ES_OK)
         esi_change_version_restore_record();
     else if (esi_release_save() != ES_OK)

@@ -4,11 +4,12 @@
 #include "platform/clock.h"
 #include "upgrade/canary/proxy.h"
 #include "upgrade/command/commands.h"
+#include "upgrade/plan/started.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 
-enum { PROXIES_MAX = 64, RETIRED_LISTED_MAX = 10 };
+enum { PROXIES_MAX = 64, RETIRED_LISTED_MAX = 10, PENDING_LISTED_MAX = 50 };
 
 static const char *status_role(const struct esi_version *version)
 {
@@ -74,6 +75,18 @@ static void status_list_proxies(void)
     }
 }
 
+static void status_list_pending_restarts(void)
+{
+    struct esi_pending_restart pending[PENDING_LISTED_MAX];
+    int64_t omitted;
+    const size_t count = esi_pending_restarts(pending, PENDING_LISTED_MAX, &omitted);
+    for (size_t i = 0; i < count; i++)
+        esi_release_reply("  pending restart: %s still has the .%s of version %s", pending[i].first.subject,
+                          pending[i].field, es_atom_text(pending[i].first.version));
+    if (omitted > 0)
+        esi_release_reply("  pending restart: %lld more fields", (long long)omitted);
+}
+
 es_err esi_command_status(const struct esi_release_request *request)
 {
     const struct esi_version *current = esi_version_current;
@@ -87,6 +100,7 @@ es_err esi_command_status(const struct esi_release_request *request)
     for (int i = 0; i < record->refused_count; i++)
         esi_release_reply("  %-12s refused: %s", record->refused[i].version, record->refused[i].reason);
     status_list_retired();
+    status_list_pending_restarts();
     status_list_proxies();
     if (es_release_predecessor().w)
         esi_release_reply("  the OS process before this one drains as %s",

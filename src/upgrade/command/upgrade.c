@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 #include "proc/process/process.h"
-#include "proc/schedule/default_stack.h"
 #include "supervise/application.h"
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
@@ -45,16 +44,18 @@ static es_err upgrade_check(struct esi_version *to, bool is_unchecked)
                            "version %s needs the application %s, which does not run: upgrade with --restart",
                            to->name, *need);
     es_err error = to->application->env ? es_parse_term(to->application->env, &settings) : ES_OK;
+    if (error == ES_OK && to->application->env && !es_is_map(settings))
+        error = es_fail(ES_ESYNTAX, "expected a map, #{Key => Value}");
     es_drop(settings);
     if (error != ES_OK)
         return esi_fail_within(error == ES_ENOMEM ? error : ES_EINVAL, "the .env of version %s", to->name);
-    error = esi_change_version_find_routes(esi_version_current, to, options);
+    error = esi_transition_find_routes(esi_version_current, to, options);
     if (error != ES_OK)
         return error;
     options.is_unchecked |= esi_release_is_on_trial() && esi_version_current->is_unchecked;
     error = esi_version_load(&esi_release_options, esi_release_good(), false, &good);
     if (error == ES_OK && good != to) {
-        error = esi_change_version_find_routes(to, good, options);
+        error = esi_transition_find_routes(to, good, options);
         to->has_way_back = error == ES_OK;
         to->is_unchecked = options.is_unchecked;
     }
@@ -75,22 +76,20 @@ static es_err upgrade_prepare_record(const char *version)
     return esi_change_version_save_record();
 }
 
-static es_err upgrade_by_proxy(struct esi_version *to, const struct esi_release_request *request)
+static es_err upgrade_prepare(const struct esi_version *to)
+{
+    const es_err error = esi_prepare_version(to);
+    return error == ES_OK ? upgrade_prepare_record(to->name) : error;
+}
+
+/* A canary has been worse than the current version. */
+static es_err upgrade_refuse(const struct esi_version *to)
 {
     char reason[ESI_DETAIL_BYTES];
-    esi_default_stack_raise(to->application->stack_size_bytes);
-    esi_change_version_begin_count(to);
-    es_err error = esi_canary_run(request, to);
-    if (error == ES_OK)
-        error = esi_change_version_by_request(to, request);
     snprintf(reason, sizeof reason, "%s", es_last_detail());
-    esi_canary_end(error == ES_OK);
-    if (error == ES_EPROTO) {
-        esi_change_version_refuse(to->name, reason);
-        return es_fail(error, "version %s is refused, and %s stays: %.150s", to->name,
-                       esi_version_current->name, reason);
-    }
-    return error == ES_OK ? ES_OK : es_fail(error, "%s", reason);
+    esi_change_version_refuse(to->name, reason);
+    return es_fail(ES_EPROTO, "version %s is refused, and %s stays: %.150s", to->name,
+                   esi_version_current->name, reason);
 }
 
 static es_err upgrade_execute(const struct esi_release_request *request)
@@ -102,6 +101,9 @@ static es_err upgrade_execute(const struct esi_release_request *request)
         return es_fail(ES_EINVAL, "a restart has no dry run and no proxy");
     if (command->restart && (command->skip_busy || command->unchecked))
         return es_fail(ES_EINVAL, "a restart changes no process over: leave out --skip-busy and --unchecked");
+    if (command->restart && (command->restart_children || command->strict))
+        return es_fail(ES_EINVAL,
+                       "a restart starts all children again: leave out --restart-children and --strict");
     if (command->restart) {
         error = upgrade_prepare_record(request->version);
         return error == ES_OK ? esi_restart(request) : error;
@@ -112,14 +114,9 @@ static es_err upgrade_execute(const struct esi_release_request *request)
         return error;
     to->may_retire |= !was_loaded;
     error = upgrade_check(to, command->unchecked);
-    if (error == ES_OK && !command->dry_run)
-        error = esi_prepare_version(to);
-    if (error == ES_OK && !command->dry_run)
-        error = upgrade_prepare_record(to->name);
-    if (error != ES_OK)
-        return error;
-    return command->proxy.service && !command->dry_run ? upgrade_by_proxy(to, request)
-                                                       : esi_change_version_by_request(to, request);
+    if (error == ES_OK)
+        error = esi_change_version_by_request(to, request, upgrade_prepare);
+    return error == ES_EPROTO ? upgrade_refuse(to) : error;
 }
 
 /* A refused version stays refused if the upgrade fails. */

@@ -8,6 +8,7 @@
 #include <string.h>
 #include "entity/shard/spec.h"
 #include "base/alloc.h"
+#include "behaviour/part.h"
 #include "upgrade/convert/version_order.h"
 #include "upgrade/convert/fields.h"
 #include "upgrade/convert/warnings.h"
@@ -43,10 +44,8 @@ static bool keeps_all_states(const struct esi_route *route)
 bool esi_route_may_fail(const struct esi_route *route)
 {
     const struct esi_part *changer = route->is_down ? route->from : route->to;
-    void (*code_change)(void) = NULL;
-    if (changer->code_change)
-        memcpy((void *)&code_change, changer->code_change, sizeof code_change);
-    return route->step_count > 0 || code_change || changer->kind == ESI_PART_SUPERVISOR ||
+    return route->step_count > 0 || esi_has_callback(changer->code_change) ||
+           changer->kind == ESI_PART_SUPERVISOR ||
            (changer->kind == ESI_PART_STATEM && !keeps_all_states(route));
 }
 
@@ -246,6 +245,20 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
     if (error != ES_OK)
         esi_routes_close(out);
     return error == ES_ENOMEM ? es_fail(error, "there is no memory") : error;
+}
+
+es_err esi_routes_of_supervisors(const struct esi_routes *routes, struct esi_routes *out)
+{
+    *out =
+        (struct esi_routes){.all = esi_alloc_zeroed(routes->count + 1, sizeof *out->all), .extra = es_nil()};
+    if (!out->all)
+        return es_fail(ES_ENOMEM, "there is no memory");
+    for (const struct esi_route *route = routes->all; route < routes->all + routes->count; route++) {
+        if (route->from->kind == ESI_PART_SUPERVISOR)
+            out->all[out->count++] =
+                (struct esi_route){.from = route->from, .to = route->to, .old = es_none()};
+    }
+    return ES_OK;
 }
 
 void esi_routes_close(struct esi_routes *routes)

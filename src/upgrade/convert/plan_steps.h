@@ -22,6 +22,9 @@ struct esi_route_options {
 es_err esi_routes_open(const es_release_options *release, const struct esi_version *from,
                        const struct esi_version *to, struct esi_route_options options,
                        struct esi_routes *out);
+/* Copies the routes of supervisors and listeners. ES_ENOMEM. */
+es_err esi_routes_of_supervisors(const struct esi_routes *routes, struct esi_routes *out);
+
 void esi_routes_close(struct esi_routes *routes);
 
 /* False: the route runs no code of the program, and cannot fail. Any thread. */

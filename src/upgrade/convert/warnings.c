@@ -112,29 +112,18 @@ struct group {
     bool is_named; /* `first` has a registered name, which tells the reader more */
 };
 
-/* NULL: `function` is not that of a behaviour. */
-static const struct esi_part *part_of_function(const struct esi_version *version, const void *function)
-{
-    for (size_t i = 0; i < version->part_count; i++) {
-        const es_behaviour *behaviour = version->parts[i]->what;
-        if (version->parts[i]->kind < ESI_PART_HANDLER && (uintptr_t)behaviour->main == (uintptr_t)function)
-            return version->parts[i];
-    }
-    return NULL;
-}
-
-static bool function_stays_old(const void *function, const struct esi_version *from,
-                               const struct esi_version *to)
+bool esi_function_stays_old(const void *function, const struct esi_version *from,
+                            const struct esi_version *to)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)function);
-    const struct esi_part *part = version == from ? part_of_function(from, function) : NULL;
+    const struct esi_part *part = version == from ? esi_version_part_by_main(from, function) : NULL;
     return version && version != to && !(part && esi_version_part(to, part->kind, part->name));
 }
 
 static void notes_on_group(const struct group *group, const struct esi_version *to)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)group->function);
-    const struct esi_part *part = part_of_function(version, group->function);
+    const struct esi_part *part = esi_version_part_by_main(version, group->function);
     char process[200], more[48] = "", cause[200] = "it is not a behaviour, and has not called es_become()";
     esi_process_describe(group->first, process, sizeof process);
     if (group->count > 1)
@@ -155,7 +144,7 @@ void esi_warnings_on_processes(const struct esi_version *from, const struct esi_
         struct group *group = groups;
         if (seen % 4096 == 0)
             es_yield();
-        if (!es_process_info(process.pid, &info) || !function_stays_old(info.function, from, to))
+        if (!es_process_info(process.pid, &info) || !esi_function_stays_old(info.function, from, to))
             continue;
         while (group < groups + LINES_MAX && group->count > 0 && group->function != info.function)
             group++;

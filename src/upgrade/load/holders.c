@@ -19,6 +19,7 @@
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/stranded.h"
+#include "upgrade/load/setup.h"
 
 enum { POLL_NS = ESI_NS_PER_MS, FRAMES_MAX = 1 << 16 };
 
@@ -187,7 +188,8 @@ static struct survey *survey_new(struct search *s)
     survey->users = 1;
     for (struct esi_process *p; !s->is_over && (p = esi_table_next(&index));) {
         es_info info;
-        if (!es_process_info(esi_process_pid(p), &info) || es_pid_equal(info.pid, es_self()))
+        if (!es_process_info(esi_process_pid(p), &info) || es_pid_equal(info.pid, es_self()) ||
+            esi_setup_is_process(&info))
             continue;
         if (esi_span_has(s->span, (uintptr_t)info.function)) {
             search_note(s, info.pid.id, ESI_HOLD_RUNS);

@@ -13,10 +13,13 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "upgrade/convert/deferred_free.h"
+#include "upgrade/load/objects.h"
 #include "upgrade/load/try_in_child.h"
 #include "proc/node/status.h"
 #include "proc/process/process.h"
+#include "proc/schedule/current.h"
 #include "proc/schedule/default_stack.h"
+#include "supervise/application.h"
 
 static struct esi_version *_Atomic loading;
 
@@ -41,6 +44,33 @@ const struct esi_part *esi_version_part(const struct esi_version *version, int k
     return NULL;
 }
 
+const struct esi_part *esi_version_part_by_main(const struct esi_version *version, const void *function)
+{
+    for (size_t i = 0; i < version->part_count; i++) {
+        const es_behaviour *behaviour = version->parts[i]->what;
+        if (version->parts[i]->kind < ESI_PART_HANDLER && (uintptr_t)behaviour->main == (uintptr_t)function)
+            return version->parts[i];
+    }
+    return NULL;
+}
+
+/* The other applications of an executable belong to no version. */
+const es_application *esi_version_next_application(const struct esi_version *version,
+                                                   const es_application *after)
+{
+    if (version->is_builtin)
+        return after ? NULL : version->application;
+    return esi_application_next_within(version->start, version->end, after);
+}
+
+const es_application *esi_version_application(const struct esi_version *version, const char *name)
+{
+    const es_application *application = esi_version_next_application(version, NULL);
+    while (application && strcmp(application->name, name) != 0)
+        application = esi_version_next_application(version, application);
+    return application;
+}
+
 static const struct esi_part *version_part_of(const struct esi_version *version, const void *what)
 {
     for (size_t i = 0; i < version->part_count; i++)
@@ -55,6 +85,13 @@ bool esi_version_is_current(const void *address)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)address);
     return !version || version == esi_version_current || version->is_builtin;
+}
+
+bool esi_version_is_next(const void *address)
+{
+    const struct esi_version *candidate = esi_version_candidate;
+    return candidate && candidate != esi_version_current && !candidate->is_builtin &&
+           esi_version_at((uintptr_t)address) == candidate;
 }
 
 bool esi_version_is_in_module(const void *address)
@@ -102,9 +139,38 @@ void esi_version_make_current(struct esi_version *version)
     esi_version_current = version;
 }
 
+void esi_version_set_candidate(struct esi_version *version)
+{
+    if (esi_version_candidate)
+        version_point_at(esi_version_candidate, esi_version_current);
+    if (version)
+        version_point_at(version, version);
+    esi_version_deputy = 0;
+    esi_version_deputy_child = 0;
+    esi_version_candidate = version;
+}
+
+/* A process of the library, such as that of ES_SQL(), works for the version of its parent. */
+const struct esi_version *esi_version_of_caller(void)
+{
+    const struct esi_version *candidate = esi_version_candidate;
+    es_info info = {.parent.id = esi_current_id()};
+    if (!candidate || !info.parent.id)
+        return esi_version_current;
+    if (info.parent.id == esi_version_deputy)
+        return candidate;
+    while (es_process_info(info.parent, &info)) {
+        if (info.pid.id == esi_version_deputy_child || esi_version_is_next(info.function))
+            return candidate;
+        if (esi_version_at((uintptr_t)info.function))
+            break;
+    }
+    return esi_version_current;
+}
+
 es_atom es_release_version(void)
 {
-    const struct esi_version *version = esi_version_current;
+    const struct esi_version *version = esi_version_of_caller();
     return version ? version->atom : (es_atom){0};
 }
 
@@ -192,7 +258,12 @@ static es_err version_list_parts(struct esi_version *version)
     version->part_count = count;
     if (esi_version_current)
         version_point_at(version, esi_version_current);
-    return ES_OK;
+    char path[40] = "/proc/thread-self/exe";
+    const struct esi_files *files = &version->loaded.files;
+    if (!version->is_builtin)
+        snprintf(path, sizeof path, "/proc/thread-self/fd/%d", files->all[files->count - 1].fd);
+    esi_objects_free(&version->objects);
+    return esi_objects_read(path, version->application, &version->objects);
 }
 
 static es_err job_unload_retired(struct job *job)
@@ -225,6 +296,7 @@ static es_err job_unload(struct job *job)
     version->end = 0;
     version->part_count = 0;
     version->parts = NULL;
+    esi_objects_free(&version->objects);
     return ES_OK;
 }
 

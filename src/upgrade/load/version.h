@@ -24,16 +24,22 @@ struct esi_version {
     const es_application *application;
     struct esi_part **parts;
     size_t part_count;
+    struct esi_object *objects; /* objects.h */
     struct esi_loaded loaded;
     struct esi_retired *retired;     /* allocated before its constructors run, so that retiring cannot fail */
     _Atomic int64_t crashes, starts; /* of its processes, since `since_ns` */
     _Atomic int64_t violations;      /* those of the crashes that broke a contract */
-    _Atomic int64_t since_ns;        /* when it became current, or a candidate; active time */
+    _Atomic uint64_t failing_supervisor; /* the last one that could not restart a child; 0: none */
+    _Atomic int64_t since_ns;            /* when it became current, or a candidate; active time */
 };
 extern struct esi_version esi_versions[ESI_VERSIONS];
 
-/* NULL: none. A candidate is tried by a proxy: its behaviours start as they are. */
+/* NULL: none. A candidate is about to become current, or is tried by a proxy: its behaviours start as they are. */
 extern struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate;
+
+/* The id of a process that runs code of the candidate for the moment, and of the last behaviour that it has started.
+ * 0: none. */
+extern _Atomic uint64_t esi_version_deputy, esi_version_deputy_child;
 
 /* The version whose constructors or destructors may run now. NULL: none. */
 extern struct esi_version *_Atomic esi_version_in_loader;
@@ -66,7 +72,22 @@ void esi_version_make_current(struct esi_version *version);
 /* Finds a part by its kind and name. NULL: there is none. */
 const struct esi_part *esi_version_part(const struct esi_version *version, int kind, const char *name);
 
+/* Finds the behaviour whose processes run `function`. NULL: there is none. */
+const struct esi_part *esi_version_part_by_main(const struct esi_version *version, const void *function);
+
+/* A module may define further applications. NULL stands before the first and after the last. Any thread. */
+const es_application *esi_version_next_application(const struct esi_version *version,
+                                                   const es_application *after);
+const es_application *esi_version_application(const struct esi_version *version, const char *name);
+
+/* es_current() in a candidate returns its own functions. NULL: there is none from now on. */
+void esi_version_set_candidate(struct esi_version *version);
+
+/* Returns the candidate if the caller works for it, and otherwise the current version. Any thread. */
+const struct esi_version *esi_version_of_caller(void);
+
 /* For struct esi_version_hooks. */
+bool esi_version_is_next(const void *address);
 void esi_version_declares(void);
 bool esi_version_is_current(const void *address);
 bool esi_version_is_in_module(const void *address);

@@ -14,7 +14,7 @@
 
 ES_ATOMS(wake_up);
 
-static _Atomic(bool) is_on_trial;
+static _Atomic(bool) is_on_trial, is_lenient;
 static _Atomic(enum esi_alarm) alarm_state;
 static _Atomic(uint64_t) timed_out;      /* a pid id */
 static _Atomic(uint64_t) last_failure;   /* an atom */
@@ -25,6 +25,12 @@ void esi_release_clear_alarm(void)
     is_on_trial = false;
     esi_release_end_alarm(ESI_ALARM_NONE);
     killing_until_ns = 0;
+    is_lenient = false;
+}
+
+void esi_release_set_lenient(bool value)
+{
+    is_lenient = value;
 }
 
 void esi_release_set_on_trial(bool value)
@@ -112,7 +118,8 @@ static struct esi_version *version_of_fault(void)
 
 void esi_release_crashed(const struct esi_process *self, es_term reason)
 {
-    if (!esi_version_current || !is_crash(reason) || self->defers_frees || is_due_to_pause(reason))
+    if (!esi_version_current || is_lenient || !is_crash(reason) || self->defers_frees ||
+        is_due_to_pause(reason))
         return;
     struct esi_version *version = version_of_fault();
     if (!version && !self->has_behaviour)
@@ -131,7 +138,7 @@ void esi_release_crashed(const struct esi_process *self, es_term reason)
 void esi_release_timed_out(uint64_t server, bool is_call)
 {
     es_info info;
-    if (!esi_version_current || (is_call && esi_pause_is_recent()) ||
+    if (!esi_version_current || is_lenient || (is_call && esi_pause_is_recent()) ||
         !es_process_info((es_pid){.id = server}, &info))
         return;
     const struct esi_version *version = esi_release_version_of(info.function);
@@ -160,27 +167,41 @@ void es_release_count_failure(es_atom version, es_atom cause)
 {
     esi_enter();
     const struct esi_version *current = esi_version_current;
-    if (current && es_atom_equal(current->atom, version) && !esi_pause_is_recent())
+    if (current && !is_lenient && es_atom_equal(current->atom, version) && !esi_pause_is_recent())
         alarm_count_failure(current, cause);
     esi_leave();
 }
 
-void esi_release_kill(es_pid pid)
+void esi_release_delay_giving_up(void)
 {
     enum { RESTARTS_MS = 5000 };
     killing_until_ns = (int64_t)esi_deadline_in_ms(RESTARTS_MS);
+}
+
+void esi_release_kill(es_pid pid)
+{
+    esi_release_delay_giving_up();
     es_send_exit(pid, es_am_kill);
+}
+
+void esi_release_restart_failed(const void *address)
+{
+    struct esi_version *version = esi_version_at((uintptr_t)address);
+    if (version && !is_lenient)
+        version->failing_supervisor = es_self().id;
 }
 
 bool esi_release_goes_back(const void *address)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)address);
-    if (version && (int64_t)esi_clock_now_ns() < killing_until_ns)
+    if (version && (is_lenient || (int64_t)esi_clock_now_ns() < killing_until_ns))
         return true;
     if (!is_on_trial || !version || version != esi_version_current)
         return false;
     /* Crashes after a pause are not counted, but a fall-back is still better than the node's end. */
-    if (version->crashes + esi_release_timeouts_of(version).count == 0 && !esi_pause_is_recent())
+    const bool has_failed =
+        version->failing_supervisor || version->crashes + esi_release_timeouts_of(version).count > 0;
+    if (!has_failed && !esi_pause_is_recent())
         return false;
     esi_enter();
     esi_release_raise_alarm(ESI_ALARM_INTENSITY);

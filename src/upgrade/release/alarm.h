@@ -38,6 +38,12 @@ es_atom esi_release_last_failure(void);
 /* Kills a process. For a while its supervisor does not give up. */
 void esi_release_kill(es_pid pid);
 
+/* The same delay without a kill. */
+void esi_release_delay_giving_up(void);
+
+/* While children stop and start for a change, their callers may fail. No crash counts then, and no supervisor gives up. */
+void esi_release_set_lenient(bool value);
+
 /* Sets the alarm if it is ESI_ALARM_NONE, and wakes the handler. In the runtime. */
 void esi_release_raise_alarm(enum esi_alarm cause);
 /* Sets the alarm to ESI_ALARM_NONE, or a raised one to ESI_ALARM_STUCK. Only these two functions change
@@ -48,6 +54,7 @@ void esi_release_end_alarm(enum esi_alarm outcome);
 struct esi_process;
 void esi_release_crashed(const struct esi_process *self, es_term reason);
 void esi_release_timed_out(uint64_t server, bool is_call);
+void esi_release_restart_failed(const void *address);
 bool esi_release_goes_back(const void *address);
 
 #endif

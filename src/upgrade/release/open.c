@@ -15,6 +15,7 @@
 #include "upgrade/switch/changeover.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/command/handler.h"
+#include "upgrade/command/transition.h"
 #include "upgrade/convert/struct_message.h"
 #include "upgrade/switch/member_safe_point.h"
 #include "upgrade/release/alarm.h"
@@ -39,13 +40,21 @@ static _Atomic(bool) is_open;
 static const struct esi_version_hooks version_hooks = {
     .declares = esi_version_declares,
     .is_current = esi_version_is_current,
+    .is_next = esi_version_is_next,
     .is_in_module = esi_version_is_in_module,
     .current = esi_version_current_of,
     .candidate = esi_version_candidate_of,
     .begins = esi_member_begins,
     .goes_back = esi_release_goes_back,
+    .restart_failed = esi_release_restart_failed,
     .conversion_failed = esi_member_conversion_failed,
 };
+
+static void open_process_crashed(const struct esi_process *self, es_term reason)
+{
+    esi_member_crashed(self, reason);
+    esi_release_crashed(self, reason);
+}
 
 /* ---- the first version ---- */
 
@@ -200,6 +209,7 @@ static es_err open_clear(void)
 static void open_close(void)
 {
     esi_operators_set(NULL);
+    esi_transition_clear();
     esi_version_hooks = NULL;
     esi_code_hooks.has_versions = false;
     is_open = false;
@@ -355,7 +365,7 @@ __attribute__((constructor(150))) static void open_register(void)
     esi_node_hooks_add(&hooks);
     esi_behaviour_hooks.safe_point = esi_member_safe_point;
     esi_timeout_hook = esi_release_timed_out;
-    esi_code_hooks.crashed = esi_release_crashed;
+    esi_code_hooks.crashed = open_process_crashed;
     esi_code_hooks.node_crashes = esi_release_node_crashes;
     esi_code_hooks.convert_struct = esi_struct_message_convert;
 }

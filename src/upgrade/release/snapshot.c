@@ -48,6 +48,14 @@ void esi_release_snapshot_read(struct esi_release_snapshot *out)
     esi_uninterrupted_unlock(&published_lock, before);
 }
 
+void esi_release_snapshot_read_good(char out[static ESI_VERSION_BYTES])
+{
+    const uint32_t before = esi_uninterrupted_lock(&published_lock);
+    const char *good = published.current ? esi_record_good(&published.record, 0) : NULL;
+    (void)snprintf(out, ESI_VERSION_BYTES, "%s", good ? good : "");
+    esi_uninterrupted_unlock(&published_lock, before);
+}
+
 static void release_snapshot_clear(void)
 {
     pthread_mutex_lock(&published_lock);

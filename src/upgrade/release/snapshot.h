@@ -23,5 +23,6 @@ void esi_release_publish_command(const char *name, const char *version);
 
 /* Any thread. */
 void esi_release_snapshot_read(struct esi_release_snapshot *out);
+void esi_release_snapshot_read_good(char out[static ESI_VERSION_BYTES]);
 
 #endif

@@ -29,6 +29,7 @@ enum {
     HOPS = 16,
     SKIP_ROUNDS = 3,
     LISTED_MAX = 20,
+    FORCED_SURVEY_MS = 100,
 };
 
 static struct esi_change *const change = &esi_change;
@@ -155,6 +156,17 @@ static void move_all(struct esi_process *self, enum esi_member_state from, enum 
 
 /* ---- the beginning ---- */
 
+static bool changeover_is_dry(const struct esi_changeover *changeover)
+{
+    return changeover->mode == ESI_CHANGEOVER_DRY || changeover->is_survey;
+}
+
+static void changeover_set_timeout(int64_t time_ms)
+{
+    overdue_ns = esi_deadline_in_ms(time_ms);
+    timeout_ms = time_ms;
+}
+
 static es_err changeover_begin(const struct esi_changeover *changeover, struct esi_routes *routes,
                                uint64_t leader)
 {
@@ -172,25 +184,28 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
     change->routes = *routes;
     *routes = (struct esi_routes){0};
     change->count_of_route = counts;
-    change->is_forced = changeover->mode == ESI_CHANGEOVER_FORCED;
+    change->is_forced = changeover->mode == ESI_CHANGEOVER_FORCED && !changeover->is_survey;
     change->total = 0;
+    change->supervisors_left = 0;
+    change->configure_crash[0] = '\0';
     change->longest_pause_ns = 0;
     change->leader = leader;
     change->error = ES_OK;
-    changeover_set_phase(changeover->mode == ESI_CHANGEOVER_DRY ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED);
+    changeover_set_phase(changeover_is_dry(changeover) ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED);
     unlock();
-    overdue_ns = esi_deadline_in_ms(changeover->timeout_ms);
-    timeout_ms = changeover->timeout_ms;
+    changeover_set_timeout(changeover->timeout_ms);
     left_version = esi_version_current;
     return ES_OK;
 }
 
-static void find_members(struct esi_process *self)
+static void find_members(struct esi_process *self, bool only_supervisors)
 {
     uint64_t index = 0;
     atomic_thread_fence(memory_order_seq_cst); /* see esi_member_begins() */
     for (struct esi_process *p; (p = esi_table_next(&index));) {
         es_info info;
+        if (only_supervisors && !(p->flags & ESI_FLAG_DECIDES))
+            continue;
         if (!es_process_info(esi_process_pid(p), &info))
             continue; /* it ends, or reads the phase when it begins */
         lock();
@@ -370,8 +385,8 @@ static void await_all(struct esi_process *self, uint64_t stall_limit_ns)
     }
 }
 
-/* A conversion that does not return blocks its process for ever. After the commit a supervisor may wait for a
- * child that it stops. */
+/* A conversion that does not return blocks its process for ever. After the commit a supervisor may wait for
+ * memory. */
 static void kill_working(void)
 {
     for (const struct esi_member *member = change->newest; member; member = member->older) {
@@ -379,7 +394,7 @@ static void kill_working(void)
         lock();
         const bool is_working =
             member->state == ESI_MEMBER_WORKING &&
-            (!member->is_lazy ||
+            (change->phase != ESI_CHANGE_COMMITTED ||
              (int64_t)(esi_clock_now_ns() - member->begun_ns) / ESI_NS_PER_MS >= timeout_ms) &&
             !(member->is_supervisor && change->phase == ESI_CHANGE_COMMITTED);
         unlock();
@@ -483,6 +498,33 @@ es_err esi_changeover_settle(int64_t wait_ms)
     }
 }
 
+bool esi_changeover_await_supervisors(int64_t wait_ms)
+{
+    const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
+    for (; change->phase != ESI_CHANGE_NONE; es_sleep(1)) {
+        esi_enter();
+        note_ended_members();
+        lock();
+        const bool are_done = change->supervisors_left == 0;
+        unlock();
+        esi_leave();
+        if (are_done || esi_clock_now_ns() >= deadline_ns)
+            return are_done;
+    }
+    return true;
+}
+
+es_err esi_changeover_check_configure(void)
+{
+    char cause[ESI_DETAIL_BYTES];
+    esi_enter();
+    lock();
+    memcpy(cause, change->configure_crash, sizeof cause);
+    unlock();
+    esi_leave();
+    return *cause ? es_fail(ES_EINVAL, "%s", cause) : ES_OK;
+}
+
 /* A process that only waits for the answer of a late one gets the time to go on without it. */
 void esi_changeover_kill_late(const struct esi_version *version, int64_t wait_ms)
 {
@@ -519,13 +561,18 @@ static es_err changeover_lead(struct esi_process *self, struct esi_changeover *c
                               char reason[ESI_DETAIL_BYTES])
 {
     enum { STALL_LIMIT_NS = 250 * ESI_NS_PER_MS };
-    find_members(self);
-    prepare_all(self, changeover->skips ? SKIP_ROUNDS : 0);
+    const bool is_hurried = changeover->is_survey && changeover->mode == ESI_CHANGEOVER_FORCED;
+    find_members(self, changeover->is_survey);
+    if (is_hurried)
+        changeover_set_timeout(FORCED_SURVEY_MS);
+    prepare_all(self, changeover->skips || is_hurried ? SKIP_ROUNDS : 0);
+    if (is_hurried) /* or a supervisor in its init would be killed */
+        changeover_set_timeout(changeover->timeout_ms);
     fail_for_ended_supervisors();
     const es_err error = change->error;
     failed->id = change->failed;
     memcpy(reason, change->reason, sizeof change->reason);
-    decide(error == ES_OK && changeover->mode != ESI_CHANGEOVER_DRY ? changeover->to : NULL);
+    decide(error == ES_OK && !changeover_is_dry(changeover) ? changeover->to : NULL);
     const bool is_committed = change->phase == ESI_CHANGE_COMMITTED;
     unlock();
     wake_all(self, false);
@@ -579,7 +626,7 @@ es_err esi_changeover_run(struct esi_changeover *changeover, struct esi_routes *
     for (size_t i = 0; changeover->on_route && i <= change->routes.count; i++)
         if (change->count_of_route[i] > 0)
             changeover->on_route(i < change->routes.count ? &change->routes.all[i] : NULL,
-                                 change->count_of_route[i]);
+                                 change->count_of_route[i], changeover->context);
     if (esi_changeover_settle(0) != ES_OK && !changeover->kills)
         late_act(LATE_LIST, "");
     return error == ES_OK ? ES_OK : es_fail(error, "%s: %s", process, reason);

@@ -77,6 +77,7 @@ struct esi_member *esi_member_add(uint64_t id, void (*function)(void))
     const size_t route_index = route ? (size_t)(route - esi_change.routes.all) : esi_change.routes.count;
     esi_change.count_of_route[route_index]++;
     esi_change.total++;
+    esi_change.supervisors_left += member->is_supervisor;
     return member;
 }
 
@@ -94,6 +95,8 @@ void esi_member_set_state(struct esi_member *member, enum esi_member_state state
     esi_assert(!member->is_lazy || state != ESI_MEMBER_WORKING || esi_change.phase == ESI_CHANGE_COMMITTED);
     esi_assert(state != ESI_MEMBER_SUSPENDED || member->move);
     esi_assert(esi_change.count[member->state] > 0);
+    if (member->is_supervisor && state == ESI_MEMBER_DONE && member->state != state)
+        esi_change.supervisors_left--;
     esi_list_remove(&member->in_state);
     esi_change.count[member->state]--;
     member->state = (uint8_t)state;
@@ -122,6 +125,8 @@ void esi_member_wake(uint64_t id)
  * functions. With a seq_cst fence in each, at least one of them sees the other (I4). */
 const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour)
 {
+    if (self->parent && self->parent == esi_version_deputy)
+        esi_version_deputy_child = self->id;
     for (const es_behaviour *asked = NULL; behaviour != asked;) {
         asked = behaviour;
         esi_process_set_function(self, (void (*)(void))asked->main);
@@ -256,7 +261,7 @@ bool esi_member_safe_point(struct esi_process *self)
     if (action != NOTHING && action != STAY) {
         if (action != GIVE_UP)
             esi_member_set_state(member, ESI_MEMBER_WORKING);
-        if (action == CHANGE)
+        if (action == CHANGE || action == COMMIT)
             member->begun_ns = esi_clock_now_ns();
         self->is_held = false;
         pthread_mutex_unlock(&esi_change.lock);
@@ -286,4 +291,20 @@ void esi_member_conversion_failed(struct esi_process *self, es_term reason)
     esi_member_fail(self->id, ES_EINVAL, text);
     pthread_mutex_unlock(&esi_change.lock);
     esi_member_flag(self->id);
+}
+
+void esi_member_crashed(const struct esi_process *self, es_term reason)
+{
+    char text[ESI_DETAIL_BYTES];
+    if (esi_change.phase != ESI_CHANGE_COMMITTED || !self->has_behaviour || self->defers_frees)
+        return;
+    const struct esi_gen *gen = self->react_state;
+    if (!gen->is_configuring)
+        return;
+    const int length = snprintf(text, sizeof text, "configure of %.60s has crashed: ", gen->behaviour->name);
+    es_print(text + length, sizeof text - (size_t)length, reason);
+    pthread_mutex_lock(&esi_change.lock);
+    if (!*esi_change.configure_crash)
+        memcpy(esi_change.configure_crash, text, sizeof text);
+    pthread_mutex_unlock(&esi_change.lock);
 }

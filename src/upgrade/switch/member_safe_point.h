@@ -54,7 +54,7 @@ struct esi_member {
     bool is_supervisor, is_lazy; /* only the leader changes `is_lazy` */
     bool is_needed;              /* the change fails if it ends before the commit */
     bool is_blocked;             /* after the commit: it calls a member that is late */
-    uint64_t begun_ns;           /* when it began its change as a lazy member */
+    uint64_t begun_ns;           /* when it began its work after the commit */
     /* Only the member's process uses these. */
     bool has_crashed;
     struct esi_move *move;
@@ -79,6 +79,8 @@ struct esi_change {
     es_err error;    /* of the first member that has failed */
     uint64_t failed; /* its pid id */
     char reason[ESI_DETAIL_BYTES];
+    char configure_crash[ESI_DETAIL_BYTES]; /* the first one after the commit; "": none */
+    int64_t supervisors_left;               /* that are not done */
 };
 extern struct esi_change esi_change;
 
@@ -110,6 +112,7 @@ void esi_member_wake(uint64_t id);
 /* The hooks of the lower modules, which release/open.c registers. */
 bool esi_member_safe_point(struct esi_process *self);
 const es_behaviour *esi_member_begins(struct esi_process *self, const es_behaviour *behaviour);
+void esi_member_crashed(const struct esi_process *self, es_term reason);
 void esi_member_conversion_failed(struct esi_process *self, es_term reason);
 
 #endif

@@ -26,4 +26,4 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
                           {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
-               .env = "#{database => \"my_app.db\"}");
+               .strict_upgrades = true, .env = "#{database => \"my_app.db\"}");

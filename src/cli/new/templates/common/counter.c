@@ -5,10 +5,29 @@ typedef struct {
     int64_t total, limit;
 } counter_state;
 
+static int64_t counter_read_limit(void)
+{
+    return es_setting_int("my_app", "limit", 1, 1000000000);
+}
+
+/* Runs before this version serves anything. An invalid setting fails the start or the upgrade here. */
+es_err counter_setup(void)
+{
+    counter_read_limit();
+    return ES_OK;
+}
+
+/* Runs once, when the process starts. An upgrade keeps the state, and does not run it. */
 static es_answer counter_init(counter_state *self, es_term args)
 {
-    self->limit = es_setting_int("my_app", "limit", 1, 1000000000);
+    self->total = 0;
     return es_ok();
+}
+
+/* Runs after init, and after each upgrade or rollback. */
+static void counter_configure(counter_state *self)
+{
+    self->limit = counter_read_limit();
 }
 
 static es_answer counter_add(counter_state *self, int64_t amount)
@@ -31,4 +50,5 @@ static es_answer counter_call(counter_state *self, es_term request, es_from from
     return es_unknown(request);
 }
 
-ES_SERVER(counter_server, counter_state, .init = counter_init, .call = counter_call);
+ES_SERVER(counter_server, counter_state, .init = counter_init, .configure = counter_configure,
+          .call = counter_call);

@@ -12,4 +12,6 @@ ES_ATOMS(counter, add, get, hello, ok, out_of_range);
 
 extern const es_behaviour counter_server;
 
+es_err counter_setup(void);
+
 #endif

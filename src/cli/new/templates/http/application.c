@@ -7,15 +7,15 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
               ES_CHILDREN({.id = "database", ES_START(database)},
                           {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
 
-static es_err application_start(es_term args, es_started *out)
+static es_err application_setup(void) /* runs at the start, and before each change to this version */
 {
     /* A JSON value belongs to its process, so only processes may call jansson. A fault in it ends only one. */
     json_set_alloc_funcs(es_alloc, es_free);
     json_object_seed(0);
-    es_must(es_contain("libjansson.so.4"));
-    return es_try_start(ES_WITH(.link = true), &root, args, &out->pid, &out->info);
+    return es_contain("libjansson.so.4");
 }
 
-ES_APPLICATION(my_app, .version = VERSION, .start = application_start, .reads_environment = true,
+ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .setup = application_setup,
+               .reads_environment = true, .strict_upgrades = true,
                .env = "#{database => \"my_app.db\", request_ms => 2000, client_ms => 30000,"
                       " body_bytes_max => 1048576}");

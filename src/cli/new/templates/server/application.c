@@ -9,4 +9,4 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
                            .counts_all_memory = true}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
-               .env = "#{limit => 1000000}");
+               .setup = counter_setup, .strict_upgrades = true, .env = "#{limit => 1000000}");

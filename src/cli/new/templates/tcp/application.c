@@ -18,4 +18,4 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
                           {.id = "listener", ES_START(listener, .name = "listener")}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
-               .env = "#{limit => 1000000}");
+               .setup = counter_setup, .strict_upgrades = true, .env = "#{limit => 1000000}");

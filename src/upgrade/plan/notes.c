@@ -1,0 +1,164 @@
+/* notes.c - adds to a plan what no step can change: settings, states, code that runs only at a start, metrics and
+ * contracts. */
+#include <engset/contract.h>
+#include <engset/sql.h>
+#include <string.h>
+#include "behaviour/part.h"
+#include "behaviour/retry.h"
+#include "contract/runtime/compatible.h"
+#include "metrics/registry.h"
+#include "supervise/application.h"
+#include "upgrade/convert/plan_steps.h"
+#include "upgrade/load/objects.h"
+#include "upgrade/plan/plan.h"
+
+/* ---- applications ---- */
+
+/* A value may be a secret, so only its key is shown. */
+static void notes_on_setting(struct esi_upgrade_plan *plan, const es_application *const applications[2],
+                             es_atom key)
+{
+    const char *name = applications[ESI_AFTER]->name;
+    struct esi_setting before, after;
+    ESI_RETRY(esi_application_read_in(applications[ESI_BEFORE], name, key, &before));
+    ESI_RETRY(esi_application_read_in(applications[ESI_AFTER], name, key, &after));
+    const char *change = NULL;
+    if (es_is_none(before.value))
+        change = "is new";
+    else if (es_is_none(after.value))
+        change = "is removed";
+    else if (!es_equal(before.value, after.value))
+        change = "changes";
+    if (change)
+        esi_plan_add(plan, ESI_PLAN_UPDATE, name, es_atom_text(key), 0, "the setting %s %s",
+                     es_atom_text(key), change);
+    es_drop(before.owner);
+    es_drop(after.owner);
+}
+
+static void notes_on_settings(struct esi_upgrade_plan *plan, const es_application *const applications[2])
+{
+    es_term defaults[] = {es_none(), es_none()}, key, value;
+    es_atom atom;
+    for (int side = ESI_BEFORE; side <= ESI_AFTER; side++)
+        ESI_RETRY(es_parse_term(applications[side]->env ? applications[side]->env : "#{}", &defaults[side]));
+    const bool are_maps = es_is_map(defaults[ESI_BEFORE]) && es_is_map(defaults[ESI_AFTER]);
+    for (int side = ESI_BEFORE; are_maps && side <= ESI_AFTER; side++) {
+        for (size_t i = 0; es_map_at(defaults[side], i, &key, &value); i++) {
+            const es_term other = es_map_get(defaults[!side], key);
+            if (es_get_atom(key, &atom) && (es_is_none(other) || !es_equal(value, other)))
+                notes_on_setting(plan, applications, atom);
+        }
+    }
+    es_drop(defaults[ESI_BEFORE]);
+    es_drop(defaults[ESI_AFTER]);
+}
+
+static void notes_on_application(struct esi_upgrade_plan *plan, const es_application *before,
+                                 const es_application *after)
+{
+    notes_on_settings(plan, (const es_application *const[]){before, after});
+    if (after->start && !after->setup)
+        esi_plan_add(plan, ESI_PLAN_WARNING, after->name, "start", 0,
+                     "its .start does not run again: set up static variables, es_contain() and allocator "
+                     "hooks in .setup");
+    else if (after->start)
+        esi_plan_add(plan, ESI_PLAN_NOTE, after->name, "start", 0, "its .start does not run again");
+    for (int64_t i = 0; i < after->phase_count; i++)
+        esi_plan_add(plan, ESI_PLAN_NOTE, after->name, "phases", 0, "its start phase %s does not run",
+                     after->phases[i].name);
+}
+
+/* ---- migrations, metrics and contracts ---- */
+
+static void notes_on_database(struct esi_upgrade_plan *plan, const es_behaviour *before,
+                              const es_behaviour *after)
+{
+    const es_sql_spec *old = before ? before->calls : &(es_sql_spec){0}, *spec = after->calls;
+    const int64_t last = old->migration_count > 0 ? old->migrations[old->migration_count - 1].number : 0;
+    for (int64_t i = 0; spec->migrations && i < spec->migration_count; i++) {
+        if (spec->migrations[i].number > last)
+            esi_plan_add(plan, ESI_PLAN_UPDATE, after->name, "migrations", 0,
+                         "the database in use gets migration %lld, which outlasts a rollback or a rejection",
+                         (long long)spec->migrations[i].number);
+    }
+}
+
+static void notes_on_metric(struct esi_upgrade_plan *plan, const struct esi_metric *metric)
+{
+    struct esi_family *family;
+    const char *conflict = esi_family_get(metric, &family);
+    if (conflict)
+        esi_plan_add(plan, ESI_PLAN_WARNING, metric->name, "metric", 0,
+                     "this metric is not recorded until the node restarts: %s", conflict);
+}
+
+static void notes_on_contract(struct esi_upgrade_plan *plan, const struct es_contract *before,
+                              const struct es_contract *after)
+{
+    if (before && !esi_contract_is_same(before, after))
+        esi_plan_add(plan, ESI_PLAN_WARNING, after->name, "contract", 0,
+                     "this contract changes: a process that continues an open conversation exits with "
+                     "contract_changed");
+}
+
+void esi_plan_add_notes(struct esi_upgrade_plan *plan)
+{
+    for (const es_application *after = NULL; (after = esi_version_next_application(plan->to, after));) {
+        const es_application *before = esi_version_application(plan->from, after->name);
+        if (before)
+            notes_on_application(plan, before, after);
+    }
+    for (const struct esi_object *object = plan->to->objects; object; object = object->next) {
+        if (object->kind == ESI_OBJECT_METRIC)
+            notes_on_metric(plan, object->address);
+        else if (object->kind == ESI_OBJECT_CONTRACT)
+            notes_on_contract(plan, esi_objects_find(plan->from->objects, object->name), object->address);
+        else
+            notes_on_database(plan, esi_objects_find(plan->from->objects, object->name), object->address);
+    }
+}
+
+/* ---- states ---- */
+
+static const char *route_describe(const struct esi_route *route)
+{
+    if (route->from->kind == ESI_PART_SUPERVISOR)
+        return "new specification";
+    if (route->step_count > 0)
+        return "state converted";
+    return esi_route_may_fail(route) ? "state checked" : "state as it is";
+}
+
+/* Compiled code does not show whether a function, or one that it calls, is unchanged. So only a missing init is. */
+static bool part_may_have_init(const struct esi_part *part)
+{
+    return part->state_name && (!part->init || esi_has_callback(part->init));
+}
+
+static void notes_on_init(struct esi_upgrade_plan *plan, const struct esi_part *before,
+                          const struct esi_part *after, int64_t count)
+{
+    if (after && (part_may_have_init(before) || part_may_have_init(after)))
+        esi_plan_add(plan, ESI_PLAN_NOTE, before->name, "init", count, "init does not run again");
+}
+
+void esi_plan_add_states(struct esi_upgrade_plan *plan, const struct esi_route *route, int64_t count)
+{
+    if (!route)
+        esi_plan_add(plan, ESI_PLAN_STATE, "event managers", NULL, count, "their handlers change over");
+    for (size_t i = 0; i < plan->from->part_count; i++) {
+        const struct esi_part *part = plan->from->parts[i];
+        if (!route && part->kind == ESI_PART_HANDLER)
+            notes_on_init(plan, part, esi_version_part(plan->to, part->kind, part->name), 0);
+        if (!route || route->from != part)
+            continue;
+        const int64_t dropped = plan->dropped_counts[i];
+        if (dropped > 0)
+            esi_plan_add(plan, ESI_PLAN_STATE, part->name, NULL, dropped, "state dropped");
+        if (count <= dropped)
+            continue;
+        esi_plan_add(plan, ESI_PLAN_STATE, part->name, NULL, count - dropped, "%s", route_describe(route));
+        notes_on_init(plan, part, route->to, count - dropped);
+    }
+}

@@ -1,0 +1,119 @@
+/* upgrade/plan/plan.h - the plan of a change of version, as plain data: entries for the operator, and steps for the node.
+ *
+ * compare.c and notes.c fill it, and steps.c executes it. Call from: the release handler. The functions wait for memory,
+ * because a plan is also made after the commit. */
+#ifndef UPGRADE_PLAN_PLAN_H
+#define UPGRADE_PLAN_PLAN_H
+
+#include "base/list.h"
+#include "upgrade/plan/survey.h"
+
+/* docs/reference/release-folder.md has their names in JSON. */
+enum esi_plan_action {
+    ESI_PLAN_START,
+    ESI_PLAN_STOP,
+    ESI_PLAN_RESTART,
+    ESI_PLAN_UPDATE,
+    ESI_PLAN_UPDATE_NEW,
+    ESI_PLAN_PENDING,
+    ESI_PLAN_NOT_UNDONE,
+    ESI_PLAN_STATE,
+    ESI_PLAN_NOTE,
+    ESI_PLAN_WARNING,
+};
+
+enum esi_plan_step_kind {
+    ESI_PLAN_STEP_UPDATE, /* applies `field` to `pid` */
+    ESI_PLAN_STEP_STOP,
+    ESI_PLAN_STEP_START,
+    ESI_PLAN_STEP_RESTART, /* of a child without an id */
+};
+
+/* It points into the survey. */
+struct esi_plan_step {
+    struct esi_list in_plan;
+    enum esi_plan_step_kind kind;
+    const char *subject;
+    es_pid supervisor, pid;
+    const struct esi_reported_child *child; /* NULL: the step updates a listener */
+    const struct esi_spec_field *field;
+    uint64_t values[2];
+    bool follows_kept; /* a fresh start would first start a child that now keeps running */
+    bool has_begun;
+};
+
+/* A child that has started before the commit. */
+struct esi_plan_guest {
+    struct esi_plan_guest *earlier;
+    es_pid supervisor;
+    es_atom id;
+};
+
+/* Which of the children that need a restart get one. */
+enum esi_restart_policy {
+    ESI_RESTART_NONE,
+    ESI_RESTART_ALL,
+    ESI_RESTART_STARTED_IN_FROM,  /* for the way back after a failed step */
+    ESI_RESTART_STARTED_ON_TRIAL, /* for a fallback */
+};
+
+struct esi_upgrade_plan {
+    /* The caller sets these, and then calls esi_upgrade_plan_init(). */
+    struct esi_version *from, *to;
+    enum esi_restart_policy policy;
+    bool is_way_back; /* old code does not prevent a rename, and a failed step is only reported */
+    bool is_strict;
+    bool is_json, is_dry;
+    es_pid replaced;       /* the child that a canary replaces, or none */
+    bool resumes_restarts; /* a handler has exited during the steps, so a child that has exited is due */
+    bool restarts_guests;  /* the early start has been cut short: names.h */
+
+    struct esi_list entries;
+    /* Updates, then stops in the reverse of the old order, then starts in the new order. */
+    struct esi_list steps;
+    int64_t pending_count;
+    int64_t *dropped_counts; /* of processes that lose their state, by the index of their part in `from` */
+    bool has_old_code;       /* a process will keep running an earlier version */
+
+    /* Of steps.c. */
+    struct esi_plan_guest *guests; /* the newest */
+    bool has_started_all;          /* before the commit */
+    bool is_overdue;               /* the remaining steps are not awaited */
+
+    struct esi_map entries_by_hash;
+    struct esi_list memory;
+};
+
+void esi_upgrade_plan_init(struct esi_upgrade_plan *plan);
+void esi_upgrade_plan_fini(struct esi_upgrade_plan *plan);
+
+/* Returns zeroed memory that lasts until esi_upgrade_plan_fini(). */
+void *esi_plan_alloc(struct esi_upgrade_plan *plan, size_t size);
+
+/* Adds an entry for `count` processes, or adds these to an equal entry. `field` may be NULL. */
+void esi_plan_add(struct esi_upgrade_plan *plan, enum esi_plan_action action, const char *subject,
+                  const char *field, int64_t count, const char *format, ...)
+    __attribute__((format(printf, 6, 7)));
+
+/* Counts a process with that function, which loses its state. */
+void esi_plan_count_dropped(struct esi_upgrade_plan *plan, const void *function);
+
+/* Sends the entries that are new since the last call to the client. Changes are logged, unless the run is dry. */
+void esi_plan_print(struct esi_upgrade_plan *plan);
+
+/* ---- compare.c ---- */
+
+/* Replaces the steps by those that the closed survey asks for, and adds their entries. If `to` is current, the
+ * differences are also recorded in started.h, until a step or a restart removes them. */
+void esi_plan_compare(struct esi_upgrade_plan *plan);
+
+/* ---- notes.c ---- */
+
+/* Adds what no step can change: defaults of settings, code that runs only at a start, metrics and contracts. */
+void esi_plan_add_notes(struct esi_upgrade_plan *plan);
+
+/* Adds what happens to the states of the `count` processes of a route. `route` NULL: of the event managers. */
+struct esi_route;
+void esi_plan_add_states(struct esi_upgrade_plan *plan, const struct esi_route *route, int64_t count);
+
+#endif

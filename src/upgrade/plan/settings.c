@@ -1,0 +1,83 @@
+/* settings.c - chooses the version whose defaults a process reads, and records those that an init has read. */
+#include "upgrade/plan/settings.h"
+
+#include <engset/link.h>
+#include <stdio.h>
+#include "behaviour/gen.h"
+#include "proc/schedule/current.h"
+#include "proc/schedule/schedule.h"
+#include "supervise/application.h"
+#include "supervise/snapshot.h"
+#include "upgrade/plan/rules.h"
+#include "upgrade/plan/started.h"
+#include "upgrade/release/snapshot.h"
+
+static const struct esi_version *_Atomic next_version;
+
+void esi_settings_set_next(const struct esi_version *version)
+{
+    next_version = version;
+}
+
+static const es_application *settings_find_next(const char *name)
+{
+    const struct esi_version *version =
+        esi_current_process()->defers_frees ? next_version : esi_version_of_caller();
+    return version && version != esi_version_current ? esi_version_application(version, name) : NULL;
+}
+
+/* A supervisor that prepares must see that the next version lacks a key. */
+static const es_application *settings_find_own(const char *name)
+{
+    const struct esi_process *self = esi_current_process();
+    const struct esi_version *version = esi_version_at((uintptr_t)self->function);
+    if (!version || version->is_builtin || (self->flags & ESI_FLAG_DECIDES))
+        return NULL;
+    return version != esi_version_current || self->defers_frees ? esi_version_application(version, name)
+                                                                : NULL;
+}
+
+/* Returns the child whose restart repeats the init that the caller runs, or none. The library's behaviours have rules
+ * for their settings, and a supervisor's init runs again. */
+static es_pid settings_find_owner(const struct esi_version *version)
+{
+    const struct esi_gen *gen = esi_gen_self();
+    if (!gen || gen->phase != ESI_GEN_NEW || gen->at != ESI_AT_INIT)
+        return ES_NO_PID;
+    struct esi_sup_snapshot supervisor;
+    const struct esi_process *self = esi_enter();
+    const es_pid parent = {.id = self->parent};
+    const bool has_supervisor = esi_sup_read(parent, &supervisor);
+    esi_leave();
+    const struct esi_part *part =
+        esi_version_part_by_main(version, (const void *)(uintptr_t)gen->behaviour->main);
+    if (!part || !part->state_name)
+        return ES_NO_PID;
+    if (has_supervisor)
+        return supervisor.flags.strategy == ES_SIMPLE_ONE_FOR_ONE ? ES_NO_PID : es_self();
+    es_info info;
+    part = es_process_info(parent, &info) ? esi_version_part_by_main(version, info.function) : NULL;
+    return part && part->kind == ESI_PART_POOL ? parent : ES_NO_PID;
+}
+
+static void settings_note_default(const char *name, es_atom key, es_term value)
+{
+    const struct esi_version *version = esi_version_of_caller();
+    const es_pid owner = version ? settings_find_owner(version) : ES_NO_PID;
+    if (es_pid_is_none(owner))
+        return;
+    char known_good[ESI_VERSION_BYTES];
+    esi_release_snapshot_read_good(known_good);
+    struct esi_started read = {
+        es_self(), owner, key.w, esi_value_of_setting(value), version->atom, {esi_value_of_name(known_good)},
+        ""};
+    snprintf(read.subject, sizeof read.subject, "%s", name);
+    if (esi_started_add(ESI_STARTED_SETTINGS, &read) != ES_OK)
+        es_exit(es_am_system_limit);
+}
+
+void esi_settings_register(void)
+{
+    esi_setting_hooks =
+        (struct esi_setting_hooks){settings_find_next, settings_find_own, settings_note_default};
+}
