@@ -83,7 +83,7 @@ typedef struct es_application {
      * the supervision tree starts, and whenever this version is about to become current or a canary, but never in
      * a dry run. So it may run several times, while another version serves. It can read its version's settings,
      * and must not call the application's servers. What its process owns, such as the result of
-     * es_setting_text(), lasts until the version is retired or the application stops. An error or a crash fails
+     * es_setting_text(), lasts until the version is purged or the application stops. An error or a crash fails
      * the start, the upgrade or the rollback. NULL: there is none. */
     es_err (*setup)(void);
     ESI_RESERVED(112);

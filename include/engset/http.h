@@ -136,7 +136,7 @@ ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
 /* Adds a header to the answer. It answers 500 instead, and logs the cause, if `name` is no token, `value` has a
  * control character, or the headers exceed 32 KiB; and for Connection, Content-Length, Content-Type, Date and
  * Transfer-Encoding, which the library writes. After es_http_begin() the process ends with {badarg, http_reply}.
- * Process only. */
+ * If the invalid string is a constant, that 500 counts as a failure of a version on trial. Process only. */
 ES_API void es_http_add_header(es_http *request, const char *name, const char *value);
 
 /* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with TLS Secure. It lasts

@@ -94,9 +94,11 @@ typedef enum es_release_verb {
     ES_RELEASE_PURGE,
 } es_release_verb;
 
-/* How a proxy tries a version on one server before the upgrade. A field that is 0 has its default. */
+/* How a version is tried on one listener or server before the upgrade. For a listener, a session is a connection
+ * or an HTTP request, and .key and .idle_ms have no effect. A field that is 0 has its default. */
 typedef struct es_release_proxy {
-    const char *service; /* the name of a supervised server or state machine. NULL: no proxy */
+    const char
+        *service; /* the name of a listener, or of a supervised server or state machine. NULL: no proxy */
     /* The shares of new sessions for the new version, in per cent and rising; ends with 0. NULL: 10, 50,
      * 100. At most 16; 100 is added if it is missing. */
     const int *steps;
@@ -108,7 +110,10 @@ typedef struct es_release_proxy {
     bool at_random; /* false: the key decides which version gets a session */
     /* A session ends with its caller, or after this time without a message; 0: 30,000. */
     int64_t idle_ms;
-    ESI_RESERVED(32);
+    /* For ES_HTTP(): requests with the same value of this cookie, or of this header, get the same version on all
+     * nodes. They move only from the old one to the new one. At most one of the two may be set. */
+    const char *sticky_cookie, *sticky_header;
+    ESI_RESERVED(16);
 } es_release_proxy;
 
 /* A field that is 0 has its default. All pointers are lent for the call. */

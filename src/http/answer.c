@@ -3,8 +3,9 @@
 #include <stdio.h>
 #include "http/head.h"
 #include "http/request.h"
+#include "listener/protocol.h"
 
-ES_ATOMS(http_reply, http_write);
+ES_ATOMS(http_reply, http_write, invalid_header);
 
 enum { TYPE_BYTES_MAX = 1024 };
 
@@ -70,9 +71,12 @@ void es_http_refuse(es_http *r, int status, const char *format, ...)
     answer_exit(r, status, type, (int64_t)strlen(body), es_lend(ES_T(esi_http_text(body))));
 }
 
-/* A client may have chosen the text, so this is no crash of the version. */
-static ES_NORETURN void answer_refuse_header(es_http *r, const char *name, const char *cause)
+/* A client may have chosen the `invalid` string, so only a constant one counts against the version. It may be NULL. */
+static ES_NORETURN void answer_refuse_header(es_http *r, const char *name, const char *invalid,
+                                             const char *cause)
 {
+    if (invalid && r->start.version.w && esi_protocol_host()->is_constant(invalid))
+        es_release_count_failure(r->start.version, invalid_header);
     es_log_with(ES_LOG_ERROR, ES_LOG_FIELDS({"route", r->route ? r->route->pattern : ""}),
                 "a request has failed: the header %s of its answer %s",
                 esi_http_is_token(esi_http_text(name)) ? name : "?", cause);
@@ -84,7 +88,7 @@ static void answer_check_value(es_http *r, const char *name, const char *value)
 {
     for (const uint8_t *at = (const uint8_t *)value; *at; at++)
         if ((*at < ' ' && *at != '\t') || *at == 0x7f)
-            answer_refuse_header(r, name, "has a control character");
+            answer_refuse_header(r, name, value, "has a control character");
 }
 
 static const char *answer_check_type(es_http *r, const char *type)
@@ -92,7 +96,7 @@ static const char *answer_check_type(es_http *r, const char *type)
     if (!type)
         return "";
     if (strlen(type) > TYPE_BYTES_MAX)
-        answer_refuse_header(r, "Content-Type", "has more than 1024 bytes");
+        answer_refuse_header(r, "Content-Type", type, "has more than 1024 bytes");
     answer_check_value(r, "Content-Type", type);
     return type;
 }
@@ -113,14 +117,14 @@ void es_http_add_header(es_http *r, const char *name, const char *value)
     if (r->has_begun)
         es_exit(ES_TUPLE(es_am_badarg, http_reply));
     if (!esi_http_is_token(esi_http_text(name)))
-        answer_refuse_header(r, name, "has a name that is no token");
+        answer_refuse_header(r, name, name, "has a name that is no token");
     if (esi_http_list_has(esi_http_text("Connection,Content-Length,Content-Type,Date,Transfer-Encoding"),
                           name))
-        answer_refuse_header(r, name, "is written by the library");
+        answer_refuse_header(r, name, name, "is written by the library");
     answer_check_value(r, name, value);
     const size_t size = r->line_bytes + strlen(name) + strlen(": \r\n") + strlen(value);
     if (size > ESI_HTTP_HEAD_BYTES_MAX)
-        answer_refuse_header(r, name, "exceeds the limit of 32768 bytes for all");
+        answer_refuse_header(r, name, NULL, "exceeds the limit of 32768 bytes for all");
     if (size >= r->line_capacity) {
         r->line_capacity = 2 * size;
         r->lines = es_realloc(r->lines, r->line_capacity);
@@ -133,7 +137,7 @@ void es_http_set_cookie(es_http *r, const char *name, const char *value, int64_t
 {
     enum { ATTRIBUTE_BYTES = 100 };
     if (!esi_http_is_token(esi_http_text(name)))
-        answer_refuse_header(r, "Set-Cookie", "names a cookie by what is no token");
+        answer_refuse_header(r, "Set-Cookie", name, "names a cookie by what is no token");
     char *cookie = es_alloc(strlen(name) + 3 * strlen(value) + ATTRIBUTE_BYTES);
     char *to = stpcpy(stpcpy(cookie, name), "=");
     for (const uint8_t *at = (const uint8_t *)value; *at; at++)

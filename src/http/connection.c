@@ -1,7 +1,8 @@
 /* connection.c - speaks HTTP with one client, and starts a process for each request: exchange.h has their messages.
  *
- * No callback waits. So a connection needs no stack, and is always free for an upgrade or a stop. It keeps no pointer
- * into a version. In each phase it waits either for the client or for the route, so a timeout has one cause. */
+ * No callback waits. So a connection needs no stack, and is always free for an upgrade or a stop. It points into a
+ * version only during a canary's request. In each phase it waits either for the client or for the route, so a
+ * timeout has one cause. */
 #include "http/connection.h"
 
 #include "http/head.h"
@@ -42,14 +43,14 @@ struct connection {
     int64_t timer_ns; /* when it expires, which is never after the deadline; INT64_MAX: there is none */
     struct esi_http_start start;
     struct esi_http_reader reader;
-    size_t content_bytes; /* of the packet that `frame` has found in PHASE_READ */
-    es_pid process;       /* of the request; ES_NO_PID: none runs */
-    es_from caller;       /* that process, in PHASE_READ and PHASE_WRITE */
-    es_atom version;      /* the current one at its start */
-    es_term body;         /* a large answer; es_none(): none */
-    es_bin unsent;        /* its rest */
-    bool is_last;         /* the connection closes after this answer */
-    bool is_chunked;      /* the answer is */
+    size_t content_bytes;               /* of the packet that `frame` has found in PHASE_READ */
+    es_pid process;                     /* of the request; ES_NO_PID: none runs */
+    es_from caller;                     /* that process, in PHASE_READ and PHASE_WRITE */
+    es_term body;                       /* a large answer; es_none(): none */
+    es_bin unsent;                      /* its rest */
+    bool is_last;                       /* the connection closes after this answer */
+    bool is_chunked;                    /* the answer is */
+    const struct esi_http_site *canary; /* NULL: the request runs in the version of the connection */
     struct esi_http_record record;
     struct esi_http_date date;
 };
@@ -57,6 +58,11 @@ struct connection {
 static const struct esi_http_site *connection_site(void)
 {
     return esi_protocol_host()->server()->calls;
+}
+
+static const struct esi_http_site *request_site(const struct connection *c)
+{
+    return c->canary ?: connection_site();
 }
 
 static int64_t limit_read(const char *reader, const char *name, const char *key, int64_t min,
@@ -138,6 +144,8 @@ static void phase_enter(struct connection *c, enum phase phase, int64_t deadline
 /* Gives the turn back to the route, which waits in a call. */
 static void route_resume(struct connection *c, es_bin bytes)
 {
+    if (!c->record.status)
+        esi_protocol_host()->report(ESI_SPLIT_REQUEST);
     phase_enter(c, PHASE_ROUTE, deadline_in(c->start.limits.request_ms));
     es_must(es_reply_to(c->caller, ES_TUPLE(c->deadline_ns, bytes, (bool)(c->reader.body_bytes == 0))));
     es_drop(c->caller);
@@ -178,7 +186,8 @@ static void route_log(const struct connection *c, es_log_level level, es_term re
 
 static void answer_record(struct connection *c)
 {
-    esi_http_record_end(&c->record, connection_site()->spec->has_access_log ? &c->start.peer : NULL);
+    esi_http_record_end(&c->record, request_site(c)->spec->has_access_log ? &c->start.peer : NULL);
+    c->canary = NULL;
 }
 
 static bool answer_has_begun(const struct connection *c)
@@ -211,6 +220,7 @@ static void answer_begin(struct connection *c, const struct esi_http_answer *ans
                   (is_open_ended && c->reader.is_old);
     c->reader.expects_continue = false;
     c->record.status = answer->status;
+    esi_protocol_host()->report(answer->status >= 500 ? ESI_SPLIT_ERROR : ESI_SPLIT_OK);
     const bool is_old_and_open = c->reader.is_old && !c->is_last;
     esi_http_head_write(answer,
                         is_old_and_open ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked],
@@ -266,7 +276,7 @@ static es_answer answer_error(struct connection *c, int status, const char *text
     route_dismiss(c);
     if (answer_has_begun(c))
         return es_stop(ES_TUPLE(es_am_shutdown, incomplete));
-    const char *type = esi_http_error_body(text, connection_site()->spec->has_json_errors, body);
+    const char *type = esi_http_error_body(text, request_site(c)->spec->has_json_errors, body);
     const struct esi_http_answer answer = {status, esi_http_text(type), esi_http_text(""),
                                            (int64_t)strlen(body)};
     return answer_whole(c, &answer, es_lend(ES_T(esi_http_text(body))));
@@ -311,9 +321,29 @@ static int64_t connection_frame(struct connection *c, es_bin input)
     return c->reader.head_bytes ? (int64_t)(c->reader.head_bytes + input_small_body_bytes(c)) : 0;
 }
 
+static es_bin input_find_key(es_bin head, const char *wanted, bool is_cookie)
+{
+    for (es_bin lines = esi_http_head_split(head).lines, name, value;
+         esi_http_next_header(&lines, &name, &value);) {
+        if (is_cookie ? esi_http_is(name, "Cookie") && esi_http_find_cookie(value, wanted, &value)
+                      : esi_http_is(name, wanted))
+            return value;
+    }
+    return (es_bin){0};
+}
+
+static const struct esi_http_site *input_choose_site(struct connection *c, es_bin head)
+{
+    const struct esi_http_site *own = connection_site();
+    const es_listener_spec *canary = esi_protocol_host()->choose(&own->listener, head, input_find_key);
+    c->canary = canary ? canary->server->calls : NULL;
+    c->start.version = canary ? (es_atom){0} : es_release_version();
+    return c->canary ?: own;
+}
+
 static es_answer input_start_route(struct connection *c, es_bin bytes)
 {
-    const struct esi_http_site *site = connection_site();
+    const struct esi_http_site *site = input_choose_site(c, es_bytes(bytes.data, c->reader.head_bytes));
     const es_spawn_options options = {.link = true,
                                       .stack_size_bytes = site->spec->stack_size_bytes ?: STACK_BYTES,
                                       .memory_limit_bytes =
@@ -322,7 +352,6 @@ static es_answer input_start_route(struct connection *c, es_bin bytes)
                                       .owns_allocations = site->spec->owns_allocations};
     phase_enter(c, PHASE_ROUTE, deadline_in(c->start.limits.request_ms));
     c->reader.body_bytes -= (int64_t)(bytes.size - c->reader.head_bytes);
-    c->version = es_release_version();
     c->start.serial++;
     c->start.deadline_ns = c->deadline_ns;
     c->start.head_bytes = c->reader.head_bytes;
@@ -360,6 +389,7 @@ static void command_read(struct connection *c, int64_t deadline_ns)
 {
     assert(c->reader.body_bytes != 0);
     command_ask_for_body(c);
+    esi_protocol_host()->report(ESI_SPLIT_CANCEL);
     phase_enter(c, PHASE_READ, deadline_ns);
 }
 
@@ -393,8 +423,10 @@ static es_answer command_switch(struct connection *c, bool is_websocket, es_term
     esi_http_head_write(&answer, is_websocket ? "Connection: Upgrade\r\n" : "Connection: close\r\n",
                         &c->date);
     c->record.status = answer.status;
+    esi_protocol_host()->report(ESI_SPLIT_OK);
+    const es_http_spec *spec = request_site(c)->spec;
     answer_record(c);
-    esi_http_stream_open(connection_site()->spec, is_websocket, server, args, connection_drain_ms(c));
+    esi_http_stream_open(spec, is_websocket, server, args, connection_drain_ms(c));
     route_dismiss(c);
     if (c->timer_ns != INT64_MAX)
         es_cancel_timer(c->timer);
@@ -430,6 +462,14 @@ static es_answer connection_call(struct connection *c, es_term request, es_from 
 
 /* ---- the end of a route, and timeouts ---- */
 
+static void route_count_timeout(const struct connection *c)
+{
+    if (answer_has_begun(c)) /* that has ended its work */
+        esi_protocol_host()->report(ESI_SPLIT_REQUEST);
+    esi_protocol_host()->report(ESI_SPLIT_TIMEOUT);
+    esi_http_trial_timeout(connection_site(), c->start.version, c->record.start_ns);
+}
+
 static es_answer connection_on_exit(struct connection *c, es_term reason)
 {
     const es_pid process = c->process;
@@ -438,8 +478,9 @@ static es_answer connection_on_exit(struct connection *c, es_term reason)
     es_drop(c->caller);
     c->caller = es_none();
     /* A query may stop by itself at the deadline, so the route may end before its kill. */
-    if (c->phase == PHASE_ROUTE && es_now_ns() >= c->deadline_ns)
-        esi_http_trial_timeout(connection_site(), c->version, c->record.start_ns);
+    const bool is_late = c->phase == PHASE_ROUTE && es_now_ns() >= c->deadline_ns;
+    if (is_late)
+        route_count_timeout(c);
     if (!answer_has_begun(c) &&
         es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, process, &head, &body)))) {
         const struct esi_http_answer answer = answer_of(head);
@@ -449,10 +490,12 @@ static es_answer connection_on_exit(struct connection *c, es_term reason)
         es_connection_write(c->is_chunked ? "0\r\n\r\n" : "");
         return answer_end(c);
     }
-    if (es_is(reason, es_am_killed) && c->version.w) /* as for its memory limit */
-        es_release_count_failure(c->version, request_killed);
+    if (es_is(reason, es_am_killed) && c->start.version.w) /* as for its memory limit */
+        es_release_count_failure(c->start.version, request_killed);
     if (es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, ES_ANY, ES_ANY, ES_ANY))))
         reason = es_from_atom(linked_request_ended); /* its answer is not for the log */
+    if (!is_late)
+        esi_protocol_host()->report(ESI_SPLIT_CRASH);
     route_log(c, ES_LOG_ERROR, reason);
     return answer_error(c, 500, "the request has failed: see the log of the service");
 }
@@ -473,7 +516,7 @@ static es_answer connection_on_timer(struct connection *c)
         return answer_last_error(c, 503, "the service stops");
     if (c->phase != PHASE_ROUTE)
         return answer_last_error(c, 408, "the request has not arrived within its time limit");
-    esi_http_trial_timeout(connection_site(), c->version, c->record.start_ns);
+    route_count_timeout(c);
     route_log(c, ES_LOG_WARNING, es_from_atom(es_am_timeout));
     return answer_error(c, 503, "the request has exceeded its time limit");
 }
@@ -572,6 +615,7 @@ static void server_terminate(void *state, es_term reason)
 {
     struct connection *c = connection_unchecked(state);
     (void)reason;
+    esi_protocol_host()->report(ESI_SPLIT_CANCEL);
     route_dismiss(c);
     if (answer_has_begun(c) && c->reader.is_old) /* without chunks a close is the end of the body */
         esi_protocol_host()->reset();

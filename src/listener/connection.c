@@ -6,6 +6,8 @@
 #include "listener/connection.h"
 
 #include <engset/receive.h>
+#include <link.h>
+#include "behaviour/answer.h"
 #include "behaviour/blocks.h"
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
@@ -53,6 +55,42 @@ es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
     if (!has.packet && (has.frame || has.framing || has.closed || is_encrypted))
         return es_fail(ES_EINVAL, "%s needs .packet for .frame, .framing, .closed or TLS", server->name);
     return ES_OK;
+}
+
+/* ---- canaries and trials ---- */
+
+struct esi_split_hooks esi_split_hooks;
+
+static bool split_is_open(void)
+{
+    return esi_split_hooks.by_connection || esi_split_hooks.by_request;
+}
+
+/* Reports on a callback of the program's server. */
+static void connection_report(const struct esi_connection *c, enum esi_split_event event)
+{
+    if (c->extra && c->extra->split.serial && !c->extra->split.is_request && split_is_open())
+        esi_split_hooks.report(&c->extra->split, event);
+}
+
+bool esi_connection_neglects_input(struct esi_process *p)
+{
+    enum { MESSAGES_MAX = 1000 };
+    const struct esi_connection *c = esi_notifier_context_of(p);
+    if (!c || c->is_blocked)
+        return false;
+    int left = MESSAGES_MAX;
+    ESI_LIST_EACH(node, &p->mailbox.messages)
+    {
+        const struct esi_message *message = ESI_CONTAINER_OF(node, struct esi_message, in_list);
+        /* A WebSocket also gets the timer for its ping. */
+        if (message != p->hand && (connection_protocol(c) || esi_is_notification(message->term)))
+            return true;
+        left--;
+        if (left == 0)
+            break;
+    }
+    return c->event && esi_buffer_size(&c->input) > 0;
 }
 
 /* ---- packets ---- */
@@ -154,7 +192,9 @@ static void connection_take_packet(struct esi_connection *c, struct esi_gen *gen
         connection_notify_closed(c, gen, has);
     } else if (event == ESI_PROTOCOL_PACKET && has->packet) {
         connection_note_event(c, packet, bytes);
+        connection_report(c, ESI_SPLIT_PACKET);
         connection_deliver(gen, has, bytes);
+        connection_report(c, ESI_SPLIT_OK);
     }
 }
 
@@ -218,7 +258,9 @@ static void connection_notify_sent(struct esi_connection *c, struct esi_gen *gen
     esi_assert(!c->is_blocked);
     c->has_written = false;
     connection_note_event(c, sent, (es_bin){0});
+    connection_report(c, ESI_SPLIT_MESSAGE);
     connection_notify(gen, sent, has->sent);
+    connection_report(c, ESI_SPLIT_OK);
     if (idle_ms != ES_INFINITY && !(gen->more && gen->more->idle.id))
         esi_gen_idle_after(gen, idle_ms ?: 1); /* 0 may start no timer */
 }
@@ -326,6 +368,7 @@ static void connection_init(struct esi_gen *gen, es_term args)
     connection_take_framing(gen);
     const struct esi_server_calls *calls = gen->behaviour->calls;
     esi_server_blocks_update(gen);
+    connection_report(esi_connection_self(), ESI_SPLIT_INIT);
     gen->kind->after(gen, ESI_CALLBACK(esi_server_blocks(gen), calls->init(esi_gen_state(gen), args)));
 }
 
@@ -369,6 +412,13 @@ static void connection_drain(const struct esi_connection *c, struct esi_gen *gen
         connection_notify(gen, drain, has.drain);
 }
 
+static void connection_take_message(const struct esi_connection *c, struct esi_gen *gen, es_term message)
+{
+    connection_report(c, ESI_SPLIT_MESSAGE);
+    esi_server_kind.handle(gen, message);
+    connection_report(c, ESI_SPLIT_OK);
+}
+
 static es_next connection_handle(void *block, es_term message)
 {
     struct esi_gen *gen = block;
@@ -383,7 +433,7 @@ static es_next connection_handle(void *block, es_term message)
         if (is_new && es_is(message, socket_drain))
             connection_drain(c, gen);
         else if (!is_new || !protocol || !protocol->calls->info(protocol, message))
-            esi_server_kind.handle(gen, message);
+            connection_take_message(c, gen, message);
         if (!protocol && connection_protocol(c))
             gen = connection_change_server(gen, connection_protocol(c));
         if (!c->is_blocked)
@@ -404,15 +454,25 @@ static es_next connection_handle(void *block, es_term message)
     return ES_CONTINUE;
 }
 
+static bool reason_is_orderly(es_term reason)
+{
+    return es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown) ||
+           es_match(reason, ES_TUPLE(es_am_shutdown, ES_ANY));
+}
+
 /* After init, and after es_answer_now(), connection_handle() is not on the stack. A turn does its work. */
 static void connection_after(struct esi_gen *gen, es_answer answer)
 {
     struct esi_connection *c = esi_connection_self();
     const bool is_first = gen->at == ESI_AT_INIT;
     /* With a protocol the terminate hook runs, and has the real reason. */
-    if (is_first && answer.what != es_ok().what && !connection_protocol(c))
+    if (is_first && answer.what != es_ok().what && !connection_protocol(c)) {
+        if (answer.what == ESI_ANSWER_STOP && !reason_is_orderly(answer.term))
+            connection_report(c, ESI_SPLIT_CRASH);
         gen->kind->terminate(gen, es_from_atom(es_am_normal));
+    }
     esi_server_kind.after(gen, answer);
+    connection_report(c, ESI_SPLIT_OK);
     c->event = 0;
     if (is_first)
         esi_notifier_arm(c->notifier);
@@ -472,8 +532,8 @@ static void connection_terminate(struct esi_gen *gen, es_term reason)
     struct esi_protocol *protocol = connection_protocol(c);
     if (protocol)
         protocol->calls->terminate(protocol, reason);
-    const bool is_orderly = es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown) ||
-                            es_match(reason, ES_TUPLE(es_am_shutdown, ES_ANY));
+    const bool is_orderly = reason_is_orderly(reason);
+    connection_report(c, is_orderly ? ESI_SPLIT_OK : ESI_SPLIT_CRASH);
     if (!is_orderly && c->event)
         connection_report_event(c);
     if (!esi_connection_finish(c, is_orderly))
@@ -545,6 +605,8 @@ static void connection_open(const struct esi_connection_options *options)
     c->max_packet_bytes = options->max_packet_bytes;
     c->max_queued_bytes = options->max_queued_bytes;
     c->descriptor = esi_descriptor_find(options->fd);
+    if (options->split.serial)
+        esi_connection_extra(c)->split = options->split;
     if (!options->has_socket)
         esi_connection_await_socket();
     esi_connection_handshake(c, options);
@@ -583,6 +645,7 @@ static void host_become(struct esi_protocol *protocol)
     esi_assert(!connection_protocol(c));
     esi_assert(!c->event);
     esi_connection_extra(c)->protocol = protocol;
+    c->extra->split.is_request = false;
 }
 
 static struct esi_protocol *host_protocol(void)
@@ -626,6 +689,44 @@ static void host_reset(void)
     esi_connection_extra(esi_connection_self())->needs_reset = true;
 }
 
+static void host_report(enum esi_split_event event)
+{
+    const struct esi_connection *c = esi_split_hooks.by_request ? esi_connection_self() : NULL;
+    if (c && c->extra)
+        esi_split_hooks.report(&c->extra->split, event);
+}
+
+static const es_listener_spec *host_choose(const es_listener_spec *spec, es_bin head,
+                                           esi_split_key_finder *find_key)
+{
+    if (spec != esi_split_hooks.by_request)
+        return NULL;
+    struct esi_connection_extra *extra = esi_connection_extra(esi_connection_self());
+    const es_listener_spec *canary = esi_split_hooks.choose(head, find_key, &extra->split);
+    host_report(ESI_SPLIT_REQUEST);
+    return canary;
+}
+
+static int module_has_constant(struct dl_phdr_info *module, size_t size, void *address)
+{
+    (void)size;
+    for (const ElfW(Phdr) *segment = module->dlpi_phdr; segment < module->dlpi_phdr + module->dlpi_phnum;
+         segment++) {
+        const uintptr_t offset = (uintptr_t)address - (module->dlpi_addr + segment->p_vaddr);
+        if (segment->p_type == PT_LOAD && !(segment->p_flags & PF_W) && offset < segment->p_memsz)
+            return true;
+    }
+    return false;
+}
+
+static bool host_is_constant(const void *address)
+{
+    esi_enter(); /* no kill while it has the loader's lock */
+    const bool is_constant = dl_iterate_phdr(module_has_constant, (void *)(uintptr_t)address);
+    esi_leave();
+    return is_constant;
+}
+
 const struct esi_protocol_host *esi_protocol_host(void)
 {
     static const struct esi_protocol_host host = {.is_server = connection_is_server,
@@ -637,6 +738,10 @@ const struct esi_protocol_host *esi_protocol_host(void)
                                                   .write = host_write,
                                                   .set_send_timeout = host_set_send_timeout,
                                                   .await_close = host_await_close,
-                                                  .reset = host_reset};
+                                                  .reset = host_reset,
+                                                  .choose = host_choose,
+                                                  .report = host_report,
+
+                                                  .is_constant = host_is_constant};
     return &host;
 }

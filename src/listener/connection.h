@@ -27,4 +27,8 @@ void esi_connection_await_socket(void);
  * it. `start` is {Fd, Output, LingerMs, SendTimeoutMs}. */
 void esi_linger_main(es_term start);
 
+/* Is `p`, which is in a callback, a connection whose input waits although its client takes all output? Call from:
+ * a signal that has arrived at `p`. */
+bool esi_connection_neglects_input(struct esi_process *p);
+
 #endif

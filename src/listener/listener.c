@@ -4,6 +4,7 @@
  * many clients wait, it leaves them to acceptors (acceptor.h), and only keeps its list of children. */
 #include "listener/listener.h"
 
+#include <engset/http.h>
 #include <engset/link.h>
 #include <engset/receive.h>
 #include <netinet/in.h>
@@ -193,18 +194,19 @@ int64_t esi_listeners_accepted(void)
 
 /* ---- the processes of connections ---- */
 
-static es_spawn_options listener_spawn_options(const struct listener *l)
+static es_spawn_options listener_spawn_options(const es_listener_spec *spec)
 {
-    return (es_spawn_options){.message_limit = l->spec->message_limit,
-                              .memory_limit_bytes = l->spec->memory_limit_bytes,
-                              .stack_size_bytes = l->spec->stack_size_bytes,
-                              .counts_all_memory = l->spec->counts_all_memory,
-                              .owns_allocations = l->spec->owns_allocations};
+    return (es_spawn_options){.message_limit = spec->message_limit,
+                              .memory_limit_bytes = spec->memory_limit_bytes,
+                              .stack_size_bytes = spec->stack_size_bytes,
+                              .counts_all_memory = spec->counts_all_memory,
+                              .owns_allocations = spec->owns_allocations};
 }
 
-static struct esi_connection_options listener_connection_options(const struct listener *l, int fd)
+/* `spec` may be that of a canary. The handshake is always the listener's own. */
+static struct esi_connection_options listener_connection_options(const struct listener *l,
+                                                                 const es_listener_spec *spec, int fd)
 {
-    const es_listener_spec *spec = l->spec;
     return (struct esi_connection_options){
         .server = spec->server,
         .transport = spec->tls ? spec->tls->transport() : NULL,
@@ -214,14 +216,15 @@ static struct esi_connection_options listener_connection_options(const struct li
         .max_packet_bytes = spec->max_packet_bytes ?: ESI_PACKET_MAX_DEFAULT,
         .max_queued_bytes = spec->max_queued_bytes ?: MAX_QUEUED_BYTES,
         .fd = fd,
-        .has_proxy = spec->proxy_protocol,
+        .has_proxy = l->spec->proxy_protocol,
     };
 }
 
 /* Starts a linked process that gets `fd`. ES_NO_PID: that has failed, and `fd` is closed. */
-static es_pid listener_spawn(const struct listener *l, int fd, void (*function)(es_term), es_literal start)
+static es_pid listener_spawn(const es_listener_spec *spec, int fd, void (*function)(es_term),
+                             es_literal start)
 {
-    es_spawn_options options = listener_spawn_options(l);
+    es_spawn_options options = listener_spawn_options(spec);
     options.link = true;
     const es_pid pid = esi_spawn_unmarked(&options, function, start);
     if (es_pid_is_none(pid)) {
@@ -239,10 +242,31 @@ static es_pid listener_spawn(const struct listener *l, int fd, void (*function)(
     return pid;
 }
 
+static bool listener_is_split(const struct listener *l)
+{
+    return l->spec == esi_split_hooks.by_connection;
+}
+
+/* Returns as listener_spawn(). */
+static es_pid listener_spawn_connection(const struct listener *l, int fd)
+{
+    struct esi_split_client client = {0};
+    const es_listener_spec *canary =
+        listener_is_split(l) ? esi_split_hooks.choose((es_bin){0}, NULL, &client) : NULL;
+    const es_listener_spec *spec = canary ?: l->spec;
+    const es_term new_args = canary ? esi_split_hooks.new_args() : es_none();
+    const es_term args = es_is_none(new_args) ? l->supervisor->args : new_args;
+    struct esi_connection_options options = listener_connection_options(l, spec, fd);
+    options.split = client;
+    const es_pid pid =
+        listener_spawn(spec, fd, esi_connection_main, ES_TUPLE(es_bytes(&options, sizeof options), args));
+    es_drop(new_args);
+    return pid;
+}
+
 /* False: memory or processes are lacking, and `fd` is closed. */
 static bool listener_serve(struct listener *l, int fd)
 {
-    const struct esi_connection_options options = listener_connection_options(l, fd);
     struct esi_child_list *children = &l->supervisor->children;
     struct esi_child *child = esi_child_list_add(children, &l->child, es_none(), es_nil());
     accepted_count++;
@@ -250,8 +274,7 @@ static bool listener_serve(struct listener *l, int fd)
         es_close(fd);
         return false;
     }
-    const es_pid pid = listener_spawn(l, fd, esi_connection_main,
-                                      ES_TUPLE(es_bytes(&options, sizeof options), l->supervisor->args));
+    const es_pid pid = listener_spawn_connection(l, fd);
     if (es_pid_is_none(pid))
         esi_child_list_remove(children, child);
     else
@@ -301,7 +324,7 @@ static void listener_linger(struct listener *l, int fd, es_term output)
         return;
     }
     const es_pid pid =
-        listener_spawn(l, fd, esi_linger_main,
+        listener_spawn(l->spec, fd, esi_linger_main,
                        ES_TUPLE(fd, output, l->spec->linger_ms ?: LINGER_MS, l->spec->send_timeout_ms));
     if (es_pid_is_none(pid)) {
         es_free(node);
@@ -346,10 +369,10 @@ static bool listener_may_accept(const struct listener *l)
 
 static bool listener_start_acceptor(struct listener *l)
 {
-    if (esi_acceptors_are_enough(&l->acceptors))
+    if (esi_acceptors_are_enough(&l->acceptors) || listener_is_split(l))
         return false;
-    const struct esi_accept_plan plan = {l->socket.fd, listener_spawn_options(l),
-                                         listener_connection_options(l, -1), l->supervisor->args};
+    const struct esi_accept_plan plan = {l->socket.fd, listener_spawn_options(l->spec),
+                                         listener_connection_options(l, l->spec, -1), l->supervisor->args};
     return esi_acceptors_start(&l->acceptors, &plan, listener_free_slots(l));
 }
 
@@ -703,6 +726,30 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
     else if ((l->spec->setting || l->spec->socket_name) && !esi_platform_is_sim())
         listener_log_address(l);
     esi_gen_up(gen);
+}
+
+bool esi_is_listener(es_pid pid)
+{
+    const int64_t capacity = es_members(all_listeners, NULL, 0) + 1;
+    es_pid *pids;
+    while (!(pids = esi_alloc_try((size_t)capacity * sizeof *pids)))
+        es_sleep(1);
+    const int64_t count = es_members(all_listeners, pids, capacity);
+    bool is_found = false;
+    for (int64_t i = 0; i < count && i < capacity; i++)
+        is_found |= es_pid_equal(pids[i], pid);
+    es_free(pids);
+    return is_found;
+}
+
+/* ES_HTTP() defines the server of its connections beside the specification of its listener. */
+const es_http_spec *esi_listener_http_spec(const es_listener_spec *spec)
+{
+    const uintptr_t site = (uintptr_t)spec - offsetof(struct esi_http_site, listener);
+    const struct esi_part *part = esi_part_of(spec->server);
+    if ((uintptr_t)spec->server->calls != site || !part || strcmp(part->state_name, "uintptr_t") != 0)
+        return NULL;
+    return ((const struct esi_http_site *)site)->spec;
 }
 
 es_err esi_listener_address(es_term listener, es_address *out)

@@ -29,4 +29,10 @@ struct esi_full_listener {
 /* Writes the listeners whose clients wait because of .max_connections, and returns their number. Any thread. */
 size_t esi_listeners_full(struct esi_full_listener *out, size_t capacity);
 
+/* Process only. */
+bool esi_is_listener(es_pid pid);
+
+/* NULL: the listener is no ES_HTTP(). */
+const struct es_http_spec *esi_listener_http_spec(const es_listener_spec *spec);
+
 #endif

@@ -67,6 +67,12 @@ void *esi_notifier_context(void)
     return found ? ESI_CONTAINER_OF(found, struct esi_notifier, attachment)->context : NULL;
 }
 
+void *esi_notifier_context_of(struct esi_process *p)
+{
+    struct esi_attachment *found = esi_attachment_find(p, ESI_ATTACHMENT_NOTIFIER, 0);
+    return found ? ESI_CONTAINER_OF(found, struct esi_notifier, attachment)->context : NULL;
+}
+
 void esi_notifier_move(struct esi_notifier *n, int fd)
 {
     esi_assert(!n->watch.wanted);

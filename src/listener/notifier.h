@@ -16,6 +16,7 @@ struct esi_notifier *esi_notifier_open(int fd, void *context);
 
 /* Returns the `context` of the caller's notifier. NULL: it has none. Any thread. */
 void *esi_notifier_context(void);
+void *esi_notifier_context_of(struct esi_process *p); /* in the runtime, which holds `p` */
 
 /* Changes the descriptor of a notifier that watches nothing. */
 void esi_notifier_move(struct esi_notifier *n, int fd);

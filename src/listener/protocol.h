@@ -10,6 +10,7 @@
 #define LISTENER_PROTOCOL_H
 
 #include <engset/listener.h>
+#include "listener/split.h"
 
 /* What a packet means for the server. */
 enum esi_protocol_event {
@@ -50,6 +51,12 @@ struct esi_protocol_host {
      * dropped until the client closes or .linger_ms is over. A close would reset it, and lose the last output. */
     void (*await_close)(void);
     void (*reset)(void); /* after the server's end the connection is reset, and its output is dropped */
+
+    /* Chooses the version for a request, and begins its work: split.h. NULL: that of `spec`. */
+    const es_listener_spec *(*choose)(const es_listener_spec *spec, es_bin head,
+                                      esi_split_key_finder *find_key);
+    void (*report)(enum esi_split_event event);
+    bool (*is_constant)(const void *address); /* does it lie in a read-only segment? Any process */
 };
 
 #endif

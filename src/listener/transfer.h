@@ -17,12 +17,14 @@ struct esi_connection_options {
     const struct esi_tls_transport *transport; /* NULL: not encrypted */
     int64_t tls_context, handshake_ms, send_timeout_ms;
     size_t max_packet_bytes, max_queued_bytes;
+    struct esi_split_client split;
     int fd;
     bool has_proxy;
     bool has_socket; /* the process owns `fd` from its start */
 };
 
-/* The fields that a connection needs only with TLS, a PROXY header or a protocol, or once output has had to wait. */
+/* The fields that a connection needs only with TLS, a PROXY header, a protocol or a canary, or once output has had to
+ * wait. */
 struct esi_connection_extra {
     const struct esi_tls_transport *transport;
     es_tls *tls;                    /* NULL: not encrypted */
@@ -31,7 +33,8 @@ struct esi_connection_extra {
     struct esi_progress progress;
     int64_t check_ns;       /* the next check of `progress`; a notification comes then */
     int64_t idle_delivered; /* esi_progress_delivered() when the idle time last ran out; INT64_MIN: never */
-    struct esi_protocol *protocol;  /* NULL: none */
+    struct esi_protocol *protocol; /* NULL: none */
+    struct esi_split_client split;
     bool awaits_close, needs_reset; /* see protocol.h */
 };
 

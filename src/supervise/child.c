@@ -40,6 +40,8 @@ static void watch_heart(struct esi_child *child)
     await_heartbeat(child);
 }
 
+_Atomic(uint64_t) esi_transition_waited_ns;
+
 static bool heartbeat_was_delayed(int64_t period_ms)
 {
     const int64_t waited_ns = (int64_t)esi_transition_waited_ns;
@@ -70,6 +72,20 @@ void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child)
         esi_leave();
     }
     ESI_RETRY(es_send_exit(child->pid, es_am_kill));
+}
+
+void esi_sup_check_leader_in(struct esi_supervisor *s, int delay_ms)
+{
+    es_ref timer;
+    ESI_RETRY(esi_remind_try(delay_ms, ES_TUPLE(es_am_gen_cast, transition_request), &timer));
+    s->leader_check_ms = delay_ms;
+}
+
+void esi_sup_watch_leader(struct esi_supervisor *s)
+{
+    enum { LEADER_CHECK_MS = 20 };
+    if (!s->leader_check_ms)
+        esi_sup_check_leader_in(s, LEADER_CHECK_MS);
 }
 
 void esi_child_note_timer(struct esi_child *child, es_ref timer)

@@ -150,6 +150,10 @@ void esi_sup_start_failed(struct esi_gen *gen);
  * it. */
 void esi_sup_heartbeat(struct esi_supervisor *s, struct esi_child *child);
 
+/* These start the timer for esi_sup_check_leader(). Call the first when the list has a guest or a due child. */
+void esi_sup_watch_leader(struct esi_supervisor *s);
+void esi_sup_check_leader_in(struct esi_supervisor *s, int delay_ms);
+
 /* Notes the local timer of the child's next restart or heartbeat. */
 void esi_child_note_timer(struct esi_child *child, es_ref timer);
 
@@ -201,8 +205,7 @@ void esi_sup_commit(struct esi_gen *gen, struct esi_move *move);
 
 /* ---- transition.c ---- */
 
-/* Call the first function when the list has a guest or a due child. The cast '$transition' then calls the second. */
-void esi_sup_watch_leader(struct esi_supervisor *s);
+/* For the cast '$transition'. */
 void esi_sup_check_leader(struct esi_supervisor *s);
 
 /* Serves a call of transition.h. False: `request` is none. */

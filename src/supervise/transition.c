@@ -4,29 +4,14 @@
 #include <engset/link.h>
 #include <sys/param.h>
 #include "behaviour/retry.h"
-#include "link/timer.h"
 #include "supervise/spec.h"
 #include "supervise/supervisor.h"
 
-enum { LEADER_CHECK_MS = 20, LEADER_CHECK_MAX_MS = 1000 };
+enum { LEADER_CHECK_MAX_MS = 1000 };
 
 struct esi_transition_hooks esi_transition_hooks;
-_Atomic(uint64_t) esi_transition_waited_ns;
 
 /* ---- without a leader ---- */
-
-static void leader_check_in(struct esi_supervisor *s, int delay_ms)
-{
-    es_ref timer;
-    ESI_RETRY(esi_remind_try(delay_ms, ES_TUPLE(es_am_gen_cast, transition_request), &timer));
-    s->leader_check_ms = delay_ms;
-}
-
-void esi_sup_watch_leader(struct esi_supervisor *s)
-{
-    if (!s->leader_check_ms)
-        leader_check_in(s, LEADER_CHECK_MS);
-}
 
 /* The checks become rarer, since thousands of supervisors may wait for their steps. */
 void esi_sup_check_leader(struct esi_supervisor *s)
@@ -34,7 +19,7 @@ void esi_sup_check_leader(struct esi_supervisor *s)
     if (!s->leader_check_ms)
         return;
     if (esi_transition_hooks.has_leader()) {
-        leader_check_in(s, MIN(2 * s->leader_check_ms, LEADER_CHECK_MAX_MS));
+        esi_sup_check_leader_in(s, MIN(2 * s->leader_check_ms, LEADER_CHECK_MAX_MS));
         return;
     }
     s->leader_check_ms = 0;
@@ -91,7 +76,7 @@ static void transition_start(struct esi_gen *gen, struct esi_supervisor *s, stru
 }
 
 /* The request may arrive after the commit, which has listed the child already. */
-static void transition_add(struct esi_gen *gen, struct esi_supervisor *s, es_bin packed)
+static void transition_add(struct esi_gen *gen, struct esi_supervisor *s, es_bin packed, es_term next_id)
 {
     es_term reason = es_from_atom(es_am_system_limit);
     es_child_spec *spec = esi_spec_unpack(packed);
@@ -103,6 +88,11 @@ static void transition_add(struct esi_gen *gen, struct esi_supervisor *s, es_bin
     }
     child->has_own_spec = true;
     child->is_guest = true;
+    for (struct esi_child *later = esi_child_list_by_id(&s->children, next_id), *next;
+         later && later != child; later = next) {
+        next = ESI_CHILD_OF(later->in_order.next);
+        esi_child_list_move_last(&s->children, later);
+    }
     transition_start(gen, s, child);
 }
 
@@ -128,10 +118,12 @@ static void transition_run(struct esi_gen *gen, struct esi_supervisor *s, int st
 {
     es_pid pid;
     es_bin packed;
+    es_term next_id;
     struct esi_child *child = es_get_pid(operand, &pid) ? esi_child_list_by_pid(&s->children, pid)
                                                         : esi_child_list_by_id(&s->children, operand);
-    if (step == ESI_TRANSITION_ADD && es_get_bin(operand, &packed) && esi_is_packed_spec(packed)) {
-        transition_add(gen, s, packed);
+    if (step == ESI_TRANSITION_ADD && es_match(operand, ES_TUPLE(&packed, &next_id)) &&
+        esi_is_packed_spec(packed)) {
+        transition_add(gen, s, packed, next_id);
     } else if (step == ESI_TRANSITION_STOP && child) {
         transition_stop(s, child);
     } else if (step == ESI_TRANSITION_START && child && child->is_due) {

@@ -20,7 +20,7 @@ ES_ATOM(transition_request, "$transition");
 ES_ATOMS(started_too_early);
 
 enum esi_transition_step {
-    ESI_TRANSITION_ADD,     /* starts a guest; the operand is a packed spec */
+    ESI_TRANSITION_ADD, /* starts a guest; the operand is {PackedSpec, the id of the child that follows it} */
     ESI_TRANSITION_STOP,    /* by id. A guest is removed, and another child becomes due */
     ESI_TRANSITION_START,   /* by id, if the child is due. After a failure it stays due */
     ESI_TRANSITION_RESTART, /* by pid, for ES_SIMPLE_ONE_FOR_ONE */

@@ -1,6 +1,9 @@
 module_sources = files(
+  'canary/listener.c',
   'canary/proxy.c',
   'canary/routing_table.c',
+  'canary/server.c',
+  'canary/split.c',
   'canary/steps.c',
   'command/change_version.c',
   'command/client.c',

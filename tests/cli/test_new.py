@@ -87,6 +87,8 @@ class Installed(unittest.TestCase):
                 with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address[1] + 'api/tree', timeout=LIMIT_S) as page:
                     self.assertIn(child.encode(), page.read())
                 self.stop(dashboard)
+            elif '--proxy' in command:  # its line continues with measurements
+                self.assertIn(expected.strip(), self.shell(command))
             else:
                 self.assertIn(child if command.startswith('engset tree') else expected, self.shell(command))
 

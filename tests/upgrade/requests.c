@@ -45,7 +45,7 @@ static bool has_all_values(void)
 ONE_STORY(each_value_of_a_command_arrives_under_its_documented_key)
 {
     EXPECT(TRAVELS(.verb = ES_RELEASE_UPGRADE, .version = "v", .extra = "7", .timeout_ms = 1,
-                   .proxy = {"s", (const int[]){1, 0}, 2, 3, 4, false, 5, {0}}) == ES_OK &&
+                   .proxy = {"s", (const int[]){1, 0}, 2, 3, 4, false, 5, NULL, NULL, {0}}) == ES_OK &&
            has_all_values());
     EXPECT(reads("#{verb => upgrade, version => <<\"v\">>, extra => 7, timeout_ms => 1, service => "
                  "<<\"s\">>, steps => <<1>>, "

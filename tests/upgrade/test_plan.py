@@ -109,11 +109,11 @@ class Plan(Node):
         self.soon(lambda: 'child c hangs and is killed' in self.log())
 
     def test_finished_and_deleted_children_stay_away_and_dynamic_ones_stay(self):
-        above = '''ES_SUPERVISOR(inner, ES_CHILDREN(CHILD(deleted), CHILD(stopped)));
+        above = '''ES_SUPERVISOR(inner, ES_CHILDREN(CHILD(deleted), CHILD(stopped) %s));
             ES_SUPERVISOR(many, .strategy = ES_SIMPLE_ONE_FOR_ONE, ES_CHILDREN({ES_START(echo, .name = "one_of_many", %s)}));'''
         rest = ['{.id = "%s", ES_START(%s, .name = "%s")}' % (3 * (name,)) for name in ('inner', 'many')]
-        self.version(1, 'CHILD(j, .args = "job", .restart = ES_TEMPORARY)', *rest, above=above % '')
-        self.version(2, *rest, above=above % '.stack_size_bytes = 1 << 20')
+        self.version(1, 'CHILD(j, .args = "job", .restart = ES_TEMPORARY)', *rest, above=above % ('', ''))
+        self.version(2, *rest, above=above % (', CHILD(new)', '.stack_size_bytes = 1 << 20'))
         self.start()
         for request in '{terminate_child, deleted}', '{delete_child, deleted}', '{terminate_child, stopped}':
             self.assertEqual(self.call('inner', request), 'ok')
@@ -207,6 +207,38 @@ class Plan(Node):
         self.assertIn('setup of 2', self.engset('ps', 'app'))
         self.engset('purge', 'app', 2)
         self.assertNotIn('setup of 2', self.engset('ps', 'app'))
+
+    def test_a_canary_has_its_arguments_and_new_siblings_and_no_old_child_changes_before_its_promotion(self):
+        above = 'ES_LISTENER(door, .server = &echo, .address = "127.0.0.1:0", .setting = "at");'
+        door = '{.id = "door", ES_START(door, .name = "door", .args = "%s")}'
+        self.version(1, 'CHILD(a)', 'CHILD(moved)', 'CHILD(removed)', door % 'missing', above=above)
+        self.version(2, '{.id = "a", ES_START(echo, .name = "b")}', '{.id = "other", ES_START(echo, .name = "moved")}',
+                     'CHILD(c, .args = "{ask, b, get}")', 'CHILD(j, .args = "job", .restart = ES_TEMPORARY)', door % 'c', above=above)
+        self.start()
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, *'--proxy door --steps 100 --step-seconds 0.01 --step-calls 2'.split())
+        self.soon(lambda: 'proxy: 100 %' in self.log())
+        self.engset('kill', 'app', 'c')
+        self.soon(lambda: self.call('c').startswith('{{ask'))
+        client = self.connect()
+        self.assertRegex(self.engset('tree', 'app'), r'(?s)\bc\b.*door')
+        client.sendall(b'?')
+        self.assertEqual(client.recv(9), b'2\n')
+        self.assertEqual([self.call(name) for name in ('a', 'moved', 'removed')], ['{[],3,1,<<>>}', *2 * ['{[],1,1,<<>>}']])
+        self.assertNotIn('the job runs', self.log())
+        self.exchange(client)
+        self.assertIn('note: root/other: starts only after the canary', command.communicate(timeout=PATIENCE_S)[0])
+        self.assertEqual([self.call('b'), self.call('c')], ['{[],4,2,<<>>}', '{{ask,b,get},3,1,<<>>}'])
+        self.soon(lambda: 'the job runs' in self.log())
+
+    def test_a_promoted_server_has_its_registry_name_and_the_owner_of_a_table_gets_no_canary(self):
+        for number in 1, 2:
+            self.version(number, f'CHILD(a, .args = "{number}", .via = "{{keys, a}}")', 'CHILD(b)')
+        self.start()
+        self.call('b', 'table')
+        self.assertIn('it owns the table table', self.engset('upgrade', 'app', 2, '--proxy', 'b', '--dry-run', status=1))
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, *'--proxy a --steps 100 --step-seconds 0.01 --step-calls 1'.split())
+        self.soon(lambda: self.call('a') and command.poll() is not None)
+        self.assertRegex(self.call('b', '{keys, a}'), '^{2,')
 
     def test_a_listener_moves_with_its_connections_or_stays(self):
         def door(number, address):

@@ -28,7 +28,7 @@ SERVER = SERVER_SOURCES | SERVICE | {
 }
 TCP = COMMON | SERVICE | {
     'Dockerfile': ['common/build.docker', 'common/install.docker', 'common/image.docker', 'tcp/image.docker', 'common/start.docker'],
-    'README.md': ['tcp/start.md', 'common/operate.md', 'common/deploy.md', 'common/service.md'],
+    'README.md': ['tcp/start.md', 'common/operate.md', 'tcp/canary.md', 'common/deploy.md', 'common/service.md'],
     'src/application.c': ['tcp/application.c'],
     'src/connection.c': ['tcp/connection.c'],
     'test/test.c': ['tcp/test.c'],

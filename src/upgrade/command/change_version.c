@@ -75,26 +75,18 @@ static es_err change_plan(struct esi_transition *t, const es_release_command *co
     return error == ES_OK ? change_check_strictly(&t->plan, command) : error;
 }
 
-/* Returns the new spec of the child that a canary replaces, or NULL. */
-static const es_child_spec *change_find_canary_spec(es_pid replaced)
+static bool request_has_canary(const struct esi_release_request *request)
 {
-    es_info info;
-    const struct esi_spec_report *report =
-        es_process_info(replaced, &info) ? esi_survey_find_supervisor(info.parent) : NULL;
-    for (int64_t i = 0; report && i < report->child_count; i++) {
-        if (es_pid_equal(report->children[i].pid, replaced) && report->children[i].change)
-            return report->children[i].change->specs[ESI_AFTER];
-    }
-    return NULL;
+    return request->command.proxy.service && request->command.verb == ES_RELEASE_UPGRADE;
 }
 
 static es_err change_commit(struct esi_transition *t, const struct esi_release_request *request)
 {
     char cause[ESI_DETAIL_BYTES];
-    const bool has_canary = request->command.proxy.service && request->command.verb == ES_RELEASE_UPGRADE;
-    es_err error = esi_steps_start_early(&t->plan, !has_canary);
+    const bool has_canary = request_has_canary(request);
+    es_err error = has_canary ? esi_steps_start_for_canary(&t->plan) : esi_steps_start_early(&t->plan);
     if (error == ES_OK && has_canary)
-        error = esi_canary_run(request, t->plan.to, change_find_canary_spec(t->plan.replaced));
+        error = esi_canary_run(request, &t->plan);
     if (error == ES_OK)
         error = esi_transition_commit(t);
     snprintf(cause, sizeof cause, "%s", es_last_detail());
@@ -126,6 +118,8 @@ static es_err change_run(struct esi_transition *t, const struct esi_release_requ
                          es_err (*prepare)(const struct esi_version *to))
 {
     es_err error = change_plan(t, &request->command);
+    if (error == ES_OK && request_has_canary(request))
+        error = esi_canary_check(request, &t->plan);
     if (error != ES_OK)
         return error;
     esi_plan_print(&t->plan);
@@ -185,10 +179,8 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
                    .skips = command->skip_busy || kills,
                    .kills = kills},
     };
-    es_atom service;
-    if (!is_rollback && command->proxy.service &&
-        es_atom_find(request->service, strlen(request->service), &service) == ES_OK)
-        t.plan.replaced = es_whereis(service);
+    if (request_has_canary(request))
+        t.plan.replaced = esi_canary_replaces(request);
     const struct esi_route_options options = {.extra = request->extra,
                                               .is_unchecked =
                                                   command->unchecked || (is_rollback && from->is_unchecked),

@@ -54,13 +54,19 @@ bool esi_restart_drains(void);
 
 /* ---- canary/steps.c ---- */
 
-/* Lets a proxy try `version` until all conversations of the service are with it. After ES_OK
- * esi_canary_end() must follow. ES_EPROTO: the version is worse. `spec` describes the canary; NULL: as the
- * running child. */
-es_err esi_canary_run(const struct esi_release_request *request, struct esi_version *version,
-                      const es_child_spec *spec);
+struct esi_upgrade_plan;
 
-/* Gives the name to the new process, or back to the old one. Does nothing if no trial runs. */
+/* Returns the server that the canary of `request` would replace, or none. A listener stays. */
+es_pid esi_canary_replaces(const struct esi_release_request *request);
+
+/* Rejects a canary that cannot work, and adds its entries to the plan. */
+es_err esi_canary_check(const struct esi_release_request *request, struct esi_upgrade_plan *plan);
+
+/* Tries the candidate until all new clients of the service go to it. esi_canary_end() must follow. ES_EPROTO: the
+ * version is worse. */
+es_err esi_canary_run(const struct esi_release_request *request, struct esi_upgrade_plan *plan);
+
+/* Leaves the clients with the new version, or takes them back to the old one. Does nothing if no trial runs. */
 void esi_canary_end(bool takes_new);
 
 #endif

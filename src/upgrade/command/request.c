@@ -9,9 +9,9 @@
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
          step_calls, key, at_random, idle_ms, skip_busy, unchecked, peers, restart_children, strict, json,
-         planned);
+         planned, sticky_cookie, sticky_header);
 
-enum { STEP_MS = 10000, STEP_CALLS = 20, IDLE_MS = 30000, PERCENT_MAX = 100 };
+enum { STEP_MS = 10000, STEP_CALLS = 20, PERCENT_MAX = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
 #define TIME_MAX_MS (INT64_C(10) * 365 * 24 * 3600 * 1000)
 
@@ -45,7 +45,8 @@ es_err esi_release_request_write(const es_release_command *c, es_term *out)
     if (error != ES_OK)
         return esi_fail_within(error, "extra");
     /* A node of 0.4.0 would ignore these options, but it rejects this form of the verb. */
-    const bool needs_plan = c->restart_children || c->strict || c->json;
+    const bool needs_plan =
+        c->restart_children || c->strict || c->json || c->proxy.sticky_cookie || c->proxy.sticky_header;
     const es_term full_verb = needs_plan ? es_lend(ES_TUPLE(planned, name)) : es_from_atom(name);
     es_builder *map = es_builder_new();
     es_build_map(map);
@@ -60,6 +61,10 @@ es_err esi_release_request_write(const es_release_command *c, es_term *out)
     if (needs_plan)
         request_add_pairs(
             map, es_lend(ES_TUPLE(restart_children, c->restart_children, strict, c->strict, json, c->json)));
+    if (c->proxy.sticky_cookie)
+        request_add_pairs(map, es_lend(ES_TUPLE(sticky_cookie, c->proxy.sticky_cookie)));
+    if (c->proxy.sticky_header)
+        request_add_pairs(map, es_lend(ES_TUPLE(sticky_header, c->proxy.sticky_header)));
     if (c->peers)
         request_add_pairs(map, es_lend(ES_TUPLE(peers, c->peers)));
     es_build_end(map);
@@ -80,6 +85,13 @@ static bool read_text(es_term map, es_atom which, char *text, size_t capacity, c
         memcpy(text, bytes.data, bytes.size);
     *out = bytes.size > 0 ? text : NULL;
     return strlen(text) == bytes.size;
+}
+
+static bool read_token(es_term map, es_atom which, char text[static ESI_STICKY_BYTES], const char **out)
+{
+    if (es_is_none(es_map_get(map, es_from_atom(which))))
+        return true;
+    return read_text(map, which, text, ESI_STICKY_BYTES, out) && *text && !strpbrk(text, " \t\r\n=;:,");
 }
 
 static bool read_number(es_term map, es_atom which, int64_t default_value, int64_t *out)
@@ -151,9 +163,16 @@ es_err esi_release_request_read(es_term map, struct esi_release_request *out)
     if (!read_number(map, timeout_ms, 0, &c->timeout_ms) ||
         !read_number(map, step_ms, STEP_MS, &c->proxy.step_ms) ||
         !read_number(map, step_calls, STEP_CALLS, &c->proxy.step_calls) ||
-        !read_number(map, idle_ms, IDLE_MS, &c->proxy.idle_ms) || !read_number(map, key, 0, &element) ||
-        element > INT16_MAX)
+        !read_number(map, idle_ms, ESI_PROXY_IDLE_MS, &c->proxy.idle_ms) ||
+        !read_number(map, key, 0, &element) || element > INT16_MAX)
         return es_fail(ES_EINVAL, "a time, a count or the key is out of range");
+    if (!read_token(map, sticky_cookie, out->sticky_cookie, &c->proxy.sticky_cookie) ||
+        !read_token(map, sticky_header, out->sticky_header, &c->proxy.sticky_header))
+        return es_fail(ES_EINVAL, "a sticky cookie or header needs just its name, of 1 to %d bytes",
+                       ESI_STICKY_BYTES - 1);
+    if ((c->proxy.sticky_cookie && c->proxy.sticky_header) ||
+        ((c->proxy.sticky_cookie || c->proxy.sticky_header) && is_on(map, at_random)))
+        return es_fail(ES_EINVAL, "give only one of --sticky-cookie, --sticky-header and --random");
     if (!read_peers(map, &out->peers))
         return es_fail(ES_EINVAL, "the list of peers is too long, or is not a string");
     if (!read_steps(map, out->steps))

@@ -225,7 +225,7 @@ es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy po
         esi_plan_print(&t.plan);
         if (esi_transition_set_up(&t) != ES_OK)
             es_log(ES_LOG_ERROR, "release: version %s: %s", to->name, es_last_detail());
-        error = esi_steps_start_early(&t.plan, true);
+        error = esi_steps_start_early(&t.plan);
     }
     if (error == ES_OK)
         error = esi_transition_commit(&t);

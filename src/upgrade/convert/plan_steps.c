@@ -261,13 +261,29 @@ es_err esi_routes_of_supervisors(const struct esi_routes *routes, struct esi_rou
     return ES_OK;
 }
 
+static void route_fini(struct esi_route *route)
+{
+    esi_drop_outside(route->old);
+    for (int i = 0; i < route->step_count; i++)
+        esi_free(route->steps[i].copies);
+}
+
+void esi_routes_keep_servers(struct esi_routes *routes)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < routes->count; i++) {
+        if (routes->all[i].from->kind == ESI_PART_SERVER)
+            routes->all[kept++] = routes->all[i];
+        else
+            route_fini(&routes->all[i]);
+    }
+    routes->count = kept;
+}
+
 void esi_routes_close(struct esi_routes *routes)
 {
-    for (size_t i = 0; i < routes->count; i++) {
-        esi_drop_outside(routes->all[i].old);
-        for (int k = 0; k < routes->all[i].step_count; k++)
-            esi_free(routes->all[i].steps[k].copies);
-    }
+    for (size_t i = 0; i < routes->count; i++)
+        route_fini(&routes->all[i]);
     esi_drop_outside(routes->extra);
     esi_free(routes->all);
     *routes = (struct esi_routes){.extra = es_none()};

@@ -25,6 +25,9 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
 /* Copies the routes of supervisors and listeners. ES_ENOMEM. */
 es_err esi_routes_of_supervisors(const struct esi_routes *routes, struct esi_routes *out);
 
+/* Removes all routes but those of ES_SERVER(). */
+void esi_routes_keep_servers(struct esi_routes *routes);
+
 void esi_routes_close(struct esi_routes *routes);
 
 /* False: the route runs no code of the program, and cannot fail. Any thread. */

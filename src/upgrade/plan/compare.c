@@ -453,6 +453,16 @@ static void report_add_stops(struct comparison *c, const struct esi_spec_report 
     }
 }
 
+static es_atom report_find_next_kept(const struct esi_spec_report *report,
+                                     const struct esi_reported_child *child)
+{
+    for (; child < report->children + report->child_count; child++) {
+        if (child->fate == ESI_FATE_KEPT)
+            return child->id;
+    }
+    return (es_atom){0};
+}
+
 static void report_add_starts(struct comparison *c, const struct esi_spec_report *report)
 {
     for (const struct esi_reported_child *child = report->children;
@@ -479,6 +489,9 @@ static void report_add_starts(struct comparison *c, const struct esi_spec_report
                                                        .supervisor = report->pid,
                                                        .pid = child->pid,
                                                        .child = child,
+                                                       .next_id = child->fate == ESI_FATE_ADDED
+                                                                      ? report_find_next_kept(report, child)
+                                                                      : (es_atom){0},
                                                        .follows_kept = c->has_passed_kept});
     }
 }

@@ -86,7 +86,7 @@ static bool names_delays_start(const struct esi_process *self)
 /* A step of the plan may be waiting for the process itself. */
 static bool names_may_wait(const struct esi_process *self)
 {
-    if (!is_awaiting || self->is_ending || process_supervises(self))
+    if (!is_awaiting || target != esi_version_current || self->is_ending || process_supervises(self))
         return false;
     if (process_is_in_phase(self, ESI_GEN_ENDING) || names_delays_start(self))
         return false;
@@ -127,7 +127,7 @@ static uint64_t names_decide(struct esi_process *self, const struct esi_version 
         esi_process_doom(self, es_lend(ES_TUPLE(es_am_shutdown, started_too_early)));
         esi_end_now(self);
     }
-    if (target != esi_version_current)
+    if (target != esi_version_current && version != target)
         return found;
     es_pid alias;
     if (names_find(version, name, &alias) && es_process_info(alias, &(es_info){0}))

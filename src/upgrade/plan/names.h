@@ -22,7 +22,7 @@ void esi_names_clear(void);
 void esi_names_isolate(void);
 bool esi_names_isolation_has_failed(void);
 
-/* From the commit to `to` on, `name` means `pid` for the code of `version`. ES_ENOMEM. */
+/* `name` means `pid` for the code of `version`; for another one than `to`, from the commit on. ES_ENOMEM. */
 es_err esi_names_add_alias(const struct esi_version *to, const struct esi_version *version, es_term name,
                            es_pid pid);
 

@@ -38,6 +38,7 @@ struct esi_plan_step {
     const struct esi_reported_child *child; /* NULL: the step updates a listener */
     const struct esi_spec_field *field;
     uint64_t values[2];
+    es_atom next_id;   /* of the sibling that keeps running after a new child; 0: none */
     bool follows_kept; /* a fresh start would first start a child that now keeps running */
     bool has_begun;
 };
@@ -47,6 +48,8 @@ struct esi_plan_guest {
     struct esi_plan_guest *earlier;
     es_pid supervisor;
     es_atom id;
+    const struct esi_plan_step *step; /* valid until the commit */
+    int restarts;
 };
 
 /* Which of the children that need a restart get one. */

@@ -3,6 +3,7 @@
 
 #include <engset/link.h>
 #include <engset/request.h>
+#include <string.h>
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
@@ -204,24 +205,32 @@ static es_err step_await_guest(const struct esi_upgrade_plan *plan, es_request r
     return es_fail(ES_ETIMEOUT, "its start has not finished, and was cancelled");
 }
 
-static es_err step_add_guest(struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
+static es_err step_start_guest(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
 {
     size_t size;
     uint64_t packed_id;
     const void *packed = esi_spec_pack(step->child->change->specs[ESI_AFTER], &size, &packed_id);
     if (!packed)
         return es_fail(ES_ENOMEM, "there is no memory");
+    const es_atom next = step->next_id.w ? step->next_id : step->child->id;
     esi_version_deputy_child = 0;
     esi_version_deputy = step->supervisor.id;
-    const es_request request = es_send_request(
-        step->supervisor, ES_TUPLE(transition_request, (int)ESI_TRANSITION_ADD, es_bytes(packed, size)));
+    const es_request request =
+        es_send_request(step->supervisor, ES_TUPLE(transition_request, (int)ESI_TRANSITION_ADD,
+                                                   ES_TUPLE(es_bytes(packed, size), next)));
     const es_err error = step_await_guest(plan, request);
     esi_version_deputy = 0;
     esi_spec_withdraw(packed_id);
+    return error;
+}
+
+static es_err step_add_guest(struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
+{
+    const es_err error = step_start_guest(plan, step);
     if (error != ES_OK)
         return esi_fail_within(error, "%s", step->subject);
     struct esi_plan_guest *guest = esi_plan_alloc(plan, sizeof *guest);
-    *guest = (struct esi_plan_guest){plan->guests, step->supervisor, step->child->id};
+    *guest = (struct esi_plan_guest){plan->guests, step->supervisor, step->child->id, step, 0};
     plan->guests = guest;
     return ES_OK;
 }
@@ -234,19 +243,17 @@ static bool step_may_be_early(const struct esi_upgrade_plan *plan, const struct 
     return spec_visit(plan, step->child->change->specs[ESI_AFTER], spec_is_permanent, 0);
 }
 
-es_err esi_steps_start_early(struct esi_upgrade_plan *plan, bool is_isolated)
+es_err esi_steps_start_early(struct esi_upgrade_plan *plan)
 {
-    if (!plan_starts_children(plan) || !plan_only_adds(plan) ||
-        (is_isolated && version_has_processes(plan->to)))
+    if (!plan_starts_children(plan) || !plan_only_adds(plan) || version_has_processes(plan->to))
         return ES_OK;
-    if (is_isolated)
-        esi_names_isolate();
+    esi_names_isolate();
     ESI_LIST_EACH(node, &plan->steps)
     {
         const struct esi_plan_step *step = STEP_OF(node);
         if (step->kind != ESI_PLAN_STEP_START)
             continue;
-        if (step->child->is_due || (is_isolated && !step_may_be_early(plan, step)))
+        if (step->child->is_due || !step_may_be_early(plan, step))
             return ES_OK;
         const es_err error = step_add_guest(plan, step);
         if (esi_names_isolation_has_failed())
@@ -283,7 +290,7 @@ static es_term step_new_name(const struct esi_plan_step *step, int side)
     return name;
 }
 
-void esi_steps_announce(const struct esi_upgrade_plan *plan)
+static void plan_add_aliases(const struct esi_upgrade_plan *plan)
 {
     ESI_LIST_EACH(node, &plan->steps)
     {
@@ -295,6 +302,77 @@ void esi_steps_announce(const struct esi_upgrade_plan *plan)
             es_drop(name);
         }
     }
+}
+
+/* Does the child take the place of one that is removed, as after a move? */
+static bool step_replaces(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
+{
+    const es_child_spec *spec = step->child->change->specs[ESI_AFTER];
+    ESI_LIST_EACH(node, &plan->steps)
+    {
+        const struct esi_plan_step *stop = STEP_OF(node);
+        es_info info;
+        if (stop->kind != ESI_PLAN_STEP_STOP || stop->child->fate != ESI_FATE_REMOVED ||
+            !es_process_info(stop->pid, &info))
+            continue;
+        const struct esi_part *part = esi_version_part_by_main(plan->from, info.function);
+        const bool is_alike = part && spec->behaviour ? strcmp(part->name, spec->behaviour->name) == 0
+                                                      : es_atom_equal(stop->child->id, step->child->id);
+        if (spec->name ? info.name.w == esi_value_of_name(spec->name) : is_alike)
+            return true;
+    }
+    return false;
+}
+
+static es_err step_start_for_canary(struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
+{
+    if (step->child->is_temporary || step->child->is_due || step_replaces(plan, step)) {
+        esi_plan_add(plan, ESI_PLAN_NOTE, step->subject, NULL, 1, "starts only after the canary");
+        return ES_OK;
+    }
+    const es_err error = step_add_guest(plan, step);
+    if (error != ES_EINVAL || (plan_only_adds(plan) && !step_may_fail(plan, step)))
+        return error;
+    esi_plan_add(plan, ESI_PLAN_WARNING, step->subject, NULL, 1, "starts only after the canary: %s",
+                 es_last_detail());
+    return ES_OK;
+}
+
+es_err esi_steps_start_for_canary(struct esi_upgrade_plan *plan)
+{
+    es_err error = ES_OK;
+    plan_add_aliases(plan);
+    ESI_LIST_EACH(node, &plan->steps)
+    {
+        const struct esi_plan_step *step = STEP_OF(node);
+        if (error == ES_OK && step->kind == ESI_PLAN_STEP_START && step->child->fate == ESI_FATE_ADDED)
+            error = step_start_for_canary(plan, step);
+    }
+    if (error == ES_OK)
+        esi_plan_print(plan);
+    return error;
+}
+
+/* The supervisor rejects the request while the child runs. A start that fails may be due to an outage. */
+es_err esi_steps_renew_guests(struct esi_upgrade_plan *plan)
+{
+    enum { RESTARTS_MAX = 5 };
+    for (struct esi_plan_guest *guest = plan->guests; guest; guest = guest->earlier) {
+        const es_child_spec *spec = guest->step->child->change->specs[ESI_AFTER];
+        if (!es_process_info(guest->supervisor, &(es_info){0}))
+            return es_fail(ES_ECLOSED, "the supervisor of %s has exited", guest->step->subject);
+        if (spec->restart == ES_PERMANENT && step_start_guest(plan, guest->step) == ES_OK)
+            guest->restarts++;
+        if (guest->restarts >= RESTARTS_MAX && spec->backoff.first_ms <= 0)
+            return es_fail(ES_EPROTO, "its child %s has exited %d times", guest->step->subject,
+                           guest->restarts);
+    }
+    return ES_OK;
+}
+
+void esi_steps_announce(const struct esi_upgrade_plan *plan)
+{
+    plan_add_aliases(plan);
     if (!plan->has_started_all || esi_names_isolation_has_failed())
         plan_await_names(plan);
     if (!esi_list_is_empty(&plan->steps))
@@ -303,34 +381,36 @@ void esi_steps_announce(const struct esi_upgrade_plan *plan)
 
 /* ---- after the commit ---- */
 
-/* Gives up the old name, or takes the new one. */
-static es_err step_rename(const struct esi_plan_step *step, int side)
+es_err esi_steps_set_name(es_pid pid, es_term name, bool takes)
 {
-    const es_term name = step_new_name(step, side);
-    const bool takes = side == ESI_AFTER;
     es_err error = ES_OK;
     es_term reply = es_none();
     int code = ES_OK;
-    if (es_is_none(name) || es_pid_equal(esi_receiver_pid(name), step->pid) == takes) {
-        es_drop(name);
+    if (es_pid_equal(esi_receiver_pid(name), pid) == takes)
         return ES_OK;
-    }
     if (es_is_atom(name)) {
-        ESI_RETRY(error =
-                      takes ? es_register((es_atom){name.w}, step->pid) : es_unregister((es_atom){name.w}));
+        ESI_RETRY(error = takes ? es_register((es_atom){name.w}, pid) : es_unregister((es_atom){name.w}));
     } else {
         const es_literal request =
             ES_TUPLE(es_am_via, ES_TUPLE(es_tuple_get(name, 1), es_tuple_get(name, 2)), takes);
-        ESI_RETRY(error = esi_try_call_as(es_from_atom(es_am_system), es_lend(step->pid), es_lend(request),
+        ESI_RETRY(error = esi_try_call_as(es_from_atom(es_am_system), es_lend(pid), es_lend(request),
                                           SHORT_MS, &reply));
         if (error == ES_OK && es_match(reply, &code))
             error = (es_err)code;
     }
     es_drop(reply);
+    return es_process_info(pid, &(es_info){0}) ? error : ES_OK;
+}
+
+/* Gives up the old name, or takes the new one. */
+static es_err step_rename(const struct esi_plan_step *step, int side)
+{
+    const es_term name = step_new_name(step, side);
+    const es_err error = es_is_none(name) ? ES_OK : esi_steps_set_name(step->pid, name, side == ESI_AFTER);
     es_drop(name);
-    if (error == ES_OK || !es_process_info(step->pid, &(es_info){0}))
-        return ES_OK;
-    return es_fail(ES_EINVAL, "its .%s cannot change: %s", step->field->name, es_strerror(error));
+    return error == ES_OK
+               ? ES_OK
+               : es_fail(ES_EINVAL, "its .%s cannot change: %s", step->field->name, es_strerror(error));
 }
 
 static enum esi_limit step_limit(const struct esi_plan_step *step)

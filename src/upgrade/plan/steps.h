@@ -6,9 +6,16 @@
 #include "upgrade/plan/plan.h"
 
 /* Before the commit: starts the new children as guests, if the plan stops and renames nothing, and as far as they are
- * permanent. With `is_isolated` they may not use old processes: names.h. Not every such use shows, so only a strict plan
- * then starts a child that follows a running one. */
-es_err esi_steps_start_early(struct esi_upgrade_plan *plan, bool is_isolated);
+ * permanent. They may not use old processes: names.h. Not every such use shows, so only a strict plan starts a child
+ * that follows a running one. */
+es_err esi_steps_start_early(struct esi_upgrade_plan *plan);
+
+/* Instead of that: starts the new children that can run beside all old ones, except temporary ones. The candidate finds
+ * renamed children under their new names. */
+es_err esi_steps_start_for_canary(struct esi_upgrade_plan *plan);
+
+/* Restarts the permanent ones among them that have exited. ES_EPROTO: one does so too often. */
+es_err esi_steps_renew_guests(struct esi_upgrade_plan *plan);
 
 /* There is no commit: stops those children. */
 void esi_steps_undo_early(struct esi_upgrade_plan *plan);
@@ -25,5 +32,8 @@ void esi_steps_report_losses(struct esi_upgrade_plan *plan);
 
 /* Has `supervisor` repeat its last failed restart. False: that child still does not run. */
 bool esi_steps_retry(es_pid supervisor);
+
+/* Has the behaviour `pid` take or give up `name`, an atom or ES_VIA(). A process that has exited is no error. */
+es_err esi_steps_set_name(es_pid pid, es_term name, bool takes);
 
 #endif

@@ -231,16 +231,6 @@ static es_err survey_add_supervisor(const struct esi_supervisor *s, const es_sup
 
 /* ---- listeners ---- */
 
-/* ES_HTTP() defines the server of its connections beside the specification of its listener. NULL: it is no such. */
-static const es_http_spec *listener_get_http_spec(const es_listener_spec *spec)
-{
-    const uintptr_t site = (uintptr_t)spec - offsetof(struct esi_http_site, listener);
-    const struct esi_part *part = esi_part_of(spec->server);
-    if ((uintptr_t)spec->server->calls != site || !part || strcmp(part->state_name, "uintptr_t") != 0)
-        return NULL;
-    return ((const struct esi_http_site *)site)->spec;
-}
-
 static void report_take_config(struct esi_spec_report *report, int side,
                                const struct esi_listener_config *config)
 {
@@ -266,8 +256,8 @@ static es_err survey_add_listener(const es_behaviour *const behaviours[2],
     report_take_config(&report, ESI_BEFORE, &configs[ESI_BEFORE]);
     report_take_config(&report, ESI_AFTER, &configs[ESI_AFTER]);
     const es_err error = report_submit_copy(&report);
-    const es_http_spec *http[] = {listener_get_http_spec(before->calls),
-                                  listener_get_http_spec(after->calls)};
+    const es_http_spec *http[] = {esi_listener_http_spec(before->calls),
+                                  esi_listener_http_spec(after->calls)};
     if (error != ES_OK || !http[ESI_BEFORE] || !http[ESI_AFTER])
         return error;
     report_init(&report, after->name, esi_http_fields, http[ESI_BEFORE], http[ESI_AFTER]);

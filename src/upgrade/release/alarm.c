@@ -14,7 +14,7 @@
 
 ES_ATOMS(wake_up);
 
-static _Atomic(bool) is_on_trial, is_lenient;
+static _Atomic(bool) is_on_trial, is_lenient, has_canary, has_spared;
 static _Atomic(enum esi_alarm) alarm_state;
 static _Atomic(uint64_t) timed_out;      /* a pid id */
 static _Atomic(uint64_t) last_failure;   /* an atom */
@@ -26,6 +26,18 @@ void esi_release_clear_alarm(void)
     esi_release_end_alarm(ESI_ALARM_NONE);
     killing_until_ns = 0;
     is_lenient = false;
+    has_canary = false;
+}
+
+void esi_release_set_has_canary(bool value)
+{
+    has_spared = false;
+    has_canary = value;
+}
+
+bool esi_release_has_spared_supervisor(void)
+{
+    return has_spared;
 }
 
 void esi_release_set_lenient(bool value)
@@ -196,6 +208,10 @@ bool esi_release_goes_back(const void *address)
     const struct esi_version *version = esi_version_at((uintptr_t)address);
     if (version && (is_lenient || (int64_t)esi_clock_now_ns() < killing_until_ns))
         return true;
+    if (has_canary && version == esi_version_current) {
+        has_spared = true;
+        return true;
+    }
     if (!is_on_trial || !version || version != esi_version_current)
         return false;
     /* Crashes after a pause are not counted, but a fall-back is still better than the node's end. */

@@ -57,4 +57,8 @@ void esi_release_timed_out(uint64_t server, bool is_call);
 void esi_release_restart_failed(const void *address);
 bool esi_release_goes_back(const void *address);
 
+/* A canary may crash the servers of the current version. While one runs, no supervisor gives up over those. */
+void esi_release_set_has_canary(bool has_canary);
+bool esi_release_has_spared_supervisor(void);
+
 #endif

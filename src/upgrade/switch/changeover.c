@@ -194,7 +194,7 @@ static es_err changeover_begin(const struct esi_changeover *changeover, struct e
     changeover_set_phase(changeover_is_dry(changeover) ? ESI_CHANGE_TRIED : ESI_CHANGE_PREPARED);
     unlock();
     changeover_set_timeout(changeover->timeout_ms);
-    left_version = esi_version_current;
+    left_version = changeover->from ? changeover->from : esi_version_current;
     return ES_OK;
 }
 

@@ -14,6 +14,7 @@ struct esi_changeover {
     /* A dry run of the supervisors, which precedes a change with this `mode`. Before a forced one it waits only for a
      * moment. */
     bool is_survey;
+    const struct esi_version *from; /* NULL: the current one */
     struct esi_version *to;
     int64_t timeout_ms;
     bool skips; /* a process that reaches no safe point within `timeout_ms` becomes lazy */

@@ -7,6 +7,7 @@
 #include "platform/clock.h"
 
 #include <stdio.h>
+#include "listener/connection.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/switch/member_safe_point.h"
@@ -15,6 +16,8 @@
 #include "upgrade/release/rates.h"
 #include "proc/call/call.h"
 #include "proc/process/kin.h"
+#include "proc/process/own.h"
+#include "proc/schedule/library_wait.h"
 #include "proc/schedule/schedule.h"
 
 enum { BUSY_MAX = 256, MESSAGES_MAX = 1000, YIELD_EVERY = 4096 };
@@ -23,10 +26,16 @@ enum { BUSY_MAX = 256, MESSAGES_MAX = 1000, YIELD_EVERY = 4096 };
 static struct {
     es_pid pid;
     int64_t since_ns;
+    int64_t retry_ns; /* when its last known wait began, as between two attempts to reach a database */
 } busy[BUSY_MAX];
 static int busy_count;
 
 static _Atomic(uint64_t) hanging; /* the pid id of the process that has raised the alarm */
+static _Atomic(bool) is_for_input;
+
+/* One client may have asked for a long wait. The probes of each check count the connections that hang. */
+enum { CONNECTIONS_MIN = 5 };
+static _Atomic(int) connection_count;
 static int64_t hang_limit_ns;
 
 void esi_hang_reset(void)
@@ -49,6 +58,7 @@ static void hang_add(es_pid pid)
     esi_assert(busy_count < BUSY_MAX);
     esi_member_flag(pid.id);
     busy[busy_count].pid = pid;
+    busy[busy_count].retry_ns = 0;
     busy[busy_count++].since_ns = esi_active_now_ns();
 }
 
@@ -75,24 +85,56 @@ es_pid esi_hang_since(int64_t time_ns)
 }
 
 /* In the runtime. A probe may arrive when the callback has returned, or the trial is over. */
-static void hang_alarm(es_pid pid)
+static void hang_alarm(es_pid pid, bool has_input)
 {
     if (!esi_release_is_on_trial() || !hang_is_in_callback(pid))
         return;
     hanging = pid.id;
+    is_for_input = has_input;
     esi_release_raise_alarm(ESI_ALARM_HANG);
 }
 
+static bool process_has_attachment(const struct esi_process *p, uint64_t kind)
+{
+    const struct esi_map_node *next =
+        esi_map_next_after(&p->attachments, (struct esi_key){kind - 1, UINT64_MAX});
+    return next && next->key.a == kind;
+}
+
+/* A server of this version that does not reply to its call is found by itself. */
+static bool hang_waits_for_others(struct esi_process *p)
+{
+    if (p->call || esi_waits_in_library(p) || process_has_attachment(p, ESI_ATTACHMENT_DESCRIPTOR) ||
+        process_has_attachment(p, ESI_ATTACHMENT_JOB))
+        return true;
+    if (!p->extra)
+        return false;
+    ESI_LIST_EACH(node, &p->extra->owned)
+    {
+        const struct esi_descriptor *descriptor =
+            esi_descriptor_find(esi_owned_fd(ESI_CONTAINER_OF(node, struct esi_owned, in_owned)));
+        if (descriptor && (descriptor->waiter[ESI_IN] == p || descriptor->waiter[ESI_OUT] == p))
+            return true;
+    }
+    return false;
+}
+
+/* words[0]: the input of a connection counts, too. */
 static void hang_probe_arrive(struct esi_process *self, struct esi_message *signal)
 {
     int left = MESSAGES_MAX;
+    if (signal->words[0] && esi_connection_neglects_input(self) && !hang_waits_for_others(self)) {
+        const int count = ++connection_count;
+        if (count >= CONNECTIONS_MIN)
+            hang_alarm(esi_process_pid(self), true);
+    }
     esi_message_free(signal);
     ESI_LIST_EACH(node, &self->mailbox.messages)
     {
         const struct esi_message *message = ESI_CONTAINER_OF(node, struct esi_message, in_list);
         const bool is_call = message != self->hand && message->tag == esi_tuple_tag(3, es_am_gen_call);
         if (is_call)
-            hang_alarm(esi_process_pid(self));
+            hang_alarm(esi_process_pid(self), false);
         left--;
         if (is_call || left == 0)
             return;
@@ -102,17 +144,19 @@ static void hang_probe_arrive(struct esi_process *self, struct esi_message *sign
 static const struct esi_signal_kind hang_probe_kind = {"find_calls", hang_probe_arrive, NULL, NULL};
 
 /* In the runtime. A process that never yields takes no signal: all that is sent to it stays in its inbox. */
-static void hang_probe(const es_info *info, int64_t limit_ns)
+static void hang_probe(const es_info *info, int64_t limit_ns, bool counts_input)
 {
     if (info->state == ES_STATE_RUNNING && info->since_ns <= es_now_ns() - limit_ns) {
         if (esi_inbox_has_any(&esi_process_slot(info->pid.id)->inbox) &&
             !esi_pause_ended_within(limit_ns / ESI_NS_PER_MS))
-            hang_alarm(info->pid);
+            hang_alarm(info->pid, false);
         return;
     }
     struct esi_message *signal = esi_request_new(&hang_probe_kind);
-    if (signal) /* without memory the next check tries again */
-        (void)esi_signal_send(info->pid.id, signal);
+    if (!signal) /* without memory the next check tries again */
+        return;
+    signal->words[0] = counts_input;
+    (void)esi_signal_send(info->pid.id, signal);
 }
 
 void esi_hang_check(int64_t limit_ns)
@@ -120,10 +164,17 @@ void esi_hang_check(int64_t limit_ns)
     const int64_t time_ns = esi_active_now_ns() - limit_ns;
     es_info info;
     hang_limit_ns = limit_ns;
+    connection_count = 0;
     esi_enter();
-    for (int i = 0; i < busy_count && busy[i].since_ns <= time_ns; i++)
-        if (es_process_info(busy[i].pid, &info))
-            hang_probe(&info, limit_ns);
+    for (int i = 0; i < busy_count; i++) {
+        if (!es_process_info(busy[i].pid, &info))
+            continue;
+        const bool is_awake = info.state == ES_STATE_RUNNING || info.state == ES_STATE_RUNNABLE;
+        if (!is_awake)
+            busy[i].retry_ns = esi_active_now_ns() - (es_now_ns() - info.since_ns);
+        if (busy[i].since_ns <= time_ns)
+            hang_probe(&info, limit_ns, busy[i].retry_ns <= time_ns);
+    }
     esi_leave();
 }
 
@@ -131,7 +182,7 @@ void esi_hang_explain(char *out, size_t size)
 {
     esi_assert(size >= ESI_REFUSAL_BYTES);
     const int length =
-        snprintf(out, size, "it hangs: a call waits behind a callback that has run for %.0f s, in ",
-                 (double)hang_limit_ns / ESI_NS_PER_S);
+        snprintf(out, size, "it hangs: %s waits behind a callback that has run for %.0f s, in ",
+                 is_for_input ? "input" : "a call", (double)hang_limit_ns / ESI_NS_PER_S);
     esi_process_describe((es_pid){.id = hanging}, out + length, size - (size_t)length);
 }

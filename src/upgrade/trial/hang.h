@@ -15,7 +15,9 @@ void esi_hang_scan(void);
 es_pid esi_hang_since(int64_t time_ns);
 
 /* Raises ESI_ALARM_HANG if a call waits behind a callback that has run for `limit_ns`. That covers the
- * callers whose timeouts this node does not see: those of other nodes, and those without a time limit. */
+ * callers whose timeouts this node does not see: those of other nodes, and those without a time limit. The input of
+ * several connections counts as well, unless their callbacks wait for a descriptor, a call or a blocking job, or keep
+ * trying. */
 void esi_hang_check(int64_t limit_ns);
 
 /* Writes the cause of that alarm, with the process. `size` is at least ESI_REFUSAL_BYTES. */

@@ -3,6 +3,7 @@
 #include "platform/clock.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 enum { CRASHES_MIN = 5, CRASH_FACTOR = 10, ERRORS_MIN = 5, CALLS_MIN = 20, LATENCY_FACTOR = 3 };
 
@@ -110,4 +111,54 @@ bool esi_verdict_is_worse(const struct esi_figures *new, const struct esi_figure
     else
         return false;
     return true;
+}
+
+/* ---- random samples of the same clients ---- */
+
+static struct esi_figures sample_normalize(struct esi_figures sample)
+{
+    enum { CALLS_MAX = 2000000000 };
+    sample.calls += sample.timeouts;
+    sample.errors += sample.timeouts;
+    sample.crashes.time_ns = MIN(sample.calls, CALLS_MAX) * ESI_NS_PER_S;
+    return sample;
+}
+
+bool esi_verdict_sample_is_worse(struct esi_figures new, struct esi_figures old, char *reason, size_t size)
+{
+    new = sample_normalize(new);
+    old = sample_normalize(old);
+    if (!times_out_too_often(&new, &old))
+        return esi_verdict_is_worse(&new, &old, reason, size);
+    snprintf(reason, size, "it has timed out %lld times, the old version %lld times", (long long)new.timeouts,
+             (long long)old.timeouts);
+    return true;
+}
+
+bool esi_verdict_sample_is_suspect(struct esi_figures new, struct esi_figures old, double evidence,
+                                   char *reason, size_t size)
+{
+    enum { HINT_MIN = 10 };
+    const int64_t failures = new.errors + new.timeouts;
+    if (failures == 0 || failures >= ERRORS_MIN || evidence < HINT_MIN)
+        return esi_verdict_sample_is_worse(new, old, reason, size);
+    snprintf(reason, size, "it fails more often than the old version");
+    return true;
+}
+
+int64_t esi_verdict_delay_ns(const struct esi_figures *new, const struct esi_figures *old)
+{
+    if (old->calls < CALLS_MIN)
+        return INT64_MAX;
+    return MAX(LATENCY_FACTOR * old->latency_ns + ESI_NS_PER_MS, new->latency_ns / 2);
+}
+
+/* The lower bound keeps a long outage of both versions from hiding a later difference. */
+double esi_verdict_add_evidence(double evidence, int share, bool is_new)
+{
+    const double worse = 8, similar = 1.25, lowest = 1e-4, highest = 1e12, old_share = 100 - share;
+    evidence *= (similar * share + old_share) / (worse * share + old_share);
+    if (is_new)
+        evidence *= worse / similar;
+    return MAX(lowest, MIN(evidence, highest));
 }

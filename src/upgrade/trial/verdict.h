@@ -45,4 +45,23 @@ struct esi_figures {
 bool esi_verdict_is_worse(const struct esi_figures *new, const struct esi_figures *old, char *reason,
                           size_t size);
 
+/* ---- random samples of the same clients ---- */
+
+/* As esi_verdict_is_worse(), but it compares crashes per call, and a timeout is also an error. */
+bool esi_verdict_sample_is_worse(struct esi_figures new, struct esi_figures old, char *reason, size_t size);
+
+/* Likewise, but also true if a few more failures might make it worse, and the `evidence` below hints at that. */
+bool esi_verdict_sample_is_suspect(struct esi_figures new, struct esi_figures old, double evidence,
+                                   char *reason, size_t size);
+
+/* Returns the time above which a call speaks for a higher latency of its version. */
+int64_t esi_verdict_delay_ns(const struct esi_figures *new, const struct esi_figures *old);
+
+/* Wald's sequential test. `evidence` begins at 1, and is the likelihood ratio of "the new version fails 8 times as
+ * often" to "1.25 times as often". A client that had the chance `share`, in per cent, to get the new version has now
+ * seen a failure. Returns the new evidence. Equal versions reach ESI_EVIDENCE_MIN with a probability of about its
+ * inverse at most, however often the test is made. */
+enum { ESI_EVIDENCE_MIN = 100000 };
+double esi_verdict_add_evidence(double evidence, int share, bool is_new);
+
 #endif

@@ -17,10 +17,9 @@ es_err counter_setup(void)
     return ES_OK;
 }
 
-/* Runs once, when the process starts. An upgrade keeps the state, and does not run it. */
+/* Runs once, when the process starts with a zeroed state. An upgrade keeps the state, and does not run it. */
 static es_answer counter_init(counter_state *self, es_term args)
 {
-    self->total = 0;
     return es_ok();
 }
 

@@ -1,0 +1,253 @@
+/* server.c - tries a version on a share of one server's conversations, with a proxy and a second process. */
+#include <engset/link.h>
+#include <engset/table.h>
+#include <string.h>
+#include "behaviour/retry.h"
+#include "link/name.h"
+#include "platform/clock.h"
+#include "proc/process/memory.h"
+#include "supervise/proxied.h"
+#include "supervise/spec.h"
+#include "upgrade/canary/proxy.h"
+#include "upgrade/canary/subject.h"
+#include "upgrade/plan/names.h"
+#include "upgrade/plan/steps.h"
+#include "upgrade/release/client_output.h"
+#include "upgrade/release/rates.h"
+#include "upgrade/release/record.h"
+
+enum { ANSWERS_MS = 1000, PROXIES_MAX = 64 };
+
+static struct {
+    bool runs;
+    int64_t earlier_calls; /* of the new version, before this step */
+    es_term via;           /* the canary's name in a registry after its promotion, or none */
+    struct esi_proxied child;
+    const es_child_spec *spec; /* of the canary, during esi_canary_run() */
+    es_pid proxy, pids[ESI_SIDES];
+} trial;
+
+static struct esi_side_counts counts_of(enum esi_side side)
+{
+    struct esi_side_counts counts;
+    esi_routing_table_read(side, &counts);
+    return counts;
+}
+
+static struct esi_figures figures_of(enum esi_side side)
+{
+    const struct esi_side_counts counts = counts_of(side);
+    const struct esi_version *version = side == ESI_OLD ? esi_version_current : esi_version_candidate;
+    return (struct esi_figures){counts.calls,
+                                counts.errors,
+                                esi_verdict_latency_of(counts.times),
+                                version->violations,
+                                esi_release_crashes_of(version),
+                                counts.timeouts};
+}
+
+/* ---- the beginning ---- */
+
+/* The canary cannot create a named table a second time, nor write to a protected one of its supervisor. */
+static es_err trial_check_tables(es_pid pid)
+{
+    es_info info = {0};
+    es_atom name;
+    es_err error = ES_OK;
+    const int64_t capacity = es_process_info(pid, &info) ? es_tables(NULL, 0) : 0;
+    es_table_info *tables = esi_alloc_try((size_t)(capacity + 1) * sizeof *tables);
+    if (!tables)
+        return es_fail(ES_ENOMEM, "there is no memory");
+    const int64_t count = es_tables(tables, capacity);
+    for (const es_table_info *t = tables; t < tables + count && t < tables + capacity; t++) {
+        const bool stays_usable =
+            es_pid_equal(t->heir, info.parent) ? t->access == ES_TABLE_PUBLIC : !es_pid_is_none(t->heir);
+        if (es_pid_equal(t->owner, pid) && !stays_usable && es_get_atom(t->table, &name))
+            error = es_fail(ES_EINVAL,
+                            "it owns the table %s, so it cannot run twice: let another process own that, or "
+                            "upgrade without --proxy",
+                            es_atom_text(name));
+    }
+    es_free(tables);
+    return error;
+}
+
+static es_err trial_check(es_pid pid, const struct esi_release_request *request,
+                          struct esi_upgrade_plan *plan)
+{
+    if (request->command.proxy.sticky_cookie || request->command.proxy.sticky_header)
+        return es_fail(ES_EINVAL, "it is no ES_HTTP(), so it has no cookies or headers: use --key");
+    esi_plan_add(plan, ESI_PLAN_RESTART, request->service, NULL, 1,
+                 "the canary replaces it, and its state is dropped");
+    return trial_check_tables(pid);
+}
+
+static es_term trial_keep_via(const es_child_spec *spec)
+{
+    es_term via = es_none(), kept = es_none();
+    if (spec && spec->via)
+        ESI_RETRY(esi_spec_via(spec, &via));
+    if (!es_is_none(via))
+        ESI_RETRY(esi_keep_outside(via, &kept));
+    es_drop(via);
+    return kept;
+}
+
+static es_err trial_open(es_pid old, const struct esi_release_request *request, const es_child_spec *spec)
+{
+    const es_atom name = {esi_value_of_name(request->service)};
+    es_err error = esi_proxied_begin(old, &trial.child);
+    if (error != ES_OK)
+        return error;
+    trial.spec = spec;
+    trial.via = trial_keep_via(spec);
+    trial.runs = true;
+    trial.pids[ESI_OLD] = old;
+    trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
+    error = esi_proxied_canary(trial.child, trial.spec, &trial.pids[ESI_NEW]);
+    if (error != ES_OK)
+        return esi_fail_within(ES_EINVAL, "in version %s", esi_version_candidate->name);
+    trial.proxy = esi_proxy_spawn(name, &request->command.proxy);
+    if (es_pid_is_none(trial.proxy))
+        return es_last_error();
+    esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, ESI_OLD, old);
+    esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, ESI_NEW, trial.pids[ESI_NEW]);
+    return esi_name_move(name, trial.proxy) == ES_OK ? ES_OK : es_fail(ES_ECLOSED, "the proxy has ended");
+}
+
+/* ---- the steps ---- */
+
+static es_err trial_renew(enum esi_side side)
+{
+    es_info info;
+    es_pid pid;
+    if (es_process_info(trial.pids[side], &info))
+        return ES_OK;
+    es_err error = side == ESI_OLD ? esi_proxied_pid(trial.child, &pid)
+                                   : esi_proxied_canary(trial.child, trial.spec, &pid);
+    if (error == ES_OK) {
+        trial.pids[side] = pid;
+        esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, side, pid);
+    }
+    return es_process_info(trial.child.supervisor, &info) ? ES_OK
+                                                          : es_fail(ES_ECLOSED, "its supervisor has ended");
+}
+
+static es_err trial_poll(void)
+{
+    char reason[ESI_REFUSAL_BYTES];
+    es_info info;
+    const struct esi_figures new = figures_of(ESI_NEW), old = figures_of(ESI_OLD);
+    if (esi_verdict_is_worse(&new, &old, reason, sizeof reason))
+        return es_fail(ES_EPROTO, "%s", reason);
+    if (!es_process_info(trial.proxy, &info))
+        return es_fail(ES_ECLOSED, "the proxy has ended");
+    es_err error = trial_renew(ESI_OLD);
+    return error == ES_OK ? trial_renew(ESI_NEW) : error;
+}
+
+static void trial_list_side(enum esi_side side, const struct esi_version *version)
+{
+    const struct esi_figures f = figures_of(side);
+    esi_release_reply("  version %s: %lld calls, %lld errors, %lld crashes, 9 of 10 in %.3f ms",
+                      version->name, (long long)f.calls, (long long)f.errors, (long long)f.crashes.count,
+                      (double)f.latency_ns / ESI_NS_PER_MS);
+}
+
+/* Callers without a time limit wait for ever, so they cause too few timeouts for a comparison. */
+static bool trial_seems_to_hang(void)
+{
+    const struct esi_side_counts counts = counts_of(ESI_NEW);
+    return counts.timeouts > 0 && counts.unanswered > 0;
+}
+
+static void trial_begin_step(int share)
+{
+    trial.earlier_calls = counts_of(ESI_NEW).calls;
+    esi_routing_table_set_share(share);
+    esi_release_log("proxy: %d %% of the new conversations go to version %s", share,
+                    esi_version_candidate->name);
+}
+
+static struct esi_canary_progress trial_progress(void)
+{
+    const struct esi_side_counts counts = counts_of(ESI_NEW);
+    const bool hangs_alone = trial_seems_to_hang() && counts_of(ESI_OLD).timeouts == 0;
+    return (struct esi_canary_progress){counts.calls - trial.earlier_calls,
+                                        hangs_alone ? counts.unanswered : 0};
+}
+
+static es_err trial_end_step(void)
+{
+    trial_list_side(ESI_OLD, esi_version_current);
+    trial_list_side(ESI_NEW, esi_version_candidate);
+    return ES_OK;
+}
+
+/* Proxies of earlier trials may still stand for the service. */
+static int64_t trial_proxies(void)
+{
+    es_pid earlier[PROXIES_MAX];
+    es_info current, other;
+    int64_t count = es_members(esi_proxy_group(), earlier, PROXIES_MAX), same = 1;
+    for (int64_t i = 0; i < count && i < PROXIES_MAX && es_process_info(trial.proxy, &current); i++)
+        same += es_process_info(earlier[i], &other) && strcmp(current.label, other.label) == 0;
+    return same;
+}
+
+/* A monitor of the old process is a conversation, too. */
+static int64_t trial_old_conversations(void)
+{
+    es_info info;
+    const int64_t watchers =
+        es_process_info(trial.pids[ESI_OLD], &info) ? info.monitored_by - trial_proxies() : 0;
+    return counts_of(ESI_OLD).conversations + (watchers > 0 ? watchers : 0);
+}
+
+/* ---- the end ---- */
+
+/* The alias covers the moment in which neither process has the name. */
+static void trial_move_via(void)
+{
+    ESI_RETRY(esi_names_add_alias(esi_version_current, esi_version_current, trial.via, trial.pids[ESI_NEW]));
+    es_err error = esi_steps_set_name(trial.pids[ESI_OLD], trial.via, false);
+    if (error == ES_OK)
+        error = esi_steps_set_name(trial.pids[ESI_NEW], trial.via, true);
+    if (error != ES_OK)
+        esi_release_log("warning: the canary gets its .via only when it restarts: %s", es_strerror(error));
+}
+
+static void trial_close(bool takes_new)
+{
+    const enum esi_side side = takes_new ? ESI_NEW : ESI_OLD, other = takes_new ? ESI_OLD : ESI_NEW;
+    const int64_t deadline_ns = es_now_ns() + ANSWERS_MS * ESI_NS_PER_MS;
+    const bool has_proxy = !es_pid_is_none(trial.proxy);
+    if (!trial.runs)
+        return;
+    if (takes_new && !es_is_none(trial.via))
+        trial_move_via();
+    if (has_proxy)
+        esi_proxy_control(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
+    while (has_proxy && counts_of(other).unanswered > 0 && es_now_ns() < deadline_ns)
+        es_sleep(1);
+    const bool hangs = !takes_new && trial_seems_to_hang();
+    es_pid pid = esi_proxied_end(trial.child, trial.pids[ESI_NEW], takes_new);
+    /* The new version may have no such child. A process that hangs and traps exits ignores its shutdown. */
+    if ((es_pid_is_none(pid) || hangs) && !es_pid_is_none(trial.pids[ESI_NEW]))
+        es_send_exit(trial.pids[ESI_NEW], es_am_kill);
+    if (has_proxy)
+        esi_proxy_control(trial.proxy, ESI_PROXY_LAST, side, pid);
+    trial.runs = false;
+    esi_drop_outside(trial.via);
+}
+
+const struct esi_canary_subject esi_canary_server = {
+    .check = trial_check,
+    .open = trial_open,
+    .begin_step = trial_begin_step,
+    .poll = trial_poll,
+    .progress = trial_progress,
+    .end_step = trial_end_step,
+    .old_conversations = trial_old_conversations,
+    .close = trial_close,
+};
