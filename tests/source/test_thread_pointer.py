@@ -251,7 +251,9 @@ class Flow:
                         reach(leader, states[BY_TABLE])
                 continue
             state = dict(states[address])
+            self.text = ''
             while address is not None:
+                self.text_before = self.text
                 following, actions, self.text = steps[address]
                 self.address, ends = address, False
                 goes = []
@@ -275,11 +277,12 @@ class Flow:
         return self.came_back
 
     def without_null(self, state, is_taken):
-        """`worker ? worker->current : NULL` may return the register that aarch64 has just found to be 0."""
-        test = re.match(r'(cbz|cbnz)\s+(x\d+),', self.text)
-        if not test or is_taken != (test[1] == 'cbz'):
+        """`worker ? worker->current : NULL` may return the register that has just been found to be 0."""
+        test = (re.match(r'(?P<jump>cbz|cbnz)\s+(?P<register>x\d+),', self.text) or
+                re.match(r'test\s+%(?P<register>rax),%rax; (?P<jump>je|jne)\s', f'{self.text_before}; {self.text}'))
+        if not test or is_taken != (test['jump'] in ('cbz', 'je')):
             return state
-        return {place: value for place, value in state.items() if place != test[2]}
+        return {place: value for place, value in state.items() if place != test['register']}
 
     def leaders(self):
         """Where blocks begin: what is jumped to, and what stands behind a jump."""
