@@ -9,6 +9,7 @@
 #include <setjmp.h>
 #include <sys/socket.h>
 #include <wchar.h>
+#include "descriptors.h"
 #include "bounds.h"
 #include "owning_story.h"
 
@@ -356,18 +357,22 @@ REAL_STORY(a_stranded_process_keeps_its_blocks_until_its_call_returns, 1, "")
     close(fds[0]);
 }
 
-static int late_fd;
+static bool opens_stream;
 
+/* The kill arrives when the owned call returns. */
 static void allocates_after_a_library(void)
 {
     blocks_in_a_library();
     blocks[1] = malloc(1);
-    blocks[2] = fopen("/dev/null", "r");
-    late_fd = open("/dev/null", O_RDONLY);
+    if (opens_stream)
+        blocks[2] = fopen("/dev/null", "r");
+    else
+        fds[1] = open("/dev/null", O_RDONLY);
 }
 
-REAL_STORY(a_stranded_process_owns_what_it_gets_before_its_end, 1, "")
+static void expect_late_resources_are_released(void)
 {
+    const int before = descriptors_open();
     is_in_library = false;
     EXPECT_INT(pipe(fds), 0);
     const es_pid pid = start(allocates_after_a_library);
@@ -377,9 +382,16 @@ REAL_STORY(a_stranded_process_owns_what_it_gets_before_its_end, 1, "")
     close(fds[1]);
     REPEAT_UNTIL(is_released(blocks[0]), es_sleep(1)); /* the oldest goes last */
     EXPECT(is_released(blocks[1]));
-    EXPECT(is_released(blocks[2]));
-    REPEAT_UNTIL(!is_open(late_fd), es_sleep(1));
     close(fds[0]);
+    REPEAT_UNTIL(descriptors_open() <= before, es_sleep(1));
+}
+
+REAL_STORY(a_stranded_process_owns_what_it_gets_before_its_end, 1, "")
+{
+    opens_stream = true;
+    expect_late_resources_are_released();
+    opens_stream = false;
+    expect_late_resources_are_released();
 }
 
 static void is_never_run(void)
