@@ -455,6 +455,7 @@ static ES_NORETURN __attribute__((noinline)) void drop_refuse(struct esi_process
 static void drop_own(struct esi_process *self, struct esi_message *block)
 {
     esi_held_remove(self, block);
+    block->is_counted = false; /* during a conversion the block stays on the list */
     free_own(self, block);
 }
 
