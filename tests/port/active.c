@@ -2,6 +2,7 @@
  * change of owner. */
 #include <netinet/in.h>
 #include "base/fail.h"
+#include "story.h"
 #include "platform/os.h"
 #include "streams.h"
 
@@ -259,6 +260,7 @@ STORY(a_flood_with_small_credit_takes_bounded_memory, "")
     EXPECT(most <= 5);
     EXPECT(memory_of_self() < 1 << 20);
     es_send_exit(peer, es_am_kill);
+    wait_for_end(peer); /* it writes to a descriptor that closes with this process */
 }
 
 /* The socket holds more data than the poller takes at a time. The poller continues, without another event. */
