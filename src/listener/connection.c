@@ -61,16 +61,19 @@ es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
 
 struct esi_split_hooks esi_split_hooks;
 
-static bool split_is_open(void)
+static __attribute__((noinline, cold)) void split_report_callback(const struct esi_split_client *client,
+                                                                  enum esi_split_event event)
 {
-    return esi_split_hooks.by_connection || esi_split_hooks.by_request;
+    if (!client->is_request && (esi_split_hooks.by_connection || esi_split_hooks.by_request))
+        esi_split_hooks.report(client, event);
 }
 
 /* Reports on a callback of the program's server. */
-static void connection_report(const struct esi_connection *c, enum esi_split_event event)
+static inline __attribute__((always_inline)) void connection_report(const struct esi_connection *c,
+                                                                    enum esi_split_event event)
 {
-    if (c->extra && c->extra->split.serial && !c->extra->split.is_request && split_is_open())
-        esi_split_hooks.report(&c->extra->split, event);
+    if (c->extra && c->extra->split.serial)
+        split_report_callback(&c->extra->split, event);
 }
 
 bool esi_connection_neglects_input(struct esi_process *p)
