@@ -20,7 +20,7 @@ enum { AWAIT_MS = 5000, POLL_NS = 2 * ESI_NS_PER_MS, NEEDED_MAX = 16 };
 struct name_alias {
     struct name_alias *next;
     const struct esi_version *version; /* NULL: it is no alias, but an awaited name */
-    es_term name;
+    es_term name;                      /* or a pid that is hidden */
     es_pid pid;
 };
 
@@ -56,6 +56,14 @@ static bool names_find(const struct esi_version *version, es_term name, es_pid *
         *out = alias->pid;
     pthread_mutex_unlock(&lock);
     return alias != NULL;
+}
+
+static uint64_t names_unless_hidden(const struct esi_version *version, uint64_t found)
+{
+    es_pid unused;
+    return found && target == esi_version_current && names_find(version, esi_from_local_pid(found), &unused)
+               ? 0
+               : found;
 }
 
 static bool process_supervises(const struct esi_process *p)
@@ -98,7 +106,8 @@ static bool names_may_wait(const struct esi_process *self)
     return true;
 }
 
-static uint64_t names_await(struct esi_process *self, es_term name, int64_t timeout_ms)
+static uint64_t names_await(struct esi_process *self, const struct esi_version *version, es_term name,
+                            int64_t timeout_ms)
 {
     uint64_t unset = 0;
     atomic_compare_exchange_strong(&await_deadline_ns, &unset, esi_deadline_in_ms(AWAIT_MS));
@@ -106,7 +115,8 @@ static uint64_t names_await(struct esi_process *self, es_term name, int64_t time
     for (;;) {
         const uint64_t now_ns = esi_clock_now_ns();
         const bool may_wait = now_ns < await_deadline_ns && names_may_wait(self);
-        const uint64_t found = es_is_atom(name) ? esi_id_by_name((es_atom){name.w}) : esi_id_by_via(name);
+        const uint64_t owner = es_is_atom(name) ? esi_id_by_name((es_atom){name.w}) : esi_id_by_via(name);
+        const uint64_t found = names_unless_hidden(version, owner);
         if (!may_wait || (found && found != stopping))
             return found;
         if (now_ns >= own_deadline_ns)
@@ -130,10 +140,11 @@ static uint64_t names_decide(struct esi_process *self, const struct esi_version 
     if (target != esi_version_current && version != target)
         return found;
     es_pid alias;
+    found = names_unless_hidden(version, found);
     if (names_find(version, name, &alias) && es_process_info(alias, &(es_info){0}))
         found = alias.id;
     else if ((!found || found == stopping) && (awaits_any || names_find(NULL, name, &alias)))
-        found = names_await(self, name, timeout_ms);
+        found = names_await(self, version, name, timeout_ms);
     if (found && is_awaiting && names_delays_start(self) && !names_is_needed(found))
         needed[needed_count++ % NEEDED_MAX] = found;
     return found;
@@ -222,6 +233,11 @@ es_err esi_names_add_alias(const struct esi_version *to, const struct esi_versio
     target = to;
     esi_name_hooks.resolve = names_resolve;
     return alias ? ES_OK : ES_ENOMEM;
+}
+
+es_err esi_names_hide(const struct esi_version *to, es_pid pid)
+{
+    return esi_names_add_alias(to, to, esi_from_local_pid(pid.id), ES_NO_PID);
 }
 
 es_err esi_names_await(const struct esi_version *to, es_term name)

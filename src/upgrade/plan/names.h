@@ -26,6 +26,9 @@ bool esi_names_isolation_has_failed(void);
 es_err esi_names_add_alias(const struct esi_version *to, const struct esi_version *version, es_term name,
                            es_pid pid);
 
+/* `pid` restarts under another name. From the commit on, the code of `to` does not find it. ES_ENOMEM. */
+es_err esi_names_hide(const struct esi_version *to, es_pid pid);
+
 /* From the commit to `to` on, `name` is awaited while it is free, for 5 s in all. es_none(): any name is. ES_ENOMEM. */
 es_err esi_names_await(const struct esi_version *to, es_term name);
 

@@ -370,8 +370,22 @@ es_err esi_steps_renew_guests(struct esi_upgrade_plan *plan)
     return ES_OK;
 }
 
+/* Its old name may mean another child in the new version. */
+static bool step_restarts_renamed(const struct esi_plan_step *step)
+{
+    if (step->kind != ESI_PLAN_STEP_STOP || step->child->fate != ESI_FATE_KEPT)
+        return false;
+    const int name = esi_spec_field_index(esi_child_fields, "name");
+    return step->child->change->values[ESI_BEFORE][name] != step->child->change->values[ESI_AFTER][name];
+}
+
 void esi_steps_announce(const struct esi_upgrade_plan *plan)
 {
+    ESI_LIST_EACH(node, &plan->steps)
+    {
+        if (step_restarts_renamed(STEP_OF(node)))
+            ESI_RETRY(esi_names_hide(plan->to, STEP_OF(node)->pid));
+    }
     plan_add_aliases(plan);
     if (!plan->has_started_all || esi_names_isolation_has_failed())
         plan_await_names(plan);
