@@ -150,7 +150,7 @@ void esi_applications_renew(void)
 
 struct esi_setting_hooks esi_setting_hooks;
 
-/* The controller marks a default by the atom `env` in place of a variable. */
+/* The controller marks a default by the atom `env` instead of a variable. */
 static bool setting_is_set(const struct esi_setting *setting)
 {
     return !es_is_none(setting->value) && !es_is(setting->variable, env);

@@ -5,7 +5,7 @@
 
 #include "upgrade/plan/plan.h"
 
-/* Before the commit: starts the new children as guests, if the plan stops and renames nothing, and as far as they are
+/* Before the commit: starts the new children as guests, if the plan stops and renames nothing, and while they are
  * permanent. They may not use old processes: names.h. Not every such use shows, so only a strict plan starts a child
  * that follows a running one. */
 es_err esi_steps_start_early(struct esi_upgrade_plan *plan);
