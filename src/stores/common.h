@@ -5,6 +5,7 @@
 
 #include <engset/logger.h>
 #include <engset/mark.h> /* a process may be killed while it waits in a store */
+#include <engset/memory.h>
 #include <engset/node.h>
 #include <engset/store.h>
 
@@ -30,6 +31,21 @@ static inline long long store_new_id(void)
 static inline void store_log_creation(const char *service, const char *location)
 {
     es_log(ES_LOG_NOTICE, "service %s: has created its tables in %s", service, location);
+}
+
+/* A store of 0.3.0 may copy ours and wrap its connection. It then inherits the functions that were added since, and
+ * those get the wrapper. So the process notes its real connections. */
+static inline es_err store_note_connection(void *connection, bool is_open)
+{
+    return es_set_specific(connection, is_open ? connection : NULL);
+}
+
+static inline es_err store_check_connection(const void *connection, const char *function)
+{
+    if (connection && es_get_specific(connection) == connection)
+        return ES_OK;
+    return es_fail(ES_EINVAL, ".store has its own kind of connection, so it needs its own function `%s`",
+                   function);
 }
 
 /* Returns the result of a commit that has got no lock. The detail of the last error stays. */

@@ -194,6 +194,7 @@ static es_err open_set_up(struct esi_pq_connection *c, const char *uri, int32_t 
 void esi_pq_connection_close(void *connection)
 {
     struct esi_pq_connection *c = connection;
+    store_note_connection(c, false);
     esi_pq_fini(&c->session);
     free(c);
 }
@@ -211,7 +212,9 @@ es_err esi_pq_connection_open(const char *address, const char *service, int32_t 
     memcpy(c->service, service, length + 1);
     c->service_hex = c->service + length + 1;
     esi_pq_put_hex(c->service_hex, es_bytes(service, length));
-    const es_err error = open_set_up(c, address, shards, MAX((deadline_ns - es_now_ns()) / NS_PER_MS, 0));
+    es_err error = open_set_up(c, address, shards, MAX((deadline_ns - es_now_ns()) / NS_PER_MS, 0));
+    if (error == ES_OK)
+        error = store_note_connection(c, true);
     es_disown(c);
     if (error == ES_OK)
         *connection = c;
@@ -222,6 +225,8 @@ es_err esi_pq_connection_open(const char *address, const char *service, int32_t 
 
 es_err esi_pq_connection_migrate(void *connection, int64_t deadline_ns)
 {
+    if (store_check_connection(connection, "migrate") != ES_OK)
+        return ES_EINVAL;
     static const char insufficient_privilege[] = "42501";
     struct esi_pq_connection *c = connection;
     char server_hex[2 * sizeof c->server] = "";

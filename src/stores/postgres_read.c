@@ -175,6 +175,8 @@ static es_err page_await_standby(struct esi_pq_connection *c, int64_t deadline_n
 
 es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *count, int64_t deadline_ns)
 {
+    if (store_check_connection(connection, "list") != ES_OK)
+        return ES_EINVAL;
     struct esi_pq_connection *c = connection;
     char *key = key_to_hex(after);
     es_err error = esi_pq_run_formatted(c, deadline_ns, SQL_LIST, c->service_hex, c->service_hex, key, *count,
@@ -197,6 +199,8 @@ es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *c
 es_err esi_pq_list_due(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
                        size_t *count, int64_t deadline_ns)
 {
+    if (store_check_connection(connection, "list_due") != ES_OK)
+        return ES_EINVAL;
     struct esi_pq_connection *c = connection;
     char *key = key_to_hex(after->key);
     es_err error = esi_pq_run_formatted(c, deadline_ns, SQL_LIST_DUE, c->service_hex, c->service_hex, shard,

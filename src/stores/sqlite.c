@@ -47,6 +47,7 @@ static es_err connection_result(const struct esi_sqlite *c, int code)
 static void sqlite_close(void *connection)
 {
     struct esi_sqlite *c = connection;
+    store_note_connection(c, false);
     esi_sqlite_close(c);
     esi_sqlite_file_close(&c->file);
     free(c);
@@ -114,6 +115,8 @@ static es_err sqlite_open(const char *address, const char *service, int32_t shar
         error = connection_register(c, shards, deadline_ns);
         es_mutex_unlock(c->file.turn);
     }
+    if (error == ES_OK)
+        error = store_note_connection(c, true);
     es_disown(c);
     if (error == ES_OK)
         *connection = c;
@@ -172,6 +175,8 @@ static es_err sqlite_commit(void *connection, es_store_row *rows, size_t count, 
 static es_err sqlite_list(void *connection, es_bin after, es_store_row *rows, size_t *count,
                           int64_t deadline_ns)
 {
+    if (store_check_connection(connection, "list") != ES_OK)
+        return ES_EINVAL;
     struct esi_sqlite *c = connection;
     int code;
     connection_begin_call(c, deadline_ns);
@@ -183,6 +188,8 @@ static es_err sqlite_list(void *connection, es_bin after, es_store_row *rows, si
 
 static es_err sqlite_migrate(void *connection, int64_t deadline_ns)
 {
+    if (store_check_connection(connection, "migrate") != ES_OK)
+        return ES_EINVAL;
     struct esi_sqlite *c = connection;
     int code;
     connection_take_turn(c);
@@ -197,6 +204,8 @@ static es_err sqlite_migrate(void *connection, int64_t deadline_ns)
 static es_err sqlite_list_due(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
                               size_t *count, int64_t deadline_ns)
 {
+    if (store_check_connection(connection, "list_due") != ES_OK)
+        return ES_EINVAL;
     struct esi_sqlite *c = connection;
     int code;
     connection_begin_call(c, deadline_ns);

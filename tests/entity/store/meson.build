@@ -18,6 +18,8 @@ foreach name, store : {'Sqlite': 'sqlite', 'Postgres': 'postgres', 'Pooled': 'po
   endif
 endforeach
 if 'sqlite' in store_deps and get_option('b_sanitize') == 'none'
+  test('entity/store/wrapped', executable('wrapped', 'wrapped.c', dependencies: [engset_dep, store_deps['sqlite']], override_options: unoptimized),
+    suite: 'entity', env: {'DATABASE': meson.current_build_dir() / 'wrapped.db'})
   test('entity/store/upgrade', import('python').find_installation(), args: [files('test_upgrade.py'), meson.project_build_root()],
     depends: [store_libraries, engset_command, engset_node, engset_types], suite: 'entity', env: test_env, timeout: 300)
 endif
