@@ -73,6 +73,7 @@ struct entity {
     bool has_served;           /* it has taken a request, so its start is over */
     bool is_ringing;           /* the next commit is that of the alarm's callback */
     bool has_just_rung;        /* it has taken no request since */
+    bool needs_init;           /* a request that it has seen during its start */
     bool is_unused;            /* it has had only internal calls */
 };
 
@@ -665,26 +666,32 @@ static void entity_load(struct esi_gen *gen, es_term key)
         entity_abandon(gen, true);
 }
 
-/* Notes what has started the entity. It accepts the internal calls that need no callback, if there is no row. An
- * alarm has lost its row only if an operator has removed that. */
+/* An alarm has lost its row only if an operator has removed that. */
+static bool entity_is_absent(const struct entity *e)
+{
+    return !e->stored.row_version && !(e->stored.extra && e->stored.extra->alarm_ms);
+}
+
+/* Notes what has started the entity. An absent one accepts the internal calls that need no callback. */
 static bool start_accepts(es_term message, void *entity)
 {
     struct entity *e = entity;
     e->is_unused = message_is_internal(message);
-    const bool has_alarm = e->stored.extra && e->stored.extra->alarm_ms;
-    return e->is_unused && !e->stored.row_version && !has_alarm &&
-           !esi_internal_needs_callback(&e->stored, es_tuple_get(message, 2));
+    e->needs_init = !e->is_unused || !entity_is_absent(e) ||
+                    esi_internal_needs_callback(&e->stored, es_tuple_get(message, 2));
+    return !e->needs_init;
 }
 
 /* The outbox and the receipts of a deleted entity still need its process. But init might write a row, and so bring
- * the entity back. The next process takes the other requests. */
+ * the entity back. The next process takes the other requests. The call that has started it may have been withdrawn
+ * during the load. */
 static void entity_serve_without_init(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
     const struct esi_request_filter filter = {start_accepts, e};
     while (entity_take_request(gen, &filter))
         continue;
-    if (e->has_served)
+    if (e->has_served || (entity_is_absent(e) && !e->needs_init))
         entity_stop(gen, ES_T(es_am_idle));
 }
 

@@ -68,3 +68,15 @@ SIMULATED_STORY(a_row_that_is_made_again_under_another_fence_has_a_higher_versio
     EXPECT_INT(DO(PAYER(1), ES_TUPLE(add, 1)), ES_OK);
     EXPECT(stored_of("payers", ES_T(1)).version > version);
 }
+
+SIMULATED_STORY(a_wake_up_that_times_out_during_the_load_brings_no_row_back, "")
+{
+    wallets_start();
+    EXPECT_INT(DO(PAYER(gift), ES_TUPLE(post, PAYEE(1), poison), forget), ES_OK);
+    es_sleep(SETTLE_MS + 500);
+    es_term reply;
+    EXPECT(esi_route_call_internal(es_lend(ES_TUPLE("payers", gift)), es_from_atom(pending), 1, &reply) !=
+           ES_OK);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(stored_of("payers", ES_T(gift)).version, 0);
+}
