@@ -31,8 +31,7 @@ enum {
     AGAIN_MIN_MS = 1000,
     AGAIN_MAX_MS = 30000,
     REPORTED_AGAIN_MS = 4000, /* two full passes in a row have followed a failure */
-    KEY_TEXT_BYTES = 64,
-    CLOCK_CHECK_MS = 500, /* the wall clock may jump */
+    CLOCK_CHECK_MS = 500,     /* the wall clock may jump */
 };
 
 #define NEVER INT64_MAX
@@ -74,9 +73,10 @@ static struct esi_entities *service_at(es_term address)
     return (struct esi_entities *)(uintptr_t)number;
 }
 
-static void waker_report(const struct esi_entities *service, es_term key, uint64_t hash)
+static __attribute__((noinline)) void waker_report(const struct esi_entities *service, es_term key,
+                                                   uint64_t hash)
 {
-    char name[KEY_TEXT_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    char name[ESI_REPEATED_KEY_BYTES], text[ESI_REPEATED_TEXT_BYTES];
     es_print(name, sizeof name, key);
     snprintf(
         text, sizeof text,

@@ -127,9 +127,10 @@ static bool courier_step(struct courier *c, es_term step)
     return !c->cause[0] || c->has_news;
 }
 
-static void courier_report(const struct courier *c, struct esi_entities *service, uint64_t hash)
+static __attribute__((noinline)) void courier_report(const struct courier *c, struct esi_entities *service,
+                                                     uint64_t hash)
 {
-    char sender[NAME_BYTES], receiver[NAME_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    char sender[ESI_REPEATED_KEY_BYTES], receiver[ESI_REPEATED_KEY_BYTES], text[ESI_REPEATED_TEXT_BYTES];
     es_bin name = {0};
     es_print(sender, sizeof sender, es_tuple_get(c->sender, 1));
     es_print(receiver, sizeof receiver, es_tuple_get(c->receiver, 1));

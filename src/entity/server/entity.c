@@ -357,9 +357,9 @@ static bool entity_alarm_is_due(const struct entity *e)
     return extra && extra->alarm_ms && esi_extra_alarm_is_due(extra, es_wall_ms());
 }
 
-static void entity_note_repeated_alarm(const struct entity *e)
+static __attribute__((noinline)) void entity_note_repeated_alarm(const struct entity *e)
 {
-    char key[ESI_LABEL_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    char key[ESI_REPEATED_KEY_BYTES], text[ESI_REPEATED_TEXT_BYTES];
     es_print(key, sizeof key, e->entry->key->term);
     snprintf(text, sizeof text,
              "the alarm of the entity %s has failed %lld times, and is repeated: see its crash reports", key,

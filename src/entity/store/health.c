@@ -94,30 +94,56 @@ bool esi_health_is_failing(struct esi_store_health *h, char *text, size_t size)
     return is_failing;
 }
 
+static bool repeated_lasts(const struct esi_repeated *repeated, int64_t now_ns)
+{
+    return repeated->hash && now_ns < repeated->until_ns;
+}
+
+/* Returns the slot of `hash`, or else a free one, or NULL. */
+static struct esi_repeated *health_find_slot(struct esi_store_health *h, uint64_t hash, int64_t now_ns)
+{
+    struct esi_repeated *unused = NULL;
+    for (struct esi_repeated *slot = h->repeated; slot < h->repeated + ESI_REPEATED_MAX; slot++) {
+        if (slot->hash == hash)
+            return slot;
+        if (!unused && !repeated_lasts(slot, now_ns))
+            unused = slot;
+    }
+    return unused;
+}
+
 void esi_health_note_repeated(struct esi_store_health *h, uint64_t hash, const char *text)
 {
-    const int64_t until_ns = es_now_ns() + REPEATED_MS * (int64_t)ESI_NS_PER_MS;
+    const int64_t now_ns = es_now_ns();
     const uint32_t before = esi_uninterrupted_lock(&h->lock);
-    h->repeated.hash = hash | 1;
-    h->repeated.until_ns = until_ns;
-    snprintf(h->repeated.text, sizeof h->repeated.text, "%s", text);
+    struct esi_repeated *slot = health_find_slot(h, hash | 1, now_ns);
+    if (slot) {
+        slot->hash = hash | 1;
+        slot->until_ns = now_ns + REPEATED_MS * (int64_t)ESI_NS_PER_MS;
+        snprintf(slot->text, sizeof slot->text, "%s", text);
+    }
     esi_uninterrupted_unlock(&h->lock, before);
 }
 
 void esi_health_note_done(struct esi_store_health *h, uint64_t hash)
 {
-    uint64_t expected = hash | 1;
-    if (h->repeated.hash == expected)
-        atomic_compare_exchange_strong(&h->repeated.hash, &expected, 0);
+    for (struct esi_repeated *slot = h->repeated; slot < h->repeated + ESI_REPEATED_MAX; slot++) {
+        uint64_t expected = hash | 1;
+        if (slot->hash == expected)
+            atomic_compare_exchange_strong(&slot->hash, &expected, 0);
+    }
 }
 
 bool esi_health_is_repeating(struct esi_store_health *h, char *text, size_t size)
 {
     const int64_t now_ns = es_now_ns();
+    bool is_repeating = false;
     const uint32_t before = esi_uninterrupted_lock(&h->lock);
-    const bool is_repeating = h->repeated.hash && now_ns < h->repeated.until_ns;
-    if (is_repeating)
-        snprintf(text, size, "%s", h->repeated.text);
+    for (int i = 0; i < ESI_REPEATED_MAX && !is_repeating; i++) {
+        is_repeating = repeated_lasts(&h->repeated[i], now_ns);
+        if (is_repeating)
+            snprintf(text, size, "%s", h->repeated[i].text);
+    }
     esi_uninterrupted_unlock(&h->lock, before);
     return is_repeating;
 }

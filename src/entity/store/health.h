@@ -9,7 +9,12 @@
 #include <pthread.h>
 #include <engset/term.h>
 
-enum { ESI_STORE_TEXT_BYTES = 256, ESI_REPEATED_TEXT_BYTES = 512, ESI_HEALTH_KEYS = 3 };
+enum { ESI_STORE_TEXT_BYTES = 256, ESI_HEALTH_KEYS = 3 };
+enum {
+    ESI_REPEATED_MAX = 8,
+    ESI_REPEATED_KEY_BYTES = 1100,
+    ESI_REPEATED_TEXT_BYTES = 2 * ESI_REPEATED_KEY_BYTES + 400
+};
 
 enum esi_store_access { ESI_STORE_LOAD, ESI_STORE_COMMIT, ESI_STORE_ACCESSES };
 
@@ -27,11 +32,11 @@ struct esi_store_health {
         uint64_t keys[ESI_HEALTH_KEYS]; /* hashes */
         char cause[ESI_STORE_TEXT_BYTES];
     } streaks[ESI_STORE_ACCESSES];
-    struct {
+    struct esi_repeated {
         _Atomic(uint64_t) hash; /* 0: none. Read without the lock, as a hint */
         int64_t until_ns;
         char text[ESI_REPEATED_TEXT_BYTES];
-    } repeated; /* the alarm or the message that has failed last */
+    } repeated[ESI_REPEATED_MAX]; /* alarms and messages that keep failing */
 };
 
 /* Counts a request that has begun at `begin_ns`, and ends now. */
@@ -49,7 +54,7 @@ void esi_health_note_success(struct esi_store_health *h, enum esi_store_access a
 bool esi_health_is_failing(struct esi_store_health *h, char *text, size_t size);
 
 /* An alarm or a message, for which `hash` stands, has failed and is repeated. The text stays until that one has
- * succeeded, another one fails, or its next attempt is overdue. */
+ * succeeded, or its next attempt is overdue. While there are ESI_REPEATED_MAX of them, further ones are left out. */
 void esi_health_note_repeated(struct esi_store_health *h, uint64_t hash, const char *text);
 void esi_health_note_done(struct esi_store_health *h, uint64_t hash);
 

@@ -199,3 +199,17 @@ SIMULATED_STORY(the_features_work_with_blocks_an_early_answer_and_a_limit_on_act
         EXPECT_INT(DIGITS(PAYEE(key)), 1);
     }
 }
+
+SIMULATED_STORY(a_stuck_message_stays_reported_with_its_whole_key_while_another_one_recovers, "")
+{
+    const char *key = "7c9e6679-7425-40de-944b-e07fc1f90ae7/0f8fad5b-d9cb-469f-a165-70867728950e";
+    wallets_start();
+    EXPECT_INT(DO(PAYER(key), ES_TUPLE(post, PAYEE(1), crash)), ES_OK);
+    es_sleep(70000);
+    EXPECT_INT(DO(PAYER(2), ES_TUPLE(post, PAYEE(2), poison), PAY(2, 5)), ES_OK);
+    es_sleep(SETTLE_MS);
+    world.is_poison_harmless = true;
+    es_sleep(10000);
+    EXPECT_INT(DIGITS(PAYEE(2)), 5);
+    EXPECT_IN(problem_of("payers"), key);
+}
