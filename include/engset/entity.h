@@ -73,9 +73,9 @@ ES_API es_term es_entity_key(void);
 
 /* Sets the entity's one alarm to a time of es_wall_ms(); 0 clears it. When that time has come, its .info gets the atom
  * `alarm`, on whichever node holds it then, and before any request that waits. The commit of that callback clears
- * the alarm, unless the callback has set it again. After a crash it is repeated, after 1 s at first and at most once a
- * minute later on; requests are served meanwhile. A negative time is ES_EINVAL. Source: the alarms of Durable
- * Objects. */
+ * the alarm, unless the callback has set it again. After a crash or es_unknown() it is repeated, after 1 s at first
+ * and at most once a minute later on; requests are served meanwhile. A negative time is ES_EINVAL. Source: the alarms
+ * of Durable Objects. */
 ES_API ES_CHECKED es_err es_entity_set_alarm(int64_t wall_ms);
 
 /* Deletes the entity's row, with the fields that this version does not know, and its alarm. After the commit the
@@ -143,7 +143,8 @@ ES_END_DECLS
  * only if this callback's state is committed. The receiver's .cast gets it, and one commit of that callback takes
  * effect, whatever fails meanwhile. The messages for one receiver keep their order. Errors as above, and:
  *   ES_EINVAL  `to` is no stored entity of a service that has been started on this node
- *   ES_EFULL   the outbox has 1,024 messages or receivers, or would have more than 1 MiB
+ *   ES_EFULL   the outbox has 1,024 messages or receivers, or would have more than 1 MiB; twice that for a
+ *              reply, which .cast posts to the sender of its message
  *
  * Source: the transactional outbox. */
 #define es_entity_post(to, message) esi_entity_post(esi_lend(ES_T(to)), esi_lend(ES_T(message)))

@@ -81,7 +81,8 @@ struct esi_gen {
     bool has_parent : 1; /* it was linked to the process that started it */
     /* Terminate runs after an error. The state may be half changed, and the last message may be unhandled. */
     bool has_crashed : 1;
-    bool is_configuring : 1; /* for a change of version */
+    bool has_met_unknown : 1; /* a callback has returned es_unknown(); whoever needs that clears it */
+    bool is_configuring : 1;  /* for a change of version */
     _Alignas(8) char state[];
 };
 _Static_assert(sizeof(struct esi_gen) <= 40, "with 24 bytes of state it is the smallest block that there is");

@@ -34,6 +34,8 @@ struct esi_version_hooks {
     bool (*is_current)(const void *address);
     /* True: `address` lies in the version that is about to become current. */
     bool (*is_next)(const void *address);
+    /* Returns the name of the loaded version in which `address` lies, or NULL. */
+    const char *(*name_at)(const void *address);
     /* True: `address` lies in a version that was loaded from the release folder. */
     bool (*is_in_module)(const void *address);
     /* Returns the behaviour or event handler of the same name in the current version, or `what`. */

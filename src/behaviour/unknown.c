@@ -51,6 +51,7 @@ static void unknown_note(struct esi_gen *gen, const char *what, es_term message)
 
 void esi_gen_unknown(struct esi_gen *gen, es_term message)
 {
+    gen->has_met_unknown = true;
     if (gen->at != ESI_AT_CALL) {
         unknown_note(gen, gen->at == ESI_AT_CAST ? "cast" : "message", message);
         return;

@@ -233,8 +233,9 @@ es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
 /* The same time again keeps the back-off. */
 void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms)
 {
-    if (wall_ms == extra->alarm_ms)
+    if (wall_ms == extra->alarm_ms && !extra->is_ringing)
         return;
+    extra->is_ringing = false;
     extra->alarm_ms = wall_ms;
     extra->alarm_retry = (struct esi_retry){0};
     extra->has_changed = true;
@@ -255,21 +256,22 @@ void esi_extra_begin_alarm(struct esi_extra *extra, int64_t now_ms)
 /* ---- the outbox ---- */
 
 es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number, es_bin message,
-                      int64_t now_ms)
+                      bool is_reply, int64_t now_ms)
 {
     const size_t index = list_find(&extra->links, receiver);
     size_t link_count = es_queue_length(&extra->links);
     if (index == NOT_FOUND)
         link_count++;
     const size_t message_count = es_queue_length(&extra->messages) + 1;
-    if (MAX(link_count, message_count) > ESI_OUTBOX_MESSAGES_MAX ||
-        extra->message_bytes + message.size > ESI_OUTBOX_BYTES_MAX)
+    const size_t factor = is_reply ? 2 : 1;
+    const size_t count_max = factor * ESI_OUTBOX_MESSAGES_MAX, bytes_max = factor * ESI_OUTBOX_BYTES_MAX;
+    if (MAX(link_count, message_count) > count_max ||
+        extra->message_bytes + message.size > bytes_max + message_count * ESI_STAMP_BYTES)
         return es_fail(
             ES_EFULL,
-            "the outbox is full: it would have %zu messages of %zu bytes for %zu receivers, and may have %d "
-            "and %d bytes. Post less, or see what holds them up with `engset entities`",
-            message_count, extra->message_bytes + message.size, link_count, ESI_OUTBOX_MESSAGES_MAX,
-            ESI_OUTBOX_BYTES_MAX);
+            "the outbox is full: it would have %zu messages of %zu bytes for %zu receivers, and may have %zu "
+            "and %zu bytes. Post less, or see what holds them up with `engset entities`",
+            message_count, extra->message_bytes + message.size, link_count, count_max, bytes_max);
     struct link link = index == NOT_FOUND ? (struct link){.receiver = receiver, .retry.at_ms = now_ms}
                                           : link_at(extra, index);
     link.last = number;

@@ -11,6 +11,7 @@
 #include <engset/queue.h>
 
 enum { ESI_OUTBOX_MESSAGES_MAX = 1024, ESI_OUTBOX_BYTES_MAX = 1 << 20 };
+enum { ESI_STAMP_BYTES = 8 }; /* follow each message, and do not count for the limit: server/stamp.h */
 
 /* When an alarm or a delivery is tried again. Times are those of es_wall_ms(). */
 struct esi_retry {
@@ -22,6 +23,7 @@ struct esi_retry {
 struct esi_extra {
     int64_t alarm_ms; /* 0: none */
     struct esi_retry alarm_retry;
+    bool is_ringing;   /* its callback runs, and has not set it */
     es_queue messages; /* {Receiver, Number, Bytes} */
     es_queue links;    /* {Receiver, NumberOfItsLastMessage, Attempts, RetryMs} */
     es_queue receipts; /* {Sender, NumberOfItsLastMessage} */
@@ -53,9 +55,10 @@ void esi_extra_begin_alarm(struct esi_extra *extra, int64_t now_ms);
 
 /* ---- the outbox ---- */
 
-/* `number` is above all earlier ones. ES_EFULL, with a detail. */
+/* `number` is above all earlier ones. A reply may exceed the limits up to twice, or two full outboxes could wait for each
+ * other. ES_EFULL, with a detail. */
 ES_CHECKED es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number, es_bin message,
-                                 int64_t now_ms);
+                                 bool is_reply, int64_t now_ms);
 
 /* Returns a list of some receivers whose time has come, which the caller owns. */
 es_term esi_outbox_due_receivers(const struct esi_extra *extra, int64_t now_ms);

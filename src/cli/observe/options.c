@@ -128,7 +128,7 @@ static const struct esi_option options[] = {
     {"--timeout", "TIME", OF(services), time_read, AT(target.timeout_ms),
      "how long it waits (10s; with --wait 60s)", .min = 1, .max = HOUR_MS},
     {"--drop", "RECEIVER", OF(entities), text_read, AT(receiver),
-     .help = "drops the oldest unsent message for {Service, Key}"},
+     .help = "drops the oldest unsent message for {Service, Key}; `alarm` clears the alarm"},
     {"--undo", NULL, OF(drain), esi_read_flag, AT(undoes), .help = "lets the node hold services again"},
     {"--timeout", "TIME", OF(drain), time_read, AT(target.timeout_ms),
      "how long it waits for the moves (60s)", .min = 1, .max = HOUR_MS},

@@ -27,6 +27,7 @@
 #include "behaviour/server.h"
 #include "entity/row.h"
 #include "entity/server/internal.h"
+#include "entity/server/stamp.h"
 #include "entity/store/writer.h"
 #include "entity/transient.h"
 #include "platform/clock.h"
@@ -60,7 +61,7 @@ struct entity {
     struct esi_entity_request request; /* 0: it came through the mailbox */
     es_term reply;                     /* none: not yet */
     uint64_t outer_from[3], tag[4];    /* what the callback gets for `from`: proc/call/deferred.h */
-    es_term delivered;                 /* the posted message of the last callback, if that has not returned */
+    struct esi_post post;              /* of the last callback, if that has not returned */
     es_queue replies;                  /* {From, Answer, IsRefusal} for other calls */
 
     struct esi_idler idler;
@@ -175,12 +176,56 @@ static void entity_check_lease(struct esi_gen *gen)
     entity_abandon(gen, e->stored.type != NULL);
 }
 
+/* A later version may know the message or the alarm, so it stays pending. A state that the callback has changed
+ * nevertheless is loaded again. */
+static void entity_leave_pending(struct esi_gen *gen)
+{
+    static const char cause[] =
+        "this version of the entity does not know the message: upgrade it, or drop that";
+    struct entity *e = entity_of(gen);
+    if (esi_stored_differs(&e->stored, esi_gen_state(gen))) {
+        es_fail(ES_EINVAL, "%s", cause);
+        entity_abandon(gen, false);
+    }
+    gen->due = 0; /* a continuation would run after each attempt */
+    if (e->is_ringing)
+        e->stored.extra->is_ringing = false;
+    else
+        e->reply = es_keep(ES_TUPLE(es_am_error, (const char *)cause));
+    e->is_ringing = false;
+}
+
+/* No upgrade helps if the version that has posted a message does not know it. A callback that has set or cleared its
+ * alarm knows that, whatever it returns. */
+static bool entity_awaits_upgrade(const struct entity *e)
+{
+    if (e->is_ringing)
+        return e->stored.extra->is_ringing;
+    return e->post.stamp && e->post.stamp != esi_entity_stamp();
+}
+
+/* Adds the receipt of a posted message, or the end of the alarm, to the commit of its callback. */
+static void entity_finish_stored_work(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    const es_term sender = e->stored.sender;
+    e->stored.sender = es_none();
+    if (gen->has_met_unknown && entity_awaits_upgrade(e))
+        entity_leave_pending(gen);
+    else if (!e->is_ringing)
+        esi_receipt_set(esi_stored_extra(&e->stored), sender, es_tuple_get(e->post.kept, 1));
+    else if (e->stored.extra->is_ringing)
+        esi_extra_set_alarm(e->stored.extra, 0);
+}
+
 /* Makes the state durable, and then sends the replies that wait (R2). Ends the entity if they must not
  * leave. */
 static void entity_settle(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
     const uint64_t deadline_ns = e->request.reference ? e->request.deadline_ns : ESI_NO_DEADLINE;
+    if (e->is_ringing || !es_is_none(e->stored.sender))
+        entity_finish_stored_work(gen);
     if (!e->stored.service->is_sensitive && esi_is_sensitive(e->self))
         e->stored.service->is_sensitive = true;
     const bool has_signalled = entity_has_signalled();
@@ -302,18 +347,18 @@ static bool message_is_internal(es_term message)
 static void entity_serve_internal(struct esi_gen *gen, es_term message)
 {
     struct entity *e = entity_of(gen);
-    es_term cast;
+    es_drop(e->post.kept);
     e->from = es_tuple_get(message, 1);
-    e->reply = esi_internal_handle(&e->stored, es_tuple_get(message, 2), &cast);
-    if (es_is_none(cast)) {
+    e->reply = esi_internal_handle(&e->stored, es_tuple_get(message, 2), &e->post);
+    if (es_is_none(e->post.kept)) {
         entity_settle(gen);
         return;
     }
-    es_drop(e->delivered);
-    e->delivered = cast;
-    entity_dispatch(gen, es_lend(ES_TUPLE(es_am_gen_cast, cast)));
-    es_drop(e->delivered);
-    e->delivered = es_none();
+    e->stored.sender = es_tuple_get(e->post.kept, 0);
+    gen->has_met_unknown = false;
+    entity_dispatch(gen, es_lend(ES_TUPLE(es_am_gen_cast, es_tuple_get(e->post.kept, 2))));
+    es_drop(e->post.kept);
+    e->post.kept = es_none();
 }
 
 /* The request replaces the wake-up message in hand, so that a crash report shows it. Returns whether there was one. */
@@ -362,8 +407,9 @@ static __attribute__((noinline)) void entity_note_repeated_alarm(const struct en
     char key[ESI_REPEATED_KEY_BYTES], text[ESI_REPEATED_TEXT_BYTES];
     es_print(key, sizeof key, e->entry->key->term);
     snprintf(text, sizeof text,
-             "the alarm of the entity %s has failed %lld times, and is repeated: see its crash reports", key,
-             (long long)e->stored.extra->alarm_retry.attempts);
+             "the alarm of the entity %s has failed %lld times, and is repeated: its .info crashes, or does "
+             "not know `alarm`",
+             key, (long long)e->stored.extra->alarm_retry.attempts);
     esi_health_note_repeated(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored), text);
 }
 
@@ -381,7 +427,8 @@ static void entity_ring_alarm(struct esi_gen *gen)
     esi_leave();
     e->has_served = true;
     e->is_ringing = true;
-    esi_extra_set_alarm(extra, 0);
+    extra->is_ringing = true;
+    gen->has_met_unknown = false;
     entity_dispatch(gen, es_from_atom(alarm_tag));
 }
 

@@ -1,8 +1,11 @@
 /* features.c - what a callback may add to its commit: an alarm, a posted message, or the deletion of its row. */
+#include <endian.h>
 #include <engset/external.h>
+#include <string.h>
 #include "entity/server/entity.h"
 #include "entity/server/internal.h"
 #include "entity/server/migration.h"
+#include "entity/server/stamp.h"
 
 static es_err feature_fail_outside(const char *feature)
 {
@@ -75,9 +78,15 @@ es_err esi_entity_post(es_term to, es_term message)
     const es_term number = esi_internal_next_number(stored);
     es_bin bytes = {0};
     es_get_bin(encoded, &bytes);
-    error =
-        esi_outbox_add(esi_stored_extra(stored), es_lend(ES_TUPLE(es_tuple_get(to, 1), es_tuple_get(to, 2))),
-                       number, bytes, es_wall_ms());
+    const uint64_t stamp = htobe64(esi_entity_stamp());
+    uint8_t *stamped = es_alloc(bytes.size + ESI_STAMP_BYTES);
+    memcpy(stamped, bytes.data, bytes.size);
+    memcpy(stamped + bytes.size, &stamp, ESI_STAMP_BYTES);
+    const es_term receiver = es_lend(ES_TUPLE(es_tuple_get(to, 1), es_tuple_get(to, 2)));
+    const bool is_reply = !es_is_none(stored->sender) && es_equal(receiver, stored->sender);
+    error = esi_outbox_add(esi_stored_extra(stored), receiver, number,
+                           es_bytes(stamped, bytes.size + ESI_STAMP_BYTES), is_reply, es_wall_ms());
+    es_free(stamped);
     es_drop(number);
     es_drop(encoded);
     return error;

@@ -5,12 +5,15 @@
  * table need not be stored, since the end of the run voids all tokens. */
 #include "entity/server/internal.h"
 
+#include <endian.h>
 #include <engset/external.h>
 #include <stdatomic.h>
+#include <string.h>
 #include "entity/key.h"
 #include "entity/server/migration.h"
+#include "entity/store/writer.h"
 
-ES_ATOMS(wake, fetch, deliver, stale, pending, drop);
+ES_ATOMS(wake, fetch, deliver, stale, pending, drop, dropped, none);
 ES_ATOM(open_tag, "open");
 ES_ATOM(close_tag, "close");
 
@@ -75,19 +78,32 @@ static es_term internal_open(const struct esi_stored *stored)
     return reply;
 }
 
-static es_term internal_deliver(struct esi_stored *stored, const struct delivery *d, es_term *cast)
+static es_term internal_deliver(struct esi_stored *stored, const struct delivery *d, struct esi_post *post)
 {
     const enum verdict verdict = delivery_check(stored, d);
     if (verdict == DELIVERY_IS_STALE)
         return es_from_atom(stale);
     if (verdict == DELIVERY_IS_DUPLICATE)
         return es_from_atom(es_am_ok);
-    if (es_binary_to_term(d->message.data, d->message.size, ES_NEW_ATOMS, cast) < 0) {
-        *cast = es_none();
+    es_term message;
+    const int64_t used = es_binary_to_term(d->message.data, d->message.size, ES_NEW_ATOMS, &message);
+    if (used < 0)
         return internal_refuse("the message cannot be decoded");
-    }
-    esi_receipt_set(esi_stored_extra(stored), d->sender, d->number);
+    uint64_t stamp = 0;
+    if (d->message.size - (size_t)used >= ESI_STAMP_BYTES)
+        memcpy(&stamp, d->message.data + used, ESI_STAMP_BYTES);
+    *post = (struct esi_post){es_keep(ES_TUPLE(d->sender, d->number, message)), be64toh(stamp)};
+    es_drop(message);
     return es_from_atom(es_am_ok);
+}
+
+static es_term internal_drop_alarm(struct esi_stored *stored)
+{
+    struct esi_extra *extra = esi_stored_extra(stored);
+    const bool was_set = extra->alarm_ms != 0;
+    esi_extra_set_alarm(extra, 0);
+    esi_health_note_done(esi_writers_health(stored->service), esi_stored_hash(stored));
+    return es_from_atom(was_set ? dropped : none);
 }
 
 /* Entities that share the slot may run at the same time, so it only rises. */
@@ -104,12 +120,12 @@ static es_term internal_close(struct esi_stored *stored, es_term sender, es_term
     return es_from_atom(es_am_ok);
 }
 
-es_term esi_internal_handle(struct esi_stored *stored, es_term request, es_term *cast)
+es_term esi_internal_handle(struct esi_stored *stored, es_term request, struct esi_post *post)
 {
     struct esi_outbox_report report;
     struct delivery delivery;
     es_term name, number;
-    *cast = es_none();
+    post->kept = es_none();
     if (!stored->type)
         return internal_refuse("the entities of this service have no stored state");
     if (es_is(request, wake))
@@ -120,11 +136,13 @@ es_term esi_internal_handle(struct esi_stored *stored, es_term request, es_term 
     if (es_is(request, open_tag))
         return internal_open(stored);
     if (delivery_parse(&delivery, request))
-        return internal_deliver(stored, &delivery, cast);
+        return internal_deliver(stored, &delivery, post);
     if (es_match(request, ES_TUPLE(close_tag, &name, &number)))
         return internal_close(stored, name, number);
     if (es_is(request, pending))
         return esi_extra_describe(esi_stored_extra(stored), stored->service->is_sensitive);
+    if (es_match(request, ES_TUPLE(drop, es_am_alarm)))
+        return internal_drop_alarm(stored);
     if (es_match(request, ES_TUPLE(drop, &name)))
         return esi_outbox_drop(esi_stored_extra(stored), name, es_wall_ms());
     return internal_refuse("this Engset does not know the request");

@@ -7,6 +7,7 @@
  *   {deliver, Sender, Number, Bytes, Token}      ok; or `stale`: the token is no longer good
  *   {close, Sender, Number}                      ok
  *   pending; {drop, Receiver}                    as esi_extra_describe(); as esi_outbox_drop()
+ *   {drop, alarm}                                dropped or none
  *
  * Each may also get {error, Text}. The reply waits for the commit, as that of any call. Call from: the entity. */
 #ifndef ENTITY_SERVER_INTERNAL_H
@@ -17,8 +18,14 @@
 /* Returns whether `request` delivers a message that .cast must get. It does not wait, and may run in the runtime. */
 bool esi_internal_needs_callback(const struct esi_stored *stored, es_term request);
 
-/* Changes the entity's extra, and returns the reply. `*cast` is the message for .cast, or none. The caller owns both. */
-es_term esi_internal_handle(struct esi_stored *stored, es_term request, es_term *cast);
+/* A new message for .cast. The entity stores its receipt when that has handled it. */
+struct esi_post {
+    es_term kept;   /* {Sender, Number, Message}, which the entity owns; none: there is no post */
+    uint64_t stamp; /* stamp.h; 0: 0.4.0 has posted it */
+};
+
+/* Changes the entity's extra, and returns the reply, which the caller owns. */
+es_term esi_internal_handle(struct esi_stored *stored, es_term request, struct esi_post *post);
 
 /* Returns the next number of a message or a token, which the caller owns. Those of one key rise, also across a
  * deletion, a restart and a move, as far as they are committed. */

@@ -12,5 +12,6 @@ module_sources += files(
   'route.c',
   'shard_host.c',
   'snapshot.c',
+  'stamp.c',
   'stored.c',
 )

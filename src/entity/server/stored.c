@@ -207,14 +207,18 @@ static void stored_on_written(struct esi_stored *stored, es_term row, es_term an
         stored->deletion = ESI_ROW_DELETED;
 }
 
+static bool stored_has_row(const struct esi_stored *stored, es_term row)
+{
+    return es_is_none(row) || (stored->row_version && es_equal(row, stored->row));
+}
+
 static enum esi_save stored_write(struct esi_stored *stored, const void *state, uint64_t deadline_ns)
 {
     es_term row, answer;
     es_err error = stored_next_row(stored, state, &row);
     if (error != ES_OK)
         return ESI_SAVE_REFUSED;
-    const bool is_same_row = es_is_none(row) || (stored->row_version && es_equal(row, stored->row));
-    if (is_same_row && !stored_changes_extra(stored)) {
+    if (stored_has_row(stored, row) && !stored_changes_extra(stored)) {
         es_drop(row);
         return ESI_SAVE_UNCHANGED;
     }
@@ -231,6 +235,16 @@ static enum esi_save stored_write(struct esi_stored *stored, const void *state, 
     }
     stored_on_written(stored, row, answer);
     return ESI_SAVE_WRITTEN;
+}
+
+bool esi_stored_differs(const struct esi_stored *stored, const void *state)
+{
+    es_term row;
+    if (stored_changes_extra(stored) || stored_next_row(stored, state, &row) != ES_OK)
+        return true;
+    const bool differs = !stored_has_row(stored, row);
+    es_drop(row);
+    return differs;
 }
 
 enum esi_save esi_stored_save(struct esi_stored *stored, void *state, uint64_t deadline_ns)

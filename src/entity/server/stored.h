@@ -18,6 +18,7 @@ struct esi_stored {
     int64_t row_version;
     struct esi_snapshot snapshot; /* of the durable state */
     struct esi_extra *extra;      /* NULL: the entity has had none */
+    es_term sender;               /* of the posted message that .cast has now; none: there is no such */
     int64_t run;                  /* of the shard's fences, at the load: store/fences.h */
     enum { ESI_ROW_STAYS, ESI_ROW_TO_DELETE, ESI_ROW_DELETED } deletion;
 };
@@ -32,6 +33,9 @@ uint64_t esi_stored_hash(const struct esi_stored *stored);
  * owns, and `*version` is its number; otherwise it is none. */
 ES_CHECKED es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version,
                                   es_term *fields);
+
+/* Would a save write anything? */
+bool esi_stored_differs(const struct esi_stored *stored, const void *state);
 
 enum esi_save {
     ESI_SAVE_WRITTEN,

@@ -268,7 +268,8 @@ static es_err job_drop(struct job *job, const struct esi_listing *listing, es_te
     if (error != ES_OK)
         return es_fail(error, "it is unknown whether a message was dropped: %s", es_last_detail());
     if (es_is(message, es_am_none))
-        return es_fail(ES_ENOTFOUND, "the entity has no unsent message for that receiver");
+        return es_fail(ES_ENOTFOUND, "the entity has no %s",
+                       es_is(receiver, es_am_alarm) ? "alarm" : "unsent message for that receiver");
     return ES_OK;
 }
 
@@ -431,13 +432,19 @@ static void drop_perform(struct esi_query *q, es_term key, es_term receiver)
     es_term receiver_key;
     es_atom atom;
     es_bin service;
+    es_print(key_text, sizeof key_text, key);
+    if (es_is(receiver, es_am_alarm)) {
+        esi_log(ESI_LOG_NOTICE, "drop the alarm of entity %s of %.200s, asked by %s", key_text,
+                esi_query_text(q, "service", ""), esi_query_who(q));
+        free(job_perform(q, es_lend(ES_TUPLE(key, receiver))));
+        return;
+    }
     if (es_match(receiver, ES_TUPLE(&atom, &receiver_key))) {
         service = es_bytes(es_atom_text(atom), es_atom_length(atom));
     } else if (!es_match(receiver, ES_TUPLE(&service, &receiver_key))) {
         esi_query_fail(q, "the receiver must be {Service, Key}, such as {accounts, 7}");
         return;
     }
-    es_print(key_text, sizeof key_text, key);
     es_print(receiver_text, sizeof receiver_text, receiver);
     esi_log(ESI_LOG_NOTICE, "drop a message of entity %s of %.200s for %s, asked by %s", key_text,
             esi_query_text(q, "service", ""), receiver_text, esi_query_who(q));

@@ -94,6 +94,12 @@ bool esi_version_is_next(const void *address)
            esi_version_at((uintptr_t)address) == candidate;
 }
 
+const char *esi_version_name_at(const void *address)
+{
+    const struct esi_version *version = esi_version_at((uintptr_t)address);
+    return version ? version->name : NULL;
+}
+
 bool esi_version_is_in_module(const void *address)
 {
     const struct esi_version *version = esi_version_at((uintptr_t)address);

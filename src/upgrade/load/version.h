@@ -90,6 +90,7 @@ const struct esi_version *esi_version_of_caller(void);
 bool esi_version_is_next(const void *address);
 void esi_version_declares(void);
 bool esi_version_is_current(const void *address);
+const char *esi_version_name_at(const void *address);
 bool esi_version_is_in_module(const void *address);
 const void *esi_version_current_of(const void *what);
 const es_behaviour *esi_version_candidate_of(const es_behaviour *behaviour);

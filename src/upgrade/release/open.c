@@ -41,6 +41,7 @@ static const struct esi_version_hooks version_hooks = {
     .declares = esi_version_declares,
     .is_current = esi_version_is_current,
     .is_next = esi_version_is_next,
+    .name_at = esi_version_name_at,
     .is_in_module = esi_version_is_in_module,
     .current = esi_version_current_of,
     .candidate = esi_version_candidate_of,

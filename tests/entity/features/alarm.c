@@ -145,3 +145,20 @@ SIMULATED_STORY(a_store_without_the_new_functions_works_and_refuses_each_feature
     EXPECT_IN(world.detail, "es_entity_delete()");
     EXPECT_INT(DIGITS(PAYER(1)), 1);
 }
+
+SIMULATED_STORY(an_unknown_alarm_stays_until_it_is_known_or_dropped, "")
+{
+    wallets_start();
+    world.is_old = true;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, 1)), ES_OK);
+    EXPECT_INT(DO(PAYER(2), ES_TUPLE(set_alarm, 1)), ES_OK);
+    es_sleep(10000);
+    EXPECT_IN(problem_of("payers"), "does not know `alarm`");
+    EXPECT_TERM(es_call(record_of("payers")->host, ES_TUPLE(drop, 2, alarm_tag, 5000), STORY_PATIENCE_MS),
+                "{ok,dropped}");
+    world.is_old = false;
+    es_sleep(20000);
+    EXPECT_INT(DIGITS(PAYER(1)), 9);
+    EXPECT_INT(DIGITS(PAYER(2)), 0);
+    EXPECT_TEXT(problem_of("payers"), "");
+}

@@ -124,9 +124,9 @@ SIMULATED_STORY(a_full_outbox_and_a_wrong_receiver_are_refused, "")
 
     struct esi_extra extra = {0};
     for (int i = 0; i <= ESI_OUTBOX_MESSAGES_MAX; i++)
-        EXPECT_INT(
-            esi_outbox_add(&extra, es_lend(ES_TUPLE("payees", 1)), es_lend(ES_T(i)), es_bytes("", 0), 1),
-            i < ESI_OUTBOX_MESSAGES_MAX ? ES_OK : ES_EFULL);
+        EXPECT_INT(esi_outbox_add(&extra, es_lend(ES_TUPLE("payees", 1)), es_lend(ES_T(i)), es_bytes("", 0),
+                                  false, 1),
+                   i < ESI_OUTBOX_MESSAGES_MAX ? ES_OK : ES_EFULL);
 }
 
 enum { POSTS_THAT_FILL = 8 };
@@ -212,4 +212,18 @@ SIMULATED_STORY(a_stuck_message_stays_reported_with_its_whole_key_while_another_
     es_sleep(10000);
     EXPECT_INT(DIGITS(PAYEE(2)), 5);
     EXPECT_IN(problem_of("payers"), key);
+}
+
+SHORT_STORY(a_reply_fits_into_a_full_outbox)
+{
+    const es_literal reply = ES_TUPLE(post, PAYER(1), large_payload());
+    wallets_start();
+    EXPECT_INT(DO(PAYEE(1), ES_TUPLE(post, PAYER(1), crash)), ES_OK);
+    while (DO(PAYEE(1), reply) == ES_OK)
+        continue;
+    for (int i = 1; i <= POSTS_THAT_FILL + 1; i++) {
+        EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(1), reply), PAY(1, i)), ES_OK);
+        es_sleep(SETTLE_MS);
+    }
+    EXPECT_INT(DIGITS(PAYEE(1)), 12345678); /* it is still bounded */
 }

@@ -196,3 +196,54 @@ SIMULATED_STORY(a_courier_that_gets_a_new_token_fetches_again, "")
     EXPECT_INT(DIGITS(PAYEE(gift)), 71);
     EXPECT(!stored_of("payers", ES_T(1)).has_extra);
 }
+
+/* Delivers the message as another version would have posted it. */
+static es_term courier_deliver_foreign(struct courier c)
+{
+    es_bin bytes = {0};
+    EXPECT(es_get_bin(c.bytes, &bytes));
+    uint8_t *copy = memcpy(es_alloc(bytes.size), bytes.data, bytes.size);
+    copy[bytes.size - 1] ^= 1;
+    c.bytes = es_keep(es_bytes(copy, bytes.size));
+    return courier_deliver(c);
+}
+
+static void expect_pending_until_known(es_atom message, int init_count)
+{
+    start_without_couriers();
+    world.is_old = true;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(gift), message)), ES_OK);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 7);
+    const struct courier c = courier_begin();
+    const int commit_count = world.commit_count;
+    EXPECT(!es_is(courier_deliver_foreign(c), es_am_ok));
+    EXPECT_INT(DIGITS(PAYEE(gift)), 7);
+    EXPECT_INT(world.commit_count, commit_count);
+    EXPECT_INT(world.init_count, init_count);
+    world.is_old = false;
+    EXPECT_EQUAL(courier_deliver_foreign(c), es_am_ok);
+    EXPECT_EQUAL(courier_deliver_foreign(c), es_am_ok);
+    EXPECT_INT(DIGITS(PAYEE(gift)), 75);
+}
+
+SIMULATED_STORY(an_unknown_message_of_another_version_stays_pending, "")
+{
+    expect_pending_until_known(novelty, 2);
+}
+
+SIMULATED_STORY(what_its_callback_has_changed_is_dropped, "")
+{
+    expect_pending_until_known(careless, 3);
+}
+
+SIMULATED_STORY(an_unknown_message_of_the_same_version_or_of_0_4_0_is_ignored, "")
+{
+    start_without_couriers();
+    world.is_old = true;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(gift), novelty)), ES_OK);
+    struct courier c = courier_begin();
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+    c.number = es_keep(ES_TUPLE(1000, 1));
+    c.bytes = es_term_to_binary(es_from_atom(novelty), 0);
+    EXPECT_EQUAL(courier_deliver(c), es_am_ok);
+}

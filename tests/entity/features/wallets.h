@@ -9,8 +9,8 @@
 #include "expect.h"
 #include "ending.h"
 
-ES_ATOMS(get, add, set_alarm, post, forget, crash, poison, gift, status, problem, pending, drop, tester,
-         rang);
+ES_ATOMS(get, add, set_alarm, post, forget, crash, poison, gift, status, problem, pending, drop, tester, rang,
+         novelty, careless);
 ES_ATOM(alarm_tag, "alarm");
 
 enum { SHARDS = 2, SETTLE_MS = 3000 };
@@ -23,6 +23,7 @@ static struct {
     int commit_count, init_count, ring_count;
     int crashing_rings; /* the next ones */
     int64_t again_ms;   /* not 0: the alarm sets itself again, once */
+    bool is_old;        /* it knows neither `novelty` nor the alarm */
     bool expires, is_poison_harmless;
     int64_t rang_ms[8];
     es_pid called; /* the entity that has handled the latest call */
@@ -95,6 +96,10 @@ static inline es_answer wallet_call(wallet *self, es_term request, es_from from)
 
 static inline es_answer wallet_cast(wallet *self, es_term step)
 {
+    if (es_is(step, careless) || (es_is(step, novelty) && !world.is_old))
+        self->digits = digits_append(self->digits, 5);
+    if (world.is_old && (es_is(step, novelty) || es_is(step, careless)))
+        return es_unknown(step);
     es_must(wallet_do(self, step));
     return es_ok();
 }
@@ -103,6 +108,8 @@ static inline es_answer wallet_cast(wallet *self, es_term step)
 static inline es_answer wallet_info(wallet *self, es_term message)
 {
     EXPECT_EQUAL(message, alarm_tag);
+    if (world.is_old)
+        return es_unknown(message);
     world.rang_ms[world.ring_count++ % 8] = es_wall_ms();
     self->digits = digits_append(self->digits, 9);
     if (world.crashing_rings > 0) {
