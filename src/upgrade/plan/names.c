@@ -29,7 +29,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct name_alias *aliases;
 
 static const struct esi_version *_Atomic target;
-static _Atomic(bool) is_isolating, is_awaiting, awaits_any, has_ended;
+static _Atomic(bool) has_started_all, is_isolating, is_awaiting, awaits_any, has_ended;
 static _Atomic(bool) has_isolation_failed;  /* the isolated process sets it */
 static _Atomic(uint64_t) await_deadline_ns; /* the first process that waits sets it */
 static _Atomic(uint64_t) stopping;
@@ -66,6 +66,12 @@ static uint64_t names_unless_hidden(const struct esi_version *version, uint64_t 
                : found;
 }
 
+static uint64_t names_look_up(const struct esi_version *version, es_term name)
+{
+    const uint64_t owner = es_is_atom(name) ? esi_id_by_name((es_atom){name.w}) : esi_id_by_via(name);
+    return names_unless_hidden(version, owner);
+}
+
 static bool process_supervises(const struct esi_process *p)
 {
     return p && (p->flags & (ESI_FLAG_HEEDS_PARENT | ESI_FLAG_HEEDS_NODE));
@@ -96,6 +102,8 @@ static bool names_may_wait(const struct esi_process *self)
 {
     if (!is_awaiting || target != esi_version_current || self->is_ending || process_supervises(self))
         return false;
+    if (has_started_all && !has_isolation_failed)
+        return false;
     if (process_is_in_phase(self, ESI_GEN_ENDING) || names_delays_start(self))
         return false;
     es_info info = {.parent.id = self->id};
@@ -115,8 +123,7 @@ static uint64_t names_await(struct esi_process *self, const struct esi_version *
     for (;;) {
         const uint64_t now_ns = esi_clock_now_ns();
         const bool may_wait = now_ns < await_deadline_ns && names_may_wait(self);
-        const uint64_t owner = es_is_atom(name) ? esi_id_by_name((es_atom){name.w}) : esi_id_by_via(name);
-        const uint64_t found = names_unless_hidden(version, owner);
+        const uint64_t found = names_look_up(version, name);
         if (!may_wait || (found && found != stopping))
             return found;
         if (now_ns >= own_deadline_ns)
@@ -145,6 +152,8 @@ static uint64_t names_decide(struct esi_process *self, const struct esi_version 
         found = alias.id;
     else if ((!found || found == stopping) && (awaits_any || names_find(NULL, name, &alias)))
         found = names_await(self, version, name, timeout_ms);
+    else if (!found) /* the last child may have started since the caller's lookup */
+        found = names_look_up(version, name);
     if (found && is_awaiting && names_delays_start(self) && !names_is_needed(found))
         needed[needed_count++ % NEEDED_MAX] = found;
     return found;
@@ -248,6 +257,11 @@ es_err esi_names_await(const struct esi_version *to, es_term name)
     if (es_is_none(name))
         awaits_any = true;
     return awaits_any ? ES_OK : esi_names_add_alias(to, NULL, name, ES_NO_PID);
+}
+
+void esi_names_set_all_started(bool is_true)
+{
+    has_started_all = is_true;
 }
 
 void esi_names_begin_step(es_pid pid)

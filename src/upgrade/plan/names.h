@@ -32,6 +32,9 @@ es_err esi_names_hide(const struct esi_version *to, es_pid pid);
 /* From the commit to `to` on, `name` is awaited while it is free, for 5 s in all. es_none(): any name is. ES_ENOMEM. */
 es_err esi_names_await(const struct esi_version *to, es_term name);
 
+/* While all new children run, nothing is awaited, unless the isolation fails. That can happen until the commit. */
+void esi_names_set_all_started(bool is_true);
+
 /* The next step stops `pid`, or none. Its name counts as free, and nothing below it waits. */
 void esi_names_begin_step(es_pid pid);
 

@@ -387,8 +387,8 @@ void esi_steps_announce(const struct esi_upgrade_plan *plan)
             ESI_RETRY(esi_names_hide(plan->to, STEP_OF(node)->pid));
     }
     plan_add_aliases(plan);
-    if (!plan->has_started_all || esi_names_isolation_has_failed())
-        plan_await_names(plan);
+    esi_names_set_all_started(plan->has_started_all);
+    plan_await_names(plan);
     if (!esi_list_is_empty(&plan->steps))
         esi_release_set_lenient(true);
 }
@@ -521,6 +521,7 @@ void esi_steps_report_losses(struct esi_upgrade_plan *plan)
 
 es_err esi_steps_run(struct esi_upgrade_plan *plan)
 {
+    esi_names_set_all_started(false);
     plan_await_names(plan);
     esi_release_set_lenient(!esi_list_is_empty(&plan->steps));
     for (enum stage stage = 0; stage < STAGES; stage++) {
