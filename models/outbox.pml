@@ -1,7 +1,7 @@
-/* outbox.pml - the messages of one entity to another (es_entity_post): a sender, a receiver and several couriers.
+/* outbox.pml - the messages of one entity to another (es_entity_post): a sender, a receiver and several relays.
  *
  * The sender stores its unsent messages, and a link with the last number that it has used. The receiver stores a
- * receipt with the highest number that it has applied. A courier opens at the receiver, which gives it a token. Then it
+ * deduplication record with the highest number that it has applied. A relay opens at the receiver for a token. Then it
  * fetches from the sender and delivers, until the sender tells it to close. It may pause between any two steps, so each
  * request may come late. It may also begin again at any time, as after a lost answer.
  *
@@ -11,15 +11,15 @@
  * Either entity may be deleted, and the operator may drop the oldest message.
  *
  * Proved: a message is applied at most once, and in order. It leaves the outbox only when it is applied or dropped. A
- * receipt exists only while its link does. From each state, one undisturbed courier leaves no message, link or receipt.
+ * record exists only while its link does. From each state, one undisturbed relay leaves no message, link or record.
  * BUG=1  the token is not checked
  * BUG=2  a close does not void the tokens
- * BUG=3  a close voids them only if it drops a receipt
+ * BUG=3  a close voids them only if it drops a record
  * BUG=4  a token of another run is accepted
- * BUG=5  the courier opens after it has fetched
+ * BUG=5  the relay opens after it has fetched
  * BUG=6  a fetch that changes nothing does not commit
  * BUG=7  a close that changes nothing does not commit
- * BUG=8  a close drops a receipt that is higher than its number
+ * BUG=8  a close drops a record that is higher than its number
  * BUG=9  a close names the last acknowledged number, not the last used one
  * BUG=10 a late `closed` removes each link that has no messages
  * BUG=11 the numbers begin again after a deletion
@@ -27,17 +27,17 @@
  * BUG=13 the sender repeats a write in another run
  * BUG=14 the receiver repeats a write in another run
  * BUG=15 a deletion removes the outbox
- * BUG=16 a deletion removes the receipt
- * BUG=17 the receipt is not checked
- * BUG=18 the courier goes on after a delivery has failed */
+ * BUG=16 a deletion removes the record
+ * BUG=17 the record is not checked
+ * BUG=18 the relay goes on after a delivery has failed */
 #ifndef BUG
 #define BUG 0
 #endif
 #ifndef MESSAGES
 #define MESSAGES 2
 #endif
-#ifndef COURIERS
-#define COURIERS 2
+#ifndef RELAYS
+#define RELAYS 2
 #endif
 #ifndef RUNS
 #define RUNS 2 /* of each side */
@@ -49,20 +49,20 @@
 
 mtype = { fetching, delivering, closing };
 typedef sender { byte outbox, link }; /* a set of messages; a number, or 0 */
-typedef receiver { byte run_id, receipt };
+typedef receiver { byte run_id, record };
 /* `token` is the run that has issued it; 0: it is void. `phase` is 0 before the open. */
-typedef courier { mtype phase; byte token, batch, acknowledged, closed };
+typedef relay { mtype phase; byte token, batch, acknowledged, closed };
 
 sender senders[2];
 receiver receivers[2];
-courier couriers[COURIERS];
+relay relays[RELAYS];
 byte sender_run = 1, counter, posts, last_acknowledged;
 byte numbers[MESSAGES];
 byte applied, dropped; /* sets of messages */
 bool is_over;
-hidden byte i, oldest, new_outbox, new_link, new_receipt, steps;
+hidden byte i, oldest, new_outbox, new_link, new_record, steps;
 
-#define ME                  couriers[c]
+#define ME                  relays[c]
 #define SENDER_COMMITS(h)   (h == PRESENT || BUG == 13)
 #define RECEIVER_COMMITS(h) (h == PRESENT || BUG == 14)
 #define HAS_SENDER(h)       (h == PRESENT || sender_run > 1)
@@ -73,12 +73,12 @@ inline find_oldest(set) { oldest = 0; do :: set & 1 << oldest -> break :: else -
 inline begin_again(c) { ME.phase = 0; ME.token = 0; ME.batch = 0; ME.acknowledged = 0; ME.closed = 0 }
 inline store_copy(h) { senders[h].outbox = new_outbox; senders[h].link = new_link }
 inline store_sender(h) { store_copy(h); store_copy(PRESENT) }
-inline store_receipt(h, number) { receivers[h].receipt = number; receivers[PRESENT].receipt = number }
+inline store_record(h, number) { receivers[h].record = number; receivers[PRESENT].record = number }
 
 inline check()
 {
     assert((senders[PRESENT].outbox | applied | dropped) == (1 << posts) - 1);
-    assert(senders[PRESENT].link || !receivers[PRESENT].receipt)
+    assert(senders[PRESENT].link || !receivers[PRESENT].record)
 }
 
 inline open(c, h) { ME.token = (BUG == 5 -> 0 : receivers[h].run_id); ME.phase = fetching }
@@ -109,12 +109,12 @@ inline deliver(c, h)
 {
     find_oldest(ME.batch);
     if
-    :: receivers[h].receipt >= numbers[oldest] && BUG != 17
+    :: receivers[h].record >= numbers[oldest] && BUG != 17
     :: else ->
         if
-        :: (receivers[h].receipt || IS_TOKEN_VALID(h)) && RECEIVER_COMMITS(h) ->
+        :: (receivers[h].record || IS_TOKEN_VALID(h)) && RECEIVER_COMMITS(h) ->
             assert(applied < 1 << oldest);
-            applied = applied | 1 << oldest; store_receipt(h, numbers[oldest])
+            applied = applied | 1 << oldest; store_record(h, numbers[oldest])
         :: else ->
             if
             :: BUG == 18 && ME.batch != 1 << oldest
@@ -131,26 +131,26 @@ inline deliver(c, h)
 }
 
 #define CLOSE_NUMBER     (BUG == 9 -> last_acknowledged : ME.closed)
-#define DROPS_RECEIPT(h) (receivers[h].receipt && (receivers[h].receipt <= CLOSE_NUMBER || BUG == 8))
+#define DROPS_RECORD(h) (receivers[h].record && (receivers[h].record <= CLOSE_NUMBER || BUG == 8))
 
 inline close(c, h)
 {
-    for (i : 0 .. COURIERS - 1) {
+    for (i : 0 .. RELAYS - 1) {
         if
-        :: couriers[i].token == receivers[h].run_id && BUG != 2 && (BUG != 3 || DROPS_RECEIPT(h)) -> couriers[i].token = 0
+        :: relays[i].token == receivers[h].run_id && BUG != 2 && (BUG != 3 || DROPS_RECORD(h)) -> relays[i].token = 0
         :: else
         fi
     };
     if
     :: RECEIVER_COMMITS(h) ->
-        new_receipt = (DROPS_RECEIPT(h) -> 0 : receivers[h].receipt);
-        store_receipt(h, new_receipt); ME.phase = fetching
-    :: !RECEIVER_COMMITS(h) && BUG == 7 && !DROPS_RECEIPT(h) -> ME.phase = fetching
+        new_record = (DROPS_RECORD(h) -> 0 : receivers[h].record);
+        store_record(h, new_record); ME.phase = fetching
+    :: !RECEIVER_COMMITS(h) && BUG == 7 && !DROPS_RECORD(h) -> ME.phase = fetching
     :: else -> begin_again(c)
     fi
 }
 
-/* The next request of courier `c` reaches the holder `h` of its entity. */
+/* The next request of relay `c` reaches the holder `h` of its entity. */
 inline step(c, h)
 {
     if
@@ -162,7 +162,7 @@ inline step(c, h)
     check()
 }
 
-proctype run_courier(byte c)
+proctype run_relay(byte c)
 {
 end:
     do
@@ -177,12 +177,12 @@ init {
     byte c;
     atomic {
         receivers[PRESENT].run_id = 1;
-        for (c : 0 .. COURIERS - 1) { run run_courier(c) };
+        for (c : 0 .. RELAYS - 1) { run run_relay(c) };
         c = 0
     }
 end:
     do
-    /* One courier works alone, and all is gone. */
+    /* One relay works alone, and all is gone. */
     :: d_step {
            BUG == 0 -> begin_again(c); steps = 0;
            do
@@ -191,8 +191,8 @@ end:
            od;
            assert(!senders[PRESENT].outbox);
            /* The search ends here, in few different states. */
-           for (i : 0 .. COURIERS - 1) { begin_again(i) };
-           senders[FORMER].outbox = 0; senders[FORMER].link = 0; receivers[FORMER].receipt = 0;
+           for (i : 0 .. RELAYS - 1) { begin_again(i) };
+           senders[FORMER].outbox = 0; senders[FORMER].link = 0; receivers[FORMER].record = 0;
            is_over = true
        };
        break
@@ -212,7 +212,7 @@ end:
            senders[PRESENT].outbox = (BUG == 15 -> 0 : senders[PRESENT].outbox);
            check()
        }
-    :: d_step { receivers[PRESENT].receipt = (BUG == 16 -> 0 : receivers[PRESENT].receipt) }
+    :: d_step { receivers[PRESENT].record = (BUG == 16 -> 0 : receivers[PRESENT].record) }
     /* A new run. The counter is that of another node. */
     :: d_step {
            sender_run < RUNS -> sender_run++; counter = 0;
@@ -220,7 +220,7 @@ end:
        }
     :: d_step {
            receivers[PRESENT].run_id < RUNS ->
-           receivers[FORMER].run_id = receivers[PRESENT].run_id; receivers[FORMER].receipt = receivers[PRESENT].receipt;
+           receivers[FORMER].run_id = receivers[PRESENT].run_id; receivers[FORMER].record = receivers[PRESENT].record;
            receivers[PRESENT].run_id++
        }
     od
