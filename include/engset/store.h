@@ -18,14 +18,15 @@
 ES_BEGIN_DECLS
 
 /* What a key has beside its row, once its service is migrated to format 2: its alarm, its unsent messages and its
- * receipts. They are one record, which may exist without the row. */
+ * deduplication records. They are one record, which may exist without the row. */
 typedef struct es_store_extra {
     bool is_migrated;     /* a load sets it if the service has format 2 */
     bool has_changed;     /* a write replaces the record by `data` and `due_ms`; otherwise the record stays */
     es_bin data;          /* empty: there is no record. A load sets it, as it sets a state */
     int64_t due_ms;       /* of a write: when the entity is to be woken; 0: never */
     int64_t next_version; /* of a write: the row's version afterwards; 0: it is deleted, or stays absent */
-    ESI_RESERVED(32);
+    bool esi_is_same_state; /* internal */
+    ESI_RESERVED(31);
 } es_store_extra;
 
 /* A result of list_due. */
@@ -104,7 +105,8 @@ typedef struct es_store {
      * `*count` is the capacity of `due`, and then their number. Only for a service that is migrated. */
     es_err (*list_due)(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
                        size_t *count, int64_t deadline_ns);
-    ESI_RESERVED(40);
+    const struct esi_store_extension *esi_extension; /* internal */
+    ESI_RESERVED(32);
 } es_store;
 
 /* Lets a running service notice that its address leads to another database. A store keeps a random `id` for each

@@ -12,12 +12,9 @@ ES_ATOM(close_tag, "close");
 
 enum {
     FORMAT = 1,
-    RETRY_MIN_MS = 1000,
-    RETRY_MAX_MS = 60000,
     RETRY_DOUBLINGS_MAX = 6,
     HOPELESS_ATTEMPTS = 3,
-    RECEIVERS_A_WAKE = 64,
-    MESSAGES_A_STEP = 32,
+    MESSAGES_A_STEP = 32, /* outbox/relay.c relies on it that no version has more */
 };
 
 /* ---- lists of tuples, whose first element names an entity ---- */
@@ -126,25 +123,31 @@ static void message_remove(struct esi_extra *extra, size_t index)
 static void retry_postpone(struct esi_retry *retry, int64_t now_ms)
 {
     const int64_t doublings = MIN(MAX(retry->attempts - 1, 0), RETRY_DOUBLINGS_MAX);
-    retry->at_ms = now_ms + MIN((int64_t)RETRY_MIN_MS << doublings, RETRY_MAX_MS);
+    retry->at_ms = now_ms + MIN((int64_t)ESI_RETRY_MIN_MS << doublings, ESI_RETRY_MAX_MS);
+}
+
+/* A time beyond the longest backoff comes from a clock that has since been corrected. */
+static int64_t retry_wait_ms(struct esi_retry retry, int64_t now_ms)
+{
+    return retry.at_ms > now_ms && retry.at_ms <= now_ms + ESI_RETRY_MAX_MS ? retry.at_ms - now_ms : 0;
 }
 
 /* ---- the whole ---- */
 
 static bool extra_read(struct esi_extra *extra, es_term term)
 {
-    es_term message_list, link_list, receipt_list;
+    es_term message_list, link_list, dedup_list;
     uint32_t attempts;
     int64_t number;
     es_bin bytes;
     if (!es_match(term, ES_TUPLE(FORMAT, &extra->alarm_ms, &attempts, &extra->alarm_retry.at_ms,
-                                 &message_list, &link_list, &receipt_list)))
+                                 &message_list, &link_list, &dedup_list)))
         return false;
     extra->alarm_retry.attempts = attempts;
     if (!list_read(&extra->messages, message_list, ES_TUPLE(ES_TUPLE(&bytes, ES_ANY), ES_ANY, &bytes)) ||
         !list_read(&extra->links, link_list,
                    ES_TUPLE(ES_TUPLE(&bytes, ES_ANY), ES_ANY, &attempts, &number)) ||
-        !list_read(&extra->receipts, receipt_list, ES_TUPLE(ES_ANY, ES_ANY)))
+        !list_read(&extra->dedups, dedup_list, ES_TUPLE(ES_ANY, ES_ANY)))
         return false;
     for (size_t i = 0; i < es_queue_length(&extra->messages); i++)
         extra->message_bytes += message_bytes(es_queue_get(&extra->messages, i)).size;
@@ -165,7 +168,7 @@ es_err esi_extra_decode(struct esi_extra *extra, es_bin bytes)
 
 bool esi_extra_is_empty(const struct esi_extra *extra)
 {
-    return !extra->alarm_ms && es_queue_length(&extra->links) == 0 && es_queue_length(&extra->receipts) == 0;
+    return !extra->alarm_ms && es_queue_length(&extra->links) == 0 && es_queue_length(&extra->dedups) == 0;
 }
 
 es_term esi_extra_encode(const struct esi_extra *extra)
@@ -180,7 +183,7 @@ es_term esi_extra_encode(const struct esi_extra *extra)
     es_build(builder, extra->alarm_retry.at_ms);
     list_build(builder, &extra->messages);
     list_build(builder, &extra->links);
-    list_build(builder, &extra->receipts);
+    list_build(builder, &extra->dedups);
     es_build_end(builder);
     const es_term term = es_builder_finish(builder);
     const es_term bytes = es_term_to_binary(term, 0);
@@ -188,20 +191,45 @@ es_term esi_extra_encode(const struct esi_extra *extra)
     return bytes;
 }
 
-static int64_t alarm_due_ms(const struct esi_extra *extra)
+void esi_extra_fini(struct esi_extra *extra)
 {
-    return extra->alarm_ms ? MAX(extra->alarm_ms, extra->alarm_retry.at_ms) : 0;
+    es_queue_clear(&extra->messages);
+    es_queue_clear(&extra->links);
+    es_queue_clear(&extra->dedups);
+}
+
+static int64_t alarm_wait_ms(const struct esi_extra *extra, int64_t now_ms)
+{
+    const int64_t backoff_ms = retry_wait_ms(extra->alarm_retry, now_ms);
+    return MAX(extra->alarm_ms - now_ms, backoff_ms);
 }
 
 int64_t esi_extra_due_ms(const struct esi_extra *extra)
 {
-    int64_t due_ms = alarm_due_ms(extra);
+    if (es_queue_length(&extra->links) > 0 || extra->alarm_retry.attempts > 0)
+        return ESI_ALWAYS_DUE;
+    return extra->alarm_ms;
+}
+
+struct esi_work esi_extra_work(const struct esi_extra *extra, int64_t now_ms)
+{
+    struct esi_work work = {.wait_ms = -1,
+                            .alarm_ms = extra->alarm_ms,
+                            .message_count = (int64_t)es_queue_length(&extra->messages)};
+    if (esi_extra_due_ms(extra) != ESI_ALWAYS_DUE && !esi_extra_alarm_is_due(extra, now_ms))
+        return work;
+    work.wait_ms = ESI_RETRY_MAX_MS;
+    if (extra->alarm_ms)
+        work.wait_ms = MIN(work.wait_ms, alarm_wait_ms(extra, now_ms));
     for (size_t i = 0; i < es_queue_length(&extra->links); i++) {
-        const int64_t at_ms = MAX(link_at(extra, i).retry.at_ms, 1);
-        if (!due_ms || at_ms < due_ms)
-            due_ms = at_ms;
+        const int64_t wait_ms = retry_wait_ms(link_at(extra, i).retry, now_ms);
+        if (wait_ms > 0)
+            work.wait_ms = MIN(work.wait_ms, wait_ms);
     }
-    return due_ms;
+    for (size_t i = 0; i < es_queue_length(&extra->messages) && !work.posted_ms; i++)
+        es_match(es_tuple_get(es_queue_get(&extra->messages, i), 1),
+                 ES_TUPLE(ES_ANY, ES_TUPLE(ES_ANY, &work.posted_ms)));
+    return work;
 }
 
 es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
@@ -222,7 +250,7 @@ es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
     const es_term map = es_keep(ES_MAP(alarm_ms, extra->alarm_ms,
                                        alarm_attempts, extra->alarm_retry.attempts,
                                        messages, list,
-                                       receipts, es_queue_length(&extra->receipts)));
+                                       receipts, es_queue_length(&extra->dedups)));
     /* clang-format on */
     es_drop(list);
     return map;
@@ -243,7 +271,7 @@ void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms)
 
 bool esi_extra_alarm_is_due(const struct esi_extra *extra, int64_t now_ms)
 {
-    return extra->alarm_ms && now_ms >= alarm_due_ms(extra);
+    return extra->alarm_ms && alarm_wait_ms(extra, now_ms) == 0;
 }
 
 void esi_extra_begin_alarm(struct esi_extra *extra, int64_t now_ms)
@@ -255,15 +283,16 @@ void esi_extra_begin_alarm(struct esi_extra *extra, int64_t now_ms)
 
 /* ---- the outbox ---- */
 
-es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number, es_bin message,
-                      bool is_reply, int64_t now_ms)
+es_err esi_outbox_add(struct esi_extra *extra, struct esi_outbox_post post, int64_t now_ms)
 {
+    const es_term receiver = post.receiver;
+    const es_bin message = post.message;
     const size_t index = list_find(&extra->links, receiver);
     size_t link_count = es_queue_length(&extra->links);
     if (index == NOT_FOUND)
         link_count++;
     const size_t message_count = es_queue_length(&extra->messages) + 1;
-    const size_t factor = is_reply ? 2 : 1;
+    const size_t factor = post.is_reply ? 2 : 1;
     const size_t count_max = factor * ESI_OUTBOX_MESSAGES_MAX, bytes_max = factor * ESI_OUTBOX_BYTES_MAX;
     if (MAX(link_count, message_count) > count_max ||
         extra->message_bytes + message.size > bytes_max + message_count * ESI_STAMP_BYTES)
@@ -274,6 +303,13 @@ es_err esi_outbox_add(struct esi_extra *extra, es_term receiver, es_term number,
             message_count, extra->message_bytes + message.size, link_count, count_max, bytes_max);
     struct link link = index == NOT_FOUND ? (struct link){.receiver = receiver, .retry.at_ms = now_ms}
                                           : link_at(extra, index);
+    /* After a failover two nodes may have had the same run. */
+    const es_literal serial = ES_TUPLE(post.count, now_ms);
+    if (index != NOT_FOUND && es_compare(es_lend(ES_TUPLE(post.run, serial)), link.last) <= 0) {
+        es_get_int64(es_tuple_get(link.last, 0), &post.run);
+        post.run++;
+    }
+    const es_term number = es_lend(ES_TUPLE(post.run, serial));
     link.last = number;
     link_put(extra, index, link);
     es_queue_push(&extra->messages, ES_TUPLE(receiver, number, message));
@@ -285,24 +321,22 @@ es_term esi_outbox_due_receivers(const struct esi_extra *extra, int64_t now_ms)
 {
     es_builder *builder = es_builder_new();
     es_build_list(builder);
-    for (size_t i = 0, count = 0; i < es_queue_length(&extra->links) && count < RECEIVERS_A_WAKE; i++) {
+    for (size_t i = 0; i < es_queue_length(&extra->links); i++) {
         const struct link link = link_at(extra, i);
-        if (link.retry.at_ms > now_ms)
-            continue;
-        es_build(builder, link.receiver);
-        count++;
+        if (retry_wait_ms(link.retry, now_ms) == 0)
+            es_build(builder, link.receiver);
     }
     es_build_end(builder);
     return es_builder_finish(builder);
 }
 
 /* Returns whether there was one. */
-static bool outbox_remove_applied(struct esi_extra *extra, es_term receiver, es_term applied)
+static bool outbox_remove_acknowledged(struct esi_extra *extra, es_term receiver, es_term acknowledged)
 {
     for (bool is_any = false;; is_any = true) {
-        const size_t index = es_is_nil(applied) ? NOT_FOUND : list_find(&extra->messages, receiver);
+        const size_t index = es_is_nil(acknowledged) ? NOT_FOUND : list_find(&extra->messages, receiver);
         if (index == NOT_FOUND ||
-            es_compare(es_tuple_get(es_queue_get(&extra->messages, index), 1), applied) > 0)
+            es_compare(es_tuple_get(es_queue_get(&extra->messages, index), 1), acknowledged) > 0)
             return is_any;
         message_remove(extra, index);
     }
@@ -333,7 +367,7 @@ es_term esi_outbox_next(struct esi_extra *extra, struct esi_outbox_report report
     if (index == NOT_FOUND)
         return es_from_atom(done);
     struct link link = link_at(extra, index);
-    if (outbox_remove_applied(extra, report.receiver, report.applied))
+    if (outbox_remove_acknowledged(extra, report.receiver, report.acknowledged))
         link.retry.attempts = 0;
     const bool has_messages = list_find(&extra->messages, report.receiver) != NOT_FOUND;
     if (!has_messages && es_equal(link.last, report.closed)) {
@@ -370,24 +404,24 @@ es_term esi_outbox_drop(struct esi_extra *extra, es_term receiver, int64_t now_m
     return es_from_atom(dropped);
 }
 
-/* ---- receipts ---- */
+/* ---- deduplication records ---- */
 
-es_term esi_receipt_get(const struct esi_extra *extra, es_term sender)
+es_term esi_dedup_get(const struct esi_extra *extra, es_term sender)
 {
-    const size_t index = list_find(&extra->receipts, sender);
-    return index == NOT_FOUND ? es_none() : es_tuple_get(es_queue_get(&extra->receipts, index), 1);
+    const size_t index = list_find(&extra->dedups, sender);
+    return index == NOT_FOUND ? es_none() : es_tuple_get(es_queue_get(&extra->dedups, index), 1);
 }
 
-void esi_receipt_set(struct esi_extra *extra, es_term sender, es_term number)
+void esi_dedup_set(struct esi_extra *extra, es_term sender, es_term number)
 {
-    list_put(&extra->receipts, list_find(&extra->receipts, sender), ES_TUPLE(sender, number));
+    list_put(&extra->dedups, list_find(&extra->dedups, sender), ES_TUPLE(sender, number));
     extra->has_changed = true;
 }
 
-void esi_receipt_close(struct esi_extra *extra, es_term sender, es_term number)
+void esi_dedup_close(struct esi_extra *extra, es_term sender, es_term number)
 {
-    const es_term receipt = esi_receipt_get(extra, sender);
-    if (!es_is_none(receipt) && es_compare(receipt, number) <= 0)
-        list_remove(&extra->receipts, list_find(&extra->receipts, sender));
+    const es_term recorded = esi_dedup_get(extra, sender);
+    if (!es_is_none(recorded) && es_compare(recorded, number) <= 0)
+        list_remove(&extra->dedups, list_find(&extra->dedups, sender));
     extra->has_changed = true;
 }

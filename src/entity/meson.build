@@ -6,6 +6,7 @@ module_sources = files(
   'wall_clock.c',
 )
 subdir('alarm')
+subdir('outbox')
 subdir('shard')
 subdir('server')
 subdir('store')

@@ -45,6 +45,7 @@ module_sources = files(
   'query/cpu_usage.c',
   'query/crashes.c',
   'query/entities.c',
+  'query/outbox.c',
   'query/format_status.c',
   'query/log.c',
   'query/log_history.c',

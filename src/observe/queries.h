@@ -5,31 +5,33 @@
 #include "observe/query.h"
 
 /* X(name, is_action) */
-#define ESI_QUERIES(X)   \
-    X(overview, false)   \
-    X(metrics, false)    \
-    X(processes, false)  \
-    X(process, false)    \
-    X(profile, false)    \
-    X(tree, false)       \
-    X(crashes, false)    \
-    X(log, false)        \
-    X(nodes, false)      \
-    X(services, false)   \
-    X(entities, false)   \
-    X(versions, false)   \
-    X(doctor, false)     \
-    X(trace, false)      \
-    X(trace_read, false) \
-    X(functions, false)  \
-    X(tables, false)     \
-    X(sockets, false)    \
-    X(log_level, true)   \
-    X(call, true)        \
-    X(send, true)        \
-    X(kill, true)        \
-    X(drain, true)       \
-    X(entity_drop, true) \
+#define ESI_QUERIES(X)     \
+    X(overview, false)     \
+    X(metrics, false)      \
+    X(processes, false)    \
+    X(process, false)      \
+    X(profile, false)      \
+    X(tree, false)         \
+    X(crashes, false)      \
+    X(log, false)          \
+    X(nodes, false)        \
+    X(services, false)     \
+    X(entities, false)     \
+    X(entity_work, false)  \
+    X(versions, false)     \
+    X(doctor, false)       \
+    X(trace, false)        \
+    X(trace_read, false)   \
+    X(functions, false)    \
+    X(tables, false)       \
+    X(sockets, false)      \
+    X(log_level, true)     \
+    X(call, true)          \
+    X(send, true)          \
+    X(kill, true)          \
+    X(drain, true)         \
+    X(entity_drop, true)   \
+    X(entity_resume, true) \
     X(stop, true)
 
 #define ESI_ANSWER_DECLARATION(name, is_action) void esi_answer_##name(struct esi_query *q);

@@ -15,7 +15,7 @@
 
 ES_ATOMS(status, whereis, kind, entities, nodes, voters, holders, is_drained, problem);
 ES_ATOMS(lease_ms, shards, held, unheld, unheld_ms, number, moves, failed_moves, starting_ms);
-ES_ATOMS(store, is_failing, loads, commits);
+ES_ATOMS(store, is_failing, loads, commits, backlog);
 
 enum { ANSWER_MS = 3000, NAMES_SPARE = 256 };
 
@@ -89,6 +89,8 @@ static void report_read_store(struct esi_service_report *report, es_term map)
     report->is_store_failing = es_is(field_get(map, is_failing), es_am_true);
     report->loads = figures_read(field_get(map, loads));
     report->commits = figures_read(field_get(map, commits));
+    es_match(field_get(map, backlog), ES_TUPLE(&report->unsent_messages, &report->message_age_ms,
+                                               &report->due_alarms, &report->alarm_age_ms));
 }
 
 static void report_read(struct esi_service_report *report, es_term answer)

@@ -24,6 +24,7 @@ struct esi_service_report {
     struct esi_service_figures {
         int64_t count, failures, time_us;
     } loads, commits;
+    int64_t unsent_messages, message_age_ms, due_alarms, alarm_age_ms;
     char problem[ESI_STATUS_TEXT_BYTES];
     char refusal[ESI_STATUS_TEXT_BYTES]; /* of the command; "": none */
 };

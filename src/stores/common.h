@@ -7,7 +7,7 @@
 #include <engset/mark.h> /* a process may be killed while it waits in a store */
 #include <engset/memory.h>
 #include <engset/node.h>
-#include <engset/store.h>
+#include "entity/store/extension.h"
 
 enum {
     STORE_FORMAT = 1, /* of the database. A service has format 2 if its number of shards is negated */

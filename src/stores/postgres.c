@@ -47,6 +47,13 @@ static void array_add(struct array *array, es_bin element)
     array_put(array, element.data, element.size);
 }
 
+/* The server ignores the header's flag for it. */
+static void array_add_null(struct array *array)
+{
+    const uint32_t size = UINT32_MAX;
+    array_put(array, &size, sizeof size);
+}
+
 static void array_add_number(struct array *array, int64_t number)
 {
     const uint64_t bytes = htobe64((uint64_t)number);
@@ -126,7 +133,10 @@ static es_err connection_write(struct esi_pq_connection *c, const es_store_row *
         array_add_number(&arrays[SHARDS], rows[i].shard);
         array_add_number(&arrays[FENCES], rows[i].fence);
         array_add_number(&arrays[VERSIONS], rows[i].version);
-        array_add(&arrays[STATES], rows[i].state);
+        if (has_extras && rows[i].extra->esi_is_same_state && c->may_omit_states)
+            array_add_null(&arrays[STATES]);
+        else
+            array_add(&arrays[STATES], rows[i].state);
     }
     if (has_extras)
         arrays_add_extras(arrays, rows, count);
@@ -163,9 +173,26 @@ static es_err result_of_letter(uint8_t letter, bool is_locked)
     }
 }
 
+/* The server would write a large state to its log again, although it is the same. */
+static es_err connection_check_procedure(struct esi_pq_connection *c, const es_store_row *rows, size_t count,
+                                         int64_t deadline_ns)
+{
+    for (size_t i = 0; i < count && !c->has_checked_procedure; i++) {
+        if (!rows[i].extra || !rows[i].extra->esi_is_same_state)
+            continue;
+        if (esi_pq_run(&c->session, sql_allow_omitted_states, NULL, 0, deadline_ns) != ES_OK)
+            return es_fail(ES_EBUSY, "%s", es_last_detail());
+        c->has_checked_procedure = true;
+        c->may_omit_states = PQntuples(c->session.result) > 0;
+    }
+    return ES_OK;
+}
+
 static es_err postgres_commit(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
 {
     struct esi_pq_connection *c = connection;
+    if (connection_check_procedure(c, rows, count, deadline_ns) != ES_OK)
+        return ES_EBUSY;
     const int64_t lock_timeout_ns = es_deadline_in_ms(LOCK_TIMEOUT_MS);
     const es_err error = connection_write(c, rows, count, deadline_ns);
     if (error != ES_OK)
@@ -181,6 +208,19 @@ static es_err postgres_commit(void *connection, es_store_row *rows, size_t count
     return esi_pq_check_size(letters.size, count);
 }
 
+static int64_t postgres_timeline(const void *connection)
+{
+    const struct esi_pq_connection *c = connection;
+    return c->timeline;
+}
+
+static const struct esi_store_extension postgres_extension = {
+    .store = &es_postgres_store,
+    .timeline = postgres_timeline,
+    .swap_mark = esi_pq_swap_mark,
+    .next_busy_service = esi_pq_next_busy_service,
+};
+
 const es_store es_postgres_store = {
     .is_shared = true,
     .connections = CONNECTIONS,
@@ -192,4 +232,5 @@ const es_store es_postgres_store = {
     .list = esi_pq_list,
     .migrate = esi_pq_connection_migrate,
     .list_due = esi_pq_list_due,
+    .esi_extension = &postgres_extension,
 };

@@ -12,8 +12,8 @@ static const char sql_extras_table[] =
 static const char sql_extras_index[] =
     "CREATE INDEX engset_extras_due ON engset_extras (service, shard, due_ms, key) WHERE due_ms > 0;\n";
 
-/* As engset_write. A time below 0 leaves the extra as it is. A restore may have undone the migration; the fence and
- * the version are checked before that, since they tell the service so. */
+/* As engset_write. A time below 0 leaves the extra as it is, and NULL the state. A restore may have undone the
+ * migration; the fence and the version are checked before that, since they tell the service so. */
 static const char sql_write_procedure[] =
     "CREATE PROCEDURE engset_write_2(name text, shards int8[], fences int8[], keys bytea[],\n"
     "  versions int8[], states bytea[], next_versions int8[], times int8[], extras bytea[],\n"
@@ -40,7 +40,7 @@ static const char sql_write_procedure[] =
     "        ELSIF next_versions[i] = 0 THEN\n"
     "          DELETE FROM engset_rows WHERE service = name AND key = keys[i] AND version = versions[i];\n"
     "        ELSE\n"
-    "          UPDATE engset_rows SET version = next_versions[i], state = states[i]\n"
+    "          UPDATE engset_rows SET version = next_versions[i], state = coalesce(states[i], state)\n"
     "            WHERE service = name AND key = keys[i] AND version = versions[i];\n"
     "        END IF;\n"
     "        IF NOT FOUND THEN\n"
@@ -103,6 +103,18 @@ static const char sql_write_procedure[] =
     "      WHERE proname = 'engset_write_2' AND pronamespace = home)) THEN\n"                             \
     "  RAISE insufficient_privilege USING MESSAGE = 'permission denied';\n"                               \
     "END IF;\n" SQL_BE_DURABLE "END $migrate$"
+
+/* The procedure of Engset 0.4.0 needs each state. This amends it, if the role may, and returns whether it takes NULL. */
+#define SQL_WRITE_2_WITH(text) \
+    " FROM pg_proc WHERE oid = to_regproc('engset_write_2') AND strpos(prosrc, '" text "') > 0"
+static const char sql_allow_omitted_states[] =
+    SQL_BEGIN "DO $$ DECLARE old text; BEGIN PERFORM pg_advisory_xact_lock(" SQL_SCHEMA_LOCK ");"
+              " FOR old IN SELECT pg_get_functiondef(oid)" SQL_WRITE_2_WITH(
+                  "state = states[i]") " LOOP"
+                                       " EXECUTE replace(old, 'state = states[i]', 'state = "
+                                       "coalesce(states[i], state)'); END LOOP;"
+                                       " EXCEPTION WHEN OTHERS THEN NULL; END $$;"
+                                       "SELECT" SQL_WRITE_2_WITH("state = coalesce(states[i], state)");
 
 static const char sql_write_2[] =
     SQL_CALL("engset_write_2") ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[],"

@@ -11,6 +11,7 @@
 #include <sys/param.h>
 #include <engset/memory.h>
 #include <engset/stream.h>
+#include "base/fnv.h"
 #include "stores/postgres_format_2.h"
 #include "stores/postgres_hosts.h"
 
@@ -112,6 +113,9 @@ static es_err open_session(struct esi_pq_connection *c, int64_t deadline_ns, boo
     snprintf(c->location, sizeof c->location, "the schema \"%s\" of the database \"%s\" at %s:%s",
              column_text(c, HELLO_SCHEMA), column_text(c, HELLO_DATABASE), PQhost(connection),
              PQport(connection));
+    const char *schema = column_text(c, HELLO_SCHEMA);
+    const uint64_t hash = esi_fnv_add(esi_fnv(c->server, strlen(c->server) + 1), schema, strlen(schema));
+    c->timeline = (int64_t)(hash % INT64_MAX) + 1;
     const bool is_pooled = column_number(c, HELLO_PID) != PQbackendPID(connection);
     return esi_pq_run(&c->session, is_pooled ? sql_cancel_abandoned : sql_own_session, NULL, 0, deadline_ns);
 }

@@ -9,8 +9,9 @@ struct esi_pq_connection {
     bool is_english;     /* the server's messages are */
     bool is_migrated;    /* the service was, at the open or the last load */
     const char *address; /* only for es_store_check_id() */
-    int64_t id;
-    char server[128]; /* SQL_SERVER at the open */
+    int64_t id, timeline;
+    bool has_checked_procedure, may_omit_states; /* sql_allow_omitted_states has run; its result */
+    char server[128];                            /* SQL_SERVER at the open */
     char location[160];
     char *service_hex; /* it follows `service` */
     char service[];

@@ -5,6 +5,7 @@
 #include "stores/postgres_read.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 #include <engset/memory.h>
 #include <engset/stream.h>
@@ -211,5 +212,53 @@ es_err esi_pq_list_due(void *connection, int32_t shard, const es_store_due *afte
     for (size_t i = 0; error == ES_OK && i < *count; i++)
         due[i] = (es_store_due){.due_ms = esi_pq_number(esi_pq_field(c, i, PAGE_NUMBER), 0),
                                 .key = esi_pq_field(c, i, PAGE_KEY)};
+    return error;
+}
+
+/* ---- the extension ---- */
+
+#define SQL_MARK_ROW  " WHERE service = " SQL_NAME " AND shard = %lld"
+#define SQL_READ_MARK SQL_SELECT "(SELECT fence FROM engset_fences" SQL_MARK_ROW ")" SQL_FETCH
+#define SQL_SWAP_MARK                                                                                    \
+    "/* engset */ " SQL_BEGIN "INSERT INTO engset_fences VALUES (" SQL_NAME                              \
+    ", %lld, 0) ON CONFLICT DO NOTHING;"                                                                 \
+    "UPDATE engset_fences SET fence = %lld" SQL_MARK_ROW " AND fence = %lld;"                            \
+    "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = " \
+    "'off';" SQL_READ_MARK
+
+es_err esi_pq_swap_mark(void *connection, struct esi_store_mark *mark, int64_t deadline_ns)
+{
+    struct esi_pq_connection *c = connection;
+    const char *name = c->service_hex;
+    const long long slot = mark->slot;
+    es_err error;
+    if (mark->desired == mark->expected)
+        error = esi_pq_run_formatted(c, deadline_ns, SQL_BEGIN SQL_READ_MARK, name, name, slot);
+    else
+        error = esi_pq_run_formatted(c, deadline_ns, SQL_SWAP_MARK, name, slot, (long long)mark->desired,
+                                     name, slot, (long long)mark->expected, name, name, slot);
+    if (error != ES_OK)
+        return error;
+    mark->value = esi_pq_number(esi_pq_field(c, 0, SOURCE_COLUMNS), 0);
+    return result_check_source(c);
+}
+
+es_err esi_pq_next_busy_service(void *connection, char *name, size_t size, int64_t deadline_ns)
+{
+    struct esi_pq_connection *c = connection;
+    char *after = key_to_hex(es_bytes(name, strlen(name)));
+    name[0] = '\0';
+    es_err error =
+        esi_pq_run(&c->session, "SELECT WHERE has_table_privilege(to_regclass('engset_extras'), 'SELECT')",
+                   NULL, 0, deadline_ns);
+    if (error == ES_OK && PQntuples(c->session.result) > 0)
+        error = esi_pq_run_formatted(
+            c, deadline_ns,
+            SQL_BEGIN "SELECT service FROM engset_extras WHERE due_ms > 0 AND service > " SQL_NAME
+                      " ORDER BY service LIMIT 1",
+            after);
+    if (error == ES_OK && PQntuples(c->session.result) > 0)
+        snprintf(name, size, "%s", PQgetvalue(c->session.result, 0, 0));
+    es_free(after);
     return error;
 }

@@ -215,6 +215,43 @@ static es_err sqlite_list_due(void *connection, int32_t shard, const es_store_du
     return connection_result(c, code);
 }
 
+static int64_t sqlite_timeline(const void *connection)
+{
+    const struct esi_sqlite *c = connection;
+    return c->file.timeline;
+}
+
+static es_err sqlite_swap_mark(void *connection, struct esi_store_mark *mark, int64_t deadline_ns)
+{
+    struct esi_sqlite *c = connection;
+    int code;
+    connection_take_turn(c);
+    connection_begin_call(c, deadline_ns);
+    ES_BLOCKING {
+        code = esi_sqlite_swap_mark(c, mark);
+    }
+    es_mutex_unlock(c->file.turn);
+    return connection_result(c, code);
+}
+
+static es_err sqlite_next_busy_service(void *connection, char *name, size_t size, int64_t deadline_ns)
+{
+    struct esi_sqlite *c = connection;
+    int code;
+    connection_begin_call(c, deadline_ns);
+    ES_BLOCKING {
+        code = esi_sqlite_next_busy_service(c, name, size);
+    }
+    return connection_result(c, code);
+}
+
+static const struct esi_store_extension sqlite_extension = {
+    .store = &es_sqlite_store,
+    .timeline = sqlite_timeline,
+    .swap_mark = sqlite_swap_mark,
+    .next_busy_service = sqlite_next_busy_service,
+};
+
 const es_store es_sqlite_store = {
     .connections = 1,
     .open = sqlite_open,
@@ -225,4 +262,5 @@ const es_store es_sqlite_store = {
     .list = sqlite_list,
     .migrate = sqlite_migrate,
     .list_due = sqlite_list_due,
+    .esi_extension = &sqlite_extension,
 };

@@ -193,6 +193,19 @@ int esi_sqlite_raise(struct esi_sqlite *c, const int32_t *shards, size_t count, 
     return code == SQLITE_OK ? esi_sqlite_commit(c) : code;
 }
 
+int esi_sqlite_swap_mark(struct esi_sqlite *c, struct esi_store_mark *mark)
+{
+    const bool writes = mark->desired != mark->expected;
+    int code = database_begin(c, writes ? "BEGIN IMMEDIATE" : "BEGIN");
+    if (code == SQLITE_OK)
+        code = database_ask(c, FENCE, mark->slot, &mark->value);
+    if (code == SQLITE_OK && writes && mark->value == mark->expected) {
+        sqlite3_bind_int64(c->statements[PUT_MARK], 3, mark->desired);
+        code = database_ask(c, PUT_MARK, mark->slot, &mark->value);
+    }
+    return code == SQLITE_OK ? esi_sqlite_commit(c) : code;
+}
+
 int esi_sqlite_migrate(struct esi_sqlite *c)
 {
     int64_t has_leftovers = 0, has_service = 0;
@@ -363,6 +376,24 @@ int esi_sqlite_list_due(struct esi_sqlite *c, int32_t shard, const es_store_due 
     return database_end_page(c, statement, code);
 }
 
+int esi_sqlite_next_busy_service(struct esi_sqlite *c, char *name, size_t size)
+{
+    int64_t has_extras = 0;
+    int code = database_ask_once(c, "SELECT 1 FROM engset_services WHERE shards < 0", &has_extras);
+    if (code == SQLITE_OK && has_extras)
+        code = database_prepare(c, STATEMENT_COUNT);
+    if (code != SQLITE_OK || !has_extras) {
+        name[0] = '\0';
+        return code;
+    }
+    sqlite3_stmt *statement = c->statements[NEXT_BUSY];
+    sqlite3_bind_text(statement, 2, name, -1, SQLITE_TRANSIENT);
+    code = sqlite3_step(statement);
+    const char *found = code == SQLITE_ROW ? (const char *)sqlite3_column_text(statement, 0) : NULL;
+    snprintf(name, size, "%s", found ? found : "");
+    return database_end_page(c, statement, code);
+}
+
 /* ---- writing ---- */
 
 static enum statement row_statement(int64_t version, int64_t next_version)
@@ -445,5 +476,3 @@ int esi_sqlite_write(struct esi_sqlite *c, es_store_row *rows, size_t count)
     }
     return code;
 }
-
-/* ---- the store ---- */

@@ -7,7 +7,7 @@
 #define STORES_SQLITE_DATABASE_H
 
 #include <sqlite3.h>
-#include <engset/store.h>
+#include "entity/store/extension.h"
 #include "stores/sqlite_file.h"
 
 enum { ESI_SQLITE_STATEMENTS_MAX = 20 };
@@ -40,6 +40,8 @@ int esi_sqlite_write(struct esi_sqlite *c, es_store_row *rows, size_t count);
 int esi_sqlite_commit(struct esi_sqlite *c);
 
 int esi_sqlite_raise(struct esi_sqlite *c, const int32_t *shards, size_t count, int64_t *fences);
+int esi_sqlite_swap_mark(struct esi_sqlite *c, struct esi_store_mark *mark);
+int esi_sqlite_next_busy_service(struct esi_sqlite *c, char *name, size_t size);
 int esi_sqlite_migrate(struct esi_sqlite *c);
 int esi_sqlite_load(struct esi_sqlite *c, es_store_row *rows, size_t count);
 int esi_sqlite_list(struct esi_sqlite *c, es_bin after, es_store_row *rows, size_t *count);

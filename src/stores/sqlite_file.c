@@ -78,6 +78,15 @@ static bool holders_have(const struct esi_sqlite_file *file)
     return false;
 }
 
+static void holders_add(struct esi_sqlite_file *file)
+{
+    for (const struct esi_sqlite_file *holder = holders; holder; holder = holder->next)
+        if (status_is_same(holder->database, file->database))
+            file->timeline = holder->timeline;
+    file->next = holders;
+    holders = file;
+}
+
 /* Each service locks one byte. `*code` is the errno of LOCK_FAILED. */
 static enum lock_result lock_try(struct esi_sqlite_file *file, int *code)
 {
@@ -86,8 +95,7 @@ static enum lock_result lock_try(struct esi_sqlite_file *file, int *code)
     pthread_mutex_lock(&holders_lock);
     *code = fcntl(file->lock_fd, F_OFD_SETLK, &lock) == 0 ? 0 : errno;
     if (*code == 0) {
-        file->next = holders;
-        holders = file;
+        holders_add(file);
         result = LOCK_TAKEN;
     } else if (*code == EAGAIN || *code == EACCES) {
         result = holders_have(file) ? LOCK_HELD_HERE : LOCK_HELD_ELSEWHERE;
@@ -173,6 +181,7 @@ es_err esi_sqlite_file_open(struct esi_sqlite_file *file, const char *path, cons
                        strerror(code));
     }
     file->lock_offset = (off_t)(text_hash(service) >> 2);
+    file->timeline = store_new_id();
     file->turn = &turns[text_hash(file->path) % TURN_COUNT];
     return lock_take(file, deadline_ns);
 }

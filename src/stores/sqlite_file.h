@@ -15,6 +15,7 @@ struct esi_sqlite_file {
     struct esi_sqlite_file *next; /* among those that have their lock */
     int lock_fd;
     off_t lock_offset;
+    int64_t timeline;          /* the same for the connections that have the file open together */
     es_mutex *turn;            /* the services of this OS process that write to the file take it */
     struct stat database, log; /* the files that SQLite has open */
     const char *address;       /* only for es_store_check_id() */

@@ -33,12 +33,14 @@ enum statement {
     DELETE,
     IS_ABSENT,
     MIGRATE,
+    PUT_MARK,
     FIRST_WITH_EXTRAS, /* from here on they can be prepared only when that table exists */
     HAS_LEFTOVERS = FIRST_WITH_EXTRAS,
     LOAD_EXTRA,
     PUT_EXTRA,
     DELETE_EXTRA,
     LIST_DUE,
+    NEXT_BUSY,
     STATEMENT_COUNT
 };
 
@@ -62,6 +64,10 @@ static const char *const statement_texts[STATEMENT_COUNT] = {
     [HAS_LEFTOVERS] =
         "SELECT 1 FROM engset_services JOIN engset_extras USING (service) WHERE service = ?1 AND shards > 0",
     [MIGRATE] = "UPDATE engset_services SET shards = -abs(shards) WHERE service = ?1 RETURNING 1",
+    [PUT_MARK] =
+        "INSERT INTO engset_fences VALUES (?1, ?2, ?3) ON CONFLICT DO UPDATE SET fence = ?3 RETURNING fence",
+    [NEXT_BUSY] = "SELECT service FROM engset_extras INDEXED BY engset_extras_due WHERE service > ?2 AND "
+                  "due_ms > 0 ORDER BY service",
     [LOAD_EXTRA] = "SELECT data FROM engset_extras WHERE service = ?1 AND key = ?2",
     [PUT_EXTRA] = "INSERT INTO engset_extras (service, key, shard, due_ms, data) VALUES (?1, ?2, ?3, ?4, ?5) "
                   "ON CONFLICT (service, key) DO UPDATE SET shard = ?3, due_ms = ?4, data = ?5",

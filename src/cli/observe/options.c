@@ -129,6 +129,10 @@ static const struct esi_option options[] = {
      "how long it waits (10s; with --wait 60s)", .min = 1, .max = HOUR_MS},
     {"--drop", "RECEIVER", OF(entities), text_read, AT(receiver),
      .help = "drops the oldest unsent message for {Service, Key}; `alarm` clears the alarm"},
+    {"--pending", NULL, OF(entities), esi_read_flag, AT(is_pending),
+     .help = "lists the entities that have an alarm or unsent messages"},
+    {"--resume", "SERVICE", OF(entities), text_read, AT(peer),
+     .help = "resumes delivery although that service's store is from another time"},
     {"--undo", NULL, OF(drain), esi_read_flag, AT(undoes), .help = "lets the node hold services again"},
     {"--timeout", "TIME", OF(drain), time_read, AT(target.timeout_ms),
      "how long it waits for the moves (60s)", .min = 1, .max = HOUR_MS},
@@ -171,6 +175,12 @@ static void combinations_check(const struct esi_observe_options *given)
                           given->is_by_function ? "excludes" : "needs");
     if (given->receiver && !given->operands[1])
         esi_syntax_refuse("--drop needs KEY, the entity that has posted the message");
+    if ((given->is_pending || given->peer) && given->operands[1])
+        esi_syntax_refuse("%s excludes KEY", given->peer ? "--resume" : "--pending");
+    if (given->is_pending && given->peer)
+        esi_syntax_refuse("--resume excludes --pending");
+    if (given->peer)
+        text_check(given->peer);
     if (given->receiver)
         text_check(given->receiver);
     if (given->subcommand != ESI_IS_loglevel)

@@ -17,8 +17,8 @@ struct esi_observe_options {
     struct esi_target_options target; /* `node` is NULL if there is no operand */
     struct esi_target_options peers;  /* for the peers of NODE, also if that is a pid; without `node` */
     char **operands;                  /* those after NODE; NULL ends them */
-    bool is_json, is_once, follows, has_actions, waits, undoes, is_all, is_by_function;
-    const char *sort, *level, *events, *format, *token_file, *pid_file, *receiver;
+    bool is_json, is_once, follows, has_actions, waits, undoes, is_all, is_by_function, is_pending;
+    const char *sort, *level, *events, *format, *token_file, *pid_file, *receiver, *peer;
     char skip[ESI_OPTION_LIST_BYTES]; /* the values of all --skip, with commas */
     int limit, messages, hz, http_port;
     int64_t duration_ms, interval_ms;

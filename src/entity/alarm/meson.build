@@ -1,1 +1,1 @@
-module_sources += files('alarms.c', 'courier.c')
+module_sources += files('alarms.c', 'scan.c')

@@ -4,7 +4,8 @@
  *
  * R1  A key has one process on a node (directory.h, I1). So no other one here has a second copy of its state.
  * R2  After each callback entity_settle() waits for the write, and then sends the replies. The process
- *     handles nothing meanwhile, so no reply can show a state that is not durable.
+ *     handles nothing meanwhile, so no reply can show a state that is not durable. Only consecutive requests of
+ *     outbox relays share a write, and all their replies wait for it.
  * R3  A write carries a fencing token, which a later holder raises before it loads the row (store/batch.c).
  *     So that holder sees each write that succeeds, also if the lease here had ended.
  * R4  Without a write, a reply leaves only if the lease still lasts after the callback. Otherwise a later
@@ -49,6 +50,9 @@ ES_ATOM(reply_note, "$entity_reply");
 /* 100,000 alarms at once must not leave as many processes behind. So an entity that no client has used stops soon. */
 enum { DEFAULT_IDLE_MS = 60000, UNUSED_IDLE_MS = 1000 };
 
+/* Limits of the requests that share a commit. */
+enum { GROUP_REQUESTS_MAX = 256, GROUP_MS = 20 };
+
 struct entity {
     struct esi_gen_kind kind; /* its own copy, through which the server's block leads here */
     struct esi_stored stored;
@@ -63,6 +67,10 @@ struct entity {
     uint64_t outer_from[3], tag[4];    /* what the callback gets for `from`: proc/call/deferred.h */
     struct esi_post post;              /* of the last callback, if that has not returned */
     es_queue replies;                  /* {From, Answer, IsRefusal} for other calls */
+
+    uint64_t stamp;        /* esi_entity_stamp(); 0: not yet known */
+    int group_size;        /* of the requests that wait for the next commit */
+    bool may_share_commit; /* the request in hand */
 
     struct esi_idler idler;
     int64_t idle_ms;
@@ -188,10 +196,12 @@ static void entity_leave_pending(struct esi_gen *gen)
         entity_abandon(gen, false);
     }
     gen->due = 0; /* a continuation would run after each attempt */
-    if (e->is_ringing)
+    if (e->is_ringing) {
         e->stored.extra->is_ringing = false;
-    else
+    } else {
+        es_drop(e->reply);
         e->reply = es_keep(ES_TUPLE(es_am_error, (const char *)cause));
+    }
     e->is_ringing = false;
 }
 
@@ -204,7 +214,7 @@ static bool entity_awaits_upgrade(const struct entity *e)
     return e->post.stamp && e->post.stamp != esi_entity_stamp();
 }
 
-/* Adds the receipt of a posted message, or the end of the alarm, to the commit of its callback. */
+/* Adds the number of a posted message, or the end of the alarm, to the commit of its callback. */
 static void entity_finish_stored_work(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
@@ -213,7 +223,7 @@ static void entity_finish_stored_work(struct esi_gen *gen)
     if (gen->has_met_unknown && entity_awaits_upgrade(e))
         entity_leave_pending(gen);
     else if (!e->is_ringing)
-        esi_receipt_set(esi_stored_extra(&e->stored), sender, es_tuple_get(e->post.kept, 1));
+        esi_dedup_set(esi_stored_extra(&e->stored), sender, es_tuple_get(e->post.kept, 1));
     else if (e->stored.extra->is_ringing)
         esi_extra_set_alarm(e->stored.extra, 0);
 }
@@ -231,6 +241,9 @@ static void entity_settle(struct esi_gen *gen)
     const bool has_signalled = entity_has_signalled();
     const enum esi_save outcome = esi_stored_save(&e->stored, esi_gen_state(gen), deadline_ns);
     entity_set_signalled(has_signalled);
+    e->stored.is_bound_to_timeline = false;
+    e->may_share_commit = false;
+    e->group_size = 0;
     switch (outcome) {
     case ESI_SAVE_WRITTEN: /* R3: it needs no check of the lease */
         break;
@@ -247,6 +260,23 @@ static void entity_settle(struct esi_gen *gen)
     entity_send_replies(e);
     if (e->stored.deletion == ESI_ROW_DELETED && gen->phase != ESI_GEN_ENDING)
         entity_stop(gen, ES_T(deleted));
+}
+
+/* Settles, or leaves that to entity_serve_group(). A continuation runs only after the commit. */
+static void entity_finish_request(struct esi_gen *gen)
+{
+    struct entity *e = entity_of(gen);
+    if (!e->may_share_commit || gen->due || e->stored.deletion != ESI_ROW_STAYS) {
+        entity_settle(gen);
+        return;
+    }
+    if (!es_is_none(e->stored.sender))
+        entity_finish_stored_work(gen);
+    es_queue_push(&e->replies, ES_TUPLE(e->from, e->reply, es_am_false));
+    es_drop(e->reply);
+    e->from = e->reply = es_none();
+    e->request.reference = 0;
+    e->group_size++;
 }
 
 static void entity_forget(struct esi_gen *gen)
@@ -334,7 +364,7 @@ static void entity_dispatch(struct esi_gen *gen, es_term message)
         esi_server_kind.handle(gen, message);
     }
     gen->due &= (uint8_t)~ESI_DUE_LATER;
-    entity_settle(gen);
+    entity_finish_request(gen);
     entity_run_due(gen);
 }
 
@@ -343,15 +373,20 @@ static bool message_is_internal(es_term message)
     return es_tuple_size(message) == 3 && es_tuple_get(message, 0).w == esi_entity_internal_label().w;
 }
 
-/* A receipt is committed with what .cast does, or not at all. */
+/* A deduplication record is committed with what .cast does, or not at all. */
 static void entity_serve_internal(struct esi_gen *gen, es_term message)
 {
     struct entity *e = entity_of(gen);
     es_drop(e->post.kept);
     e->from = es_tuple_get(message, 1);
+    if (esi_stored_follow_timeline(&e->stored) != ES_OK)
+        entity_abandon(gen, true);
+    if (!e->stamp)
+        e->stamp = esi_entity_stamp();
+    e->may_share_commit = esi_internal_may_share_commit(es_tuple_get(message, 2), e->stamp);
     e->reply = esi_internal_handle(&e->stored, es_tuple_get(message, 2), &e->post);
     if (es_is_none(e->post.kept)) {
-        entity_settle(gen);
+        entity_finish_request(gen);
         return;
     }
     e->stored.sender = es_tuple_get(e->post.kept, 0);
@@ -392,6 +427,32 @@ static bool entity_take_request(struct esi_gen *gen, const struct esi_request_fi
         entity_dispatch(gen, block->term);
     }
     return true;
+}
+
+static bool group_accepts(es_term message, void *block)
+{
+    const struct esi_gen *gen = block;
+    const struct entity *e = entity_of(gen);
+    const es_term request = es_tuple_get(message, 2);
+    if (!message_is_internal(message) || !esi_internal_may_share_commit(request, e->stamp))
+        return false;
+    return gen->phase != ESI_GEN_NEW || !esi_internal_needs_callback(&e->stored, request);
+}
+
+/* Adds the requests that wait to the group that the last one has begun, and commits. */
+static void entity_serve_group(struct esi_gen *gen)
+{
+    const struct entity *e = entity_of(gen);
+    if (e->group_size == 0)
+        return;
+    const struct esi_request_filter filter = {group_accepts, gen};
+    const uint64_t deadline_ns = esi_deadline_in_ms(GROUP_MS);
+    bool has_more = true;
+    while (has_more && e->group_size > 0 && e->group_size < GROUP_REQUESTS_MAX &&
+           esi_clock_now_ns() < deadline_ns)
+        has_more = entity_take_request(gen, &filter);
+    if (e->group_size > 0)
+        entity_settle(gen);
 }
 
 /* ---- the alarm ---- */
@@ -443,6 +504,7 @@ static void entity_on_wake(struct esi_gen *gen)
     } else {
         e->has_just_rung = false;
         entity_take_request(gen, NULL);
+        entity_serve_group(gen);
     }
 }
 
@@ -631,6 +693,7 @@ static void entity_commit(struct esi_gen *gen, struct esi_move *move)
     if (stored->type && (!is_same_version || move->route->step_count > 0 ||
                          !esi_transient_is_same_type(stored->type, *to->layout)))
         entity_stop(gen, ES_T(es_am_upgrade));
+    entity_of(gen)->stamp = 0;
     esi_server_kind.commit(gen, move);
     if (!is_same_version)
         entity_stop(gen, ES_T(es_am_upgrade));
@@ -729,7 +792,7 @@ static bool start_accepts(es_term message, void *entity)
     return !e->needs_init;
 }
 
-/* The outbox and the receipts of a deleted entity still need its process. But init might write a row, and so bring
+/* The outbox and the records of a deleted entity still need its process. But init might write a row, and so bring
  * the entity back. The next process takes the other requests. The call that has started it may have been withdrawn
  * during the load. */
 static void entity_serve_without_init(struct esi_gen *gen)
@@ -737,7 +800,7 @@ static void entity_serve_without_init(struct esi_gen *gen)
     struct entity *e = entity_of(gen);
     const struct esi_request_filter filter = {start_accepts, e};
     while (entity_take_request(gen, &filter))
-        continue;
+        entity_serve_group(gen);
     if (e->has_served || (entity_is_absent(e) && !e->needs_init))
         entity_stop(gen, ES_T(es_am_idle));
 }

@@ -3,7 +3,6 @@
 #include <engset/external.h>
 #include <string.h>
 #include "entity/server/entity.h"
-#include "entity/server/internal.h"
 #include "entity/server/migration.h"
 #include "entity/server/stamp.h"
 
@@ -58,7 +57,7 @@ static es_err receiver_check(es_term to)
     const es_entities_spec *spec = service ? service->spec : NULL;
     if (!spec || !spec->stored_version)
         return es_fail(ES_EINVAL, "es_entity_post(): \"%.*s\" %s", (int)name.size, (const char *)name.data,
-                       spec ? "has no .stored_version, and so can keep no receipt"
+                       spec ? "has no .stored_version, and so cannot recognize a duplicate"
                             : "is no service of entities on this node: start its ES_ENTITIES() first");
     return esi_entity_key_encode(es_tuple_get(to, 2), key) < 0 ? ES_EINVAL : ES_OK;
 }
@@ -75,7 +74,6 @@ es_err esi_entity_post(es_term to, es_term message)
     if (error != ES_OK)
         return error;
     const es_term encoded = es_term_to_binary(message, 0);
-    const es_term number = esi_internal_next_number(stored);
     es_bin bytes = {0};
     es_get_bin(encoded, &bytes);
     const uint64_t stamp = htobe64(esi_entity_stamp());
@@ -83,11 +81,15 @@ es_err esi_entity_post(es_term to, es_term message)
     memcpy(stamped, bytes.data, bytes.size);
     memcpy(stamped + bytes.size, &stamp, ESI_STAMP_BYTES);
     const es_term receiver = es_lend(ES_TUPLE(es_tuple_get(to, 1), es_tuple_get(to, 2)));
-    const bool is_reply = !es_is_none(stored->sender) && es_equal(receiver, stored->sender);
-    error = esi_outbox_add(esi_stored_extra(stored), receiver, number,
-                           es_bytes(stamped, bytes.size + ESI_STAMP_BYTES), is_reply, es_wall_ms());
+    const struct esi_outbox_post post = {
+        .receiver = receiver,
+        .message = es_bytes(stamped, bytes.size + ESI_STAMP_BYTES),
+        .run = stored->run,
+        .count = ++stored->service->number_count, /* a run does not outlast the service's record */
+        .is_reply = !es_is_none(stored->sender) && es_equal(receiver, stored->sender),
+    };
+    error = esi_outbox_add(esi_stored_extra(stored), post, es_wall_ms());
     es_free(stamped);
-    es_drop(number);
     es_drop(encoded);
     return error;
 }

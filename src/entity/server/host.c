@@ -21,7 +21,7 @@
 #include "term/atom.h"
 #include "term/compare.h"
 
-ES_ATOMS(not_done, moved, hello, leave, reload, format, locate, located);
+ES_ATOMS(not_done, moved, hello, leave, reload, format, locate, located, mark);
 
 enum { STOP_STEP_MS = 1000 };
 
@@ -115,6 +115,13 @@ static void host_answer_leaver(struct host *h)
     h->notices = NULL;
 }
 
+static void host_forward_to_writer(const struct host *h, es_term from, es_term request)
+{
+    const es_pid writer = esi_writer_of(h->service, 0);
+    if (es_pid_is_none(writer) || es_send(writer, ES_TUPLE(es_am_gen_call, from, request)) != ES_OK)
+        es_reply_to(from, ES_TUPLE(not_done, "no node with a connection to it is known"));
+}
+
 static void host_on_call(struct host *h, es_term from, es_term request)
 {
     es_pid caller, pid;
@@ -122,6 +129,8 @@ static void host_on_call(struct host *h, es_term from, es_term request)
         return;
     if (esi_route_is_relayed(request) || esi_listing_is_call(request)) {
         esi_relays_start(&h->relays, from, request);
+    } else if (es_is(es_tuple_get(request, 0), mark)) {
+        host_forward_to_writer(h, from, request);
     } else if (es_is(request, format)) {
         es_reply_to(from, esi_writers_can_migrate(h->service) ? ESI_ENTITIES_FORMAT : 1);
     } else if (es_is(request, leave) && !caller.node) {
@@ -137,7 +146,7 @@ static void host_on_call(struct host *h, es_term from, es_term request)
         esi_route_note_stopped(h->directory, pid);
         es_reply_to(from, es_am_ok);
     } else {
-        es_reply_to(from, ES_TUPLE(not_done, "the request must be {call, Key, Request, Timeout}"));
+        es_reply_to(from, ES_TUPLE(not_done, ESI_UNKNOWN_HOST_CALL));
     }
 }
 

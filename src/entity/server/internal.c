@@ -1,8 +1,8 @@
-/* internal.c - answers the couriers, the process of the alarms, and the operator, for one entity.
+/* internal.c - replies to the relays, the process of the alarms, and the operator, for one entity.
  *
- * A token is a number of esi_internal_next_number(). A `close` voids the earlier tokens of its pair of entities. The
- * service remembers that in a fixed table, by a hash of the pair; a collision only makes a courier begin again. The
- * table need not be stored, since the end of the run voids all tokens. */
+ * A token is {Lease, Run, Count}. A `close` voids the earlier tokens of its pair of entities. The service remembers that
+ * in a fixed table, by a hash of the pair; a collision only makes a relay begin again. The table need not be stored,
+ * since the end of the run voids all tokens. */
 #include "entity/server/internal.h"
 
 #include <endian.h>
@@ -13,16 +13,9 @@
 #include "entity/server/migration.h"
 #include "entity/store/writer.h"
 
-ES_ATOMS(wake, fetch, deliver, stale, pending, drop, dropped, none);
+ES_ATOMS(wake, relay, discard, fetch, deliver, stale, pending, drop, dropped, none);
 ES_ATOM(open_tag, "open");
 ES_ATOM(close_tag, "close");
-
-/* One run is within one start of the service, so the counter need not outlast the record. */
-es_term esi_internal_next_number(const struct esi_stored *stored)
-{
-    const int64_t count = ++stored->service->number_count;
-    return es_keep(ES_TUPLE(stored->run, count));
-}
 
 /* ---- the receiver ---- */
 
@@ -48,11 +41,12 @@ static _Atomic(int64_t) *pair_last_close(const struct esi_stored *stored, es_ter
 
 static enum verdict delivery_check(const struct esi_stored *stored, const struct delivery *d)
 {
-    const es_term receipt = stored->extra ? esi_receipt_get(stored->extra, d->sender) : es_none();
+    const es_term recorded = stored->extra ? esi_dedup_get(stored->extra, d->sender) : es_none();
     int64_t count;
-    if (!es_is_none(receipt))
-        return es_compare(d->number, receipt) > 0 ? DELIVERY_IS_NEW : DELIVERY_IS_DUPLICATE;
-    if (!es_match(d->token, ES_TUPLE(stored->run, &count)) || count <= *pair_last_close(stored, d->sender))
+    if (!es_is_none(recorded))
+        return es_compare(d->number, recorded) > 0 ? DELIVERY_IS_NEW : DELIVERY_IS_DUPLICATE;
+    if (!es_match(d->token, ES_TUPLE(stored->number, stored->run, &count)) ||
+        count <= *pair_last_close(stored, d->sender))
         return DELIVERY_IS_STALE;
     return DELIVERY_IS_NEW;
 }
@@ -60,7 +54,28 @@ static enum verdict delivery_check(const struct esi_stored *stored, const struct
 bool esi_internal_needs_callback(const struct esi_stored *stored, es_term request)
 {
     struct delivery d;
+    es_match(request, ES_TUPLE(relay, ES_ANY, ES_ANY, &request));
     return delivery_parse(&d, request) && delivery_check(stored, &d) == DELIVERY_IS_NEW;
+}
+
+static uint64_t stamp_read(const uint8_t *bytes)
+{
+    uint64_t stamp;
+    memcpy(&stamp, bytes, ESI_STAMP_BYTES);
+    return be64toh(stamp);
+}
+
+bool esi_internal_may_share_commit(es_term request, uint64_t stamp)
+{
+    struct delivery d;
+    bool is_retry;
+    if (!es_match(request, ES_TUPLE(relay, ES_ANY, &is_retry, &request)))
+        return false;
+    if (!delivery_parse(&d, request))
+        return true;
+    if (is_retry || d.message.size < ESI_STAMP_BYTES)
+        return false;
+    return stamp_read(d.message.data + d.message.size - ESI_STAMP_BYTES) == stamp;
 }
 
 static es_term internal_refuse(const char *cause)
@@ -68,14 +83,17 @@ static es_term internal_refuse(const char *cause)
     return es_keep(ES_TUPLE(es_am_error, cause));
 }
 
-static es_term internal_open(const struct esi_stored *stored)
+/* `sender` is none for a relay of Engset 0.4.0. */
+static es_term internal_open(struct esi_stored *stored, es_term sender)
 {
     if (esi_migration_ensure(stored, "the receiver of es_entity_post()") != ES_OK)
         return internal_refuse(es_last_detail());
-    const es_term token = esi_internal_next_number(stored);
-    const es_term reply = es_keep(ES_TUPLE(es_am_ok, token));
-    es_drop(token);
-    return reply;
+    const int64_t count = ++stored->service->number_count;
+    const es_literal token = ES_TUPLE(stored->number, stored->run, count);
+    if (es_is_none(sender))
+        return es_keep(ES_TUPLE(es_am_ok, token));
+    const es_term recorded = esi_dedup_get(esi_stored_extra(stored), sender);
+    return es_keep(ES_TUPLE(es_am_ok, token, es_is_none(recorded) ? es_nil() : recorded));
 }
 
 static es_term internal_deliver(struct esi_stored *stored, const struct delivery *d, struct esi_post *post)
@@ -83,16 +101,18 @@ static es_term internal_deliver(struct esi_stored *stored, const struct delivery
     const enum verdict verdict = delivery_check(stored, d);
     if (verdict == DELIVERY_IS_STALE)
         return es_from_atom(stale);
-    if (verdict == DELIVERY_IS_DUPLICATE)
+    if (verdict == DELIVERY_IS_DUPLICATE) {
+        stored->extra->has_changed = true; /* only a commit shows that the store still has the record */
         return es_from_atom(es_am_ok);
+    }
     es_term message;
     const int64_t used = es_binary_to_term(d->message.data, d->message.size, ES_NEW_ATOMS, &message);
     if (used < 0)
         return internal_refuse("the message cannot be decoded");
     uint64_t stamp = 0;
     if (d->message.size - (size_t)used >= ESI_STAMP_BYTES)
-        memcpy(&stamp, d->message.data + used, ESI_STAMP_BYTES);
-    *post = (struct esi_post){es_keep(ES_TUPLE(d->sender, d->number, message)), be64toh(stamp)};
+        stamp = stamp_read(d->message.data + used);
+    *post = (struct esi_post){es_keep(ES_TUPLE(d->sender, d->number, message)), stamp};
     es_drop(message);
     return es_from_atom(es_am_ok);
 }
@@ -116,25 +136,38 @@ static es_term internal_close(struct esi_stored *stored, es_term sender, es_term
         continue;
     if (esi_migration_ensure(stored, "the receiver of es_entity_post()") != ES_OK)
         return internal_refuse(es_last_detail());
-    esi_receipt_close(esi_stored_extra(stored), sender, number);
+    esi_dedup_close(esi_stored_extra(stored), sender, number);
     return es_from_atom(es_am_ok);
 }
 
-es_term esi_internal_handle(struct esi_stored *stored, es_term request, struct esi_post *post)
+static es_term internal_discard(struct esi_stored *stored, es_term sender, es_term number)
+{
+    struct esi_extra *extra = esi_stored_extra(stored);
+    const es_term recorded = esi_dedup_get(extra, sender);
+    if (!es_is_none(recorded) && es_equal(recorded, number))
+        return internal_close(stored, sender, number);
+    extra->has_changed = true;
+    return es_from_atom(es_am_ok);
+}
+
+static es_term internal_dispatch(struct esi_stored *stored, es_term request, struct esi_post *post)
 {
     struct esi_outbox_report report;
     struct delivery delivery;
     es_term name, number;
-    post->kept = es_none();
-    if (!stored->type)
-        return internal_refuse("the entities of this service have no stored state");
-    if (es_is(request, wake))
-        return esi_outbox_due_receivers(esi_stored_extra(stored), es_wall_ms());
+    if (es_is(request, wake)) {
+        esi_stored_report(stored);
+        return es_nil();
+    }
     if (es_match(request,
-                 ES_TUPLE(fetch, &report.receiver, &report.applied, &report.closed, &report.is_first)))
+                 ES_TUPLE(fetch, &report.receiver, &report.acknowledged, &report.closed, &report.is_first)))
         return esi_outbox_next(esi_stored_extra(stored), report, es_wall_ms());
     if (es_is(request, open_tag))
-        return internal_open(stored);
+        return internal_open(stored, es_none());
+    if (es_match(request, ES_TUPLE(open_tag, &name)))
+        return internal_open(stored, name);
+    if (es_match(request, ES_TUPLE(discard, &name, &number)))
+        return internal_discard(stored, name, number);
     if (delivery_parse(&delivery, request))
         return internal_deliver(stored, &delivery, post);
     if (es_match(request, ES_TUPLE(close_tag, &name, &number)))
@@ -145,5 +178,22 @@ es_term esi_internal_handle(struct esi_stored *stored, es_term request, struct e
         return internal_drop_alarm(stored);
     if (es_match(request, ES_TUPLE(drop, &name)))
         return esi_outbox_drop(esi_stored_extra(stored), name, es_wall_ms());
-    return internal_refuse("this Engset does not know the request");
+    return internal_refuse(ESI_UNKNOWN_REQUEST);
+}
+
+es_term esi_internal_handle(struct esi_stored *stored, es_term request, struct esi_post *post)
+{
+    int64_t timeline;
+    post->kept = es_none();
+    if (!stored->type)
+        return internal_refuse("the entities of this service have no stored state");
+    if (!es_match(request, ES_TUPLE(relay, &timeline, ES_ANY, &request)))
+        return internal_dispatch(stored, request, post);
+    if (timeline && timeline != stored->timeline)
+        return internal_refuse("the store may have gone back in time during the delivery");
+    stored->is_bound_to_timeline = true;
+    const es_term content = internal_dispatch(stored, request, post);
+    const es_term reply = es_keep(ES_TUPLE(stored->timeline, content));
+    es_drop(content);
+    return reply;
 }

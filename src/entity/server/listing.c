@@ -30,9 +30,6 @@ enum {
 _Static_assert((int)ESI_LISTING_ROWS_MAX <= (int)ESI_STORE_BATCH_ROWS_MAX, "a writer refuses a larger page");
 _Static_assert(sizeof((es_listing *)0)->esi_position == ESI_KEY_BYTES_MAX, "the position is an encoded key");
 
-/* The answer of Engset 0.3.0 to a call that it does not know. */
-#define OLD_REFUSAL "the request must be {call, Key, Request, Timeout}"
-
 es_err esi_listing_find(const char *name, struct esi_listing *out)
 {
     struct esi_entities *service = esi_entities_find(es_bytes(name, strlen(name)));
@@ -83,7 +80,7 @@ static es_err fetch_ask(es_literal to, es_literal request, int64_t timeout_ms, e
                 error == ES_ETIMEOUT ? "its store has not answered in time" : es_strerror(error));
     else if (es_match(answer, ES_TUPLE(es_am_ok, &page)) && es_list_length(page) >= 0)
         *out = es_keep(page);
-    else if (es_match(answer, ES_TUPLE(not_done, OLD_REFUSAL)))
+    else if (es_match(answer, ES_TUPLE(not_done, ESI_UNKNOWN_HOST_CALL)))
         error =
             es_fail(ES_EPROTO, "the listed nodes that answer run an Engset that cannot list: upgrade one");
     else if (es_match(answer, ES_TUPLE(not_done, &text)))

@@ -18,12 +18,13 @@
 
 ES_ATOMS(not_done, unknown, moved, hello, whereis, refresh, internal, pending, drop, locate);
 
-enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250 };
+enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250, SEARCH_MS = 5000 };
 
 struct call {
     struct esi_entity_address to;
     es_term request; /* none: it asks for the entity's pid */
     uint64_t deadline_ns;
+    uint64_t search_deadline_ns; /* for finding the holder; 0: the same */
     bool is_relayed, is_internal;
 };
 
@@ -452,7 +453,7 @@ static es_err call_anywhere(const struct call *call, es_term *out)
         const int64_t left_ms = call_left_ms(call);
         const bool is_last = left_ms != ES_INFINITY && left_ms <= pause_ms;
         es_sleep(is_last ? left_ms : pause_ms);
-        if (is_last)
+        if (is_last || (call->search_deadline_ns && esi_clock_now_ns() >= call->search_deadline_ns))
             return address_fail(&call->to, ES_EBUSY,
                                 "no holder of its shard was reached in time: see `engset services`");
     }
@@ -484,8 +485,10 @@ static es_err route_call(es_term name, es_term label, es_term request, int64_t t
 
 es_err esi_route_call_internal(es_term entity, es_term request, int64_t timeout_ms, es_term *out)
 {
-    struct call call = {
-        .request = request, .deadline_ns = esi_deadline_in_ms(timeout_ms), .is_internal = true};
+    struct call call = {.request = request,
+                        .deadline_ns = esi_deadline_in_ms(timeout_ms),
+                        .search_deadline_ns = esi_deadline_in_ms(SEARCH_MS),
+                        .is_internal = true};
     const es_err error = address_parse(
         &call.to, es_lend(ES_TUPLE(es_am_via, es_tuple_get(entity, 0), es_tuple_get(entity, 1))));
     return error == ES_OK ? call_anywhere(&call, out) : error;

@@ -11,6 +11,7 @@
  *   {internal, Key, Request, Ms}    as `local`, for a call of internal.h
  *   {pending, Key, [], Ms}          as `call`, for these two calls of internal.h
  *   {drop, Key, Receiver, Ms}
+ *   {mark, ...}                     as in store/query.h
  *   format                          the highest format of a store that this node knows
  *   {stopped, Pid}                  ok; that host has answered each call that it has handled
  * and send it {send, Key, Message}. A Result is {ok, Reply}, {error, Reason}, {not_done, Text}, `timeout`, or, but
@@ -25,10 +26,14 @@
 
 #include "entity/server/directory.h"
 
+/* With this text the host of each version rejects a call that it does not know. */
+#define ESI_UNKNOWN_HOST_CALL "the request must be {call, Key, Request, Timeout}"
+
 /* Returns whether `call` is one of those with a Result. */
 bool esi_route_is_relayed(es_term call);
 
-/* Makes a call of internal.h to `entity`, which is {Service, Key}. Otherwise as es_try_call(). Process only. */
+/* Makes a call of internal.h to `entity`, which is {Service, Key}. It looks for the holder for at most 5 s.
+ * Otherwise as es_try_call(). Process only. */
 ES_CHECKED es_err esi_route_call_internal(es_term entity, es_term request, int64_t timeout_ms, es_term *out);
 
 /* Carries out one of the calls with a Result, and answers `from`. Process only. */

@@ -4,18 +4,20 @@
 #include <engset/stream.h>
 #include <sys/param.h>
 #include "base/assert.h"
+#include "behaviour/retry.h"
 #include "entity/key.h"
 #include "entity/row.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(not_done, locked);
+ES_ATOMS(not_done, locked, other_timeline, report);
 
-enum { LOCK_PATIENCE_MS = 30000, LOCK_PAUSE_MS = 100 };
+enum { LOCK_PATIENCE_MS = 30000, LOCK_PAUSE_MS = 100, LARGE_ROW_BYTES = 1024 };
 
 /* The writer answers within a bounded time. After ES_OK the caller owns `*answer`.
  *   ES_ETAKEN    not done, because of a lock
+ *   ES_EEXIST    not done, because the writer has another timeline
  *   ES_ETIMEOUT  the outcome is unknown
  *   others       not done */
 static es_err stored_ask_once(const struct esi_stored *stored, es_literal request, es_term *answer)
@@ -32,6 +34,8 @@ static es_err stored_ask_once(const struct esi_stored *stored, es_literal reques
             error = ES_EBUSY;
         else if (es_atom_equal(outcome, locked))
             error = ES_ETAKEN;
+        else if (es_atom_equal(outcome, other_timeline))
+            error = ES_EEXIST;
         es_fail(error, "%.*s", (int)text.size, (const char *)text.data);
     }
     if (error != ES_OK)
@@ -101,8 +105,12 @@ static es_err stored_load(struct esi_stored *stored, void *state, int32_t *versi
     stored->row = stored->row_version ? es_keep(es_tuple_get(answer, 2)) : es_none();
     es_get_int64(es_tuple_get(answer, 4), &stored->run);
     const es_bin extra = binary_bytes(es_tuple_get(answer, 3));
-    if (extra.size)
+    es_get_int64(es_tuple_get(answer, 5), &stored->timeline);
+    if (extra.size) {
+        stored->record = es_keep(es_tuple_get(answer, 3));
         error = esi_extra_decode(esi_stored_extra(stored), extra);
+        stored->is_in_backlog = esi_extra_due_ms(stored->extra) == ESI_ALWAYS_DUE;
+    }
     es_drop(answer);
     if (error == ES_OK && stored->row_version)
         error = esi_row_decode(stored->type, binary_bytes(stored->row), state, version, fields);
@@ -132,6 +140,50 @@ es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int3
     return error;
 }
 
+static bool binary_is_same(es_term known, es_term loaded)
+{
+    return es_is_none(known) ? binary_bytes(loaded).size == 0 : es_equal(known, loaded);
+}
+
+/* Equal versions prove nothing: two timelines count independently. */
+static es_err stored_verify(struct esi_stored *stored, uint64_t deadline_ns)
+{
+    es_term reply, row, record;
+    int64_t timeline;
+    es_err error = stored_ask(stored, ES_TUPLE(es_am_load, stored->shard, stored->number, stored->key),
+                              deadline_ns, &reply);
+    if (error != ES_OK)
+        return ES_EBUSY;
+    if (es_match(reply, ES_TUPLE(es_am_ok, stored->row_version, &row, &record, ES_ANY, &timeline)) &&
+        (!stored->row_version || es_equal(stored->row, row)) && binary_is_same(stored->record, record))
+        stored->timeline = timeline;
+    else
+        error = es_fail(ES_EBUSY, "the stored row has another version: the store has gone back in time");
+    es_drop(reply);
+    return error;
+}
+
+es_err esi_stored_follow_timeline(struct esi_stored *stored)
+{
+    if (!stored->timeline || stored->is_bound_to_timeline)
+        return ES_OK;
+    const bool is_current = stored->timeline == esi_writers_timeline(stored->service, stored->shard);
+    return is_current ? ES_OK : stored_verify(stored, ESI_NO_DEADLINE);
+}
+
+void esi_stored_report(struct esi_stored *stored)
+{
+    const es_pid alarms = {.id = stored->service->alarms};
+    const int64_t now_ms = es_wall_ms();
+    const struct esi_work work = esi_extra_work(esi_stored_extra(stored), now_ms);
+    const es_term receivers = esi_outbox_due_receivers(stored->extra, now_ms);
+    stored->is_in_backlog = work.wait_ms >= 0;
+    if (alarms.id)
+        ESI_RETRY(es_send(alarms, ES_TUPLE(report, stored->shard, stored->key, receivers, work.wait_ms,
+                                           work.alarm_ms, work.message_count, work.posted_ms)));
+    es_drop(receivers);
+}
+
 static bool stored_changes_extra(const struct esi_stored *stored)
 {
     return stored->deletion == ESI_ROW_TO_DELETE || (stored->extra && stored->extra->has_changed);
@@ -154,6 +206,16 @@ static bool stored_is_zeroed_row(const struct esi_stored *stored, es_term row)
     return is_same;
 }
 
+/* A large row keeps the format of its last record, so that a delivery does not write it once more. */
+static bool stored_may_keep_row(const struct esi_stored *stored, const void *state)
+{
+    if (!stored->extra || binary_bytes(stored->row).size < LARGE_ROW_BYTES)
+        return false;
+    if (es_is_none(stored->record) && stored_format(stored) == ESI_ROW_WITH_EXTRA)
+        return false;
+    return esi_snapshot_is_current(&stored->snapshot, stored->type, state);
+}
+
 /* Writes the next row, which the caller owns; none: there is to be no row. A missing row stands for the zeroed state.
  * An entity with an alarm has a row, so that it is listed, and that an older Engset refuses it. */
 static es_err stored_next_row(const struct esi_stored *stored, const void *state, es_term *row)
@@ -161,6 +223,10 @@ static es_err stored_next_row(const struct esi_stored *stored, const void *state
     *row = es_none();
     if (stored->deletion == ESI_ROW_TO_DELETE)
         return ES_OK;
+    if (stored_may_keep_row(stored, state)) {
+        *row = es_keep(stored->row);
+        return ES_OK;
+    }
     const es_err error = esi_row_encode_as(stored_format(stored), stored->type, state, stored->stored_version,
                                            binary_bytes(stored->row), row);
     if (error != ES_OK)
@@ -180,17 +246,43 @@ static es_err stored_ask_with_extra(struct esi_stored *stored, es_term row, uint
 {
     struct esi_extra *extra = esi_stored_extra(stored);
     const es_term data = esi_extra_encode(extra);
+    const bool is_same_row =
+        binary_bytes(row).size >= LARGE_ROW_BYTES && stored->row_version && es_equal(row, stored->row);
     es_err error = ES_OK;
     if (binary_bytes(data).size > ESI_ROW_BYTES_MAX)
-        error = es_fail(ES_ELIMIT, "its receipts would have more than %d bytes", ESI_ROW_BYTES_MAX);
+        error =
+            es_fail(ES_ELIMIT, "its deduplication records would have more than %d bytes", ESI_ROW_BYTES_MAX);
     else
-        error = stored_ask(stored,
-                           ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key,
-                                    stored->row_version, es_is_none(row) ? ES_T("") : ES_T(row),
-                                    ES_TUPLE(extra->has_changed, data, esi_extra_due_ms(extra), stored->run)),
-                           deadline_ns, answer);
+        error = stored_ask(
+            stored,
+            ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version,
+                     es_is_none(row) ? ES_T("") : ES_T(row), stored->timeline,
+                     ES_TUPLE(extra->has_changed, data, esi_extra_due_ms(extra), stored->run, is_same_row)),
+            deadline_ns, answer);
+    if (error == ES_OK && extra->has_changed) {
+        es_drop(stored->record);
+        stored->record = binary_bytes(data).size ? es_keep(data) : es_none();
+        if (stored->is_in_backlog || esi_extra_due_ms(extra) == ESI_ALWAYS_DUE)
+            esi_stored_report(stored);
+    }
     es_drop(data);
     return error;
+}
+
+/* No other entity depends on a row of a service that is not migrated. */
+static es_err stored_ask_to_write(struct esi_stored *stored, es_term row, uint64_t deadline_ns,
+                                  es_term *answer)
+{
+    if (stored_changes_extra(stored))
+        return stored_ask_with_extra(stored, row, deadline_ns, answer);
+    const es_literal plain =
+        ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version, row);
+    if (!stored->service->is_migrated)
+        return stored_ask(stored, plain, deadline_ns, answer);
+    return stored_ask(stored,
+                      ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version,
+                               row, stored->timeline),
+                      deadline_ns, answer);
 }
 
 /* Takes `row` and `answer`. */
@@ -222,13 +314,12 @@ static enum esi_save stored_write(struct esi_stored *stored, const void *state, 
         es_drop(row);
         return ESI_SAVE_UNCHANGED;
     }
-    if (stored_changes_extra(stored))
-        error = stored_ask_with_extra(stored, row, deadline_ns, &answer);
-    else
-        error = stored_ask(
-            stored,
-            ES_TUPLE(es_am_write, stored->shard, stored->number, stored->key, stored->row_version, row),
-            deadline_ns, &answer);
+    error = stored_ask_to_write(stored, row, deadline_ns, &answer);
+    if (error == ES_EEXIST && !stored->is_bound_to_timeline) {
+        error = stored_verify(stored, deadline_ns);
+        if (error == ES_OK)
+            error = stored_ask_to_write(stored, row, deadline_ns, &answer);
+    }
     if (error != ES_OK) {
         es_drop(row);
         return error == ES_ETIMEOUT ? ESI_SAVE_UNKNOWN : ESI_SAVE_REFUSED;

@@ -15,11 +15,15 @@ struct esi_stored {
     int32_t shard, stored_version;
 
     es_term key, row; /* binaries; none: there is no row */
+    es_term record;   /* the durable encoding of `extra`; none: there is none */
     int64_t row_version;
     struct esi_snapshot snapshot; /* of the durable state */
     struct esi_extra *extra;      /* NULL: the entity has had none */
     es_term sender;               /* of the posted message that .cast has now; none: there is no such */
     int64_t run;                  /* of the shard's fences, at the load: store/fences.h */
+    int64_t timeline;             /* on which `row` and `record` are known to be stored: store/writer.h */
+    bool is_bound_to_timeline;    /* the next save depends on a commit of another entity */
+    bool is_in_backlog;           /* outbox/backlog.h may have an entry for it */
     enum { ESI_ROW_STAYS, ESI_ROW_TO_DELETE, ESI_ROW_DELETED } deletion;
 };
 
@@ -33,6 +37,12 @@ uint64_t esi_stored_hash(const struct esi_stored *stored);
  * owns, and `*version` is its number; otherwise it is none. */
 ES_CHECKED es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version,
                                   es_term *fields);
+
+/* Moves to the writer's timeline, if that is another one. An error means that the store may have another state. */
+ES_CHECKED es_err esi_stored_follow_timeline(struct esi_stored *stored);
+
+/* Reports its pending work to alarm/alarms.h. A save does that by itself. */
+void esi_stored_report(struct esi_stored *stored);
 
 /* Would a save write anything? */
 bool esi_stored_differs(const struct esi_stored *stored, const void *state);

@@ -23,6 +23,7 @@
 #include "proc/process/table.h"
 #include "proc/schedule/schedule.h"
 
+ES_ATOMS(backlog);
 ES_ATOMS(tick, decide, status, drain, vacate, leave, kind, entities, nodes, voters, lease_ms, is_drained,
          shards, holders, held, unheld, unheld_ms, number, moves, failed_moves, problem, refresh);
 ES_ATOMS(knew_format_2, store, is_failing, loads, commits);
@@ -248,9 +249,13 @@ static es_term entities_describe_store(const struct entities *s)
         figures[access][2] = all[access].time_ns / NS_PER_US;
     }
     const int64_t *load = figures[ESI_STORE_LOAD], *commit = figures[ESI_STORE_COMMIT];
+    int64_t work[ESI_BACKLOG_GAUGES];
+    for (int i = 0; i < ESI_BACKLOG_GAUGES; i++)
+        work[i] = esi_writers_health(s->holding.record)->backlog[i];
     const bool fails = esi_writers_are_failing(s->holding.record, text, sizeof text);
     /* clang-format off */
     return es_keep(ES_MAP(is_failing, fails,
+                          backlog, ES_TUPLE(work[0], work[1], work[2], work[3]),
                           loads, ES_TUPLE(load[0], load[1], load[2]),
                           commits, ES_TUPLE(commit[0], commit[1], commit[2])));
     /* clang-format on */

@@ -27,6 +27,11 @@ struct esi_entities *esi_entities_find(es_bin name)
     return record_find_from(atomic_load(&records), name);
 }
 
+struct esi_entities *esi_entities_first(void)
+{
+    return atomic_load(&records);
+}
+
 static es_err record_name(const char *prefix, const char *name, const char *suffix, es_atom *out)
 {
     char text[256];
@@ -38,10 +43,12 @@ static es_err record_name(const char *prefix, const char *name, const char *suff
 static struct esi_entities *record_add(const struct esi_entities *head, es_bin name)
 {
     struct esi_entities *record =
-        esi_alloc_zeroed(1, sizeof *record + (size_t)head->shard_count * sizeof *record->shards);
+        esi_alloc_zeroed(1, sizeof *record + (size_t)head->shard_count * sizeof *record->shards +
+                                ESI_CLOSE_SLOTS * sizeof *record->last_closes);
     if (!record)
         return NULL;
     memcpy(record, head, sizeof *head);
+    record->last_closes = (void *)&record->shards[head->shard_count];
     struct esi_entities *first = atomic_load(&records);
     do {
         struct esi_entities *found = record_find_from(first, name);

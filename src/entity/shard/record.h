@@ -7,7 +7,7 @@
 #include <engset/entity.h>
 #include "cluster/service/lease.h"
 
-enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8, ESI_CLOSE_SLOTS = 512 };
+enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8, ESI_CLOSE_SLOTS = 1 << 15 };
 
 /* The service's process alone writes it. */
 struct esi_shard_lease {
@@ -42,7 +42,10 @@ struct esi_entities {
     /* An entity has called es_sensitive(true) here. A row does not record that, so it counts for all rows. */
     _Atomic(bool) is_sensitive;
     struct esi_entities *next;
-    _Atomic(int64_t) number_count, last_closes[ESI_CLOSE_SLOTS]; /* of server/internal.c */
+    _Atomic(int64_t)
+        *last_closes; /* ESI_CLOSE_SLOTS of them, for server/internal.c; they follow the shards */
+    _Atomic(int64_t) number_count; /* of messages and tokens */
+    char start_of_line[56];
     /* The entities that run here. Each start writes it, so it has no cache line in common with what calls read. */
     _Atomic(int64_t) active;
     char rest_of_line[56];
@@ -51,6 +54,9 @@ struct esi_entities {
 
 /* Returns the record of the service `name`; NULL: it was never started on this node. Takes no lock. Any thread. */
 struct esi_entities *esi_entities_find(es_bin name);
+
+/* Returns the first record of the list through .next, or NULL. Any thread. */
+struct esi_entities *esi_entities_first(void);
 
 /* Finds or makes the record. ES_EINVAL: it has another number of shards. ES_ENOMEM, ES_ELIMIT. Process only. */
 ES_CHECKED es_err esi_entities_open(const char *name, int32_t shard_count, struct esi_entities **out);

@@ -7,9 +7,11 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "behaviour/retry.h"
+#include "entity/extra.h"
 #include "entity/key.h"
+#include "entity/store/extension.h"
 
-ES_ATOMS(not_done, unknown, locked, due);
+ES_ATOMS(not_done, unknown, locked, due, committing, other_timeline);
 
 /* A new row of a migrated service begins with its fence times this. So a key that was deleted never again has a version
  * that a former holder could still name in a write. */
@@ -23,7 +25,7 @@ struct request {
     es_store_row row;
     es_store_extra extra;
     int64_t lease;
-    int64_t run; /* that must still last at the write; 0: any */
+    int64_t run, timeline; /* that must still last at the write; 0: any */
     uint64_t hash;
     bool is_write, was_fenced;
     bool needs_format_2, is_deletion;
@@ -102,10 +104,14 @@ static bool request_parse(struct request *request, es_term call)
     if (es_match(call,
                  ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version, &row->state)))
         return true;
+    if (es_match(call, ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version,
+                                &row->state, &request->timeline)))
+        return true;
     request->needs_format_2 = true;
-    if (!es_match(call,
-                  ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version, &row->state,
-                           ES_TUPLE(&extra->has_changed, &extra->data, &extra->due_ms, &request->run))))
+    if (!es_match(call, ES_TUPLE(write_tag, &row->shard, &request->lease, &row->key, &row->version,
+                                 &row->state, &request->timeline,
+                                 ES_TUPLE(&extra->has_changed, &extra->data, &extra->due_ms, &request->run,
+                                          &extra->esi_is_same_state))))
         return false;
     request->is_deletion = row->state.size == 0;
     return true;
@@ -314,7 +320,11 @@ static void batch_announce_times(const struct esi_store_batch *batch, size_t cou
         return;
     for (size_t i = 0; i < count; i++) {
         const struct request *request = batch->selected[i];
-        if (request->extra.has_changed && request->extra.due_ms)
+        if (!request->extra.has_changed || !request->extra.due_ms)
+            continue;
+        if (request->extra.due_ms == ESI_ALWAYS_DUE)
+            ESI_RETRY(es_send(alarms, ES_TUPLE(committing, request->row.shard, request->row.key)));
+        else
             ESI_RETRY(es_send(alarms, ES_TUPLE(due, request->row.shard, request->extra.due_ms)));
     }
 }
@@ -370,7 +380,8 @@ static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connect
             const int64_t run = esi_fences_run(batch->fences, row->shard);
             if (request->extra.is_migrated != was_migrated)
                 batch->service->is_migrated = request->extra.is_migrated;
-            request_answer(batch, request, ES_TUPLE(es_am_ok, row->version, state, data, run));
+            request_answer(batch, request,
+                           ES_TUPLE(es_am_ok, row->version, state, data, run, connection.timeline));
         } else if (row->result == ES_OK) {
             request_answer(batch, request, ES_TUPLE(es_am_ok, row->version, state));
         } else if (row->result != ES_EFULL || i == 0) {
@@ -381,9 +392,22 @@ static es_err batch_load(struct esi_store_batch *batch, struct esi_store_connect
     return ES_OK;
 }
 
+/* What an entity has read on another timeline may be lost, and other entities depend on its commits. */
+static void batch_check_connection(struct esi_store_batch *batch, struct esi_store_connection connection)
+{
+    const bool has_extension = esi_store_extension_of(connection.store) != NULL;
+    for (struct request *request = batch->requests; request < batch->requests + batch->count; request++) {
+        if (!has_extension)
+            request->extra.esi_is_same_state = false;
+        if (request_waits(request) && request->timeline && request->timeline != connection.timeline)
+            request_answer(batch, request, ES_TUPLE(other_timeline, "the store may have gone back in time"));
+    }
+}
+
 es_err esi_store_batch_serve(struct esi_store_batch *batch, struct esi_store_connection connection,
                              char cause[ESI_STORE_TEXT_BYTES])
 {
+    batch_check_connection(batch, connection);
     for (;;) {
         es_err error = batch_update_fences(batch, connection, cause);
         if (error != ES_OK || batch->unanswered == 0)

@@ -94,6 +94,11 @@ void esi_fences_suspect(struct esi_fences *f)
     f->is_due = true;
 }
 
+int64_t esi_fences_store_id(const struct esi_fences *f)
+{
+    return *f->store_id;
+}
+
 int esi_fences_take_losses(struct esi_fences *f)
 {
     const int count = f->loss_count;

@@ -16,6 +16,7 @@ enum { ESI_STORE_BATCH_ROWS_MAX = 256, ESI_STORE_TIMEOUT_MS = 4000 };
 struct esi_store_connection {
     const es_store *store;
     void *handle;
+    int64_t timeline; /* writer.h */
 };
 
 struct esi_fences;
@@ -48,6 +49,9 @@ void esi_fences_suspect(struct esi_fences *f);
 
 /* Makes the checks that need a load, and then the raises. Errors are those of the store. */
 ES_CHECKED es_err esi_fences_update(struct esi_fences *f, struct esi_store_connection connection);
+
+/* Returns the id of identity.h. */
+int64_t esi_fences_store_id(const struct esi_fences *f);
 
 /* Returns the number of shards that were found to have gone back since the last call. */
 int esi_fences_take_losses(struct esi_fences *f);

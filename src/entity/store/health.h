@@ -13,10 +13,12 @@ enum { ESI_STORE_TEXT_BYTES = 256, ESI_HEALTH_KEYS = 3 };
 enum {
     ESI_REPEATED_MAX = 8,
     ESI_REPEATED_KEY_BYTES = 1100,
-    ESI_REPEATED_TEXT_BYTES = 2 * ESI_REPEATED_KEY_BYTES + 400
+    ESI_REPEATED_TEXT_BYTES = 2 * ESI_REPEATED_KEY_BYTES + 512
 };
 
 enum esi_store_access { ESI_STORE_LOAD, ESI_STORE_COMMIT, ESI_STORE_ACCESSES };
+
+enum { ESI_UNSENT_MESSAGES, ESI_MESSAGE_AGE_MS, ESI_DUE_ALARMS, ESI_ALARM_AGE_MS, ESI_BACKLOG_GAUGES };
 
 /* All zero at first, but for the lock. */
 struct esi_store_health {
@@ -24,6 +26,7 @@ struct esi_store_health {
     struct esi_store_figures {
         _Atomic(int64_t) count, failures, time_ns; /* of the requests of entities; relaxed: only counted */
     } figures[ESI_STORE_ACCESSES];
+    _Atomic(int64_t) backlog[ESI_BACKLOG_GAUGES]; /* of outbox/backlog.h */
     struct esi_store_streak {
         _Atomic(int64_t)
             last_ns; /* of its last failure; 0: there is no streak. Read without the lock, as a hint */

@@ -1,4 +1,4 @@
-/* query.c - migrates a service's store, and reads its keys and the times of its alarms in pages. */
+/* query.c - migrates a service's store, reads its keys and its pending work in pages, and swaps its marks. */
 #include "entity/store/query.h"
 
 #include <engset/build.h>
@@ -7,8 +7,9 @@
 #include <stdatomic.h>
 #include "behaviour/retry.h"
 #include "entity/key.h"
+#include "entity/store/extension.h"
 
-ES_ATOMS(migrate, list, due, damaged, not_done, not_migrated, probe);
+ES_ATOMS(migrate, list, due, damaged, not_done, not_migrated, probe, pending, mark, orphans);
 
 struct query {
     struct esi_entities *service;
@@ -19,7 +20,10 @@ struct query {
 
 bool esi_store_is_query(es_term call)
 {
-    return es_is(call, migrate) || es_is(es_tuple_get(call, 0), list) || es_is(es_tuple_get(call, 0), due);
+    const es_term tag = es_tuple_get(call, 0);
+    if (es_is_atom(call))
+        return es_is(call, migrate) || es_is(call, orphans);
+    return es_is(tag, list) || es_is(tag, due) || es_is(tag, pending) || es_is(tag, mark);
 }
 
 static es_err query_answer(const struct query *q, es_literal answer)
@@ -114,6 +118,81 @@ static es_err query_due(const struct query *q, struct esi_fences *fences, int32_
     return query_answer_page(q, builder);
 }
 
+static es_err query_pending(const struct query *q, int32_t shard, const es_store_due *after)
+{
+    enum { PAGE_ROWS = 64 };
+    const int64_t deadline_ns = es_deadline_in_ms(ESI_STORE_TIMEOUT_MS);
+    es_store_due found[PAGE_ROWS] = {0};
+    es_store_row rows[PAGE_ROWS];
+    es_store_extra extras[PAGE_ROWS] = {0};
+    es_term keys[PAGE_ROWS];
+    size_t count = PAGE_ROWS;
+    es_err error = q->service->is_migrated ? ES_OK : esi_store_load_probe(q->service, q->connection);
+    if (error == ES_OK && !q->service->is_migrated)
+        return query_answer(q, ES_TUPLE(es_am_ok, es_nil()));
+    if (error == ES_OK)
+        error = q->connection.store->list_due(q->connection.handle, shard, after, found, &count, deadline_ns);
+    if (error != ES_OK)
+        return error;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = es_keep(found[i].key); /* the load invalidates that */
+        rows[i] = (es_store_row){.shard = shard, .extra = &extras[i]};
+        es_get_bin(keys[i], &rows[i].key);
+    }
+    if (count > 0)
+        error = q->connection.store->load(q->connection.handle, rows, count, deadline_ns);
+    if (error == ES_OK) {
+        es_builder *builder = es_builder_new();
+        es_build_list(builder);
+        for (size_t i = 0; i < count && rows[i].result != ES_EFULL; i++) {
+            const es_bin data = extras[i].data.size ? extras[i].data : es_bytes("", 0);
+            es_build(builder, ES_TUPLE(found[i].due_ms, keys[i],
+                                       rows[i].result == ES_OK ? ES_T(data) : ES_T(damaged)));
+        }
+        query_answer_page(q, builder);
+    }
+    for (size_t i = 0; i < count; i++)
+        es_drop(keys[i]);
+    return error;
+}
+
+/* The slot depends on the peer's id, so a peer that has moved to a new database starts a new chain. */
+static es_err query_mark(const struct query *q, int64_t own_id, uint64_t peer_id, struct esi_store_mark swap)
+{
+    enum { FIRST_SLOT = -3 };
+    const struct esi_store_extension *extension = esi_store_extension_of(q->connection.store);
+    if (!extension)
+        return query_answer(q, ES_T(es_am_undefined));
+    swap.slot = FIRST_SLOT - (int64_t)(peer_id >> 2);
+    const es_err error =
+        extension->swap_mark(q->connection.handle, &swap, es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
+    return error == ES_OK ? query_answer(q, ES_TUPLE(es_am_ok, own_id, q->connection.timeline, swap.value))
+                          : error;
+}
+
+static es_err query_orphans(const struct query *q)
+{
+    enum { NAME_BYTES = 256, SERVICES_MAX = 100 };
+    const struct esi_store_extension *extension = esi_store_extension_of(q->connection.store);
+    const int64_t deadline_ns = es_deadline_in_ms(ESI_STORE_TIMEOUT_MS);
+    char name[NAME_BYTES] = "";
+    for (int i = 0; extension && i < SERVICES_MAX; i++) {
+        const es_err error =
+            extension->next_busy_service(q->connection.handle, name, sizeof name, deadline_ns);
+        if (error != ES_OK)
+            return error;
+        if (!name[0])
+            break;
+        if (!esi_entities_find(es_bytes(name, strlen(name))))
+            es_log(ES_LOG_WARNING,
+                   "service %s: its database has alarms or unsent messages of the service %s, which this "
+                   "node does not "
+                   "run. If that was removed or renamed, run it again until they are done",
+                   es_atom_text(q->service->name), name);
+    }
+    return query_answer(q, ES_T(es_am_ok));
+}
+
 es_err esi_store_query_serve(struct esi_entities *service, struct esi_fences *fences,
                              struct esi_store_connection connection, es_term from, es_term call)
 {
@@ -122,6 +201,15 @@ es_err esi_store_query_serve(struct esi_entities *service, struct esi_fences *fe
     es_store_due after = {0};
     int32_t shard;
     int64_t lease;
+    uint64_t peer_id;
+    struct esi_store_mark swap = {0};
+    if (es_match(call, ES_TUPLE(mark, &peer_id, &swap.expected, &swap.desired)))
+        return query_mark(&q, esi_fences_store_id(fences), peer_id, swap);
+    if (es_is(call, orphans))
+        return query_orphans(&q);
+    if (es_match(call, ES_TUPLE(pending, &shard, &after.due_ms, &after.key)) && has_format_2 && shard >= 0 &&
+        shard < service->shard_count)
+        return query_pending(&q, shard, &after);
     if (es_is(call, migrate) && has_format_2)
         return query_migrate(&q);
     if (es_match(call, ES_TUPLE(list, &after.key, &q.count)) && q.count - 1 < ESI_STORE_BATCH_ROWS_MAX)

@@ -3,6 +3,9 @@
  *   migrate                               ok
  *   {list, After, Count}                  {ok, [{Key, Row}]}; Row is `damaged` or a binary. [] only at the end
  *   {due, Shard, Number, Ms, Key, Count}  {ok, [{Ms, Key}]}, those that follow Ms and Key; or `not_migrated`
+ *   {pending, Shard, Ms, Key}             {ok, [{Ms, Key, Extra}]}, likewise, for any shard. [] only at the end
+ *   {mark, PeerId, Expected, Desired}     {ok, StoreId, Timeline, Mark}: outbox/marks.h; or `undefined`
+ *   orphans                               ok; it logs the services that have work in the database, but do not run here
  *
  * Keys are encoded. Each may also get {not_done, Text} or {locked, Text}. Process only. */
 #ifndef ENTITY_STORE_QUERY_H

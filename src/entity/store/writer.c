@@ -17,14 +17,16 @@
 #include "base/uninterrupted.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "entity/key.h"
 #include "entity/store/batch.h"
+#include "entity/store/extension.h"
 #include "entity/store/identity.h"
 #include "entity/store/query.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(bad_service, not_done, locked, first_open, check, probe);
+ES_ATOMS(bad_service, not_done, locked, first_open, check, probe, due);
 
 enum {
     BACKOFF_MIN_MS = 25,
@@ -43,7 +45,8 @@ struct writers {
     struct esi_entities *service;
     _Atomic(int32_t) count;
     _Atomic(uint64_t) targets[ESI_WRITERS_MAX]; /* pids: of each writer, or of `refuser` */
-    _Atomic(int64_t) store_id;
+    _Atomic(int64_t) store_id, timelines[ESI_WRITERS_MAX];
+    _Atomic(uint64_t) address_hash; /* 0: the store has no extension */
     _Atomic(bool) can_migrate;
     _Atomic(unsigned) lacking;  /* a bit for each writer whose last open has failed, or that has made none */
     _Atomic(int64_t) probed_ns; /* when the last probe that has succeeded was begun; 0: never */
@@ -72,6 +75,7 @@ struct writer {
     bool must_warn_rest; /* it has lost a connection, and the other writers do not know */
     int32_t probe_shard; /* NO_PROBE, ANY_SHARD, or a shard that this node holds */
     void *connection;
+    int64_t timeline;
     struct esi_store_identity identity;
     struct esi_fences *fences;
     es_term query; /* {From, Call}, which waits for the end of the batch; none: none */
@@ -124,6 +128,24 @@ bool esi_writers_can_migrate(const struct esi_entities *service)
 {
     const struct writers *shared = service->writers;
     return shared && shared->can_migrate;
+}
+
+bool esi_writers_have_extension(const struct esi_entities *service)
+{
+    const struct writers *shared = service->writers;
+    return shared && shared->address_hash;
+}
+
+bool esi_writers_share_database(const struct esi_entities *a, const struct esi_entities *b)
+{
+    const struct writers *of_a = a->writers, *of_b = b->writers;
+    return of_a && of_b && of_a->address_hash && of_a->address_hash == of_b->address_hash;
+}
+
+int64_t esi_writers_timeline(const struct esi_entities *service, int32_t shard)
+{
+    const struct writers *shared = service->writers;
+    return shared->timelines[shard % shared->count];
 }
 
 struct esi_store_health *esi_writers_health(const struct esi_entities *service)
@@ -238,6 +260,24 @@ static void writer_close(struct writer *w)
     writer_destroy(w);
 }
 
+/* On another timeline, work that was done may be pending again. */
+static void writer_publish_timeline(struct writer *w)
+{
+    const struct esi_store_extension *extension = esi_store_extension_of(w->store);
+    const struct esi_entities *service = w->shared->service;
+    const es_pid alarms = {.id = service->alarms};
+    const int64_t before = w->timeline;
+    if (extension && w->shared->address_hash)
+        w->timeline = extension->timeline(w->connection);
+    else
+        w->timeline = -1 - (int64_t)(es_random() >> 8);
+    w->shared->timelines[w->index] = w->timeline;
+    if (!before || before == w->timeline || !alarms.id || !service->is_migrated)
+        return;
+    for (int32_t shard = w->index; shard < service->shard_count; shard += w->shared->count)
+        ESI_RETRY(es_send(alarms, ES_TUPLE(due, shard, 0)));
+}
+
 static es_err writer_try_open(struct writer *w)
 {
     const struct esi_entities *service = w->shared->service;
@@ -250,7 +290,9 @@ static es_err writer_try_open(struct writer *w)
             writer_destroy(w);
     }
     w->is_open = error == ES_OK;
-    if (!w->is_open)
+    if (w->is_open)
+        writer_publish_timeline(w);
+    else
         esi_store_cause(error, w->cause);
     writer_publish_open(w, error);
     return error;
@@ -355,7 +397,7 @@ static void writer_reconnect(struct writer *w, es_err error)
 
 static struct esi_store_connection writer_connection(const struct writer *w)
 {
-    return (struct esi_store_connection){w->store, w->connection};
+    return (struct esi_store_connection){w->store, w->connection, w->timeline};
 }
 
 /* A raise shows that the store takes writes. A node that holds no shard can only read. */
@@ -377,12 +419,26 @@ static es_err writer_probe(struct writer *w, int32_t shard)
     return error;
 }
 
-/* A query that fails, such as a migration without the right for it, is refused alone. The writer then connects again
- * at once, and its other requests do not notice. */
+static es_err writer_try_query(struct writer *w)
+{
+    return esi_store_query_serve(w->shared->service, w->fences, writer_connection(w),
+                                 es_tuple_get(w->query, 0), es_tuple_get(w->query, 1));
+}
+
+/* A query may be the first to find that the connection was lost, and then gets a new one. One that still fails, such as
+ * a migration without the privilege, is rejected alone. The writer then reconnects, and its other requests do not notice. */
 static es_err writer_serve_query(struct writer *w)
 {
-    const es_err error = esi_store_query_serve(w->shared->service, w->fences, writer_connection(w),
-                                               es_tuple_get(w->query, 0), es_tuple_get(w->query, 1));
+    const int64_t retry_until_ns = es_deadline_in_ms(RETRY_WITHIN_MS);
+    es_err error = writer_try_query(w);
+    if ((error == ES_EBUSY || error == ES_ECLOSED) && es_now_ns() < retry_until_ns) {
+        writer_close(w);
+        esi_fences_suspect(w->fences);
+        w->must_check = w->must_warn_rest = true;
+        error = writer_open(w);
+        if (error == ES_OK)
+            error = writer_try_query(w);
+    }
     if (error == ES_OK) {
         writer_drop_query(w);
         return ES_OK;
@@ -657,6 +713,8 @@ es_err esi_writers_start(struct esi_entities *service, const char *database, int
     if (!shared)
         return es_fail(ES_ENOMEM, "no memory for the writers");
     shared->can_migrate = store->migrate && store->list_due;
+    shared->address_hash =
+        esi_store_extension_of(store) ? esi_entity_key_hash(es_bytes(address, strlen(address))) | 1 : 0;
     service->is_migrated = false;
     error = writers_spawn(shared, store, pids);
     if (error == ES_OK)

@@ -6,7 +6,10 @@
  * I2  It does so again after a commit with an unknown outcome, and after a write that was refused for its fence.
  * I3  A load sees each write that was asked for before it, unless that write will never be committed.
  * I4  Each request is answered within a bounded time, also while the store is down.
- * I5  When one has lost its connection, all check that the store has not gone back in time: see fences.h. */
+ * I5  When one has lost its connection, all check that the store has not gone back in time: see fences.h.
+ *
+ * A connection has a *timeline*: a number for the history of commits that it sees. It changes whenever the store may
+ * have gone back in time. That of extension.h is positive. For other stores each connection gets a negative one. */
 #ifndef ENTITY_STORE_WRITER_H
 #define ENTITY_STORE_WRITER_H
 
@@ -36,6 +39,15 @@ bool esi_writers_probe(struct esi_entities *service);
 /* Returns whether the store can have format 2. Any thread. */
 bool esi_writers_can_migrate(const struct esi_entities *service);
 
+/* Returns whether the store has an extension.h. Any thread. */
+bool esi_writers_have_extension(const struct esi_entities *service);
+
+/* Returns whether both services have opened such a store at the same address on this node. Any thread. */
+bool esi_writers_share_database(const struct esi_entities *a, const struct esi_entities *b);
+
+/* Returns the timeline of the last connection for `shard`. Any thread. */
+int64_t esi_writers_timeline(const struct esi_entities *service, int32_t shard);
+
 /* NULL: no writer has been started. Any thread. */
 struct esi_store_health *esi_writers_health(const struct esi_entities *service);
 
@@ -44,10 +56,10 @@ struct esi_store_health *esi_writers_health(const struct esi_entities *service);
  *   {load, Shard, Number, Key}                 {ok, Version, Row} | {not_done, Text}; Version 0: there is no row
  *   {write, Shard, Number, Key, Version, Row}  ok | {not_done, Text} | {unknown, Text}; Version is the old one
  *
- * A store that has `migrate` answers a load with {ok, Version, Row, Extra, Run}: see es_store_extra and
- * esi_fences_run(). In a migrated service a write is answered with {ok, NewVersion}, and may end with
- * {HasChanged, Extra, DueMs, Run}. An empty Row then deletes the row. Unless Run is 0, the write is made only while
- * that run lasts. query.h has the other calls.
+ * A store that has `migrate` answers a load with {ok, Version, Row, Extra, Run, Timeline}: see es_store_extra and
+ * esi_fences_run(). A write may end with Timeline, and then with {HasChanged, Extra, DueMs, Run, IsSameRow}. In a
+ * migrated service it gets {ok, NewVersion}, and an empty Row deletes the row. Unless they are 0, the write is made only
+ * in that run and on that timeline; on another one it gets {other_timeline, Text}. query.h has the other calls.
  *
  * All may also get {locked, Text}: it was not done, because of another client's lock, and may be repeated.
  * Ask for each request: while the store is down, the pid is another. Any thread. */

@@ -68,6 +68,12 @@ static const struct figure service_figures[] = {
     {"service_commit_failures_total", "commit_failures", 1,
      "Commits that were refused, or have an unknown outcome."},
     {"service_commit_seconds_total", "commit_us", 1e6, "Time for which entities have waited for commits."},
+    {"service_unsent_messages", "unsent_messages", 1,
+     "Posted messages in the outboxes of this node's shards."},
+    {"service_oldest_message_seconds", "message_age_ms", 1e3, "Age of the oldest unsent message."},
+    {"service_due_alarms", "due_alarms", 1,
+     "Alarms that this node has found due, and that have not finished."},
+    {"service_oldest_alarm_seconds", "alarm_age_ms", 1e3, "Time by which the oldest due alarm is late."},
     {0},
 };
 

@@ -46,6 +46,10 @@ static void service_put_store(struct esi_query *q, const struct esi_service_repo
     esi_put_int(q, "commits", report->commits.count);
     esi_put_int(q, "commit_failures", report->commits.failures);
     esi_put_int(q, "commit_us", report->commits.time_us);
+    esi_put_int(q, "unsent_messages", report->unsent_messages);
+    esi_put_int(q, "message_age_ms", report->message_age_ms);
+    esi_put_int(q, "due_alarms", report->due_alarms);
+    esi_put_int(q, "alarm_age_ms", report->alarm_age_ms);
 }
 
 static const char *service_state(const struct esi_service_report *report)

@@ -123,10 +123,9 @@ SIMULATED_STORY(a_full_outbox_and_a_wrong_receiver_are_refused, "")
     EXPECT(!stored_of("payers", ES_T(1)).has_extra);
 
     struct esi_extra extra = {0};
-    for (int i = 0; i <= ESI_OUTBOX_MESSAGES_MAX; i++)
-        EXPECT_INT(esi_outbox_add(&extra, es_lend(ES_TUPLE("payees", 1)), es_lend(ES_T(i)), es_bytes("", 0),
-                                  false, 1),
-                   i < ESI_OUTBOX_MESSAGES_MAX ? ES_OK : ES_EFULL);
+    struct esi_outbox_post next = {.receiver = es_keep(ES_TUPLE("payees", 1)), .message = es_bytes("", 0)};
+    for (; next.count <= ESI_OUTBOX_MESSAGES_MAX; next.count++)
+        EXPECT_INT(esi_outbox_add(&extra, next, 1), next.count < ESI_OUTBOX_MESSAGES_MAX ? ES_OK : ES_EFULL);
 }
 
 enum { POSTS_THAT_FILL = 8 };

@@ -10,7 +10,7 @@
 #include "ending.h"
 
 ES_ATOMS(get, add, set_alarm, post, forget, crash, poison, gift, status, problem, pending, drop, tester, rang,
-         novelty, careless);
+         novelty, careless, nap, increment);
 ES_ATOM(alarm_tag, "alarm");
 
 enum { SHARDS = 2, SETTLE_MS = 3000 };
@@ -25,6 +25,7 @@ static struct {
     int64_t again_ms;   /* not 0: the alarm sets itself again, once */
     bool is_old;        /* it knows neither `novelty` nor the alarm */
     bool expires, is_poison_harmless;
+    int64_t init_ms, ring_ms; /* how long those callbacks take */
     int64_t rang_ms[8];
     es_pid called; /* the entity that has handled the latest call */
     char detail[ESI_DETAIL_BYTES];
@@ -54,6 +55,8 @@ ES_STRUCT(wallet, digits);
 static inline es_answer wallet_init(wallet *self, es_term key)
 {
     world.init_count++;
+    if (world.init_ms)
+        es_sleep(world.init_ms);
     if (es_is(key, gift) && self->digits == 0)
         self->digits = 7;
     if (es_is(key, forget))
@@ -73,6 +76,10 @@ static inline es_err wallet_do(wallet *self, es_term step)
     es_term to, message;
     if (es_match(step, ES_TUPLE(add, &number)))
         self->digits = digits_append(self->digits, number);
+    if (es_is(step, increment))
+        self->digits++;
+    if (es_match(step, ES_TUPLE(nap, &number)))
+        es_sleep(number);
     if (es_is(step, crash) || (es_is(step, poison) && !world.is_poison_harmless))
         es_exit(ES_TUPLE(es_am_shutdown, crash));
     if (es_match(step, ES_TUPLE(set_alarm, &number)))
@@ -111,6 +118,8 @@ static inline es_answer wallet_info(wallet *self, es_term message)
     if (world.is_old)
         return es_unknown(message);
     world.rang_ms[world.ring_count++ % 8] = es_wall_ms();
+    if (world.ring_ms)
+        es_sleep(world.ring_ms);
     self->digits = digits_append(self->digits, 9);
     if (world.crashing_rings > 0) {
         world.crashing_rings--;

@@ -9,8 +9,11 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'standby': ['history', 'Standby', []],
     'pooler': ['history', 'Pooler', ['all']],
     'auctions': ['auctions', 'Auctions', []],
+    'bank': ['bank', 'OneDatabase', []],
+    'two_databases': ['bank', 'TwoDatabases', []],
     'health': ['health', 'Health', []],
     'released': ['released', ['Released', 'Features'], ['long']],
+    'released_bank': ['released', 'ReleasedBank', ['long']],
   }
   if 'sqlite' in store_deps
     history_tests += {'page': ['page', 'Page', ['all']]}
@@ -18,6 +21,6 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
   foreach name, row : history_tests
     test('entity/history/' + name, find_program('test_' + row[0] + '.py'), args: [meson.project_build_root(), row[1]],
       depends: [engset_command, engset_node, engset_observe, engset_types, store_libraries],
-      suite: ['entity'] + row[2], env: test_env, timeout: name == 'released' ? 3600 : 5 * test_timeout)
+      suite: ['entity'] + row[2], env: test_env, timeout: row[0] == 'released' ? 3600 : 5 * test_timeout)
   endforeach
 endif

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_released.py BUILD - nodes of the last release and of today share a service and its database, during a rolling restart and back,
+"""test_released.py BUILD - nodes of a release and of today share a service and its database, during a rolling restart and back,
 and when the program begins to use alarms.
 
 The test builds the release from git. ES_RELEASED_PREFIX names an installation of it, with the libraries in lib/, to use instead."""
@@ -9,6 +9,7 @@ import pathlib
 import re
 import shlex
 import signal
+import sys
 
 from cluster import ALL, HERE, LISTED, ROOT, TIMEOUT_MS, Cluster, main
 import os_process
@@ -16,8 +17,9 @@ import postgres
 import runner
 from nodes import put_version
 from release_node import ENGSET, SCRATCH
+from test_bank import Bank
 
-COMMIT = '40949025'  # 0.3.0
+COMMIT = 'd4deedff' if 'ReleasedBank' in sys.argv else '40949025'  # 0.4.0, 0.3.0
 BUILD_S = 3000
 WORK = pathlib.Path(SCRATCH.name)
 PREFIX = pathlib.Path(os.environ.get('ES_RELEASED_PREFIX') or WORK / 'prefix')
@@ -163,6 +165,31 @@ class Features(Mixed):
         self.end('d', signal.SIGTERM)
         self.launch_as('d', RELEASED)
         self.assertRegex(self.request(1, 'add', 'd', 'others'), ',3}}')
+
+
+class ReleasedBank(Mixed, Bank):
+    """With 0.4.0. Run it alone, by its name."""
+
+    def restart_all_and_go_back(self):
+        self.start_bank()
+        for self.version in TODAY, RELEASED, TODAY:
+            for name in LISTED:
+                self.await_shards(name)
+                self.soon(self.pending)
+                self.end(name, signal.SIGTERM)
+                (self.home / name / 'record').unlink()  # it would start the known good version
+                self.launch(name)
+                self.await_vote(name)
+                self.await_shards(name)
+                self.await_payments()
+        self.assertEqual(self.final_sum(), 0)
+
+    def test_a_rolling_restart_loses_and_repeats_no_message_and_no_alarm(self):
+        self.restart_all_and_go_back()
+
+    def test_neither_does_one_with_two_databases(self):
+        self.other = self.enterContext(postgres.Server())
+        self.restart_all_and_go_back()
 
 
 if __name__ == '__main__':

@@ -48,6 +48,11 @@ class Command(NodeCase):
             database.executemany(f'INSERT INTO engset_rows VALUES ({",".join("?" * len(row))})',
                                  (list({**row, 'key': key}.values()) for key in keys))
 
+    def sql(self, service, statement, rows):
+        with contextlib.closing(sqlite3.connect(self.home / f'{service}.db', timeout=self.patience_s)) as database, database:
+            for row in rows:
+                database.execute(statement, row)
+
     def copy_to_numbers(self, numbers, state=None):
         self.copy_row((b'i' + number.to_bytes(8, 'big') for number in numbers), state)
 
@@ -114,6 +119,8 @@ class Command(NodeCase):
         self.restart('messages_only')
         for key in [], ['1']:
             self.assertRegex(self.entities('plain', *key), r'\A1\t\(private\)\nOnly a watcher that may act')
+        self.assertIn('only a watcher that may act', self.entities('plain', '--pending', status=1))
+        self.assertIn('is refused', self.entities('plain', '--resume', 'secret', status=1))
         self.assertIn('is refused', self.entities('plain', '1', '--drop', '{plain, 2}', status=1))
 
     def test_one_entity_shows_its_alarm_and_messages_and_the_oldest_is_dropped(self):
@@ -143,10 +150,45 @@ class Command(NodeCase):
             self.assertIn('unsent messages: 1', shown)
             self.assertNotIn('password', shown)
 
+    def test_pending_work_is_listed_with_whole_keys_and_has_metrics(self):
+        self.assertEqual(self.entities('plain', '--pending'), 'The service has no alarms and no unsent messages.\n')
+        long_key = '<<' + ','.join(['200'] * 1000) + '>>'
+        self.call('plain', long_key, '{post, 2, first}')
+        self.call('plain', 0, '{alarm, 4102444800000}')
+        self.sql('plain', 'INSERT INTO engset_extras SELECT service, ?, shard, due_ms, data FROM engset_extras WHERE due_ms > 1 LIMIT 1',
+                 [[b'i' + number.to_bytes(8, 'big')] for number in range(10, 210)])
+        self.restart()
+        lines = dict(line.split('\t', 1) for line in self.entities('plain', '--pending').splitlines())
+        self.assertEqual(set(lines), {long_key, '0', *map(str, range(10, 210))})
+        self.assertRegex(lines[long_key], '^alarm: none\tunsent messages: 1, since .*\twaits for: {<<"plain">>,2}$')
+        self.assertEqual(sum(len(page['work']) for page in self.pages('plain', '--pending')), len(lines))
+        self.soon(lambda: 'engset_service_unsent_messages{service="plain"} 1\n' in self.engset('metrics', self.node.pid))
+        self.assertRegex(self.engset('metrics', self.node.pid), r'oldest_message_seconds{service="plain"} [0.]*[1-9]')
+
+    def test_a_restore_of_one_file_and_the_work_of_a_lost_service_are_reported(self):
+        self.call('secret', 1, '{post, 2, first}')
+        self.soon(lambda: 'fails' in self.log())
+        self.assertIn('has not stopped', self.entities('secret', '--resume', 'plain', status=1))
+        self.sql('secret', 'VACUUM INTO ?', [[str(self.home / 'backup')]])
+        self.entities('secret', '1', '--drop', '{plain, 2}')
+        self.soon(lambda: 'has no alarms' in self.entities('secret', '--pending'))
+        self.node.kill()
+        self.node.wait()
+        for name in 'secret.db-wal', 'secret.db-shm':
+            (self.home / name).unlink()
+        (self.home / 'backup').rename(self.home / 'secret.db')
+        self.sql('secret', "UPDATE engset_extras SET service = 'renamed'", [[]])
+        self.start()
+        self.soon(lambda: 'engset entities NODE secret --resume plain' in self.engset('services', self.node.pid, '--json'))
+        self.soon(lambda: 'unsent messages of the service renamed' in self.log())
+        self.assertEqual(self.entities('plain', '--resume', 'secret'), '')
+        self.assertIn('has not stopped', self.entities('secret', '--resume', 'plain', status=1))
+
     def test_wrong_operands_are_explained(self):
         self.assertIn('runs no service of entities "absent"', self.entities('absent', status=1))
         self.assertIn('cannot read the key', self.entities('plain', '{', status=1))
         self.assertIn('cannot be in a key', self.entities('plain', '1.5', status=1))
+        self.assertIn('--pending excludes KEY', self.entities('plain', '1', '--pending', status=2))
         self.assertIn('--drop needs KEY', self.entities('plain', '--drop', '{plain, 2}', status=2))
         self.assertIn('must be {Service, Key}', self.entities('plain', '1', '--drop', '2', status=1))
 

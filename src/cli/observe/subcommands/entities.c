@@ -1,4 +1,5 @@
-/* entities.c - `engset entities`: prints the rows of a service or one entity, or drops a message. */
+/* entities.c - `engset entities`: prints the rows or the pending work of a service, or one entity. It also drops a
+ * message, and resumes delivery. */
 #include "cli/observe/run.h"
 #include "cli/observe/table.h"
 
@@ -44,9 +45,9 @@ static int errors_report(long long count)
 
 static json_t *arguments_new(const struct esi_observe_options *options, const char *after)
 {
-    return json_pack("{s:s,s:s*,s:s*,s:s*,s:I}", "service", options->operands[0], "key", options->operands[1],
-                     "receiver", options->receiver, "after", after, "timeout_ms",
-                     (json_int_t)options->target.timeout_ms);
+    return json_pack("{s:s,s:s*,s:s*,s:s*,s:s*,s:I}", "service", options->operands[0], "key",
+                     options->operands[1], "peer", options->peer, "receiver", options->receiver, "after",
+                     after, "timeout_ms", (json_int_t)options->target.timeout_ms);
 }
 
 static int entities_list(const struct esi_observe_options *options, struct esi_target *target)
@@ -67,6 +68,54 @@ static int entities_list(const struct esi_observe_options *options, struct esi_t
         arguments = next && !ferror(stdout) ? arguments_new(options, next) : NULL; /* main() reports that */
         json_decref(reply);
     }
+    return errors_report(error_count);
+}
+
+static void work_print(const json_t *row)
+{
+    const long long alarm_ms = esi_field_int(row, "alarm_ms"), posted_ms = esi_field_int(row, "posted_ms");
+    const long long attempts = esi_field_int(row, "alarm_attempts");
+    const char *receiver = esi_field_text(row, "receiver", NULL);
+    if (esi_field_text(row, "error", NULL)) {
+        row_print(row);
+        return;
+    }
+    esi_print_text(stdout, esi_field_text(row, "key", ""), ESI_ANY_WIDTH);
+    printf("\talarm: %s", alarm_ms ? esi_format_time(alarm_ms).text : "none");
+    if (attempts > 0)
+        printf(", after %s", esi_format_noun(attempts, "attempt").text);
+    printf("\tunsent messages: %lld", esi_field_int(row, "message_count"));
+    if (posted_ms)
+        printf(", since %s", esi_format_time(posted_ms).text);
+    if (receiver) {
+        fputs("\twaits for: ", stdout);
+        esi_print_text(stdout, receiver, ESI_ANY_WIDTH);
+    }
+    putchar('\n');
+}
+
+static int work_list(const struct esi_observe_options *options, struct esi_target *target)
+{
+    struct esi_target_error error;
+    long long count = 0, error_count = 0;
+    for (json_t *arguments = arguments_new(options, NULL); arguments;) {
+        json_t *reply = esi_target_ask(target, "entity_work", arguments, &error);
+        if (!reply)
+            return esi_show_error(options, &error);
+        const json_t *rows = json_object_get(reply, "work");
+        const char *next = esi_field_text(reply, "next", NULL);
+        for (size_t i = 0; i < json_array_size(rows); i++, count++) {
+            error_count += esi_field_text(json_array_get(rows, i), "error", NULL) != NULL;
+            if (!options->is_json)
+                work_print(json_array_get(rows, i));
+        }
+        if (options->is_json && (json_array_size(rows) > 0 || !next))
+            esi_show_json(reply);
+        arguments = next && !ferror(stdout) ? arguments_new(options, next) : NULL;
+        json_decref(reply);
+    }
+    if (count == 0 && !options->is_json)
+        esi_print_note("The service has no alarms and no unsent messages.");
     return errors_report(error_count);
 }
 
@@ -116,8 +165,8 @@ static int entity_show(const struct esi_observe_options *options, struct esi_tar
     return errors_report(error_count);
 }
 
-/* A drop is silent, as the other actions are. */
-static void drop_print(FILE *out, const json_t *reply)
+/* Actions are silent. */
+static void action_print(FILE *out, const json_t *reply)
 {
     (void)out, (void)reply;
 }
@@ -125,6 +174,10 @@ static void drop_print(FILE *out, const json_t *reply)
 int esi_run_entities(const struct esi_observe_options *options, struct esi_target *target)
 {
     if (options->receiver)
-        return esi_show_query(options, target, "entity_drop", arguments_new(options, NULL), drop_print);
+        return esi_show_query(options, target, "entity_drop", arguments_new(options, NULL), action_print);
+    if (options->peer)
+        return esi_show_query(options, target, "entity_resume", arguments_new(options, NULL), action_print);
+    if (options->is_pending)
+        return work_list(options, target);
     return options->operands[1] ? entity_show(options, target) : entities_list(options, target);
 }

@@ -1,0 +1,1 @@
+module_sources += files('backlog.c', 'jobs.c', 'marks.c', 'queues.c', 'relay.c')
