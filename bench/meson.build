@@ -70,10 +70,11 @@ endif
 
 if 'postgres' in store_deps
   bench_entities = executable('engset-bench-entities', 'entities.c', dependencies: engset_dep, link_depends: store_libraries)
+  bench_posts = executable('engset-bench-posts', 'posts.c', dependencies: engset_dep, link_depends: store_libraries)
   bench_alarms = executable('engset-bench-alarms', 'alarms.c', dependencies: engset_dep, link_depends: store_libraries)
   if get_option('b_sanitize') == 'none' and not get_option('tests').disabled()
     test('bench/entities', find_program('../scripts/bench-entities'), args: ['--quick', meson.project_build_root()],
-      depends: [bench_entities, bench_alarms], suite: 'bench', timeout: 300)
+      depends: [bench_entities, bench_alarms, bench_posts], suite: 'bench', timeout: 300)
   endif
 endif
 
