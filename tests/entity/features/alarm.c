@@ -162,3 +162,12 @@ SIMULATED_STORY(an_unknown_alarm_stays_until_it_is_known_or_dropped, "")
     EXPECT_INT(DIGITS(PAYER(2)), 0);
     EXPECT_TEXT(problem_of("payers"), "");
 }
+
+SHORT_STORY(an_alarm_that_sets_its_own_time_again_rings_again)
+{
+    wallets_start();
+    world.again_at_ms = 1;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, 1)), ES_OK);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(world.ring_count, 2);
+}

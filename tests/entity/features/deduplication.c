@@ -203,15 +203,20 @@ SIMULATED_STORY(a_relay_that_gets_a_new_token_fetches_again, "")
     EXPECT(!stored_of("payers", ES_T(1)).has_extra);
 }
 
-/* Delivers the message as another version would have posted it. */
-static es_term relay_deliver_foreign(struct relay c)
+/* Returns `c` with its message as another version would have posted it. */
+static struct relay relay_make_foreign(struct relay c)
 {
     es_bin bytes = {0};
     EXPECT(es_get_bin(c.bytes, &bytes));
     uint8_t *copy = memcpy(es_alloc(bytes.size), bytes.data, bytes.size);
     copy[bytes.size - 1] ^= 1;
     c.bytes = es_keep(es_bytes(copy, bytes.size));
-    return relay_deliver(c);
+    return c;
+}
+
+static es_term relay_deliver_foreign(struct relay c)
+{
+    return relay_deliver(relay_make_foreign(c));
 }
 
 static void expect_pending_until_known(es_atom message, int init_count)
@@ -252,6 +257,95 @@ SIMULATED_STORY(an_unknown_message_of_the_same_version_or_of_0_4_0_is_ignored, "
     c.number = es_keep(ES_TUPLE(1000, 1));
     c.bytes = es_term_to_binary(es_from_atom(novelty), 0);
     EXPECT_EQUAL(relay_deliver(c), es_am_ok);
+}
+
+SHORT_STORY(a_message_that_stays_pending_runs_no_continuation)
+{
+    start_without_relays();
+    world.is_old = true;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(gift), ES_TUPLE(novelty, afterwards, increment))), ES_OK);
+    EXPECT(!es_is(relay_deliver_foreign(relay_begin()), es_am_ok));
+    EXPECT_INT(DIGITS(PAYEE(gift)), 7);
+}
+
+/* ---- shared commits ---- */
+
+/* Posts `step`, and returns a relay that has fetched it. Earlier messages stay in the outbox. */
+static struct relay relay_begin_with(es_literal step)
+{
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(gift), step)), ES_OK);
+    struct relay c = {.token = token_get()};
+    es_term messages = es_tuple_get(step_get(es_nil(), es_nil()), 2);
+    for (es_term next; es_get_cons(messages, &next, &messages);)
+        EXPECT(es_match(next, ES_TUPLE(&c.number, &c.bytes)));
+    return c;
+}
+
+static es_err load_slowly(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+{
+    es_sleep(100);
+    return esi_simulated_store->load(connection, rows, count, deadline_ns);
+}
+
+static void group_call(es_term request)
+{
+    internal(RECEIVER, ES_TUPLE(relay_tag, 0, es_am_false, request));
+}
+
+/* The requests queue in order while the receiver loads. */
+static void group_add(es_literal request)
+{
+    store.load = load_slowly;
+    es_spawn(group_call, request);
+    es_sleep(10);
+}
+
+static void group_add_delivery(struct relay c)
+{
+    group_add(ES_TUPLE(deliver, SENDER, c.number, c.bytes, c.token));
+}
+
+static int64_t group_await_digits(void)
+{
+    es_sleep(SETTLE_MS);
+    return DIGITS(PAYEE(gift));
+}
+
+SHORT_STORY(a_delivery_is_committed_before_its_continuation_runs)
+{
+    start_without_relays();
+    group_add_delivery(relay_begin_with(ES_TUPLE(ES_TUPLE(add, 1), afterwards, crash)));
+    EXPECT_INT(group_await_digits(), 71);
+}
+
+SHORT_STORY(a_deletion_does_not_swallow_the_next_delivery)
+{
+    start_without_relays();
+    const struct relay deletion = relay_begin_with(ES_T(forget));
+    const struct relay next = relay_begin_with(ES_TUPLE(add, 2));
+    group_add_delivery(deletion);
+    group_add_delivery(next);
+    EXPECT_INT(group_await_digits(), 72);
+}
+
+SHORT_STORY(an_unknown_message_does_not_undo_the_delivery_before_it)
+{
+    start_without_relays();
+    world.is_old = true;
+    const struct relay known = relay_begin_with(ES_TUPLE(add, 1));
+    const struct relay foreign = relay_make_foreign(relay_begin_with(ES_T(novelty)));
+    group_add_delivery(known);
+    group_add_delivery(foreign);
+    EXPECT_INT(group_await_digits(), 71);
+}
+
+SHORT_STORY(a_delivery_joins_no_group_before_init_has_run)
+{
+    start_without_relays();
+    const struct relay c = relay_begin_with(ES_TUPLE(add, 1));
+    group_add(ES_TUPLE(open_tag, SENDER));
+    group_add_delivery(c);
+    EXPECT_INT(group_await_digits(), 71);
 }
 
 /* ---- a store that may have gone back ---- */
@@ -313,6 +407,48 @@ SIMULATED_STORY(an_entity_writes_on_another_timeline_only_if_that_has_its_record
     store.commit = commit_finds_connection_lost;
     store.load = load_without_records;
     EXPECT_INT(DO(PAYER(1), ES_TUPLE(add, 2)), ES_EBUSY - 1000);
+}
+
+static es_err load_other_state(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns)
+{
+    const es_err error = esi_simulated_store->load(connection, rows, count, deadline_ns);
+    if (rows[0].version)
+        rows[0].state = es_bytes("other", strlen("other"));
+    return error;
+}
+
+SHORT_STORY(an_entity_does_not_overwrite_another_state_with_the_same_version)
+{
+    start_without_relays();
+    post_digit(1);
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(add, 1)), ES_OK);
+    store.commit = commit_finds_connection_lost;
+    store.load = load_other_state;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(add, 2)), ES_EBUSY - 1000);
+}
+
+static es_err list_nothing_due(void *connection, int32_t shard, const es_store_due *after, es_store_due *due,
+                               size_t *count, int64_t deadline_ns)
+{
+    (void)connection, (void)shard, (void)after, (void)due, (void)deadline_ns;
+    *count = 0;
+    return ES_OK;
+}
+
+SHORT_STORY(an_alarm_that_only_the_new_timeline_has_is_found)
+{
+    wallets_set_up();
+    store.connections = 1;
+    store.list_due = list_nothing_due;
+    wallets_restart();
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, es_wall_ms() + 1000)), ES_OK);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(world.ring_count, 0);
+    store.list_due = esi_simulated_store->list_due;
+    store.commit = commit_finds_connection_lost;
+    EXPECT_INT(DO(PAYER(2), increment), ES_OK);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(world.ring_count, 1);
 }
 
 SIMULATED_STORY(the_record_of_a_lost_message_does_not_swallow_new_ones, "")

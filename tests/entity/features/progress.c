@@ -178,3 +178,29 @@ SHORT_STORY(nor_does_the_wrong_clock_of_the_last_holder)
 {
     expect_retries_after_correction(true);
 }
+
+SHORT_STORY(an_alarm_rings_soon_after_the_clock_has_jumped_past_it)
+{
+    wallets_start();
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, es_wall_ms() + HOUR_MS)), ES_OK);
+    es_sleep(SETTLE_MS);
+    clock_error_ms = HOUR_MS;
+    es_sleep(1000);
+    clock_error_ms = 0;
+    EXPECT_INT(world.ring_count, 1);
+}
+
+SHORT_STORY(an_alarm_rings_although_the_clock_goes_back_while_its_entity_is_woken)
+{
+    wallets_start();
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(set_alarm, es_wall_ms() + 10000)), ES_OK);
+    es_cast(PAYER(1), ES_TUPLE(nap, 2000));
+    es_sleep(100);
+    clock_error_ms = HOUR_MS;
+    es_sleep(1000);
+    clock_error_ms = 0;
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(world.ring_count, 0);
+    es_sleep(10000);
+    EXPECT_INT(world.ring_count, 1);
+}

@@ -10,7 +10,7 @@
 #include "ending.h"
 
 ES_ATOMS(get, add, set_alarm, post, forget, crash, poison, gift, status, problem, pending, drop, tester, rang,
-         novelty, careless, nap, increment);
+         novelty, careless, nap, increment, afterwards);
 ES_ATOM(alarm_tag, "alarm");
 
 enum { SHARDS = 2, SETTLE_MS = 3000 };
@@ -21,9 +21,10 @@ enum commit_fault { COMMIT_WORKS, COMMIT_IS_REFUSED, COMMIT_LOSES_ANSWER };
 static struct {
     enum commit_fault fault;
     int commit_count, init_count, ring_count;
-    int crashing_rings; /* the next ones */
-    int64_t again_ms;   /* not 0: the alarm sets itself again, once */
-    bool is_old;        /* it knows neither `novelty` nor the alarm */
+    int crashing_rings;  /* the next ones */
+    int64_t again_ms;    /* not 0: the alarm sets itself again, once */
+    int64_t again_at_ms; /* likewise, to this time */
+    bool is_old;         /* it knows neither `novelty` nor the alarm */
     bool expires, is_poison_harmless;
     int64_t init_ms, ring_ms; /* how long those callbacks take */
     int64_t rang_ms[8];
@@ -101,8 +102,12 @@ static inline es_answer wallet_call(wallet *self, es_term request, es_from from)
     return es_reply(es_is(request, get) ? self->digits : (int64_t)error);
 }
 
+/* {First, afterwards, Second} takes the second step in a continuation. */
 static inline es_answer wallet_cast(wallet *self, es_term step)
 {
+    es_term first, second;
+    if (es_match(step, ES_TUPLE(&first, afterwards, &second)))
+        return es_with_continue(wallet_cast(self, first), second);
     if (es_is(step, careless) || (es_is(step, novelty) && !world.is_old))
         self->digits = digits_append(self->digits, 5);
     if (world.is_old && (es_is(step, novelty) || es_is(step, careless)))
@@ -127,7 +132,9 @@ static inline es_answer wallet_info(wallet *self, es_term message)
     }
     if (world.again_ms)
         es_must(es_entity_set_alarm(es_wall_ms() + world.again_ms));
-    world.again_ms = 0;
+    if (world.again_at_ms)
+        es_must(es_entity_set_alarm(world.again_at_ms));
+    world.again_ms = world.again_at_ms = 0;
     if (world.expires)
         es_must(es_entity_delete());
     return es_ok();
@@ -141,7 +148,8 @@ static inline void wallet_terminate(wallet *self, es_term reason)
 }
 
 ES_SERVER(wallet_server, wallet, .init = wallet_init, .call = wallet_call, .cast = wallet_cast,
-          .info = wallet_info, .terminate = wallet_terminate, .state = ES_STATE(wallet));
+          .continued = wallet_cast, .info = wallet_info, .terminate = wallet_terminate,
+          .state = ES_STATE(wallet));
 ES_ENTITIES(payers, .server = &wallet_server, .stored_version = 1, .shards = SHARDS, .store = &store);
 ES_ENTITIES(payees, .server = &wallet_server, .stored_version = 1, .shards = SHARDS, .store = &store);
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "payees", ES_START(payees)}, {.id = "payers", ES_START(payers)}));
