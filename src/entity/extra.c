@@ -292,8 +292,9 @@ es_err esi_outbox_add(struct esi_extra *extra, struct esi_outbox_post post, int6
     if (index == NOT_FOUND)
         link_count++;
     const size_t message_count = es_queue_length(&extra->messages) + 1;
-    const size_t factor = post.is_reply ? 2 : 1;
-    const size_t count_max = factor * ESI_OUTBOX_MESSAGES_MAX, bytes_max = factor * ESI_OUTBOX_BYTES_MAX;
+    const size_t halves = 2 + (size_t)post.reserve;
+    const size_t count_max = halves * ESI_OUTBOX_MESSAGES_MAX / 2,
+                 bytes_max = halves * ESI_OUTBOX_BYTES_MAX / 2;
     if (MAX(link_count, message_count) > count_max ||
         extra->message_bytes + message.size > bytes_max + message_count * ESI_STAMP_BYTES)
         return es_fail(

@@ -79,7 +79,8 @@ struct esi_outbox_post {
     es_term receiver;
     es_bin message;
     int64_t run, count;
-    bool is_reply; /* it may exceed the limits up to twice, or two full outboxes could wait for each other */
+    /* Halves of the limits by which it may exceed them. Otherwise full outboxes could wait for each other. */
+    enum { ESI_POST_PLAIN, ESI_POST_IN_DELIVERY, ESI_POST_REPLY } reserve;
 };
 
 /* ES_EFULL, with a detail. */

@@ -34,7 +34,7 @@ MAY = {
     'read_number': 'each finds the same, once',
     'es_gauge_add': 'one number', 'esi_metric_declare': 'one pointer, which each finds the same',
     'metric_search': 'the same pointer, and one flag; a line of the log is lost at worst',
-    'esi_timeout_count_add': 'one count', 'esi_internal_next_number': 'one count; a number may be left out',
+    'esi_timeout_count_add': 'one count', 'esi_entity_post': 'one count; a number may be left out',
     'es_store_check_id': 'one number; a line of the log is lost at worst',
     'service_note_use': 'one flag; without the message, an idle client sees it at its next poll',
     'touch': 'writes 0 where 0 is', 'es_mutex_lock': 'touch()', 'es_mutex_unlock': 'touch()',

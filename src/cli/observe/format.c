@@ -85,7 +85,10 @@ struct esi_phrase esi_format_time(long long unix_ms)
     if (!localtime_r(&(time_t){unix_ms / 1000}, &local) || !localtime_r(&(time_t){time(NULL)}, &today))
         return esi_format("?");
     const bool is_today = local.tm_yday == today.tm_yday && local.tm_year == today.tm_year;
-    phrase.text[strftime(phrase.text, sizeof phrase.text, is_today ? "%T" : "%b %d %T", &local)] = 0;
+    if (local.tm_year > today.tm_year)
+        phrase.text[strftime(phrase.text, sizeof phrase.text, "%b %d %Y %T", &local)] = 0;
+    else
+        phrase.text[strftime(phrase.text, sizeof phrase.text, is_today ? "%T" : "%b %d %T", &local)] = 0;
     return phrase;
 }
 

@@ -10,7 +10,7 @@
 #include "entity/store/writer.h"
 #include "platform/clock.h"
 
-ES_ATOMS(due, committing, report, progress, orphans);
+ES_ATOMS(due, committing, report, progress, slow_sender, orphans);
 
 enum {
     EVENTS_MAX = 4096, /* between two runs of the timers */
@@ -84,6 +84,8 @@ static void alarms_handle(struct alarms *a, es_term message)
         alarms_on_exit(a, pid, reason);
     else if (es_match(message, ES_TUPLE(progress, &pid)))
         esi_queues_on_progress(&a->queues, pid);
+    else if (es_match(message, ES_TUPLE(slow_sender, &pid)))
+        esi_queues_on_slow_sender(&a->queues, pid);
     else if (es_match(es_tuple_get(message, 1), &shard) && shard < (uint32_t)a->backlog.service->shard_count)
         alarms_on_shard_message(a, (int32_t)shard, message);
 }

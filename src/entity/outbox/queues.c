@@ -22,10 +22,10 @@ struct delivery {
     struct esi_list in_waiting;
     struct esi_job relay;
     struct esi_backlog_entry *sender;
-    struct receiver *receiver;
     es_term name;           /* of the receiver; owned */
     uint64_t due_in_report; /* the last report that has named it since its relay started; 0: none */
     int64_t progress_ms;
+    bool is_in_window; /* its relay counts there */
 };
 
 void esi_queues_init(struct esi_queues *queues, struct esi_backlog *backlog, struct esi_marks *marks)
@@ -77,6 +77,24 @@ static void receiver_update(struct esi_queues *queues, struct receiver *receiver
 
 /* ---- deliveries ---- */
 
+static void delivery_enqueue(struct esi_queues *queues, struct delivery *delivery)
+{
+    struct receiver *receiver = receiver_of(queues, delivery->by_pair.key.b);
+    esi_list_push_back(&receiver->waiting, &delivery->in_waiting);
+    receiver_update(queues, receiver);
+}
+
+static void delivery_leave_window(struct esi_queues *queues, struct delivery *delivery, bool widens)
+{
+    if (!delivery->is_in_window)
+        return;
+    struct receiver *receiver = receiver_of(queues, delivery->by_pair.key.b);
+    delivery->is_in_window = false;
+    receiver->relay_count--;
+    receiver->window = widens ? MIN(receiver->window + 1, WINDOW_MAX) : MAX(receiver->window - 1, WINDOW_MIN);
+    receiver_update(queues, receiver);
+}
+
 void esi_queues_add(struct esi_queues *queues, struct esi_backlog_entry *sender, es_term receiver)
 {
     const struct esi_key pair = {sender->by_key.key.b, receiver_hash(receiver)};
@@ -88,11 +106,9 @@ void esi_queues_add(struct esi_queues *queues, struct esi_backlog_entry *sender,
     struct delivery *delivery = es_alloc(sizeof *delivery);
     delivery->sender = sender;
     delivery->name = es_keep(receiver);
-    delivery->receiver = receiver_of(queues, pair.b);
     sender->delivery_count++;
     esi_map_insert(&queues->deliveries, &delivery->by_pair, pair);
-    esi_list_push_back(&delivery->receiver->waiting, &delivery->in_waiting);
-    receiver_update(queues, delivery->receiver);
+    delivery_enqueue(queues, delivery);
 }
 
 /* After a failure the sender says when to try again. */
@@ -115,7 +131,7 @@ static struct esi_relay_task delivery_task(const struct esi_queues *queues, cons
                                    .timeout_ms = esi_jobs_timeout_ms(&queues->relays)};
 }
 
-static void delivery_start(struct esi_queues *queues, struct delivery *delivery)
+static void delivery_start(struct esi_queues *queues, struct receiver *receiver, struct delivery *delivery)
 {
     struct esi_relay_task task = delivery_task(queues, delivery);
     const bool is_held = task.service->shards[delivery->sender->shard].number != 0;
@@ -127,7 +143,8 @@ static void delivery_start(struct esi_queues *queues, struct delivery *delivery)
     }
     delivery->due_in_report = 0;
     delivery->progress_ms = queues->backlog->now_ms;
-    delivery->receiver->relay_count++;
+    delivery->is_in_window = true;
+    receiver->relay_count++;
     esi_jobs_add(&queues->relays, &delivery->relay, pid, queues->backlog->now_ms);
 }
 
@@ -141,7 +158,7 @@ int64_t esi_queues_run(struct esi_queues *queues)
             ESI_CONTAINER_OF(esi_list_pop_front(&queues->ready), struct receiver, in_ready);
         struct esi_list *first = esi_list_pop_front(&receiver->waiting);
         esi_assert(first);
-        delivery_start(queues, ESI_CONTAINER_OF(first, struct delivery, in_waiting));
+        delivery_start(queues, receiver, ESI_CONTAINER_OF(first, struct delivery, in_waiting));
         receiver_update(queues, receiver);
     }
     return ESI_NEVER;
@@ -154,25 +171,28 @@ void esi_queues_on_progress(struct esi_queues *queues, es_pid pid)
         ESI_CONTAINER_OF(job, struct delivery, relay)->progress_ms = queues->backlog->now_ms;
 }
 
+void esi_queues_on_slow_sender(struct esi_queues *queues, es_pid pid)
+{
+    struct esi_job *job = esi_jobs_find(&queues->relays, pid);
+    if (job)
+        delivery_leave_window(queues, ESI_CONTAINER_OF(job, struct delivery, relay), true);
+}
+
 void esi_queues_on_exit(struct esi_queues *queues, es_pid pid, es_term reason)
 {
     struct esi_job *job = esi_jobs_find(&queues->relays, pid);
     if (!job)
         return;
     struct delivery *delivery = ESI_CONTAINER_OF(job, struct delivery, relay);
-    struct receiver *receiver = delivery->receiver;
     const enum esi_relay_outcome outcome = esi_relay_outcome_of(reason);
     const bool was_quick = outcome != ESI_RELAY_FAILED && queues->backlog->now_ms - job->begun_ms < QUICK_MS;
     const bool has_new_message = delivery->due_in_report == delivery->sender->report_count;
     esi_jobs_remove(&queues->relays, job);
-    receiver->relay_count--;
-    receiver->window =
-        was_quick ? MIN(receiver->window + 1, WINDOW_MAX) : MAX(receiver->window - 1, WINDOW_MIN);
+    delivery_leave_window(queues, delivery, was_quick);
     if (outcome == ESI_RELAY_YIELDED || (outcome == ESI_RELAY_DONE && has_new_message))
-        esi_list_push_back(&receiver->waiting, &delivery->in_waiting);
+        delivery_enqueue(queues, delivery);
     else
         delivery_free(queues, delivery, outcome == ESI_RELAY_FAILED);
-    receiver_update(queues, receiver);
 }
 
 void esi_queues_survey(const struct esi_queues *queues)

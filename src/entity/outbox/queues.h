@@ -23,8 +23,9 @@ void esi_queues_init(struct esi_queues *queues, struct esi_backlog *backlog, str
 /* The sender's latest report says that a delivery to `receiver` is due. */
 void esi_queues_add(struct esi_queues *queues, struct esi_backlog_entry *sender, es_term receiver);
 
-/* These two ignore a process that is no relay. */
+/* These three ignore a process that is no relay. */
 void esi_queues_on_progress(struct esi_queues *queues, es_pid pid);
+void esi_queues_on_slow_sender(struct esi_queues *queues, es_pid pid);
 void esi_queues_on_exit(struct esi_queues *queues, es_pid pid, es_term reason);
 
 /* Starts relays. Returns when to call it again, or ESI_NEVER. */

@@ -19,6 +19,7 @@
  * be the same. Between two databases the relay advances their marks (marks.h) before each dependent commit. */
 #include "entity/outbox/relay.h"
 
+#include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/stream.h>
 #include <stdio.h>
@@ -31,11 +32,11 @@
 #include "entity/server/route.h"
 #include "entity/store/writer.h"
 
-ES_ATOMS(relay, fetch, deliver, discard, stale, done, progress, yielded, failed);
+ES_ATOMS(relay, fetch, deliver, discard, stale, done, progress, slow_sender, yielded, failed);
 ES_ATOM(open_tag, "open");
 ES_ATOM(close_tag, "close");
 
-enum { STEPS_MAX = 8, REPORTED_ATTEMPTS = 2, NAME_BYTES = 64, PROGRESS_MS = 1000 };
+enum { STEPS_MAX = 8, REPORTED_ATTEMPTS = 2, NAME_BYTES = 64, PROGRESS_MS = 1000, SLOW_MS = 250 };
 
 struct endpoint {
     es_term entity;
@@ -164,8 +165,6 @@ static bool relay_check_timelines(struct relay *r)
     if (error == ES_OK)
         return true;
     snprintf(r->cause, sizeof r->cause, "%s", es_last_detail());
-    if (error == ES_EEXIST) /* only a commit makes an idle writer notice that its server has gone */
-        es_drop(relay_call_on_any_timeline(r, &r->receiver, ES_TUPLE(discard, r->sender.entity, es_nil())));
     return false;
 }
 
@@ -174,9 +173,12 @@ static es_term relay_fetch(struct relay *r)
 {
     if (r->must_acknowledge && !relay_check_timelines(r))
         return es_none();
+    const es_ref timer =
+        es_send_after(SLOW_MS, (es_pid){.id = r->task.service->alarms}, ES_TUPLE(slow_sender, es_self()));
     const es_term step =
         relay_call(r, &r->sender,
                    ES_TUPLE(fetch, r->receiver.entity, r->acknowledged, r->closed, (bool)!r->has_fetched));
+    es_cancel_timer(timer);
     r->has_fetched = true;
     r->must_acknowledge = false;
     es_get_int64(es_tuple_get(step, 1), &r->attempts);
@@ -210,9 +212,11 @@ static void relay_discard_record(struct relay *r)
     relay_open(r);
 }
 
-/* A new token is valid only for messages that are fetched after it. */
+/* A new token is valid only for messages that are fetched after it. After a long wait the operator may have
+ * dropped the other messages. */
 static void relay_deliver(struct relay *r, es_term messages)
 {
+    const int64_t until_ns = es_deadline_in_ms(PROGRESS_MS);
     es_term message, number, bytes;
     while (es_get_cons(messages, &message, &messages) && es_match(message, ES_TUPLE(&number, &bytes))) {
         const es_term reply =
@@ -226,6 +230,8 @@ static void relay_deliver(struct relay *r, es_term messages)
         term_replace(&r->acknowledged, number);
         r->must_acknowledge = true;
         esi_health_note_done(esi_writers_health(r->task.service), r->task.hash);
+        if (es_now_ns() >= until_ns)
+            return;
     }
 }
 

@@ -15,7 +15,7 @@ struct esi_relay_task {
 };
 
 /* Spawns a relay with a copy of `task`, linked to the caller. During a long run it sends {progress, Pid} to the process
- * of the alarms. Errors as es_spawn(). */
+ * of the alarms, and {slow_sender, Pid} when it waits long for the sender. Errors as es_spawn(). */
 es_pid esi_relay_spawn(const struct esi_relay_task *task);
 
 enum esi_relay_outcome {

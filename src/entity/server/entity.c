@@ -262,11 +262,18 @@ static void entity_settle(struct esi_gen *gen)
         entity_stop(gen, ES_T(deleted));
 }
 
-/* Settles, or leaves that to entity_serve_group(). A continuation runs only after the commit. */
+static bool entity_alarm_is_due(const struct entity *e)
+{
+    const struct esi_extra *extra = e->stored.extra;
+    return extra && extra->alarm_ms && esi_extra_alarm_is_due(extra, es_wall_ms());
+}
+
+/* Settles, or leaves that to entity_serve_group(). A continuation and a due alarm follow the commit, and precede the
+ * next request. */
 static void entity_finish_request(struct esi_gen *gen)
 {
     struct entity *e = entity_of(gen);
-    if (!e->may_share_commit || gen->due || e->stored.deletion != ESI_ROW_STAYS) {
+    if (!e->may_share_commit || gen->due || e->stored.deletion != ESI_ROW_STAYS || entity_alarm_is_due(e)) {
         entity_settle(gen);
         return;
     }
@@ -456,12 +463,6 @@ static void entity_serve_group(struct esi_gen *gen)
 }
 
 /* ---- the alarm ---- */
-
-static bool entity_alarm_is_due(const struct entity *e)
-{
-    const struct esi_extra *extra = e->stored.extra;
-    return extra && extra->alarm_ms && esi_extra_alarm_is_due(extra, es_wall_ms());
-}
 
 static __attribute__((noinline)) void entity_note_repeated_alarm(const struct entity *e)
 {

@@ -81,13 +81,14 @@ es_err esi_entity_post(es_term to, es_term message)
     memcpy(stamped, bytes.data, bytes.size);
     memcpy(stamped + bytes.size, &stamp, ESI_STAMP_BYTES);
     const es_term receiver = es_lend(ES_TUPLE(es_tuple_get(to, 1), es_tuple_get(to, 2)));
-    const struct esi_outbox_post post = {
+    struct esi_outbox_post post = {
         .receiver = receiver,
         .message = es_bytes(stamped, bytes.size + ESI_STAMP_BYTES),
         .run = stored->run,
         .count = ++stored->service->number_count, /* a run does not outlast the service's record */
-        .is_reply = !es_is_none(stored->sender) && es_equal(receiver, stored->sender),
     };
+    if (!es_is_none(stored->sender))
+        post.reserve = es_equal(receiver, stored->sender) ? ESI_POST_REPLY : ESI_POST_IN_DELIVERY;
     error = esi_outbox_add(esi_stored_extra(stored), post, es_wall_ms());
     es_free(stamped);
     es_drop(encoded);

@@ -146,7 +146,6 @@ static es_term internal_discard(struct esi_stored *stored, es_term sender, es_te
     const es_term recorded = esi_dedup_get(extra, sender);
     if (!es_is_none(recorded) && es_equal(recorded, number))
         return internal_close(stored, sender, number);
-    extra->has_changed = true;
     return es_from_atom(es_am_ok);
 }
 

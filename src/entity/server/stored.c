@@ -145,7 +145,7 @@ static bool binary_is_same(es_term known, es_term loaded)
     return es_is_none(known) ? binary_bytes(loaded).size == 0 : es_equal(known, loaded);
 }
 
-/* Equal versions prove nothing: two timelines count independently. */
+/* Equal versions prove nothing: two timelines count independently. ES_EBUSY: the load has failed. */
 static es_err stored_verify(struct esi_stored *stored, uint64_t deadline_ns)
 {
     es_term reply, row, record;
@@ -158,7 +158,7 @@ static es_err stored_verify(struct esi_stored *stored, uint64_t deadline_ns)
         (!stored->row_version || es_equal(stored->row, row)) && binary_is_same(stored->record, record))
         stored->timeline = timeline;
     else
-        error = es_fail(ES_EBUSY, "the stored row has another version: the store has gone back in time");
+        error = es_fail(ES_EEXIST, "the stored row has another version: the store has gone back in time");
     es_drop(reply);
     return error;
 }
@@ -168,7 +168,8 @@ es_err esi_stored_follow_timeline(struct esi_stored *stored)
     if (!stored->timeline || stored->is_bound_to_timeline)
         return ES_OK;
     const bool is_current = stored->timeline == esi_writers_timeline(stored->service, stored->shard);
-    return is_current ? ES_OK : stored_verify(stored, ESI_NO_DEADLINE);
+    const es_err error = is_current ? ES_OK : stored_verify(stored, ESI_NO_DEADLINE);
+    return error == ES_EBUSY ? ES_OK : error;
 }
 
 void esi_stored_report(struct esi_stored *stored)
@@ -331,6 +332,8 @@ static enum esi_save stored_write(struct esi_stored *stored, const void *state, 
 bool esi_stored_differs(const struct esi_stored *stored, const void *state)
 {
     es_term row;
+    if (!stored_changes_extra(stored) && esi_snapshot_is_current(&stored->snapshot, stored->type, state))
+        return false;
     if (stored_changes_extra(stored) || stored_next_row(stored, state, &row) != ES_OK)
         return true;
     const bool differs = !stored_has_row(stored, row);

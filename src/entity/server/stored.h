@@ -38,7 +38,7 @@ uint64_t esi_stored_hash(const struct esi_stored *stored);
 ES_CHECKED es_err esi_stored_load(struct esi_stored *stored, es_term key, void *state, int32_t *version,
                                   es_term *fields);
 
-/* Moves to the writer's timeline, if that is another one. An error means that the store may have another state. */
+/* Moves to the writer's timeline, as far as the store responds. An error means that it has another state. */
 ES_CHECKED es_err esi_stored_follow_timeline(struct esi_stored *stored);
 
 /* Reports its pending work to alarm/alarms.h. A save does that by itself. */

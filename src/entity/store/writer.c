@@ -34,6 +34,7 @@ enum {
     RETRY_WITHIN_MS = 1000, /* a batch that fails so soon is tried on a new connection */
     LOG_INTERVAL_MS = 30000,
     UPGRADE_CHECK_MS = 250,
+    TRUSTED_MS = 250,
     PROBE_MS = 1000,
 };
 
@@ -46,7 +47,8 @@ struct writers {
     _Atomic(int32_t) count;
     _Atomic(uint64_t) targets[ESI_WRITERS_MAX]; /* pids: of each writer, or of `refuser` */
     _Atomic(int64_t) store_id, timelines[ESI_WRITERS_MAX];
-    _Atomic(uint64_t) address_hash; /* 0: the store has no extension */
+    _Atomic(int64_t) trusted_until_ns[ESI_WRITERS_MAX]; /* shortly after the last batch */
+    _Atomic(uint64_t) address_hash;                     /* 0: the store has no extension */
     _Atomic(bool) can_migrate;
     _Atomic(unsigned) lacking;  /* a bit for each writer whose last open has failed, or that has made none */
     _Atomic(int64_t) probed_ns; /* when the last probe that has succeeded was begun; 0: never */
@@ -145,7 +147,8 @@ bool esi_writers_share_database(const struct esi_entities *a, const struct esi_e
 int64_t esi_writers_timeline(const struct esi_entities *service, int32_t shard)
 {
     const struct writers *shared = service->writers;
-    return shared->timelines[shard % shared->count];
+    const int32_t index = shard % shared->count;
+    return es_now_ns() < shared->trusted_until_ns[index] ? shared->timelines[index] : 0;
 }
 
 struct esi_store_health *esi_writers_health(const struct esi_entities *service)
@@ -472,7 +475,10 @@ static es_err writer_serve(struct writer *w)
     if (w->must_check)
         esi_fences_suspect(w->fences);
     w->must_check = false;
+    const bool has_requests = !esi_store_batch_is_empty(w->batch);
     error = esi_store_batch_serve(w->batch, writer_connection(w), w->cause);
+    if (error == ES_OK && has_requests)
+        w->shared->trusted_until_ns[w->index] = es_deadline_in_ms(TRUSTED_MS);
     if (error == ES_OK && !es_is_none(w->query))
         error = writer_serve_query(w);
     if (error == ES_OK && probe_shard != NO_PROBE)

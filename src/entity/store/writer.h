@@ -45,7 +45,7 @@ bool esi_writers_have_extension(const struct esi_entities *service);
 /* Returns whether both services have opened such a store at the same address on this node. Any thread. */
 bool esi_writers_share_database(const struct esi_entities *a, const struct esi_entities *b);
 
-/* Returns the timeline of the last connection for `shard`. Any thread. */
+/* Returns the timeline of the connection for `shard`. 0: that has been idle, and may be lost. Any thread. */
 int64_t esi_writers_timeline(const struct esi_entities *service, int32_t shard);
 
 /* NULL: no writer has been started. Any thread. */

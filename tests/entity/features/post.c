@@ -226,3 +226,15 @@ SHORT_STORY(a_reply_fits_into_a_full_outbox)
     }
     EXPECT_INT(DIGITS(PAYEE(1)), 12345678); /* it is still bounded */
 }
+
+SHORT_STORY(so_does_a_message_that_is_passed_on)
+{
+    const es_literal next = ES_TUPLE(post, PAYEE(2), large_payload());
+    wallets_start();
+    EXPECT_INT(DO(PAYEE(1), ES_TUPLE(post, PAYEE(2), crash)), ES_OK);
+    while (DO(PAYEE(1), next) == ES_OK)
+        continue;
+    EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(1), next), PAY(1, 1)), ES_OK);
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(DIGITS(PAYEE(1)), 1);
+}

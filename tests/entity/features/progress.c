@@ -204,3 +204,61 @@ SHORT_STORY(an_alarm_rings_although_the_clock_goes_back_while_its_entity_is_woke
     es_sleep(10000);
     EXPECT_INT(world.ring_count, 1);
 }
+
+SHORT_STORY(an_alarm_that_is_due_rings_before_the_next_delivery)
+{
+    wallets_start();
+    crowd_cast(50, ES_TUPLE(post, PAYEE(1), ES_TUPLE(set_alarm, es_wall_ms())));
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(world.ring_count, 50);
+}
+
+SHORT_STORY(stuck_senders_delay_no_other_sender_of_their_receiver)
+{
+    wallets_start();
+    for (int key = 0; key < 100; key++) {
+        es_cast(PAYER(key), ES_TUPLE(post, PAYEE(OTHER), increment));
+        es_cast(PAYER(key), ES_TUPLE(nap, HOUR_MS));
+    }
+    es_sleep(SETTLE_MS);
+    expect_other_message_within(100);
+}
+
+SHORT_STORY(a_message_that_is_dropped_behind_a_hanging_one_does_not_arrive)
+{
+    wallets_start();
+    EXPECT_INT(
+        DO(PAYER(1), ES_TUPLE(post, PAYEE(1), ES_TUPLE(nap, 10000)), ES_TUPLE(post, PAYEE(1), increment)),
+        ES_OK);
+    es_sleep(SETTLE_MS);
+    for (int i = 0; i < 2; i++)
+        EXPECT_TERM(es_call(record_of("payers")->host, ES_TUPLE(drop, 1, ES_TUPLE("payees", 1), 5000), 5000),
+                    "{ok,dropped}");
+    es_sleep(10000);
+    EXPECT_INT(DIGITS(PAYEE(1)), 0);
+}
+
+static es_err load_finds_connection_lost(void *connection, es_store_row *rows, size_t count,
+                                         int64_t deadline_ns)
+{
+    (void)connection, (void)rows, (void)count, (void)deadline_ns;
+    store.load = esi_simulated_store->load;
+    store.commit = store_commit;
+    return ES_EBUSY;
+}
+
+SHORT_STORY(a_receiver_outlives_the_loss_of_an_idle_connection)
+{
+    wallets_start();
+    expect_other_message_within(100);
+    EXPECT_INT(DIGITS(PAYEE(OTHER)), 1);
+    es_sleep(SETTLE_MS);
+    const int init_count = world.init_count;
+    es_suspend((es_pid){.id = record_of("payers")->alarms});
+    EXPECT_INT(DO(PAYER(OTHER), ES_TUPLE(post, PAYEE(OTHER), increment)), ES_OK);
+    store.load = store.commit = load_finds_connection_lost;
+    es_resume((es_pid){.id = record_of("payers")->alarms});
+    es_sleep(SETTLE_MS);
+    EXPECT_INT(DIGITS(PAYEE(OTHER)), 2);
+    EXPECT_INT(world.init_count, init_count);
+}

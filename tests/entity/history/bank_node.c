@@ -43,11 +43,19 @@ static es_answer driver_info(driver *self, es_term message)
 
 ES_SERVER(driver_server, driver, .call = driver_call, .info = driver_info);
 
+static char right_database[1024];
+
+__attribute__((constructor)) static void right_database_read(void)
+{
+    const char *address = getenv("RIGHT_DATABASE");
+    snprintf(right_database, sizeof right_database, "%s", address ? address : "");
+}
+
 #define BANK                                        \
     .server = &account_server, .stored_version = 1, \
     .nodes = ES_NODES("a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1")
 ES_ENTITIES(left, BANK, .settings = "app");
-ES_ENTITIES(right, BANK, .settings = "other");
+ES_ENTITIES(right, BANK, .database = right_database, .lease_ms = 2000);
 
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "left", ES_START(left)}, {.id = "right", ES_START(right)},
                                 {.id = "driver", .name = "driver", ES_START(driver_server)}));

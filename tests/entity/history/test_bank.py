@@ -21,9 +21,8 @@ class Bank(Cluster):
     other = None  # the database of the service `right`, if that has its own
 
     def launch(self, name, *arguments):
-        address = self.other.uri if self.other else self.addresses[name]
-        super().launch(name, '--set', f'other.database=<<"{address}">>', '--set', f'other.lease_ms={self.lease_ms}',
-                       '--trial-seconds', 'never', '--operator', 'operator@127.0.0.1', *arguments)
+        self.env['RIGHT_DATABASE'] = self.other.uri if self.other else self.addresses[name]
+        super().launch(name, '--trial-seconds', 'never', '--operator', 'operator@127.0.0.1', *arguments)
 
     def start_bank(self):
         self.database = self.enterContext(postgres.Server())
