@@ -19,5 +19,11 @@ ES_BEGIN_DECLS
  * Call from: a process. In another thread it does nothing. */
 ES_API void es_doctor_expect(const char *kind);
 
+/* For Engset's other libraries. Makes `doctor` report this text about the caller under the rule `kind`, for `lasts_ms` or
+ * until the caller's next notice of that kind. `kind` and `advice` are static. A notice for which there is no space is
+ * dropped. Process only. */
+ES_API __attribute__((format(printf, 4, 5))) void
+esi_doctor_notice(const char *kind, int64_t lasts_ms, const char *advice, const char *format, ...);
+
 ES_END_DECLS
 #endif

@@ -164,6 +164,9 @@ ES_API es_err es_fd_give(int fd, es_pid pid);
  * Process only. */
 ES_API int64_t es_wait_fd(int fd, int events, int64_t deadline_ns);
 
+/* For Engset's other libraries: as es_wait_fd(), without its two calls of poll(2). ES_OK: `fd` may be ready. Process only. */
+ES_API es_err esi_wait_fd_unchecked(int fd, int events, int64_t deadline_ns);
+
 /* Waits until one of `count` descriptors is ready, as poll(2) does. The `events` of each entry are POLLIN, POLLOUT
  * or both, and an entry with a negative `fd` is left out. Sets each `revents`, and returns how many of them are
  * not 0. A descriptor that is not open, or that es_close() has closed, has POLLNVAL.

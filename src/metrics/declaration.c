@@ -49,7 +49,8 @@ const char *esi_declaration_read(const struct esi_metric *metric, struct esi_dec
     *out = (struct esi_declaration){.type = metric->type};
     if (!name_is_valid(metric->name))
         return "its name must have " NAME_RULE;
-    if (strncmp(metric->name, "engset_", strlen("engset_")) == 0)
+    const bool is_of_engset = metric->esi_reserved[0]; /* one of our other libraries declares it */
+    if (!is_of_engset && strncmp(metric->name, "engset_", strlen("engset_")) == 0)
         return "names that begin with engset_ are reserved for the runtime";
     memcpy(out->name, metric->name, strlen(metric->name));
     esi_label_copy(out->help, ESI_METRIC_HELP_MAX, metric->texts[0] ? metric->texts[0] : "", SIZE_MAX);

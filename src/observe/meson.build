@@ -16,6 +16,7 @@ module_sources = files(
   'doctor/held_thread.c',
   'doctor/lock_waits.c',
   'doctor/node_limits.c',
+  'doctor/notices.c',
   'doctor/pending_restart.c',
   'doctor/sample.c',
   'doctor/service_health.c',

@@ -365,6 +365,17 @@ int64_t es_wait_fd(int fd, int events, int64_t deadline_ns)
     return result;
 }
 
+es_err esi_wait_fd_unchecked(int fd, int events, int64_t deadline_ns)
+{
+    const uint32_t wanted = (events & POLLIN ? ESI_POLL_IN : 0U) | (events & POLLOUT ? ESI_POLL_OUT : 0U);
+    struct esi_process *self = esi_enter();
+    es_err error = esi_fd_wait(self, fd, wanted, deadline_ns);
+    if (error == ES_ETIMEOUT && esi_fd_poll(self, fd, events) > 0) /* the process may have been late itself */
+        error = ES_OK;
+    esi_leave();
+    return error;
+}
+
 /* Sets `revents` of the descriptors that es_close() has closed during the wait: their numbers may be in use again.
  * Returns how many there are. */
 static int fds_mark_closed(struct esi_process *self, struct pollfd *fds, size_t count)

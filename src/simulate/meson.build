@@ -1,5 +1,6 @@
 module_sources = files(
   'cluster.c',
+  'library.c',
   'order.c',
   'plan.c',
   'result.c',

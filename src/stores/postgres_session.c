@@ -14,7 +14,11 @@ static es_err session_fail(es_err error, const char *text)
 
 static es_err session_wait(const struct esi_pq_session *session, int events, int64_t deadline_ns)
 {
-    const int64_t ready = es_wait_fd(PQsocket(session->connection), events, deadline_ns);
+    const int fd = PQsocket(session->connection);
+    /* PQconnectPoll() needs a socket that is ready. */
+    const int64_t ready = PQstatus(session->connection) == CONNECTION_OK
+                              ? esi_wait_fd_unchecked(fd, events, deadline_ns)
+                              : es_wait_fd(fd, events, deadline_ns);
     if (ready >= 0)
         return ES_OK;
     return es_fail(ready == ES_ETIMEOUT ? ES_ETIMEOUT : ES_ECLOSED,

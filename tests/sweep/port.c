@@ -351,6 +351,15 @@ SWEEP(es_wait_fd, REAL)
         EXPECT(es_wait_fd(pair[0], POLLIN, soon()) == POLLIN);
 }
 
+SWEEP(esi_wait_fd_unchecked, REAL)
+{
+    int pair[2];
+    a_pair(pair);
+    write_later(pair[1]);
+    if (!went_well(TRY(esi_wait_fd_unchecked(pair[0], POLLIN, soon()))))
+        EXPECT(esi_wait_fd_unchecked(pair[0], POLLIN, soon()) == ES_OK);
+}
+
 SWEEP(es_wait_fds, REAL)
 {
     int pair[2];

@@ -485,6 +485,25 @@ SWEEP(es_random, TAKES_NOTHING)
     EXPECT(number != es_random());
 }
 
+SWEEP(esi_is_simulated, TAKES_NOTHING)
+{
+    EXPECT(TRY(esi_is_simulated()));
+}
+
+static void cleans_nothing(void)
+{
+}
+
+SWEEP(esi_simulation_at_end, TAKES_NOTHING)
+{
+    TRY_VOID(esi_simulation_at_end(cleans_nothing));
+}
+
+SWEEP(esi_doctor_notice, TAKES_NOTHING)
+{
+    TRY_VOID(esi_doctor_notice("pool", 1, "", "%d", 1));
+}
+
 SWEEP(es_simulated_machine, TAKES_NOTHING)
 {
     EXPECT(TRY(es_simulated_machine()) == 0);

@@ -20,6 +20,7 @@
 #include "observe/doctor/kinds.h"
 #include "observe/doctor/lock_waits.h"
 #include "observe/doctor/node_limits.h"
+#include "observe/doctor/notices.h"
 #include "observe/doctor/pending_restart.h"
 #include "observe/doctor/rules.h"
 #include "observe/doctor/service_health.h"
@@ -320,6 +321,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_put_list(finding->query, "findings");
     cycles_report(finding, sampling->cycles, sampling->cycle_count);
     esi_doctor_report_lock_waits(finding, sampling);
+    esi_doctor_report_notices(finding);
     for (size_t i = 0; rule_sets[i]; i++) {
         rule_sets[i]->report(states[i], finding, sampling);
         /* The finding about a process that blocks or spins says how many wait for it, so it cannot come

@@ -1,0 +1,89 @@
+/* notices.c - keeps the notices in a fixed table, until they expire or their process exits. */
+#include "observe/doctor/notices.h"
+
+#include <engset/doctor.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include "platform/clock.h"
+#include "proc/node/hooks.h"
+#include "proc/schedule/schedule.h"
+
+enum { NOTICES_MAX = 32, TEXT_BYTES = 640 };
+
+struct notice {
+    uint64_t process, until_ns;
+    const char *kind, *advice;
+    char text[TEXT_BYTES];
+};
+
+/* Guards the table. No other lock is taken under it. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static struct notice notices[NOTICES_MAX];
+
+static bool notice_lasts(const struct notice *notice)
+{
+    return notice->process && esi_clock_now_ns() < notice->until_ns &&
+           !esi_process_has_ended(notice->process);
+}
+
+/* Returns the slot of that notice, or else a free one, or NULL. */
+static struct notice *notices_find_slot(uint64_t process, const char *kind)
+{
+    struct notice *unused = NULL;
+    for (struct notice *slot = notices; slot < notices + NOTICES_MAX; slot++) {
+        if (slot->process == process && strcmp(slot->kind, kind) == 0)
+            return slot;
+        if (!unused && !notice_lasts(slot))
+            unused = slot;
+    }
+    return unused;
+}
+
+void esi_doctor_notice(const char *kind, int64_t lasts_ms, const char *advice, const char *format, ...)
+{
+    struct notice notice = {.until_ns = esi_deadline_in_ms(lasts_ms), .kind = kind, .advice = advice};
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(notice.text, sizeof notice.text, format, arguments);
+    va_end(arguments);
+    notice.process = esi_enter()->id;
+    pthread_mutex_lock(&lock);
+    struct notice *slot = notices_find_slot(notice.process, kind);
+    if (slot)
+        *slot = notice;
+    pthread_mutex_unlock(&lock);
+    esi_leave();
+}
+
+/* A slow statement may be intended, so it is only a note. */
+void esi_doctor_report_notices(struct esi_finding *finding)
+{
+    for (int i = 0; i < NOTICES_MAX; i++) {
+        pthread_mutex_lock(&lock);
+        const struct notice notice = notices[i];
+        pthread_mutex_unlock(&lock);
+        if (!notice_lasts(&notice) || esi_doctor_is_expected_by_any(notice.kind))
+            continue;
+        const bool is_note = strcmp(notice.kind, "slow_query") == 0;
+        if (!(is_note ? esi_finding_begin_note : esi_finding_begin)(finding, notice.kind))
+            continue;
+        esi_finding_add_living(finding, notice.process);
+        esi_finding_print(finding, "%s", notice.text);
+        esi_finding_end(finding, 1, notice.advice, "metrics", "");
+    }
+}
+
+static void notices_clear(void)
+{
+    pthread_mutex_lock(&lock);
+    for (int i = 0; i < NOTICES_MAX && notices[i].process; i++)
+        notices[i].process = 0;
+    pthread_mutex_unlock(&lock);
+}
+
+__attribute__((constructor(150))) static void notices_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = notices_clear};
+    esi_node_hooks_add(&hooks);
+}
