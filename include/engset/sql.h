@@ -22,8 +22,8 @@
  *   ES_SQL_TIME(microseconds)     TIMESTAMPTZ, TIMESTAMP. It counts from 1970-01-01 00:00 UTC
  *   ES_SQL_JSON("[1]")            JSON, JSONB
  *
- * A column of another type gives its text. docs/how-to/sql.md says what SQLite cannot tell. The library does not
- * run in a simulated world. C only. */
+ * A column of another type gives its text. docs/how-to/sql.md says what SQLite cannot tell. A simulated world gets
+ * a private copy of an SQLite file, and rejects PostgreSQL. C only. */
 #ifndef ENGSET_SQL_H
 #define ENGSET_SQL_H
 
@@ -39,7 +39,8 @@ typedef struct es_sql_migration {
     int64_t number;                /* positive, and greater than that of the one before */
     const char *sql;               /* statements with `;` between them, without BEGIN and COMMIT */
     const char *sqlite, *postgres; /* these replace `sql` on that database */
-    ESI_RESERVED(32);
+    bool no_transaction; /* it is one statement that runs without a transaction: CREATE INDEX CONCURRENTLY */
+    ESI_RESERVED(31);
 } es_sql_migration;
 
 /* Describes a database. A field that is 0 has its default. The fields are read at the start; an upgrade reads only
@@ -86,14 +87,15 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  *   ES_EEXIST    the statement violates a constraint
  *   ES_EINVAL    the statement or a parameter is wrong, or the transaction has failed before
  *   ES_ELIMIT    the rows exceed .result_bytes_max. The statement may have taken effect
- *   ES_EFULL     too many callers wait for a connection
+ *   ES_EFULL     too many callers wait for a connection, or the pool is overloaded. It has had no effect
  *   ES_EBUSY     it has had no effect, and may succeed later: the database cannot be reached, is full or
  *                read-only, or has found a deadlock
- *   ES_ETIMEOUT  the statement is stopped, but may have taken effect
+ *   ES_ETIMEOUT  the statement was cancelled, but may have taken effect. The cancel adds at most a second
  *   ES_ECLOSED   the connection is lost, or `database` does not run. The statement may have taken effect
  *   ES_ENOMEM    the caller may also end with system_limit
  *
- * es_last_detail() has the database's own words, which may quote data. Process only. */
+ * es_last_detail() has the database's own words, which may quote data, and ends with the SQLSTATE if there is
+ * one. Process only. */
 #define es_sql_query(database, timeout_ms, rows, ...)                              \
     ESI_SQL_PICK(ESI_CAT(ESI_SQL_ONLY_, ESI_COUNT(__VA_ARGS__)), ESI_SQL_BOUND, ~) \
     (database, timeout_ms, rows, __VA_ARGS__)
@@ -108,6 +110,19 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
     es_sql_run((database), (timeout_ms), (sql), esi_lend(ES_LIST(__VA_ARGS__)), (rows))
 #endif
 
+/* What a query has done. A field that does not apply, or that the database does not report, is 0 or "". */
+typedef struct es_sql_status {
+    int64_t changed_rows; /* by an INSERT, UPDATE or DELETE itself, without its triggers */
+    int32_t position;     /* of an error in the statement, in characters from 1 */
+    char sqlstate[6]; /* of an error, such as "23505". Those of SQLite get the nearest code of PostgreSQL */
+    char constraint[64], table[64], column[64]; /* that a violation concerns */
+    ESI_RESERVED(46);
+} es_sql_status;
+
+/* Returns the status of the caller's last query, of any database. It is never NULL, and valid until the next query.
+ * Process only. */
+ES_API const es_sql_status *es_sql_last_status(void);
+
 /* Returns whether the caller has begun a transaction in `database`, and has not ended it. Process only. */
 ES_API bool es_sql_is_in_transaction(const es_behaviour *database);
 
@@ -117,6 +132,18 @@ ES_API bool es_sql_is_in_transaction(const es_behaviour *database);
 ES_API ES_CHECKED es_err es_sql_ping(const es_behaviour *database, int64_t timeout_ms);
 
 /* ------------------------ values */
+
+/* Returns the column `name` of `row` as a string, or NULL for NULL. The caller owns it until es_free(), or until it exits.
+ * A number gives its digits, and a time the form of RFC 3339. For a missing column or a blob the caller exits with
+ * {badarg, {sql_column, Name, Cause}}. Process only. */
+ES_API char *es_sql_string(es_term row, const char *name);
+
+/* Returns an integer column, or `if_null`. A boolean gives 1 or 0, and a time its microseconds. For a missing column or
+ * another type the caller exits as by es_sql_string(). Process only. */
+ES_API int64_t es_sql_int(es_term row, const char *name, int64_t if_null);
+
+/* As es_sql_int(), for a float, an integer or a decimal. Process only. */
+ES_API double es_sql_double(es_term row, const char *name, double if_null);
 
 ES_API char *esi_sql_to_json(es_term term);
 #ifndef __cplusplus

@@ -1,5 +1,8 @@
-/* connection.c - chooses the driver, and gives a connection to its process. */
+/* connection.c - chooses the driver, gives a connection to its process, and follows its state. */
 #include "sql/connection.h"
+
+#include <stdatomic.h>
+#include "base/fnv.h"
 
 static bool address_begins(const char *address, const char *prefix)
 {
@@ -19,26 +22,31 @@ static void connection_free(void *resource)
 {
     struct esi_sql_connection *connection = resource;
     connection->driver->fini(connection);
+    esi_sql_cache_clear(&connection->cache);
     free(connection);
 }
 
-es_err esi_sql_open(const char *address, size_t result_bytes_max, int64_t deadline_ns,
+es_err esi_sql_open(const char *address, struct esi_sql_options options, int64_t deadline_ns,
                     struct esi_sql_connection **out)
 {
     const struct esi_sql_driver *driver = esi_sql_driver_of(address);
     struct esi_sql_connection *connection = calloc(1, driver->connection_bytes);
-    if (connection)
-        *connection = (struct esi_sql_connection){driver, result_bytes_max};
+    if (connection) {
+        connection->driver = driver;
+        connection->options = options;
+    }
     if (!connection || es_own(connection, connection_free) != ES_OK) {
         free(connection);
         return es_fail(ES_ENOMEM, "there is no memory for a connection to the database");
     }
     const es_err error = driver->open(connection, address, deadline_ns);
-    if (error == ES_OK)
-        *out = connection;
-    else
+    if (error != ES_OK) {
         esi_sql_close(connection);
-    return error;
+        return error;
+    }
+    esi_sql_set_state(connection, ESI_SQL_IDLE);
+    *out = connection;
+    return ES_OK;
 }
 
 void esi_sql_close(struct esi_sql_connection *connection)
@@ -67,20 +75,80 @@ static es_err parameters_check(es_term parameters)
     return es_is_nil(parameters) ? ES_OK : es_fail(ES_EINVAL, "the parameters are no list");
 }
 
-es_err esi_sql_execute(struct esi_sql_connection *connection, const char *sql, es_term parameters,
-                       int64_t deadline_ns, es_term *rows)
+static es_err statement_begin(struct esi_sql_connection *connection)
 {
-    es_err error = parameters_check(parameters);
-    if (error != ES_OK)
-        return error;
-    es_builder *builder = es_builder_new();
-    es_build_list(builder);
-    error = connection->driver->run(connection, sql, parameters, deadline_ns, builder);
+    connection->status = (es_sql_status){0};
+    connection->error_line = 0;
+    if (connection->state == ESI_SQL_LOST)
+        return es_fail(ES_ECLOSED, "the connection to the database has ended");
+    esi_sql_set_state(connection, ESI_SQL_RUNNING);
+    return ES_OK;
+}
+
+static void statement_end(struct esi_sql_connection *connection)
+{
+    if (connection->state != ESI_SQL_LOST)
+        esi_sql_set_state(connection, connection->driver->is_in_transaction(connection)
+                                          ? ESI_SQL_IN_TRANSACTION
+                                          : ESI_SQL_IDLE);
+}
+
+/* At most once for each statement, and for a bounded number of them. */
+static void statement_warn_of_same_names(const char *sql)
+{
+    enum { WARNINGS_MAX = 1024, FLUSH_MS = 100 };
+    static _Atomic(bool) has_warned[WARNINGS_MAX];
+    if (atomic_exchange(&has_warned[esi_fnv(sql, strlen(sql)) % WARNINGS_MAX], true))
+        return;
+    es_log(ES_LOG_WARNING,
+           "sql: two columns have the same name, so a row has only the last. Rename one with AS in: %.300s",
+           sql);
+    (void)es_log_flush(FLUSH_MS); /* the warning should precede what the wrong row causes */
+}
+
+es_err esi_sql_execute(struct esi_sql_connection *connection, const char *sql, es_term parameters,
+                       int64_t deadline_ns, struct esi_sql_rows *rows, es_term *list)
+{
+    es_term first, rest;
+    es_err error = statement_begin(connection);
+    if (error == ES_OK)
+        error = parameters_check(parameters);
+    if (error == ES_OK)
+        error = connection->driver->run(connection, sql, parameters, deadline_ns, rows);
+    statement_end(connection);
     if (error != ES_OK) {
-        es_builder_free(builder);
+        connection->status.changed_rows = 0;
         return error;
     }
-    es_build_end(builder);
-    *rows = es_builder_finish(builder);
+    *list = esi_sql_rows_finish(rows);
+    if (es_get_cons(*list, &first, &rest) && es_map_size(first) < rows->column_count)
+        statement_warn_of_same_names(sql);
     return ES_OK;
+}
+
+static es_err script_run(struct esi_sql_connection *connection, esi_sql_script_runner *runner,
+                         const char *sql, int64_t deadline_ns)
+{
+    es_err error = statement_begin(connection);
+    if (error == ES_OK)
+        error = runner(connection, sql, deadline_ns);
+    statement_end(connection);
+    return error;
+}
+
+es_err esi_sql_run_script(struct esi_sql_connection *connection, const char *sql, int64_t deadline_ns)
+{
+    return script_run(connection, connection->driver->run_script, sql, deadline_ns);
+}
+
+es_err esi_sql_run_migration(struct esi_sql_connection *connection, const char *sql, int64_t deadline_ns)
+{
+    return script_run(connection, connection->driver->run_migration, sql, deadline_ns);
+}
+
+bool esi_sql_is_lost(struct esi_sql_connection *connection)
+{
+    if (connection->driver->is_closed && connection->driver->is_closed(connection))
+        esi_sql_set_state(connection, ESI_SQL_LOST);
+    return connection->state == ESI_SQL_LOST;
 }

@@ -8,12 +8,20 @@
 const struct esi_sql_driver *esi_sql_driver_of(const char *address);
 
 /* `address` has a driver. The caller owns `*out` until esi_sql_close(), or until it ends. */
-ES_CHECKED es_err esi_sql_open(const char *address, size_t result_bytes_max, int64_t deadline_ns,
+ES_CHECKED es_err esi_sql_open(const char *address, struct esi_sql_options options, int64_t deadline_ns,
                                struct esi_sql_connection **out);
 void esi_sql_close(struct esi_sql_connection *connection);
 
-/* Checks the parameters, and runs one statement. The caller owns `*rows` until es_drop(). */
+/* Checks the parameters, and runs one statement. `*list` is lent from `rows`, which the caller finishes in any case. */
 ES_CHECKED es_err esi_sql_execute(struct esi_sql_connection *connection, const char *sql, es_term parameters,
-                                  int64_t deadline_ns, es_term *rows);
+                                  int64_t deadline_ns, struct esi_sql_rows *rows, es_term *list);
+
+ES_CHECKED es_err esi_sql_run_script(struct esi_sql_connection *connection, const char *sql,
+                                     int64_t deadline_ns);
+ES_CHECKED es_err esi_sql_run_migration(struct esi_sql_connection *connection, const char *sql,
+                                        int64_t deadline_ns);
+
+/* Returns whether it is of no further use. */
+bool esi_sql_is_lost(struct esi_sql_connection *connection);
 
 #endif

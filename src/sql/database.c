@@ -1,72 +1,83 @@
 /* database.c - the process of ES_SQL(). It runs the migrations, starts the pool, and lets workers connect.
  *
- *     call  describe                  {Address, Migrations}
+ *     call  describe                  {Address, FileId, Migrations}
  *     cast  {prepared, Migrations}    an upgrade has run these
  *
  * sql/worker.h has the other messages. This process, the pool and the workers run only code of the library, and keep
  * no pointer into the program. So no upgrade touches them, and their timeouts count against no version. */
 #include "sql/migrate.h"
-#include "sql/worker.h"
+#include "sql/pool.h"
 
 ES_ATOMS(sql, describe, prepared, ping);
 
 enum { SIZE = 16, QUEUE_LIMIT = 1000, IDLE_MS = 15000, RESULT_BYTES_MAX = 64 << 20, MIGRATION_MS = 600000 };
 enum { OPEN_MS = 30000 };
 
-typedef struct {
+struct location {
     char *address;
+    uint64_t file_id; /* sql/driver.h; the first job sets it */
+};
+
+typedef struct {
+    struct location location;
     size_t result_bytes_max;
     int64_t idle_ms, migration_ms;
-    es_term migrations; /* [{Number, Sql}] of the newest version that has run */
+    es_term migrations; /* as for esi_sql_migrate(), of the newest version that has run */
     bool is_migrated;
 } database;
 
 /* ---- jobs: work with a connection of its own ---- */
 
 /* Migrations have their whole time after the connection is open. */
-static es_err job_work(const char *address, es_term work, int64_t timeout_ms)
+static es_err job_work(struct location *location, es_term work, int64_t timeout_ms)
 {
+    const char *address = location->address;
     const bool is_ping = es_is(work, ping), is_server = esi_sql_driver_of(address) == &esi_sql_postgres;
     const int64_t deadline_ns = esi_sql_deadline_in_ms(is_ping ? timeout_ms : OPEN_MS);
     struct esi_sql_connection *connection;
-    es_err error = esi_sql_open(address, RESULT_BYTES_MAX, deadline_ns, &connection);
+    es_err error = esi_sql_open(address, (struct esi_sql_options){RESULT_BYTES_MAX, location->file_id},
+                                deadline_ns, &connection);
     if (error != ES_OK)
         return error == ES_EBUSY && is_server ? ES_ENOTFOUND : error;
+    location->file_id = connection->options.file_id;
     if (is_ping)
-        error = connection->driver->run_script(connection, "SELECT 1", deadline_ns);
+        error = esi_sql_run_script(connection, "SELECT 1", deadline_ns);
     else
-        error = esi_sql_migrate(connection, work, esi_sql_deadline_in_ms(timeout_ms));
+        error = esi_sql_migrate(connection, address, work, esi_sql_deadline_in_ms(timeout_ms));
     esi_sql_close(connection);
     return error;
 }
 
 static void job_main(es_term args)
 {
+    struct location location;
     es_pid parent;
     es_bin text;
     es_term work;
     int64_t timeout_ms;
-    if (!es_match(args, ES_TUPLE(&parent, &text, &work, &timeout_ms)))
+    if (!es_match(args, ES_TUPLE(&parent, &text, &location.file_id, &work, &timeout_ms)))
         es_exit(es_am_badarg);
-    const es_err error = job_work(esi_sql_string(text), work, timeout_ms);
-    if (es_send(parent, ES_TUPLE(es_self(), (int)error, es_last_detail())) != ES_OK)
+    location.address = esi_sql_string(text);
+    const es_err error = job_work(&location, work, timeout_ms);
+    if (es_send(parent, ES_TUPLE(es_self(), (int)error, es_last_detail(), location.file_id)) != ES_OK)
         es_exit(es_am_system_limit);
 }
 
 /* `work` is a list of migrations, or `ping`. ES_ENOTFOUND: the server cannot be reached. The caller's stack may be
  * too small for it, so it runs in a linked process. */
-static es_err job_run(const char *address, es_term work, int64_t timeout_ms)
+static es_err job_run(struct location *location, es_term work, int64_t timeout_ms)
 {
-    if (es_is_nil(work) && esi_sql_driver_of(address) == &esi_sql_postgres)
+    if (es_is_nil(work) && esi_sql_driver_of(location->address) == &esi_sql_postgres)
         return ES_OK;
-    const es_pid job = es_spawn_opt(ES_WITH(.link = true, .stack_size_bytes = ESI_SQL_STACK_BYTES), job_main,
-                                    ES_TUPLE(es_self(), address, work, timeout_ms));
+    const es_pid job =
+        es_spawn_opt(ES_WITH(.link = true, .stack_size_bytes = ESI_SQL_STACK_BYTES), job_main,
+                     ES_TUPLE(es_self(), location->address, location->file_id, work, timeout_ms));
     if (es_pid_is_none(job))
         return es_last_error();
     int error = ES_OK;
     es_bin detail;
     es_receive {
-        es_case(ES_TUPLE(job, &error, &detail))
+        es_case(ES_TUPLE(job, &error, &detail, &location->file_id))
             if (error != ES_OK)
                 es_fail((es_err)error, "%.*s", (int)detail.size, (const char *)detail.data);
         es_case(ES_TUPLE(es_am_EXIT, job, ES_ANY))
@@ -96,7 +107,7 @@ static es_err spec_check(const es_sql_spec *spec)
     return ES_OK;
 }
 
-/* Writes [{Number, Sql}] for the database of `address`, which the caller owns. */
+/* Writes the list of esi_sql_migrate() for the database of `address`, which the caller owns. */
 static es_err spec_list_migrations(const es_sql_spec *spec, const char *address, es_term *out)
 {
     const bool is_sqlite = esi_sql_driver_of(address) == &esi_sql_sqlite;
@@ -112,65 +123,54 @@ static es_err spec_list_migrations(const es_sql_spec *spec, const char *address,
             es_builder_free(list);
             return es_fail(ES_EINVAL, "migration %lld %s", (long long)migration->number, fault);
         }
-        es_build(list, ES_TUPLE(migration->number, own ? own : migration->sql));
+        es_build(list, ES_TUPLE(migration->number, own ? own : migration->sql, migration->no_transaction));
     }
     es_build_end(list);
     *out = es_builder_finish(list);
     return ES_OK;
 }
 
-static bool migrations_have(es_term migrations, es_term number)
+static es_term migrations_find_text(es_term migrations, es_term number)
 {
     for (es_term migration; es_get_cons(migrations, &migration, &migrations);)
         if (es_equal(es_tuple_get(migration, 0), number))
-            return true;
-    return false;
+            return es_tuple_get(migration, 1);
+    return es_none();
 }
 
 static bool migrations_are_among(es_term migrations, es_term known)
 {
     for (es_term migration; es_get_cons(migrations, &migration, &migrations);)
-        if (!migrations_have(known, es_tuple_get(migration, 0)))
+        if (es_is_none(migrations_find_text(known, es_tuple_get(migration, 0))))
             return false;
     return true;
 }
 
-/* ---- the pool ---- */
-
-static void pool_main(es_term args);
-static const es_behaviour pool_behaviour = {.name = "sql_pool", .main = pool_main};
-
-/* As ES_POOL() does, with a description that lives as long as the process. */
-static void pool_main(es_term args)
+static void migrations_warn_of_edits(es_term migrations, es_term known)
 {
-    es_pool_spec *spec = es_alloc(sizeof *spec);
-    es_behaviour *behaviour = es_alloc(sizeof *behaviour);
-    es_term name;
-    if (!es_match(args, ES_TUPLE(&name, &spec->size, &spec->queue_limit)))
-        es_exit(es_am_badarg);
-    const size_t size = (size_t)es_print(NULL, 0, name) + 1;
-    char *text = es_alloc(size);
-    es_print(text, size, name);
-    spec->args = text;
-    spec->worker = &esi_sql_worker;
-    spec->stack_size_bytes = ESI_SQL_STACK_BYTES;
-    *behaviour = pool_behaviour;
-    behaviour->calls = spec;
-    esi_pool_main(behaviour, args);
+    int64_t number;
+    for (es_term text; es_match(migrations, ES_CONS(ES_TUPLE(&number, &text, ES_ANY), &migrations));)
+        if (!es_equal(migrations_find_text(known, es_lend(number)), text))
+            esi_sql_warn_of_edit(number);
 }
 
+/* ---- the pool ---- */
+
 /* The pool of the process before this one may still wait for its workers. */
-static es_err pool_start(es_atom name, int size, int64_t queue_limit)
+static es_err pool_start(es_atom name, const es_sql_spec *spec, bool is_sqlite, es_term failure)
 {
+    const int size = spec->size ? spec->size : SIZE, writers_max = is_sqlite ? (size + 1) / 2 : size;
+    const int64_t queue_limit = spec->queue_limit ? spec->queue_limit : QUEUE_LIMIT;
     es_atom pool_name;
     es_pid pool;
-    const es_err error = esi_sql_pool_name(es_atom_text(name), &pool_name);
+    es_err error = esi_sql_pool_name(es_atom_text(name), &pool_name);
     if (error != ES_OK)
         return error;
     if (!es_pid_is_none(es_whereis(pool_name)))
         (void)es_stop_process(pool_name, es_am_shutdown, ES_INFINITY); /* it ends in any case */
-    return es_try_start(ES_WITH(.name = es_atom_text(pool_name), .link = true), &pool_behaviour,
-                        ES_TUPLE(name, size, queue_limit), &pool, NULL);
+    error = es_try_start(ES_WITH(.name = es_atom_text(pool_name), .link = true), &esi_sql_pool,
+                         ES_TUPLE(name, size, queue_limit < 0 ? 0 : queue_limit, writers_max), &pool, NULL);
+    return error == ES_OK ? es_cast(pool, ES_TUPLE(connected, failure)) : error;
 }
 
 /* ---- the server ---- */
@@ -178,7 +178,7 @@ static es_err pool_start(es_atom name, int size, int64_t queue_limit)
 static es_err database_migrate(database *self)
 {
     const es_err error =
-        self->is_migrated ? ES_OK : job_run(self->address, self->migrations, self->migration_ms);
+        self->is_migrated ? ES_OK : job_run(&self->location, self->migrations, self->migration_ms);
     self->is_migrated = error == ES_OK;
     return error;
 }
@@ -187,13 +187,17 @@ static es_err database_read_address(database *self, const es_sql_spec *spec)
 {
     const es_atom application = es_application_of(es_self());
     const char *name = spec->setting && application.w ? es_atom_text(application) : NULL;
-    const es_err error = esi_setting_find_database("this database does", name, spec->setting, &self->address);
+    const es_err error =
+        esi_setting_find_database("this database does", name, spec->setting, &self->location.address);
     const bool is_set = error == ES_OK;
     if (error == ES_ENOTFOUND)
-        self->address = esi_sql_string(esi_sql_bytes(spec->address ? spec->address : ""));
+        self->location.address = esi_sql_string(esi_sql_bytes(spec->address ? spec->address : ""));
     else if (error != ES_OK)
         return ES_EINVAL;
-    if (esi_sql_driver_of(self->address))
+    if (esi_sql_driver_of(self->location.address) == &esi_sql_postgres && esi_is_simulated())
+        return es_fail(ES_EINVAL,
+                       "PostgreSQL cannot be used in a simulated world: give the test an SQLite file");
+    if (esi_sql_driver_of(self->location.address))
         return ES_OK;
     return es_fail(ES_EINVAL,
                    "%s.%s must begin with postgresql://, or be the path of an SQLite file without : and =",
@@ -215,7 +219,7 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
     self->migration_ms = spec_migration_ms(spec);
     es_err error = database_read_address(self, spec);
     if (error == ES_OK)
-        error = spec_list_migrations(spec, self->address, &self->migrations);
+        error = spec_list_migrations(spec, self->location.address, &self->migrations);
     if (error == ES_OK)
         error = database_migrate(self);
     if (error == ES_ENOTFOUND)
@@ -223,8 +227,10 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
                es_last_detail());
     else if (error != ES_OK)
         return error;
-    const int64_t queue_limit = spec->queue_limit < 0 ? 0 : spec->queue_limit;
-    return pool_start(name, spec->size ? spec->size : SIZE, spec->queue_limit ? queue_limit : QUEUE_LIMIT);
+    const es_term failure = error == ES_OK ? es_nil() : es_keep(es_last_detail());
+    error = pool_start(name, spec, esi_sql_driver_of(self->location.address) == &esi_sql_sqlite, failure);
+    es_drop(failure);
+    return error;
 }
 
 /* The argument is the address of the behaviour. */
@@ -243,7 +249,8 @@ static es_answer database_on_connect(database *self, int64_t deadline_ns)
         return es_reply("the time is over"); /* such requests pile up behind a server that does not answer */
     const es_err error = database_migrate(self);
     if (error == ES_OK)
-        return es_reply(ES_TUPLE(self->address, self->result_bytes_max, self->idle_ms));
+        return es_reply(
+            ES_TUPLE(self->location.address, self->result_bytes_max, self->location.file_id, self->idle_ms));
     if (error == ES_ENOTFOUND)
         return es_reply(es_last_detail());
     return es_stop_reply(ES_TUPLE(sql, es_last_detail()), es_last_detail());
@@ -256,7 +263,7 @@ static es_answer database_call(database *self, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(es_am_connect, &deadline_ns)))
         return database_on_connect(self, deadline_ns);
     if (es_is(request, describe))
-        return es_reply(ES_TUPLE(self->address, self->migrations));
+        return es_reply(ES_TUPLE(self->location.address, self->location.file_id, self->migrations));
     return es_unknown(request);
 }
 
@@ -280,17 +287,17 @@ void esi_sql_main(const es_behaviour *behaviour)
 
 /* ---- in other processes ---- */
 
-/* The caller owns `*address` until es_free(), and `*migrations` until es_drop(). ES_ECLOSED: it does not run. */
+/* The caller owns the address until es_free(), and `*migrations` until es_drop(). ES_ECLOSED: it does not run. */
 static es_err database_describe(const es_behaviour *behaviour, int64_t timeout_ms, es_atom *name,
-                                char **address, es_term *migrations)
+                                struct location *location, es_term *migrations)
 {
     es_term answer = es_none(), known;
     es_bin text;
     es_err error = es_atom_make(behaviour->name, strlen(behaviour->name), name);
     if (error == ES_OK)
         error = es_try_call(*name, describe, timeout_ms, &answer);
-    if (error == ES_OK && es_match(answer, ES_TUPLE(&text, &known))) {
-        *address = esi_sql_string(text);
+    if (error == ES_OK && es_match(answer, ES_TUPLE(&text, &location->file_id, &known))) {
+        location->address = esi_sql_string(text);
         *migrations = es_keep(known);
     } else if (error == ES_OK || error == ES_ECLOSED) {
         error = es_fail(ES_ECLOSED, "%s does not run", behaviour->name);
@@ -307,12 +314,12 @@ es_err es_sql_ping(const es_behaviour *behaviour, int64_t timeout_ms)
         return es_fail(ES_EINVAL, "the timeout is negative");
     const int64_t deadline_ns = esi_sql_deadline_in_ms(timeout_ms);
     es_atom name;
-    char *address = NULL;
+    struct location location = {0};
     es_term known = es_none();
-    es_err error = database_describe(behaviour, timeout_ms, &name, &address, &known);
+    es_err error = database_describe(behaviour, timeout_ms, &name, &location, &known);
     if (error == ES_OK)
-        error = job_run(address, es_from_atom(ping), esi_sql_ms_until(deadline_ns));
-    es_free(address);
+        error = job_run(&location, es_from_atom(ping), esi_sql_ms_until(deadline_ns));
+    es_free(location.address);
     es_drop(known);
     return error == ES_ENOTFOUND ? es_fail(ES_EBUSY, "%s", es_last_detail()) : error;
 }
@@ -322,21 +329,23 @@ es_err esi_sql_prepare(const es_behaviour *behaviour)
 {
     const es_sql_spec *spec = behaviour->calls;
     es_atom name;
-    char *address = NULL;
+    struct location location = {0};
     es_term known = es_none(), migrations = es_none();
     es_err error = spec_check(spec);
     if (error == ES_OK)
-        error = database_describe(behaviour, spec_migration_ms(spec), &name, &address, &known);
+        error = database_describe(behaviour, spec_migration_ms(spec), &name, &location, &known);
     if (error == ES_ECLOSED)
         return ES_OK;
     if (error == ES_OK)
-        error = spec_list_migrations(spec, address, &migrations);
+        error = spec_list_migrations(spec, location.address, &migrations);
     if (error == ES_OK && !migrations_are_among(migrations, known)) {
-        error = job_run(address, migrations, spec_migration_ms(spec));
+        error = job_run(&location, migrations, spec_migration_ms(spec));
         if (error == ES_OK)
             error = es_cast(name, ES_TUPLE(prepared, migrations));
+    } else if (error == ES_OK) {
+        migrations_warn_of_edits(migrations, known);
     }
-    es_free(address);
+    es_free(location.address);
     es_drop(known);
     es_drop(migrations);
     return error;

@@ -5,42 +5,96 @@
 #ifndef SQL_DRIVER_H
 #define SQL_DRIVER_H
 
-#include "sql/value.h"
+#include "sql/cache.h"
+#include "sql/rows.h"
+#include "sql/statement.h"
 
 enum {
     ESI_SQL_STACK_BYTES = 1 << 20,
     ESI_SQL_VALUE_BYTES = 64, /* what a value counts for in a result, beside its bytes */
+    ESI_SQL_WATCH_MS = 100,   /* between two checks of `watched` */
+    ESI_SQL_NAME_BYTES = sizeof((es_sql_status *)0)->table,
     ESI_SQL_NS_PER_MS = 1000000,
+};
+
+/* A connection is RUNNING during its open and each statement, and leaves CANCELLING only when no cancel is under way. Any
+ * state may become LOST, which is final. */
+enum esi_sql_state {
+    ESI_SQL_RUNNING,
+    ESI_SQL_IDLE,
+    ESI_SQL_IN_TRANSACTION,
+    ESI_SQL_CANCELLING,
+    ESI_SQL_LOST
+};
+
+struct esi_sql_options {
+    size_t result_bytes_max;
+    uint64_t
+        file_id; /* of the SQLite file that the address must name. 0: any, also a new one; an open sets it */
 };
 
 /* Each driver's own struct begins with it. */
 struct esi_sql_connection {
     const struct esi_sql_driver *driver;
-    size_t result_bytes_max;
+    struct esi_sql_options options;
+    enum esi_sql_state state;
+    es_pid watched;       /* its exit stops the statement; ES_NO_PID: none */
+    es_sql_status status; /* of the last statement */
+    int error_line;       /* in the last migration; 0: not known */
+    struct esi_sql_cache cache;
 };
 
+typedef es_err esi_sql_script_runner(void *connection, const char *sql, int64_t deadline_ns);
+
 struct esi_sql_driver {
+    const char *name;
     size_t connection_bytes; /* it is zeroed before open() */
     /* Call fini() also after an error. ES_EINVAL: another attempt would fail, too. */
     es_err (*open)(void *connection, const char *address, int64_t deadline_ns);
     void (*fini)(void *connection); /* it may run in a destructor */
     /* Runs one statement with valid parameters, and adds its rows. */
     es_err (*run)(void *connection, const char *sql, es_term parameters, int64_t deadline_ns,
-                  es_builder *rows);
-    es_err (*run_script)(void *connection, const char *sql, int64_t deadline_ns);
+                  struct esi_sql_rows *rows);
+    esi_sql_script_runner *run_script;
     /* As run_script(), inside a transaction that `sql` cannot commit. On PostgreSQL the statements after a ROLLBACK
      * in `sql` take effect, although the migration fails. */
-    es_err (*run_migration)(void *connection, const char *sql, int64_t deadline_ns);
+    esi_sql_script_runner *run_migration;
     bool (*is_in_transaction)(void *connection);
-    bool (*is_lost)(void *connection); /* it is of no further use */
+    bool (*is_closed)(void *connection); /* by its server; may be NULL */
 
-    /* Statements for migrations. */
-    const char *find_table;      /* has a row if engset_migrations exists */
-    const char *begin_migration; /* begins a transaction that excludes those of other nodes */
-    const char *find_violation;  /* has a row if the transaction must not commit; may be NULL */
+    /* For migrations. Each query has a row if it finds something. */
+    const char *find_table, *find_starts; /* engset_migrations; a readable engset_migration_starts */
+    const char *begin_migration;          /* begins a transaction that excludes those of other nodes, */
+    const char *find_rival;               /* unless this finds one; may be NULL */
+    const char *find_violation; /* the `table` for which the transaction must not commit; may be NULL */
+    const char *lock_suffix;    /* for an address whose transactions do not block this one */
 };
 
 extern const struct esi_sql_driver esi_sql_sqlite, esi_sql_postgres;
+
+/* Asserts that the change is allowed. */
+void esi_sql_set_state(struct esi_sql_connection *connection, enum esi_sql_state next);
+
+/* Returns whether `watched` has exited. */
+bool esi_sql_is_abandoned(const struct esi_sql_connection *connection);
+
+/* Returns `error`, with the first line of `text` and `sqlstate`, which may be "". */
+es_err esi_sql_fail(struct esi_sql_connection *connection, es_err error, const char *sqlstate,
+                    const char *text);
+
+/* For a statement that we have stopped. */
+es_err esi_sql_fail_stopped(struct esi_sql_connection *connection);
+
+/* Is this a later byte of a character in UTF-8? */
+static inline bool esi_sql_is_continuation(char byte)
+{
+    return (byte & 0xc0) == 0x80;
+}
+
+static inline double esi_sql_seconds(int64_t time_ns)
+{
+    return (double)time_ns / 1e9;
+}
 
 /* Returns the time that is left, rounded up; 0: none. */
 static inline int64_t esi_sql_ms_until(int64_t deadline_ns)
@@ -59,47 +113,12 @@ static inline int64_t esi_sql_deadline_in_ms(int64_t timeout_ms)
 static inline es_err esi_sql_fail_too_large(const struct esi_sql_connection *connection)
 {
     return es_fail(ES_ELIMIT, "the rows have more than %zu bytes: add a LIMIT, or raise .result_bytes_max",
-                   connection->result_bytes_max);
+                   connection->options.result_bytes_max);
 }
 
 static inline es_err esi_sql_fail_ends_transaction(void)
 {
     return es_fail(ES_EINVAL, "it is one transaction already: remove COMMIT, ROLLBACK and BEGIN");
-}
-
-/* Skips white space and comments. */
-static inline const char *esi_sql_skip_blanks(const char *sql)
-{
-    for (;;) {
-        sql += strspn(sql, " \t\r\n\f");
-        const char *end = strncmp(sql, "/*", 2) == 0 ? strstr(sql + 2, "*/") : NULL;
-        if (end)
-            sql = end + 2;
-        else if (strncmp(sql, "--", 2) == 0)
-            sql += strcspn(sql, "\n");
-        else
-            return sql;
-    }
-}
-
-/* Returns whether `rest` has only the end of a statement. */
-static inline bool esi_sql_is_over(const char *rest)
-{
-    rest = esi_sql_skip_blanks(rest);
-    return *esi_sql_skip_blanks(rest + (*rest == ';')) == '\0';
-}
-
-/* Skips the keyword `word`, in either case, if it is the next one. */
-static inline bool esi_sql_skip_word(const char **sql, const char *word)
-{
-    const char *at = esi_sql_skip_blanks(*sql);
-    for (; *word; word++, at++)
-        if (*at != *word && *at != *word - 'A' + 'a')
-            return false;
-    if (*at && !strchr(" \t\r\n\f;/-", *at))
-        return false;
-    *sql = at;
-    return true;
 }
 
 #endif

@@ -6,7 +6,11 @@ if has_sql
   sql_version_script = meson.current_source_dir() / 'engset-sql.map'
   # nodelete: its processes outlive the version of an application that has loaded it.
   libengset_sql = both_libraries('engset-sql',
-    files('connection.c', 'database.c', 'json.c', 'migrate.c', 'postgres.c', 'query.c', 'sqlite.c', 'to_json.c', 'value.c', 'worker.c',
+    files(
+      'cache.c', 'column.c', 'connection.c', 'database.c', 'driver.c', 'json.c', 'metrics.c', 'migrate.c', 'pool.c',
+      'postgres/cancel.c', 'postgres/driver.c', 'postgres/prepared.c', 'postgres/value.c', 'query.c', 'rows.c', 'shed.c',
+      'sqlite/driver.c', 'sqlite/error.c', 'sqlite/simulated.c', 'sqlite/value.c', 'statement.c', 'to_json.c', 'value.c',
+      'worker.c',
       '../base/utf8.c', '../stores/postgres_hosts.c', '../stores/postgres_session.c'),
     include_directories: [public_include, source_include],
     c_args: consumer_cflags,

@@ -1,108 +1,275 @@
-/* migrate.c - keeps the table engset_migrations, whose format is in docs/how-to/sql.md.
+/* migrate.c - keeps the tables engset_migrations and engset_migration_starts, whose format is in docs/how-to/sql.md.
  *
- * A migration is due if the table has no row with its number. The row is written in the migration's transaction,
- * under a lock that all nodes take. The first check needs no lock, and no right but to read the table. */
+ * A migration is due if the first table has no row with its number. The row is written in the migration's transaction,
+ * under a lock that all nodes take. The first check needs no lock, and no privilege but to read the table. The second
+ * table is optional, except for a migration without a transaction: there it shows an attempt that has not finished.
+ * Each migration has a new connection, so that nothing of its session reaches the next one. */
 #include "sql/migrate.h"
 
-enum { FORMAT = 1 };
+#include <assert.h>
+#include "base/fnv.h"
+
+enum { FORMAT = 1, LOCK_POLL_MS = 50 };
 
 static const char sql_create[] =
     "CREATE TABLE engset_migrations (number BIGINT PRIMARY KEY, format INTEGER NOT NULL, "
     "applied_at TIMESTAMPTZ NOT NULL DEFAULT CURRENT_TIMESTAMP)";
+static const char sql_create_starts[] = "CREATE TABLE engset_migration_starts (number BIGINT PRIMARY KEY, "
+                                        "format INTEGER NOT NULL, checksum BIGINT NOT NULL)";
 
-struct run {
-    struct esi_sql_connection *connection;
-    int64_t deadline_ns;
-    es_term applied; /* the rows of the table. es_none(): there is no table */
+struct migration {
+    int64_t number, checksum;
+    char *sql;
+    bool has_no_transaction;
 };
 
-static es_err run_script(const struct run *r, const char *sql)
+/* After an error each step does nothing. */
+struct session {
+    struct esi_sql_connection *connection;
+    int64_t deadline_ns;
+    es_err error;
+    es_term applied, starts; /* the rows of the two tables; none: there is no such table */
+};
+
+/* ---- sessions ---- */
+
+static struct session session_open(const struct session *model, const char *address, bool is_same_file)
 {
-    return r->connection->driver->run_script(r->connection, sql, r->deadline_ns);
+    struct session s = {.deadline_ns = model->deadline_ns};
+    struct esi_sql_options options = model->connection->options;
+    if (!is_same_file)
+        options.file_id = 0;
+    s.error = esi_sql_open(address, options, s.deadline_ns, &s.connection);
+    return s;
 }
 
-static es_err run_query(const struct run *r, const char *sql, es_term parameters, bool *has_rows)
+static void session_close(struct session *s)
 {
-    es_term rows = es_nil();
-    const es_err error = esi_sql_execute(r->connection, sql, parameters, r->deadline_ns, &rows);
-    *has_rows = !es_is_nil(rows);
+    es_drop(s->applied);
+    es_drop(s->starts);
+    if (s->connection)
+        esi_sql_close(s->connection);
+}
+
+static void session_script(struct session *s, const char *sql)
+{
+    if (s->error == ES_OK)
+        s->error = esi_sql_run_script(s->connection, sql, s->deadline_ns);
+}
+
+/* The caller owns the rows. They are [] after an error. */
+static es_term session_query(struct session *s, const char *sql, es_literal parameters)
+{
+    struct esi_sql_rows rows = {0};
+    es_term list = es_nil();
+    if (s->error == ES_OK)
+        s->error = esi_sql_execute(s->connection, sql, es_lend(parameters), s->deadline_ns, &rows, &list);
+    list = es_keep(list);
+    esi_sql_rows_fini(&rows);
+    return list;
+}
+
+static bool session_finds(struct session *s, const char *sql)
+{
+    const es_term rows = session_query(s, sql, ES_NIL);
+    const bool has_row = !es_is_nil(rows);
     es_drop(rows);
-    return error;
+    return has_row;
 }
 
-static es_err run_read_table(struct run *r)
+/* Begins a transaction that has the lock. A statement that waits for it would hold a snapshot, for which CREATE INDEX
+ * CONCURRENTLY waits in turn. */
+static void session_lock(struct session *s, const struct esi_sql_driver *driver)
 {
-    bool exists;
-    es_drop(r->applied);
-    r->applied = es_none();
-    es_err error = run_query(r, r->connection->driver->find_table, es_nil(), &exists);
-    if (error != ES_OK || !exists)
-        return error;
-    error = esi_sql_execute(r->connection, "SELECT * FROM engset_migrations", es_nil(), r->deadline_ns,
-                            &r->applied);
-    for (es_term row, rest = r->applied; es_get_cons(rest, &row, &rest);)
+    session_script(s, driver->begin_migration);
+    while (driver->find_rival && session_finds(s, driver->find_rival)) {
+        session_script(s, "ROLLBACK");
+        es_sleep(LOCK_POLL_MS);
+        if (es_now_ns() >= s->deadline_ns)
+            s->error = es_fail(ES_ETIMEOUT, "another node has not finished its migrations in time");
+        session_script(s, driver->begin_migration);
+    }
+}
+
+/* ---- the tables ---- */
+
+static void session_read_tables(struct session *s, const struct esi_sql_driver *driver)
+{
+    es_drop(s->applied);
+    es_drop(s->starts);
+    s->applied = s->starts = es_none();
+    if (session_finds(s, driver->find_table))
+        s->applied = session_query(s, "SELECT * FROM engset_migrations", ES_NIL);
+    if (session_finds(s, driver->find_starts))
+        s->starts = session_query(s, "SELECT * FROM engset_migration_starts", ES_NIL);
+    for (es_term row, rest = s->applied; es_get_cons(rest, &row, &rest);) {
         if (!es_match(row, ES_MAP("format", FORMAT)))
-            return es_fail(
+            s->error = es_fail(
                 ES_EINVAL,
                 "the table engset_migrations has another format than %d: run the Engset that has written it",
                 FORMAT);
-    return error;
+    }
 }
 
-static bool run_has_applied(const struct run *r, int64_t number)
+/* None: there is no such row. */
+static es_term table_find(es_term rows, int64_t number)
 {
-    for (es_term row, rest = r->applied; es_get_cons(rest, &row, &rest);)
+    for (es_term row; es_get_cons(rows, &row, &rows);) {
         if (es_match(row, ES_MAP("number", number)))
-            return true;
-    return false;
+            return row;
+    }
+    return es_none();
 }
 
-/* In the transaction. */
-static es_err run_apply(const struct run *r, int64_t number, es_bin statements)
+static bool session_lacks(const struct session *s, const struct migration *m)
 {
-    const struct esi_sql_driver *driver = r->connection->driver;
-    bool has_rows = false;
-    es_err error = es_is_none(r->applied) ? run_script(r, sql_create) : ES_OK;
-    char *sql = esi_sql_string(statements);
-    if (error == ES_OK)
-        error = driver->run_migration(r->connection, sql, r->deadline_ns);
-    es_free(sql);
-    if (error == ES_OK && driver->find_violation)
-        error = run_query(r, driver->find_violation, es_nil(), &has_rows);
-    if (error == ES_OK && has_rows)
-        error = es_fail(ES_EEXIST, "it leaves a row that violates a foreign key");
-    if (error != ES_OK)
-        return error;
-    return run_query(r, "INSERT INTO engset_migrations (number, format) VALUES ($1, $2)",
-                     es_lend(ES_LIST(number, FORMAT)), &has_rows);
+    return s->error == ES_OK && es_is_none(table_find(s->applied, m->number));
 }
 
-static es_err run_migration(struct run *r, int64_t number, es_bin statements)
+static void session_record_start(struct session *s, const struct migration *m)
 {
-    es_err error = run_script(r, r->connection->driver->begin_migration);
-    if (error == ES_OK)
-        error = run_read_table(r);
-    const bool is_due = !run_has_applied(r, number); /* another node may have had the lock before */
-    if (error == ES_OK && is_due)
-        error = run_apply(r, number, statements);
-    if (error == ES_OK)
-        error = run_script(r, "COMMIT");
-    if (error != ES_OK)
-        return es_fail(error, "migration %lld has failed: %s", (long long)number, es_last_detail());
-    if (is_due)
-        es_log(ES_LOG_NOTICE, "sql: migration %lld is done", (long long)number);
-    return ES_OK;
+    if (es_is_none(s->starts))
+        session_script(s, sql_create_starts);
+    es_drop(session_query(s,
+                          "INSERT INTO engset_migration_starts (number, format, checksum) VALUES ($1, $2, $3)"
+                          " ON CONFLICT (number) DO UPDATE SET checksum = $3",
+                          ES_LIST(m->number, FORMAT, m->checksum)));
 }
 
-es_err esi_sql_migrate(struct esi_sql_connection *connection, es_term migrations, int64_t deadline_ns)
+static void session_record_applied(struct session *s, const struct migration *m)
 {
-    struct run r = {connection, deadline_ns, es_none()};
-    es_err error = run_read_table(&r);
-    int64_t number;
-    es_bin statements;
-    for (es_term migration; error == ES_OK && es_get_cons(migrations, &migration, &migrations);)
-        if (es_match(migration, ES_TUPLE(&number, &statements)) && !run_has_applied(&r, number))
-            error = run_migration(&r, number, statements);
-    es_drop(r.applied);
-    return error;
+    es_drop(session_query(s, "INSERT INTO engset_migrations (number, format) VALUES ($1, $2)",
+                          ES_LIST(m->number, FORMAT)));
+}
+
+/* ---- a migration ---- */
+
+/* The role may lack the privileges for the second table. */
+static void session_try_to_record_start(struct session *s, const struct migration *m)
+{
+    session_script(s, "SAVEPOINT engset_start");
+    if (s->error != ES_OK)
+        return;
+    session_record_start(s, m);
+    if (s->error == ES_EINVAL) {
+        s->error = ES_OK;
+        session_script(s, "ROLLBACK TO engset_start");
+    }
+    session_script(s, "RELEASE engset_start");
+}
+
+/* The rows come first: the migration may change what their statements mean. */
+static void session_apply_in_transaction(struct session *s, const struct migration *m)
+{
+    const struct esi_sql_driver *driver = s->connection->driver;
+    es_bin table;
+    session_try_to_record_start(s, m);
+    session_record_applied(s, m);
+    if (s->error == ES_OK)
+        s->error = esi_sql_run_migration(s->connection, m->sql, s->deadline_ns);
+    const es_term violations =
+        driver->find_violation ? session_query(s, driver->find_violation, ES_NIL) : es_nil();
+    if (es_match(violations, ES_LIST(ES_MAP("table", &table))))
+        s->error = es_fail(ES_EEXIST,
+                           "a row of the table %.*s violates a foreign key, perhaps since before: see PRAGMA "
+                           "foreign_key_check",
+                           (int)table.size, (const char *)table.data);
+    es_drop(violations);
+    session_read_tables(s, driver);
+    if (session_lacks(s, m))
+        s->error = es_fail(ES_EINVAL, "it removes or hides the table engset_migrations");
+    session_script(s, "COMMIT");
+}
+
+static void session_apply_alone(struct session *s, struct session *books, const struct migration *m)
+{
+    if (!es_is_none(table_find(s->starts, m->number)))
+        s->error = es_fail(
+            ES_EEXIST,
+            "it has no transaction, and was interrupted. Undo its effects, such as an invalid index, and "
+            "then DELETE FROM engset_migration_starts WHERE number = %lld",
+            (long long)m->number);
+    session_record_start(s, m);
+    es_drop(session_query(s, m->sql, ES_NIL));
+    if (s->error == ES_OK && s->connection->state != ESI_SQL_IDLE)
+        s->error = es_fail(ES_EINVAL, "it has .no_transaction, and must not begin one");
+    if (s->error != ES_OK)
+        return;
+    session_record_applied(books, m);
+    s->error = books->error;
+}
+
+/* Another connection holds the lock of a migration without a transaction. For SQLite that needs another file. */
+static struct session lock_open(const struct session *model, const char *address)
+{
+    const struct esi_sql_driver *driver = model->connection->driver;
+    char *name = es_alloc(strlen(address) + strlen(driver->lock_suffix) + 1);
+    sprintf(name, "%s%s", address, driver->lock_suffix);
+    struct session lock = session_open(model, name, false);
+    es_free(name);
+    session_lock(&lock, driver);
+    session_script(&lock, "SELECT 1"); /* it replaces the last query, and so releases its snapshot */
+    return lock;
+}
+
+static es_err migration_run(const struct migration *m, struct session *books, const char *address)
+{
+    const struct esi_sql_driver *driver = books->connection->driver;
+    struct session lock = m->has_no_transaction ? lock_open(books, address) : (struct session){0};
+    struct session s =
+        lock.error == ES_OK ? session_open(books, address, true) : (struct session){.error = lock.error};
+    if (!m->has_no_transaction)
+        session_lock(&s, driver);
+    session_read_tables(&s, driver);
+    const bool is_due = session_lacks(&s, m); /* another node may have had the lock before */
+    if (is_due && es_is_none(s.applied))
+        session_script(&s, sql_create);
+    if (is_due && m->has_no_transaction)
+        session_apply_alone(&s, books, m);
+    else if (is_due)
+        session_apply_in_transaction(&s, m);
+    if (s.error != ES_OK && s.connection && s.connection->error_line)
+        es_fail(s.error, "migration %lld has failed: line %d: %s", (long long)m->number,
+                s.connection->error_line, es_last_detail());
+    else if (s.error != ES_OK)
+        es_fail(s.error, "migration %lld has failed: %s", (long long)m->number, es_last_detail());
+    else if (is_due)
+        es_log(ES_LOG_NOTICE, "sql: migration %lld is done", (long long)m->number);
+    session_close(&s);
+    session_close(&lock);
+    return s.error;
+}
+
+void esi_sql_warn_of_edit(int64_t number)
+{
+    es_log(ES_LOG_WARNING,
+           "sql: migration %lld has run with another text, and does not run again: put the change into a new "
+           "one",
+           (long long)number);
+}
+
+es_err esi_sql_migrate(struct esi_sql_connection *connection, const char *address, es_term migrations,
+                       int64_t deadline_ns)
+{
+    struct session books = {.connection = connection, .deadline_ns = deadline_ns};
+    struct migration m;
+    int64_t checksum;
+    es_bin text;
+    assert(connection->state == ESI_SQL_IDLE);
+    session_read_tables(&books, connection->driver);
+    while (books.error == ES_OK &&
+           es_match(migrations, ES_CONS(ES_TUPLE(&m.number, &text, &m.has_no_transaction), &migrations))) {
+        m.sql = esi_sql_string(text);
+        m.checksum = (int64_t)(esi_fnv(text.data, text.size) >> 1);
+        if (session_lacks(&books, &m))
+            books.error = migration_run(&m, &books, address);
+        else if (es_match(table_find(books.starts, m.number),
+                          ES_MAP("format", FORMAT, "checksum", &checksum)) &&
+                 checksum != m.checksum)
+            esi_sql_warn_of_edit(m.number);
+        es_free(m.sql);
+    }
+    es_drop(books.applied);
+    es_drop(books.starts);
+    return books.error;
 }

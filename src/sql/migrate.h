@@ -4,9 +4,12 @@
 
 #include "sql/connection.h"
 
-/* `migrations` is a list of {Number, Sql}. After an error those before the failed one stay, and the connection may
- * be in a transaction. Close it in any case. The detail names the migration. Callers as in sql/driver.h. */
-ES_CHECKED es_err esi_sql_migrate(struct esi_sql_connection *connection, es_term migrations,
-                                  int64_t deadline_ns);
+/* `migrations` is a list of {Number, Sql, HasNoTransaction}, and `connection` is idle and leads to `address`. After an
+ * error those before the failed one stay. The detail names the migration. Callers as in sql/driver.h. */
+ES_CHECKED es_err esi_sql_migrate(struct esi_sql_connection *connection, const char *address,
+                                  es_term migrations, int64_t deadline_ns);
+
+/* Logs that this migration has run with another text. */
+void esi_sql_warn_of_edit(int64_t number);
 
 #endif

@@ -1,10 +1,12 @@
-/* query.c - runs in the caller: borrows a worker for one statement, or for one transaction.
+/* query.c - runs in the caller: sends a statement to the pool, or to the worker that has its transaction.
  *
  * It gives both databases PostgreSQL's rule for a transaction in which a statement has failed: only a rollback
  * succeeds. That also holds when the transaction has lost its connection or its worker. So no statement that was
  * written for a transaction ever runs outside it. It gives both SQLite's rule for a BEGIN inside a transaction and a
  * COMMIT outside: they fail. PostgreSQL only warns, so a repeated COMMIT would report lost work as done. */
-#include "sql/worker.h"
+#include "sql/pool.h"
+
+#include <assert.h>
 
 /* A worker keeps its deadline by itself, unless it hangs in a call of the kernel. */
 enum { GRACE_MS = 1000 };
@@ -14,26 +16,10 @@ struct loan {
     struct loan *next;
     es_atom pool;
     es_pid worker; /* ES_NO_PID: the transaction has lost it */
-    bool is_open, has_failed;
+    bool has_failed;
 };
 
-static const char loans_key;
-
-/* VERB_ROLLBACK_TO is each rollback after which a transaction may be open: to a savepoint, or AND CHAIN. */
-enum verb { VERB_OTHER, VERB_BEGIN, VERB_COMMIT, VERB_ROLLBACK, VERB_ROLLBACK_TO };
-
-static enum verb verb_of(const char *sql)
-{
-    if (esi_sql_skip_word(&sql, "BEGIN") || esi_sql_skip_word(&sql, "START"))
-        return VERB_BEGIN;
-    if (esi_sql_skip_word(&sql, "COMMIT") || esi_sql_skip_word(&sql, "END"))
-        return esi_sql_skip_word(&sql, "PREPARED") ? VERB_OTHER : VERB_COMMIT;
-    if (!esi_sql_skip_word(&sql, "ROLLBACK"))
-        return VERB_OTHER;
-    if (!esi_sql_skip_word(&sql, "TRANSACTION"))
-        esi_sql_skip_word(&sql, "WORK");
-    return esi_sql_is_over(sql) ? VERB_ROLLBACK : VERB_ROLLBACK_TO;
-}
+static const char loans_key, status_key;
 
 /* Only a lack of memory fails these calls. The end of the caller then frees its worker. */
 static void query_must(es_err error)
@@ -80,81 +66,101 @@ static void loan_free(struct loan *loan)
     es_free(loan);
 }
 
-/* ---- the worker ---- */
+/* ---- the status ---- */
 
-static es_err loan_take(struct loan *loan, const char *database, int64_t deadline_ns)
+/* The rest is zero. A process that only reads needs no memory for it. */
+static void status_set(es_bin prefix)
 {
-    const es_err error = es_pool_take(loan->pool, esi_sql_ms_until(deadline_ns), &loan->worker);
-    if (error == ES_ECLOSED)
-        return es_fail(error, "%s does not run: start it before its first query", database);
-    if (error == ES_EFULL)
-        return es_fail(error, "too many queries wait for a connection of %s", database);
-    if (error == ES_ETIMEOUT)
-        return es_fail(error, "no connection of %s was free in time", database);
-    return error;
+    es_sql_status *status = es_get_specific(&status_key);
+    if (!status && prefix.size == 0)
+        return;
+    if (!status) {
+        status = es_alloc(sizeof *status);
+        query_must(es_set_specific(&status_key, status));
+    }
+    assert(prefix.size <= sizeof *status);
+    *status = (es_sql_status){0};
+    memcpy(status, prefix.data, prefix.size);
 }
 
-static void loan_give(struct loan *loan)
+const es_sql_status *es_sql_last_status(void)
 {
-    if (!es_pid_is_none(loan->worker))
-        query_must(es_pool_give(loan->pool, loan->worker));
+    static const es_sql_status none;
+    const es_sql_status *status = es_get_specific(&status_key);
+    return status ? status : &none;
+}
+
+/* ---- the worker ---- */
+
+/* Does not wait: the worker rolls back before the next query of any caller. */
+static void loan_roll_back(struct loan *loan)
+{
+    if (!es_pid_is_none(loan->worker)) {
+        query_must(es_cast(loan->worker, ES_TUPLE(es_am_rollback, es_self())));
+        query_must(es_cast(loan->pool, ES_TUPLE(es_am_rollback, es_self())));
+    }
     loan->worker = ES_NO_PID;
 }
 
-/* Does not wait: the worker gets the rollback before the next query of any caller. */
-static void loan_roll_back(struct loan *loan)
+static es_err loan_on_no_reply(struct loan *loan, es_err error)
 {
-    if (!es_pid_is_none(loan->worker))
-        query_must(es_cast(loan->worker, ES_TUPLE(es_am_rollback, es_self())));
-    loan_give(loan);
+    const char *name = es_atom_text(loan->pool);
+    const bool had_worker = !es_pid_is_none(loan->worker);
+    loan->worker = ES_NO_PID;
+    query_must(es_cast(loan->pool, ES_TUPLE(abandon, es_self())));
+    if (error != ES_ECLOSED)
+        return error;
+    if (had_worker)
+        return es_fail(error, "the connection to the database has ended");
+    return es_fail(error, "%.*s does not run: start it before its first query", (int)strcspn(name, "/"),
+                   name);
 }
 
-/* Gives the worker back, unless it is in a transaction afterwards. */
+/* The loan has a worker afterwards if that is in a transaction. */
 static es_err loan_call(struct loan *loan, const char *sql, es_term parameters, int64_t deadline_ns,
                         es_term *rows)
 {
-    es_term answer = es_none(), result;
-    es_bin detail;
+    const es_literal server = es_pid_is_none(loan->worker) ? ES_T(loan->pool) : ES_T(loan->worker);
+    es_term reply = es_none(), result, holder;
+    es_bin detail, status;
     int code;
-    bool is_in_transaction = false;
     es_err error =
-        es_try_call(loan->worker, ES_TUPLE(query, sql, parameters, deadline_ns, es_self(), loan->is_open),
-                    esi_sql_ms_until(deadline_ns) + GRACE_MS, &answer);
-    if (error != ES_OK || !es_match(answer, ES_TUPLE(&code, &result, &is_in_transaction))) {
-        es_drop(answer);
-        query_must(es_send_exit(loan->worker, es_am_shutdown)); /* the pool replaces it */
+        es_try_call(server, ES_TUPLE(query, sql, parameters, deadline_ns, es_self(), esi_sql_may_write(sql)),
+                    esi_sql_ms_until(deadline_ns) + GRACE_MS, &reply);
+    if (error != ES_OK) {
+        error = loan_on_no_reply(loan, error);
+    } else if (es_match(reply, ES_TUPLE(&code, &result, &holder, &status))) {
         loan->worker = ES_NO_PID;
-        return error == ES_ECLOSED ? es_fail(error, "the connection to the database has ended") : error;
+        es_get_pid(holder, &loan->worker);
+        status_set(status);
+        if (es_get_bin(result, &detail))
+            error = es_fail((es_err)code, "%.*s", (int)detail.size, (const char *)detail.data);
+        else if (rows)
+            *rows = es_keep(result);
+    } else if (rows) {
+        *rows = reply;
+        return ES_OK;
     }
-    if (!is_in_transaction)
-        loan_give(loan);
-    if (es_get_bin(result, &detail))
-        error = es_fail((es_err)code, "%.*s", (int)detail.size, (const char *)detail.data);
-    else if (rows)
-        *rows = es_keep(result);
-    es_drop(answer);
+    es_drop(reply);
     return error;
 }
 
 /* ---- a statement ---- */
 
-static es_err query_alone(es_atom pool, const char *database, const char *sql, es_term parameters,
-                          int64_t deadline_ns, es_term *rows)
+static es_err query_alone(es_atom pool, const char *sql, es_term parameters, int64_t deadline_ns,
+                          es_term *rows)
 {
-    const enum verb verb = verb_of(sql);
-    if (verb == VERB_COMMIT)
+    const enum esi_sql_verb verb = esi_sql_verb_of(sql);
+    if (verb == ESI_SQL_COMMIT)
         return es_fail(ES_EINVAL, "there is no transaction to commit");
-    if (verb == VERB_ROLLBACK) {
+    if (verb == ESI_SQL_ROLLBACK) {
         if (rows)
             *rows = es_nil();
         return ES_OK;
     }
     struct loan loan = {.pool = pool};
-    es_err error = loan_take(&loan, database, deadline_ns);
-    if (error == ES_OK)
-        error = loan_call(&loan, sql, parameters, deadline_ns, rows);
-    loan.is_open = error == ES_OK && !es_pid_is_none(loan.worker);
-    if (loan.is_open)
+    const es_err error = loan_call(&loan, sql, parameters, deadline_ns, rows);
+    if (error == ES_OK && !es_pid_is_none(loan.worker))
         loan_keep(&loan);
     else
         loan_roll_back(&loan);
@@ -164,21 +170,22 @@ static es_err query_alone(es_atom pool, const char *database, const char *sql, e
 static es_err query_in_transaction(struct loan *loan, const char *sql, es_term parameters,
                                    int64_t deadline_ns, es_term *rows)
 {
-    const enum verb verb = verb_of(sql);
-    const bool may_recover = verb == VERB_ROLLBACK_TO && !es_pid_is_none(loan->worker);
+    const enum esi_sql_verb verb = esi_sql_verb_of(sql);
+    const bool may_recover = verb == ESI_SQL_ROLLBACK_TO && !es_pid_is_none(loan->worker);
     es_err error = ES_OK;
-    if (verb != VERB_ROLLBACK && loan->has_failed && !may_recover)
+    assert(loan->has_failed || !es_pid_is_none(loan->worker)); /* or the statement would go to the pool */
+    if (verb != ESI_SQL_ROLLBACK && loan->has_failed && !may_recover)
         error = es_fail(ES_EINVAL, "an earlier statement of the transaction has failed: %s",
-                        verb == VERB_COMMIT ? "it is rolled back" : "end it with ROLLBACK");
-    else if (verb == VERB_BEGIN)
+                        verb == ESI_SQL_COMMIT ? "it is rolled back" : "end it with ROLLBACK");
+    else if (verb == ESI_SQL_BEGIN)
         error = es_fail(ES_EINVAL, "a transaction is open already: use SAVEPOINT inside it");
-    else if (verb != VERB_ROLLBACK)
+    else if (verb != ESI_SQL_ROLLBACK)
         error = loan_call(loan, sql, parameters, deadline_ns, rows);
     else if (rows)
         *rows = es_nil();
     loan->has_failed = error != ES_OK;
-    const bool has_ended = error == ES_OK ? es_pid_is_none(loan->worker) : verb == VERB_COMMIT;
-    if (has_ended || verb == VERB_ROLLBACK) {
+    const bool has_ended = error == ES_OK ? es_pid_is_none(loan->worker) : verb == ESI_SQL_COMMIT;
+    if (has_ended || verb == ESI_SQL_ROLLBACK) {
         loan_roll_back(loan); /* SQLite's transaction stays after a COMMIT that has failed */
         loan_free(loan);
     }
@@ -190,6 +197,7 @@ es_err es_sql_run(const es_behaviour *database, int64_t timeout_ms, const char *
 {
     if (es_pid_is_none(es_self()))
         return es_fail(ES_ENOPROC, "only a process may query a database");
+    status_set(es_bytes("", 0));
     if (!sql || (timeout_ms < 0 && timeout_ms != ES_INFINITY))
         return es_fail(ES_EINVAL, "the statement is NULL, or the timeout is negative");
     const int64_t deadline_ns = esi_sql_deadline_in_ms(timeout_ms);
@@ -200,7 +208,7 @@ es_err es_sql_run(const es_behaviour *database, int64_t timeout_ms, const char *
     struct loan *loan = loan_find(pool);
     if (loan)
         return query_in_transaction(loan, sql, parameters, deadline_ns, rows);
-    return query_alone(pool, database->name, sql, parameters, deadline_ns, rows);
+    return query_alone(pool, sql, parameters, deadline_ns, rows);
 }
 
 bool es_sql_is_in_transaction(const es_behaviour *database)

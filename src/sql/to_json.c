@@ -13,7 +13,7 @@ struct writer {
     size_t size, capacity;
 };
 
-static void writer_add(struct writer *w, const void *bytes, size_t size)
+static inline void writer_add(struct writer *w, const void *bytes, size_t size)
 {
     if (w->size + size >= w->capacity) {
         w->capacity = 2 * (w->size + size);
@@ -23,7 +23,7 @@ static void writer_add(struct writer *w, const void *bytes, size_t size)
     w->size += size;
 }
 
-static void writer_add_text(struct writer *w, const char *text)
+static inline void writer_add_text(struct writer *w, const char *text)
 {
     writer_add(w, text, strlen(text));
 }
@@ -33,11 +33,26 @@ static ES_NORETURN void writer_refuse(void)
     es_exit(ES_TUPLE(es_am_badarg, sql_to_json));
 }
 
+/* Counts the first bytes that stand for themselves. */
+static size_t text_count_plain(const uint8_t *bytes, size_t size)
+{
+    size_t count = 0;
+    while (count < size && bytes[count] >= ' ' && bytes[count] <= '~' && bytes[count] != '"' &&
+           bytes[count] != '\\')
+        count++;
+    return count;
+}
+
 static void writer_add_string(struct writer *w, es_bin text)
 {
     static const char special[] = "\"\\\b\f\n\r\t", letters[] = "\"\\bfnrt";
     writer_add_text(w, "\"");
     for (size_t at = 0; at < text.size;) {
+        const size_t plain = text_count_plain(text.data + at, text.size - at);
+        writer_add(w, text.data + at, plain);
+        at += plain;
+        if (at == text.size)
+            break;
         uint32_t character = 0;
         const unsigned length = esi_utf8_decode((const char *)text.data + at, text.size - at, &character);
         const char *found = memchr(special, text.data[at], sizeof special - 1);
@@ -115,10 +130,19 @@ static void writer_add_term(struct writer *w, es_term term, int level) // NOLINT
     es_bin text;
     if (level > LEVELS_MAX)
         writer_refuse();
-    if (es_is_map(term)) {
+    int64_t integer;
+    if (es_get_int64(term, &integer)) {
+        char digits[ESI_SQL_NUMBER_BYTES];
+        writer_add(w, digits, esi_sql_integer_print(integer, digits));
+    } else if (esi_is_box(term.w, ESI_MAP_LITERAL)) { /* only a copy has its keys in order */
+        const es_term copy = es_keep(term);
+        writer_add_term(w, copy, level);
+        es_drop(copy);
+    } else if (es_is_map(term)) {
         writer_add_text(w, "{");
         for (size_t i = 0; es_map_at(term, i, &key, &element); i++) {
-            writer_add_text(w, i ? "," : "");
+            if (i > 0)
+                writer_add_text(w, ",");
             writer_add_key(w, key);
             writer_add_term(w, element, level + 1);
         }
@@ -127,7 +151,8 @@ static void writer_add_term(struct writer *w, es_term term, int level) // NOLINT
         writer_add_text(w, "[");
         while (es_get_cons(term, &element, &term)) {
             writer_add_term(w, element, level + 1);
-            writer_add_text(w, es_is_nil(term) ? "" : ",");
+            if (!es_is_nil(term))
+                writer_add_text(w, ",");
         }
         writer_add_text(w, "]");
     } else if (es_get_bin(term, &text)) {
@@ -135,15 +160,18 @@ static void writer_add_term(struct writer *w, es_term term, int level) // NOLINT
     } else if (es_is(term, es_am_infinity) || es_is(term, neg_infinity) || es_is(term, not_a_number)) {
         writer_add_text(w, "null");
     } else {
-        writer_add_value(w, term);
+        const es_term copy = es_keep(term); /* ES_BINARY() has no bytes before that */
+        if (es_get_bin(copy, &text))
+            writer_add_string(w, text);
+        else
+            writer_add_value(w, copy);
+        es_drop(copy);
     }
 }
 
 char *esi_sql_to_json(es_term term)
 {
     struct writer w = {.text = es_alloc(FIRST_BYTES), .capacity = FIRST_BYTES};
-    const es_term whole = es_keep(term); /* a literal of ES_BINARY() has no bytes before it is copied */
-    writer_add_term(&w, whole, 0);
-    es_drop(whole);
+    writer_add_term(&w, term, 0);
     return w.text;
 }

@@ -18,12 +18,34 @@ enum { EXPONENT_MAX = 1000, YEAR_OF_TM = 1900, S_PER_HOUR = 3600 };
 
 /* ---- numbers ---- */
 
+/* This and the next function run for most values, and those of libc take several times as long. */
+size_t esi_sql_integer_print(int64_t integer, char out[ESI_SQL_NUMBER_BYTES])
+{
+    uint64_t magnitude = integer < 0 ? -(uint64_t)integer : (uint64_t)integer;
+    size_t length = integer < 0 ? 2 : 1;
+    for (uint64_t rest = magnitude; rest >= 10; rest /= 10)
+        length++;
+    out[0] = '-';
+    char *at = out + length;
+    *at = '\0';
+    do {
+        *--at = (char)('0' + magnitude % 10);
+        magnitude /= 10;
+    } while (magnitude);
+    return length;
+}
+
 bool esi_sql_integer_parse(const char *text, int64_t *out)
 {
-    char *end;
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    return errno == 0 && end != text && *end == '\0';
+    const int sign = *text == '-' ? -1 : 1;
+    const char *digits = text + (*text == '-' || *text == '+');
+    int64_t sum = 0;
+    for (text = digits; *text >= '0' && *text <= '9'; text++) {
+        if (__builtin_mul_overflow(sum, 10, &sum) || __builtin_add_overflow(sum, sign * (*text - '0'), &sum))
+            return false;
+    }
+    *out = sum;
+    return text != digits && *text == '\0';
 }
 
 /* glibc allocates nothing for the locale C. */

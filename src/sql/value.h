@@ -36,6 +36,9 @@ void esi_sql_value_build(es_builder *builder, enum esi_sql_type type, es_bin tex
 /* Adds a float, or the atom for one that is not finite. */
 void esi_sql_float_build(es_builder *builder, double real);
 
+/* Writes the digits and a zero byte, and returns their number. */
+size_t esi_sql_integer_print(int64_t integer, char out[ESI_SQL_NUMBER_BYTES]);
+
 /* False: `text` is no such number. */
 bool esi_sql_integer_parse(const char *text, int64_t *out);
 bool esi_sql_float_parse(const char *text, double *out);

@@ -1,20 +1,35 @@
 /* worker.c - runs the statements of one caller at a time. It connects at its first query, and again after a loss.
  *
- * It monitors the caller while that has a transaction. The pool may learn of the caller's end first, and lend the
- * worker again: so a query that does not continue the transaction also rolls it back. */
+ * I1  It has a `caller` exactly if its connection is in a transaction, and then monitors that process.
+ * I2  A query from the pool never joins a transaction, although it may overtake the last caller's `rollback`. */
 #include "sql/worker.h"
 
-enum { ROLLBACK_MS = 1000 };
+#include <assert.h>
+#include "sql/metrics.h"
+
+enum { ROLLBACK_MS = 1000, SLOW_MS = 250 };
 
 typedef struct {
     es_atom database;
+    es_pid pool;
+    int64_t slot, turn;
     struct esi_sql_connection *connection; /* NULL: there is none */
     int64_t idle_ms;
     es_pid caller; /* of the open transaction; ES_NO_PID: there is none */
     es_ref monitor;
     bool has_failed;      /* the last statement */
     bool was_unreachable; /* the log has the cause already */
+    struct esi_sql_metrics metrics;
 } worker;
+
+struct statement {
+    char *sql;
+    es_term parameters;
+    int64_t deadline_ns;
+    struct esi_sql_rows rows;
+    es_term result;
+    es_sql_status status;
+};
 
 /* ---- the connection ---- */
 
@@ -27,14 +42,14 @@ static void worker_disconnect(worker *self)
 
 static es_err worker_open(worker *self, es_term answer, int64_t deadline_ns)
 {
+    struct esi_sql_options options;
     es_bin text;
-    size_t result_bytes_max;
     if (es_get_bin(answer, &text))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
-    if (!es_match(answer, ES_TUPLE(&text, &result_bytes_max, &self->idle_ms)))
+    if (!es_match(answer, ES_TUPLE(&text, &options.result_bytes_max, &options.file_id, &self->idle_ms)))
         es_exit(es_am_badmatch);
     char *address = esi_sql_string(text);
-    const es_err error = esi_sql_open(address, result_bytes_max, deadline_ns, &self->connection);
+    const es_err error = esi_sql_open(address, options, deadline_ns, &self->connection);
     es_free(address);
     return error;
 }
@@ -42,6 +57,7 @@ static es_err worker_open(worker *self, es_term answer, int64_t deadline_ns)
 static es_err worker_connect(worker *self, int64_t deadline_ns)
 {
     es_term answer = es_none();
+    es_counter_add(self->metrics.connects, 1);
     es_err error = es_try_call(self->database, ES_TUPLE(es_am_connect, deadline_ns),
                                esi_sql_ms_until(deadline_ns), &answer);
     if (error == ES_OK)
@@ -53,6 +69,7 @@ static es_err worker_connect(worker *self, int64_t deadline_ns)
         es_log(ES_LOG_WARNING, "sql: %s is not available: %s", es_atom_text(self->database),
                es_last_detail());
     self->was_unreachable = error != ES_OK;
+    es_must(es_cast(self->pool, ES_TUPLE(connected, error == ES_OK ? ES_NIL : ES_T(es_last_detail()))));
     return error;
 }
 
@@ -74,10 +91,17 @@ static void worker_set_caller(worker *self, es_pid caller)
         self->monitor = es_monitor(caller);
 }
 
+static void worker_report_idle(const worker *self, bool has_timed_out)
+{
+    es_must(es_cast(self->pool, ES_TUPLE(es_am_idle, self->slot, self->turn, has_timed_out)));
+}
+
 static void worker_roll_back(worker *self)
 {
-    struct esi_sql_connection *connection = self->connection;
-    if (connection->driver->run_script(connection, "ROLLBACK", esi_sql_deadline_in_ms(ROLLBACK_MS)) != ES_OK)
+    assert(self->connection->state == ESI_SQL_IN_TRANSACTION); /* I1 */
+    const es_err error =
+        esi_sql_run_script(self->connection, "ROLLBACK", esi_sql_deadline_in_ms(ROLLBACK_MS));
+    if (error != ES_OK || self->connection->state != ESI_SQL_IDLE)
         worker_disconnect(self);
     worker_set_caller(self, ES_NO_PID);
 }
@@ -88,10 +112,73 @@ static void worker_abandon(worker *self, const char *cause)
     char caller[ESI_SQL_TIME_BYTES];
     es_print(caller, sizeof caller, es_lend(self->caller));
     if (!self->has_failed)
-        es_log(ES_LOG_ERROR,
-               "sql: a transaction in %s is rolled back: the process %s %s. End it with COMMIT or ROLLBACK",
+        es_log(ES_LOG_ERROR, "sql: a transaction in %s is rolled back: the process %s %s",
                es_atom_text(self->database), caller, cause);
     worker_roll_back(self);
+}
+
+/* ---- a statement ---- */
+
+static void worker_measure(const worker *self, const struct statement *s, es_err error, int64_t time_ns)
+{
+    es_histogram_observe(self->metrics.query_seconds, esi_sql_seconds(time_ns));
+    if (error == ES_ETIMEOUT)
+        es_counter_add(self->metrics.timeouts, 1);
+    if (time_ns / ESI_SQL_NS_PER_MS >= SLOW_MS)
+        es_must(es_cast(self->pool, ES_TUPLE(slow, time_ns / ESI_SQL_NS_PER_MS, s->sql)));
+}
+
+static es_err worker_run(worker *self, struct statement *s)
+{
+    if (self->connection && !worker_has_transaction(self) && esi_sql_is_lost(self->connection))
+        worker_disconnect(self);
+    es_err error =
+        self->connection || es_now_ns() >= s->deadline_ns ? ES_OK : worker_connect(self, s->deadline_ns);
+    if (error != ES_OK)
+        return error;
+    const int64_t begin_ns = es_now_ns();
+    if (begin_ns >= s->deadline_ns || !self->connection)
+        return es_fail(ES_ETIMEOUT, "the time was over before the statement began");
+    if (worker_has_transaction(self) && esi_sql_verb_of(s->sql) != ESI_SQL_COMMIT)
+        self->connection->watched = self->caller;
+    error = esi_sql_execute(self->connection, s->sql, s->parameters, s->deadline_ns, &s->rows, &s->result);
+    self->connection->watched = ES_NO_PID;
+    s->status = self->connection->status;
+    worker_measure(self, s, error, es_now_ns() - begin_ns);
+    if (error != ES_OK && esi_sql_is_lost(self->connection))
+        worker_disconnect(self);
+    return error;
+}
+
+/* The pool learns first that the worker is idle, so the caller's next query finds it. */
+static void worker_serve(worker *self, es_term from, es_term request)
+{
+    struct statement s = {0};
+    es_bin text;
+    es_pid caller;
+    if (!es_match(request, ES_TUPLE(query, &text, &s.parameters, &s.deadline_ns, &caller, ES_ANY)))
+        es_exit(es_am_badarg);
+    s.sql = esi_sql_string(text);
+    const bool was_open = worker_has_transaction(self);
+    const es_err error = worker_run(self, &s);
+    const bool is_open = self->connection && self->connection->state == ESI_SQL_IN_TRANSACTION;
+    const es_literal holder = is_open ? ES_T(es_self()) : ES_NIL;
+    self->has_failed = error != ES_OK;
+    worker_set_caller(self, is_open ? caller : ES_NO_PID);
+    if (!is_open)
+        worker_report_idle(self, es_now_ns() >= s.deadline_ns);
+    if (error != ES_OK) {
+        es_counter_add(self->metrics.errors, 1);
+        es_must(es_reply_to(
+            from, ES_TUPLE((int)error, es_last_detail(), holder, es_bytes(&s.status, sizeof s.status))));
+    } else if (is_open != was_open || s.status.changed_rows) {
+        es_must(es_reply_to(
+            from, ES_TUPLE(ES_OK, s.result, holder, es_bytes(&s.status, sizeof s.status.changed_rows))));
+    } else {
+        es_must(es_reply_to(from, s.result));
+    }
+    esi_sql_rows_fini(&s.rows);
+    es_free(s.sql);
 }
 
 /* ---- the server ---- */
@@ -101,73 +188,53 @@ static es_answer worker_wait(const worker *self)
     return es_with_timeout(es_noreply(), worker_has_transaction(self) ? self->idle_ms : ES_INFINITY);
 }
 
-static es_err worker_run(worker *self, es_bin statement, es_term parameters, int64_t deadline_ns,
-                         es_term *rows)
-{
-    if (es_now_ns() >= deadline_ns)
-        return es_fail(ES_ETIMEOUT, "the time was over before the statement began");
-    if (self->connection && !worker_has_transaction(self) &&
-        self->connection->driver->is_lost(self->connection))
-        worker_disconnect(self);
-    es_err error = self->connection ? ES_OK : worker_connect(self, deadline_ns);
-    if (error != ES_OK)
-        return error;
-    char *sql = esi_sql_string(statement);
-    error = esi_sql_execute(self->connection, sql, parameters, deadline_ns, rows);
-    es_free(sql);
-    if (error != ES_OK && self->connection->driver->is_lost(self->connection))
-        worker_disconnect(self);
-    return error;
-}
-
 static es_answer worker_call(worker *self, es_term request, es_from from)
 {
-    es_bin statement;
-    es_term parameters, rows = es_none();
-    int64_t deadline_ns;
-    es_pid caller;
-    bool continues;
-    if (!es_match(request, ES_TUPLE(query, &statement, &parameters, &deadline_ns, &caller, &continues)))
-        return es_unknown(request);
-    if (worker_has_transaction(self) && !continues)
-        worker_abandon(self, "has ended");
-    const es_err error = worker_run(self, statement, parameters, deadline_ns, &rows);
-    const bool is_open = self->connection && self->connection->driver->is_in_transaction(self->connection);
-    if (error == ES_OK)
-        es_must(es_reply_to(from, ES_TUPLE((int)error, rows, is_open)));
+    if (worker_has_transaction(self) && es_match(es_tuple_get(request, 4), self->caller))
+        worker_serve(self, from, request);
     else
-        es_must(es_reply_to(from, ES_TUPLE((int)error, es_last_detail(), is_open)));
-    es_drop(rows);
-    self->has_failed = error != ES_OK;
-    worker_set_caller(self, is_open ? caller : ES_NO_PID);
+        es_must(es_reply_to(from, ES_TUPLE(ES_ECLOSED, "the transaction was rolled back", ES_NIL, "")));
     return worker_wait(self);
 }
 
 static es_answer worker_cast(worker *self, es_term message)
 {
-    if (worker_has_transaction(self) && es_match(message, ES_TUPLE(es_am_rollback, self->caller)))
+    es_term from, request;
+    if (es_match(message, ES_TUPLE(query, &from, &request, &self->turn))) {
+        if (worker_has_transaction(self)) /* I2 */
+            worker_roll_back(self);
+        worker_serve(self, from, request);
+    } else if (worker_has_transaction(self) && es_match(message, ES_TUPLE(es_am_rollback, self->caller))) {
         worker_roll_back(self);
+    }
     return worker_wait(self);
 }
 
 static es_answer worker_info(worker *self, es_term message)
 {
+    es_term reason;
     if (worker_has_transaction(self) &&
-        es_match(message, ES_TUPLE(es_am_DOWN, self->monitor, ES_ANY, ES_ANY, ES_ANY)))
-        worker_abandon(self, "has ended");
+        es_match(message, ES_TUPLE(es_am_DOWN, self->monitor, ES_ANY, ES_ANY, &reason))) {
+        worker_abandon(self, es_is(reason, es_am_normal) ? "has ended. End it with COMMIT or ROLLBACK"
+                                                         : "has ended");
+        worker_report_idle(self, false);
+    }
     return worker_wait(self);
 }
 
-/* Only its end takes the worker from the caller. The pool starts another. */
+/* The caller's next statement would wait behind those of others. So the worker exits, and the pool starts another. */
 static es_answer worker_timeout(worker *self)
 {
-    worker_abandon(self, "has sent no statement within .transaction_idle_ms");
+    worker_abandon(self, "has sent no statement within .transaction_idle_ms. End it with COMMIT or ROLLBACK");
     return es_stop(es_am_normal);
 }
 
 static es_answer worker_init(worker *self, es_term args)
 {
-    return es_get_atom(args, &self->database) ? es_ok() : es_stop(es_am_badarg);
+    if (!es_match(args, ES_TUPLE(&self->database, &self->pool, &self->slot)))
+        return es_stop(es_am_badarg);
+    self->metrics = esi_sql_metrics_of(es_atom_text(self->database));
+    return es_ok();
 }
 
 ES_SERVER(esi_sql_worker, worker, .init = worker_init, .call = worker_call, .cast = worker_cast,

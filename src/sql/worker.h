@@ -1,28 +1,27 @@
 /* sql/worker.h - a server with one connection, and the messages between the processes of a database.
  *
+ *   to the pool; inside a transaction to its worker
+ *     call  {query, Sql, Parameters, Deadline, Caller, MayWrite}
+ *               Rows, if that is all to say; or {Error, Rows | Detail, Worker | [], Status}
+ *   to the pool
+ *     cast  {rollback, Caller}        its worker is free
+ *     cast  {abandon, Caller}         it has got no reply, so its worker hangs
+ *     cast  {idle, Slot, Turn, HasTimedOut}, {slow, Ms, Sql}, {connected, Detail | []}   from a worker
  *   to a worker
- *     call  {query, Sql, Parameters, Deadline, Caller, Continues}   {Error, Rows | Detail, IsInTransaction}
+ *     cast  {query, From, Query, Turn}   from the pool. Turn counts the queries that the slot has got
  *     cast  {rollback, Caller}
  *   to the database's process
- *     call  {connect, Deadline}            {Address, ResultBytesMax, IdleMs}, or Detail. From a worker
+ *     call  {connect, Deadline}       {Address, ResultBytesMax, FileId, IdleMs}, or Detail. From a worker
  *
- * Error is an es_err. Continues says that the caller has a transaction with this worker. */
+ * Error is an es_err. Worker has the caller's open transaction. Status is a prefix of the bytes of an es_sql_status. */
 #ifndef SQL_WORKER_H
 #define SQL_WORKER_H
 
 #include "sql/connection.h"
 
-ES_ATOMS(query);
+ES_ATOMS(query, abandon, slow, connected);
 
-/* Its argument is the name of the database's process. */
+/* Its argument is {NameOfTheDatabase, Pool, Slot}. */
 extern const es_behaviour esi_sql_worker;
-
-/* Finds or makes the name of the pool: NAME/pool. Errors as es_atom_make(). */
-static inline es_err esi_sql_pool_name(const char *database, es_atom *out)
-{
-    char name[256];
-    snprintf(name, sizeof name, "%s/pool", database);
-    return es_atom_make(name, strlen(name), out);
-}
 
 #endif

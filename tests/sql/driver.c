@@ -4,14 +4,14 @@
  *     {prepare, ...}     with the same elements: what an upgrade to that description does
  *     {kill, Name}
  *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit, is_open,
- *                        begin_and_give or delay_pool
+ *                        status, begin_and_give or delay_pool
  *
  * After an error the detail stands in place of the term. In SQLite the function end_worker() ends its process. */
 #include <engset.h>
 #include <engset/sql.h>
 #include <sqlite3.h>
 
-ES_ATOMS(ping, prepare, begin_and_give, delay_pool);
+ES_ATOMS(status, ping, prepare, begin_and_give, delay_pool);
 ES_ATOM(pool, "database/pool");
 
 static es_mutex lock = ES_MUTEX_INIT; /* of the standard output */
@@ -58,14 +58,18 @@ static void report(es_atom who, es_err error, es_term term, const char *json)
     es_must(es_mutex_unlock(&lock));
 }
 
-/* Leaves the only worker as it is when the pool learns of a caller's end before the worker does. */
+/* Leaves the only worker as it is when the pool learns of a rollback before the worker does. */
 static es_err session_begin_and_give(void)
 {
-    es_pid worker;
-    es_must(es_pool_take(pool, ES_INFINITY, &worker));
-    es_must(es_pool_give(pool, worker));
     es_must(es_sql_query(&database, ES_INFINITY, NULL, "BEGIN"));
-    return es_pool_give(pool, worker);
+    return es_cast(pool, ES_TUPLE(es_am_rollback, es_self()));
+}
+
+static char *status_to_json(const es_sql_status *s)
+{
+    return es_sql_to_json(ES_MAP("changed_rows", s->changed_rows, "position", s->position, "sqlstate",
+                                 s->sqlstate, "constraint", s->constraint, "table", s->table, "column",
+                                 s->column));
 }
 
 static void session_delay_pool(es_atom who)
@@ -85,6 +89,8 @@ static void session_run(es_atom who, es_term command)
         es_exit(es_am_normal);
     if (es_match(command, ES_TUPLE(ping, &timeout_ms))) {
         report(who, es_sql_ping(&database, timeout_ms), es_none(), "[]");
+    } else if (es_is(command, status)) {
+        report(who, ES_OK, es_nil(), status_to_json(es_sql_last_status()));
     } else if (es_is(command, delay_pool)) {
         session_delay_pool(who);
     } else if (es_is(command, begin_and_give)) {
@@ -138,6 +144,7 @@ static void database_run(es_term command)
     for (es_term one; es_get_cons(list, &one, &list); migrations++) {
         es_get_int64(es_tuple_get(one, 0), &migrations->number);
         migrations->sql = text_of(es_tuple_get(one, 1));
+        migrations->no_transaction = strstr(migrations->sql, "no transaction");
     }
     const es_err error = es_atom_equal(verb, prepare) ? esi_sql_prepare(&database)
                                                       : es_try_start(NULL, &database, es_nil(), &pid, &why);

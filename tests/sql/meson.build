@@ -3,6 +3,14 @@ foreach name : ['Sqlite', 'Postgres']
   test('sql/' + name.to_lower(), import('python').find_installation(), args: [files('test_sql.py'), sql_driver, name],
     suite: 'sql', env: test_env, timeout: 600)
 endforeach
+if jansson.found()
+  sql_storm = executable('sql_storm', 'storm.c', dependencies: engset_sql_dep, override_options: unoptimized)
+  foreach name : ['Sqlite', 'Direct', 'Pooled']
+    test('sql/operation/' + name.to_lower(), import('python').find_installation(),
+      args: [files('test_operation.py'), sql_driver, sql_storm, engset_command, name], depends: engset_observe,
+      suite: 'sql', env: test_env, timeout: 600)
+  endforeach
+endif
 test('sql/settings', import('python').find_installation(),
   args: [files('test_settings.py'), executable('sql_settings', 'settings.c', dependencies: engset_sql_dep, override_options: unoptimized)],
   suite: 'sql', env: test_env, timeout: test_timeout)
@@ -10,9 +18,11 @@ if cmocka.found()
   # mallinfo2() counts the free blocks in each thread's cache as used, and SQLite runs on many threads.
   sql_env = test_env
   sql_env.set('GLIBC_TUNABLES', 'glibc.malloc.tcache_count=0')
-  test('sql/two_databases',
-    executable('test_sql_two_databases', 'two_databases.c', include_directories: [source_include, test_support_include],
-      c_args: test_args, link_args: test_link_args, override_options: unoptimized, link_with: libengset_sql.get_static_lib(),
-      dependencies: [module_dependencies[module_names[-1]], sql_needs, cmocka]),
-    suite: 'sql', env: sql_env, timeout: test_timeout)
+  foreach name : ['simulated', 'two_databases']
+    test('sql/' + name,
+      executable('test_sql_' + name, name + '.c', include_directories: [source_include, test_support_include],
+        c_args: test_args, link_args: test_link_args, override_options: unoptimized, link_with: libengset_sql.get_static_lib(),
+        dependencies: [module_dependencies[module_names[-1]], sql_needs, cmocka]),
+      suite: 'sql', env: sql_env, timeout: test_timeout)
+  endforeach
 endif

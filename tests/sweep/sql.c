@@ -71,6 +71,29 @@ SWEEP(es_sql_is_in_transaction, REAL | TAKES_NOTHING)
     EXPECT_INT(es_sql_query(&database, WAIT_MS, NULL, "COMMIT"), ES_OK);
 }
 
+SWEEP(es_sql_last_status, TAKES_NOTHING)
+{
+    EXPECT_INT(TRY(es_sql_last_status())->changed_rows, 0);
+}
+
+SWEEP(es_sql_string, MAY_END)
+{
+    const es_term row = es_keep(ES_MAP("a", ES_SQL_DECIMAL("2")));
+    EXPECT_TEXT(TRY(es_sql_string(row, "a")), "2");
+}
+
+SWEEP(es_sql_int, MAY_END)
+{
+    const es_term row = es_keep(ES_MAP("a", ES_SQL_DECIMAL("2")));
+    EXPECT_INT(TRY(es_sql_int(row, "a", 0)), 2);
+}
+
+SWEEP(es_sql_double, MAY_END)
+{
+    const es_term row = es_keep(ES_MAP("a", ES_SQL_DECIMAL("2")));
+    EXPECT(TRY(es_sql_double(row, "a", 0)) == 2);
+}
+
 SWEEP(esi_sql_to_json, MAY_END)
 {
     const char *json =

@@ -1,0 +1,26 @@
+/* sql/cache.h - assigns a connection's frequent statements to a bounded number of slots. The driver keeps what it has
+ * prepared for each slot. A slot expires after ten seconds, and no statement displaces another before that. */
+#ifndef SQL_CACHE_H
+#define SQL_CACHE_H
+
+#include <stdint.h>
+
+enum { ESI_SQL_CACHE_SLOTS = 256, ESI_SQL_NO_SLOT = -1 };
+
+/* All zero at first. */
+struct esi_sql_cache {
+    struct esi_sql_cache_slot {
+        char *sql; /* of malloc() */
+        uint64_t hash;
+        int64_t expires_ns;
+        int64_t use_count; /* 1: what the driver has for the slot is obsolete */
+    } slots[ESI_SQL_CACHE_SLOTS];
+};
+
+/* Counts a use of `sql`, and returns its slot or ESI_SQL_NO_SLOT. */
+int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_ns);
+
+/* Lets all slots expire, and frees their memory. It may run in a destructor. */
+void esi_sql_cache_clear(struct esi_sql_cache *cache);
+
+#endif

@@ -1,0 +1,408 @@
+/* pool.c - queues the queries that find no free worker, sheds them under overload, and tells `engset doctor`.
+ *
+ * Queries start in the order of their arrival. Only writers may be overtaken: SQLite runs one at a time, so they get at
+ * most `writers_max` workers. A worker replies to the caller itself, and stays busy until its transaction has ended. */
+#include "sql/pool.h"
+
+#include <assert.h>
+#include <engset/doctor.h>
+#include <sys/param.h>
+#include "base/list.h"
+#include "sql/metrics.h"
+#include "sql/shed.h"
+
+enum {
+    TICK_MS = 10,
+    WAITERS_PER_MS = 1000, /* a long queue is checked less often */
+    DRAINED_MS = 500,      /* an overload is over when no query has had to wait for so long */
+    SATURATED_MS = 1000,   /* so long a wait is reported */
+    NOTICE_MS = 3000,
+    LONG_NOTICE_MS = 60000,
+    SHUTDOWN_MS = 5000,
+    SHOWN_SQL_BYTES = 300,
+};
+
+struct request {
+    struct esi_list in_queue;
+    es_term kept; /* {From, Query} */
+    es_pid caller;
+    int64_t arrived_ns, timeout_ns, started_ns;
+    bool may_write;
+};
+
+struct slot {
+    struct esi_list in_idle; /* the last one that was used comes first */
+    es_pid worker;           /* ES_NO_PID: it has exited, or could not start */
+    int64_t turn;
+    struct request *request; /* NULL: it is idle */
+};
+
+typedef struct {
+    es_atom database;
+    int64_t size, queue_limit, writers_max;
+    struct slot *slots;
+    struct esi_list idle, queues[2]; /* by `may_write` */
+    int64_t busy_count, writer_count, waiting_count;
+    struct esi_sql_shedder shedder;
+    int64_t now_ns, queued_ns, next_notice_ns; /* of this event; when a query last waited */
+    int64_t slowest_ms, slowest_until_ns;
+    bool has_tick;
+    struct esi_sql_metrics metrics;
+} pool;
+
+#define REQUEST_OF(node) ESI_CONTAINER_OF((node), struct request, in_queue)
+#define NS(ms)           ((int64_t)(ms)*ESI_SQL_NS_PER_MS)
+
+es_err esi_sql_pool_name(const char *database, es_atom *out)
+{
+    static const char suffix[] = "/pool";
+    char name[256];
+    const size_t length = strnlen(database, sizeof name - sizeof suffix);
+    memcpy(name, database, length);
+    memcpy(name + length, suffix, sizeof suffix);
+    return es_atom_make(name, strlen(name), out);
+}
+
+/* ---- the doctor ---- */
+
+static void pool_notice_saturation(pool *self)
+{
+    const struct request *oldest = NULL;
+    es_bin sql = {0};
+    if (self->now_ns < self->next_notice_ns)
+        return;
+    self->next_notice_ns = self->now_ns + NS(SATURATED_MS);
+    for (const struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+        if (slot->request && (!oldest || slot->request->started_ns < oldest->started_ns))
+            oldest = slot->request;
+    }
+    if (!oldest)
+        return;
+    char caller[ESI_SQL_TIME_BYTES];
+    es_print(caller, sizeof caller, es_lend(oldest->caller));
+    es_get_bin(es_tuple_get(es_tuple_get(oldest->kept, 1), 1), &sql);
+    esi_doctor_notice(
+        "pool", NOTICE_MS, "Make its statements and transactions shorter, or raise .size.",
+        "The pool of the database %s is saturated: %lld of %lld connections are busy, and %lld queries wait. "
+        "%s has had its connection longest, for %.1f s: %.*s",
+        es_atom_text(self->database), (long long)self->busy_count, (long long)self->size,
+        (long long)self->waiting_count, caller, esi_sql_seconds(self->now_ns - oldest->started_ns),
+        (int)MIN(sql.size, SHOWN_SQL_BYTES), (const char *)sql.data);
+}
+
+static void pool_on_slow(pool *self, int64_t time_ms, es_bin sql)
+{
+    if (time_ms < self->slowest_ms && self->now_ns < self->slowest_until_ns)
+        return;
+    self->slowest_ms = time_ms;
+    self->slowest_until_ns = self->now_ns + NS(LONG_NOTICE_MS);
+    esi_doctor_notice(
+        "slow_query", LONG_NOTICE_MS, "Run it with EXPLAIN, or find out which lock it waits for.",
+        "The slowest recent statement of the database %s took %lld ms: %.*s", es_atom_text(self->database),
+        (long long)time_ms, (int)MIN(sql.size, SHOWN_SQL_BYTES), (const char *)sql.data);
+}
+
+static void pool_on_connected(const pool *self, es_term failure)
+{
+    es_bin text = esi_sql_bytes("");
+    const bool has_failed = es_get_bin(failure, &text);
+    esi_doctor_notice("database", has_failed ? LONG_NOTICE_MS : 0,
+                      "Check its server, and the address that the node has.",
+                      "The database %s cannot be reached: %.*s.", es_atom_text(self->database),
+                      (int)text.size, (const char *)text.data);
+}
+
+/* ---- requests ---- */
+
+static bool request_is_abandoned(const struct request *request)
+{
+    return !es_process_info(request->caller, &(es_info){0});
+}
+
+/* With the last error. Without memory the caller waits for its timeout. */
+static void request_fail(const struct request *request, es_err error)
+{
+    es_reply_to(es_tuple_get(request->kept, 0), ES_TUPLE((int)error, es_last_detail(), es_nil(), ""));
+}
+
+static void request_free(struct request *request)
+{
+    es_drop(request->kept);
+    es_free(request);
+}
+
+static void pool_dequeue(pool *self, struct request *request)
+{
+    esi_list_remove(&request->in_queue);
+    self->waiting_count--;
+    self->queued_ns = self->now_ns;
+}
+
+static void pool_reject(pool *self, struct request *request, es_err error)
+{
+    request_fail(request, error);
+    request_free(request);
+    es_counter_add(self->metrics.rejections, 1);
+    pool_notice_saturation(self);
+}
+
+/* Removes a request that must not start any more, and then returns true. A caller that exits late has probably reached
+ * its own time limit. */
+static bool pool_expire(pool *self, struct request *request, bool checks_caller)
+{
+    const int64_t waited_ns = self->now_ns - request->arrived_ns;
+    const char *name = es_atom_text(self->database);
+    if (checks_caller && request_is_abandoned(request)) {
+        if (waited_ns > request->timeout_ns / 2)
+            esi_sql_shedder_on_loss(&self->shedder, request->timeout_ns, waited_ns);
+        pool_dequeue(self, request);
+        request_free(request);
+        return true;
+    }
+    if (waited_ns < esi_sql_shedder_limit_ns(&self->shedder, request->timeout_ns))
+        return false;
+    pool_dequeue(self, request);
+    if (waited_ns < request->timeout_ns) {
+        pool_reject(self, request,
+                    es_fail(ES_EFULL, "%s is overloaded: the query would not finish in time", name));
+    } else {
+        esi_sql_shedder_on_loss(&self->shedder, request->timeout_ns, waited_ns);
+        pool_reject(self, request, es_fail(ES_ETIMEOUT, "no connection of %s was free in time", name));
+    }
+    return true;
+}
+
+static void pool_on_tick(pool *self)
+{
+    self->has_tick = false;
+    for (int i = 0; i < 2; i++) {
+        ESI_LIST_EACH_SAFE(node, &self->queues[i])
+        {
+            const int64_t waited_ns = self->now_ns - REQUEST_OF(node)->arrived_ns;
+            const bool checks_caller =
+                node == self->queues[i].next || self->waiting_count >= self->queue_limit;
+            if (!pool_expire(self, REQUEST_OF(node), checks_caller) && waited_ns >= NS(SATURATED_MS))
+                pool_notice_saturation(self);
+        }
+    }
+}
+
+/* ---- workers ---- */
+
+static bool pool_can_start(const pool *self, bool may_write)
+{
+    return self->busy_count < self->size && (!may_write || self->writer_count < self->writers_max);
+}
+
+static es_err pool_spawn_worker(const pool *self, struct slot *slot)
+{
+    return es_try_start(ES_WITH(.link = true, .stack_size_bytes = ESI_SQL_STACK_BYTES), &esi_sql_worker,
+                        ES_TUPLE(self->database, es_self(), slot - self->slots), &slot->worker, NULL);
+}
+
+static void pool_start(pool *self, struct request *request)
+{
+    assert(pool_can_start(self, request->may_write));
+    struct slot *slot = ESI_CONTAINER_OF(self->idle.next, struct slot, in_idle);
+    assert(!slot->request);
+    if (es_pid_is_none(slot->worker) && pool_spawn_worker(self, slot) != ES_OK) {
+        pool_reject(self, request, es_fail(ES_EBUSY, "the connection gets no process: %s", es_last_detail()));
+        return;
+    }
+    esi_list_remove(&slot->in_idle);
+    slot->request = request;
+    slot->turn++;
+    request->started_ns = self->now_ns;
+    self->busy_count++;
+    self->writer_count += request->may_write;
+    es_histogram_observe(self->metrics.wait_seconds, esi_sql_seconds(self->now_ns - request->arrived_ns));
+    es_must(es_cast(slot->worker, ES_TUPLE(query, es_tuple_get(request->kept, 0),
+                                           es_tuple_get(request->kept, 1), slot->turn)));
+}
+
+/* NULL: none can start. */
+static struct request *pool_next_request(const pool *self)
+{
+    struct request *next = NULL;
+    for (int i = 0; i < 2; i++) {
+        struct esi_list *first = pool_can_start(self, i) ? esi_list_first(&self->queues[i]) : NULL;
+        if (first && (!next || REQUEST_OF(first)->arrived_ns < next->arrived_ns))
+            next = REQUEST_OF(first);
+    }
+    return next;
+}
+
+static void pool_release(pool *self, struct slot *slot)
+{
+    self->busy_count--;
+    self->writer_count -= slot->request->may_write;
+    request_free(slot->request);
+    slot->request = NULL;
+    esi_list_push_front(&self->idle, &slot->in_idle);
+    for (struct request *next; (next = pool_next_request(self));) {
+        if (pool_expire(self, next, self->now_ns - next->arrived_ns > NS(TICK_MS)))
+            continue;
+        pool_dequeue(self, next);
+        pool_start(self, next);
+    }
+}
+
+static void pool_on_idle(pool *self, struct slot *slot, int64_t turn, bool has_timed_out)
+{
+    const struct request *request = slot->request;
+    if (!request || turn != slot->turn) /* a rollback has released it */
+        return;
+    const int64_t waited_ns = request->started_ns - request->arrived_ns;
+    if (has_timed_out)
+        esi_sql_shedder_on_loss(&self->shedder, request->timeout_ns, waited_ns);
+    pool_release(self, slot);
+}
+
+static void pool_on_exit(pool *self, es_pid worker)
+{
+    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+        if (!es_pid_equal(slot->worker, worker))
+            continue;
+        slot->worker = ES_NO_PID;
+        if (slot->request) {
+            request_fail(slot->request, es_fail(ES_ECLOSED, "the connection to the database has ended"));
+            pool_release(self, slot);
+        }
+    }
+}
+
+/* After a rollback the next query may wait in the worker's mailbox. */
+static void pool_on_caller_done(pool *self, es_pid caller, bool is_hanging)
+{
+    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+        if (!slot->request || !es_pid_equal(slot->request->caller, caller))
+            continue;
+        if (is_hanging) {
+            slot->request->caller = ES_NO_PID;
+            slot->turn++; /* only its exit releases it */
+            es_must(es_send_exit(slot->worker, es_am_shutdown));
+        } else {
+            pool_release(self, slot);
+        }
+    }
+}
+
+/* ---- the server ---- */
+
+static es_answer pool_finish_event(pool *self)
+{
+    assert(self->writer_count <= self->busy_count);
+    assert(!pool_next_request(self));
+    es_gauge_set(self->metrics.busy, (double)self->busy_count);
+    es_gauge_set(self->metrics.waiting, (double)self->waiting_count);
+    if (self->waiting_count > 0 && !self->has_tick) {
+        es_send_after(TICK_MS + self->waiting_count / WAITERS_PER_MS, es_self(), es_am_tick);
+        self->has_tick = true;
+    }
+    return es_noreply();
+}
+
+/* One more query may wait for each worker that is idle, or whose caller has exited. */
+static bool pool_is_full(const pool *self)
+{
+    int64_t excess = self->waiting_count - self->queue_limit;
+    for (const struct slot *slot = self->slots; slot < self->slots + self->size && excess >= 0; slot++)
+        excess -= !slot->request || request_is_abandoned(slot->request);
+    return excess >= 0;
+}
+
+static es_answer pool_call(pool *self, es_term message, es_from from)
+{
+    struct request fields = {.arrived_ns = es_now_ns()};
+    int64_t deadline_ns;
+    if (!es_match(message, ES_TUPLE(query, ES_ANY, ES_ANY, &deadline_ns, &fields.caller, &fields.may_write)))
+        return es_unknown(message);
+    self->now_ns = fields.arrived_ns;
+    if (self->waiting_count == 0 && self->now_ns - self->queued_ns > NS(DRAINED_MS))
+        self->shedder = (struct esi_sql_shedder){0};
+    struct request *request = es_alloc(sizeof *request);
+    *request = fields;
+    request->timeout_ns = deadline_ns - self->now_ns;
+    request->kept = es_keep(ES_TUPLE(from, message));
+    if (pool_can_start(self, request->may_write)) {
+        pool_start(self, request);
+    } else if (pool_is_full(self)) {
+        pool_reject(
+            self, request,
+            es_fail(ES_EFULL, "too many queries wait for a connection of %s", es_atom_text(self->database)));
+    } else {
+        esi_list_push_back(&self->queues[request->may_write], &request->in_queue);
+        self->waiting_count++;
+    }
+    return pool_finish_event(self);
+}
+
+static es_answer pool_handle(pool *self, es_term message)
+{
+    uint32_t index;
+    int64_t number;
+    bool has_timed_out;
+    es_term failure;
+    es_bin sql;
+    es_pid pid;
+    self->now_ns = es_now_ns();
+    if (es_match(message, ES_TUPLE(es_am_idle, &index, &number, &has_timed_out)) && index < self->size)
+        pool_on_idle(self, &self->slots[index], number, has_timed_out);
+    else if (es_match(message, ES_TUPLE(es_am_rollback, &pid)))
+        pool_on_caller_done(self, pid, false);
+    else if (es_match(message, ES_TUPLE(abandon, &pid)))
+        pool_on_caller_done(self, pid, true);
+    else if (es_match(message, ES_TUPLE(slow, &number, &sql)))
+        pool_on_slow(self, number, sql);
+    else if (es_match(message, ES_TUPLE(connected, &failure)))
+        pool_on_connected(self, failure);
+    else if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, ES_ANY)))
+        pool_on_exit(self, pid);
+    else if (es_is(message, es_am_tick))
+        pool_on_tick(self);
+    return pool_finish_event(self);
+}
+
+static es_answer pool_init(pool *self, es_term args)
+{
+    if (!es_match(args, ES_TUPLE(&self->database, &self->size, &self->queue_limit, &self->writers_max)))
+        return es_stop(es_am_badarg);
+    es_trap_exit(true);
+    es_doctor_expect("no_reply");
+    self->metrics = esi_sql_metrics_of(es_atom_text(self->database));
+    es_gauge_set(self->metrics.size, (double)self->size);
+    self->slots = es_alloc((size_t)self->size * sizeof *self->slots);
+    esi_list_init(&self->idle);
+    esi_list_init(&self->queues[0]);
+    esi_list_init(&self->queues[1]);
+    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+        pool_spawn_worker(self, slot); /* its first query tries again */
+        esi_list_push_back(&self->idle, &slot->in_idle);
+    }
+    pool_finish_event(self);
+    return es_ok();
+}
+
+/* The links alone would not stop the workers when the pool exits with `normal`. */
+static void pool_terminate(pool *self, es_term reason)
+{
+    const int64_t deadline_ns = es_deadline_in_ms(SHUTDOWN_MS);
+    (void)reason;
+    for (int64_t i = 0; i < self->size; i++) {
+        if (!es_pid_is_none(self->slots[i].worker))
+            es_send_exit(self->slots[i].worker, es_am_shutdown);
+    }
+    for (int64_t i = 0; i < self->size; i++) {
+        if (es_pid_is_none(self->slots[i].worker))
+            continue;
+        es_receive {
+            es_case(ES_TUPLE(es_am_EXIT, self->slots[i].worker, ES_ANY)) {
+            }
+            es_after(esi_sql_ms_until(deadline_ns)) {
+            }
+        }
+    }
+}
+
+ES_SERVER(esi_sql_pool, pool, .init = pool_init, .call = pool_call, .cast = pool_handle, .info = pool_handle,
+          .terminate = pool_terminate);

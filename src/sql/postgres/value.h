@@ -1,0 +1,28 @@
+/* sql/postgres/value.h - parameters and rows in the forms of libpq. Values travel as text, and the server infers the type
+ * of each parameter. Only a blob is binary. Process only. */
+#ifndef SQL_POSTGRES_VALUE_H
+#define SQL_POSTGRES_VALUE_H
+
+#include <libpq-fe.h>
+#include "sql/rows.h"
+
+/* From PostgreSQL's table pg_type. */
+enum { ESI_PQ_BOOL = 16, ESI_PQ_INT8 = 20, ESI_PQ_INT2 = 21, ESI_PQ_INT4 = 23 };
+
+struct esi_pq_parameters {
+    int count;
+    size_t size_bytes;
+    struct esi_sql_value *values; /* one block of es_alloc() has all five arrays */
+    char **texts;
+    Oid *types;
+    int *sizes, *formats;
+};
+
+/* `list` is valid, and outlives `p`. */
+void esi_pq_parameters_init(struct esi_pq_parameters *p, es_term list);
+void esi_pq_parameters_fini(struct esi_pq_parameters *p);
+
+/* Adds the one row of `result`. Returns what it counts for in the limit. */
+size_t esi_pq_row_add(struct esi_sql_rows *rows, const PGresult *result);
+
+#endif

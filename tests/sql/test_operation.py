@@ -1,0 +1,293 @@
+"""test_operation.py DRIVER STORM ENGSET CLASS - cancels, prepared statements, the facts of errors, migrations beside other nodes, and the tools."""
+import json
+import os
+import pathlib
+import shutil
+import sys
+import unittest
+
+import test_sql
+from test_sql import ITEMS, PATIENT, RAISE, SAMPLE, SHORT_MS, Node, binary
+import os_process
+import postgres
+import runner
+from waiting import soon
+
+STORM, ENGSET = sys.argv.pop(1), sys.argv.pop(1)
+STORM_COUNT = 10_000 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 200
+STARTS = pathlib.Path(__file__).with_name('starts_1.sql').read_text()
+ALONE = '/* no transaction */ '
+OFTEN = range(8)  # enough uses for a statement to be prepared
+
+
+def status(node):
+    return json.loads(node.command('status').json)
+
+
+class Both:
+    start = test_sql.Both.start
+
+    def test_an_error_keeps_its_facts(self):
+        node = self.start([(1, 'CREATE TABLE t (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES t, n INTEGER NOT NULL CONSTRAINT positive CHECK (n > 0))')])
+        node.rows('INSERT INTO t VALUES (1, NULL, 1)')
+        for values, facts in (('1, 1, 1', {'sqlstate': '23505', 'table': 't'}), ('2, 9, 1', {'sqlstate': '23503'}),
+                              ('2, 1, NULL', {'sqlstate': '23502', 'column': 'n'}), ('2, 1, 0', {'sqlstate': '23514', 'constraint': 'positive'})):
+            self.assertRegex(node.fails('ES_EEXIST', f'INSERT INTO t VALUES ({values})'), rf'\(SQLSTATE {facts["sqlstate"]}\)$')
+            self.assertLessEqual(facts.items(), status(node).items())
+        self.assertRegex(node.fails('ES_EINVAL', f"SELECT 'ü', {'ü' * 200} FROM t"), r'\(SQLSTATE 42703\)$')
+        self.assertEqual(status(node)['position'], 13)
+        node.rows('SELECT 1')
+        self.assertFalse(any(status(node).values()))
+
+    def test_changed_rows_are_counted(self):
+        node = self.start(size=1)
+        for sql, count in (('INSERT INTO items VALUES (2, 0), (3, 0)', 2), ('SELECT * FROM items', 0), ('CREATE TABLE t (n INTEGER)', 0),
+                           ('BEGIN', 0), (RAISE + ' RETURNING id', 3), ('DELETE FROM t', 0), ('COMMIT', 0)):
+            node.rows(sql)
+            self.assertEqual(status(node)['changed_rows'], count, sql)
+
+    def test_two_columns_with_one_name_are_logged_once(self):
+        node = self.start()
+        for _ in range(2):
+            self.assertEqual(node.rows("SELECT 1 AS z, 'b' AS a, 3 AS z"), [{'a': 'b', 'z': 3}])
+        node.close()
+        self.assertEqual(node.child.log().count('two columns have the same name'), 1)
+
+    def test_a_cached_statement_follows_the_ddl_of_another_client(self):
+        node = self.start(size=1)
+        for column, before, after in ('a', [], []), ('b', ['BEGIN'], ['COMMIT']):
+            for _ in OFTEN:
+                node.rows('SELECT * FROM items WHERE id = $1', 1)
+            self.script(f'ALTER TABLE items ADD COLUMN {column} TEXT')
+            for sql in before:
+                node.rows(sql)
+            self.assertIn(column, node.rows('SELECT * FROM items WHERE id = $1', 1)[0])
+            for sql in after:
+                node.rows(sql)
+
+    def test_a_read_that_has_been_quick_may_take_long(self):
+        node, sql = self.start(size=1), 'WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < $1) SELECT n FROM c WHERE n IN (1, 9999)'
+        for _ in OFTEN:
+            node.rows(sql, 1)
+        self.assertEqual(node.rows(sql, 9999), [{'n': 1}, {'n': 9999}])
+
+    def test_the_exit_of_its_caller_stops_a_statement_in_a_transaction(self):
+        node = self.start(size=1)
+        node.rows('BEGIN')
+        node.post(self.ENDLESS, timeout_ms=-1)
+        node.fails('ES_ETIMEOUT', 'SELECT 1', who='b', timeout_ms=SHORT_MS)
+        node.kill('a')
+        self.assertEqual(node.price(), 0)
+
+    def test_the_error_of_a_migration_has_its_line(self):
+        self.start([(1, "SELECT 'üüüüüüüüüüüüüüüüüüüüüüüüüüüüüü';\nSELECT 1,\nabsent;\nSELECT 2")], refusal='migration 1 has failed: line 3: ')
+
+    def test_an_edited_migration_is_logged_and_an_interrupted_one_is_not_repeated(self):
+        self.script(SAMPLE + STARTS)
+        for sql, edits in (RAISE, 0), (RAISE + ' WHERE id = 1', 1):
+            node = self.start([(1, 'SELECT 1'), (2, ITEMS), (3, sql), (20261230, 'unknown')])
+            node.begin_start(self.address, [(2, 'edited')], verb='prepare')
+            node.receive('prepare')
+            node.close()
+            self.assertEqual(node.child.log().count('has run with another text'), edits + 1)
+        self.start([(5, ALONE + RAISE)], refusal='was interrupted.*number = 5')
+        for refusal in 'SELEC', 'was interrupted':
+            self.start([(6, ALONE + 'SELEC')], refusal=refusal)
+        self.script('DELETE FROM engset_migration_starts WHERE number = 5')
+        self.assertEqual(self.start([(5, ALONE + RAISE)]).price(), 2)
+
+    def test_a_migration_without_a_transaction_runs_once_on_three_nodes(self):
+        nodes = [Node(self) for _ in range(3)]
+        for node in nodes:
+            node.begin_start(self.address, [(1, ITEMS), (2, ALONE + self.NEEDS_NO_TRANSACTION), (3, ALONE + RAISE)])
+        self.assertEqual([node.receive('start').error for node in nodes], ['ES_OK'] * 3)
+        self.assertEqual([node.price() for node in nodes], [1] * 3)
+
+
+class Sqlite(Both, unittest.TestCase):
+    ENDLESS, NEEDS_NO_TRANSACTION = test_sql.Sqlite.ENDLESS, 'VACUUM'
+    setUp, script = test_sql.Sqlite.setUp, test_sql.Sqlite.script
+
+    def engset(self, node, *arguments):
+        return os_process.run(ENGSET, arguments[0], node.child.pid, *arguments[1:], status=None).stdout
+
+    def test_waiting_writers_leave_connections_to_readers(self):
+        node = self.start(size=4)
+        node.rows('BEGIN')
+        for number in range(8):
+            node.post(RAISE, who=f'w{number}')
+        self.assertEqual([node.price() for _ in OFTEN], [0] * len(OFTEN))
+        node.rows('COMMIT')
+        self.assertEqual({node.receive(f'w{number}').error for number in range(8)}, {'ES_OK'})
+
+    def test_a_removed_or_replaced_file_is_noticed_and_may_come_back(self):
+        node = self.start(size=1)
+        node.rows(RAISE)
+        os.rename(self.address, self.address + '.away')
+        for _ in range(2):
+            self.assertIn('removed or replaced', node.fails('ES_EBUSY', RAISE))
+        shutil.copy(self.address + '.away', self.address)
+        node.fails('ES_EBUSY', 'SELECT 1')
+        os.rename(self.address + '.away', self.address)
+        self.assertEqual(node.price(), 1)
+
+    def test_a_read_only_database_is_busy(self):
+        node = self.start(size=1)
+        node.rows('PRAGMA query_only = ON')
+        node.fails('ES_EBUSY', RAISE)
+
+    def test_a_migration_keeps_its_session_to_itself_and_a_violation_names_its_table(self):
+        self.assertEqual(self.start([(1, ITEMS), (2, 'CREATE TEMP TABLE items (price); PRAGMA query_only = ON'), (3, RAISE)]).price(), 1)
+        self.start([(4, 'CREATE TABLE orders (item INTEGER REFERENCES items); INSERT INTO orders VALUES (9)')], refusal='table orders')
+
+    def test_the_tools_name_a_full_pool_a_slow_statement_and_a_lost_database(self):
+        node = self.start(size=1)
+        node.price()
+        soon(lambda: '57014' in node.fails('ES_ETIMEOUT', self.ENDLESS + ' WHERE $1 NOT NULL', binary('sesame'), timeout_ms=3 * SHORT_MS), node.child.log)
+        node.rows('BEGIN')
+        node.post('SELECT $1', binary('sesame'), who='b')
+        soon(lambda: 'is saturated' in self.engset(node, 'doctor', '--json'), node.child.log)
+        metrics = self.engset(node, 'metrics')
+        for name in 'connections_busy', 'waiting', 'timeouts_total', 'connects_total':
+            self.assertIn(f'engset_sql_{name}{{database="database"}} 1\n', metrics)
+        node.rows('ROLLBACK')
+        node.receive('b')
+        os.remove(self.address)
+        for _ in range(2):
+            node.fails('ES_EBUSY', RAISE)
+        report = self.engset(node, 'doctor', '--json')
+        self.assertIn('The database database cannot be reached', report)
+        self.assertRegex(report, 'slowest recent statement[^"]*WITH RECURSIVE')
+        self.assertNotIn('sesame', report)
+
+
+class Server(Both):
+    ENDLESS, NEEDS_NO_TRANSACTION = test_sql.Postgres.ENDLESS, 'CREATE INDEX CONCURRENTLY ON items (price)'
+    setUp, script = test_sql.Postgres.setUp, test_sql.Postgres.script
+
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(postgres.Server(('-c', 'TimeZone=Asia/Kolkata', '-c', 'DateStyle=German')))
+        cls.address = cls.server.uri + PATIENT
+
+    def await_waiting(self, condition, count=1):
+        self.server.await_answer(f'SELECT count(*) FROM pg_stat_activity WHERE {condition}', str(count))
+
+    def test_a_timeout_cancels_and_keeps_the_connection(self):
+        node = self.start(size=1)
+
+        def survives():
+            """On a busy machine a cancel may take so long that the connection is closed."""
+            for sql in 'ROLLBACK', 'BEGIN', 'SAVEPOINT s':
+                node.rows(sql)
+            return '57014' in node.fails('ES_ETIMEOUT', self.ENDLESS, timeout_ms=SHORT_MS) and node.ask('ROLLBACK TO s').error == 'ES_OK'
+        soon(survives, node.child.log)
+
+    def test_the_exit_of_its_caller_stops_neither_a_single_statement_nor_a_commit(self):
+        node = self.start([(1, ITEMS + "; CREATE FUNCTION wait() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NULL; END';"
+                               'CREATE CONSTRAINT TRIGGER wait AFTER UPDATE ON items INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION wait()')])
+        for price, statements in (1, [RAISE]), (2, ['BEGIN', RAISE, 'COMMIT']):
+            for sql in 'BEGIN', 'SELECT pg_advisory_xact_lock(1)':
+                node.rows(sql, who='holder')
+            for sql in statements:
+                node.post(sql)
+            self.await_waiting("wait_event = 'advisory'")
+            node.kill('a')
+            for sql in 'SELECT pg_sleep(0.4)', 'COMMIT':  # longer than the worker needs to notice an exit
+                node.rows(sql, who='holder')
+            self.server.await_answer('SELECT price FROM items', str(price))
+
+    def test_the_settings_of_a_migration_reach_nothing_later(self):
+        node = self.start([(1, "SELECT set_config('search_path', '', false); SET work_mem = '7MB'; CREATE TEMP TABLE items (a INTEGER)"), (2, ITEMS)])
+        self.assertEqual(node.rows("SELECT price, current_setting('work_mem') AS m FROM items"), [{'price': 0, 'm': '4MB'}])
+
+    def test_no_caller_gets_the_rows_the_cancel_or_the_transaction_of_another(self):
+        print(os_process.run(STORM, self.address, STORM_COUNT, timeout=3000).stdout, end='')
+
+
+class Direct(Server, unittest.TestCase):
+    def prepared(self, node):
+        return [row['statement'] for row in node.rows('TABLE pg_prepared_statements')]
+
+    def repeat(self, node, sql, *parameters):
+        for _ in OFTEN:
+            node.rows(sql, *parameters)
+
+    def test_only_statements_whose_meaning_cannot_change_are_prepared(self):
+        node = self.start(size=1)
+        safe = [('SELECT 1 FROM items WHERE id = $1', 1), ('SELECT $1::text, CAST($2 AS date)', binary('a'), binary('2026-01-01'))]
+        for query in *safe, ('SELECT $1', binary('a')), ("SELECT 'now'::timestamptz",), ('SELECT $1 = $1::text', binary('a')):
+            self.repeat(node, *query)
+        self.assertCountEqual(self.prepared(node), [query[0] for query in safe])
+
+    def test_a_new_type_of_a_column_changes_no_meaning(self):
+        node, update = self.start(size=1), 'UPDATE items SET price = $1'
+        self.repeat(node, update, 1)
+        self.repeat(node, 'SELECT 1 FROM items WHERE price = $1', 1)
+        for kind, term, value in ('BIGINT', 2**40, 2**40), ('TEXT', binary('007'), '007'):
+            self.script(f'ALTER TABLE items ALTER price TYPE {kind}')
+            node.rows(update, term)
+            self.assertEqual(node.price(), value)
+        self.assertEqual(node.rows('SELECT 1 FROM items WHERE price = $1', 7), [])
+
+    def test_a_statement_that_has_run_is_not_repeated(self):
+        node = self.start([(1, "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('s'); EXECUTE 'EXECUTE absent'; END$$")], size=1)
+        for _ in OFTEN:
+            node.fails('ES_EINVAL', 'SELECT f()')
+        self.assertEqual(self.server.ask('SELECT last_value FROM s'), str(len(OFTEN)))
+
+    def test_the_cache_is_bounded_and_survives_a_discard(self):
+        node = self.start(size=1)
+        for number in range(300):
+            for _ in OFTEN:
+                node.post(f'SELECT {number} AS n')
+            self.assertEqual({node.receive('a').json for _ in OFTEN}, {f'[{{"n":{number}}}]'})
+        self.assertLessEqual(len(self.prepared(node)), 256)
+        node.rows('DEALLOCATE ALL')
+        self.repeat(node, 'SELECT 1')
+        self.assertEqual(self.prepared(node), ['SELECT 1'])
+
+    def test_a_large_parameter_waits_for_a_lock(self):
+        node = self.start(address=self.address + '&tcp_user_timeout=700')
+        for sql in 'BEGIN', 'LOCK items':
+            node.rows(sql, who='holder')
+        node.post('UPDATE items SET price = length($1)', f'<<"{"x" * 1_000_000}">>')
+        self.await_waiting("wait_event = 'relation' AND now() - query_start > '2 s'")
+        node.rows('COMMIT', who='holder')
+        self.assertEqual(node.receive('a').error, 'ES_OK')
+
+    def test_a_cancelled_wait_for_a_standby_is_no_success(self):
+        node = self.start(size=1)
+        node.rows('SET client_min_messages = error')  # it hides the server's warning
+        self.server.require_standby()
+        self.addCleanup(self.server.require_standby, '')
+        node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
+
+    def test_a_role_without_create_migrates_a_database_of_0_4_0(self):
+        self.script(f"{SAMPLE} {ITEMS}; CREATE USER service PASSWORD '{self.server.password}'; GRANT USAGE ON SCHEMA public TO service;"
+                    'GRANT SELECT, INSERT, UPDATE ON items, engset_migrations TO service')
+        self.assertEqual(self.start([(2, RAISE)], self.server.uri_of('service') + PATIENT).price(), 1)
+
+
+class Pooled(Server, unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.pooler = cls.enterClassContext(postgres.Pooler(cls.server, 'transaction', 3))
+        cls.address = cls.pooler.uri + PATIENT
+
+    def test_nothing_stays_in_a_session_and_times_come_back_equal(self):
+        show = ("SELECT current_setting('TimeZone'), current_setting('client_connection_check_interval'), current_setting('extra_float_digits'),"
+                ' count(*) FROM pg_prepared_statements')
+        node = self.start(size=1)
+        for _ in OFTEN:
+            self.assertEqual(node.rows('SELECT $1::timestamptz::timestamp AS t', '{time,0}'), [{'t': '1970-01-01T00:00:00Z'}])
+            self.assertEqual(self.pooler.ask(show), self.server.ask(show))
+
+
+if __name__ == '__main__':
+    if not sys.argv[1].startswith('Sqlite') and not postgres.INITDB:
+        runner.skip('PostgreSQL is not installed')
+    if sys.argv[1].startswith('Pooled') and not postgres.PGBOUNCER:
+        runner.skip('PgBouncer is not installed')
+    runner.main()
