@@ -88,3 +88,9 @@ endforeach
 if has_http
   executable('engset-bench-web', 'web.c', dependencies: [engset_dep, engset_http_dep])
 endif
+if has_sql
+  executable('engset-bench-sqlite', 'sqlite_reads.c', dependencies: engset_sql_dep)
+endif
+if has_http and has_sql
+  executable('engset-bench-web-sql', 'web_sql.c', dependencies: [engset_sql_dep, engset_http_dep])
+endif

@@ -105,6 +105,7 @@ bench|libcurl4-openssl-dev|module libcurl|optional|a library whose calls are mea
 bench|wrk|cmd wrk|optional|the load on libengset-http
 bench|golang-go|cmd go|optional|Go, to compare with
 bench|golang-github-gorilla-websocket-dev|file /usr/share/gocode/src/github.com/gorilla/websocket|optional|Go's WebSocket, to compare with
+bench|golang-github-jackc-pgx-v4-dev|file /usr/share/gocode/src/github.com/jackc/pgx|optional|Go's driver for PostgreSQL, to compare with
 bench|cargo|cmd cargo|optional|builds the benchmarks of Tokio
 bench|librust-tokio-dev|file /usr/share/doc/librust-tokio-dev|optional|Tokio, to compare with
 tools|iproute2|cmd ip|required|starts the loopback interface of a network namespace
