@@ -22,7 +22,8 @@ static void library_on_end(struct esi_sim_event *event, bool is_over)
 void esi_simulation_at_end(void (*cleanup)(void))
 {
     static struct esi_sim_event end_of_world;
-    esi_assert(!end_of_world.waits);
+    esi_assert(!library_cleanup || library_cleanup == cleanup);
     library_cleanup = cleanup;
-    esi_sim_at(&end_of_world, ESI_NO_DEADLINE, library_on_end);
+    if (!end_of_world.waits)
+        esi_sim_at(&end_of_world, ESI_NO_DEADLINE, library_on_end);
 }

@@ -12,6 +12,7 @@ import postgres
 from ports import reserve_port
 
 DURATION_S = 300 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 0
+AS_OPERATOR = '--name', 'operator@127.0.0.1'
 
 
 class Bank(Cluster):
@@ -86,7 +87,7 @@ class OneDatabase(Bank):
     versions = [1, 2]
 
     def upgrade(self, name, version):
-        self.engset('upgrade', f'{name}@127.0.0.1', version, '--again', '--name', 'operator@127.0.0.1', '--timeout', '60s')
+        self.engset('upgrade', f'{name}@127.0.0.1', version, '--again', *AS_OPERATOR, '--timeout', 60)
 
     def test_the_sum_survives_changes_of_version_failovers_and_restores(self):
         self.start_bank()
@@ -136,8 +137,8 @@ class TwoDatabases(Bank):
         self.replace_database(copy)
         self.start_payments()
         self.soon(lambda: 'engset entities NODE left --resume right' in self.log())
-        self.assertRegex(self.engset('entities', self.nodes['b'].pid, 'left', '--pending'), r'unsent messages: [1-9].*<<"right">>')
-        self.engset('entities', self.nodes['a'].pid, 'left', '--resume', 'right')
+        self.assertRegex(self.engset('entities', 'b@127.0.0.1', 'left', '--pending', *AS_OPERATOR), r'unsent messages: [1-9].*<<"right">>')
+        self.engset('entities', 'a@127.0.0.1', 'left', '--resume', 'right', *AS_OPERATOR)
         wrong_sum = self.final_sum()
         self.start_payments()
         self.assertEqual(self.final_sum(), wrong_sum)
