@@ -1,4 +1,4 @@
-/* simulated.c - the pool under overload and the private copy of a file, in simulated time; and the columns of a row. */
+/* simulated.c - the pool, the cache and the private copy of a file in simulated time; the columns of a row. */
 #include <engset.h>
 #include <engset/sql.h>
 #include <sqlite3.h>
@@ -6,11 +6,14 @@
 #include "expect.h"
 #include "ending.h"
 #include "remove_all.h"
+#include "sql/cache.h"
+#include "sql/shed.h"
 
 enum { SIZE = 4, TIMEOUT_MS = 1000, RUN_MS = 20000 };
 
 ES_SQL(database, .address = "real.db", .size = SIZE,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE IF NOT EXISTS t (n INTEGER)"}));
+ES_SQL(single, .address = "real.db", .size = 1);
 ES_SQL(server, .address = "postgresql://127.0.0.1:1/none");
 
 /* nap(Ms) stands for work. */
@@ -86,12 +89,91 @@ SHORT_STORY(an_overloaded_pool_keeps_its_capacity_and_recovers)
     expect_capacity_under(500, 600);
 }
 
+SHORT_STORY(a_timeout_after_a_short_wait_is_no_sign_of_overload)
+{
+    enum { TIMEOUT_NS = 1000 };
+    struct esi_sql_shedder shedder = {0};
+    esi_sql_shedder_on_loss(&shedder, TIMEOUT_NS, TIMEOUT_NS / 100);
+    EXPECT_INT(esi_sql_shedder_limit_ns(&shedder, TIMEOUT_NS), TIMEOUT_NS);
+}
+
+/* The table of real.db has one row, with 7. */
+static void single_expect(es_term n)
+{
+    es_term rows = es_nil();
+    EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, &rows, "SELECT n FROM t"), ES_OK);
+    EXPECT(es_match(rows, ES_LIST(ES_MAP("n", n))));
+}
+
+static void single_increment(void)
+{
+    EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, NULL, "UPDATE t SET n = n + 1"), ES_OK);
+}
+
+SHORT_STORY(reads_and_writes_start_in_the_order_of_their_arrival)
+{
+    es_start(&single, 0);
+    EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, NULL, "BEGIN"), ES_OK);
+    for (int n = 7; n < 9; n++) {
+        es_spawn(single_expect, n);
+        es_sleep(1);
+        es_spawn(single_increment);
+        es_sleep(1);
+    }
+    EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, NULL, "COMMIT"), ES_OK);
+    single_expect(es_lend(9));
+}
+
+SHORT_STORY(a_waiting_query_does_not_start_after_its_caller_has_exited)
+{
+    es_start(&single, 0);
+    EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, NULL, "BEGIN"), ES_OK);
+    const es_pid caller = es_spawn(single_increment);
+    es_sleep(TIMEOUT_MS / 10);
+    es_must(es_send_exit(caller, es_am_kill));
+    es_sleep(1);
+    EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, NULL, "COMMIT"), ES_OK);
+    single_expect(es_lend(7));
+}
+
+SHORT_STORY(a_query_with_no_time_left_does_not_start)
+{
+    es_start(&single, 0);
+    single_increment();
+    EXPECT_INT(es_sql_query(&single, 0, NULL, "DELETE FROM t"), ES_ETIMEOUT);
+    single_expect(es_lend(8));
+}
+
 static es_term row_of(const char *sql)
 {
     es_term rows = es_nil(), row = es_none();
     EXPECT_INT(es_sql_query(&database, TIMEOUT_MS, &rows, sql), ES_OK);
     es_get_cons(rows, &row, &rows);
     return row;
+}
+
+SHORT_STORY(a_statement_in_a_reused_slot_of_the_cache_returns_its_own_rows)
+{
+    enum { EXPIRED_MS = 11000 };
+    es_start(&database, 0);
+    for (int n = 0; n <= ESI_SQL_CACHE_SLOTS; n++) {
+        char sql[32];
+        snprintf(sql, sizeof sql, "SELECT %d AS n", n);
+        EXPECT_INT(es_sql_int(row_of(sql), "n", -1), n);
+        es_sleep(EXPIRED_MS);
+    }
+}
+
+SHORT_STORY(a_slot_of_the_cache_expires_after_ten_seconds)
+{
+    static struct esi_sql_cache cache;
+    const int64_t lifetime_ns = INT64_C(10000000000);
+    const int slot = esi_sql_cache_use(&cache, "SELECT 1", 0);
+    EXPECT_INT(esi_sql_cache_use(&cache, "SELECT 1", lifetime_ns - 1), slot);
+    EXPECT_INT(cache.slots[slot].use_count, 2);
+    EXPECT_INT(esi_sql_cache_use(&cache, "SELECT 1", lifetime_ns), slot);
+    EXPECT_INT(cache.slots[slot].use_count, 1);
+    esi_sql_cache_clear(&cache);
 }
 
 static char drawn[100];

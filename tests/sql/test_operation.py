@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import shutil
 import sys
 import unittest
@@ -131,19 +132,41 @@ class Sqlite(Both, unittest.TestCase):
         os.rename(self.address + '.away', self.address)
         self.assertEqual(node.price(), 1)
 
+    def test_a_removed_log_is_noticed_and_loses_no_write(self):
+        node = self.start(size=1)
+        node.rows(RAISE)
+        os.remove(self.address + '-wal')
+        self.assertIn('removed or replaced', node.fails('ES_EBUSY', RAISE))
+        self.assertEqual(node.price(), 1)
+
     def test_a_read_only_database_is_busy(self):
         node = self.start(size=1)
         node.rows('PRAGMA query_only = ON')
         node.fails('ES_EBUSY', RAISE)
 
+    def test_a_migration_without_a_transaction_must_not_begin_one(self):
+        self.start([(1, ALONE + 'BEGIN DEFERRED')], refusal='must not begin one')
+
     def test_a_migration_keeps_its_session_to_itself_and_a_violation_names_its_table(self):
         self.assertEqual(self.start([(1, ITEMS), (2, 'CREATE TEMP TABLE items (price); PRAGMA query_only = ON'), (3, RAISE)]).price(), 1)
         self.start([(4, 'CREATE TABLE orders (item INTEGER REFERENCES items); INSERT INTO orders VALUES (9)')], refusal='table orders')
 
-    def test_the_tools_name_a_full_pool_a_slow_statement_and_a_lost_database(self):
+    def start_with_slow_statement(self):
+        """Returns a node with one connection and one timeout, whose statement the doctor names.
+
+        None: on a busy machine the statement may start late, lose its worker, or not be the slowest."""
         node = self.start(size=1)
         node.price()
-        soon(lambda: '57014' in node.fails('ES_ETIMEOUT', self.ENDLESS + ' WHERE $1 NOT NULL', binary('sesame'), timeout_ms=3 * SHORT_MS), node.child.log)
+        detail = node.fails('ES_ETIMEOUT', self.ENDLESS + ' WHERE $1 NOT NULL', binary('sesame'), timeout_ms=3 * SHORT_MS)
+        report = self.engset(node, 'doctor', '--json')
+        self.assertNotIn('sesame', report)
+        if '57014' in detail and re.search('slowest recent statement[^"]*WITH RECURSIVE', report):
+            return node
+        node.close()
+        return None
+
+    def test_the_tools_name_a_full_pool_a_slow_statement_and_a_lost_database(self):
+        node = soon(self.start_with_slow_statement)
         node.rows('BEGIN')
         node.post('SELECT $1', binary('sesame'), who='b')
         soon(lambda: 'is saturated' in self.engset(node, 'doctor', '--json'), node.child.log)
@@ -157,7 +180,6 @@ class Sqlite(Both, unittest.TestCase):
             node.fails('ES_EBUSY', RAISE)
         report = self.engset(node, 'doctor', '--json')
         self.assertIn('The database database cannot be reached', report)
-        self.assertRegex(report, 'slowest recent statement[^"]*WITH RECURSIVE')
         self.assertNotIn('sesame', report)
 
 
@@ -229,6 +251,26 @@ class Direct(Server, unittest.TestCase):
             node.rows(update, term)
             self.assertEqual(node.price(), value)
         self.assertEqual(node.rows('SELECT 1 FROM items WHERE price = $1', 7), [])
+
+    def test_a_cached_statement_follows_the_settings_of_its_session(self):
+        node, sql = self.start([], size=1), "SELECT '01/02/2026'::date::text AS day"
+        for order, day in ('DMY', '2026-02-01'), ('MDY', '2026-01-02'):
+            node.rows(f"SET DateStyle = 'ISO, {order}'")
+            for _ in OFTEN:
+                self.assertEqual(node.rows(sql), [{'day': day}])
+
+    def test_a_new_table_hides_one_that_is_later_in_the_search_path(self):
+        self.script(f'{ITEMS}; CREATE SCHEMA front')
+        self.addCleanup(self.script, 'DROP SCHEMA front CASCADE')
+        node = self.start([], self.address + '&options=-csearch_path%3Dfront,public', size=1)
+        self.assertEqual({node.price() for _ in OFTEN}, {0})
+        self.script('CREATE TABLE front.items AS SELECT 7 AS price')
+        self.assertEqual(node.price(), 7)
+
+    def test_a_blob_stays_one_in_a_statement_that_was_prepared_for_a_string(self):
+        node, sql = self.start([], size=1), 'SELECT $1::text AS t'
+        self.repeat(node, sql, binary('a'))
+        self.assertEqual(node.rows(sql, '{blob,<<"a">>}'), [{'t': r'\x61'}])
 
     def test_a_statement_that_has_run_is_not_repeated(self):
         node = self.start([(1, "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('s'); EXECUTE 'EXECUTE absent'; END$$")], size=1)
