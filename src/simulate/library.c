@@ -4,6 +4,7 @@
 #include "platform/clock.h"
 #include "platform/platform.h"
 #include "platform/sim/world.h"
+#include "proc/schedule/schedule.h"
 
 static void (*library_cleanup)(void);
 
@@ -23,7 +24,9 @@ void esi_simulation_at_end(void (*cleanup)(void))
 {
     static struct esi_sim_event end_of_world;
     esi_assert(!library_cleanup || library_cleanup == cleanup);
+    esi_enter();
     library_cleanup = cleanup;
     if (!end_of_world.waits)
         esi_sim_at(&end_of_world, ESI_NO_DEADLINE, library_on_end);
+    esi_leave();
 }

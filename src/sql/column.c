@@ -22,6 +22,8 @@ static struct esi_sql_value column_read(es_term row, const char *name)
         value.real = NAN;
     else if (es_is(term, es_am_infinity) || es_is(term, neg_infinity))
         value.real = es_is(term, neg_infinity) ? -INFINITY : INFINITY;
+    else if (es_match(term, ES_SQL_DECIMAL(&value.bytes))) /* it may be NaN, unlike a parameter */
+        value.type = ESI_SQL_DECIMAL;
     else if (esi_sql_value_read(term, &value) != ES_OK)
         column_reject(name, "it has no value of engset/sql.h");
     return value;

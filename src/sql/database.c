@@ -40,10 +40,9 @@ static es_err job_work(struct location *location, es_term work, int64_t timeout_
     if (error != ES_OK)
         return error == ES_EBUSY && is_server ? ES_ENOTFOUND : error;
     location->file_id = connection->options.file_id;
-    if (is_ping)
-        error = esi_sql_run_script(connection, "SELECT 1", deadline_ns);
-    else
-        error = esi_sql_migrate(connection, address, work, esi_sql_deadline_in_ms(timeout_ms));
+    if (!is_ping)
+        return esi_sql_migrate(connection, address, work, esi_sql_deadline_in_ms(timeout_ms));
+    error = esi_sql_run_script(connection, "SELECT 1", deadline_ns);
     esi_sql_close(connection);
     return error;
 }

@@ -59,6 +59,7 @@ struct esi_sql_driver {
     /* As run_script(), inside a transaction that `sql` cannot commit. On PostgreSQL the statements after a ROLLBACK
      * in `sql` take effect, although the migration fails. */
     esi_sql_script_runner *run_migration;
+    es_err (*lift_time_limit)(void *connection, int64_t deadline_ns); /* that of the server; may be NULL */
     bool (*is_in_transaction)(void *connection);
     bool (*is_closed)(void *connection); /* by its server; may be NULL */
 

@@ -9,7 +9,7 @@
 #include <assert.h>
 #include "base/fnv.h"
 
-enum { FORMAT = 1, LOCK_POLL_MS = 50 };
+enum { FORMAT = 1, LOCK_POLL_MS = 50, OPEN_ATTEMPTS = 20 };
 
 static const char sql_create[] =
     "CREATE TABLE engset_migrations (number BIGINT PRIMARY KEY, format INTEGER NOT NULL, "
@@ -26,6 +26,8 @@ struct migration {
 /* After an error each step does nothing. */
 struct session {
     struct esi_sql_connection *connection;
+    const char *address;
+    struct esi_sql_options options;
     int64_t deadline_ns;
     es_err error;
     es_term applied, starts; /* the rows of the two tables; none: there is no such table */
@@ -33,13 +35,16 @@ struct session {
 
 /* ---- sessions ---- */
 
-static struct session session_open(const struct session *model, const char *address, bool is_same_file)
+/* The connection before it may still count for a limit of the server. */
+static struct session session_open(const struct session *model)
 {
-    struct session s = {.deadline_ns = model->deadline_ns};
-    struct esi_sql_options options = model->connection->options;
-    if (!is_same_file)
-        options.file_id = 0;
-    s.error = esi_sql_open(address, options, s.deadline_ns, &s.connection);
+    struct session s = {
+        .address = model->address, .options = model->options, .deadline_ns = model->deadline_ns};
+    s.error = esi_sql_open(s.address, s.options, s.deadline_ns, &s.connection);
+    for (int attempt = 1; s.error == ES_EBUSY && attempt < OPEN_ATTEMPTS; attempt++) {
+        es_sleep(LOCK_POLL_MS);
+        s.error = esi_sql_open(s.address, s.options, s.deadline_ns, &s.connection);
+    }
     return s;
 }
 
@@ -181,7 +186,7 @@ static void session_apply_in_transaction(struct session *s, const struct migrati
     session_script(s, "COMMIT");
 }
 
-static void session_apply_alone(struct session *s, struct session *books, const struct migration *m)
+static void session_apply_alone(struct session *s, const struct migration *m)
 {
     if (!es_is_none(table_find(s->starts, m->number)))
         s->error = es_fail(
@@ -190,34 +195,37 @@ static void session_apply_alone(struct session *s, struct session *books, const 
             "then DELETE FROM engset_migration_starts WHERE number = %lld",
             (long long)m->number);
     session_record_start(s, m);
+    if (s->error == ES_OK && s->connection->driver->lift_time_limit)
+        s->error = s->connection->driver->lift_time_limit(s->connection, s->deadline_ns);
     es_drop(session_query(s, m->sql, ES_NIL));
     if (s->error == ES_OK && s->connection->state != ESI_SQL_IDLE)
         s->error = es_fail(ES_EINVAL, "it has .no_transaction, and must not begin one");
     if (s->error != ES_OK)
         return;
-    session_record_applied(books, m);
-    s->error = books->error;
+    session_close(s);
+    *s = session_open(s);
+    session_record_applied(s, m);
 }
 
 /* Another connection holds the lock of a migration without a transaction. For SQLite that needs another file. */
-static struct session lock_open(const struct session *model, const char *address)
+static struct session lock_open(const struct session *model, const struct esi_sql_driver *driver)
 {
-    const struct esi_sql_driver *driver = model->connection->driver;
-    char *name = es_alloc(strlen(address) + strlen(driver->lock_suffix) + 1);
-    sprintf(name, "%s%s", address, driver->lock_suffix);
-    struct session lock = session_open(model, name, false);
-    es_free(name);
+    char *address = es_alloc(strlen(model->address) + strlen(driver->lock_suffix) + 1);
+    stpcpy(stpcpy(address, model->address), driver->lock_suffix);
+    struct session lock = *model;
+    lock.address = address;
+    lock.options.file_id = 0;
+    lock = session_open(&lock);
     session_lock(&lock, driver);
     session_script(&lock, "SELECT 1"); /* it replaces the last query, and so releases its snapshot */
     return lock;
 }
 
-static es_err migration_run(const struct migration *m, struct session *books, const char *address)
+static es_err migration_run(const struct migration *m, const struct session *books)
 {
-    const struct esi_sql_driver *driver = books->connection->driver;
-    struct session lock = m->has_no_transaction ? lock_open(books, address) : (struct session){0};
-    struct session s =
-        lock.error == ES_OK ? session_open(books, address, true) : (struct session){.error = lock.error};
+    const struct esi_sql_driver *driver = esi_sql_driver_of(books->address);
+    struct session lock = m->has_no_transaction ? lock_open(books, driver) : (struct session){0};
+    struct session s = lock.error == ES_OK ? session_open(books) : (struct session){.error = lock.error};
     if (!m->has_no_transaction)
         session_lock(&s, driver);
     session_read_tables(&s, driver);
@@ -225,7 +233,7 @@ static es_err migration_run(const struct migration *m, struct session *books, co
     if (is_due && es_is_none(s.applied))
         session_script(&s, sql_create);
     if (is_due && m->has_no_transaction)
-        session_apply_alone(&s, books, m);
+        session_apply_alone(&s, m);
     else if (is_due)
         session_apply_in_transaction(&s, m);
     if (s.error != ES_OK && s.connection && s.connection->error_line)
@@ -251,25 +259,29 @@ void esi_sql_warn_of_edit(int64_t number)
 es_err esi_sql_migrate(struct esi_sql_connection *connection, const char *address, es_term migrations,
                        int64_t deadline_ns)
 {
-    struct session books = {.connection = connection, .deadline_ns = deadline_ns};
+    struct session books = {.connection = connection,
+                            .address = address,
+                            .options = connection->options,
+                            .deadline_ns = deadline_ns};
     struct migration m;
     int64_t checksum;
     es_bin text;
     assert(connection->state == ESI_SQL_IDLE);
     session_read_tables(&books, connection->driver);
+    esi_sql_close(connection);
+    books.connection = NULL;
     while (books.error == ES_OK &&
            es_match(migrations, ES_CONS(ES_TUPLE(&m.number, &text, &m.has_no_transaction), &migrations))) {
         m.sql = esi_sql_string(text);
         m.checksum = (int64_t)(esi_fnv(text.data, text.size) >> 1);
         if (session_lacks(&books, &m))
-            books.error = migration_run(&m, &books, address);
+            books.error = migration_run(&m, &books);
         else if (es_match(table_find(books.starts, m.number),
                           ES_MAP("format", FORMAT, "checksum", &checksum)) &&
                  checksum != m.checksum)
             esi_sql_warn_of_edit(m.number);
         es_free(m.sql);
     }
-    es_drop(books.applied);
-    es_drop(books.starts);
+    session_close(&books);
     return books.error;
 }

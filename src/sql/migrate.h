@@ -4,8 +4,9 @@
 
 #include "sql/connection.h"
 
-/* `migrations` is a list of {Number, Sql, HasNoTransaction}, and `connection` is idle and leads to `address`. After an
- * error those before the failed one stay. The detail names the migration. Callers as in sql/driver.h. */
+/* `migrations` is a list of {Number, Sql, HasNoTransaction}, and `connection`, which the call closes, leads to
+ * `address`. After an error those before the failed one stay. The detail names the migration.
+ * Callers as in sql/driver.h. */
 ES_CHECKED es_err esi_sql_migrate(struct esi_sql_connection *connection, const char *address,
                                   es_term migrations, int64_t deadline_ns);
 

@@ -16,6 +16,7 @@ enum {
     WAITERS_PER_MS = 1000, /* a long queue is checked less often */
     DRAINED_MS = 500,      /* an overload is over when no query has had to wait for so long */
     SATURATED_MS = 1000,   /* so long a wait is reported */
+    RELAX_MS = 1000,
     NOTICE_MS = 3000,
     LONG_NOTICE_MS = 60000,
     SHUTDOWN_MS = 5000,
@@ -45,6 +46,7 @@ typedef struct {
     int64_t busy_count, writer_count, waiting_count;
     struct esi_sql_shedder shedder;
     int64_t now_ns, queued_ns, next_notice_ns; /* of this event; when a query last waited */
+    int64_t relax_ns, widen_ns; /* when the shedder may relax; when a window without progress grows */
     int64_t slowest_ms, slowest_until_ns;
     bool has_tick;
     struct esi_sql_metrics metrics;
@@ -175,6 +177,11 @@ static bool pool_expire(pool *self, struct request *request, bool checks_caller)
 static void pool_on_tick(pool *self)
 {
     self->has_tick = false;
+    if (self->shedder.window &&
+        self->now_ns >= self->widen_ns) { /* those that run may wait for one that is queued */
+        self->shedder.window++;
+        self->widen_ns = self->now_ns + NS(RELAX_MS);
+    }
     for (int i = 0; i < 2; i++) {
         ESI_LIST_EACH_SAFE(node, &self->queues[i])
         {
@@ -191,6 +198,8 @@ static void pool_on_tick(pool *self)
 
 static bool pool_can_start(const pool *self, bool may_write)
 {
+    if (self->shedder.window && self->busy_count >= self->shedder.window)
+        return false;
     return self->busy_count < self->size && (!may_write || self->writer_count < self->writers_max);
 }
 
@@ -239,6 +248,11 @@ static void pool_release(pool *self, struct slot *slot)
     request_free(slot->request);
     slot->request = NULL;
     esi_list_push_front(&self->idle, &slot->in_idle);
+    self->widen_ns = self->now_ns + NS(RELAX_MS);
+}
+
+static void pool_dispatch(pool *self)
+{
     for (struct request *next; (next = pool_next_request(self));) {
         if (pool_expire(self, next, self->now_ns - next->arrived_ns > NS(TICK_MS)))
             continue;
@@ -253,9 +267,21 @@ static void pool_on_idle(pool *self, struct slot *slot, int64_t turn, bool has_t
     if (!request || turn != slot->turn) /* a rollback has released it */
         return;
     const int64_t waited_ns = request->started_ns - request->arrived_ns;
-    if (has_timed_out)
+    if (has_timed_out) {
         esi_sql_shedder_on_loss(&self->shedder, request->timeout_ns, waited_ns);
+        if (self->now_ns - self->queued_ns < NS(DRAINED_MS))
+            esi_sql_shedder_on_timeout(&self->shedder, request->timeout_ns, waited_ns, self->busy_count);
+        self->relax_ns = self->now_ns + NS(RELAX_MS);
+    } else {
+        esi_sql_shedder_on_success(&self->shedder, request->timeout_ns, self->now_ns - request->started_ns);
+    }
     pool_release(self, slot);
+    if (self->waiting_count == 0 &&
+        self->busy_count <= MIN(self->size, self->shedder.window ?: self->size) / 4 &&
+        self->now_ns >= self->relax_ns) {
+        esi_sql_shedder_relax(&self->shedder);
+        self->relax_ns = self->now_ns + NS(RELAX_MS);
+    }
 }
 
 static void pool_on_exit(pool *self, es_pid worker)
@@ -360,6 +386,7 @@ static es_answer pool_handle(pool *self, es_term message)
         pool_on_exit(self, pid);
     else if (es_is(message, es_am_tick))
         pool_on_tick(self);
+    pool_dispatch(self);
     return pool_finish_event(self);
 }
 

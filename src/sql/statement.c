@@ -23,13 +23,20 @@ bool esi_sql_is_over(const char *rest)
     return *esi_sql_skip_blanks(rest + (*rest == ';')) == '\0';
 }
 
+static bool word_continues(char next)
+{
+    const int letter = next | ('a' - 'A');
+    return (letter >= 'a' && letter <= 'z') || (next >= '0' && next <= '9') || next == '_' || next == '$' ||
+           next & 0x80;
+}
+
 bool esi_sql_skip_word(const char **sql, const char *word)
 {
     const char *at = esi_sql_skip_blanks(*sql);
     for (; *word; word++, at++)
         if (*at != *word && *at != *word - 'A' + 'a')
             return false;
-    if (*at && !strchr(" \t\r\n\f;/-", *at))
+    if (word_continues(*at))
         return false;
     *sql = at;
     return true;
@@ -54,6 +61,15 @@ enum esi_sql_verb esi_sql_verb_of(const char *sql)
     return esi_sql_is_over(sql) ? ESI_SQL_ROLLBACK : ESI_SQL_ROLLBACK_TO;
 }
 
+static bool text_has_word(const char *sql, const char *word)
+{
+    for (const char *at = sql; (at = strcasestr(at, word)); at++) {
+        if ((at == sql || !word_continues(at[-1])) && !word_continues(at[strlen(word)]))
+            return true;
+    }
+    return false;
+}
+
 bool esi_sql_may_write(const char *sql)
 {
     if (esi_sql_skip_word(&sql, "SELECT") || esi_sql_skip_word(&sql, "VALUES") ||
@@ -61,9 +77,11 @@ bool esi_sql_may_write(const char *sql)
         return false;
     if (esi_sql_skip_word(&sql, "BEGIN"))
         return !esi_sql_skip_word(&sql, "DEFERRED");
+    if (esi_sql_skip_word(&sql, "PRAGMA"))
+        return strchr(sql, '=');
     if (!esi_sql_skip_word(&sql, "WITH"))
         return true;
-    return strcasestr(sql, "INTO ") || strcasestr(sql, "UPDATE ") || strcasestr(sql, "DELETE ");
+    return text_has_word(sql, "INTO") || text_has_word(sql, "UPDATE") || text_has_word(sql, "DELETE");
 }
 
 int esi_sql_line_of(const char *sql, const char *at)

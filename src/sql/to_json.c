@@ -134,7 +134,8 @@ static void writer_add_term(struct writer *w, es_term term, int level) // NOLINT
     if (es_get_int64(term, &integer)) {
         char digits[ESI_SQL_NUMBER_BYTES];
         writer_add(w, digits, esi_sql_integer_print(integer, digits));
-    } else if (esi_is_box(term.w, ESI_MAP_LITERAL)) { /* only a copy has its keys in order */
+    } else if (esi_is_box(term.w, ESI_MAP_LITERAL) || esi_is_box(term.w, ESI_BIN_SEGMENTS)) {
+        /* Only a copy has its keys in order, or its bytes in one piece. */
         const es_term copy = es_keep(term);
         writer_add_term(w, copy, level);
         es_drop(copy);

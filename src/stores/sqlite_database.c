@@ -387,8 +387,9 @@ int esi_sqlite_next_busy_service(struct esi_sqlite *c, char *name, size_t size)
         return code;
     }
     sqlite3_stmt *statement = c->statements[NEXT_BUSY];
-    sqlite3_bind_text(statement, 2, name, -1, SQLITE_TRANSIENT);
-    code = sqlite3_step(statement);
+    code = sqlite3_bind_text(statement, 2, name, -1, SQLITE_TRANSIENT);
+    if (code == SQLITE_OK)
+        code = sqlite3_step(statement);
     const char *found = code == SQLITE_ROW ? (const char *)sqlite3_column_text(statement, 0) : NULL;
     snprintf(name, size, "%s", found ? found : "");
     return database_end_page(c, statement, code);

@@ -34,7 +34,7 @@ CANNOT_FAIL: dict[str, str] = {
     'the thread exists, and no other thread joins it': 'pthread_detach pthread_join',
     "libpq's and SQLite's own: gives no failure, only one for a wrong argument, or that of the last step again": '''
         PQclear PQconninfoFree PQfinish PQsetNoticeProcessor sqlite3_bind_int sqlite3_busy_timeout sqlite3_finalize sqlite3_reset
-        PQfreemem sqlite3_busy_handler sqlite3_close_v2 sqlite3_commit_hook sqlite3_progress_handler sqlite3_set_authorizer
+        PQfreeCancel PQfreemem sqlite3_busy_handler sqlite3_close_v2 sqlite3_commit_hook sqlite3_progress_handler sqlite3_set_authorizer
         sqlite3_sleep sqlite3_value_free''',
     'Linux always succeeds': 'sched_yield',
     "OpenSSL's own: gives no failure, or only one for a wrong argument": '''

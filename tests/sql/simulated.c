@@ -8,6 +8,7 @@
 #include "remove_all.h"
 #include "sql/cache.h"
 #include "sql/shed.h"
+#include "sql/statement.h"
 
 enum { SIZE = 4, TIMEOUT_MS = 1000, RUN_MS = 20000 };
 
@@ -87,6 +88,54 @@ SHORT_STORY(an_overloaded_pool_keeps_its_capacity_and_recovers)
     expect_capacity_under(500, 100);
     expect_capacity_under(150, 600);
     expect_capacity_under(500, 600);
+}
+
+static void slow_caller_main(void)
+{
+    EXPECT_INT(es_sql_query(&database, TIMEOUT_MS, NULL, "SELECT nap(5000)"), ES_ETIMEOUT);
+}
+
+SHORT_STORY(shedding_ends_under_a_light_load_that_always_has_a_queue)
+{
+    enum { BURST = 4 * SIZE, ROUNDS = 20 };
+    es_start(&database, 0);
+    for (int round = 0; round < ROUNDS; round++) {
+        outcomes = (struct outcomes){0};
+        for (int i = 0; i < BURST; i++)
+            es_spawn(caller_main, ES_TUPLE(TIMEOUT_MS, 50));
+        es_sleep(1);
+        if (round == 0)
+            es_spawn(slow_caller_main);
+        es_sleep(450);
+    }
+    EXPECT_INT(outcomes.in_time, BURST);
+}
+
+SHORT_STORY(the_window_is_halved_when_all_of_it_is_lost_and_grows_with_quick_successes)
+{
+    enum { TIMEOUT_NS = 1000, BUSY = 16 };
+    struct esi_sql_shedder shedder = {0};
+    for (int i = 0; i < BUSY; i++) {
+        EXPECT_INT(shedder.window, 0);
+        esi_sql_shedder_on_timeout(&shedder, TIMEOUT_NS, 0, BUSY);
+    }
+    esi_sql_shedder_on_success(&shedder, TIMEOUT_NS, TIMEOUT_NS / 2);
+    EXPECT_INT(shedder.window, BUSY / 2);
+    esi_sql_shedder_on_success(&shedder, TIMEOUT_NS, 1);
+    EXPECT_INT(shedder.window, BUSY / 2 + 1);
+}
+
+SHORT_STORY(a_word_of_a_statement_ends_at_any_punctuation)
+{
+    EXPECT(!esi_sql_may_write("SELECT* FROM t"));
+    EXPECT(!esi_sql_may_write("PRAGMA table_info(t)"));
+    EXPECT(!esi_sql_may_write("WITH a AS (SELECT 1 last_update FROM t) SELECT 1"));
+    EXPECT(esi_sql_may_write("WITH a AS (SELECT 1)UPDATE\nt SET n = 1"));
+}
+
+SHORT_STORY(a_literal_binary_becomes_a_string_of_json)
+{
+    EXPECT_TEXT(es_sql_to_json(ES_LIST(ES_BINARY("a", "b"))), "[\"ab\"]");
 }
 
 SHORT_STORY(a_timeout_after_a_short_wait_is_no_sign_of_overload)

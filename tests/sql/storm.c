@@ -1,4 +1,5 @@
-/* storm.c ADDRESS COUNT - callers time out and are killed at random points, until that has happened COUNT times.
+/* storm.c - callers time out and are killed at random points, until that has happened COUNT times.
+ * Its arguments are ADDRESS and COUNT.
  *
  * Each caller has a number. It must get only its own rows, and a patient one must never be cancelled. A transaction adds
  * its number and then subtracts it, so the table sums to 0 unless a caller has committed the transaction of another. */

@@ -259,6 +259,21 @@ class Direct(Server, unittest.TestCase):
             for _ in OFTEN:
                 self.assertEqual(node.rows(sql), [{'day': day}])
 
+    def test_a_cached_statement_follows_set_config_and_a_replaced_type(self):
+        node, sql = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")], size=1), "SELECT '01/02/2026'::date::text AS day"
+        for order, day in ('DMY', '2026-02-01'), ('MDY', '2026-01-02'):
+            node.rows(f"SELECT set_config('DateStyle', 'ISO, {order}', false)")
+            for _ in OFTEN:
+                self.assertEqual(node.rows(sql), [{'day': day}])
+        self.repeat(node, 'SELECT $1::mood::text AS m', binary('a'))
+        self.script("DROP TYPE mood; CREATE TYPE mood AS ENUM ('b')")
+        self.assertEqual(node.rows('SELECT $1::mood::text AS m', binary('b')), [{'m': 'b'}])
+
+    def test_migrations_need_one_connection(self):
+        self.script('CREATE ROLE lone LOGIN CONNECTION LIMIT 1; GRANT ALL ON SCHEMA public TO lone')
+        self.start([(1, ITEMS), (2, RAISE)], self.address + '&user=lone', size=1)
+        self.assertEqual(self.server.ask('SELECT price FROM items'), '1')
+
     def test_a_new_table_hides_one_that_is_later_in_the_search_path(self):
         self.script(f'{ITEMS}; CREATE SCHEMA front')
         self.addCleanup(self.script, 'DROP SCHEMA front CASCADE')

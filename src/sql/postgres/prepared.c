@@ -4,6 +4,8 @@
 
 #include "sql/statement.h"
 
+enum { FIRST_USER_OID = 16384 }; /* such a type can be dropped, or lose its name to another */
+
 /* The server evaluates a literal such as 'today' when it parses the statement. */
 static bool text_may_name_present(const char *sql)
 {
@@ -29,19 +31,24 @@ static bool parameter_is_cast(const char *sql, const char *begin, const char *en
            esi_sql_skip_word(&end, "AS");
 }
 
-/* Finds the parameters that have a cast wherever they occur. False: a `$` is none, as in a dollar quote. */
+/* Finds the parameters that have a cast wherever they occur. False: a `$` is none, as in a dollar quote; or
+ * another parameter is repeated, so that its stale type would reach further expressions. */
 static bool text_find_casts(const char *sql, uint32_t *casts)
 {
+    uint32_t seen = 0, repeated = 0;
     *casts = UINT32_MAX;
     for (const char *at = sql; (at = strchr(at, '$')); at++) {
         char *end;
         const long number = strtol(at + 1, &end, 10);
         if (number < 1 || number > ESI_PQ_PREPARED_PARAMETERS_MAX)
             return false;
+        const uint32_t bit = UINT32_C(1) << (number - 1);
         if (!parameter_is_cast(sql, at, end))
-            *casts &= ~(UINT32_C(1) << (number - 1));
+            *casts &= ~bit;
+        repeated |= seen & bit;
+        seen |= bit;
     }
-    return true;
+    return (repeated & ~*casts) == 0;
 }
 
 static bool value_is_safe_as(const struct esi_sql_value *value, Oid type)
@@ -70,6 +77,8 @@ bool esi_pq_prepared_accepts(const struct esi_pq_prepared *prepared,
         return false;
     for (int i = 0; i < parameters->count; i++) {
         const bool was_blob = prepared->blobs >> i & 1, is_cast = prepared->casts >> i & 1;
+        if (prepared->types[i] >= FIRST_USER_OID)
+            return false;
         if (was_blob != (parameters->values[i].type == ESI_SQL_BLOB))
             return false;
         if (!is_cast && !value_is_safe_as(&parameters->values[i], prepared->types[i]))

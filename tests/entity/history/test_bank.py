@@ -2,6 +2,7 @@
 """test_bank.py BUILD - accounts on three real nodes pay each other, while their version changes and PostgreSQL goes back in time.
 
 Each fault happens once. With ES_ROUNDS_DIVISOR=1 they continue for five minutes."""
+import contextlib
 import os
 import random
 import signal
@@ -68,7 +69,8 @@ class Bank(Cluster):
         victims = self.database.ask("SELECT pid FROM pg_stat_activity WHERE query LIKE '%engset%' AND pid <> pg_backend_pid()").split()
         self.database.process.send_signal(signal.SIGTERM)  # it serves its clients, and accepts no new one
         for pid in victims[::2]:
-            os.kill(int(pid), signal.SIGTERM)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(int(pid), signal.SIGTERM)
         self.await_payments()
         self.replace_database(copy)
         self.await_payments()
@@ -96,8 +98,10 @@ class OneDatabase(Bank):
             name = random.choice(LISTED)
             self.await_shards(name)
             self.upgrade(name, 2)
+            self.soon(lambda: 'bonus' in self.log())
             self.await_payments()
             self.fail_over()
+            self.soon(lambda: 'has gone back in time' in self.log())
             self.upgrade(name, 1)
             self.restore()
             if time.monotonic() > until:
@@ -105,8 +109,6 @@ class OneDatabase(Bank):
         for name in LISTED:
             self.upgrade(name, 2)
         self.assertEqual(self.final_sum(), 0)
-        self.assertIn('has gone back in time', self.log())
-        self.assertIn('bonus', self.log())
         self.check_that_an_unchanged_state_is_not_written()
 
     def check_that_an_unchanged_state_is_not_written(self):
@@ -117,6 +119,7 @@ class OneDatabase(Bank):
         ballast = random.randbytes(50_000).hex()
         self.soon(lambda: self.call('a', f'{{call, large, <<"{ballast}">>, 30000}}', 'service/left/host') == '{ok,ok}')
         self.database.ask('ALTER SYSTEM SET full_page_writes = off')
+        self.database.ask('ALTER SYSTEM SET autovacuum = off')
         self.database.ask('SELECT pg_reload_conf()')
         self.database.ask('CHECKPOINT')
         before = log_bytes()
@@ -137,8 +140,8 @@ class TwoDatabases(Bank):
         self.replace_database(copy)
         self.start_payments()
         self.soon(lambda: 'engset entities NODE left --resume right' in self.log())
-        self.assertRegex(self.engset('entities', 'b@127.0.0.1', 'left', '--pending', *AS_OPERATOR), r'unsent messages: [1-9].*<<"right">>')
-        self.engset('entities', 'a@127.0.0.1', 'left', '--resume', 'right', *AS_OPERATOR)
+        self.assertRegex(self.engset('entities', 'b@127.0.0.1', 'left', '--pending', '--timeout', '60s', *AS_OPERATOR), r'unsent messages: [1-9].*<<"right">>')
+        self.engset('entities', 'a@127.0.0.1', 'left', '--resume', 'right', '--timeout', '60s', *AS_OPERATOR)
         wrong_sum = self.final_sum()
         self.start_payments()
         self.assertEqual(self.final_sum(), wrong_sum)

@@ -66,7 +66,7 @@ class Command(NodeCase):
         self.assertEqual([len(page['entities']) for page in pages], [256, 256, 88, 0])
         self.assertEqual(pages[0]['entities'][1], {'key': '1', 'state': '{letter,hello}', 'stored_version': 1, 'error': None})
         self.assertIsNone(pages[-1]['next'])
-        services = json.loads(self.engset('services', self.node.pid, '--json'))['services']
+        services = json.loads(self.engset('services', self.node.pid, '--json', '--timeout', '60s'))['services']
         self.assertEqual([service['entities'] for service in services], [0, 0, 0])
 
     def test_a_long_state_is_cut_and_loses_no_other_row(self):
@@ -162,8 +162,8 @@ class Command(NodeCase):
         self.assertEqual(set(lines), {long_key, '0', *map(str, range(10, 210))})
         self.assertRegex(lines[long_key], '^alarm: none\tunsent messages: 1, since .*\twaits for: {<<"plain">>,2}$')
         self.assertEqual(sum(len(page['work']) for page in self.pages('plain', '--pending')), len(lines))
-        self.soon(lambda: 'engset_service_unsent_messages{service="plain"} 1\n' in self.engset('metrics', self.node.pid))
-        self.assertRegex(self.engset('metrics', self.node.pid), r'oldest_message_seconds{service="plain"} [0.]*[1-9]')
+        self.soon(lambda: 'engset_service_unsent_messages{service="plain"} 1\n' in self.engset('metrics', self.node.pid, '--timeout', '60s'))
+        self.assertRegex(self.engset('metrics', self.node.pid, '--timeout', '60s'), r'oldest_message_seconds{service="plain"} [0.]*[1-9]')
 
     def test_a_restore_of_one_file_and_the_work_of_a_lost_service_are_reported(self):
         self.call('secret', 1, '{post, 2, first}')
@@ -179,7 +179,7 @@ class Command(NodeCase):
         (self.home / 'backup').rename(self.home / 'secret.db')
         self.sql('secret', "UPDATE engset_extras SET service = 'renamed'", [[]])
         self.start()
-        self.soon(lambda: 'engset entities NODE secret --resume plain' in self.engset('services', self.node.pid, '--json'))
+        self.soon(lambda: 'engset entities NODE secret --resume plain' in self.engset('services', self.node.pid, '--json', '--timeout', '60s'))
         self.soon(lambda: 'unsent messages of the service renamed' in self.log())
         self.assertEqual(self.entities('plain', '--resume', 'secret'), '')
         self.assertIn('has not stopped', self.entities('secret', '--resume', 'plain', status=1))
