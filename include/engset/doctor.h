@@ -2,7 +2,7 @@
 #ifndef ENGSET_DOCTOR_H
 #define ENGSET_DOCTOR_H
 
-#include <engset/base.h>
+#include <engset/term.h>
 
 ES_BEGIN_DECLS
 
@@ -19,11 +19,12 @@ ES_BEGIN_DECLS
  * Call from: a process. In another thread it does nothing. */
 ES_API void es_doctor_expect(const char *kind);
 
-/* For Engset's other libraries. Makes `doctor` report this text about the caller under the rule `kind`, for `lasts_ms` or
- * until the caller's next notice of that kind. `kind` and `advice` are static. A notice for which there is no space is
- * dropped. Process only. */
-ES_API __attribute__((format(printf, 4, 5))) void
-esi_doctor_notice(const char *kind, int64_t lasts_ms, const char *advice, const char *format, ...);
+/* For Engset's other libraries. Makes `doctor` report this text about `process` under the rule `kind`, for `lasts_ms` or
+ * until the next notice with the same process, kind and key. `kind` and `advice` are static. A notice for which there
+ * is no space is dropped. Process only. */
+ES_API __attribute__((format(printf, 6, 7))) void esi_doctor_notice(es_pid process, const char *kind, int key,
+                                                                    int64_t lasts_ms, const char *advice,
+                                                                    const char *format, ...);
 
 ES_END_DECLS
 #endif

@@ -14,7 +14,7 @@
 enum {
     TICK_MS = 10,
     WAITERS_PER_MS = 1000, /* a long queue is checked less often */
-    DRAINED_MS = 500,      /* an overload is over when no query has had to wait for so long */
+    DRAINED_MS = 500,      /* an overload is over when no query has waited or timed out for so long */
     SATURATED_MS = 1000,   /* so long a wait is reported */
     RELAX_MS = 1000,
     NOTICE_MS = 3000,
@@ -47,6 +47,7 @@ typedef struct {
     struct esi_sql_shedder shedder;
     int64_t now_ns, queued_ns, next_notice_ns; /* of this event; when a query last waited */
     int64_t relax_ns, widen_ns; /* when the shedder may relax; when a window without progress grows */
+    int64_t timed_out_ns;       /* when a running statement last did */
     int64_t slowest_ms, slowest_until_ns;
     bool has_tick;
     struct esi_sql_metrics metrics;
@@ -84,7 +85,7 @@ static void pool_notice_saturation(pool *self)
     es_print(caller, sizeof caller, es_lend(oldest->caller));
     es_get_bin(es_tuple_get(es_tuple_get(oldest->kept, 1), 1), &sql);
     esi_doctor_notice(
-        "pool", NOTICE_MS, "Make its statements and transactions shorter, or raise .size.",
+        es_self(), "pool", 0, NOTICE_MS, "Make its statements and transactions shorter, or raise .size.",
         "The pool of the database %s is saturated: %lld of %lld connections are busy, and %lld queries wait. "
         "%s has had its connection longest, for %.1f s: %.*s",
         es_atom_text(self->database), (long long)self->busy_count, (long long)self->size,
@@ -98,17 +99,18 @@ static void pool_on_slow(pool *self, int64_t time_ms, es_bin sql)
         return;
     self->slowest_ms = time_ms;
     self->slowest_until_ns = self->now_ns + NS(LONG_NOTICE_MS);
-    esi_doctor_notice(
-        "slow_query", LONG_NOTICE_MS, "Run it with EXPLAIN, or find out which lock it waits for.",
-        "The slowest recent statement of the database %s took %lld ms: %.*s", es_atom_text(self->database),
-        (long long)time_ms, (int)MIN(sql.size, SHOWN_SQL_BYTES), (const char *)sql.data);
+    esi_doctor_notice(es_self(), "slow_query", 0, LONG_NOTICE_MS,
+                      "Run it with EXPLAIN, or find out which lock it waits for.",
+                      "The slowest recent statement of the database %s took %lld ms: %.*s",
+                      es_atom_text(self->database), (long long)time_ms, (int)MIN(sql.size, SHOWN_SQL_BYTES),
+                      (const char *)sql.data);
 }
 
 static void pool_on_connected(const pool *self, es_term failure)
 {
     es_bin text = esi_sql_bytes("");
     const bool has_failed = es_get_bin(failure, &text);
-    esi_doctor_notice("database", has_failed ? LONG_NOTICE_MS : 0,
+    esi_doctor_notice(es_self(), "database", 0, has_failed ? LONG_NOTICE_MS : 0,
                       "Check its server, and the address that the node has.",
                       "The database %s cannot be reached: %.*s.", es_atom_text(self->database),
                       (int)text.size, (const char *)text.data);
@@ -268,9 +270,9 @@ static void pool_on_idle(pool *self, struct slot *slot, int64_t turn, bool has_t
         return;
     const int64_t waited_ns = request->started_ns - request->arrived_ns;
     if (has_timed_out) {
+        self->timed_out_ns = self->now_ns;
         esi_sql_shedder_on_loss(&self->shedder, request->timeout_ns, waited_ns);
-        if (self->now_ns - self->queued_ns < NS(DRAINED_MS))
-            esi_sql_shedder_on_timeout(&self->shedder, request->timeout_ns, waited_ns, self->busy_count);
+        esi_sql_shedder_on_timeout(&self->shedder, request->timeout_ns, waited_ns, self->busy_count);
         self->relax_ns = self->now_ns + NS(RELAX_MS);
     } else {
         esi_sql_shedder_on_success(&self->shedder, request->timeout_ns, self->now_ns - request->started_ns);
@@ -344,7 +346,7 @@ static es_answer pool_call(pool *self, es_term message, es_from from)
     if (!es_match(message, ES_TUPLE(query, ES_ANY, ES_ANY, &deadline_ns, &fields.caller, &fields.may_write)))
         return es_unknown(message);
     self->now_ns = fields.arrived_ns;
-    if (self->waiting_count == 0 && self->now_ns - self->queued_ns > NS(DRAINED_MS))
+    if (self->waiting_count == 0 && self->now_ns - MAX(self->queued_ns, self->timed_out_ns) > NS(DRAINED_MS))
         self->shedder = (struct esi_sql_shedder){0};
     struct request *request = es_alloc(sizeof *request);
     *request = fields;

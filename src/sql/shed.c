@@ -40,7 +40,7 @@ void esi_sql_shedder_on_timeout(struct esi_sql_shedder *shedder, int64_t timeout
                                 int64_t busy_count)
 {
     const bool is_of_larger_window = shedder->window && busy_count > shedder->window;
-    if (is_of_larger_window || waited_ns > timeout_ns / 4)
+    if (busy_count <= WINDOW_MIN || is_of_larger_window || waited_ns > timeout_ns / 4)
         return;
     shedder->successes = 0;
     shedder->losses++;

@@ -28,7 +28,7 @@ int64_t esi_sql_shedder_limit_ns(const struct esi_sql_shedder *shedder, int64_t 
 
 void esi_sql_shedder_on_success(struct esi_sql_shedder *shedder, int64_t timeout_ns, int64_t ran_ns);
 
-/* One of `busy_count` running statements has timed out, while other queries wait. */
+/* One of `busy_count` running statements has timed out. */
 void esi_sql_shedder_on_timeout(struct esi_sql_shedder *shedder, int64_t timeout_ns, int64_t waited_ns,
                                 int64_t busy_count);
 

@@ -270,7 +270,7 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.rows('SELECT $1::mood::text AS m', binary('b')), [{'m': 'b'}])
 
     def test_migrations_need_one_connection(self):
-        self.script('CREATE ROLE lone LOGIN CONNECTION LIMIT 1; GRANT ALL ON SCHEMA public TO lone')
+        self.script(f"CREATE ROLE lone LOGIN PASSWORD '{self.server.password}' CONNECTION LIMIT 1; GRANT ALL ON SCHEMA public TO lone")
         self.start([(1, ITEMS), (2, RAISE)], self.address + '&user=lone', size=1)
         self.assertEqual(self.server.ask('SELECT price FROM items'), '1')
 

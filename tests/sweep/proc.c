@@ -501,7 +501,7 @@ SWEEP(esi_simulation_at_end, TAKES_NOTHING)
 
 SWEEP(esi_doctor_notice, TAKES_NOTHING)
 {
-    TRY_VOID(esi_doctor_notice("pool", 1, "", "%d", 1));
+    TRY_VOID(esi_doctor_notice(es_self(), "pool", 0, 1, "", "%d", 1));
 }
 
 SWEEP(es_simulated_machine, TAKES_NOTHING)

@@ -9,11 +9,12 @@
 #include "proc/node/hooks.h"
 #include "proc/schedule/schedule.h"
 
-enum { NOTICES_MAX = 32, TEXT_BYTES = 640 };
+enum { NOTICES_MAX = 64, TEXT_BYTES = 640 };
 
 struct notice {
     uint64_t process, until_ns;
     const char *kind, *advice;
+    int key;
     char text[TEXT_BYTES];
 };
 
@@ -28,11 +29,12 @@ static bool notice_lasts(const struct notice *notice)
 }
 
 /* Returns the slot of that notice, or else a free one, or NULL. */
-static struct notice *notices_find_slot(uint64_t process, const char *kind)
+static struct notice *notices_find_slot(const struct notice *notice)
 {
     struct notice *unused = NULL;
     for (struct notice *slot = notices; slot < notices + NOTICES_MAX; slot++) {
-        if (slot->process == process && strcmp(slot->kind, kind) == 0)
+        if (slot->process == notice->process && slot->key == notice->key &&
+            strcmp(slot->kind, notice->kind) == 0)
             return slot;
         if (!unused && !notice_lasts(slot))
             unused = slot;
@@ -40,16 +42,21 @@ static struct notice *notices_find_slot(uint64_t process, const char *kind)
     return unused;
 }
 
-void esi_doctor_notice(const char *kind, int64_t lasts_ms, const char *advice, const char *format, ...)
+void esi_doctor_notice(es_pid process, const char *kind, int key, int64_t lasts_ms, const char *advice,
+                       const char *format, ...)
 {
-    struct notice notice = {.until_ns = esi_deadline_in_ms(lasts_ms), .kind = kind, .advice = advice};
+    struct notice notice = {.process = process.id,
+                            .key = key,
+                            .until_ns = esi_deadline_in_ms(lasts_ms),
+                            .kind = kind,
+                            .advice = advice};
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(notice.text, sizeof notice.text, format, arguments);
     va_end(arguments);
-    notice.process = esi_enter()->id;
+    esi_enter();
     pthread_mutex_lock(&lock);
-    struct notice *slot = notices_find_slot(notice.process, kind);
+    struct notice *slot = notices_find_slot(&notice);
     if (slot)
         *slot = notice;
     pthread_mutex_unlock(&lock);
