@@ -9,6 +9,11 @@ bool esi_node_is_up(void)
     return esi_node.state == ESI_NODE_UP;
 }
 
+bool esi_node_is_driven(void)
+{
+    return esi_node.is_driven;
+}
+
 bool esi_node_is_simulated(void)
 {
     return esi_node.is_sim;

@@ -189,9 +189,13 @@ void es_label(const char *format, ...)
     char text[ESI_LABEL_BYTES];
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(text, sizeof text, format,
-              /* Before the runtime is entered: the caller's format may name invalid pointers. */
-              arguments);
+    /* Before the runtime is entered: the caller's format may name invalid pointers. */
+    if (strcmp(format, "%s") == 0) { /* each HTTP request has such a label */
+        const char *string = va_arg(arguments, const char *) ?: "(null)";
+        *(char *)mempcpy(text, string, strnlen(string, sizeof text - 1)) = '\0';
+    } else {
+        vsnprintf(text, sizeof text, format, arguments);
+    }
     va_end(arguments);
     struct esi_process *self = esi_enter();
     if (!self)

@@ -87,6 +87,7 @@ enum esi_request {
     ESI_REQUEST_FREE_THREAD,   /* it continues on a thread without residents: route.h */
     ESI_REQUEST_BORROWERS,     /* borrowers.h */
     ESI_REQUEST_FOLLOW_PARENT, /* likewise */
+    ESI_REQUEST_PARK_DOOMED,
 };
 
 /* A resource with its destructor: es_own(). */
@@ -244,9 +245,11 @@ struct esi_spawn_limits {
 
 /* The fields that few processes need. */
 struct esi_process_extra {
-    struct esi_list owned;        /* struct esi_owned, newest first */
-    struct esi_deferred *defers;  /* defer.h */
-    uint64_t defer_count;         /* that were ever added */
+    struct esi_list owned;       /* struct esi_owned, newest first */
+    struct esi_deferred *defers; /* defer.h */
+    uint64_t defer_count : 56;   /* that were ever added */
+    /* Once it is doomed, its es_defer() functions have so many time slices, and cannot sleep. 0: no limit. */
+    uint64_t defer_slices : 8;
     int16_t last_error;           /* es_err */
     uint16_t kill_deferred_since; /* the low bits of esi_since_now(); 0: never. deferred_kill.c */
     uint32_t stack_size_bytes;

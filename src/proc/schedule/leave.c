@@ -186,6 +186,9 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
     case ESI_REQUEST_PARK: /* the process has published its state: wait.h */
         leave_to_sleep_rarely(p);
         break;
+    case ESI_REQUEST_PARK_DOOMED:
+        esi_sleep_doomed(p);
+        break;
     case ESI_REQUEST_HIBERNATE:
         esi_hibernate_stack(p);
         esi_go_to_sleep(p);

@@ -151,6 +151,17 @@ static void set_alarm(struct esi_process *self, uint64_t deadline_ns)
     esi_timer_start(&self->timeout, deadline_ns);
 }
 
+void esi_wait_doomed(struct esi_process *self, uint64_t deadline_ns)
+{
+    esi_assert(self->is_doomed);
+    /* seq_cst: pairs with esi_wake(). The caller checks its condition after the flag is cleared. */
+    if (atomic_fetch_and(&self->flags, ~(uint32_t)ESI_FLAG_WOKEN) & ESI_FLAG_WOKEN)
+        return;
+    if (deadline_ns != ESI_NO_DEADLINE)
+        set_alarm(self, deadline_ns);
+    esi_switch_out(self, ESI_REQUEST_PARK_DOOMED);
+}
+
 /* A signal that arrived since the caller checked may be what it waits for: it checks again before it
  * sleeps. */
 static void take_and_go_on(struct esi_process *self)
