@@ -166,6 +166,7 @@ const es_task_options *ES_TASKS(FIELDS of es_task_options);
 FIELDS ES_LISTENER_TLS(FIELDS of es_tls_options);
 FIELDS ES_ROUTES(es_http_route route, ...);
 ES_HTTP(NAME web, FIELDS of es_http_spec);
+void es_http_configure(es_http *request, FIELDS of es_http_options);
 es_err es_sql_query(const es_behaviour *database, int64_t timeout_ms, es_term *rows, const char *sql, VALUE parameter, ...);
 es_literal ES_SQL_BLOB(PATTERN bytes);
 es_literal ES_SQL_DECIMAL(PATTERN text);

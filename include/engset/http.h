@@ -10,15 +10,19 @@
  * This header is not part of engset.h. It belongs to a library of its own, libengset-http.so (pkg-config
  * engset-http), which uses llhttp.
  *
- * Each request runs in a process of its own, which ends with the answer. Its exit reason is {shutdown, Term}, so
- * linked processes end with it. If it crashes, its client gets 500, and the connection goes on. After an upgrade
- * the next request runs the new routes, also on an open connection. A crash, a kill and a timeout of a route count
- * against a version on trial. A wait for the client never does.
+ * The handler of each request runs in its own process, which exits with the response. Its exit reason is
+ * {shutdown, responded}, so linked processes exit with it. If it crashes, its client gets 500, and the connection
+ * stays open. After an upgrade the next request runs the new routes, also on an open connection. A crash, a kill and
+ * a timeout of a handler count against a version on trial. A wait for the client never does.
  *
- * Only that process may call the functions that take an es_http. What they return is valid until it ends. A text
- * has no zero byte, but need not be UTF-8. A function that waits for the client ends the process with `shutdown`,
- * as by es_exit(), if the client is lost, is too slow, or sends an invalid body. A function of es_defer() or
- * es_own() must not read the body or answer.
+ * Only that process may call the functions that take an es_http. What they return is valid until it exits. A string
+ * has no zero byte, but need not be UTF-8. A function that waits for the client exits with `shutdown` if the client
+ * is lost, is too slow, or sends an invalid body.
+ *
+ * When one of these functions exits, the es_defer() functions run first, with exits trapped. They may sleep, receive and
+ * call, but must not read the body or respond. They have .request_ms again, or 30 s if that is infinite; then the
+ * process is killed and logged, and if it was waiting, the other functions run without waits. The response is sent
+ * after them and the destructors of es_own(), even if they fail.
  *
  * docs/how-to/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are C only. */
 #ifndef ENGSET_HTTP_H
@@ -35,7 +39,7 @@ typedef struct es_http es_http;
 
 /* `pattern` is a method, a space and a path, such as "GET /rooms/{room}". GET also serves HEAD, and a path
  * alone serves each method. {name} matches one segment that is not empty. {name...} stands last, and matches
- * the rest of the path, which may be empty. `function` answers: if it returns without that, it has crashed. */
+ * the rest of the path, which may be empty. `function` is the handler: to return without a response is a crash. */
 typedef struct es_http_route {
     const char *pattern;
     void (*function)(es_http *request);
@@ -45,31 +49,32 @@ typedef struct es_http_route {
  * and sizes apply to new connections. */
 typedef struct es_http_spec {
     /* The address, the setting, ES_LISTENER_TLS() and so on. The library sets .server, .max_packet_bytes and
-     * .send_timeout_ms. .linger_ms is 2,000 by default. .drain_ms is the time that requests have after a stop. By
-     * default each connection ends within .request_ms, 1.5 s and .linger_ms, unless its server hangs in a
-     * callback. */
+     * .send_timeout_ms. .drain_ms is the time that requests have after a stop. By default each connection then ends
+     * within .request_ms plus 1.5 s plus 2 s of lingering, unless its server hangs in a callback. */
     es_listener_spec listener;
-    /* ES_ROUTES(). The first that matches answers. Without one the client gets 404, or 405 with Allow. */
+    /* ES_ROUTES(). The first that matches runs, and the log warns of one that never can. Without a match the client
+     * gets 404, or 405 with Allow. */
     const es_http_route *routes;
-    /* Runs first in the process of each request, also if no route matches. It may answer in place of the route. */
+    /* Middleware: runs first in the process of each request, also if no route matches. It may respond instead of the
+     * handler. The library's own errors keep its headers, except those that describe a body or allow caching. */
     void (*before)(es_http *request);
-    /* Runs in that process once, when it has chosen the status of its answer. It may add headers, or give another
-     * answer by es_http_reply() or es_http_refuse(). */
+    /* Runs in that process once, when it has chosen the status of its response. It may add headers, or give another
+     * response by es_http_reply() or es_http_refuse(). */
     void (*after)(es_http *request, int status);
     /* Returns whether the services that the routes need, such as a database, answer. With it a timeout counts
      * against a version only if a probe before the request and one after it have succeeded. A timeout starts it, in
      * a process of its own that has 1 s. One probe runs at a time. */
     bool (*probe)(void);
-    /* The time limit of a route; 0: 5,000. The client then gets 503, and the process is killed. The time begins
+    /* The time limit of a handler; 0: 5,000. The client then gets 503, and the process is killed. The time begins
      * again after each wait for the client, so a stream may last as long as it makes progress. */
     int64_t request_ms;
-    /* How long a client may be idle, take for its headers, take for the body of es_http_body(), or make no progress
-     * in a stream or in reading an answer; 0: 30,000. */
+    /* How long a client may take for its headers, take for the body of es_http_body(), or make no progress in a
+     * stream or in reading a response; 0: 30,000. */
     int64_t client_ms;
     /* The time between two pings of a WebSocket, or two comments among events; 0: 30,000. A WebSocket that has sent
-     * nothing between two pings is closed. */
+     * nothing between two pings is closed, unless it is still reading the output before the ping. */
     int64_t ping_ms;
-    size_t body_bytes_max;     /* of es_http_body(); 0: 1 MiB */
+    size_t body_bytes_max;     /* of es_http_body(), in addition to .memory_limit_bytes; 0: 1 MiB */
     size_t message_bytes_max;  /* of a message that a WebSocket receives; 0: 1 MiB */
     size_t memory_limit_bytes; /* of a request, as with .counts_all_memory of es_spawn_options; 0: 256 MiB */
     size_t stack_size_bytes;   /* of a request; 0: 1 MiB */
@@ -81,11 +86,39 @@ typedef struct es_http_spec {
     bool reads_settings;
     /* The body of an error is {"error":Text} as application/json. Otherwise it is plain text. */
     bool has_json_errors;
-    /* Each answer is logged at the level notice, with the fields peer, method, path, status, bytes and ms. */
+    /* Each response is logged at the level notice, with the fields peer, method, path, status, bytes and ms. */
     bool has_access_log;
     bool owns_allocations; /* of a request, as in es_spawn_options */
-    ESI_RESERVED(124);
+    int64_t keep_alive_ms; /* how long a connection may be idle before a request; 0: .client_ms */
+    /* The peers whose X-Forwarded-For and X-Forwarded-Proto are believed, separated by spaces: addresses, networks, and
+     * "unix" for a Unix socket, as in "127.0.0.1 10.0.0.0/8 ::1". They must write both headers. NULL: none. */
+    const char *trusted_proxies;
+    ESI_RESERVED(104);
 } es_http_spec;
+
+/* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */
+typedef struct es_http_options {
+    int64_t
+        request_ms; /* as in es_http_spec; the time begins again. A stop of the listener keeps its own limit */
+    size_t body_bytes_max; /* as in es_http_spec */
+    /* When the client has gone, the process gets the exit signal `shutdown`, so es_own() cleans up and es_defer() does
+     * not. The end of the client's input counts as gone. By default a handler continues. */
+    bool stops_with_client;
+    /* Instead, the process gets the atom http_closed as a message. It then has as much time as es_defer() functions
+     * have, and should end with any response, which is dropped. */
+    bool watches_client;
+    /* es_http_write() collects up to 64 KiB. They are also sent by an empty write, before a wait for the body, and when
+     * the handler returns. Only a write that sends restarts .request_ms. */
+    bool buffers_writes;
+    ESI_RESERVED(45);
+} es_http_options;
+
+ES_API void esi_http_configure(es_http *request, const es_http_options *options);
+#ifndef __cplusplus
+/* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative time, or both
+ * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. Process only. */
+#define es_http_configure(request, ...) esi_http_configure((request), &(const es_http_options){__VA_ARGS__})
+#endif
 
 /* ------------------------ reading a request */
 
@@ -110,45 +143,72 @@ ES_API const char *es_http_header(es_http *request, const char *name);
 /* Returns the value of a cookie, percent-decoded. NULL: there is none, or it has %00. Process only. */
 ES_API const char *es_http_cookie(es_http *request, const char *name);
 
-/* As es_http_query(), for a body of the type application/x-www-form-urlencoded, which it reads by es_http_body().
- * It answers 415 to another type, and 400 to a zero byte. Process only. */
+/* As es_http_query(), for a text field of a form: application/x-www-form-urlencoded, or multipart/form-data if `name`
+ * is not NULL. It reads the form by es_http_body(). If es_http_next_upload() was called first, it reads nothing, and
+ * knows the fields before the current file. It responds with 415 to another type, and with 400 to a zero byte or
+ * invalid syntax. Process only. */
 ES_API const char *es_http_form(es_http *request, const char *name);
 
-/* Returns the client's address, as es_connection_addresses() does. Process only. */
+/* As es_http_query() and es_http_form(), but return all values of `name` in their order, and then NULL. Process only. */
+ES_API const char *const *es_http_query_values(es_http *request, const char *name);
+ES_API const char *const *es_http_form_values(es_http *request, const char *name);
+
+/* A file of a form. The client has chosen all of these strings. */
+typedef struct es_http_upload {
+    const char *name;     /* of the form's field */
+    const char *filename; /* not empty, without a slash or a backslash, and neither "." nor ".." */
+    const char *type;     /* its Content-Type; "text/plain" if it has none */
+    ESI_RESERVED(16);
+} es_http_upload;
+
+/* Reads a form up to its next file, whose content es_http_read() then returns. NULL: there are no more files, and
+ * es_http_form() knows all fields. It waits at most .client_ms. Everything that es_http_read() does not return counts
+ * for .body_bytes_max: fields, headers and skipped files. Errors as es_http_form(). A first es_http_body() after it
+ * exits with {badarg, http_body}. Process only. */
+ES_API const es_http_upload *es_http_next_upload(es_http *request);
+
+/* Returns the client's address, as es_connection_addresses() does. Behind .trusted_proxies it is the last address of
+ * X-Forwarded-For that is not one of them, with port 0. Process only. */
 ES_API es_address es_http_peer(es_http *request);
+
+/* Returns "https" or "http". Behind .trusted_proxies that follows the last X-Forwarded-Proto. Process only. */
+ES_API const char *es_http_scheme(es_http *request);
 
 /* Returns the time of es_now_ns() at which the process is killed, unless it waits for its client before. Process
  * only. */
 ES_API int64_t es_http_deadline_ns(es_http *request);
 
 /* Returns the body, or what es_http_read() has left of it. A zero byte follows it. It waits at most .client_ms,
- * and answers 413 to more than .body_bytes_max. A further call returns the same. Process only. */
+ * and responds with 413 to more than .body_bytes_max. A further call returns the same. Process only. */
 ES_API es_bin es_http_body(es_http *request);
 
-/* Reads the next bytes of the body, at most `size`, and returns their number: 0 at its end. It waits at most
+/* Reads at most `size` bytes of the body or the current upload, and returns their number: 0 at its end. It waits at most
  * .client_ms. The client has to wait while the route does not read, and the route decides how much it accepts. If
  * the client expects 100 Continue, the first read sends that, or es_http_begin() with a status below 300. Process
  * only. */
 ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
 
-/* ------------------------ answering */
+/* ------------------------ responding */
 
-/* Adds a header to the answer. It answers 500 instead, and logs the cause, if `name` is no token, `value` has a
- * control character, or the headers exceed 32 KiB; and for Connection, Content-Length, Content-Type, Date and
- * Transfer-Encoding, which the library writes. After es_http_begin() the process ends with {badarg, http_reply}.
- * If the invalid string is a constant, that 500 counts as a failure of a version on trial. Process only. */
+/* Adds a header to the response. It responds with 500 instead, and logs the cause, if `name` is no token, `value` has a
+ * control character, or the headers exceed 32 KiB; and for Connection, Date and Transfer-Encoding, which the
+ * library writes. If the invalid string is a constant, that 500 counts as a failure of a version on trial. After
+ * es_http_begin() the process exits with {badarg, http_reply}.
+ *
+ * Content-Type is the type for es_http_file(), and for a response whose `type` is NULL. Content-Length is the length
+ * for es_http_begin(); other responses have their real length. Process only. */
 ES_API void es_http_add_header(es_http *request, const char *name, const char *value);
 
-/* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with TLS Secure. It lasts
+/* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with https Secure. It lasts
  * `max_age_s`. With ES_INFINITY it ends with the browser's session; another value below 1 removes it. For other
  * attributes use es_http_add_header(). Process only. */
 ES_API void es_http_set_cookie(es_http *request, const char *name, const char *value, int64_t max_age_s);
 
 ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char *type, const esi_piece *body);
 #ifndef __cplusplus
-/* Answers, and ends the process as es_exit() does. `status` is from 200 to 599, and `type` is the Content-Type or
+/* Responds, and exits. `status` is from 200 to 599, and `type` is the Content-Type or
  * NULL. `body` is a string, an es_bin, an ES_BINARY(), or a term that is a binary. Another status, or a second
- * answer, ends the process with {badarg, http_reply}. Process only. */
+ * response, ends the process with {badarg, http_reply}. Process only. */
 #define es_http_reply(request, status, type, body) \
     esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
 #endif
@@ -158,25 +218,26 @@ ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char 
 ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Answers with the file `path` of `folder`, and ends the process. `path` may come from the client. If it is empty
- * or ends with a slash, index.html is added. The type follows from the extension. The answer has ETag and
+/* Responds with the file `path` of `folder`, and ends the process. `path` may come from the client. If it is empty
+ * or ends with a slash, index.html is added. By default the type follows from the extension. The response has ETag and
  * Last-Modified, and heeds conditions (304, 412) and one range (206, 416).
  *
  * The client gets 404 for NULL, for what is no regular file, for a name that is empty (a//b) or begins with a
  * dot, except .well-known, and for a symbolic link that leads out of the folder. An error has Cache-Control:
- * no-store in place of the route's Cache-Control, Expires, Content-Disposition and Content-Encoding. Process only.
+ * no-store instead of the headers that describe the file or allow caching. Process only.
  * Not in a simulated world. */
 ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
 
-/* Begins an answer whose body es_http_write() sends, and which ends when the route returns. If the route crashes,
- * the connection is closed, or with HTTP/1.0 reset, and the client sees that the body is incomplete. For HEAD, 204
- * and 304 the process ends here. Otherwise as es_http_reply(). Process only. */
+/* Begins a response whose body es_http_write() sends, and which ends when the handler returns. If it crashes,
+ * the connection is closed, or with HTTP/1.0 reset, and the client sees that the body is incomplete. The connection is
+ * also closed if the body differs from a Content-Length, and no part of a write that exceeds it is sent. For HEAD, 204
+ * and 304 the process exits here. Otherwise as es_http_reply(). Process only. */
 ES_API void es_http_begin(es_http *request, int status, const char *type);
 
 ES_API void esi_http_write(es_http *request, const esi_piece *bytes);
 #ifndef __cplusplus
-/* Sends `bytes`, which are as the body of es_http_reply(), and waits until the system has taken them. Before
- * es_http_begin() the process ends with {badarg, http_write}. Process only. */
+/* Sends `bytes`, which are as the body of es_http_reply(), and waits until the system has taken them, unless
+ * .buffers_writes is set. Before es_http_begin() the process ends with {badarg, http_write}. Process only. */
 #define es_http_write(request, bytes) esi_http_write((request), ESI_HTTP_BYTES(bytes))
 #endif
 
@@ -199,7 +260,11 @@ ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *se
  * WebSocket: with 1000 after `normal`, 1001 after `shutdown`, and 1011 after a crash. It stops the server with
  * {shutdown, Cause}: `timeout` (no answer to a ping), `bad_packet` (the client breaks the protocol, or exceeds
  * .message_bytes_max), or a cause of engset/listener.h, such as `max_queued_bytes` for a client that reads too
- * slowly. An exit signal that ends the server closes the connection without a code.
+ * slowly. An exit signal that ends the server closes the connection without a code. After the client has closed the
+ * connection, a callback that runs for .client_ms is killed, within twice that time plus 1 s.
+ *
+ * Events end as a complete body after `normal`, and after the server's own `shutdown` unless the listener is stopping.
+ * Otherwise the client sees an incomplete body.
  *
  * The client gets 403 if it names an Origin that is neither its Host nor in .origins, and 426 or 400 if it does
  * not ask for a WebSocket as RFC 6455 says. To choose a subprotocol, add Sec-WebSocket-Protocol. Process only. */
@@ -242,7 +307,8 @@ struct esi_http_site {
     const es_http_spec *spec;
     const es_behaviour *connection;
     void (*request)(es_term args); /* lies in the module, so that the process belongs to its version */
-    ESI_RESERVED(64);
+    bool has_warned;
+    ESI_RESERVED(63);
 };
 ES_API void esi_http_prepare(struct esi_http_site *site);
 ES_API ES_NORETURN void esi_http_main(const struct esi_http_site *site, const es_behaviour *listener,

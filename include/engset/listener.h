@@ -70,7 +70,8 @@ typedef struct es_listener_spec {
     /* The limit of a connection's output that is not sent yet; 0: 8 MiB. Above half of it the server gets no
      * packets, so a client that sends but does not read has to wait. */
     size_t max_queued_bytes;
-    int64_t linger_ms; /* how long the output of a server that has stopped is still sent; 0: 30,000 */
+    /* How long the output of a server that has stopped is still sent. 0: until the client has read nothing for 30 s. */
+    int64_t linger_ms;
     /* When the listener is stopped, it closes its socket, and connections have this long to end; 0: 2,000.
      * Then it stops them as a supervisor does, within 1 s. The child's .shutdown_ms must leave time for
      * both. */
@@ -97,7 +98,10 @@ typedef struct es_listener_spec {
      * proxy should be able to reach it. */
     bool proxy_protocol;
     bool owns_allocations; /* of each connection, as in es_spawn_options */
-    ESI_RESERVED(133);
+    /* The limit of the unsent output of all connections together; 0: none. A connection whose output would exceed it
+     * is closed as for .max_queued_bytes. Output that a socket takes immediately never counts. */
+    size_t max_total_queued_bytes;
+    ESI_RESERVED(120);
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */

@@ -21,7 +21,7 @@ static bool condition_date(const char *header, int64_t *time_s)
     return header && esi_http_date_parse(esi_http_text(header), time_s);
 }
 
-/* The whole file is the answer to several ranges, and to one that is invalid. So is an empty file, as in nginx and
+/* The whole file is the response to several ranges, and to one that is invalid. So is an empty file, as in nginx and
  * Go: some clients ask for "bytes=0-" in each request. */
 static struct esi_http_selection condition_range(es_bin range, int64_t size)
 {

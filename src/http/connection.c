@@ -1,17 +1,19 @@
 /* connection.c - speaks HTTP with one client, and starts a process for each request: exchange.h has their messages.
  *
  * No callback waits. So a connection needs no stack, and is always free for an upgrade or a stop. It points into a
- * version only during a canary's request. In each phase it waits either for the client or for the route, so a
+ * version only during a canary's request. In each phase it waits either for the client or for the handler, so a
  * timeout has one cause. */
 #include "http/connection.h"
 
-#include "http/head.h"
+#include <sys/param.h>
+#include "http/failure.h"
+#include "http/proxy.h"
 #include "http/reader.h"
 #include "http/stream.h"
 #include "http/trial.h"
 #include "listener/protocol.h"
 
-ES_ATOMS(request_killed, incomplete, linked_request_ended);
+ES_ATOMS(request_killed, incomplete, http_closed);
 
 enum {
     REQUEST_MS = 5000,
@@ -19,19 +21,22 @@ enum {
     BODY_BYTES_MAX = 1 << 20,
     MEMORY_LIMIT_BYTES = 256 << 20,
     STACK_BYTES = 1 << 20,
-    IDLE_DRAIN_MS = 500,     /* for a request that is on its way when the listener stops */
-    DRAIN_MS = 1500,         /* all that a connection gets then, besides .request_ms */
-    ENDLESS_MS = 2000000000, /* 23 days */
+    IDLE_DRAIN_MS = 500,      /* for a request that is on its way when the listener stops */
+    DRAIN_MS = 1500,          /* all that a connection gets then, besides .request_ms */
+    ENDLESS_MS = 2000000000,  /* 23 days */
+    CLEANUP_MS = 30000,       /* of a handler without a time limit */
+    STATUS_CLIENT_GONE = 499, /* only for the log, as in nginx */
     NS_PER_MS = 1000000,
 };
 
 enum phase {
-    PHASE_IDLE,   /* for the first byte of a request */
-    PHASE_HEAD,   /* for the rest of its head, and for a small body */
-    PHASE_ROUTE,  /* for the process of the request */
-    PHASE_READ,   /* that waits for more of the body */
-    PHASE_WRITE,  /* that waits until the client has taken its output */
-    PHASE_ANSWER, /* that has ended, and the client takes the answer */
+    PHASE_IDLE,     /* The connection waits for the first byte of a request. */
+    PHASE_HEAD,     /* It waits for the rest of the head, and for a small body. */
+    PHASE_HANDLER,  /* The handler runs. */
+    PHASE_READ,     /* The handler waits for more of the body. */
+    PHASE_WRITE,    /* The handler waits until its output is sent. */
+    PHASE_CLEANUP,  /* The handler has responded, and has not exited yet. */
+    PHASE_RESPONSE, /* The client reads the response. */
     PHASES
 };
 
@@ -41,15 +46,22 @@ struct connection {
     int64_t end_ns;      /* once the listener stops; INT64_MAX: it does not */
     es_ref timer;
     int64_t timer_ns; /* when it expires, which is never after the deadline; INT64_MAX: there is none */
+    int64_t keep_alive_ms;
+    es_address *proxy; /* the socket's peer, which `start` may not have; NULL: no proxy is trusted */
     struct esi_http_start start;
     struct esi_http_reader reader;
-    size_t content_bytes;               /* of the packet that `frame` has found in PHASE_READ */
-    es_pid process;                     /* of the request; ES_NO_PID: none runs */
-    es_from caller;                     /* that process, in PHASE_READ and PHASE_WRITE */
-    es_term body;                       /* a large answer; es_none(): none */
-    es_bin unsent;                      /* its rest */
-    bool is_last;                       /* the connection closes after this answer */
-    bool is_chunked;                    /* the answer is */
+    size_t content_bytes; /* of the packet that `frame` has found in PHASE_READ */
+    es_pid process;       /* of the request; ES_NO_PID: none runs */
+    es_from caller;       /* that process, in PHASE_READ and PHASE_WRITE */
+    int64_t handler_ms;   /* its time limit */
+    enum esi_http_hangup hangup;
+    es_term error_lines;     /* a binary with the headers of the middleware; es_none(): none */
+    es_term response;        /* the command `respond`, until it is sent; es_none(): none */
+    es_bin unsent;           /* the rest of its body */
+    int64_t queued_bytes;    /* of the body: written, and not known to be sent */
+    bool is_close_delimited; /* the end of the connection is that of the body, which is not complete yet */
+    bool is_last;            /* the connection closes after this response */
+    bool is_chunked;         /* the response is */
     const struct esi_http_site *canary; /* NULL: the request runs in the version of the connection */
     struct esi_http_record record;
     struct esi_http_date date;
@@ -90,11 +102,6 @@ struct esi_http_limits esi_http_limits_read(const es_http_spec *spec, const char
 
 /* ---- phases ---- */
 
-static int64_t deadline_in(int64_t time_ms)
-{
-    return time_ms == ES_INFINITY ? INT64_MAX : es_deadline_in_ms(time_ms);
-}
-
 static bool connection_is_draining(const struct connection *c)
 {
     return c->end_ns != INT64_MAX;
@@ -121,49 +128,97 @@ static void timer_update(struct connection *c)
     c->timer = es_send_at(due_ns / NS_PER_MS + 1, es_self(), http_timer);
 }
 
+static bool phase_reads(enum phase phase)
+{
+    return phase == PHASE_IDLE || phase == PHASE_HEAD || phase == PHASE_READ;
+}
+
 /* The only function that changes `phase`. The listener limits the phases in which the client takes output. */
 static void phase_enter(struct connection *c, enum phase phase, int64_t deadline_ns)
 {
     static const bool is_allowed[PHASES][PHASES] = {
         [PHASE_IDLE] = {[PHASE_HEAD] = true},
-        [PHASE_HEAD] = {[PHASE_ROUTE] = true, [PHASE_ANSWER] = true},
-        [PHASE_ROUTE] = {[PHASE_READ] = true, [PHASE_WRITE] = true, [PHASE_ANSWER] = true},
-        [PHASE_READ] = {[PHASE_ROUTE] = true, [PHASE_ANSWER] = true},
-        [PHASE_WRITE] = {[PHASE_ROUTE] = true, [PHASE_ANSWER] = true},
-        [PHASE_ANSWER] = {[PHASE_IDLE] = true},
+        [PHASE_HEAD] = {[PHASE_HANDLER] = true, [PHASE_RESPONSE] = true},
+        [PHASE_HANDLER] =
+            {[PHASE_READ] = true, [PHASE_WRITE] = true, [PHASE_CLEANUP] = true, [PHASE_RESPONSE] = true},
+        [PHASE_READ] = {[PHASE_HANDLER] = true, [PHASE_RESPONSE] = true},
+        [PHASE_WRITE] = {[PHASE_HANDLER] = true, [PHASE_RESPONSE] = true},
+        [PHASE_CLEANUP] = {[PHASE_RESPONSE] = true},
+        [PHASE_RESPONSE] = {[PHASE_IDLE] = true},
     };
     assert(is_allowed[c->phase][phase]);
+    const bool did_read = phase_reads(c->phase);
     c->phase = phase;
     c->deadline_ns = deadline_ns;
     timer_update(c);
-    es_connection_pause(phase != PHASE_IDLE && phase != PHASE_HEAD && phase != PHASE_READ);
+    if (did_read != phase_reads(phase))
+        es_connection_pause(did_read);
 }
 
-/* ---- the process of a request ---- */
+/* ---- the handler ---- */
 
-/* Gives the turn back to the route, which waits in a call. */
-static void route_resume(struct connection *c, es_bin bytes)
+static void handler_reply(struct connection *c, es_bin bytes, size_t sent_bytes)
 {
-    if (!c->record.status)
-        esi_protocol_host()->report(ESI_SPLIT_REQUEST);
-    phase_enter(c, PHASE_ROUTE, deadline_in(c->start.limits.request_ms));
-    es_must(es_reply_to(c->caller, ES_TUPLE(c->deadline_ns, bytes, (bool)(c->reader.body_bytes == 0))));
+    es_must(
+        es_reply_to(c->caller, ES_TUPLE(c->deadline_ns, bytes, c->reader.body_bytes, (int64_t)sent_bytes)));
     es_drop(c->caller);
     c->caller = es_none();
 }
 
-/* Ends the route. One that waits in a call ends by itself, so that its es_defer() functions run. */
-static void route_dismiss(struct connection *c)
+/* The handler has waited for the client. */
+static void handler_resume(struct connection *c, es_bin bytes)
+{
+    if (!c->record.status)
+        esi_protocol_host()->report(ESI_SPLIT_REQUEST);
+    phase_enter(c, PHASE_HANDLER, esi_http_deadline_in(c->handler_ms));
+    handler_reply(c, bytes, 0);
+}
+
+static void handler_restart_time(struct connection *c)
+{
+    assert(c->phase == PHASE_HANDLER);
+    c->deadline_ns = esi_http_deadline_in(c->handler_ms);
+    timer_update(c);
+}
+
+static void handler_set_hangup(struct connection *c, enum esi_http_hangup hangup)
+{
+    if (hangup != c->hangup)
+        esi_protocol_host()->stop_at_hangup(hangup != ESI_HANGUP_IGNORED);
+    c->hangup = hangup;
+}
+
+static int64_t handler_cleanup_ms(const struct connection *c)
+{
+    return c->handler_ms == ES_INFINITY ? CLEANUP_MS : c->handler_ms;
+}
+
+/* Asks the handler to exit by itself, so that its es_defer() functions run. False: it must be killed. */
+static bool handler_ask_to_exit(const struct connection *c, es_pid process, bool is_client_gone)
+{
+    if (!es_is_none(c->caller))
+        return es_reply_to(c->caller, es_am_shutdown) == ES_OK;
+    if (!is_client_gone)
+        return false;
+    if (c->hangup == ESI_HANGUP_NOTIFIES)
+        return es_send(process, http_closed) == ES_OK;
+    if (c->hangup == ESI_HANGUP_STOPS)
+        return es_send_exit(process, es_am_shutdown) == ES_OK;
+    return c->phase == PHASE_CLEANUP;
+}
+
+/* The link stays until the handler has a time limit or is killed, since this process may be killed, too. */
+static void handler_dismiss(struct connection *c, bool is_client_gone)
 {
     const es_pid process = c->process;
     if (es_pid_is_none(process))
         return;
     c->process = ES_NO_PID;
-    if (es_is_none(c->caller) || es_unlink(process) != ES_OK ||
-        es_reply_to(c->caller, es_am_shutdown) != ES_OK) {
+    if (handler_ask_to_exit(c, process, is_client_gone))
+        esi_http_limit_cleanup(&c->record, process, handler_cleanup_ms(c));
+    else
         es_send_exit(process, es_am_kill);
-        es_unlink(process);
-    }
+    es_unlink(process);
     es_drop(c->caller);
     c->caller = es_none();
     es_receive {
@@ -174,131 +229,186 @@ static void route_dismiss(struct connection *c)
     }
 }
 
-static void route_log(const struct connection *c, es_log_level level, es_term reason)
-{
-    char text[500];
-    es_print(text, sizeof text, reason);
-    es_log_with(level, ES_LOG_FIELDS({"method", c->record.method}, {"path", c->record.path}),
-                "a request has failed: %s", text);
-}
+/* ---- responses ---- */
 
-/* ---- answers ---- */
-
-static void answer_record(struct connection *c)
+/* Frees what only the handler has needed. */
+static void request_end(struct connection *c)
 {
-    esi_http_record_end(&c->record, request_site(c)->spec->has_access_log ? &c->start.peer : NULL);
+    esi_http_record_count(&c->record);
+    c->record.has_access_log = request_site(c)->spec->has_access_log;
     c->canary = NULL;
+    handler_set_hangup(c, ESI_HANGUP_IGNORED);
+    if (!es_is_none(c->error_lines))
+        es_drop(c->error_lines);
+    c->error_lines = es_none();
 }
 
-static bool answer_has_begun(const struct connection *c)
+static es_bin request_error_lines(const struct connection *c)
+{
+    es_bin lines;
+    return !es_is_none(c->error_lines) && es_get_bin(c->error_lines, &lines) ? lines : esi_http_text("");
+}
+
+static void request_add_error_line(struct connection *c, es_bin line)
+{
+    const es_term lines = es_keep(ES_BINARY(request_error_lines(c), line));
+    es_drop(c->error_lines);
+    c->error_lines = lines;
+}
+
+static void response_note_sent(struct connection *c)
+{
+    c->record.body_bytes += c->queued_bytes;
+    c->queued_bytes = 0;
+}
+
+static bool response_has_begun(const struct connection *c)
 {
     return c->record.status != 0;
 }
 
-static bool answer_has_body(const struct connection *c, int status)
+static bool response_has_body(const struct connection *c, int status)
 {
     return esi_http_status_has_body(status) && strcmp(c->record.method, "HEAD") != 0;
 }
 
-static struct esi_http_answer answer_of(es_term head)
+static struct esi_http_response response_of(es_term head)
 {
-    struct esi_http_answer answer;
-    if (!es_match(head, ES_TUPLE(&answer.status, &answer.type, &answer.lines, &answer.body_bytes)))
+    struct esi_http_response response;
+    if (!es_match(head, ES_TUPLE(&response.status, &response.type, &response.lines, &response.body_bytes)))
         es_exit(es_am_badarg);
-    return answer;
+    return response;
 }
 
-static void answer_begin(struct connection *c, const struct esi_http_answer *answer)
+static void response_begin(struct connection *c, const struct esi_http_response *response)
 {
     static const char *const framings[2][2] = {
         {"", "Transfer-Encoding: chunked\r\n"},
         {"Connection: close\r\n", "Connection: close\r\nTransfer-Encoding: chunked\r\n"},
     };
-    const bool is_open_ended = answer->body_bytes < 0 && answer_has_body(c, answer->status);
-    c->is_chunked = is_open_ended && !c->reader.is_old;
+    const bool is_open_ended = response->body_bytes < 0 && response_has_body(c, response->status);
+    c->is_chunked = is_open_ended && !c->reader.is_http_1_0;
+    c->is_close_delimited = is_open_ended && c->reader.is_http_1_0;
+    if (c->is_close_delimited)
+        esi_protocol_host()->set_reset(true);
     c->is_last |= !c->reader.keeps_alive || c->reader.expects_continue || connection_is_draining(c) ||
-                  (is_open_ended && c->reader.is_old);
+                  c->is_close_delimited;
     c->reader.expects_continue = false;
-    c->record.status = answer->status;
-    esi_protocol_host()->report(answer->status >= 500 ? ESI_SPLIT_ERROR : ESI_SPLIT_OK);
-    const bool is_old_and_open = c->reader.is_old && !c->is_last;
-    esi_http_head_write(answer,
-                        is_old_and_open ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked],
+    c->record.status = response->status;
+    esi_protocol_host()->report(response->status >= 500 ? ESI_SPLIT_ERROR : ESI_SPLIT_OK);
+    const bool needs_keep_alive = c->reader.is_http_1_0 && !c->is_last;
+    esi_http_head_write(response,
+                        needs_keep_alive ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked],
                         &c->date);
 }
 
-/* Writes the next piece of the answer. After the last one the connection takes the next request, or closes. */
-static es_answer answer_continue(struct connection *c)
+/* Writes the next piece of the response. After the last one the connection takes the next request, or closes. */
+static es_answer response_continue(struct connection *c)
 {
-    assert(c->phase == PHASE_ANSWER);
+    assert(c->phase == PHASE_RESPONSE);
     if (c->unsent.size > 0) {
         const size_t size = c->unsent.size < ESI_HTTP_PIECE_BYTES ? c->unsent.size : ESI_HTTP_PIECE_BYTES;
         es_connection_write(es_bytes(c->unsent.data, size));
         c->unsent = es_bytes(c->unsent.data + size, c->unsent.size - size);
+        c->queued_bytes += (int64_t)size;
     }
     if (c->unsent.size > 0 || es_connection_flush() != 0)
         return es_ok();
-    es_drop(c->body);
-    c->body = es_none();
+    response_note_sent(c);
+    if (c->record.body_bytes > ESI_HTTP_PIECE_BYTES)
+        esi_protocol_host()->hold_output(0);
+    esi_http_record_end(&c->record, &c->start.peer);
+    es_drop(c->response);
+    c->response = es_none();
+    if (c->is_close_delimited)
+        esi_protocol_host()->set_reset(false);
     if (c->is_last || c->reader.body_bytes != 0 || connection_is_draining(c))
         return es_stop(es_am_normal);
     c->reader = (struct esi_http_reader){0};
-    phase_enter(c, PHASE_IDLE, deadline_in(c->start.limits.client_ms));
+    phase_enter(c, PHASE_IDLE, esi_http_deadline_in(c->keep_alive_ms));
     return es_ok();
 }
 
-static es_answer answer_end(struct connection *c)
+static es_answer response_end(struct connection *c)
 {
-    answer_record(c);
-    phase_enter(c, PHASE_ANSWER, INT64_MAX);
-    return answer_continue(c);
+    request_end(c);
+    phase_enter(c, PHASE_RESPONSE, INT64_MAX);
+    return response_continue(c);
 }
 
-/* `body` is a binary. */
-static es_answer answer_whole(struct connection *c, const struct esi_http_answer *answer, es_term body)
+/* A `body` of more than one piece lies in `c->response`. */
+static es_answer response_whole(struct connection *c, const struct esi_http_response *response, es_bin body)
 {
     c->is_last |= c->reader.body_bytes != 0;
-    answer_begin(c, answer);
-    if (answer_has_body(c, answer->status)) {
-        if (answer->body_bytes > ESI_HTTP_PIECE_BYTES)
-            body = c->body = es_keep(body);
-        if (!es_get_bin(body, &c->unsent))
-            es_exit(es_am_badarg);
-        c->record.body_bytes = answer->body_bytes;
-    }
-    return answer_end(c);
+    response_begin(c, response);
+    if (response_has_body(c, response->status))
+        c->unsent = body;
+    if (c->unsent.size > ESI_HTTP_PIECE_BYTES)
+        esi_protocol_host()->hold_output(body.size);
+    return response_end(c);
 }
 
-/* Ends the request. If an answer has begun, only the close can show that it is incomplete. */
-static es_answer answer_error(struct connection *c, int status, const char *text)
+/* Carries out the command `respond` after the handler's cleanup. */
+static es_answer response_release(struct connection *c, es_term command)
+{
+    es_term head;
+    es_bin body;
+    assert(es_pid_is_none(c->process));
+    if (es_match(command, ES_TUPLE(respond, &head, &body))) {
+        const struct esi_http_response response = response_of(head);
+        return response_whole(c, &response, body);
+    }
+    es_connection_write(c->is_chunked ? "0\r\n\r\n" : "");
+    return response_end(c);
+}
+
+/* Ends the request. If a response has begun, only the close can show that it is incomplete. */
+static es_answer response_error(struct connection *c, int status, const char *text)
 {
     char body[ESI_HTTP_ERROR_BODY_BYTES];
-    route_dismiss(c);
-    if (answer_has_begun(c))
+    handler_dismiss(c, false);
+    if (response_has_begun(c))
         return es_stop(ES_TUPLE(es_am_shutdown, incomplete));
     const char *type = esi_http_error_body(text, request_site(c)->spec->has_json_errors, body);
-    const struct esi_http_answer answer = {status, esi_http_text(type), esi_http_text(""),
-                                           (int64_t)strlen(body)};
-    return answer_whole(c, &answer, es_lend(ES_T(esi_http_text(body))));
+    request_add_error_line(c, esi_http_text("Cache-Control: no-store\r\n"));
+    const struct esi_http_response response = {status, esi_http_text(type), request_error_lines(c),
+                                               (int64_t)strlen(body)};
+    return response_whole(c, &response, esi_http_text(body));
 }
 
 /* After such an error the next request cannot be found. */
-static es_answer answer_last_error(struct connection *c, int status, const char *text)
+static es_answer response_last_error(struct connection *c, int status, const char *text)
 {
     c->is_last = true;
     esi_protocol_host()->await_close();
-    return answer_error(c, status, text);
+    return response_error(c, status, text);
 }
 
 /* ---- input ---- */
 
-/* A small body is read before the route starts, so that no process waits for it. */
+/* A small body is read before the handler starts, so that no process waits for it. */
 static size_t input_small_body_bytes(const struct connection *c)
 {
     const int64_t size = c->reader.body_bytes;
     const bool is_small =
         size > 0 && size <= ESI_HTTP_PIECE_BYTES && (size_t)size <= c->start.limits.body_bytes_max;
     return is_small && !c->reader.expects_continue ? (size_t)size : 0;
+}
+
+/* A proxy's connection carries the requests of many clients. */
+static void input_forget_client(struct connection *c)
+{
+    if (!c->proxy)
+        return;
+    c->start.peer = *c->proxy;
+    c->start.is_encrypted = es_connection_tls() != NULL;
+}
+
+static void input_find_client(struct connection *c, const char *proxies, es_bin head)
+{
+    if (!c->proxy)
+        c->proxy = memcpy(es_alloc(sizeof *c->proxy), &c->start.peer, sizeof *c->proxy);
+    esi_http_proxy_resolve(proxies, esi_http_head_split(head).lines, &c->start.peer, &c->start.is_encrypted);
 }
 
 static int64_t connection_frame(struct connection *c, es_bin input)
@@ -311,8 +421,11 @@ static int64_t connection_frame(struct connection *c, es_bin input)
     if (c->phase == PHASE_IDLE) {
         if (input.data[0] == '\r' && (input.size == 1 || input.data[1] == '\n'))
             return 2;
-        esi_http_record_begin(&c->record, esi_http_text(""));
-        phase_enter(c, PHASE_HEAD, deadline_in(c->start.limits.client_ms));
+        c->record.method[0] = c->record.path[0] = '\0';
+        c->record.body_bytes = 0;
+        c->record.start_ns = es_now_ns();
+        input_forget_client(c);
+        phase_enter(c, PHASE_HEAD, esi_http_deadline_in(c->start.limits.client_ms));
     }
     if (!c->reader.head_bytes)
         esi_http_reader_head(&c->reader, input);
@@ -341,7 +454,7 @@ static const struct esi_http_site *input_choose_site(struct connection *c, es_bi
     return c->canary ?: own;
 }
 
-static es_answer input_start_route(struct connection *c, es_bin bytes)
+static es_answer input_start_handler(struct connection *c, es_bin bytes)
 {
     const struct esi_http_site *site = input_choose_site(c, es_bytes(bytes.data, c->reader.head_bytes));
     const es_spawn_options options = {.link = true,
@@ -350,15 +463,18 @@ static es_answer input_start_route(struct connection *c, es_bin bytes)
                                           site->spec->memory_limit_bytes ?: MEMORY_LIMIT_BYTES,
                                       .counts_all_memory = true,
                                       .owns_allocations = site->spec->owns_allocations};
-    phase_enter(c, PHASE_ROUTE, deadline_in(c->start.limits.request_ms));
+    if (site->spec->trusted_proxies)
+        input_find_client(c, site->spec->trusted_proxies, es_bytes(bytes.data, c->reader.head_bytes));
+    c->handler_ms = c->start.limits.request_ms;
+    phase_enter(c, PHASE_HANDLER, esi_http_deadline_in(c->handler_ms));
     c->reader.body_bytes -= (int64_t)(bytes.size - c->reader.head_bytes);
     c->start.serial++;
     c->start.deadline_ns = c->deadline_ns;
     c->start.head_bytes = c->reader.head_bytes;
     c->start.unread_bytes = c->reader.body_bytes;
-    c->start.is_old = c->reader.is_old;
+    c->start.is_http_1_0 = c->reader.is_http_1_0;
     c->process = es_spawn_opt(&options, site->request, ES_TUPLE(es_bytes(&c->start, sizeof c->start), bytes));
-    return es_pid_is_none(c->process) ? answer_error(c, 503, "the service is overloaded") : es_ok();
+    return es_pid_is_none(c->process) ? response_error(c, 503, "the service is overloaded") : es_ok();
 }
 
 static es_answer connection_packet(struct connection *c, es_bin bytes)
@@ -368,15 +484,15 @@ static es_answer connection_packet(struct connection *c, es_bin bytes)
     if (c->phase == PHASE_HEAD)
         esi_http_record_begin(&c->record, bytes);
     if (c->reader.status)
-        return answer_last_error(c, c->reader.status, c->reader.error);
+        return response_last_error(c, c->reader.status, c->reader.error);
     if (c->phase == PHASE_HEAD)
-        return input_start_route(c, bytes);
+        return input_start_handler(c, bytes);
     if (c->content_bytes > 0 || c->reader.body_bytes == 0)
-        route_resume(c, es_bytes(bytes.data, c->content_bytes));
+        handler_resume(c, es_bytes(bytes.data, c->content_bytes));
     return es_ok();
 }
 
-/* ---- what the route asks for ---- */
+/* ---- what the handler asks for ---- */
 
 static void command_ask_for_body(struct connection *c)
 {
@@ -393,13 +509,13 @@ static void command_read(struct connection *c, int64_t deadline_ns)
     phase_enter(c, PHASE_READ, deadline_ns);
 }
 
-/* The route may still read its body, but no 100 can follow this head. */
+/* The handler may still read its body, but no 100 can follow this head. */
 static void command_begin(struct connection *c, es_term head)
 {
-    const struct esi_http_answer answer = answer_of(head);
-    if (answer.status < 300)
+    const struct esi_http_response response = response_of(head);
+    if (response.status < 300)
         command_ask_for_body(c);
-    answer_begin(c, &answer);
+    response_begin(c, &response);
     phase_enter(c, PHASE_WRITE, INT64_MAX);
 }
 
@@ -409,31 +525,66 @@ static void command_write(struct connection *c, es_bin bytes)
     if (c->is_chunked)
         es_connection_printf("%zx\r\n", bytes.size);
     es_connection_write(bytes, c->is_chunked ? "\r\n" : "");
-    c->record.body_bytes += (int64_t)bytes.size;
+    c->queued_bytes += (int64_t)bytes.size;
     phase_enter(c, PHASE_WRITE, INT64_MAX);
 }
 
-/* Frees `c`. The stream has the server's address before the route, which keeps its version loaded, ends. */
+static void command_send_file(struct connection *c, int fd, int64_t offset, int64_t size)
+{
+    assert(!c->is_chunked);
+    const size_t count = esi_protocol_host()->send_file(fd, offset, (size_t)size);
+    es_close(fd);
+    c->record.body_bytes += (int64_t)count;
+    handler_restart_time(c);
+    handler_reply(c, esi_http_text(""), count);
+}
+
+static void command_configure(struct connection *c, int64_t limit_ms, enum esi_http_hangup hangup)
+{
+    if (limit_ms) {
+        c->handler_ms = limit_ms;
+        handler_restart_time(c);
+    }
+    handler_set_hangup(c, hangup);
+    handler_reply(c, esi_http_text(""), 0);
+}
+
+/* Frees `c`. The stream has the server's address before the handler, which keeps its version loaded, ends. */
 static es_answer command_switch(struct connection *c, bool is_websocket, es_term head,
                                 const es_behaviour *server, es_term args)
 {
     if (connection_is_draining(c))
-        return answer_error(c, 503, "the service stops");
-    const struct esi_http_answer answer = answer_of(head);
-    esi_http_head_write(&answer, is_websocket ? "Connection: Upgrade\r\n" : "Connection: close\r\n",
-                        &c->date);
-    c->record.status = answer.status;
+        return response_error(c, 503, "the service is stopping");
+    const struct esi_http_response response = response_of(head);
+    static const char *const framings[] = {
+        [ESI_STREAM_WEBSOCKET] = "Connection: Upgrade\r\n",
+        [ESI_STREAM_EVENTS] = "Connection: close\r\nTransfer-Encoding: chunked\r\n",
+        [ESI_STREAM_EVENTS_1_0] = "Connection: close\r\n",
+    };
+    const enum esi_http_stream_kind events_kind =
+        c->reader.is_http_1_0 ? ESI_STREAM_EVENTS_1_0 : ESI_STREAM_EVENTS;
+    const enum esi_http_stream_kind kind = is_websocket ? ESI_STREAM_WEBSOCKET : events_kind;
+    esi_http_head_write(&response, framings[kind], &c->date);
+    c->record.status = response.status;
     esi_protocol_host()->report(ESI_SPLIT_OK);
     const es_http_spec *spec = request_site(c)->spec;
-    answer_record(c);
-    esi_http_stream_open(spec, is_websocket, server, args, connection_drain_ms(c));
-    route_dismiss(c);
+    request_end(c);
+    esi_http_record_end(&c->record, &c->start.peer);
+    esi_http_stream_open(spec, kind, server, args, connection_drain_ms(c));
+    handler_dismiss(c, false);
     if (c->timer_ns != INT64_MAX)
         es_cancel_timer(c->timer);
     es_trap_exit(false);
     es_connection_pause(false);
+    es_free(c->proxy);
     es_free(c);
     return es_ok();
+}
+
+/* False: the handler that has sent it is dismissed. */
+static bool command_is_current(const struct connection *c, int64_t serial)
+{
+    return serial == c->start.serial && c->phase == PHASE_HANDLER;
 }
 
 static es_answer connection_call(struct connection *c, es_term request, es_from from)
@@ -441,63 +592,112 @@ static es_answer connection_call(struct connection *c, es_term request, es_from 
     es_term command, head, args;
     es_atom kind;
     es_bin bytes;
-    int64_t number;
-    if (!es_match(request, ES_TUPLE(http_tag, &number, &command)))
+    int64_t serial, deadline_ns, limit_ms, offset, size, server_address;
+    int fd, hangup;
+    if (!es_match(request, ES_TUPLE(http_tag, &serial, &command)))
         return es_unknown(request);
-    if (number != c->start.serial || c->phase != PHASE_ROUTE) /* it has been killed */
+    if (!command_is_current(c, serial))
         return es_reply(es_am_shutdown);
     c->caller = es_keep(from);
-    if (es_match(command, ES_TUPLE(read_, &number))) {
-        command_read(c, number);
-    } else if (es_match(command, ES_TUPLE(write_, &bytes))) {
+    if (es_match(command, ES_TUPLE(read_, &deadline_ns)))
+        command_read(c, deadline_ns);
+    else if (es_match(command, ES_TUPLE(write_, &bytes)))
         command_write(c, bytes);
-    } else if (es_match(command, ES_TUPLE(begin, &head))) {
+    else if (es_match(command, ES_TUPLE(begin, &head)))
         command_begin(c, head);
-    } else if (es_match(command, ES_TUPLE(&kind, &head, &number, &args))) {
+    else if (es_match(command, ES_TUPLE(send_file, &fd, &offset, &size)))
+        command_send_file(c, fd, offset, size);
+    else if (es_match(command, ES_TUPLE(configure, &limit_ms, &hangup)))
+        command_configure(c, limit_ms, (enum esi_http_hangup)hangup);
+    else if (es_match(command, ES_TUPLE(&kind, &head, &server_address, &args)))
         return command_switch(c, es_atom_equal(kind, websocket), head,
-                              (const es_behaviour *)(uintptr_t)number, args);
-    }
+                              (const es_behaviour *)(uintptr_t)server_address, args);
     return es_noreply();
 }
 
-/* ---- the end of a route, and timeouts ---- */
+/* ---- the end of a handler, and timeouts ---- */
 
-static void route_count_timeout(const struct connection *c)
+static void handler_count_timeout(const struct connection *c)
 {
-    if (answer_has_begun(c)) /* that has ended its work */
+    if (response_has_begun(c)) /* that has ended its work */
         esi_protocol_host()->report(ESI_SPLIT_REQUEST);
     esi_protocol_host()->report(ESI_SPLIT_TIMEOUT);
     esi_http_trial_timeout(connection_site(), c->start.version, c->record.start_ns);
+    esi_http_notify_doctor(request_site(c)->spec, &c->record, true);
+}
+
+/* A query may stop by itself at the deadline, so the handler may respond or exit before its kill. */
+static bool handler_is_late(const struct connection *c)
+{
+    return c->phase == PHASE_HANDLER && es_now_ns() >= c->deadline_ns;
 }
 
 static es_answer connection_on_exit(struct connection *c, es_term reason)
 {
-    const es_pid process = c->process;
-    es_term head, body;
     c->process = ES_NO_PID;
+    if (c->phase == PHASE_CLEANUP) {
+        if (!es_match(reason, ES_TUPLE(es_am_shutdown, responded)))
+            esi_http_log_exit(&c->record, true, reason);
+        return response_release(c, c->response);
+    }
     es_drop(c->caller);
     c->caller = es_none();
-    /* A query may stop by itself at the deadline, so the route may end before its kill. */
-    const bool is_late = c->phase == PHASE_ROUTE && es_now_ns() >= c->deadline_ns;
-    if (is_late)
-        route_count_timeout(c);
-    if (!answer_has_begun(c) &&
-        es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, process, &head, &body)))) {
-        const struct esi_http_answer answer = answer_of(head);
-        return answer_whole(c, &answer, body);
-    }
-    if (answer_has_begun(c) && es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, process)))) {
-        es_connection_write(c->is_chunked ? "0\r\n\r\n" : "");
-        return answer_end(c);
+    if (handler_is_late(c)) {
+        handler_count_timeout(c);
+    } else {
+        esi_protocol_host()->report(ESI_SPLIT_CRASH);
+        esi_http_notify_doctor(request_site(c)->spec, &c->record, false);
     }
     if (es_is(reason, es_am_killed) && c->start.version.w) /* as for its memory limit */
         es_release_count_failure(c->start.version, request_killed);
-    if (es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(http_tag, ES_ANY, ES_ANY, ES_ANY))))
-        reason = es_from_atom(linked_request_ended); /* its answer is not for the log */
-    if (!is_late)
-        esi_protocol_host()->report(ESI_SPLIT_CRASH);
-    route_log(c, ES_LOG_ERROR, reason);
-    return answer_error(c, 500, "the request has failed: see the log of the service");
+    esi_http_log_exit(&c->record, false, reason);
+    return response_error(c, 500, "the request has failed: see the log of the service");
+}
+
+/* Most handlers have exited by the time that their response is handled. That saves a copy and a callback. */
+static bool handler_take_exit(struct connection *c)
+{
+    es_receive {
+        es_case(ES_TUPLE(es_am_EXIT, c->process, ES_TUPLE(es_am_shutdown, responded)))
+            c->process = ES_NO_PID;
+        es_after(0) {
+        }
+    }
+    return es_pid_is_none(c->process);
+}
+
+static bool response_is_large(es_term command)
+{
+    es_bin body;
+    return es_match(command, ES_TUPLE(respond, ES_ANY, &body)) && body.size > ESI_HTTP_PIECE_BYTES;
+}
+
+static es_answer connection_on_command(struct connection *c, es_term command)
+{
+    es_bin line;
+    if (es_match(command, ES_TUPLE(error_header, &line))) {
+        request_add_error_line(c, line);
+        return es_ok();
+    }
+    if (handler_is_late(c))
+        handler_count_timeout(c);
+    handler_set_hangup(c, ESI_HANGUP_IGNORED);
+    const bool has_exited = handler_take_exit(c);
+    if (!has_exited || response_is_large(command))
+        command = c->response = es_keep(command);
+    if (has_exited)
+        return response_release(c, command);
+    phase_enter(c, PHASE_CLEANUP, esi_http_deadline_in(handler_cleanup_ms(c)));
+    return es_ok();
+}
+
+static es_answer connection_on_slow_cleanup(struct connection *c, bool is_timeout)
+{
+    if (is_timeout)
+        handler_count_timeout(c);
+    esi_http_log_timeout(&c->record, true, c->process);
+    handler_dismiss(c, false);
+    return response_release(c, c->response);
 }
 
 static es_answer connection_on_timer(struct connection *c)
@@ -510,15 +710,17 @@ static es_answer connection_on_timer(struct connection *c)
         timer_update(c);
         return es_ok();
     }
-    if (c->phase == PHASE_IDLE || c->phase == PHASE_WRITE || c->phase == PHASE_ANSWER)
+    if (c->phase == PHASE_IDLE || c->phase == PHASE_WRITE || c->phase == PHASE_RESPONSE)
         return es_stop(es_am_normal);
+    if (c->phase == PHASE_CLEANUP)
+        return connection_on_slow_cleanup(c, now_ns >= c->deadline_ns);
     if (now_ns < c->deadline_ns)
-        return answer_last_error(c, 503, "the service stops");
-    if (c->phase != PHASE_ROUTE)
-        return answer_last_error(c, 408, "the request has not arrived within its time limit");
-    route_count_timeout(c);
-    route_log(c, ES_LOG_WARNING, es_from_atom(es_am_timeout));
-    return answer_error(c, 503, "the request has exceeded its time limit");
+        return response_last_error(c, 503, "the service is stopping");
+    if (c->phase != PHASE_HANDLER)
+        return response_last_error(c, 408, "the request has not arrived within its time limit");
+    handler_count_timeout(c);
+    esi_http_log_timeout(&c->record, false, c->process);
+    return response_error(c, 503, "the request has exceeded its time limit");
 }
 
 /* ---- the server ---- */
@@ -526,12 +728,13 @@ static es_answer connection_on_timer(struct connection *c)
 /* What holds between two callbacks. */
 static void connection_check(const struct connection *c)
 {
-    const bool route_waits = c->phase == PHASE_READ || c->phase == PHASE_WRITE;
-    const bool has_route = route_waits || c->phase == PHASE_ROUTE;
-    assert(has_route == !es_pid_is_none(c->process));
-    assert(route_waits == !es_is_none(c->caller));
-    assert(has_route || !answer_has_begun(c));
-    assert(c->phase == PHASE_ANSWER || c->unsent.size == 0);
+    const bool handler_waits = c->phase == PHASE_READ || c->phase == PHASE_WRITE;
+    const bool has_handler = handler_waits || c->phase == PHASE_HANDLER || c->phase == PHASE_CLEANUP;
+    assert(has_handler == !es_pid_is_none(c->process));
+    assert(handler_waits == !es_is_none(c->caller));
+    assert(has_handler || response_has_begun(c) == (c->phase == PHASE_RESPONSE));
+    assert(has_handler || c->hangup == ESI_HANGUP_IGNORED);
+    assert(c->phase == PHASE_RESPONSE || c->unsent.size == 0);
     assert(c->timer_ns <= c->deadline_ns);
     assert(c->timer_ns <= c->end_ns);
 }
@@ -558,13 +761,14 @@ static es_answer server_init(void *state, es_term args)
     c->start.is_encrypted = es_connection_tls() != NULL;
     if (es_connection_addresses(&c->start.peer, NULL) != ES_OK)
         return es_stop(es_am_normal); /* the client has gone */
-    c->phase = PHASE_ANSWER;
+    c->phase = PHASE_RESPONSE;
     c->end_ns = c->timer_ns = INT64_MAX;
-    c->caller = c->body = es_none();
+    c->keep_alive_ms = connection_site()->spec->keep_alive_ms ?: c->start.limits.client_ms;
+    c->caller = c->response = c->error_lines = es_none();
     c->process = ES_NO_PID;
     es_trap_exit(true);
     esi_protocol_host()->set_send_timeout(c->start.limits.client_ms);
-    phase_enter(c, PHASE_IDLE, deadline_in(c->start.limits.client_ms));
+    phase_enter(c, PHASE_IDLE, esi_http_deadline_in(c->keep_alive_ms));
     return es_ok();
 }
 
@@ -586,7 +790,10 @@ static es_answer server_call(void *state, es_term request, es_from from)
 static es_answer server_info(void *state, es_term message)
 {
     struct connection *c = connection_of(state);
-    es_term reason;
+    es_term reason, command;
+    int64_t serial;
+    if (es_match(message, ES_TUPLE(http_tag, &serial, &command)))
+        return command_is_current(c, serial) ? connection_on_command(c, command) : es_ok();
     if (!es_pid_is_none(c->process) && es_match(message, ES_TUPLE(es_am_EXIT, c->process, &reason)))
         return connection_on_exit(c, reason);
     return es_is(message, http_timer) ? connection_on_timer(c) : es_unknown(message);
@@ -595,9 +802,10 @@ static es_answer server_info(void *state, es_term message)
 static es_answer server_sent(void *state)
 {
     struct connection *c = connection_of(state);
+    response_note_sent(c);
     if (c->phase == PHASE_WRITE)
-        route_resume(c, esi_http_text(""));
-    return c->phase == PHASE_ANSWER ? answer_continue(c) : es_ok();
+        handler_resume(c, esi_http_text(""));
+    return c->phase == PHASE_RESPONSE ? response_continue(c) : es_ok();
 }
 
 static es_answer server_drain(void *state)
@@ -610,16 +818,20 @@ static es_answer server_drain(void *state)
     return es_ok();
 }
 
-/* A route that outlived its connection would have no time limit. The link ends none that traps exits. */
+/* A handler that outlived its connection would have no time limit. The link ends none that traps exits. */
 static void server_terminate(void *state, es_term reason)
 {
     struct connection *c = connection_unchecked(state);
     (void)reason;
     esi_protocol_host()->report(ESI_SPLIT_CANCEL);
-    route_dismiss(c);
-    if (answer_has_begun(c) && c->reader.is_old) /* without chunks a close is the end of the body */
-        esi_protocol_host()->reset();
-    answer_record(c);
+    if (!es_pid_is_none(c->process) && !response_has_begun(c))
+        c->record.status = STATUS_CLIENT_GONE;
+    else if (response_has_begun(c) && c->phase != PHASE_RESPONSE)
+        esi_http_record_count(&c->record);
+    if (c->phase != PHASE_RESPONSE)
+        c->record.has_access_log = request_site(c)->spec->has_access_log;
+    handler_dismiss(c, true);
+    esi_http_record_end(&c->record, &c->start.peer);
     if (c->reader.body_bytes != 0)
         esi_protocol_host()->await_close();
 }
@@ -639,7 +851,7 @@ static es_err server_code_change(void *state, es_term old, es_term extra)
 /* {Phase, Method, Path}, of the last request. */
 static es_term server_format_status(void *state, es_atom why)
 {
-    static const char *const names[PHASES] = {"idle", "head", "route", "read", "write", "answer"};
+    static const char *const names[PHASES] = {"idle", "head", "route", "read", "write", "cleanup", "answer"};
     const struct connection *c = connection_unchecked(state);
     (void)why;
     return es_keep(ES_TUPLE(names[c->phase], c->record.method, c->record.path));

@@ -1,21 +1,25 @@
-/* http/exchange.h - the messages between a connection and the process of its request.
+/* http/exchange.h - the messages between a connection and the handler, the process of its request.
  *
- * The connection spawns the process, linked, with {Start, Bytes}: a struct esi_http_start, and the head with as much
- * of the body as has been read. The process ends with one of
+ * The connection spawns the handler, linked, with {Start, Bytes}: a struct esi_http_start, and the head with as much of
+ * the body as has been read. Each message of the handler is {'$http', Serial, Command}. It sends
  *
- *   {shutdown, {'$http', Self, Head, Body}}   the whole answer
- *   {shutdown, {'$http', Self}}               the end of an answer that has begun
+ *   {error_header, Line}                a header of the middleware, for the connection's own errors
+ *   {respond, Head, Body}               the whole response
+ *   respond                             the end of a response that has begun
  *
- * Any other reason is a failure, also that of another request, which a link or a call may pass on. Before its end the
- * process may call the connection with {'$http', Serial, Command}:
+ * After `respond` it cleans up, and exits with {shutdown, responded}. The connection holds the response until that
+ * exit, so the client never sees it before the handler's files are closed. An exit without `respond` is a failure,
+ * whatever its reason. These commands are calls:
  *
+ *   {configure, RequestMs, Hangup}      Hangup is an enum esi_http_hangup
  *   {read, DeadlineNs}                  for the next bytes of the body
  *   {begin, Head}
  *   {write, Bytes}                      at most ESI_HTTP_PIECE_BYTES
+ *   {send_file, Fd, Offset, Size}       the connection has been given Fd, and closes it
  *   {websocket | events, Head, ServerAddress, Args}
  *
- * Head is {Status, Type, HeaderLines, BodyBytes}. The reply is {DeadlineNs, Bytes, IsBodyComplete}, with the route's
- * new deadline. After any other reply, or if the connection ends, the process ends with `shutdown`. */
+ * Head is {Status, Type, HeaderLines, BodyBytes}. The reply is {DeadlineNs, Bytes, UnreadBytes, SentBytes}, with the
+ * handler's new deadline. After any other reply, or if the connection exits, the handler exits with `shutdown`. */
 #ifndef HTTP_EXCHANGE_H
 #define HTTP_EXCHANGE_H
 
@@ -24,11 +28,15 @@
 #include <engset/http.h>
 
 ES_ATOM(http_tag, "$http");
-ES_ATOMS(read_, begin, write_, websocket, events, http_bytes);
+ES_ATOMS(read_, begin, write_, send_file, websocket, events, http_bytes, error_header, respond, responded,
+         configure);
 
-/* An answer's head and one piece fit into the smallest .max_queued_bytes. */
+/* A response's head and one piece fit into the smallest .max_queued_bytes. */
 enum { ESI_HTTP_PIECE_BYTES = 64 << 10, ESI_HTTP_QUEUED_BYTES_MIN = 128 << 10 };
 enum { ESI_HTTP_UNKNOWN_LENGTH = -1 };
+
+/* What happens to a handler whose client leaves. */
+enum esi_http_hangup { ESI_HANGUP_IGNORED, ESI_HANGUP_NOTIFIES, ESI_HANGUP_STOPS };
 
 struct esi_http_limits {
     int64_t request_ms, client_ms;
@@ -43,9 +51,17 @@ struct esi_http_start {
     struct esi_http_limits limits;
     size_t head_bytes;
     int64_t unread_bytes; /* as `body_bytes` of the reader */
-    bool is_old, is_encrypted;
+    bool is_http_1_0;
+    bool is_encrypted; /* this and `peer` are those of a trusted proxy's client */
     es_address peer;
 };
+
+/* INT64_MAX: there is no deadline. */
+static inline int64_t esi_http_deadline_in(int64_t time_ms)
+{
+    const int64_t deadline_ns = es_deadline_in_ms(time_ms);
+    return deadline_ns == ES_INFINITY ? INT64_MAX : deadline_ns;
+}
 
 /* Returns the bytes of a piece. `*copy` is es_none(), or holds them until es_drop(). A term that is no binary ends the
  * process with {badarg, http_bytes}. */

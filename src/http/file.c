@@ -1,96 +1,90 @@
-/* file.c - answers with a file of a folder.
- *
- * The path is resolved first, and must then lie in the folder. That does not protect against a local user who
- * replaces a folder by a symbolic link at that moment. */
-#include <errno.h>
+/* file.c - responds with a file of a directory. */
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include "http/condition.h"
 #include "http/request.h"
+#include "listener/protocol.h"
 
 ES_ATOMS(file_is_shorter);
 
 static const char *file_type(const char *path)
 {
     static const char *const types[][2] = {
+        {"aac", "audio/aac"},
+        {"apng", "image/apng"},
+        {"atom", "application/atom+xml"},
         {"avif", "image/avif"},
+        {"bmp", "image/bmp"},
         {"css", "text/css; charset=utf-8"},
         {"csv", "text/csv; charset=utf-8"},
+        {"epub", "application/epub+zip"},
+        {"flac", "audio/flac"},
         {"gif", "image/gif"},
-        {"htm,html", "text/html; charset=utf-8"},
+        {"gz", "application/gzip"},
+        {"heic", "image/heic"},
+        {"htm", "text/html; charset=utf-8"},
+        {"html", "text/html; charset=utf-8"},
         {"ico", "image/x-icon"},
-        {"jpeg,jpg", "image/jpeg"},
-        {"js,mjs", "text/javascript; charset=utf-8"},
-        {"json,map", "application/json"},
-        {"md,txt", "text/plain; charset=utf-8"},
+        {"ics", "text/calendar; charset=utf-8"},
+        {"jpeg", "image/jpeg"},
+        {"jpg", "image/jpeg"},
+        {"js", "text/javascript; charset=utf-8"},
+        {"json", "application/json"},
+        {"m3u8", "application/vnd.apple.mpegurl"},
+        {"m4a", "audio/mp4"},
+        {"m4v", "video/mp4"},
+        {"map", "application/json"},
+        {"md", "text/plain; charset=utf-8"},
+        {"mjs", "text/javascript; charset=utf-8"},
+        {"mkv", "video/x-matroska"},
+        {"mov", "video/quicktime"},
         {"mp3", "audio/mpeg"},
         {"mp4", "video/mp4"},
+        {"mpd", "application/dash+xml"},
+        {"oga", "audio/ogg"},
+        {"ogg", "audio/ogg"},
+        {"ogv", "video/ogg"},
+        {"opus", "audio/ogg"},
+        {"otf", "font/otf"},
         {"pdf", "application/pdf"},
         {"png", "image/png"},
+        {"rss", "application/rss+xml"},
         {"svg", "image/svg+xml"},
+        {"tar", "application/x-tar"},
+        {"tif", "image/tiff"},
+        {"tiff", "image/tiff"},
+        {"ts", "video/mp2t"},
+        {"ttf", "font/ttf"},
+        {"txt", "text/plain; charset=utf-8"},
+        {"vtt", "text/vtt; charset=utf-8"},
         {"wasm", "application/wasm"},
+        {"wav", "audio/wav"},
         {"webm", "video/webm"},
         {"webmanifest", "application/manifest+json"},
         {"webp", "image/webp"},
+        {"woff", "font/woff"},
         {"woff2", "font/woff2"},
+        {"xhtml", "application/xhtml+xml"},
         {"xml", "application/xml"},
+        {"zip", "application/zip"},
     };
     const char *dot = strrchr(path, '.');
-    for (size_t i = 0; dot && i < sizeof types / sizeof *types; i++)
-        if (esi_http_list_has(esi_http_text(types[i][0]), dot + 1))
+    const es_bin extension = esi_http_text(dot ? dot + 1 : "");
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        if (types[i][0][0] == (extension.data[0] | ('a' - 'A')) && esi_http_is(extension, types[i][0]))
             return types[i][1];
     return "application/octet-stream";
 }
 
-struct lookup {
-    char folder[PATH_MAX], path[PATH_MAX];
-    char resolved[PATH_MAX]; /* empty: it is no regular file of the folder */
-    bool has_folder;
-};
-
-/* Runs in another thread, since it may wait for a disk. */
-static void file_resolve(void *block)
-{
-    struct lookup *lookup = block;
-    char folder[PATH_MAX];
-    struct stat status;
-    lookup->has_folder = realpath(lookup->folder, folder) != NULL;
-    if (lookup->has_folder && realpath(lookup->path, lookup->resolved)) {
-        const size_t length = strcmp(folder, "/") == 0 ? 0 : strlen(folder);
-        const bool is_inside =
-            strncmp(lookup->resolved, folder, length) == 0 && lookup->resolved[length] == '/';
-        if (is_inside && stat(lookup->resolved, &status) == 0 && S_ISREG(status.st_mode))
-            return;
-    }
-    lookup->resolved[0] = '\0';
-}
-
-static bool file_is_described_by(es_bin name)
-{
-    return esi_http_is(name, "Cache-Control") || esi_http_is(name, "Expires") ||
-           esi_http_is(name, "Content-Disposition") || esi_http_is(name, "Content-Encoding");
-}
-
-/* Removes the headers that the route has added for the file. With them a cache would keep the error for as long as
- * the file, and a client would save or decompress its text. */
 static ES_NORETURN void file_fail(es_http *r, int status, const char *text)
 {
-    es_bin lines = esi_http_lines(r), name, value;
-    r->line_bytes = 0;
-    for (const uint8_t *line = lines.data; esi_http_next_header(&lines, &name, &value); line = lines.data) {
-        if (file_is_described_by(name))
-            continue;
-        const size_t size = (size_t)(lines.data - line);
-        memmove(r->lines + r->line_bytes, line, size);
-        r->line_bytes += size;
-    }
-    es_http_add_header(r, "Cache-Control", "no-store");
+    esi_http_keep_error_headers(r);
     es_http_refuse(r, status, "%s", text);
 }
 
-static ES_NORETURN void file_refuse(es_http *r)
+static ES_NORETURN void file_reject(es_http *r)
 {
     file_fail(r, 404, "there is no such file");
 }
@@ -103,31 +97,28 @@ static bool file_has_empty_name(es_http *r, const char *path)
 }
 
 /* Returns the descriptor. */
-static int file_open(es_http *r, const char *folder, const char *path, const char **type)
+static int file_open(es_http *r, const char *directory, const char *path, const char **type)
 {
     if (!path || !esi_http_path_is_public(path) || file_has_empty_name(r, path))
-        file_refuse(r);
-    struct lookup *lookup = es_alloc(sizeof *lookup);
+        file_reject(r);
     const char *index = !*path || path[strlen(path) - 1] == '/' ? "index.html" : "";
-    if (snprintf(lookup->path, PATH_MAX, "%s/%s%s", folder, path, index) >= PATH_MAX)
-        file_refuse(r);
-    memcpy(lookup->folder, folder, strlen(folder) + 1);
-    es_must(es_blocking(file_resolve, lookup, sizeof *lookup, ES_INFINITY));
-    if (!lookup->has_folder)
-        es_log(ES_LOG_WARNING, "the folder %s cannot be found%s", folder,
-               *folder == '/' ? "" : " in the working directory");
-    if (!lookup->resolved[0])
-        file_refuse(r);
-    const int64_t fd = es_file_open(lookup->resolved, O_RDONLY | O_NOFOLLOW, 0);
-    if (fd == ES_ENOTFOUND || (fd == ES_EOS && (errno == EACCES || errno == ELOOP)))
-        file_refuse(r);
+    const size_t size = strlen(directory) + strlen(path) + strlen(index) + sizeof "/";
+    if (size > PATH_MAX)
+        file_reject(r);
+    char *whole = es_alloc(size);
+    snprintf(whole, size, "%s/%s%s", directory, path, index);
+    const int fd = esi_protocol_host()->open_file(whole, strlen(directory));
+    if (fd == ES_EINVAL)
+        es_log(ES_LOG_WARNING, "the folder %s cannot be found%s", directory,
+               *directory == '/' ? "" : " in the working directory");
+    if (fd == ES_EINVAL || fd == ES_ENOTFOUND)
+        file_reject(r);
     if (fd < 0) {
-        es_log(ES_LOG_WARNING, "a file of %s cannot be opened: %s", folder, es_strerror((es_err)fd));
+        es_log(ES_LOG_WARNING, "a file of %s cannot be opened: %s", directory, es_strerror((es_err)fd));
         file_fail(r, 503, "the file cannot be opened now");
     }
-    *type = file_type(lookup->path);
-    es_free(lookup);
-    return (int)fd;
+    *type = r->type ?: file_type(whole);
+    return fd;
 }
 
 static struct esi_http_conditions file_conditions(es_http *r)
@@ -155,17 +146,20 @@ static struct esi_http_selection file_select(es_http *r, const struct stat *stat
     esi_http_date_print(modified_s, date);
     const struct esi_http_conditions conditions = file_conditions(r);
     const struct esi_http_selection selection = esi_http_select(&conditions, etag, modified_s, size);
-    es_http_add_header(r, "ETag", etag);
-    es_http_add_header(r, "Last-Modified", date);
-    es_http_add_header(r, "Accept-Ranges", "bytes");
-    es_http_add_header(r, "X-Content-Type-Options", "nosniff");
+    if (selection.status >= 400)
+        esi_http_keep_error_headers(r);
+    esi_http_append_header(r, "ETag", etag);
+    esi_http_append_header(r, "Last-Modified", date);
+    esi_http_append_header(r, "Accept-Ranges", "bytes");
+    esi_http_append_header(r, "X-Content-Type-Options", "nosniff");
+    if (selection.status != 206 && selection.status != 416)
+        return selection;
     if (selection.status == 206)
         snprintf(range, sizeof range, "bytes %lld-%lld/%lld", (long long)selection.offset,
                  (long long)(selection.offset + selection.size_bytes - 1), size);
     else
         snprintf(range, sizeof range, "bytes */%lld", size);
-    if (selection.status == 206 || selection.status == 416)
-        es_http_add_header(r, "Content-Range", range);
+    esi_http_append_header(r, "Content-Range", range);
     return selection;
 }
 
@@ -174,31 +168,63 @@ static es_bin file_read(int fd, uint8_t *buffer, int64_t offset, int64_t end)
 {
     const int64_t size = end - offset < ESI_HTTP_PIECE_BYTES ? end - offset : ESI_HTTP_PIECE_BYTES;
     if (es_file_pread(fd, buffer, (size_t)size, offset) != size)
-        es_exit(ES_TUPLE(es_am_shutdown, file_is_shorter));
+        esi_http_exit(es_lend(ES_TUPLE(es_am_shutdown, file_is_shorter)));
     return es_bytes(buffer, (size_t)size);
+}
+
+/* Asks the connection to send a range without copying it. It gets its own descriptor, since this process may be killed
+ * meanwhile. */
+static int64_t file_send(es_http *r, int fd, int64_t offset, int64_t size)
+{
+    const int copy = esi_protocol_host()->share_file(fd, r->start.connection);
+    if (copy < 0)
+        return 0;
+    const int64_t count = esi_http_command(r, es_lend(ES_TUPLE(send_file, copy, offset, size)));
+    r->length -= count;
+    return count;
+}
+
+/* If the socket is full or the range is not cached, an ordinary write waits for the client or the disk. After each
+ * attempt that sends nothing, as with TLS, twice as much is written in that way. */
+static void file_stream(es_http *r, int fd, int64_t end)
+{
+    enum { SEND_BYTES = 2 << 20 };
+    uint8_t *buffer = NULL;
+    int64_t copied_bytes = ESI_HTTP_PIECE_BYTES;
+    while (r->length > 0) {
+        const int64_t size = MIN(r->length, SEND_BYTES);
+        const int64_t count = file_send(r, fd, end - r->length, size);
+        if (count == size)
+            continue;
+        copied_bytes = count > 0 ? ESI_HTTP_PIECE_BYTES : MIN(2 * copied_bytes, SEND_BYTES);
+        if (!buffer)
+            buffer = es_alloc(ESI_HTTP_PIECE_BYTES);
+        for (int64_t done = 0; done < copied_bytes && r->length > 0; done += ESI_HTTP_PIECE_BYTES)
+            es_http_write(r, file_read(fd, buffer, end - r->length, end));
+        esi_http_flush(r);
+    }
 }
 
 void es_http_file(es_http *r, const char *folder, const char *path)
 {
-    const char *type;
     struct stat status;
+    const char *type;
     const int fd = file_open(r, folder, path, &type);
     if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode))
-        file_refuse(r);
+        file_reject(r);
     const struct esi_http_selection selection = file_select(r, &status);
     if (selection.status == 304)
-        es_http_reply(r, 304, NULL, "");
+        es_http_reply(r, 304, "", "");
     if (selection.status == 412)
-        file_fail(r, 412, "the file has changed");
+        es_http_refuse(r, 412, "the file has changed");
     if (selection.status == 416)
-        file_fail(r, 416, "the range lies outside of the file");
+        es_http_refuse(r, 416, "the range lies outside of the file");
     const int64_t end = selection.offset + selection.size_bytes;
-    const bool is_small = selection.size_bytes <= ESI_HTTP_PIECE_BYTES;
-    uint8_t *buffer = es_alloc(is_small ? (size_t)selection.size_bytes : ESI_HTTP_PIECE_BYTES);
-    if (is_small)
+    if (selection.size_bytes <= ESI_HTTP_PIECE_BYTES) {
+        uint8_t *buffer = es_alloc((size_t)selection.size_bytes);
         es_http_reply(r, selection.status, type, file_read(fd, buffer, selection.offset, end));
+    }
     esi_http_begin(r, selection.status, type, selection.size_bytes);
-    for (int64_t offset = selection.offset; offset < end; offset += ESI_HTTP_PIECE_BYTES)
-        es_http_write(r, file_read(fd, buffer, offset, end));
-    esi_http_end();
+    file_stream(r, fd, end);
+    esi_http_end(r);
 }

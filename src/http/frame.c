@@ -1,4 +1,4 @@
-/* frame.c - reads and writes the frames of WebSocket, and computes the answer to its key. */
+/* frame.c - reads and writes the frames of WebSocket, and computes the response to its key. */
 #include "http/frame.h"
 
 #include <string.h>

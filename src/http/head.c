@@ -1,4 +1,4 @@
-/* head.c - the status line and the headers of an answer; its metrics and its line in the access log. */
+/* head.c - the status line and the headers of a response; its metrics and its line in the access log. */
 #include "http/head.h"
 
 #include <stdatomic.h>
@@ -69,7 +69,7 @@ static const char *head_number(int64_t number, char space[static NUMBER_BYTES])
     return at;
 }
 
-void esi_http_head_write(const struct esi_http_answer *answer, const char *framing,
+void esi_http_head_write(const struct esi_http_response *response, const char *framing,
                          struct esi_http_date *date)
 {
     char status[NUMBER_BYTES], length[NUMBER_BYTES];
@@ -77,22 +77,22 @@ void esi_http_head_write(const struct esi_http_answer *answer, const char *frami
     if (now_s != date->time_s)
         esi_http_date_print(now_s, date->text);
     date->time_s = now_s;
-    assert(answer->status > 0 && answer->status < STATUS_END);
-    const bool has_length = esi_http_status_has_body(answer->status) && answer->body_bytes >= 0;
+    assert(response->status > 0 && response->status < STATUS_END);
+    const bool has_length = esi_http_status_has_body(response->status) && response->body_bytes >= 0;
     const es_bin pieces[] = {
         esi_http_text("HTTP/1.1 "),
-        esi_http_text(head_number(answer->status, status)),
+        esi_http_text(head_number(response->status, status)),
         esi_http_text(" "),
-        esi_http_text(reasons[answer->status] ?: ""),
+        esi_http_text(reasons[response->status] ?: ""),
         esi_http_text("\r\nDate: "),
         esi_http_text(date->text),
-        esi_http_text(answer->type.size ? "\r\nContent-Type: " : ""),
-        answer->type,
+        esi_http_text(response->type.size ? "\r\nContent-Type: " : ""),
+        response->type,
         esi_http_text(has_length ? "\r\nContent-Length: " : ""),
-        esi_http_text(has_length ? head_number(answer->body_bytes, length) : ""),
+        esi_http_text(has_length ? head_number(response->body_bytes, length) : ""),
         esi_http_text("\r\n"),
         esi_http_text(framing),
-        answer->lines,
+        response->lines,
         esi_http_text("\r\n"),
     };
     es_connection_writev(pieces, sizeof pieces / sizeof *pieces);
@@ -118,21 +118,25 @@ void esi_http_record_begin(struct esi_http_record *record, es_bin head)
     record->body_bytes = 0;
 }
 
-void esi_http_record_end(struct esi_http_record *record, const es_address *peer)
+void esi_http_record_count(const struct esi_http_record *record)
 {
     static es_counter *_Atomic counters[STATUS_END]; /* saves the search for the label */
-    char status[NUMBER_BYTES], bytes[NUMBER_BYTES], ms[NUMBER_BYTES], address[128];
-    if (!record->status)
-        return;
-    const char *status_text = head_number(record->status, status);
-    const int64_t time_ns = es_now_ns() - record->start_ns;
+    char status[NUMBER_BYTES];
     if (!counters[record->status])
-        counters[record->status] = http_requests_total(status_text);
+        counters[record->status] = http_requests_total(head_number(record->status, status));
     es_counter_add(counters[record->status], 1);
-    es_histogram_observe(http_request_seconds(), (double)time_ns / 1e9);
+    es_histogram_observe(http_request_seconds(), (double)(es_now_ns() - record->start_ns) / 1e9);
+}
+
+void esi_http_record_end(struct esi_http_record *record, const es_address *peer)
+{
+    char status[NUMBER_BYTES], bytes[NUMBER_BYTES], ms[NUMBER_BYTES], address[128];
+    const int code = record->status;
     record->status = 0;
-    if (!peer)
+    if (!code || !record->has_access_log)
         return;
+    const char *status_text = head_number(code, status);
+    const int64_t time_ns = es_now_ns() - record->start_ns;
     es_address_print(peer, address, sizeof address);
     es_log_with(ES_LOG_NOTICE,
                 ES_LOG_FIELDS({"peer", address}, {"method", record->method}, {"path", record->path},

@@ -1,4 +1,4 @@
-/* http/head.h - writes the head of an answer, and records the answer in the metrics and the access log. Call from: a
+/* http/head.h - writes the head of a response, and records the response in the metrics and the access log. Call from: a
  * connection. */
 #ifndef HTTP_HEAD_H
 #define HTTP_HEAD_H
@@ -6,7 +6,7 @@
 #include "http/exchange.h"
 #include "http/text.h"
 
-struct esi_http_answer {
+struct esi_http_response {
     int status;
     es_bin type, lines;
     int64_t body_bytes; /* or ESI_HTTP_UNKNOWN_LENGTH */
@@ -24,21 +24,25 @@ static inline bool esi_http_status_has_body(int status)
 }
 
 /* `framing` are the lines Connection and Transfer-Encoding, if there are any. */
-void esi_http_head_write(const struct esi_http_answer *answer, const char *framing,
+void esi_http_head_write(const struct esi_http_response *response, const char *framing,
                          struct esi_http_date *date);
 
 /* What the log says of a request. Its texts are printable ASCII, and are cut. */
 struct esi_http_record {
     char method[16], path[256];
     int64_t start_ns;
-    int status; /* 0: no answer has begun, or it is recorded */
-    int64_t body_bytes;
+    int status;         /* 0: no response has begun, or it is logged */
+    int64_t body_bytes; /* that the socket has taken */
+    bool has_access_log;
 };
 
 /* `head` is any bytes. */
 void esi_http_record_begin(struct esi_http_record *record, es_bin head);
 
-/* Counts the answer, and logs it unless `peer` is NULL. */
+/* Adds the response to the metrics. */
+void esi_http_record_count(const struct esi_http_record *record);
+
+/* The response is sent, or never will be. */
 void esi_http_record_end(struct esi_http_record *record, const es_address *peer);
 
 #endif

@@ -2,34 +2,19 @@
 #include <stdio.h>
 #include "http/request.h"
 #include "http/route.h"
+#include "http/site.h"
 #include "http/trial.h"
 
 ES_ATOMS(no_answer);
 
 enum { ALLOW_BYTES = 512 };
 
-static bool process_has_method(const es_http *r, const es_http_route *route)
-{
-    const es_bin method = esi_http_route_method(route->pattern), asked = r->head.method;
-    if (method.size == 0 || (method.size == asked.size && memcmp(method.data, asked.data, asked.size) == 0))
-        return true;
-    return esi_http_is(asked, "HEAD") && esi_http_is(method, "GET");
-}
-
 static bool process_has_path(const es_http *r, const es_http_route *route)
 {
     return esi_http_route_matches(route->pattern, r->head.path, NULL, NULL);
 }
 
-static const es_http_route *process_find_route(const es_http *r)
-{
-    for (const es_http_route *route = r->spec->routes; route && route->pattern; route++)
-        if (process_has_path(r, route) && process_has_method(r, route))
-            return route;
-    return NULL;
-}
-
-static ES_NORETURN void process_refuse(es_http *r)
+static ES_NORETURN void process_reject(es_http *r)
 {
     char allowed[ALLOW_BYTES] = "", name[32];
     if (esi_http_is(r->head.path, "*"))
@@ -66,17 +51,21 @@ void esi_http_request_main(const struct esi_http_site *site, es_term args)
     r->head = esi_http_head_split(es_bytes(bytes.data, r->start.head_bytes));
     r->unread = es_bytes(bytes.data + r->start.head_bytes, bytes.size - r->start.head_bytes);
     r->reply = es_none();
-    r->route = process_find_route(r);
+    r->length = ESI_HTTP_UNKNOWN_LENGTH;
+    esi_http_site_warn(site);
+    r->route = esi_http_route_find(r->spec->routes, r->head.method, r->head.path);
     if (r->route)
         es_label("%s", r->route->pattern);
+    r->is_in_before = true;
     if (r->spec->before)
         r->spec->before(r);
+    r->is_in_before = false;
     if (r->has_begun)
-        esi_http_end();
+        esi_http_end(r);
     if (!r->route)
-        process_refuse(r);
+        process_reject(r);
     r->route->function(r);
     if (r->has_begun)
-        esi_http_end();
+        esi_http_end(r);
     es_exit(ES_TUPLE(no_answer, r->route->pattern));
 }

@@ -2,17 +2,17 @@
  *
  * llhttp has no limits, and knows nothing of Host. Its version 8 also accepts a CR or LF alone, a folded line and
  * an empty name, with which a proxy may see the request end elsewhere. So the lines are checked first, and llhttp
- * gets the head in one piece. */
+ * gets the head when it is complete. */
 #include "http/reader.h"
 
 #include <assert.h>
+#include <sys/param.h>
 #include "http/text.h"
 
-static const char invalid[] = "the request is not valid HTTP/1.1";
 static const char invalid_url[] = "the URL is not valid: percent-encode what is not printable ASCII";
 
-/* The first refusal counts. */
-static void reader_refuse(struct esi_http_reader *r, int status, const char *error)
+/* The first rejection counts. */
+static void reader_reject(struct esi_http_reader *r, int status, const char *error)
 {
     if (r->status)
         return;
@@ -25,14 +25,16 @@ static inline void reader_check(struct esi_http_reader *r, uint8_t byte)
 {
     if (byte <= ' ' || byte == 0x7f || r->last_byte == '\r') {
         const bool is_blank = byte == ' ' || byte == '\t';
-        const bool is_half_line_end = (r->last_byte == '\r') != (byte == '\n');
-        if (is_half_line_end || (is_blank && r->last_byte == '\n') ||
-            (!is_blank && byte != '\r' && byte != '\n'))
-            reader_refuse(r, 400, invalid);
+        if ((r->last_byte == '\r') != (byte == '\n'))
+            reader_reject(r, 400, "a line must end with CR and LF (RFC 9112, 2.2)");
+        else if (is_blank && r->last_byte == '\n')
+            reader_reject(r, 400, "a line must not begin with whitespace (RFC 9112, 5.2)");
+        else if (!is_blank && byte != '\r' && byte != '\n')
+            reader_reject(r, 400, "the request has a control character (RFC 9110, 5.5)");
     }
     r->last_byte = byte;
     if (++r->line_bytes > ESI_HTTP_HEAD_BYTES_MAX)
-        reader_refuse(r, 431, "the URL and the headers have more than 32768 bytes");
+        reader_reject(r, 431, "the URL and the headers have more than 32768 bytes");
 }
 
 /* ---- the parser's callbacks ---- */
@@ -59,7 +61,7 @@ static int reader_on_head(llhttp_t *parser)
     else if (parser->content_length <= INT64_MAX)
         r->body_bytes = (int64_t)parser->content_length;
     else
-        reader_refuse(r, 413, "the body is too large");
+        reader_reject(r, 413, "the body is too large");
     parser->upgrade = 0; /* a route decides that */
     return 0;
 }
@@ -114,12 +116,21 @@ static bool reader_is_printable(es_bin text)
     return true;
 }
 
+/* curl sends a query as it is typed. */
+static bool reader_is_query(es_bin query)
+{
+    return query.size == 0 || (!memchr(query.data, '\t', query.size) && esi_http_is_utf8(query));
+}
+
 static bool reader_is_host(es_bin host)
 {
-    for (size_t i = 0; i < host.size; i++)
-        if (strchr("\"#/<>?@\\^`{|}", host.data[i]))
+    for (size_t i = 0; i < host.size; i++) {
+        const uint8_t byte = host.data[i];
+        const bool is_common = (byte >= '0' && byte <= ':') || (byte >= 'a' && byte <= 'z') || byte == '.';
+        if (!is_common && (byte <= ' ' || byte > '~' || strchr("\"#/<>?@\\^`{|}", byte)))
             return false;
-    return reader_is_printable(host);
+    }
+    return true;
 }
 
 static void reader_check_line(struct esi_http_reader *r, const struct esi_http_head *head)
@@ -127,20 +138,34 @@ static void reader_check_line(struct esi_http_reader *r, const struct esi_http_h
     const es_bin version = head->version;
     const bool is_asterisk = esi_http_is(head->path, "*") && esi_http_is(head->method, "OPTIONS");
     if (version.size != strlen("HTTP/1.1\r") || memcmp(version.data, "HTTP/", strlen("HTTP/")) != 0)
-        reader_refuse(r, 400, invalid);
+        reader_reject(
+            r, 400,
+            "the request line must be a method, a URL and a version, with single spaces (RFC 9112, 3)");
     else if (!esi_http_is(version, "HTTP/1.1\r") && !esi_http_is(version, "HTTP/1.0\r"))
-        reader_refuse(r, 505, "the version of HTTP must be 1.1 or 1.0");
+        reader_reject(r, 505, "the version of HTTP must be 1.1 or 1.0");
     else if (esi_http_is(head->method, "CONNECT"))
-        reader_refuse(r, 501, "the server does not know this method");
+        reader_reject(r, 501, "the server does not know this method");
     else if (head->path.size == 0 || (head->path.data[0] != '/' && !is_asterisk))
-        reader_refuse(r, 400, "the path of the URL must begin with a slash");
+        reader_reject(r, 400, "the path of the URL must begin with a slash");
     else if (head->host.data && (head->host.size == 0 || !reader_is_host(head->host)))
-        reader_refuse(r, 400, "the host of the URL is not valid");
-    else if (!reader_is_printable(head->path) || !reader_is_printable(head->query))
-        reader_refuse(r, 400, invalid_url);
+        reader_reject(r, 400, "the host of the URL is not valid");
+    else if (!reader_is_printable(head->path) || !reader_is_query(head->query))
+        reader_reject(r, 400, invalid_url);
     else if (esi_http_has_zero(head->path) || esi_http_has_zero(head->query))
-        reader_refuse(r, 400, "the URL has a zero byte");
-    r->is_old = esi_http_is(version, "HTTP/1.0\r");
+        reader_reject(r, 400, "the URL has a zero byte");
+    r->is_http_1_0 = esi_http_is(version, "HTTP/1.0\r");
+}
+
+static void reader_check_coding(struct esi_http_reader *r, es_bin value, int count)
+{
+    if (count > 1)
+        reader_reject(r, 400, "duplicate Transfer-Encoding header (RFC 9112, 6.1)");
+    else if (r->is_http_1_0)
+        reader_reject(r, 400, "HTTP/1.0 has no Transfer-Encoding (RFC 9112, 6.1)");
+    else if (r->body_bytes != ESI_HTTP_CHUNKED)
+        reader_reject(r, 400, "Transfer-Encoding must end with chunked (RFC 9112, 6.3)");
+    else if (!esi_http_is(value, "chunked"))
+        reader_reject(r, 501, "Transfer-Encoding must be chunked");
 }
 
 static void reader_check_headers(struct esi_http_reader *r, es_bin lines)
@@ -148,22 +173,40 @@ static void reader_check_headers(struct esi_http_reader *r, es_bin lines)
     int hosts = 0, codings = 0;
     for (es_bin name, value; esi_http_next_header(&lines, &name, &value);) {
         if (name.size == 0 || name.data[name.size - 1] <= ' ') { /* also a line without a colon */
-            reader_refuse(r, 400, invalid);
+            reader_reject(r, 400, "a header must have a name, directly followed by a colon (RFC 9112, 5.1)");
         } else if (esi_http_is(name, "Host")) {
-            hosts += reader_is_host(value) ? 1 : 2;
+            if (++hosts > 1)
+                reader_reject(r, 400, "duplicate Host header (RFC 9112, 3.2)");
+            if (!reader_is_host(value))
+                reader_reject(r, 400, "invalid Host header (RFC 9112, 3.2)");
         } else if (esi_http_is(name, "Transfer-Encoding")) {
-            if (++codings > 1 || r->is_old || r->body_bytes != ESI_HTTP_CHUNKED)
-                reader_refuse(r, 400, invalid);
-            if (!esi_http_is(value, "chunked"))
-                reader_refuse(r, 501, "Transfer-Encoding must be chunked");
+            reader_check_coding(r, value, ++codings);
         } else if (esi_http_is(name, "Expect")) {
             if (!esi_http_is(value, "100-continue"))
-                reader_refuse(r, 417, "Expect must be 100-continue");
-            r->expects_continue = !r->is_old && r->body_bytes != 0;
+                reader_reject(r, 417, "Expect must be 100-continue");
+            r->expects_continue = !r->is_http_1_0 && r->body_bytes != 0;
         }
     }
-    if (hosts > 1 || (hosts == 0 && !r->is_old))
-        reader_refuse(r, 400, "the request must have one valid Host");
+    if (hosts == 0 && !r->is_http_1_0)
+        reader_reject(r, 400, "missing Host header (RFC 9112, 3.2)");
+}
+
+/* The reasons of llhttp are constants, such as "Duplicate Content-Length". */
+static void reader_reject_as_parser(struct esi_http_reader *r)
+{
+    reader_reject(r, 400, llhttp_get_error_reason(&r->parser) ?: "the request is not valid HTTP/1.1");
+}
+
+/* llhttp would reject UTF-8 in the query, which is checked already. */
+static llhttp_errno_t reader_execute_without(struct esi_http_reader *r, es_bin bytes, es_bin query)
+{
+    const uint8_t *rest = bytes.data;
+    if (query.size > 0) {
+        llhttp_execute(&r->parser, (const char *)bytes.data,
+                       (size_t)(query.data - bytes.data)); /* an error stays */
+        rest = query.data + query.size;
+    }
+    return llhttp_execute(&r->parser, (const char *)rest, (size_t)(bytes.data + bytes.size - rest));
 }
 
 static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
@@ -177,13 +220,13 @@ static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
         return;
     llhttp_init(&r->parser, HTTP_REQUEST, &callbacks);
     r->parser.data = r;
-    const llhttp_errno_t result = llhttp_execute(&r->parser, (const char *)bytes.data, bytes.size);
+    const llhttp_errno_t result = reader_execute_without(r, bytes, head.query);
     r->parser.data = NULL;
     /* A method of RTSP gives HPE_INVALID_CONSTANT. */
     if ((result == HPE_INVALID_METHOD || result == HPE_INVALID_CONSTANT) && esi_http_is_token(head.method))
-        reader_refuse(r, 501, "the server does not know this method");
+        reader_reject(r, 501, "the server does not know this method");
     if (result != (r->body_bytes ? HPE_OK : HPE_PAUSED))
-        reader_refuse(r, 400, invalid);
+        reader_reject_as_parser(r);
     reader_check_headers(r, head.lines);
     if (!r->status)
         r->head_bytes = bytes.size;
@@ -200,10 +243,25 @@ static bool reader_ends_in_url(es_bin bytes)
     return space && space == memrchr(bytes.data, ' ', bytes.size) && !memchr(bytes.data, '\n', bytes.size);
 }
 
+/* Passes the bytes to which reader_check() would not object, and leaves at least one. */
+static void reader_skip_visible(struct esi_http_reader *r, es_bin input)
+{
+    const size_t last = MIN(input.size, ESI_HTTP_HEAD_BYTES_MAX) - 1;
+    size_t at = r->line_bytes;
+    if (r->last_byte == '\r')
+        return;
+    while (at < last && input.data[at] > ' ' && input.data[at] < 0x7f)
+        at++;
+    if (at > r->line_bytes)
+        r->last_byte = input.data[at - 1];
+    r->line_bytes = at;
+}
+
 void esi_http_reader_head(struct esi_http_reader *r, es_bin input)
 {
     assert(!r->head_bytes);
     while (r->line_bytes < input.size && !r->status) {
+        reader_skip_visible(r, input);
         reader_check(r, input.data[r->line_bytes]);
         const size_t size = r->line_bytes;
         if (r->last_byte == '\n' && !r->status && (size == 2 || input.data[size - 3] == '\n')) {
@@ -213,7 +271,7 @@ void esi_http_reader_head(struct esi_http_reader *r, es_bin input)
     }
     if (r->status == 431 && !memchr(input.data, '\n', ESI_HTTP_HEAD_BYTES_MAX))
         r->status = 414;
-    if (r->error == invalid && r->line_bytes > 0 && reader_ends_in_url(es_bytes(input.data, r->line_bytes)))
+    if (r->status == 400 && r->line_bytes > 0 && reader_ends_in_url(es_bytes(input.data, r->line_bytes)))
         r->error = invalid_url;
 }
 
@@ -235,7 +293,7 @@ size_t esi_http_reader_body(struct esi_http_reader *r, uint8_t *bytes, size_t si
     if (result == HPE_PAUSED)
         size = (size_t)((const uint8_t *)llhttp_get_error_pos(&r->parser) - bytes);
     else if (result != HPE_OK)
-        reader_refuse(r, 400, invalid);
+        reader_reject_as_parser(r);
     chunks_check(&chunks, bytes + size);
     if (result == HPE_PAUSED && !r->status)
         r->body_bytes = 0;

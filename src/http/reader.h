@@ -1,4 +1,4 @@
-/* http/reader.h - finds the head and the body of one request in the bytes of a client, and refuses what is not
+/* http/reader.h - finds the head and the body of one request in the bytes of a client, and rejects what is not
  * valid. It allocates nothing. Any thread. */
 #ifndef HTTP_READER_H
 #define HTTP_READER_H
@@ -11,14 +11,14 @@ enum { ESI_HTTP_HEAD_BYTES_MAX = 32 << 10, ESI_HTTP_CHUNKED = -1 };
 /* All zero before each request. */
 struct esi_http_reader {
     llhttp_t parser;
-    int status;         /* of the refusal; 0: there is none */
+    int status;         /* of the rejection; 0: there is none */
     const char *error;  /* its text */
     size_t head_bytes;  /* 0: the head is not complete */
     int64_t body_bytes; /* those that are still to come, or ESI_HTTP_CHUNKED. 0: the request is complete */
     size_t line_bytes;  /* checked in the head, or since the last byte of a chunk */
     uint8_t last_byte;  /* of those */
     bool keeps_alive, expects_continue;
-    bool is_old; /* HTTP/1.0 */
+    bool is_http_1_0; /* HTTP/1.0 */
 };
 
 /* `input` begins with the request, and grows from call to call. Sets `head_bytes` or `status` when it can. */

@@ -36,6 +36,11 @@ const char *esi_http_route_error(const char *pattern)
 bool esi_http_route_matches(const char *pattern, es_bin path, const char *name, es_bin *value)
 {
     for (const char *at = route_path(pattern); *at; at++) {
+        if (*at != '{' && *at != '%' && path.size > 0 &&
+            path.data[0] == (uint8_t)*at) { /* nothing to decode */
+            path = es_bytes(path.data + 1, path.size - 1);
+            continue;
+        }
         if (*at != '{') {
             if (path.size == 0 || (path.data[0] == '/') != (*at == '/') || esi_http_decode_next(&path) != *at)
                 return false;
@@ -53,4 +58,46 @@ bool esi_http_route_matches(const char *pattern, es_bin path, const char *name, 
         at = strchr(at, '}');
     }
     return path.size == 0;
+}
+
+static bool route_has_method(const char *pattern, es_bin method)
+{
+    const es_bin own = esi_http_route_method(pattern);
+    if (own.size == 0 || (own.size == method.size && memcmp(own.data, method.data, own.size) == 0))
+        return true;
+    return esi_http_is(method, "HEAD") && esi_http_is(own, "GET");
+}
+
+static bool segment_takes_rest(const char *segment)
+{
+    return *segment == '{' && segment[strcspn(segment, ".}")] == '.';
+}
+
+bool esi_http_route_covers(const char *wide, const char *narrow)
+{
+    if (!route_has_method(wide, esi_http_route_method(narrow)))
+        return false;
+    wide = route_path(wide);
+    narrow = route_path(narrow);
+    while (*wide == '/' && *narrow == '/') {
+        const size_t wide_bytes = strcspn(++wide, "/"), narrow_bytes = strcspn(++narrow, "/");
+        if (segment_takes_rest(wide))
+            return true;
+        if (*wide == '{' && (narrow_bytes == 0 || segment_takes_rest(narrow)))
+            return false;
+        if (*wide != '{' && (wide_bytes != narrow_bytes || memcmp(wide, narrow, wide_bytes) != 0))
+            return false;
+        wide += wide_bytes;
+        narrow += narrow_bytes;
+    }
+    return *wide == *narrow;
+}
+
+const es_http_route *esi_http_route_find(const es_http_route *routes, es_bin method, es_bin path)
+{
+    for (const es_http_route *route = routes; route && route->pattern; route++)
+        if (esi_http_route_matches(route->pattern, path, NULL, NULL) &&
+            route_has_method(route->pattern, method))
+            return route;
+    return NULL;
 }

@@ -2,7 +2,7 @@
 #ifndef HTTP_ROUTE_H
 #define HTTP_ROUTE_H
 
-#include <engset/term.h>
+#include <engset/http.h>
 
 /* Returns what is wrong with a pattern, or NULL. The other functions take only valid ones. */
 const char *esi_http_route_error(const char *pattern);
@@ -13,5 +13,11 @@ es_bin esi_http_route_method(const char *pattern);
 /* Does the pattern take `path`? That is not decoded, since %2F does not end a segment. If so, and it has {name},
  * `*value` is that part of the path; otherwise `*value` has no meaning. `name` may be NULL. */
 bool esi_http_route_matches(const char *pattern, es_bin path, const char *name, es_bin *value);
+
+/* Does `wide` match every request that `narrow` matches? */
+bool esi_http_route_covers(const char *wide, const char *narrow);
+
+/* Returns the first route that matches, or NULL. `routes` may be NULL. */
+const es_http_route *esi_http_route_find(const es_http_route *routes, es_bin method, es_bin path);
 
 #endif

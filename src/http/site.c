@@ -1,6 +1,10 @@
 /* site.c - makes a listener from the description of ES_HTTP(), and checks that description. */
+#include "http/site.h"
+
+#include <stdio.h>
 #include "http/connection.h"
 #include "http/frame.h"
+#include "http/proxy.h"
 #include "http/reader.h"
 #include "http/route.h"
 #include "http/stream.h"
@@ -8,7 +12,7 @@
 
 ES_ATOM(listen_failed, "listen");
 
-enum { LINGER_MS = 2000, STACK_BYTES_MAX = 64 << 20, MESSAGE_BYTES_MAX = 1 << 30 };
+enum { STACK_BYTES_MAX = 64 << 20, MESSAGE_BYTES_MAX = 1 << 30 };
 
 /* No browser sends an origin with a path, with a comma or a wildcard, or without a scheme. */
 static bool site_is_origin(es_bin word)
@@ -26,7 +30,8 @@ static bool site_is_origin(es_bin word)
 
 static es_err site_check(const es_http_spec *spec)
 {
-    if (spec->request_ms < ES_INFINITY || spec->client_ms < ES_INFINITY || spec->ping_ms < ES_INFINITY)
+    if (spec->request_ms < ES_INFINITY || spec->client_ms < ES_INFINITY || spec->ping_ms < ES_INFINITY ||
+        spec->keep_alive_ms < ES_INFINITY)
         return es_fail(ES_EINVAL, "a time is negative");
     if (spec->stack_size_bytes > STACK_BYTES_MAX)
         return es_fail(ES_EINVAL, ".stack_size_bytes must be at most 64 MiB");
@@ -38,12 +43,45 @@ static es_err site_check(const es_http_spec *spec)
         if (!site_is_origin(esi_http_split(&rest, ' ')))
             return es_fail(ES_EINVAL,
                            ".origins must be as \"https://a.example https://b.example:8443\", or \"*\"");
+    if (!esi_http_proxies_are_valid(spec->trusted_proxies ?: ""))
+        return es_fail(ES_EINVAL, ".trusted_proxies must be as \"127.0.0.1 10.0.0.0/8 ::1 unix\"");
     for (const es_http_route *route = spec->routes; route && route->pattern; route++) {
         const char *error = route->function ? esi_http_route_error(route->pattern) : "it has no function";
         if (error)
             return es_fail(ES_EINVAL, "the route \"%s\" is invalid: %s", route->pattern, error);
     }
     return ES_OK;
+}
+
+/* That depends on the version of llhttp. */
+static bool site_knows_method(es_bin method)
+{
+    char request[64];
+    struct esi_http_reader reader = {0};
+    (void)snprintf(request, sizeof request, "%.*s / HTTP/1.0\r\n\r\n", (int)method.size,
+                   (const char *)method.data);
+    esi_http_reader_head(&reader, esi_http_text(request));
+    return method.size == 0 || reader.head_bytes > 0;
+}
+
+void esi_http_site_warn(const struct esi_http_site *site)
+{
+    bool *has_warned = (bool *)(uintptr_t)&site->has_warned;
+    /* relaxed: the flag publishes nothing. */
+    if (__atomic_load_n(has_warned, __ATOMIC_RELAXED) ||
+        __atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED))
+        return;
+    for (const es_http_route *route = site->spec->routes; route && route->pattern; route++) {
+        const es_http_route *wider = site->spec->routes;
+        while (wider < route && !esi_http_route_covers(wider->pattern, route->pattern))
+            wider++;
+        if (wider < route)
+            es_log(ES_LOG_WARNING, "the route \"%s\" can never match: move it before \"%s\"", route->pattern,
+                   wider->pattern);
+        else if (!site_knows_method(esi_http_route_method(route->pattern)))
+            es_log(ES_LOG_WARNING, "the route \"%s\" can never match: its method is not supported",
+                   route->pattern);
+    }
 }
 
 /* A listener without a server refuses an upgrade. */
@@ -56,7 +94,6 @@ void esi_http_prepare(struct esi_http_site *site)
     *listener = site->spec->listener;
     listener->server = site->connection;
     listener->max_packet_bytes = frame_bytes > request_bytes ? frame_bytes : request_bytes;
-    listener->linger_ms = listener->linger_ms ?: LINGER_MS;
     listener->drain_ms = listener->drain_ms ?: ES_INFINITY;
     listener->send_timeout_ms = ES_INFINITY; /* each connection sets its own */
     if (site_check(site->spec) != ES_OK) {
@@ -71,5 +108,6 @@ void esi_http_main(const struct esi_http_site *site, const es_behaviour *listene
         es_exit(ES_TUPLE(listen_failed, es_last_detail()));
     /* A wrong setting is reported here, and not by each connection. */
     esi_http_limits_read(site->spec, "this HTTP server does");
+    esi_http_site_warn(site);
     esi_listener_main(listener, args);
 }

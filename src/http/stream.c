@@ -20,9 +20,11 @@ struct stream {
     size_t message_bytes_max;
     uint8_t *fragments; /* of the message that has begun, or of the last one; NULL: none */
     size_t fragment_bytes, fragment_capacity;
-    size_t partial_bytes; /* of a frame that is not complete */
-    int close_code;       /* for stream_terminate(); 0: by the exit reason */
+    size_t partial_bytes;              /* of a frame that is not complete */
+    int close_code;                    /* for stream_terminate(); 0: by the exit reason */
+    struct esi_protocol_progress ping; /* `written` before the last ping, and `delivered` at the last check */
     bool is_websocket;
+    bool is_chunked, is_draining;
     bool is_text;      /* of the last message that has begun */
     bool is_continued; /* it is not complete */
     bool is_silent;    /* the client has sent nothing since the last ping */
@@ -142,7 +144,7 @@ static enum esi_protocol_event stream_packet(struct esi_protocol *protocol, es_b
 {
     struct stream *s = stream_of(protocol);
     if (!s->is_websocket) /* a client of events has nothing to send */
-        stream_fail(s, 0, bad_packet);
+        stream_fail(s, ESI_CLOSE_PROTOCOL, bad_packet);
     const struct esi_http_frame frame = stream_parse(s, *packet);
     assert(frame.header_bytes + frame.payload_bytes == packet->size);
     s->partial_bytes = 0;
@@ -166,6 +168,15 @@ static void stream_start_timer(const struct stream *s)
         es_send_after(s->ping_ms, es_self(), ping_due);
 }
 
+/* The ping may wait in the kernel behind other output. The client has more time as long as it reads that. */
+static void stream_await_pong(struct stream *s)
+{
+    const int64_t delivered = esi_protocol_host()->progress().delivered;
+    if (s->ping.delivered >= s->ping.written || delivered == s->ping.delivered)
+        stream_fail(s, ESI_CLOSE_GOING_AWAY, es_am_timeout);
+    s->ping.delivered = delivered;
+}
+
 /* A client that is held back cannot answer. The limit for its progress applies then. */
 static void stream_ping(struct stream *s)
 {
@@ -177,9 +188,10 @@ static void stream_ping(struct stream *s)
         const es_bin comment = esi_http_text(":\n\n");
         esi_protocol_host()->write(&comment, 1);
     } else if (s->is_silent) {
-        stream_fail(s, ESI_CLOSE_GOING_AWAY, es_am_timeout);
+        stream_await_pong(s);
     } else {
         s->is_silent = true;
+        s->ping = esi_protocol_host()->progress();
         stream_send(s, ESI_FRAME_PING, esi_http_text(""));
     }
 }
@@ -189,13 +201,14 @@ static bool stream_info(struct esi_protocol *protocol, es_term message)
     if (es_is(message, drain_over))
         esi_protocol_host()->stop(es_from_atom(es_am_shutdown));
     if (!es_is(message, ping_due))
-        return es_is(message, http_timer);
+        return es_is(message, http_timer) || es_match(message, ES_TUPLE(http_tag, ES_ANY, ES_ANY));
     stream_ping(stream_of(protocol));
     return true;
 }
 
 static void stream_drain(struct esi_protocol *protocol)
 {
+    stream_of(protocol)->is_draining = true;
     es_send_after(stream_of(protocol)->drain_ms, es_self(), drain_over);
 }
 
@@ -210,18 +223,35 @@ static int stream_code_of(es_term reason)
     return is_shutdown ? ESI_CLOSE_GOING_AWAY : ESI_CLOSE_INTERNAL;
 }
 
+/* The body is complete only if the server has chosen to end it. */
+static void events_end(const struct stream *s, es_term reason)
+{
+    const int code = s->close_code ?: stream_code_of(reason);
+    const bool is_chosen = code == ESI_CLOSE_NORMAL || (code == ESI_CLOSE_GOING_AWAY && !s->is_draining);
+    if (!is_chosen || es_connection_flush() < 0)
+        return;
+    if (s->is_chunked) {
+        esi_protocol_host()->set_chunked(false);
+        es_connection_write("0\r\n\r\n");
+    } else {
+        esi_protocol_host()->set_reset(false);
+    }
+}
+
 static void stream_terminate(struct esi_protocol *protocol, es_term reason)
 {
     struct stream *s = stream_of(protocol);
-    if (!s->is_websocket)
+    if (!s->is_websocket) {
+        events_end(s, reason);
         return;
+    }
     stream_send_close(s, s->close_code ?: stream_code_of(reason), "");
     if (!s->has_received_close)
         esi_protocol_host()->await_close();
 }
 
-void esi_http_stream_open(const es_http_spec *spec, bool is_websocket, const es_behaviour *server,
-                          es_term args, int64_t drain_ms)
+void esi_http_stream_open(const es_http_spec *spec, enum esi_http_stream_kind kind,
+                          const es_behaviour *server, es_term args, int64_t drain_ms)
 {
     static const struct esi_protocol_calls calls = {.frame = stream_frame,
                                                     .packet = stream_packet,
@@ -233,7 +263,11 @@ void esi_http_stream_open(const es_http_spec *spec, bool is_websocket, const es_
     s->ping_ms = spec->ping_ms ?: PING_MS;
     s->drain_ms = drain_ms;
     s->message_bytes_max = esi_http_message_bytes_max(spec);
-    s->is_websocket = is_websocket;
+    s->is_websocket = kind == ESI_STREAM_WEBSOCKET;
+    s->is_chunked = kind == ESI_STREAM_EVENTS;
+    esi_protocol_host()->set_chunked(s->is_chunked);
+    if (kind == ESI_STREAM_EVENTS_1_0)
+        esi_protocol_host()->set_reset(true);
     stream_start_timer(s);
     esi_protocol_host()->become(&s->protocol);
 }
@@ -272,32 +306,48 @@ es_answer es_websocket_close(int code, const char *reason)
     return es_stop(es_am_normal);
 }
 
-/* A line ends with CR, LF or both. */
-static void event_write_data(es_bin data)
+/* Each function adds to the text at `to`, or with NULL only measures. It returns the new size. */
+static size_t event_add_line(char *to, size_t size, const char *field, es_bin value)
 {
-    size_t start = 0;
-    for (size_t i = 0; i <= data.size; i++) {
+    if (to) {
+        char *end = mempcpy(stpcpy(to + size, field), value.data, value.size);
+        *end = '\n';
+    }
+    return size + strlen(field) + value.size + 1;
+}
+
+/* A line of `data` ends with CR, LF or both. */
+static size_t event_format(char *to, const char *name, const char *id, es_bin data)
+{
+    size_t size = 0;
+    if (name)
+        size = event_add_line(to, size, "event: ", esi_http_text(name));
+    if (id)
+        size = event_add_line(to, size, "id: ", esi_http_text(id));
+    for (size_t start = 0, i = 0; i <= data.size; i++) {
         if (i < data.size && data.data[i] != '\r' && data.data[i] != '\n')
             continue;
-        es_connection_write("data: ", es_bytes(data.data + start, i - start), "\n");
+        size = event_add_line(to, size, "data: ", es_bytes(data.data + start, i - start));
         if (i + 1 < data.size && data.data[i] == '\r' && data.data[i + 1] == '\n')
             i++;
         start = i + 1;
     }
+    return event_add_line(to, size, "", esi_http_text(""));
 }
 
+/* An event is one write, and so one chunk. */
 es_err esi_http_event(const char *name, const char *id, const esi_piece *data)
 {
     stream_self(false);
     if ((name && strpbrk(name, "\r\n")) || (id && strpbrk(id, "\r\n")))
         return es_fail(ES_EINVAL, "http_event: the name or the id has a line end");
     es_term copy;
-    const es_bin bytes = esi_http_bytes(data, &copy);
-    if (name)
-        es_connection_write("event: ", name, "\n");
-    if (id)
-        es_connection_write("id: ", id, "\n");
-    event_write_data(bytes.size ? bytes : esi_http_text(""));
+    es_bin bytes = esi_http_bytes(data, &copy);
+    if (bytes.size == 0)
+        bytes = esi_http_text("");
+    char *text = es_alloc(event_format(NULL, name, id, bytes));
+    const es_err error = es_connection_write(es_bytes(text, event_format(text, name, id, bytes)));
+    es_free(text);
     es_drop(copy);
-    return es_connection_write("\n");
+    return error;
 }

@@ -224,10 +224,31 @@ static int text_number_at(es_bin text, size_t offset, size_t size)
     return (int)esi_http_take_number(&digits);
 }
 
+/* Rewrites "Sun Nov  6 08:49:37 1994" and "Sunday, 06-Nov-94 08:49:37 GMT", whose year is from 1970 to 2069. */
+static es_bin date_modernize(es_bin text, char out[static ESI_HTTP_DATE_BYTES])
+{
+    const size_t tail_bytes = strlen("day, 06-Nov-94 08:49:37 GMT");
+    const char *at = (const char *)text.data;
+    if (text.size == strlen("Sun Nov  6 08:49:37 1994")) {
+        snprintf(out, ESI_HTTP_DATE_BYTES, "%.3s, %c%c%.4s%.5s%.9s GMT", at, at[8] == ' ' ? '0' : at[8],
+                 at[9], at + 3, at + 19, at + 10);
+        return esi_http_text(out);
+    }
+    if (text.size < strlen("Sun") + tail_bytes || text.size > strlen("Wednes") + tail_bytes)
+        return text;
+    const char *tail = at + text.size - tail_bytes;
+    if (memcmp(tail, "day", strlen("day")) != 0 || tail[7] != '-' || tail[11] != '-')
+        return text;
+    snprintf(out, ESI_HTTP_DATE_BYTES, "%.3s%.4s %.3s %s%.15s", at, tail + 3, tail + 8,
+             tail[12] >= '7' ? "19" : "20", tail + 12);
+    return esi_http_text(out);
+}
+
 /* The date is valid if it prints as `text`. */
 bool esi_http_date_parse(es_bin text, int64_t *time_s)
 {
-    char printed[ESI_HTTP_DATE_BYTES];
+    char printed[ESI_HTTP_DATE_BYTES], modern[ESI_HTTP_DATE_BYTES];
+    text = date_modernize(text, modern);
     if (text.size != strlen("Sun, 06 Nov 1994 08:49:37 GMT"))
         return false;
     const char *month = memmem(months, strlen(months), text.data + 8, 3);

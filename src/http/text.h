@@ -50,7 +50,7 @@ int64_t esi_http_take_number(es_bin *text);
 enum { ESI_HTTP_DATE_BYTES = 32 };
 void esi_http_date_print(int64_t time_s, char out[static ESI_HTTP_DATE_BYTES]);
 
-/* Reads that form. False: `text` has another. */
+/* Reads that form, and the two obsolete ones of RFC 9110, section 5.6.7. False: `text` has another. */
 bool esi_http_date_parse(es_bin text, int64_t *time_s);
 
 /* Writes the body of an error with a zero byte, and returns its type. `text` has less than ESI_HTTP_ERROR_BYTES. */

@@ -6,7 +6,6 @@
 #include "listener/connection.h"
 
 #include <engset/receive.h>
-#include <link.h>
 #include "behaviour/answer.h"
 #include "behaviour/blocks.h"
 #include "behaviour/gen.h"
@@ -36,7 +35,14 @@ static struct esi_protocol *connection_protocol(const struct esi_connection *c)
     return c->extra ? c->extra->protocol : NULL;
 }
 
-static bool connection_is_server(const es_behaviour *server)
+/* relaxed: there is one writer, and the reader only compares the value. */
+static void connection_count_callback(const struct esi_connection *c)
+{
+    const uint32_t count = atomic_load_explicit(&c->extra->callback_count, memory_order_relaxed);
+    atomic_store_explicit(&c->extra->callback_count, count + 1, memory_order_relaxed);
+}
+
+bool esi_connection_is_server(const es_behaviour *server)
 {
     const struct esi_part *part = server ? esi_part_of(server) : NULL;
     return part && part->kind == ESI_PART_SERVER &&
@@ -45,7 +51,7 @@ static bool connection_is_server(const es_behaviour *server)
 
 es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
 {
-    if (!connection_is_server(server))
+    if (!esi_connection_is_server(server))
         return es_fail(ES_EINVAL, ".server must be an ES_SERVER()");
     const struct esi_connection_calls has = connection_callbacks(server);
     if (has.framing < ES_PACKET_RAW || has.framing > ES_PACKET_LINE || has.framing == 3)
@@ -189,8 +195,11 @@ static void connection_take_packet(struct esi_connection *c, struct esi_gen *gen
                                    const struct esi_connection_calls *has, es_bin bytes)
 {
     struct esi_protocol *protocol = connection_protocol(c);
-    const enum esi_protocol_event event =
-        protocol ? protocol->calls->packet(protocol, &bytes) : ESI_PROTOCOL_PACKET;
+    enum esi_protocol_event event = ESI_PROTOCOL_PACKET;
+    if (protocol) {
+        connection_count_callback(c);
+        event = protocol->calls->packet(protocol, &bytes);
+    }
     if (event == ESI_PROTOCOL_CLOSED) {
         connection_notify_closed(c, gen, has);
     } else if (event == ESI_PROTOCOL_PACKET && has->packet) {
@@ -325,6 +334,8 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
     esi_notifier_watch(c->notifier, ESI_IN, reads && esi_connection_has_socket(c));
     c->is_held_back = reads && !connection_receive(c, gen, has);
     c->event = 0;
+    if (c->is_paused && c->extra && c->extra->stops_at_hangup && esi_connection_has_hung_up(c))
+        c->failure = closed;
     esi_buffer_trim(&c->input);
     esi_connection_send(c);
     if (!has->sent || !connection_is_all_sent(c))
@@ -338,7 +349,8 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
 
 static ES_NORETURN void connection_fail(const struct esi_connection *c, struct esi_gen *gen)
 {
-    if (c->failure.w == max_packet_bytes.w || c->failure.w == max_queued_bytes.w) {
+    const bool is_logged = c->extra && c->extra->is_over_budget;
+    if (c->failure.w == max_packet_bytes.w || (c->failure.w == max_queued_bytes.w && !is_logged)) {
         esi_enter();
         esi_log_limited(1, ESI_LOG_WARNING, "%s: a connection exceeds .%s of its listener, and is closed",
                         gen->behaviour->name, es_atom_text(c->failure));
@@ -362,8 +374,9 @@ static ES_NORETURN void connection_fail(const struct esi_connection *c, struct e
 static void connection_take_framing(const struct esi_gen *gen)
 {
     struct esi_connection *c = esi_connection_self();
-    const int framing = connection_protocol(c) ? ES_PACKET_RAW : connection_callbacks(gen->behaviour).framing;
-    c->header_bytes = (uint8_t)esi_packet_header_size((es_packet_type)framing);
+    const int framing = connection_callbacks(gen->behaviour).framing;
+    if (!connection_protocol(c))
+        c->header_bytes = (uint8_t)esi_packet_header_size((es_packet_type)framing);
 }
 
 static void connection_init(struct esi_gen *gen, es_term args)
@@ -407,10 +420,10 @@ static void connection_drain(const struct esi_connection *c, struct esi_gen *gen
 {
     const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
     struct esi_protocol *protocol = connection_protocol(c);
-    if (protocol && !has.drain)
-        esi_gen_stop(gen, es_from_atom(es_am_shutdown));
     if (protocol)
         protocol->calls->drain(protocol);
+    if (protocol && !has.drain)
+        esi_gen_stop(gen, es_from_atom(es_am_shutdown));
     if (has.drain)
         connection_notify(gen, drain, has.drain);
 }
@@ -433,6 +446,8 @@ static es_next connection_handle(void *block, es_term message)
     } else {
         connection_extend_idle_time(c, gen, message);
         struct esi_protocol *protocol = connection_protocol(c);
+        if (protocol)
+            connection_count_callback(c);
         if (is_new && es_is(message, socket_drain))
             connection_drain(c, gen);
         else if (!is_new || !protocol || !protocol->calls->info(protocol, message))
@@ -512,6 +527,8 @@ static void connection_linger(const struct esi_connection *c, es_pid listener)
     struct esi_message *signal;
     if (es_pid_is_none(listener) || es_active(fd, 0) != ES_OK)
         return;
+    if (c->extra && c->extra->budget)
+        esi_budget_set(c->extra->budget, 0);
     struct esi_process *self = esi_enter();
     if (esi_message_copy_behind(sizeof(uint64_t), message, &signal) == ES_OK) {
         signal->kind = &kind;
@@ -524,6 +541,23 @@ static void connection_linger(const struct esi_connection *c, es_pid listener)
     esi_leave();
 }
 
+/* A destructor: the server's `terminate` has not returned. */
+static void connection_terminate_late(void *connection)
+{
+    struct esi_connection *c = connection;
+    c->extra->protocol->calls->terminate(c->extra->protocol, es_from_atom(es_am_error));
+    if (!esi_connection_finish(c, false))
+        connection_linger(c, esi_gen_parent(esi_gen_self()));
+}
+
+static void connection_terminate_server(struct esi_connection *c, struct esi_gen *gen, es_term reason)
+{
+    const es_err error = connection_protocol(c) ? es_own(c, connection_terminate_late) : ES_ENOTFOUND;
+    esi_server_kind.terminate(gen, reason);
+    if (error == ES_OK)
+        es_disown(c);
+}
+
 /* Also for an init that refuses the client. `terminate` may still answer invalid input. */
 static void connection_terminate(struct esi_gen *gen, es_term reason)
 {
@@ -531,7 +565,7 @@ static void connection_terminate(struct esi_gen *gen, es_term reason)
     if ((c->failure.w == bad_packet.w && !c->has_lost_packet) || c->failure.w == max_packet_bytes.w)
         c->failure = (es_atom){0};
     if (gen->phase != ESI_GEN_NEW)
-        esi_server_kind.terminate(gen, reason);
+        connection_terminate_server(c, gen, reason);
     struct esi_protocol *protocol = connection_protocol(c);
     if (protocol)
         protocol->calls->terminate(protocol, reason);
@@ -610,6 +644,8 @@ static void connection_open(const struct esi_connection_options *options)
     c->descriptor = esi_descriptor_find(options->fd);
     if (options->split.serial)
         esi_connection_extra(c)->split = options->split;
+    if (options->max_total_queued_bytes)
+        esi_connection_extra(c)->budget = esi_budget_open(options->listener, options->max_total_queued_bytes);
     if (!options->has_socket)
         esi_connection_await_socket();
     esi_connection_handshake(c, options);
@@ -633,118 +669,4 @@ void esi_connection_main(es_term start)
     es_free(options);
     connection_init(gen, args);
     esi_gen_up(gen);
-}
-
-/* ---- for a protocol ---- */
-
-static const es_behaviour *host_server(void)
-{
-    return esi_gen_self()->behaviour;
-}
-
-static void host_become(struct esi_protocol *protocol)
-{
-    struct esi_connection *c = esi_connection_self();
-    esi_assert(!connection_protocol(c));
-    esi_assert(!c->event);
-    esi_connection_extra(c)->protocol = protocol;
-    c->extra->split.is_request = false;
-}
-
-static struct esi_protocol *host_protocol(void)
-{
-    const struct esi_connection *c = esi_notifier_context();
-    return c ? connection_protocol(c) : NULL;
-}
-
-static void host_stop(es_term reason)
-{
-    esi_gen_stop(esi_gen_self(), reason);
-}
-
-static bool host_is_held_back(void)
-{
-    const struct esi_connection *c = esi_connection_self();
-    return c->is_blocked || c->is_paused;
-}
-
-static es_err host_write(const es_bin *pieces, size_t count)
-{
-    struct esi_connection *c = esi_connection_self();
-    const bool has_written = c->has_written;
-    const es_err error = es_connection_writev(pieces, count);
-    c->has_written = has_written;
-    return error;
-}
-
-static void host_set_send_timeout(int64_t timeout_ms)
-{
-    esi_connection_self()->send_timeout_ms = timeout_ms;
-}
-
-static void host_await_close(void)
-{
-    esi_connection_extra(esi_connection_self())->awaits_close = true;
-}
-
-static void host_reset(void)
-{
-    esi_connection_extra(esi_connection_self())->needs_reset = true;
-}
-
-static void host_report(enum esi_split_event event)
-{
-    const struct esi_connection *c = esi_split_hooks.by_request ? esi_connection_self() : NULL;
-    if (c && c->extra)
-        esi_split_hooks.report(&c->extra->split, event);
-}
-
-static const es_listener_spec *host_choose(const es_listener_spec *spec, es_bin head,
-                                           esi_split_key_finder *find_key)
-{
-    if (spec != esi_split_hooks.by_request)
-        return NULL;
-    struct esi_connection_extra *extra = esi_connection_extra(esi_connection_self());
-    const es_listener_spec *canary = esi_split_hooks.choose(head, find_key, &extra->split);
-    host_report(ESI_SPLIT_REQUEST);
-    return canary;
-}
-
-static int module_has_constant(struct dl_phdr_info *module, size_t size, void *address)
-{
-    (void)size;
-    for (const ElfW(Phdr) *segment = module->dlpi_phdr; segment < module->dlpi_phdr + module->dlpi_phnum;
-         segment++) {
-        const uintptr_t offset = (uintptr_t)address - (module->dlpi_addr + segment->p_vaddr);
-        if (segment->p_type == PT_LOAD && !(segment->p_flags & PF_W) && offset < segment->p_memsz)
-            return true;
-    }
-    return false;
-}
-
-static bool host_is_constant(const void *address)
-{
-    esi_enter(); /* no kill while it has the loader's lock */
-    const bool is_constant = dl_iterate_phdr(module_has_constant, (void *)(uintptr_t)address);
-    esi_leave();
-    return is_constant;
-}
-
-const struct esi_protocol_host *esi_protocol_host(void)
-{
-    static const struct esi_protocol_host host = {.is_server = connection_is_server,
-                                                  .server = host_server,
-                                                  .become = host_become,
-                                                  .protocol = host_protocol,
-                                                  .stop = host_stop,
-                                                  .is_held_back = host_is_held_back,
-                                                  .write = host_write,
-                                                  .set_send_timeout = host_set_send_timeout,
-                                                  .await_close = host_await_close,
-                                                  .reset = host_reset,
-                                                  .choose = host_choose,
-                                                  .report = host_report,
-
-                                                  .is_constant = host_is_constant};
-    return &host;
 }

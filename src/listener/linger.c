@@ -3,7 +3,9 @@
  * Input for a closed socket makes the system reset the connection, and drop the output that it still has. So the
  * socket stays open, and its input is dropped, until the client has acknowledged all. A client that has gone on
  * sending may not have read its answer then, so the process waits for it to close. */
+#include <engset/receive.h>
 #include <poll.h>
+#include <sys/param.h>
 #include "listener/connection.h"
 #include "port/stream.h"
 
@@ -13,6 +15,8 @@ struct lingering {
     int fd;
     es_bin output;
     struct esi_progress progress;
+    int64_t end_ns;
+    int64_t stall_ms;  /* 0: `end_ns` is final */
     bool is_shut_down; /* the socket has all output, and its end */
     bool has_input;    /* the client has sent more, or is expected to */
     bool is_at_end;    /* the client sends no more */
@@ -59,23 +63,61 @@ static bool linger_step(struct lingering *l, int64_t send_timeout_ms)
     return false;
 }
 
-void esi_linger_main(es_term start)
+static int64_t linger_deadline(int64_t time_ms)
 {
-    struct lingering l = {.fd = -1};
-    int64_t linger_ms, send_timeout_ms, pause_ms = 1;
-    esi_connection_await_socket();
-    if (!es_match(start, ES_TUPLE(&l.fd, ES_TUPLE(&l.output, &l.has_input), &linger_ms, &send_timeout_ms)))
-        es_exit(es_am_badarg);
-    const int64_t deadline_ns = es_deadline_in_ms(linger_ms);
-    const int64_t end_ns = deadline_ns == ES_INFINITY ? INT64_MAX : deadline_ns;
-    while (linger_step(&l, send_timeout_ms) && es_now_ns() < end_ns) {
-        const int events = (l.is_at_end ? 0 : POLLIN) | (l.is_shut_down ? 0 : POLLOUT);
+    const int64_t deadline_ns = es_deadline_in_ms(time_ms);
+    return deadline_ns == ES_INFINITY ? INT64_MAX : deadline_ns;
+}
+
+/* Postpones the end while the client makes progress. */
+static void linger_extend(struct lingering *l, int64_t linger_ms)
+{
+    bool is_final = l->is_shut_down && esi_progress_undelivered(l->fd) == 0;
+    es_receive {
+        es_case(socket_drain)
+            is_final = true;
+        es_after(0) {
+        }
+    }
+    const int64_t left_ms = l->stall_ms - esi_progress_stalled_ms(&l->progress, l->fd);
+    l->end_ns = linger_deadline(is_final ? linger_ms : MAX(left_ms, 0));
+    if (is_final)
+        l->stall_ms = 0;
+}
+
+static void linger_run(struct lingering *l, const struct esi_linger_options *options)
+{
+    for (int64_t pause_ms = 1; linger_step(l, options->send_timeout_ms);
+         pause_ms = MIN(2 * pause_ms, PAUSE_MAX_MS)) {
+        if (l->stall_ms)
+            linger_extend(l, options->linger_ms);
+        if (es_now_ns() >= l->end_ns)
+            return;
+        const int events = (l->is_at_end ? 0 : POLLIN) | (l->is_shut_down ? 0 : POLLOUT);
         const int64_t check_ns = es_deadline_in_ms(pause_ms); /* no event announces an acknowledgement */
         esi_assert(events != 0);
-        const int64_t ready = es_wait_fd(l.fd, events, check_ns < end_ns ? check_ns : end_ns);
+        const int64_t ready = es_wait_fd(l->fd, events, MIN(check_ns, l->end_ns));
         if (ready < 0 && ready != ES_ETIMEOUT)
             return;
-        if (pause_ms < PAUSE_MAX_MS)
-            pause_ms *= 2;
     }
+}
+
+void esi_linger_main(es_term start)
+{
+    struct lingering l = {0};
+    struct esi_linger_options options;
+    es_bin bytes;
+    esi_connection_await_socket();
+    if (!es_match(start, ES_TUPLE(&bytes, ES_TUPLE(&l.output, &l.has_input))))
+        es_exit(es_am_badarg);
+    esi_assert(bytes.size == sizeof options);
+    memcpy(&options, bytes.data, sizeof options);
+    l.fd = options.fd;
+    l.stall_ms = options.stall_ms;
+    l.end_ns = linger_deadline(options.linger_ms);
+    const size_t limit_bytes = options.max_total_queued_bytes;
+    if (!limit_bytes || esi_budget_set(esi_budget_open(options.listener, limit_bytes), l.output.size))
+        linger_run(&l, &options);
+    if (options.stall_ms && !l.is_shut_down) /* a plain close would make the output look complete */
+        esi_progress_abort(l.fd);
 }

@@ -20,6 +20,7 @@
 #include "link/timer.h"
 #include "listener/acceptor.h"
 #include "listener/connection.h"
+#include "listener/hangup.h"
 #include "listener/socket.h"
 #include "platform/clock.h"
 #include "platform/platform.h"
@@ -43,6 +44,7 @@ enum {
     MAX_QUEUED_BYTES = 8 << 20,
     HANDSHAKE_MS = 5000,
     LINGER_MS = 30000,
+    HTTP_LINGER_MS = 2000,
     DRAIN_MS = 2000,
     SHUTDOWN_MS = 1000,
     PAUSE_MS = 100,
@@ -215,6 +217,8 @@ static struct esi_connection_options listener_connection_options(const struct li
         .send_timeout_ms = spec->send_timeout_ms,
         .max_packet_bytes = spec->max_packet_bytes ?: ESI_PACKET_MAX_DEFAULT,
         .max_queued_bytes = spec->max_queued_bytes ?: MAX_QUEUED_BYTES,
+        .max_total_queued_bytes = spec->max_total_queued_bytes,
+        .listener = es_self().id,
         .fd = fd,
         .has_proxy = l->spec->proxy_protocol,
     };
@@ -323,9 +327,16 @@ static void listener_linger(struct listener *l, int fd, es_term output)
         es_close(fd);
         return;
     }
+    const int64_t default_ms = esi_listener_http_spec(l->spec) ? HTTP_LINGER_MS : LINGER_MS;
+    const struct esi_linger_options options = {.fd = fd,
+                                               .listener = es_self().id,
+                                               .max_total_queued_bytes = l->spec->max_total_queued_bytes,
+                                               .linger_ms = l->spec->linger_ms ?: default_ms,
+                                               .send_timeout_ms = l->spec->send_timeout_ms,
+                                               .stall_ms =
+                                                   l->spec->linger_ms || l->is_draining ? 0 : LINGER_MS};
     const es_pid pid =
-        listener_spawn(l->spec, fd, esi_linger_main,
-                       ES_TUPLE(fd, output, l->spec->linger_ms ?: LINGER_MS, l->spec->send_timeout_ms));
+        listener_spawn(l->spec, fd, esi_linger_main, ES_TUPLE(es_bytes(&options, sizeof options), output));
     if (es_pid_is_none(pid)) {
         es_free(node);
         return;
@@ -453,6 +464,11 @@ static void listener_drain(struct listener *l)
     {
         ESI_RETRY(es_send(ESI_CHILD_OF(node)->pid, socket_drain));
     }
+    for (const struct esi_map_node *node = esi_map_first(&l->lingering); node;
+         node = esi_map_next_after(&l->lingering, node->key)) {
+        const es_pid pid = {.id = node->key.a};
+        ESI_RETRY(es_send(pid, socket_drain));
+    }
 }
 
 void esi_listeners_retire(void)
@@ -565,6 +581,7 @@ static es_next listener_handle(void *block, es_term message)
     struct listener *l = *listener_slot(gen);
     es_term from, content;
     es_pid pid;
+    int64_t count;
     int fd;
     if (es_match(message, ES_TUPLE(socket_accepted, &pid))) {
         listener_adopt(l, pid);
@@ -583,6 +600,8 @@ static es_next listener_handle(void *block, es_term message)
         listener_accept(l, true);
     } else if (es_match(message, ES_TUPLE(socket_linger, &fd, &content))) {
         listener_linger(l, fd, content);
+    } else if (es_match(message, ES_TUPLE(socket_hangup, &pid, &count))) {
+        esi_hangup_check(pid, count);
     } else if (!es_match(message, ES_TUPLE(es_am_gen_call, &from, &content)) ||
                !listener_call(l, content, from)) {
         esi_supervisor_kind.handle(gen, message);
@@ -601,6 +620,7 @@ static void listener_terminate(struct esi_gen *gen, es_term reason)
     const uint64_t deadline_ns = esi_deadline_in_ms(l->spec->drain_ms ?: DRAIN_MS);
     es_term from, content;
     es_pid pid;
+    int64_t count;
     int fd;
     listener_drain(l);
     for (int64_t left_ms; listener_count(l) > 0 && (left_ms = esi_ms_until(deadline_ns)) != 0;)
@@ -614,6 +634,8 @@ static void listener_terminate(struct esi_gen *gen, es_term reason)
             }
             es_case(ES_TUPLE(socket_linger, &fd, &content))
                 listener_linger(l, fd, content);
+            es_case(ES_TUPLE(socket_hangup, &pid, &count))
+                esi_hangup_check(pid, count);
             es_case(ES_TUPLE(es_am_gen_call, &from, &content)) {
                 if (!listener_call(l, content, from))
                     esi_sup_call(gen, content, from);

@@ -1,2 +1,2 @@
-module_sources = files('acceptor.c', 'buffer.c', 'connection.c', 'handshake.c', 'linger.c', 'listener.c', 'notifier.c', 'progress.c',
-  'proxy_header.c', 'socket.c', 'transfer.c')
+module_sources = files('acceptor.c', 'budget.c', 'buffer.c', 'connection.c', 'handshake.c', 'hangup.c', 'host.c', 'linger.c', 'listener.c',
+  'location.c', 'notifier.c', 'progress.c', 'proxy_header.c', 'socket.c', 'transfer.c')

@@ -1,6 +1,6 @@
 /* notifier.c - turns the next event of a descriptor into a message.
  *
- * The descriptor's lock guards `message`: events are delivered under it. */
+ * The descriptor's lock guards `message` and `hangup`: events are delivered under it. */
 #include "listener/notifier.h"
 
 #include "link/timer.h"
@@ -16,7 +16,7 @@ struct esi_notifier {
     struct esi_attachment attachment;
     struct esi_fd_waiter watch;
     struct esi_message *message; /* NULL: not armed */
-    uint64_t owner;
+    struct esi_message *hangup;  /* NULL: none, or it is sent */
     void *context;
 };
 
@@ -27,6 +27,8 @@ static void notifier_ended(struct esi_process *self, struct esi_attachment *atta
     esi_fd_watch_set(&n->watch, 0);
     if (n->message)
         esi_message_free(n->message);
+    if (n->hangup)
+        esi_message_free(n->hangup);
     esi_attachment_free(n, sizeof *n);
 }
 
@@ -37,8 +39,12 @@ static bool notifier_ready(void *notifier)
 {
     struct esi_notifier *n = notifier;
     if (n->message)
-        esi_send_uncounted(n->owner, n->message);
+        esi_send_uncounted(n->message->to, n->message);
     n->message = NULL;
+    if (n->hangup && n->watch.descriptor->is_ended) {
+        esi_send_uncounted(n->hangup->to, n->hangup);
+        n->hangup = NULL;
+    }
     return false;
 }
 
@@ -48,7 +54,7 @@ struct esi_notifier *esi_notifier_open(int fd, void *context)
     struct esi_notifier *n = esi_attachment_new(sizeof *n);
     if (!n)
         esi_end_with(self, es_from_atom(es_am_system_limit));
-    *n = (struct esi_notifier){.owner = self->id, .context = context};
+    *n = (struct esi_notifier){.context = context};
     n->watch =
         (struct esi_fd_waiter){.descriptor = esi_descriptor_find(fd), .ready = notifier_ready, .tag = n};
     esi_assert(n->watch.descriptor);
@@ -100,6 +106,8 @@ void esi_notifier_arm(struct esi_notifier *n)
     pthread_mutex_lock(&n->watch.descriptor->lock);
     const bool is_armed =
         n->message || esi_message_copy_here(es_from_atom(notification), &n->message) == ES_OK;
+    if (is_armed)
+        n->message->to = self->id;
     pthread_mutex_unlock(&n->watch.descriptor->lock);
     if (!is_armed)
         esi_end_with(self, es_from_atom(es_am_system_limit));
@@ -114,6 +122,21 @@ bool esi_notifier_is_armed(struct esi_notifier *n)
     pthread_mutex_unlock(&n->watch.descriptor->lock);
     esi_leave_here();
     return is_armed;
+}
+
+void esi_notifier_report_hangup(struct esi_notifier *n, es_pid receiver, es_term message)
+{
+    struct esi_message *copy;
+    struct esi_process *self = esi_enter();
+    if (esi_message_copy(message, &copy) != ES_OK)
+        esi_end_with(self, es_from_atom(es_am_system_limit));
+    copy->to = receiver.id;
+    pthread_mutex_lock(&n->watch.descriptor->lock);
+    esi_assert(!n->hangup);
+    n->hangup = copy;
+    notifier_ready(n);
+    pthread_mutex_unlock(&n->watch.descriptor->lock);
+    esi_leave();
 }
 
 void esi_notifier_fire(struct esi_notifier *n)

@@ -25,6 +25,9 @@ void esi_notifier_watch(struct esi_notifier *n, enum esi_direction direction, bo
 void esi_notifier_arm(struct esi_notifier *n);
 bool esi_notifier_is_armed(struct esi_notifier *n);
 
+/* Sends `message` to `receiver` once, when the descriptor's peer seems to have closed, whatever the caller does then. */
+void esi_notifier_report_hangup(struct esi_notifier *n, es_pid receiver, es_term message);
+
 /* Has the effect of an event. */
 void esi_notifier_fire(struct esi_notifier *n);
 

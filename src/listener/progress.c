@@ -39,9 +39,19 @@ int64_t esi_progress_interval_ms(int64_t timeout_ms)
     return interval_ms < INTERVAL_MAX_MS ? interval_ms : INTERVAL_MAX_MS;
 }
 
+static void progress_set_abort(int fd, bool is_on)
+{
+    const struct linger option = {.l_onoff = is_on, .l_linger = 0};
+    (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_LINGER, &option,
+                            sizeof option); /* then the close is a plain one */
+}
+
 void esi_progress_abort(int fd)
 {
-    const struct linger at_once = {.l_onoff = 1, .l_linger = 0};
-    /* If this fails, the close is a plain one. */
-    (void)esi_os_setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    progress_set_abort(fd, true);
+}
+
+void esi_progress_revoke_abort(int fd)
+{
+    progress_set_abort(fd, false);
 }

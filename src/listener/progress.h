@@ -30,5 +30,6 @@ int64_t esi_progress_interval_ms(int64_t timeout_ms);
 
 /* Makes the close of `fd` a reset: the system frees the output, and the client sees that it is incomplete. */
 void esi_progress_abort(int fd);
+void esi_progress_revoke_abort(int fd);
 
 #endif

@@ -10,6 +10,7 @@
 #define LISTENER_PROTOCOL_H
 
 #include <engset/listener.h>
+#include "listener/location.h"
 #include "listener/split.h"
 
 /* What a packet means for the server. */
@@ -35,9 +36,15 @@ struct esi_protocol_calls {
     void (*terminate)(struct esi_protocol *protocol, es_term reason); /* after the server's callback */
 };
 
+/* Offsets in the output: what the socket has taken, and what the client has acknowledged. */
+struct esi_protocol_progress {
+    int64_t written, delivered;
+};
+
 struct esi_protocol_host {
     bool (*is_server)(const es_behaviour *behaviour); /* is it an ES_SERVER()? Any process */
     const es_behaviour *(*server)(void);              /* the one that the connection runs now */
+    es_pid (*listener)(void);
     /* When the caller, a callback `call`, `cast` or `info`, has returned, the process becomes protocol->server. The
      * terminate of the old server does not run. The new one stops with `shutdown` in place of a missing `drain`. */
     void (*become)(struct esi_protocol *protocol);
@@ -46,17 +53,32 @@ struct esi_protocol_host {
     bool (*is_held_back)(void);             /* input is not read now, or output waits */
     /* As es_connection_writev(), for output that is not the server's: no callback `sent` follows. */
     es_err (*write)(const es_bin *pieces, size_t count);
+    struct esi_protocol_progress (*progress)(void);
+    /* As esi_file_send(). It also returns 0 with TLS, and while other output waits. No callback `sent` follows. */
+    size_t (*send_file)(int file, int64_t offset, size_t size);
+    void (*hold_output)(size_t bytes); /* the server keeps so much for later, which counts for the budget */
     void (*set_send_timeout)(int64_t timeout_ms);
+    void (*set_chunked)(bool is_on); /* each write is a chunk of HTTP/1.1 */
+    void (*set_reset)(bool is_on);   /* any close resets the connection, even after a kill */
     /* The client may still be sending. After the server's end the connection is half-closed, and its input is
      * dropped until the client closes or .linger_ms is over. A close would reset it, and lose the last output. */
     void (*await_close)(void);
-    void (*reset)(void); /* after the server's end the connection is reset, and its output is dropped */
+    void (*stop_at_hangup)(bool is_on); /* the end of input stops a paused server, with {shutdown, closed} */
 
     /* Chooses the version for a request, and begins its work: split.h. NULL: that of `spec`. */
     const es_listener_spec *(*choose)(const es_listener_spec *spec, es_bin head,
                                       esi_split_key_finder *find_key);
     void (*report)(enum esi_split_event event);
-    bool (*is_constant)(const void *address); /* does it lie in a read-only segment? Any process */
+
+    /* The rest is for any process. */
+    bool (*is_constant)(const void *address);                        /* does it lie in a read-only segment? */
+    void (*locate)(es_pid pid, char out[static ESI_LOCATION_BYTES]); /* location.h */
+    int (*open_file)(const char *path, size_t directory_bytes);      /* as esi_file_open_within() */
+    int (*share_file)(int fd, es_pid pid);                           /* as esi_file_share() */
+    /* Runs the caller's es_defer() functions before its es_exit(), so that they can wait. Only a kill ends one.
+     * If that was in a receive, a call or a sleep, the others still run, but cannot wait. */
+    void (*run_defers)(void);
+    void (*raise_memory_limit)(int64_t bytes); /* the caller's; `bytes` may be negative */
 };
 
 #endif

@@ -2,6 +2,7 @@
 #include "listener/transfer.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include "platform/os.h"
@@ -82,6 +83,13 @@ static int64_t socket_read(void *context, void *buffer, size_t size)
     return count;
 }
 
+/* Urgent data set the flag too, and so does a late event of the descriptor's previous socket. */
+bool esi_connection_has_hung_up(const struct esi_connection *c)
+{
+    struct pollfd request = {.fd = c->descriptor->fd, .events = POLLRDHUP};
+    return c->descriptor->is_ended && (esi_platform_is_sim() || poll(&request, 1, 0) > 0);
+}
+
 bool esi_connection_may_read(const struct esi_connection *c)
 {
     return !esi_stream_is_drained(c->descriptor) ||
@@ -140,6 +148,15 @@ static void transfer_encrypt(struct esi_connection *c)
     esi_buffer_trim(&c->extra->plaintext);
 }
 
+static void transfer_apply_budget(struct esi_connection *c)
+{
+    const size_t bytes = c->is_blocked ? esi_connection_queued(c) + c->extra->held_bytes : 0;
+    if (c->failure.w || esi_budget_set(c->extra->budget, bytes))
+        return;
+    c->failure = max_queued_bytes;
+    c->extra->is_over_budget = true;
+}
+
 void esi_connection_send(struct esi_connection *c)
 {
     if (transfer_tls(c))
@@ -157,6 +174,8 @@ void esi_connection_send(struct esi_connection *c)
     esi_buffer_trim(&c->output);
     c->is_blocked = esi_buffer_size(&c->output) > 0;
     esi_notifier_watch(c->notifier, ESI_OUT, c->is_blocked);
+    if (c->extra && c->extra->budget)
+        transfer_apply_budget(c);
 }
 
 /* See linger.c. What a Unix socket has taken is with the client already. */
@@ -166,6 +185,7 @@ bool esi_connection_finish(struct esi_connection *c, bool is_complete)
     if (c->failure.w == max_queued_bytes.w || !esi_connection_has_socket(c))
         return true;
     if (c->failure.w == send_timeout.w || (c->extra && c->extra->needs_reset)) {
+        esi_connection_send(c);
         esi_progress_abort(c->descriptor->fd);
         return true;
     }
@@ -200,16 +220,55 @@ static es_err transfer_admit(struct esi_connection *c, size_t size)
                    esi_connection_queued(c), size);
 }
 
+static struct esi_buffer *transfer_queue(struct esi_connection *c)
+{
+    return transfer_tls(c) ? &c->extra->plaintext : &c->output;
+}
+
+static uint8_t *pieces_copy(uint8_t *to, const es_bin *pieces, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (pieces[i].size)
+            to = mempcpy(to, pieces[i].data, pieces[i].size);
+    return to;
+}
+
 /* The pieces count only when all are copied: a bad pointer leaves no part of them. */
+static inline es_err transfer_commit(struct esi_connection *c, struct esi_buffer *queue, const uint8_t *end)
+{
+    queue->end = (size_t)(end - queue->bytes);
+    c->has_written = true;
+    if (!c->is_blocked || !c->extra || !c->extra->budget)
+        return ES_OK;
+    transfer_apply_budget(c);
+    return c->failure.w ? es_fail(ES_EFULL, "connection_write: the output exceeds .max_total_queued_bytes")
+                        : ES_OK;
+}
+
+/* An empty chunk would end the body. */
+static es_err transfer_write_chunk(struct esi_connection *c, const es_bin *pieces, size_t count, size_t size)
+{
+    enum { FRAMING_BYTES_MAX = 2 * sizeof size + sizeof "\r\n\r\n" };
+    const es_err error = transfer_admit(c, size);
+    if (error != ES_OK || size == 0)
+        return error;
+    struct esi_buffer *queue = transfer_queue(c);
+    uint8_t *to = esi_buffer_reserve(queue, size + FRAMING_BYTES_MAX);
+    to += snprintf((char *)to, FRAMING_BYTES_MAX, "%zx\r\n", size);
+    to = pieces_copy(to, pieces, count);
+    return transfer_commit(c, queue, mempcpy(to, "\r\n", strlen("\r\n")));
+}
+
 es_err es_connection_writev(const es_bin *pieces, size_t count)
 {
     struct esi_connection *c = esi_connection_self();
-    struct esi_buffer *queue = transfer_tls(c) ? &c->extra->plaintext : &c->output;
     size_t whole = c->header_bytes;
     for (size_t i = 0; i < count; i++)
         if (__builtin_add_overflow(whole, pieces[i].size, &whole))
             whole = SIZE_MAX;
     const size_t size = whole - c->header_bytes;
+    if (c->header_bytes == ESI_HEADER_OF_CHUNK)
+        return transfer_write_chunk(c, pieces, count, size);
     const es_err error = transfer_admit(c, whole);
     if (error != ES_OK || whole == 0)
         return error;
@@ -219,16 +278,11 @@ es_err es_connection_writev(const es_bin *pieces, size_t count)
         return es_fail(ES_ERANGE, "connection_write: %zu bytes do not fit behind a length of %d", size,
                        c->header_bytes);
     }
+    struct esi_buffer *queue = transfer_queue(c);
     uint8_t *to = esi_buffer_reserve(queue, whole);
     for (size_t i = c->header_bytes; i > 0; i--)
         *to++ = (uint8_t)(size >> 8 * (i - 1));
-    for (size_t i = 0; i < count; i++)
-        if (pieces[i].size)
-            to = mempcpy(to, pieces[i].data, pieces[i].size);
-    queue->end += whole;
-    esi_assert(to == queue->bytes + queue->end);
-    c->has_written = true;
-    return ES_OK;
+    return transfer_commit(c, queue, pieces_copy(to, pieces, count));
 }
 
 /* A literal may have its bytes in several places. Its copy has them in one. */

@@ -4,6 +4,7 @@
 #define LISTENER_TRANSFER_H
 
 #include <engset/listener.h>
+#include "listener/budget.h"
 #include "listener/buffer.h"
 #include "listener/notifier.h"
 #include "listener/progress.h"
@@ -16,15 +17,16 @@ struct esi_connection_options {
     const es_behaviour *server;
     const struct esi_tls_transport *transport; /* NULL: not encrypted */
     int64_t tls_context, handshake_ms, send_timeout_ms;
-    size_t max_packet_bytes, max_queued_bytes;
+    size_t max_packet_bytes, max_queued_bytes, max_total_queued_bytes;
+    uint64_t listener;
     struct esi_split_client split;
     int fd;
     bool has_proxy;
     bool has_socket; /* the process owns `fd` from its start */
 };
 
-/* The fields that a connection needs only with TLS, a PROXY header, a protocol or a canary, or once output has had to
- * wait. */
+/* The fields that a connection needs only with TLS, a PROXY header, a protocol, a canary or a budget, or once output
+ * has had to wait. */
 struct esi_connection_extra {
     const struct esi_tls_transport *transport;
     es_tls *tls;                    /* NULL: not encrypted */
@@ -35,8 +37,15 @@ struct esi_connection_extra {
     int64_t idle_delivered; /* esi_progress_delivered() when the idle time last ran out; INT64_MIN: never */
     struct esi_protocol *protocol; /* NULL: none */
     struct esi_split_client split;
-    bool awaits_close, needs_reset; /* see protocol.h */
+    struct esi_budget *budget; /* NULL: none */
+    size_t held_bytes; /* output that the server has not written yet, but that counts for the budget */
+    _Atomic uint32_t callback_count; /* with a protocol: hangup.h */
+    bool is_over_budget;
+    bool awaits_close, needs_reset, stops_at_hangup; /* see protocol.h */
 };
+
+/* As `header_bytes`: each write is a chunk of HTTP/1.1. */
+enum { ESI_HEADER_OF_CHUNK = UINT8_MAX };
 
 struct esi_connection {
     int64_t send_timeout_ms;
@@ -76,6 +85,9 @@ static inline size_t esi_connection_queued(const struct esi_connection *c)
 
 /* False: the server has closed the descriptor, or given it away. */
 bool esi_connection_has_socket(const struct esi_connection *c);
+
+/* Has the client closed or reset the connection? Its input may still be unread. Any thread, while `c` is valid. */
+bool esi_connection_has_hung_up(const struct esi_connection *c);
 
 /* False: a read would find nothing, and an event announces the next input. */
 bool esi_connection_may_read(const struct esi_connection *c);

@@ -3,6 +3,8 @@
 #include "base/utf8.h"
 #include "http/condition.h"
 #include "http/frame.h"
+#include "http/multipart.h"
+#include "http/proxy.h"
 #include "http/reader.h"
 #include "http/route.h"
 #include "http/text.h"
@@ -136,6 +138,47 @@ static void try_request(es_bin input)
     free(parts.content);
 }
 
+/* ---- a form: the same holds. The first line has the parameters of its type ---- */
+
+static uint64_t hash_add(uint64_t hash, es_bin bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++)
+        hash = hash * 31 + bytes.data[i] + 1;
+    return hash;
+}
+
+static uint64_t form_read(es_bin input, size_t step)
+{
+    static struct esi_multipart parser;
+    uint64_t hash = 0;
+    esi_http_multipart_init(&parser, esi_http_split(&input, '\n'));
+    for (es_bin piece = es_bytes(input.data, 0), data;;) {
+        const enum esi_multipart_event event = esi_http_multipart_next(&parser, &piece, &data);
+        const size_t left = (size_t)(input.data + input.size - piece.data);
+        if (event == ESI_MULTIPART_DATA) {
+            require(data.size > 0);
+            require(!memmem(data.data, data.size, parser.delimiter, parser.delimiter_bytes));
+            hash = hash_add(hash, data);
+        } else if (event == ESI_MULTIPART_PART) {
+            require(!memchr(parser.filename.data, '/', parser.filename.size));
+            require(!memchr(parser.name.data, 0, parser.name.size));
+            hash = hash_add(hash_add(hash_add(~hash, parser.name), parser.filename), parser.type);
+        } else if (event == ESI_MULTIPART_MORE && left > 0) {
+            require(piece.size == 0);
+            piece.size = left < step ? left : step;
+        } else {
+            return hash + event;
+        }
+    }
+}
+
+static void try_form(es_bin input)
+{
+    const uint64_t whole = form_read(input, input.size);
+    require(whole == form_read(input, 1));
+    require(whole == form_read(input, 7));
+}
+
 /* ---- the others ---- */
 
 static void try_text(es_bin input)
@@ -160,7 +203,7 @@ static void try_text(es_bin input)
         require_within(value, input);
     if (esi_http_date_parse(input, &time_s)) {
         esi_http_date_print(time_s, body);
-        require(esi_http_is(input, body));
+        require(input.size != strlen(body) || esi_http_is(input, body));
     }
     free(text);
 }
@@ -171,7 +214,20 @@ static void try_route(es_bin path)
     es_bin value = path;
     if (!esi_http_route_error(pattern) && esi_http_route_matches(pattern, path, "a", &value))
         require_within(value, path);
+    require(esi_http_route_error(pattern) || esi_http_route_covers(pattern, pattern));
     free(pattern);
+}
+
+/* The first line has the trusted proxies. */
+static void try_proxy(es_bin lines)
+{
+    char *proxies = text_new(esi_http_split(&lines, '\n'));
+    es_address peer = {.storage.ss_family = AF_UNIX};
+    bool is_encrypted = false;
+    if (esi_http_proxies_are_valid(proxies))
+        esi_http_proxy_resolve(proxies, lines, &peer, &is_encrypted);
+    require(strcasestr(proxies, "unix") || (peer.length == 0 && !is_encrypted));
+    free(proxies);
 }
 
 static void try_conditions(es_bin input)
@@ -226,9 +282,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (size == 0)
         return 0;
     const es_bin input = es_bytes(data + 1, size - 1);
-    const size_t choice = data[0] % 6;
+    const size_t choice = data[0] % 8;
     if (choice < 4)
         parsers[choice](input);
+    else if (choice >= 6)
+        (choice == 6 ? try_form : try_proxy)(input);
     else
         try_frame(input, choice == 5);
     return 0;

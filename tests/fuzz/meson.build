@@ -120,7 +120,7 @@ endif
 if has_http
   fuzz_of += {'http': {
     'sources': files('../../src/http/condition.c', '../../src/http/frame.c', '../../src/http/reader.c', '../../src/http/route.c',
-      '../../src/http/text.c', '../../src/base/utf8.c'),
+      '../../src/http/multipart.c', '../../src/http/proxy.c', '../../src/http/text.c', '../../src/base/utf8.c'),
     'include': [public_include, source_include],
     'dependencies': llhttp,
     'seconds': 5,

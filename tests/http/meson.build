@@ -1,5 +1,5 @@
 # libengset-http, as the versions of an application under `engset run`. tests/fuzz has its parsers.
-module_tests = ['long_lived', 'order']
+module_tests = ['ending', 'long_lived', 'order']
 site_modules = []
 foreach version : ['1', '2', '3', '4']
   site_modules += shared_module('site_' + version, 'site.c',
@@ -19,3 +19,12 @@ test('http/clients', find_program('test_clients.py'),
   args: [meson.project_build_root(), shared_module('http_clients', 'clients.c', c_args: [test_args, outline_args],
     dependencies: [engset_module_dep, engset_http_dep], override_options: unoptimized)],
   depends: [engset_command, engset_node], suite: 'http', env: test_env, timeout: 3 * test_timeout)
+handlers_args = [meson.project_build_root(), shared_module('http_handlers', 'handlers.c', c_args: [test_args, outline_args],
+  dependencies: [engset_module_dep, engset_http_dep], override_options: unoptimized)]
+test('http/handlers', find_program('test_handlers.py'), args: handlers_args,
+  depends: [engset_command, engset_node], suite: 'http', env: test_env, timeout: 3 * test_timeout)
+# It measures memory, which a sanitizer would keep.
+if get_option('b_sanitize') == 'none'
+  test('http/browser', find_program('test_handlers.py'), args: handlers_args, depends: [engset_command, engset_node], suite: ['http', 'all'],
+    env: {'ES_BROWSER': '1', 'ES_ROUNDS_DIVISOR': get_option('rounds').to_string()}, timeout: 3 * test_timeout)
+endif

@@ -1,23 +1,6 @@
 /* order.c - the time limits of a connection, and events in an order that only a virtual clock can choose. The limits
  * are the defaults: 5 s for a route, 30 s for a client, and 30 s between two pings. */
-#include <engset/http.h>
-#include "../listener/checked_story.h"
-#include "http/text.h"
-
-ES_ATOMS(test, began);
-
-enum { SECOND = 1000 };
-
-#define GET(path) "GET " path " HTTP/1.1\r\nHost: a\r\n\r\n"
-#define WEBSOCKET(how)                                                                         \
-    "GET /socket/" how " HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" \
-    "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
-#define CHUNKED(path) "POST " path " HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
-
-/* As hear() shows them. */
-#define PING       "\x89."
-#define GOING_AWAY "\x88\x02\x03\xe9"
-#define END        "<end>"
+#include "simulated_client.h"
 
 /* ---- the site ---- */
 
@@ -102,53 +85,6 @@ ES_HTTP(web, .listener = {.address = "127.0.0.1:0"},
 
 /* ---- the client ---- */
 
-static es_pid listener;
-
-static void site_start(void)
-{
-    es_must(es_register(test, es_self()));
-    listener = es_start(&web, 0);
-}
-
-static void say(int fd, const char *text)
-{
-    EXPECT_INT(es_write(fd, text, strlen(text), ES_INFINITY), (int64_t)strlen(text));
-}
-
-static int ask(const char *request)
-{
-    es_address address = {.length = 0};
-    EXPECT_INT(es_listener_address(listener, &address), ES_OK);
-    const int fd = es_connect(&address, ES_INFINITY);
-    say(fd, request);
-    return fd;
-}
-
-/* Returns all that comes within `time_ms`, with a dot for a zero byte, and END for the end. */
-static const char *hear(int fd, int64_t time_ms)
-{
-    static char text[1000];
-    const int64_t deadline_ns = es_deadline_in_ms(time_ms);
-    size_t size = 0;
-    int64_t count;
-    while ((count = es_read(fd, text + size, sizeof text - sizeof END - size, deadline_ns)) > 0)
-        size += (size_t)count;
-    for (char *zero; (zero = memchr(text, 0, size));)
-        *zero = '.';
-    stpcpy(text + size, count == ES_ETIMEOUT ? "" : END);
-    return text;
-}
-
-/* Returns the status of the only answer that comes. 0: there is none, or more than one. */
-static int64_t hear_status(int fd, int64_t time_ms)
-{
-    const char *text = hear(fd, time_ms);
-    if (strncmp(text, "HTTP/1.1 ", strlen("HTTP/1.1 ")) != 0 || strstr(text + 1, "HTTP/1.1 "))
-        return 0;
-    es_bin status = esi_http_text(text + strlen("HTTP/1.1 "));
-    return esi_http_take_number(&status);
-}
-
 struct processes {
     es_pid route, connection;
 };
@@ -165,7 +101,7 @@ static struct processes processes_await(void)
 SIMULATED_STORY(the_date_is_that_of_the_world, "")
 {
     char date[ESI_HTTP_DATE_BYTES];
-    site_start();
+    site_start(&web);
     esi_http_date_print(es_wall_ms() / SECOND, date);
     date[strlen("Sun, 06 Nov 1994 08:49")] = '\0';
     EXPECT(strstr(hear(ask(GET("/none")), SECOND), date) != NULL);
@@ -173,7 +109,7 @@ SIMULATED_STORY(the_date_is_that_of_the_world, "")
 
 SIMULATED_STORY(the_time_for_a_head_begins_with_its_first_byte, "")
 {
-    site_start();
+    site_start(&web);
     const int fd = ask("");
     EXPECT_TEXT(hear(fd, 20 * SECOND), "");
     say(fd, "GET / HT");
@@ -183,7 +119,7 @@ SIMULATED_STORY(the_time_for_a_head_begins_with_its_first_byte, "")
 
 SIMULATED_STORY(a_whole_body_has_one_time_limit_and_a_stream_has_one_for_each_read, "")
 {
-    site_start();
+    site_start(&web);
     const int whole = ask(CHUNKED("/body")), stream = ask(CHUNKED("/read"));
     es_sleep(20 * SECOND);
     say(whole, "1\r\na\r\n");
@@ -197,7 +133,7 @@ SIMULATED_STORY(a_whole_body_has_one_time_limit_and_a_stream_has_one_for_each_re
 SIMULATED_STORY(what_a_route_sends_after_its_timeout_is_dropped, "")
 {
     static const char *const requests[] = {GET("/late"), GET("/whole"), WEBSOCKET("late")};
-    site_start();
+    site_start(&web);
     for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
         const int fd = ask(requests[i]);
         const struct processes late = processes_await();
@@ -231,7 +167,7 @@ static void end_two_routes(void)
 
 SIMULATED_STORY(the_answer_of_one_route_is_never_that_of_another, "")
 {
-    site_start();
+    site_start(&web);
     int first = ask(GET("/whole"));
     es_sleep(SECOND);
     int second = ask(GET("/whole"));
@@ -257,7 +193,7 @@ static void stops_listener(void)
 
 SIMULATED_STORY(no_stream_begins_after_the_listener_has_begun_to_stop, "")
 {
-    site_start();
+    site_start(&web);
     const int fd = ask(WEBSOCKET("late"));
     const es_pid route = processes_await().route, stopper = es_spawn(stops_listener);
     es_sleep(SECOND);
@@ -268,7 +204,7 @@ SIMULATED_STORY(no_stream_begins_after_the_listener_has_begun_to_stop, "")
 
 SIMULATED_STORY(a_websocket_stays_open_as_long_as_it_answers_pings, "")
 {
-    site_start();
+    site_start(&web);
     const int fd = ask(WEBSOCKET("plain"));
     EXPECT_INT(hear_status(fd, SECOND), 101);
     for (int i = 0; i < 3; i++) {
@@ -280,7 +216,7 @@ SIMULATED_STORY(a_websocket_stays_open_as_long_as_it_answers_pings, "")
 
 SIMULATED_STORY(a_client_that_is_held_back_need_not_answer_pings, "")
 {
-    site_start();
+    site_start(&web);
     const int fd = ask(WEBSOCKET("paused"));
     EXPECT_INT(hear_status(fd, SECOND), 101);
     EXPECT_TEXT(hear(fd, 100 * SECOND), "");
@@ -288,7 +224,7 @@ SIMULATED_STORY(a_client_that_is_held_back_need_not_answer_pings, "")
 
 SIMULATED_STORY(pings_do_not_put_off_the_timeout_of_a_server_that_has_sent, "")
 {
-    site_start();
+    site_start(&web);
     int fd = ask(WEBSOCKET("idle"));
     EXPECT_INT(hear_status(fd, SECOND), 101);
     EXPECT_TEXT(hear(fd, 30 * SECOND), PING);
@@ -297,12 +233,12 @@ SIMULATED_STORY(pings_do_not_put_off_the_timeout_of_a_server_that_has_sent, "")
 
     fd = ask(GET("/events"));
     EXPECT_INT(hear_status(fd, SECOND), 200);
-    EXPECT_TEXT(hear(fd, 45 * SECOND), ":\n\n" END);
+    EXPECT_TEXT(hear(fd, 45 * SECOND), "3\r\n:\n\n\r\n0\r\n\r\n" END);
 }
 
 SIMULATED_STORY(the_server_of_a_stream_traps_no_exits, "")
 {
-    site_start();
+    site_start(&web);
     const int fd = ask(WEBSOCKET("plain"));
     EXPECT_INT(hear_status(fd, SECOND), 101);
     es_send_exit(processes_await().connection, es_am_shutdown);

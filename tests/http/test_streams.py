@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """test_streams.py BUILD MODULE... - WebSocket and server-sent events, also with TLS."""
 import asyncio
+import contextlib
+import http.client
 import importlib.util
 import os
 import shutil
 import socket
 import ssl
+import time
 import unittest
 
 from site_case import BINARY, BUILD, CLOSE, CONTINUATION, END, HANDSHAKE, PING, PONG, TEXT, Client, SiteCase, frame, statuses
@@ -59,6 +62,7 @@ class WebSockets(SiteCase):
             HANDSHAKE + 'Transfer-Encoding: chunked\r\n': 400,
         }.items():
             self.assertEqual(statuses(self.connect().send(f'GET /socket HTTP/1.1\r\n{lines}\r\n').until_empty_line()), [status], lines)
+        self.assertEqual(self.ask('/socket').getheader('Connection'), 'Upgrade')
         self.assertEqual(self.ask('/events', headers={'Origin': 'http://b'}).status, 403)
 
     def test_a_client_that_answers_no_ping_is_closed_and_pings_cancel_no_timeout(self):
@@ -70,6 +74,22 @@ class WebSockets(SiteCase):
         while (answer := client.send(frame(PING)).frame())[0] == PONG:
             pass
         self.assertEqual(answer, (CLOSE, b'\x0f\xa2idle'))
+
+    def read_slowly(self):
+        """Reads for about ten pings, which wait behind the data. False: the socket was closed, as after a stall of the machine."""
+        with socket.socket() as connection:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
+            connection.connect(('127.0.0.1', self.other))
+            with contextlib.closing(self.websocket(client=Client(connection))) as client, contextlib.suppress(ConnectionError):
+                client.send(frame(BINARY, bytes(2000)) * 200)
+                while (opcode := client.frame()[0]) == BINARY:
+                    time.sleep(0.005)
+                return opcode == PING and client.send(frame(TEXT, b'a')).frame() == (TEXT, b'a')
+        return False
+
+    def test_a_ping_spares_a_client_that_still_reads_earlier_output(self):
+        self.start()
+        self.soon(self.read_slowly)
 
     def test_a_slow_reader_is_closed_and_delays_no_other(self):
         self.start()
@@ -100,16 +120,28 @@ class WebSockets(SiteCase):
 class Events(SiteCase):
     def test_no_text_splits_an_event_and_a_lost_client_is_noticed(self):
         self.start()
-        client = self.connect().send('GET /events HTTP/1.1\r\nHost: a\r\n\r\n')
+        client = self.connect().send('GET /events HTTP/1.0\r\n\r\n')
         self.assertIn(b'Content-Type: text/event-stream\r\n', client.until_empty_line())
         self.ask('/push', b' a\n\nevent: forged\r\nb\rc\n')
         self.assertEqual(client.until_empty_line(), b'event: push\nid: 7\ndata:  a\ndata: \ndata: event: forged\ndata: b\ndata: c\ndata: \n')
         client.close()
         self.await_members(0)
-        client = self.connect(self.other).send('GET /events HTTP/1.1\r\nHost: a\r\n\r\n')
+        client = self.connect(self.other).send('GET /events HTTP/1.0\r\n\r\n')
         client.until_empty_line()
         self.assertEqual([client.until_empty_line() for _ in range(3)], [b':\n'] * 3)
         self.assertEqual(self.ask('/events', method='HEAD').status, 200)
+
+    def test_a_kill_of_the_node_leaves_events_incomplete_in_both_versions_of_http(self):
+        self.start()
+        old, connection = self.connect().send('GET /events HTTP/1.0\r\n\r\n'), self.keep_alive()
+        connection.request('GET', '/events')
+        response = connection.getresponse()
+        self.await_members(2)
+        self.ask('/push', b'a')
+        self.assertEqual([response.readline() for _ in range(4)], [b'event: push\n', b'id: 7\n', b'data: a\n', b'\n'])
+        self.node.kill()
+        self.assertRaises(http.client.IncompleteRead, response.read)
+        self.assertRaises(ConnectionResetError, old.rest)
 
 
 @unittest.skipUnless((BUILD / 'src/tls/libengset-tls.so').exists() and shutil.which('openssl'), 'OpenSSL is missing')

@@ -20,7 +20,8 @@ static void route_any(es_http *request)
     action(request);
     es_http_reply(request, 200, NULL, "");
 }
-ES_HTTP(door, .listener = {.address = "127.0.0.1:0"}, ES_ROUTES({"/{name}", route_any}));
+ES_HTTP(door, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = 1 << 20},
+        ES_ROUTES({"/{name}", route_any}));
 
 #define HEAD "GET /a?b=c HTTP/1.1\r\nHost: a\r\nCookie: d=e\r\nConnection: close, upgrade\r\n"
 static const char with_body[] = HEAD "Content-Type: application/x-www-form-urlencoded\r\n"
@@ -102,6 +103,12 @@ SWEEP_ROUTE(es_http_query, 0, EXPECT_TEXT(es_http_query(request, "b"), "c"))
 SWEEP_ROUTE(es_http_header, 0, EXPECT_TEXT(es_http_header(request, "host"), "a"))
 SWEEP_ROUTE(es_http_cookie, 0, EXPECT_TEXT(es_http_cookie(request, "d"), "e"))
 SWEEP_ROUTE(es_http_form, 0, EXPECT_TEXT(es_http_form(request, "f"), "g"))
+SWEEP_ROUTE(es_http_form_values, 0, EXPECT_TEXT(es_http_form_values(request, "f")[0], "g"))
+SWEEP_ROUTE(es_http_query_values, 0, EXPECT_TEXT(es_http_query_values(request, "b")[0], "c"))
+SWEEP_ROUTE(es_http_next_upload, 0, EXPECT(!es_http_next_upload(request)))
+SWEEP_ROUTE(es_http_scheme, 0, EXPECT_TEXT(es_http_scheme(request), "http"))
+SWEEP_ROUTE(esi_http_configure, 0,
+            es_http_configure(request, .stops_with_client = true, .buffers_writes = true))
 SWEEP_ROUTE(es_http_peer, 0, EXPECT(es_http_peer(request).length > 0))
 SWEEP_ROUTE(es_http_deadline_ns, 0, EXPECT(es_http_deadline_ns(request) > es_now_ns()))
 SWEEP_ROUTE(es_http_body, 0, EXPECT(es_http_body(request).size == 3))

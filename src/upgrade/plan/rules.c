@@ -109,6 +109,7 @@ const struct esi_spec_field esi_listener_fields[] = {
     FIELD(es_listener_spec, counts_all_memory,           NUMBER,    FOR_NEW),
     FIELD(es_listener_spec, proxy_protocol,              NUMBER,    FOR_NEW),
     FIELD(es_listener_spec, owns_allocations,            NUMBER,    FOR_NEW),
+    FIELD(es_listener_spec, max_total_queued_bytes,      NUMBER,    FOR_NEW),
     {0},
 };
 
@@ -130,6 +131,8 @@ const struct esi_spec_field esi_http_fields[] = {
     FIELD(es_http_spec, has_json_errors,             NUMBER,    LIVE),
     FIELD(es_http_spec, has_access_log,              NUMBER,    LIVE),
     FIELD(es_http_spec, owns_allocations,            NUMBER,    LIVE),
+    FIELD(es_http_spec, keep_alive_ms,               NUMBER,    FOR_NEW),
+    FIELD(es_http_spec, trusted_proxies,             STRING,    LIVE),
     {0},
 };
 

@@ -1,0 +1,58 @@
+/* exchange.c - the handler's side of the messages in exchange.h. */
+#include "http/request.h"
+#include "listener/protocol.h"
+
+ES_ATOMS(http_configure);
+
+void esi_http_exit(es_term reason)
+{
+    esi_protocol_host()->run_defers();
+    es_exit(reason);
+}
+
+void esi_http_respond(es_http *r, es_term command)
+{
+    r->has_begun = true;
+    if (es_send(r->start.connection, ES_TUPLE(http_tag, r->start.serial, command)) == ES_ENOMEM)
+        es_exit(es_am_system_limit);
+    esi_http_exit(es_lend(ES_TUPLE(es_am_shutdown, responded)));
+}
+
+int64_t esi_http_command(es_http *r, es_term command)
+{
+    es_term reply = es_none();
+    es_bin bytes;
+    int64_t sent_bytes;
+    const es_err error =
+        es_try_call(r->start.connection, ES_TUPLE(http_tag, r->start.serial, command), ES_INFINITY, &reply);
+    if (error == ES_ENOMEM)
+        es_exit(es_am_system_limit);
+    if (error != ES_OK ||
+        !es_match(reply, ES_TUPLE(&r->start.deadline_ns, &bytes, &r->start.unread_bytes, &sent_bytes)))
+        esi_http_exit(es_from_atom(es_am_shutdown));
+    if (bytes.size == 0) {
+        es_drop(reply);
+        return sent_bytes;
+    }
+    assert(r->unread.size == 0);
+    es_drop(r->reply);
+    r->reply = reply;
+    r->unread = bytes;
+    return sent_bytes;
+}
+
+void esi_http_configure(es_http *r, const es_http_options *options)
+{
+    if (options->request_ms < ES_INFINITY || (options->stops_with_client && options->watches_client))
+        es_exit(ES_TUPLE(es_am_badarg, http_configure));
+    if (options->body_bytes_max)
+        r->start.limits.body_bytes_max = options->body_bytes_max;
+    if (options->buffers_writes && !r->buffer)
+        r->buffer = es_alloc(ESI_HTTP_PIECE_BYTES);
+    if (options->stops_with_client)
+        r->hangup = ESI_HANGUP_STOPS;
+    if (options->watches_client)
+        r->hangup = ESI_HANGUP_NOTIFIES;
+    if (options->request_ms || options->stops_with_client || options->watches_client)
+        esi_http_command(r, es_lend(ES_TUPLE(configure, options->request_ms, (int)r->hangup)));
+}

@@ -1,0 +1,74 @@
+/* failure.c - the log entries and the findings of `doctor` about handlers. */
+#include "http/failure.h"
+
+#include "http/route.h"
+#include "listener/protocol.h"
+
+ES_ATOMS(linked_request_ended);
+
+enum { NOTICE_MS = 60000, REASON_BYTES = 500 };
+
+static void failure_log(const struct esi_http_record *record, es_log_level level, bool is_cleanup,
+                        const char *reason, const char *location)
+{
+    es_log_with(level, ES_LOG_FIELDS({"method", record->method}, {"path", record->path}), "%s: %s%s",
+                is_cleanup ? "the cleanup of a request has not finished" : "a request has failed", reason,
+                location);
+}
+
+void esi_http_log_exit(const struct esi_http_record *record, bool has_responded, es_term reason)
+{
+    char text[REASON_BYTES];
+    if (es_match(reason, ES_TUPLE(es_am_shutdown, responded)))
+        reason = es_from_atom(linked_request_ended);
+    es_print(text, sizeof text, reason);
+    failure_log(record, has_responded ? ES_LOG_WARNING : ES_LOG_ERROR, has_responded, text, "");
+}
+
+void esi_http_log_timeout(const struct esi_http_record *record, bool has_responded, es_pid handler)
+{
+    char location[ESI_LOCATION_BYTES];
+    esi_protocol_host()->locate(handler, location);
+    failure_log(record, ES_LOG_WARNING, has_responded, "timeout", location);
+}
+
+/* It names the pattern, since a path may hold a secret. */
+void esi_http_notify_doctor(const es_http_spec *spec, const struct esi_http_record *record, bool is_timeout)
+{
+    const es_http_route *route =
+        esi_http_route_find(spec->routes, esi_http_text(record->method), esi_http_text(record->path));
+    const char *advice = is_timeout
+                             ? "The log says where it was. Fix what it waits for, or raise its .request_ms."
+                             : "The log has its exit reason.";
+    esi_doctor_notice(esi_protocol_host()->listener(), "route", route ? (int)(route - spec->routes) : -1,
+                      NOTICE_MS, advice, "A request for %s has %s in the last minute.",
+                      route ? route->pattern : "a path without a route", is_timeout ? "timed out" : "failed");
+}
+
+static void http_cleanup_timer(es_term args)
+{
+    struct esi_http_record record;
+    es_bin bytes;
+    es_pid handler;
+    int64_t limit_ms;
+    if (!es_match(args, ES_TUPLE(&bytes, &handler, &limit_ms)))
+        es_exit(es_am_badarg);
+    memcpy(&record, bytes.data, sizeof record);
+    const es_ref monitor = es_monitor(handler);
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+        es_after(limit_ms) {
+            esi_http_log_timeout(&record, true, handler);
+            es_send_exit(handler, es_am_kill);
+        }
+    }
+}
+
+void esi_http_limit_cleanup(const struct esi_http_record *record, es_pid handler, int64_t limit_ms)
+{
+    const es_pid timer =
+        es_spawn(http_cleanup_timer, ES_TUPLE(es_bytes(record, sizeof *record), handler, limit_ms));
+    if (es_pid_is_none(timer))
+        es_send_exit(handler, es_am_kill);
+}

@@ -1,0 +1,396 @@
+/* ending.c - how a request ends: its cleanup, its own limits, and a client that leaves or reads slowly. The clock is
+ * virtual. A handler has 5 s, and a client 30 s. */
+#include "simulated_client.h"
+
+ES_ATOMS(responded, http_closed, cleaned, released, nap, flood);
+
+enum { TOTAL_BYTES = 6 << 20, FLOOD_BYTES = 4 << 20 };
+
+/* ---- the site ---- */
+
+static bool is(es_http *request, const char *how)
+{
+    return strcmp(es_http_param(request, "how"), how) == 0;
+}
+
+static void announce(void)
+{
+    es_send(test, ES_TUPLE(began, es_self()));
+}
+
+static void cleanup_on_go(void *unused)
+{
+    (void)unused;
+    announce();
+    if (got_within(go, ES_INFINITY))
+        es_send(test, cleaned);
+}
+
+static void cleanup_last(void *unused)
+{
+    (void)unused;
+    es_send(test, released);
+}
+
+static void cleanup_any(es_http *request)
+{
+    es_defer(cleanup_last, NULL);
+    es_defer(cleanup_on_go, NULL);
+    es_http_body(request);
+    es_http_reply(request, 201, NULL, "secret");
+}
+
+static void cleanup_waits_forever(void *fd)
+{
+    char byte;
+    announce();
+    if (fd)
+        EXPECT(es_read(*(int *)fd, &byte, 1, ES_INFINITY) < 0);
+    es_sleep(ES_INFINITY);
+}
+
+static void stuck_get(es_http *request)
+{
+    int fd = ask("");
+    es_http_configure(request, .request_ms = INT64_MAX);
+    es_sleep(SECOND);
+    es_http_configure(request, .request_ms = 2 * SECOND);
+    es_defer(cleanup_waits_forever, is(request, "read") ? &fd : NULL);
+    es_http_reply(request, 201, NULL, "");
+}
+
+static void poll_get(es_http *request)
+{
+    es_http_configure(request, .request_ms = 100 * SECOND, .stops_with_client = is(request, "stop"),
+                      .watches_client = is(request, "watch"));
+    announce();
+    for (;;)
+        es_receive {
+            es_case(go)
+                es_http_reply(request, 201, NULL, "");
+            es_case(http_closed)
+                es_send(test, http_closed);
+        }
+}
+
+static void rows_get(es_http *request)
+{
+    es_http_configure(request, .buffers_writes = true);
+    es_http_begin(request, 200, NULL);
+    announce();
+    EXPECT(got(go));
+    es_http_write(request, "a");
+    es_http_write(request, "b");
+    EXPECT(got(go));
+    es_http_write(request, "");
+    es_http_write(request, "c");
+    EXPECT(got(go));
+}
+
+static void sized_get(es_http *request)
+{
+    es_http_add_header(request, "Content-Length", "4");
+    es_http_begin(request, 200, NULL);
+    es_http_write(request, "ab");
+    es_http_write(request, es_http_param(request, "how"));
+}
+
+static es_answer member_init(int *self, es_term args)
+{
+    (void)self, (void)args;
+    announce();
+    return es_ok();
+}
+
+static es_answer member_info(int *self, es_term message)
+{
+    static const char bytes[FLOOD_BYTES];
+    int64_t time_ms;
+    es_term reason;
+    if (es_match(message, ES_TUPLE(exit_, &reason)))
+        return es_stop(reason);
+    if (es_match(message, ES_TUPLE(nap, &time_ms)))
+        es_sleep(time_ms);
+    else if (es_is(message, flood))
+        es_websocket_binary(es_bytes(bytes, sizeof bytes));
+    else
+        *self = 1;
+    return es_ok();
+}
+
+static void member_terminate(int *self, es_term reason)
+{
+    (void)reason;
+    if (*self)
+        es_exit(es_am_error);
+}
+
+ES_SERVER(member, int, .init = member_init, .info = member_info, .terminate = member_terminate);
+
+static void socket_get(es_http *request)
+{
+    if (is(request, "events"))
+        es_http_events(request, &member, 0);
+    es_http_websocket(request, &member, 0);
+}
+
+static const es_http_route routes[] = {
+    {"/cleanup", cleanup_any},
+    {"/stuck/{how}", stuck_get},
+    {"/poll/{how}", poll_get},
+    {"/rows", rows_get},
+    {"/sized/{how}", sized_get},
+    {"/socket/{how}", socket_get},
+    {NULL, NULL},
+};
+ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = TOTAL_BYTES}, .routes = routes,
+        .keep_alive_ms = 75 * SECOND, .ping_ms = ES_INFINITY);
+ES_HTTP(brief, .listener = {.address = "127.0.0.1:0", .linger_ms = 5 * SECOND}, .routes = routes);
+
+static es_pid process_await(void)
+{
+    es_pid pid = ES_NO_PID;
+    EXPECT(got(ES_TUPLE(began, &pid)));
+    return pid;
+}
+
+static void expect_killed_between(es_pid pid, int64_t early_ms, int64_t late_ms)
+{
+    const es_ref monitor = es_monitor(pid);
+    es_sleep(early_ms);
+    EXPECT(es_is_alive(pid));
+    EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, pid, es_am_killed), late_ms - early_ms));
+}
+
+/* ---- cleanup ---- */
+
+SIMULATED_STORY(the_response_follows_the_cleanup_and_is_not_in_the_exit_reason, "")
+{
+    site_start(&web);
+    const int fd = ask(GET("/cleanup"));
+    const es_pid handler = process_await();
+    const es_ref monitor = es_monitor(handler);
+    es_send_exit(handler, es_am_shutdown);
+    EXPECT_TEXT(hear(fd, SECOND), "");
+    es_send(handler, go);
+    EXPECT_INT(hear_status(fd, SECOND), 201);
+    EXPECT(got(cleaned));
+    EXPECT(got_down(monitor, handler, ES_TUPLE(es_am_shutdown, responded)));
+}
+
+SIMULATED_STORY(a_cleanup_has_a_time_limit_with_and_without_a_client, "")
+{
+    site_start(&web);
+    const int fd = ask(GET("/cleanup"));
+    expect_killed_between(process_await(), 4 * SECOND, 6 * SECOND);
+    EXPECT_INT(hear_status(fd, SECOND), 201);
+    EXPECT(got(released));
+    say(fd, CHUNKED("/cleanup"));
+    es_close(fd);
+    expect_killed_between(process_await(), 4 * SECOND, 6 * SECOND);
+}
+
+SIMULATED_STORY(the_limit_of_a_cleanup_ends_any_wait, "")
+{
+    site_start(&web);
+    ask(GET("/stuck/sleep") GET("/stuck/read"));
+    for (int i = 0; i < 2; i++)
+        expect_killed_between(process_await(), SECOND, 3 * SECOND);
+}
+
+static void sleeps(void *unused)
+{
+    (void)unused;
+    es_sleep(SECOND);
+    es_send(test, cleaned);
+}
+
+static void exits_slowly(void)
+{
+    static int resource;
+    es_must(es_own(&resource, sleeps));
+    es_defer(sleeps, NULL);
+    es_exit(es_am_shutdown);
+}
+
+SIMULATED_STORY(a_process_that_sleeps_after_its_exit_does_not_run, "")
+{
+    es_must(es_register(test, es_self()));
+    const es_pid pid = es_spawn(exits_slowly);
+    for (int i = 0; i < 2; i++) {
+        es_sleep(SECOND / 4);
+        es_send(pid, go);
+        es_sleep(SECOND / 4);
+        EXPECT_INT(esi_process_slot(pid.id)->state, ES_STATE_WAITING);
+        EXPECT(got(cleaned));
+    }
+    wait_for_end(pid);
+}
+
+/* ---- clients that leave ---- */
+
+SIMULATED_STORY(a_handler_has_its_own_time_and_by_default_serves_a_half_closed_client, "")
+{
+    site_start(&web);
+    const int fd = ask(GET("/poll/stop") GET("/poll/plain") GET("/cleanup"));
+    es_send(process_await(), go);
+    EXPECT_INT(hear_status(fd, SECOND), 201);
+    es_must(es_shutdown(fd, SHUT_WR));
+    EXPECT_TEXT(hear(fd, 90 * SECOND), "");
+    es_send(process_await(), go);
+    EXPECT_INT(hear_status(fd, SECOND), 201);
+    expect_killed_between(process_await(), 3 * SECOND, 5 * SECOND);
+}
+
+SIMULATED_STORY(a_handler_can_stop_with_its_client_or_learn_that_it_has_gone, "")
+{
+    site_start(&web);
+    int fd = ask(GET("/poll/stop") "GET");
+    const es_pid handler = process_await();
+    const es_ref monitor = es_monitor(handler);
+    es_must(es_shutdown(fd, SHUT_WR));
+    EXPECT(got_down(monitor, handler, es_am_shutdown));
+
+    fd = ask(GET("/poll/watch"));
+    es_close(fd);
+    EXPECT(got(http_closed));
+    expect_killed_between(process_await(), 99 * SECOND, 101 * SECOND);
+}
+
+SIMULATED_STORY(an_idle_connection_has_its_own_timeout, "")
+{
+    site_start(&web);
+    const int fd = ask(GET("/none"));
+    EXPECT_INT(hear_status(fd, SECOND), 404);
+    EXPECT_TEXT(hear(fd, 73 * SECOND), "");
+    EXPECT_TEXT(hear(fd, 2 * SECOND), END);
+}
+
+/* ---- streamed responses ---- */
+
+SIMULATED_STORY(buffered_writes_are_sent_by_an_empty_write_and_at_the_end, "")
+{
+    static const char *const outputs[] = {"", "2\r\nab\r\n", "1\r\nc\r\n0\r\n\r\n"};
+    site_start(&web);
+    const int fd = ask(GET("/rows"));
+    const es_pid handler = process_await();
+    EXPECT_INT(hear_status(fd, SECOND), 200);
+    for (size_t i = 0; i < sizeof outputs / sizeof *outputs; i++) {
+        es_send(handler, go);
+        EXPECT_TEXT(hear(fd, SECOND), outputs[i]);
+    }
+}
+
+static const char *hear_from_length(const char *request)
+{
+    return strstr(hear(ask(request), SECOND), "Length") ?: "";
+}
+
+SIMULATED_STORY(a_body_that_differs_from_its_length_is_incomplete, "")
+{
+    site_start(&web);
+    EXPECT_TEXT(hear_from_length(GET("/sized/cd")), "Length: 4\r\n\r\nabcd");
+    EXPECT_TEXT(hear_from_length(GET("/sized/c")), "Length: 4\r\n\r\nabc" END);
+    EXPECT_TEXT(hear_from_length(GET("/sized/cde")), "Length: 4\r\n\r\nab" END);
+}
+
+/* ---- WebSocket and events ---- */
+
+struct stream {
+    int fd;
+    es_pid server;
+};
+
+static struct stream stream_open(const char *request)
+{
+    const int fd = ask(request);
+    EXPECT(hear_status(fd, SECOND) != 0);
+    return (struct stream){fd, process_await()};
+}
+
+static void listener_stop(void)
+{
+    EXPECT_INT(es_stop_process(listener, es_am_shutdown, 4 * SECOND), ES_OK);
+}
+
+SIMULATED_STORY(only_events_that_their_server_has_ended_are_complete, "")
+{
+    site_start(&web);
+    struct stream events = stream_open(GET("/socket/events"));
+    tell_to_exit(events.server, es_am_normal);
+    EXPECT_TEXT(hear(events.fd, SECOND), "0\r\n\r\n" END);
+    events = stream_open(GET("/socket/events"));
+    tell_to_exit(events.server, es_am_error);
+    EXPECT_TEXT(hear(events.fd, SECOND), END);
+    events = stream_open(GET("/socket/events"));
+    listener_stop();
+    EXPECT_TEXT(hear(events.fd, SECOND), END);
+}
+
+SIMULATED_STORY(a_crash_in_terminate_sends_a_close_code, "")
+{
+    site_start(&web);
+    const struct stream socket = stream_open(WEBSOCKET("plain"));
+    es_send(socket.server, go);
+    tell_to_exit(socket.server, es_am_normal);
+    EXPECT_TEXT(hear(socket.fd, SECOND), "\x88\x02\x03\xf3" END);
+}
+
+SIMULATED_STORY(only_a_callback_that_hangs_without_a_client_is_killed, "")
+{
+    site_start(&web);
+    struct stream socket = stream_open(WEBSOCKET("plain"));
+    es_send(socket.server, ES_TUPLE(nap, ES_INFINITY));
+    es_sleep(100 * SECOND);
+    es_close(socket.fd);
+    expect_killed_between(socket.server, 30 * SECOND, 32 * SECOND);
+
+    socket = stream_open(WEBSOCKET("plain"));
+    const es_ref monitor = es_monitor(socket.server);
+    for (int i = 0; i < 5; i++)
+        es_send(socket.server, ES_TUPLE(nap, 29 * SECOND));
+    es_close(socket.fd);
+    es_sleep(150 * SECOND);
+    EXPECT(got_down(monitor, socket.server, es_am_normal));
+}
+
+static struct stream flood_open(void)
+{
+    const struct stream socket = stream_open(WEBSOCKET("plain"));
+    es_send(socket.server, flood);
+    es_sleep(SECOND);
+    return socket;
+}
+
+SIMULATED_STORY(the_output_of_all_connections_has_one_limit_which_a_kill_frees, "")
+{
+    site_start(&web);
+    const es_pid first = flood_open().server;
+    EXPECT(!es_is_alive(flood_open().server));
+    EXPECT(es_is_alive(first));
+    es_send_exit(first, es_am_kill);
+    const es_pid lingering = flood_open().server;
+    EXPECT(es_is_alive(lingering));
+    tell_to_exit(lingering, es_am_normal);
+    EXPECT(!es_is_alive(flood_open().server));
+    listener_stop();
+}
+
+static int64_t flood_read_slowly(void)
+{
+    static char bytes[FLOOD_BYTES / 16];
+    const struct stream socket = flood_open();
+    int64_t total = 0;
+    tell_to_exit(socket.server, es_am_normal);
+    for (int64_t count; (count = es_read(socket.fd, bytes, sizeof bytes, ES_INFINITY)) > 0; total += count)
+        es_sleep(3 * SECOND);
+    return total;
+}
+
+SIMULATED_STORY(a_steady_reader_gets_all_output_unless_linger_ms_is_set, "")
+{
+    site_start(&web);
+    EXPECT(flood_read_slowly() > FLOOD_BYTES);
+    listener = es_start(&brief, 0);
+    EXPECT(flood_read_slowly() < FLOOD_BYTES);
+}
