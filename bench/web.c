@@ -61,9 +61,24 @@ static void data_get(es_http *request)
         es_http_write(request, piece);
 }
 
+static void file_get(es_http *request)
+{
+    es_http_file(request, ".", es_http_param(request, "name"));
+}
+
+static void rows_get(es_http *request)
+{
+    enum { ROWS = 1000 };
+    es_http_configure(request, .buffers_writes = true);
+    es_http_begin(request, 200, "text/csv");
+    for (int i = 0; i < ROWS; i++)
+        es_http_write(request, "1234567,a row of an export,19.99,EUR,ok\n");
+}
+
 ES_HTTP(web, .listener = {.setting = "listen", .max_connections = ES_INFINITY},
         ES_ROUTES({"GET /hello/{name}", hello_get}, {"GET /socket", socket_get}, {"POST /push", push_post},
-                  {"PUT /data", data_put}, {"GET /data", data_get}));
+                  {"PUT /data", data_put}, {"GET /data", data_get}, {"GET /files/{name}", file_get},
+                  {"GET /export", rows_get}));
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
 ES_APPLICATION(bench, .supervisor = &root);
 ES_APPLICATION_MAIN(bench);

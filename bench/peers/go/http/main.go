@@ -96,11 +96,20 @@ func data(answer http.ResponseWriter, request *http.Request) {
 	}
 }
 
+func export(response http.ResponseWriter, _ *http.Request) {
+	response.Header().Set("Content-Type", "text/csv")
+	for i := 0; i < 1000; i++ {
+		_, _ = io.WriteString(response, "1234567,a row of an export,19.99,EUR,ok\n")
+	}
+}
+
 func main() {
 	http.HandleFunc("/hello/", hello)
 	http.HandleFunc("/socket", socket)
 	http.HandleFunc("/push", push)
 	http.HandleFunc("/data", data)
+	http.HandleFunc("/export", export)
+	http.Handle("/files/", http.StripPrefix("/files/", http.FileServer(http.Dir("."))))
 	server := http.Server{Addr: os.Args[1], ReadTimeout: clientLimit, WriteTimeout: clientLimit}
 	log.Fatal(server.ListenAndServe())
 }
