@@ -46,10 +46,10 @@ if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found(
   test('cli/new/deploy', find_program('test_deploy.py'),
     args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir'], depends: installed_targets,
     suite: 'cli', env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
-  foreach part, suites : has_http and has_sql ? {'Sqlite': [], 'Browser': ['all']} : {}
+  foreach part, suites : has_http and has_sql ? {'Sqlite': [], 'Crowd': [], 'Browser': ['all']} : {}
     test('cli/new/chat/' + part.to_lower(), find_program('test_chat.py'),
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
-      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
+      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1], 'ES_ROUNDS_DIVISOR': get_option('rounds').to_string()}, timeout: 1200)
   endforeach
   foreach part, suites : has_http and has_sql ? {'Sqlite': [], 'Postgres': [], 'Released': [], 'Prometheus': ['all']} : {}
     test('cli/new/http/' + part.to_lower(), find_program('test_http.py'),

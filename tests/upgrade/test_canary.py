@@ -20,7 +20,7 @@ from release_node import ENGSET, PATIENCE_S, SCRATCH, Node, flags_of, main, os_p
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'http'))
 import postgres  # noqa: E402
 from ports import reserve_port  # noqa: E402
-from site_case import HANDSHAKE, Client  # noqa: E402
+from site_case import HANDSHAKE, TEXT, Client, frame  # noqa: E402
 
 IS_LONG = os.environ.get('ES_ROUNDS_DIVISOR') == '1'
 CLIENTS = 4
@@ -36,14 +36,14 @@ FAULTS = f'''if ({HAS % "crash"}) es_exit(1);
     if ({HAS % "slow"}) es_sleep({50 if IS_LONG else 1000});'''
 IN_ROUTE = f'''es_http_add_header(request, "Version", VERSION);
     if ({HAS % "error"}) es_http_refuse(request, 500, "error");
-    if ({HAS % "header"}) es_http_add_header(request, es_http_query(request, "name") ?: "Content-Type", "x");
+    if ({HAS % "header"}) es_http_add_header(request, es_http_query(request, "name") ?: "Date", "x");
     if ({HAS % "body"}) es_http_body(request);'''
 EDITS = {
     'tcp': [('connection', 'self->requests++;', FAULTS), ('connection', '"OK ', '" VERSION " '),
             ('connection', 'es_term args)\n{', f'if ({HAS % "init"}) return es_stop(1); if ({HAS % "info"}) es_send(es_self(), 1);'),
             ('connection', 'es_term message)\n{', 'es_sleep(ES_INFINITY);')],
     'http': [('routes', 'health_get(es_http *request)\n{', IN_ROUTE + FAULTS)],
-    'chat': [('routes', 'strtoul(after, NULL, 10) : 0;', IN_ROUTE),
+    'chat': [('routes', '"after", NEWEST_PAGE);', IN_ROUTE),
              ('socket', 'es_bin text)\n{', FAULTS + 'es_websocket_text(VERSION);')],
 }
 
@@ -305,9 +305,15 @@ class Chat(Template, Node):
             stack.pop_all()
         return client
 
+    def receive(self, client):
+        return (client.frame()[1] or client.frame()[1]).decode()  # a ping is empty
+
     def use(self, client):
-        version = client.ask('hello') or client.frame()[1].decode()  # a ping is empty
-        client.frame()
+        client.send(frame(TEXT, b'hello'))
+        version = self.receive(client)
+        if self.receive(client) != '{"stored":true}':
+            raise ValueError('the message is not stored')
+        self.receive(client)
         return version
 
     def test_a_trial_fails_if_a_socket_hangs_but_not_if_it_waits_for_the_database(self):
@@ -322,7 +328,7 @@ class Chat(Template, Node):
         database.freeze()
         for client in clients:
             client.socket.sendall(2 * b'\x81\x81\0\0\0\0a')
-        clients[0].rest()  # the query times out after 10 s
+        self.assertEqual([self.receive(clients[0]) for _ in range(2)], ['2', '{"stored":false}'])  # the query times out after 10 s
         database.thaw()
         self.assertNotIn('is refused', self.log())
         with self.fault('hang2'):

@@ -44,7 +44,7 @@ HTTP = WEB | {f'src/{name}': [f'http/{name}'] for name in ('api.c', 'api.h', 'ap
     'README.md': ['http/start.md', 'common/deploy.md', 'common/service.md'],
     'test/test.c': ['http/test.c'],
 }
-CHAT = WEB | {f'src/{name}': [f'chat/{name}'] for name in ('application.c', 'chat.h', 'routes.c', 'socket.c')} | {
+CHAT = WEB | {f'src/{name}': [f'chat/{name}'] for name in ('application.c', 'chat.h', 'room.c', 'routes.c', 'session.c', 'socket.c')} | {
     'Makefile': ['common/rules.mk', 'chat/rules.mk', 'common/libraries.mk'],
     'README.md': ['chat/start.md', 'common/deploy.md', 'common/service.md'],
     'cluster.sh': ['chat/cluster.sh'],

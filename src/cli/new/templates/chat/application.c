@@ -10,20 +10,27 @@ ES_SQL(database, .setting = "database",
                                 " text TEXT NOT NULL, sent TIMESTAMPTZ DEFAULT CURRENT_TIMESTAMP,"
                                 " PRIMARY KEY (room, number))"}));
 
-/* A wrong statement is a crash, which counts against a version on trial. A database that is away is none. */
-es_term query_run(const char *sql, es_term parameters)
+/* A wrong statement is a crash, which counts against a version on trial. An outage is not. */
+es_err database_run(const char *sql, es_term parameters, es_term *rows)
 {
-    es_term rows = es_nil();
-    const es_err error = es_sql_run(&database, QUERY_MS, sql, parameters, &rows);
-    if (error != ES_OK && error != ES_EINVAL)
-        es_exit(ES_TUPLE(es_am_shutdown, es_last_detail()));
-    es_must(error);
-    return rows;
+    const es_err error = es_sql_run(&database, QUERY_MS, sql, parameters, rows);
+    if (error == ES_EFULL || error == ES_EBUSY || error == ES_ETIMEOUT || error == ES_ECLOSED)
+        es_log(ES_LOG_WARNING, "the database is not available: %s", es_last_detail());
+    else if (error != ES_ERANGE)
+        es_must(error);
+    return error;
 }
 
-ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
-              ES_CHILDREN({.id = "database", ES_START(database)},
-                          {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
+/* A room is restarted by its sockets, so one that keeps crashing does not stop the others. */
+ES_SUPERVISOR(room_supervisor, .strategy = ES_SIMPLE_ONE_FOR_ONE,
+              ES_CHILDREN({ES_START(room_server), .restart = ES_TEMPORARY}));
+
+ES_SUPERVISOR(
+    root, .intensity = 5, .period_s = 10,
+    ES_CHILDREN({.id = "database", ES_START(database)},
+                {.id = "sessions", ES_START(session_server, .name = "sessions")},
+                {.id = "rooms", ES_START(room_supervisor, .name = "rooms"), .type = ES_CHILD_SUPERVISOR},
+                {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
                .strict_upgrades = true, .env = "#{database => \"my_app.db\"}");

@@ -1,12 +1,28 @@
-/* chat.h - what the routes and the sockets share. */
+/* chat.h - what the routes, the sockets, the rooms and the session server share. */
 #include <engset.h>
 #include <engset/http.h>
 #include <engset/sql.h>
 
-enum { NAME_BYTES_MAX = 32, TEXT_BYTES_MAX = 4000, QUERY_MS = 10000 };
+enum {
+    NAME_CHARACTERS_MAX = 32,
+    TEXT_BYTES_MAX = 4000,
+    PAGE_MESSAGES = 50,
+    NEWEST_PAGE = -1, /* instead of a message number: the client has no message yet */
+    QUERY_MS = 10000,
+    PUSH_MS = 1000,  /* the longest wait for a busy connection to another node */
+    RETRY_MS = 1000, /* the pause after a failure of the database or a room */
+};
 
-extern const es_behaviour database, web, socket_server;
+/* The names of the rooms' supervisor and of the session server. Each is also a registry, which has a group of
+ * sockets for each room or session token. */
+ES_ATOMS(rooms, sessions);
 
-/* Returns the rows of one statement, which the caller owns until es_drop(). After an error the process ends. */
-#define query(sql, ...) query_run((sql), es_lend(ES_LIST(__VA_ARGS__)))
-es_term query_run(const char *sql, es_term parameters);
+/* The messages between the processes. room.c and session.c describe them. */
+ES_ATOMS(fetch, page, unavailable, store, stored, push, changed, check, logged_out);
+
+extern const es_behaviour database, web, room_server, session_server, socket_server;
+
+/* Runs one statement, and writes its rows to `*rows` (may be NULL), which the caller owns until es_drop().
+ * ES_ERANGE: a value cannot be stored. Any other error means that the database is unavailable, and is
+ * logged. */
+es_err database_run(const char *sql, es_term parameters, es_term *rows);

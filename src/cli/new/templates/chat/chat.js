@@ -1,6 +1,8 @@
 // chat.js - shows one room, and connects again when its socket closes. What users write becomes text, never markup.
 const $ = id => document.getElementById(id);
-let socket, timer, last = 0, attempts = 0, visit = 0;
+let socket, timer, attempts = 0, visit = 0;
+let shown = null; // the numbers of the first and the last message on the page; null until the newest page is loaded
+let pending = null; // the text that the server has not confirmed yet
 
 const room = () => /^#[a-z0-9-]{1,32}$/.test(location.hash) ? location.hash.slice(1) : 'lobby';
 
@@ -10,15 +12,54 @@ function showStatus(text, isOnline) {
   $('send').querySelector('button').disabled = !isOnline;
 }
 
-function showMessage({number, author, text, sent}) {
+function renderMessage({author, text, sent}) {
   const item = $('message').content.cloneNode(true), avatar = item.querySelector('.avatar');
   avatar.textContent = [...author][0].toUpperCase();
   avatar.style.setProperty('--hue', [...author].reduce((hue, letter) => (hue * 47 + letter.codePointAt(0)) % 360, 0));
   item.querySelector('b').textContent = author;
   item.querySelector('time').textContent = new Date(sent).toLocaleString([], {dateStyle: 'medium', timeStyle: 'short'});
   item.querySelector('p').textContent = text;
-  $('messages').append(item);
-  last = number;
+  return item;
+}
+
+// Returns the status, and after a success the body.
+async function get(path) {
+  const response = await fetch(path).catch(() => Response.error());
+  return {status: response.status, body: response.ok && await response.json().catch(() => null)};
+}
+
+// A page of the history has its newest message first.
+function showHistory(messages) {
+  for (const message of messages) {
+    $('messages').prepend(renderMessage(message));
+    shown.first = message.number;
+  }
+  $('older').hidden = !messages.length || shown.first === 1;
+}
+
+async function loadOlder() {
+  const range = shown, before = shown.first;
+  const {body: messages} = await get(`/rooms/${room()}/messages?before=${before}`);
+  if (messages && range === shown && before === shown.first)
+    showHistory(messages);
+}
+
+// Only a confirmation removes a text from the input box. What the user has typed since then stays.
+function settle(isStored) {
+  if (pending === null)
+    return;
+  const input = $('send').elements.text;
+  if (isStored && input.value.startsWith(pending))
+    input.value = input.value.slice(pending.length);
+  $('unsent').hidden = isStored;
+  pending = null;
+}
+
+function receive(message) {
+  if ('stored' in message)
+    return settle(message.stored);
+  $('messages').append(renderMessage(message));
+  shown.last = message.number;
 }
 
 function showRooms(names) {
@@ -32,6 +73,7 @@ function showRooms(names) {
 
 // The pause grows, and is random so that the users of a node do not all return at once.
 function reconnect() {
+  settle(false);
   showStatus('Reconnecting…', false);
   timer = setTimeout(connect, Math.min(250 * 2 ** attempts++, 4000) * (0.5 + Math.random()));
 }
@@ -43,12 +85,12 @@ async function connect() {
     socket.onclose = socket.onmessage = socket.onopen = null;
     socket.close();
   }
+  settle(false);
   showStatus('Connecting…', false);
-  const response = await fetch('/rooms').catch(() => Response.error());
-  const session = response.ok && await response.json().catch(() => null);
+  const {status, body: session} = await get('/rooms');
   if (thisVisit !== visit)
     return;
-  if (!session && response.status !== 401)
+  if (!session && status !== 401)
     return reconnect();
   $('login').hidden = !!session;
   $('chat').hidden = !session;
@@ -57,8 +99,17 @@ async function connect() {
   $('name').textContent = session.name;
   $('room').textContent = '# ' + room();
   showRooms(session.rooms.map(one => one.name));
-  socket = new WebSocket(`${location.origin.replace('http', 'ws')}/rooms/${room()}?after=${last}`);
-  socket.onmessage = event => showMessage(JSON.parse(event.data));
+  if (!shown) {
+    const {body: messages} = await get(`/rooms/${room()}/messages`);
+    if (thisVisit !== visit)
+      return;
+    if (!messages)
+      return reconnect();
+    shown = {first: 1, last: messages.length ? messages[0].number : 0};
+    showHistory(messages);
+  }
+  socket = new WebSocket(`${location.origin.replace('http', 'ws')}/rooms/${room()}?after=${shown.last}`);
+  socket.onmessage = event => receive(JSON.parse(event.data));
   socket.onclose = reconnect;
   socket.onopen = () => {
     attempts = 0;
@@ -67,7 +118,8 @@ async function connect() {
 }
 
 function enter() {
-  last = 0;
+  shown = null;
+  $('older').hidden = true;
   $('messages').replaceChildren();
   connect();
 }
@@ -89,9 +141,12 @@ onSubmit($('join'), form => {
   form.reset();
 });
 onSubmit($('send'), form => {
-  socket.send(form.elements.text.value);
-  form.reset();
+  if (pending !== null || !socket || socket.readyState !== WebSocket.OPEN)
+    return;
+  pending = form.elements.text.value;
+  socket.send(pending);
 });
+$('older').onclick = loadOlder;
 $('logout').onclick = () => fetch('/logout', {method: 'POST'}).then(enter);
 onhashchange = enter;
 enter();

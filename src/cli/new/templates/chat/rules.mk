@@ -4,6 +4,10 @@ LIBRARIES = engset-http engset-sql
 # The page is a part of the module, so that each version has its own.
 build/test build/test-guarded: $(wildcard page/*)
 
+# Each user needs a descriptor, and a shell's soft limit is often 1,024.
+RAISE_LIMIT = ulimit -n `ulimit -Hn`
+START := $(RAISE_LIMIT); exec $(START)
+
 .PHONY: cluster cluster-release
 
 # Starts the sources as they are now on two nodes, with a PostgreSQL of their own.
@@ -11,7 +15,7 @@ cluster:
 	@! engset status $(NAME)1 >/dev/null 2>&1 || { echo "the cluster runs already"; exit 1; }
 	rm -rf build/node1 build/node2
 	@$(MAKE) --no-print-directory cluster-release
-	sh cluster.sh $(ARGS)
+	$(RAISE_LIMIT); exec sh cluster.sh $(ARGS)
 
 # Adds a version to the release folders of both nodes.
 cluster-release:

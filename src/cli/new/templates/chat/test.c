@@ -1,8 +1,9 @@
 /* test.c - starts the application on a free port, and uses it as browsers do. The argument is the database. */
 #define _GNU_SOURCE /* memmem() */
-#include <engset.h>
+#include "chat.h"
 
-ES_ATOMS(listener, database);
+ES_ATOMS(listener);
+ES_ATOM(database_key, "database");
 ES_ATOM(listen_key, "listen");
 
 enum { TEXT_BYTES = 1 << 16, WAIT_MS = 30000, MESSAGES = 120 };
@@ -85,13 +86,22 @@ static void test_a_room_needs_a_login(void)
     expect(request("GET /rooms", token, ""), " 401 ");
 }
 
+/* Ends the test unless the next message has this number. */
+static void expect_next(struct client *client, int expected)
+{
+    const char *digits = expect(client, "\"number\":");
+    expect(client, ",");
+    const long number = strtol(digits, NULL, 10);
+    if (number != expected) {
+        fprintf(stderr, "expected message %d, got %ld\n", expected, number);
+        es_halt(1);
+    }
+}
+
 static void expect_numbers(struct client *client, int first, int last)
 {
-    char text[32];
-    for (int number = first; number <= last; number++) {
-        snprintf(text, sizeof text, "\"number\":%d,", number);
-        expect(client, text);
-    }
+    for (int number = first; number <= last; number++)
+        expect_next(client, number);
 }
 
 static void test_each_user_gets_all_messages_of_the_room_in_order(void)
@@ -111,15 +121,92 @@ static void test_each_user_gets_all_messages_of_the_room_in_order(void)
     expect_numbers(request("GET /rooms/tea?after=9", token, ""), 10, MESSAGES);
 }
 
+/* It reads the messages of the test before. */
+static void test_the_history_is_paged_from_the_newest_message(void)
+{
+    const char *token = log_in("name=Ann");
+    expect_next(request("GET /rooms/tea", token, ""), MESSAGES - PAGE_MESSAGES + 1);
+    expect_next(request("GET /rooms/tea/messages", token, ""), MESSAGES);
+    expect_next(request("GET /rooms/tea/messages?before=30", token, ""), 29);
+    expect(request("GET /rooms/tea/messages?before=x", token, ""), " 400 ");
+}
+
+/* Returns a client that has written the first message of a new room. */
+static struct client *open_room(const char *method_and_path, const char *token)
+{
+    struct client *client = request(method_and_path, token, "");
+    expect(client, " 101 ");
+    send_text(client, "first");
+    expect(client, "{\"stored\":true}");
+    expect_next(client, 1);
+    return client;
+}
+
+static void test_an_invalid_text_is_not_confirmed(void)
+{
+    struct client *ann = open_room("GET /rooms/invalid", log_in("name=Ann"));
+    const uint8_t zero_byte_frame[7] = {0x81, 0x81};
+    client_write(ann, zero_byte_frame, sizeof zero_byte_frame);
+    expect(ann, "{\"stored\":false}");
+    send_text(ann, "valid");
+    expect_next(ann, 2);
+}
+
+static void test_a_crash_of_a_room_loses_no_message(void)
+{
+    struct client *ann = open_room("GET /rooms/crash", log_in("name=Ann"));
+    es_send_exit(es_registry_whereis(rooms, "crash"), es_am_kill);
+    es_must(
+        es_sql_query(&database, WAIT_MS, NULL,
+                     "INSERT INTO messages (room, number, author, text) VALUES ('crash', 2, 'Bob', 'hi')"));
+    expect_next(ann, 2);
+}
+
+static void test_a_logout_closes_the_sockets_of_its_session(void)
+{
+    const char *token = log_in("name=Ann");
+    struct client *ann = open_room("GET /rooms/logout", token);
+    expect(request("POST /logout", token, ""), " 204 ");
+    expect(ann, "logged out");
+}
+
+static void test_the_periodic_check_finds_a_lost_logout(void)
+{
+    struct client *joe = open_room("GET /rooms/lost", log_in("name=Joe"));
+    es_must(es_sql_query(&database, WAIT_MS, NULL, "DELETE FROM sessions WHERE name = 'Joe'"));
+    es_send(sessions, check);
+    expect(joe, "logged out");
+}
+
+static void test_the_limit_of_a_name_counts_characters(void)
+{
+    expect(request("POST /login", "", "name=абвгдежзийклмнопрстуфхцчшщъыьэюя"), " 204 ");
+    expect(request("POST /login", "", "name=абвгдеёжзийклмнопрстуфхцчшщъыьэюя"), " 400 ");
+}
+
+static void test_health_and_metrics_need_no_login(void)
+{
+    expect(request("GET /live", "", ""), " 204 ");
+    expect(request("GET /health", "", ""), "{\"status\":\"ok\"}");
+    expect(request("GET /metrics", "", ""), "http_requests_total");
+}
+
 ES_MAIN(args)
 {
     if (args.count != 2)
         es_exit("Usage: test DATABASE");
-    es_must(es_application_set_env("my_app", database, args.values[1]));
+    es_must(es_application_set_env("my_app", database_key, args.values[1]));
     es_must(es_application_set_env("my_app", listen_key, 0));
     es_must(es_application_start("my_app", ES_START_PERMANENT, ES_INFINITY, NULL));
     test_a_room_needs_a_login();
     test_each_user_gets_all_messages_of_the_room_in_order();
+    test_the_history_is_paged_from_the_newest_message();
+    test_an_invalid_text_is_not_confirmed();
+    test_a_crash_of_a_room_loses_no_message();
+    test_a_logout_closes_the_sockets_of_its_session();
+    test_the_periodic_check_finds_a_lost_logout();
+    test_the_limit_of_a_name_counts_characters();
+    test_health_and_metrics_need_no_login();
     es_must(es_application_stop("my_app", ES_INFINITY));
     puts("all tests passed");
 }
