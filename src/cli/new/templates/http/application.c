@@ -1,8 +1,7 @@
 /* application.c - the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
 #include "api.h"
 
-/* After more than 5 restarts within 10 s the supervisor gives up, and the node ends. The crash of a request does
- * not count. At a stop the requests that run may finish. */
+/* Over 5 restarts in 10 s stop the node; a crashed request does not count. A stop lets requests finish. */
 ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
               ES_CHILDREN({.id = "database", ES_START(database)},
                           {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
