@@ -92,8 +92,8 @@ class Services(Cluster):
     def test_the_reference_lists_the_metrics_of_a_service(self):
         self.build(1, 'member.c')
         self.begin('--set', 'app.nodes=[]', names='a')
-        described = re.findall(r'`(engset_\w+)', REFERENCE.read_text().partition('### Metrics of services')[2])
-        described = [name for name in described if not re.search('_(load|commit)', name)]  # of entities: entity/store/test_service.py
+        described = re.findall(r'`(engset_\w+)', REFERENCE.read_text().partition('### Metrics of services')[2].partition('###')[0])
+        described = [name for name in described if not re.search('_(load|commit|message|alarm)', name)]  # of entities: tests/entity
         self.assertCountEqual(re.findall(r'^(\w+)\{service="shop"\} \d', self.engset('metrics', 'a'), re.M), described)
 
     def test_the_list_of_nodes_shows_no_value_of_a_setting(self):
