@@ -33,13 +33,15 @@ static __attribute__((noinline)) void waker_report(const struct esi_entities *se
                                                    const char *cause)
 {
     char name[ESI_REPEATED_KEY_BYTES], text[ESI_REPEATED_TEXT_BYTES];
+    char copy[ESI_DETAIL_BYTES]; /* `cause` may be the last detail, which the next call can change */
+    snprintf(copy, sizeof copy, "%s", cause);
     const es_term term = esi_entity_key_decode(key);
     es_print(name, sizeof name, term);
-    es_drop(term);
     snprintf(
         text, sizeof text,
         "the entity %s cannot be woken for its alarm or its messages, and is tried again. The cause: %.200s",
-        name, cause);
+        name, copy);
+    es_drop(term);
     esi_health_note_repeated(esi_writers_health(service), waker_report_hash(key), text);
 }
 
