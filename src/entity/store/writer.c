@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/receive.h>
@@ -15,6 +16,7 @@
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "base/uninterrupted.h"
+#include "base/fnv.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "entity/key.h"
@@ -263,6 +265,14 @@ static void writer_close(struct writer *w)
     writer_destroy(w);
 }
 
+/* Two simulated machines can draw the same random number, so the node and the time count too. */
+static int64_t timeline_make(void)
+{
+    const char *node = es_atom_text(es_node_name());
+    const uint64_t bits = (es_random() ^ esi_fnv(node, strlen(node))) >> 8;
+    return -1 - (int64_t)(bits ^ (uint64_t)es_wall_ms());
+}
+
 /* On another timeline, work that was done may be pending again. */
 static void writer_publish_timeline(struct writer *w)
 {
@@ -273,7 +283,7 @@ static void writer_publish_timeline(struct writer *w)
     if (extension && w->shared->address_hash)
         w->timeline = extension->timeline(w->connection);
     else
-        w->timeline = -1 - (int64_t)(es_random() >> 8);
+        w->timeline = timeline_make();
     w->shared->timelines[w->index] = w->timeline;
     if (!before || before == w->timeline || !alarms.id || !service->is_migrated)
         return;
