@@ -419,6 +419,7 @@ es_err writes(es_pid listener, es_address *at, es_bin bytes, es_term term)
 
 static void answers(es_http *request)
 {
+    es_http_configure(request, .buffers_writes = true);
     es_http_write(request, es_http_body(request));
     if (es_websocket_text("text") || es_websocket_binary(ES_BINARY("a", "b")) ||
         es_http_event("name", NULL, "data"))
