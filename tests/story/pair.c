@@ -48,8 +48,13 @@ static es_pid start_partner_on(struct esi_scheduler *there)
     return partner;
 }
 
+static _Atomic(bool) has_spawned;
+
 static void talks(void)
 {
+    /* The main thread's es_spawn() wakes a scheduler after it has queued this process. */
+    while (!has_spawned)
+        sched_yield();
     struct esi_scheduler *here = scheduler_now(), *there = &esi_node.schedulers[1 - here->index];
     const es_pid partner = start_partner_on(there);
     EXPECT(partner_scheduler == there);
@@ -61,7 +66,8 @@ static void talks(void)
             }
         EXPECT(scheduler_now() == here && partner_scheduler == here);
     }
-    EXPECT(there->is_idle && there->picks == picks);
+    EXPECT(there->is_idle);
+    EXPECT(there->picks == picks);
     EXPECT(esi_placement_is_warm());
 }
 
@@ -73,7 +79,10 @@ CASE(a_pair_that_talks_comes_to_one_scheduler_and_stays_there, 1, "RES-14")
     story_begin(talks);
     assert_int_equal(es_node_start(&(es_options){.schedulers = 2}), ES_OK);
     esi_watchdog_stop();
+    for (int i = 0; i < 2; i++) /* it may have seen a scheduler whose thread had not started */
+        esi_node.schedulers[i].is_starving = false;
     es_spawn(story_first, (void *)NULL);
+    has_spawned = true;
     while (!story_notes.is_told)
         usleep(1000);
     test_clock_ns = 0;
