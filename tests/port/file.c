@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include "descriptors.h"
 #include "base/fail.h"
 #include "platform/injection.h"
 #include "platform/os.h"
@@ -19,15 +20,6 @@ static const char *in_folder(const char *name)
     char *path = paths[atomic_fetch_add(&next, 1) % 8];
     snprintf(path, sizeof paths[0], "%s/%s", folder, name);
     return path;
-}
-
-static int count_descriptors(void)
-{
-    es_term list;
-    EXPECT(es_file_list_directory("/proc/self/fd", &list) == ES_OK);
-    int64_t count = es_list_length(list);
-    es_drop(list);
-    return (int)count;
 }
 
 static bool holds(const char *path, const char *expected)
@@ -250,7 +242,7 @@ static void tries(es_term argument)
 STORY(without_memory_calls_fail_whole, "RES-01")
 {
     until_the_node_is_up();
-    int before = count_descriptors();
+    int before = descriptors_open();
     was_short = true;
     for (int64_t n = 1; was_short && n < 200; n++) {
         was_good = false;
@@ -265,7 +257,7 @@ STORY(without_memory_calls_fail_whole, "RES-01")
     }
     EXPECT(was_good);
     EXPECT(!was_short);
-    EXPECT(count_descriptors() == before);
+    EXPECT(descriptors_open() == before);
     es_file_remove(in_folder("sweep"));
 }
 
@@ -288,7 +280,7 @@ STORY_WITH(a_process_that_is_killed_in_a_call_leaves_nothing, 100, "", play)
 {
     int64_t fd = es_file_open(in_folder("busy"), O_RDWR | O_CREAT, 0600);
     EXPECT(es_file_write((int)fd, "busy", 4) == 4);
-    int before = count_descriptors();
+    int before = descriptors_open();
     for (long round = 0; round < rounds(2000); round++) {
         es_pid pids[4];
         for (int i = 0; i < 4; i++)
@@ -300,7 +292,7 @@ STORY_WITH(a_process_that_is_killed_in_a_call_leaves_nothing, 100, "", play)
         for (int i = 0; i < 4; i++)
             wait_for_end(pids[i]);
     }
-    while (count_descriptors() > before) /* a call whose caller was killed ends by itself */
+    while (descriptors_open() > before) /* a call whose caller was killed ends by itself */
         es_sleep(1);
     EXPECT(es_file_remove(in_folder("busy")) == ES_OK);
 }

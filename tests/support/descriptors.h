@@ -7,17 +7,18 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Counts the descriptors of the OS process `pid`, except files of /proc: this function has such a folder
- * open, and the watchdog opens a file there for a moment when a process runs for long. */
+/* Counts the descriptors of the OS process `pid`, except files of /proc and /sys. This function has such a
+ * directory open, and the watchdog briefly opens files there for the state of a thread or the CPU quota. */
 static inline int descriptors_of(pid_t pid)
 {
     int count = 0;
-    char path[32], target[8];
+    char path[32];
     snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
     DIR *folder = opendir(path);
     for (struct dirent *entry; folder && (entry = readdir(folder));) {
-        ssize_t length = readlinkat(dirfd(folder), entry->d_name, target, sizeof target);
-        count += length > 0 && !(length >= 6 && memcmp(target, "/proc/", 6) == 0);
+        char target[8] = "";
+        if (readlinkat(dirfd(folder), entry->d_name, target, sizeof target) > 0)
+            count += memcmp(target, "/proc/", 6) != 0 && memcmp(target, "/sys/", 5) != 0;
     }
     if (folder)
         closedir(folder);

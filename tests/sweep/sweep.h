@@ -21,6 +21,7 @@
 #include <engset.h>
 #include <dirent.h>
 #include "backtrace/symbol.h"
+#include "descriptors.h"
 #include "live.h"
 #include "story.h"
 #include "base/fail.h"
@@ -170,18 +171,6 @@ static inline int sweep_entries_of(const char *path)
     return count;
 }
 
-/* A thread of the runtime may open a file for a moment, to read how many cores it may use. Two equal
- * counts in a row exclude that file. */
-static inline int sweep_descriptors(void)
-{
-    int count, again = sweep_entries_of("/proc/self/fd");
-    do {
-        count = again;
-        again = sweep_entries_of("/proc/self/fd");
-    } while (again != count);
-    return count;
-}
-
 /* Blocks can be counted if each of them comes from malloc. */
 static inline bool sweep_counts_blocks(void)
 {
@@ -191,7 +180,7 @@ static inline bool sweep_counts_blocks(void)
 
 static inline struct sweep_use sweep_use_now(void)
 {
-    struct sweep_use use = {.names = es_registered(NULL, 0), .descriptors = sweep_descriptors()};
+    struct sweep_use use = {.names = es_registered(NULL, 0), .descriptors = descriptors_open()};
     use.processes = es_processes(NULL, 0);
     use.threads = sweep_entries_of("/proc/self/task");
     if (sweep_counts_blocks())
@@ -357,7 +346,7 @@ static inline void sweep_outside(void)
         sweep_now.fails_at = ++n;
         atomic_store(&sweep_now.has_failed, false);
         sweep_now.row->play(ES_NO_PID);
-        EXPECT(sweep_descriptors() == before.descriptors);
+        EXPECT(descriptors_open() == before.descriptors);
     } while (atomic_load(&sweep_now.has_failed) && n < SWEEP_MOST && !atomic_load(&story_notes.failures));
     sweep_allocations = n - 1;
 }

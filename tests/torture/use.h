@@ -5,6 +5,7 @@
 
 #include <dirent.h>
 #include <unistd.h>
+#include "descriptors.h"
 #include "story.h"
 #include "platform/sanitize.h"
 #include "proc/fault/report.h"
@@ -77,9 +78,8 @@ static inline long count_workers(void)
 
 static inline void look_at_use(void *out)
 {
-    *(struct use *)out =
-        (struct use){status_field("VmRSS:") + status_field("VmPTE:"), count_entries("/proc/self/fd"),
-                     count_entries("/proc/self/task"), count_mappings(), count_workers()};
+    *(struct use *)out = (struct use){status_field("VmRSS:") + status_field("VmPTE:"), descriptors_open(),
+                                      count_entries("/proc/self/task"), count_mappings(), count_workers()};
 }
 
 static inline struct use use_now(void)
