@@ -19,10 +19,10 @@
  * has no zero byte, but need not be UTF-8. A function that waits for the client exits with `shutdown` if the client
  * is lost, is too slow, or sends an invalid body.
  *
- * When one of these functions exits, the es_defer() functions run first, with exits trapped. They may sleep, receive and
- * call, but must not read the body or respond. They have .request_ms again, or 30 s if that is infinite; then the
- * process is killed and logged, and if it was waiting, the other functions run without waits. The response is sent
- * after them and the destructors of es_own(), even if they fail.
+ * These functions exit as es_exit() does, so a receive or a call ends an es_defer() function, which is logged. Such a
+ * function must not read the body or respond. Together they have .request_ms again, or 30 s if that is infinite; then
+ * the process is killed and logged, and those that remain never run. The destructors of es_own() always do. The
+ * response is sent after both, even if they fail.
  *
  * docs/how-to/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are C only. */
 #ifndef ENGSET_HTTP_H
@@ -264,7 +264,8 @@ ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *se
  * connection, a callback that runs for .client_ms is killed, within twice that time plus 1 s.
  *
  * Events end as a complete body after `normal`, and after the server's own `shutdown` unless the listener is stopping.
- * Otherwise the client sees an incomplete body.
+ * Otherwise the last chunk is missing. For HTTP/1.0, and in a program that uses es_connection_fd(), events have no
+ * chunks, and a TCP connection is reset instead.
  *
  * The client gets 403 if it names an Origin that is neither its Host nor in .origins, and 426 or 400 if it does
  * not ask for a WebSocket as RFC 6455 says. To choose a subprotocol, add Sec-WebSocket-Protocol. Process only. */

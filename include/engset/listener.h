@@ -168,7 +168,8 @@ ES_API int64_t es_connection_flush(void);
 /* While a connection is paused, its server gets no packets, and the client has to wait. */
 ES_API void es_connection_pause(bool is_paused);
 
-/* Returns the connection's descriptor, for es_peer_address() and the like. */
+/* Returns the connection's descriptor. A program that uses this function sends its server-sent events
+ * without chunks (engset/http.h), so prefer es_connection_addresses() where that is enough. */
 ES_API int es_connection_fd(void);
 
 /* Writes the client's address to `*peer`, and the address to which it has connected to `*local`. Either may be

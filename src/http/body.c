@@ -24,7 +24,7 @@ size_t esi_http_fill(es_http *r, int64_t deadline_ns)
 void esi_http_reject(es_http *r, int status, const char *text)
 {
     if (r->has_begun)
-        esi_http_exit(es_from_atom(es_am_shutdown));
+        es_exit(es_am_shutdown);
     es_http_refuse(r, status, "%s", text);
 }
 

@@ -217,7 +217,7 @@ static void handler_dismiss(struct connection *c, bool is_client_gone)
     if (handler_ask_to_exit(c, process, is_client_gone))
         esi_http_limit_cleanup(&c->record, process, handler_cleanup_ms(c));
     else
-        es_send_exit(process, es_am_kill);
+        esi_protocol_host()->kill(process);
     es_unlink(process);
     es_drop(c->caller);
     c->caller = es_none();
@@ -549,6 +549,14 @@ static void command_configure(struct connection *c, int64_t limit_ms, enum esi_h
     handler_reply(c, esi_http_text(""), 0);
 }
 
+/* What a server writes to its descriptor would lie outside the chunks. */
+static enum esi_http_stream_kind events_kind(const struct connection *c)
+{
+    if (c->reader.is_http_1_0 || esi_protocol_host()->has_raw_access())
+        return ESI_STREAM_EVENTS_UNFRAMED;
+    return ESI_STREAM_EVENTS;
+}
+
 /* Frees `c`. The stream has the server's address before the handler, which keeps its version loaded, ends. */
 static es_answer command_switch(struct connection *c, bool is_websocket, es_term head,
                                 const es_behaviour *server, es_term args)
@@ -559,11 +567,9 @@ static es_answer command_switch(struct connection *c, bool is_websocket, es_term
     static const char *const framings[] = {
         [ESI_STREAM_WEBSOCKET] = "Connection: Upgrade\r\n",
         [ESI_STREAM_EVENTS] = "Connection: close\r\nTransfer-Encoding: chunked\r\n",
-        [ESI_STREAM_EVENTS_1_0] = "Connection: close\r\n",
+        [ESI_STREAM_EVENTS_UNFRAMED] = "Connection: close\r\n",
     };
-    const enum esi_http_stream_kind events_kind =
-        c->reader.is_http_1_0 ? ESI_STREAM_EVENTS_1_0 : ESI_STREAM_EVENTS;
-    const enum esi_http_stream_kind kind = is_websocket ? ESI_STREAM_WEBSOCKET : events_kind;
+    const enum esi_http_stream_kind kind = is_websocket ? ESI_STREAM_WEBSOCKET : events_kind(c);
     esi_http_head_write(&response, framings[kind], &c->date);
     c->record.status = response.status;
     esi_protocol_host()->report(ESI_SPLIT_OK);
@@ -735,6 +741,7 @@ static void connection_check(const struct connection *c)
     assert(has_handler || response_has_begun(c) == (c->phase == PHASE_RESPONSE));
     assert(has_handler || c->hangup == ESI_HANGUP_IGNORED);
     assert(c->phase == PHASE_RESPONSE || c->unsent.size == 0);
+    assert(c->unsent.size == 0 || !es_is_none(c->response));
     assert(c->timer_ns <= c->deadline_ns);
     assert(c->timer_ns <= c->end_ns);
 }

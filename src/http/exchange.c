@@ -1,21 +1,14 @@
 /* exchange.c - the handler's side of the messages in exchange.h. */
 #include "http/request.h"
-#include "listener/protocol.h"
 
 ES_ATOMS(http_configure);
-
-void esi_http_exit(es_term reason)
-{
-    esi_protocol_host()->run_defers();
-    es_exit(reason);
-}
 
 void esi_http_respond(es_http *r, es_term command)
 {
     r->has_begun = true;
     if (es_send(r->start.connection, ES_TUPLE(http_tag, r->start.serial, command)) == ES_ENOMEM)
         es_exit(es_am_system_limit);
-    esi_http_exit(es_lend(ES_TUPLE(es_am_shutdown, responded)));
+    es_exit(ES_TUPLE(es_am_shutdown, responded));
 }
 
 int64_t esi_http_command(es_http *r, es_term command)
@@ -29,7 +22,7 @@ int64_t esi_http_command(es_http *r, es_term command)
         es_exit(es_am_system_limit);
     if (error != ES_OK ||
         !es_match(reply, ES_TUPLE(&r->start.deadline_ns, &bytes, &r->start.unread_bytes, &sent_bytes)))
-        esi_http_exit(es_from_atom(es_am_shutdown));
+        es_exit(es_am_shutdown);
     if (bytes.size == 0) {
         es_drop(reply);
         return sent_bytes;

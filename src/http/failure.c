@@ -60,7 +60,7 @@ static void http_cleanup_timer(es_term args)
         }
         es_after(limit_ms) {
             esi_http_log_timeout(&record, true, handler);
-            es_send_exit(handler, es_am_kill);
+            esi_protocol_host()->kill(handler);
         }
     }
 }
@@ -70,5 +70,5 @@ void esi_http_limit_cleanup(const struct esi_http_record *record, es_pid handler
     const es_pid timer =
         es_spawn(http_cleanup_timer, ES_TUPLE(es_bytes(record, sizeof *record), handler, limit_ms));
     if (es_pid_is_none(timer))
-        es_send_exit(handler, es_am_kill);
+        esi_protocol_host()->kill(handler);
 }

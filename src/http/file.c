@@ -168,7 +168,7 @@ static es_bin file_read(int fd, uint8_t *buffer, int64_t offset, int64_t end)
 {
     const int64_t size = end - offset < ESI_HTTP_PIECE_BYTES ? end - offset : ESI_HTTP_PIECE_BYTES;
     if (es_file_pread(fd, buffer, (size_t)size, offset) != size)
-        esi_http_exit(es_lend(ES_TUPLE(es_am_shutdown, file_is_shorter)));
+        es_exit(ES_TUPLE(es_am_shutdown, file_is_shorter));
     return es_bytes(buffer, (size_t)size);
 }
 

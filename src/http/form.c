@@ -28,6 +28,7 @@ struct esi_http_form {
 
 static struct pass *pass_new(const es_http *r, struct esi_http_fields *fields)
 {
+    assert(r->form->parameters.data);
     struct pass *pass = es_alloc(sizeof *pass);
     esi_http_multipart_init(&pass->parser, r->form->parameters);
     pass->stored = r->body;
@@ -44,6 +45,7 @@ static enum esi_multipart_event pass_peek(es_http *r, struct pass *pass, int64_t
         pass->data.size = 0;
         pass->event = esi_http_multipart_next(&pass->parser, input, &pass->data);
         pass->used_bytes += size - input->size;
+        assert(pass->read_bytes + pass->data.size <= pass->used_bytes);
         esi_http_check_size(r, pass->used_bytes - pass->read_bytes - pass->data.size);
         if (pass->event == ESI_MULTIPART_MORE && esi_http_fill(r, deadline_ns) == 0)
             esi_http_reject(r, 400, "the form ends before its last boundary (RFC 2046, 5.1.1)");

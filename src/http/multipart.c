@@ -4,6 +4,7 @@
  * its bytes are returned from the delimiter itself: no input is kept or read twice. */
 #include "http/multipart.h"
 
+#include <assert.h>
 #include <sys/param.h>
 #include "http/text.h"
 
@@ -19,6 +20,7 @@ enum state {
 
 static es_bin bytes_take(es_bin *bytes, size_t count)
 {
+    assert(count <= bytes->size);
     const es_bin taken = es_bytes(bytes->data, count);
     *bytes = es_bytes(bytes->data + count, bytes->size - count);
     return taken;
@@ -139,6 +141,7 @@ static void head_parse(struct esi_multipart *p)
 static bool head_add(struct esi_multipart *p, uint8_t byte)
 {
     const size_t end_bytes = strlen("\r\n\r\n");
+    assert(p->head_bytes > 0);
     const bool follows_cr = p->head[p->head_bytes - 1] == '\r';
     if (byte == 0 || follows_cr != (byte == '\n')) {
         p->error = "the headers of a part have a zero byte, or a bare CR or LF";
@@ -158,6 +161,7 @@ static bool head_add(struct esi_multipart *p, uint8_t byte)
 /* Returns the bytes that have turned out to be content. There may be none. */
 static es_bin content_take(struct esi_multipart *p, es_bin *input)
 {
+    assert(p->matched_bytes < p->delimiter_bytes);
     if (p->matched_bytes == 0) {
         const uint8_t *found = memmem(input->data, input->size, p->delimiter, p->delimiter_bytes);
         const size_t tail_bytes = MIN(input->size, p->delimiter_bytes);

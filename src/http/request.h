@@ -43,9 +43,6 @@ int64_t esi_http_command(es_http *request, es_term command);
 /* Sends the command `respond`, cleans up, and exits. */
 ES_NORETURN void esi_http_respond(es_http *request, es_term command);
 
-/* As es_exit(), but the es_defer() functions can wait. */
-ES_NORETURN void esi_http_exit(es_term reason);
-
 /* ---- response.c ---- */
 
 /* Checks that the handler may respond now with `status`, and runs the middleware `after`. */

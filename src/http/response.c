@@ -147,6 +147,7 @@ static bool header_suits_error(es_bin name)
 
 void esi_http_keep_error_headers(es_http *r)
 {
+    assert(r->before_bytes <= r->line_bytes);
     es_bin lines = esi_http_lines(r), name, value;
     const uint8_t *before_end = lines.data + r->before_bytes;
     r->line_bytes = r->before_bytes = 0;
@@ -252,6 +253,7 @@ static void stream_send(es_http *r, es_bin bytes)
 
 void esi_http_flush(es_http *r)
 {
+    assert(r->buffered_bytes <= ESI_HTTP_PIECE_BYTES);
     stream_send(r, es_bytes(r->buffer, r->buffered_bytes));
     r->buffered_bytes = 0;
 }
@@ -263,7 +265,7 @@ static void stream_count(es_http *r, size_t size)
     if (r->length == ESI_HTTP_UNKNOWN_LENGTH)
         return;
     if (size > (uint64_t)r->length)
-        esi_http_exit(es_lend(ES_TUPLE(es_am_shutdown, body_exceeds_content_length)));
+        es_exit(ES_TUPLE(es_am_shutdown, body_exceeds_content_length));
     r->length -= (int64_t)size;
 }
 
@@ -290,6 +292,6 @@ void esi_http_end(es_http *r)
 {
     esi_http_flush(r);
     if (r->length > 0)
-        esi_http_exit(es_lend(ES_TUPLE(es_am_shutdown, body_is_shorter_than_content_length)));
+        es_exit(ES_TUPLE(es_am_shutdown, body_is_shorter_than_content_length));
     esi_http_respond(r, es_from_atom(respond));
 }

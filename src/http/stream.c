@@ -266,7 +266,7 @@ void esi_http_stream_open(const es_http_spec *spec, enum esi_http_stream_kind ki
     s->is_websocket = kind == ESI_STREAM_WEBSOCKET;
     s->is_chunked = kind == ESI_STREAM_EVENTS;
     esi_protocol_host()->set_chunked(s->is_chunked);
-    if (kind == ESI_STREAM_EVENTS_1_0)
+    if (kind == ESI_STREAM_EVENTS_UNFRAMED)
         esi_protocol_host()->set_reset(true);
     stream_start_timer(s);
     esi_protocol_host()->become(&s->protocol);

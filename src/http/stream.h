@@ -12,7 +12,7 @@ static inline size_t esi_http_message_bytes_max(const es_http_spec *spec)
     return spec->message_bytes_max ?: 1 << 20;
 }
 
-enum esi_http_stream_kind { ESI_STREAM_WEBSOCKET, ESI_STREAM_EVENTS, ESI_STREAM_EVENTS_1_0 };
+enum esi_http_stream_kind { ESI_STREAM_WEBSOCKET, ESI_STREAM_EVENTS, ESI_STREAM_EVENTS_UNFRAMED };
 
 /* Makes the calling connection `server` when its callback has returned. `drain_ms` is how long that may go on after
  * the listener has begun to stop. */

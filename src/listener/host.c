@@ -3,8 +3,9 @@
 #include "behaviour/gen.h"
 #include "listener/connection.h"
 #include "listener/hangup.h"
+#include "listener/raw_access.h"
 #include "port/file_serve.h"
-#include "proc/process/end.h"
+#include "proc/process/defer.h"
 #include "proc/schedule/schedule.h"
 
 static es_pid host_listener(void)
@@ -148,19 +149,12 @@ static bool host_is_constant(const void *address)
     return is_constant;
 }
 
-static void host_run_defers(void)
+static void host_kill(es_pid pid)
 {
-    struct esi_process *self = esi_enter();
-    const bool is_due =
-        self->extra && self->extra->defers && !self->frame_refs && !self->is_deferring && !self->is_ending;
+    esi_enter();
+    esi_defers_cancel(pid.id);
     esi_leave();
-    if (!is_due)
-        return;
-    const bool did_trap = es_trap_exit(true);
-    esi_enter()->extra->defer_slices = UINT8_MAX;
-    esi_defers_run(self);
-    esi_leave();
-    es_trap_exit(did_trap);
+    es_send_exit(pid, es_am_kill);
 }
 
 static void host_raise_memory_limit(int64_t bytes)
@@ -193,10 +187,11 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .choose = host_choose,
         .report = host_report,
         .is_constant = host_is_constant,
+        .has_raw_access = esi_raw_access_is_possible,
         .locate = esi_location_print,
         .open_file = esi_file_open_within,
         .share_file = esi_file_share,
-        .run_defers = host_run_defers,
+        .kill = host_kill,
         .raise_memory_limit = host_raise_memory_limit,
     };
     return &host;

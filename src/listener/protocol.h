@@ -72,12 +72,11 @@ struct esi_protocol_host {
 
     /* The rest is for any process. */
     bool (*is_constant)(const void *address);                        /* does it lie in a read-only segment? */
+    bool (*has_raw_access)(void);                                    /* raw_access.h */
     void (*locate)(es_pid pid, char out[static ESI_LOCATION_BYTES]); /* location.h */
     int (*open_file)(const char *path, size_t directory_bytes);      /* as esi_file_open_within() */
     int (*share_file)(int fd, es_pid pid);                           /* as esi_file_share() */
-    /* Runs the caller's es_defer() functions before its es_exit(), so that they can wait. Only a kill ends one.
-     * If that was in a receive, a call or a sleep, the others still run, but cannot wait. */
-    void (*run_defers)(void);
+    void (*kill)(es_pid pid); /* a local process, also in an es_defer() function after its es_exit() */
     void (*raise_memory_limit)(int64_t bytes); /* the caller's; `bytes` may be negative */
 };
 

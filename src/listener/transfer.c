@@ -341,11 +341,6 @@ void es_connection_pause(bool is_paused)
     esi_connection_self()->is_paused = is_paused;
 }
 
-int es_connection_fd(void)
-{
-    return esi_connection_self()->descriptor->fd;
-}
-
 es_err es_connection_addresses(es_address *peer, es_address *local)
 {
     const struct esi_connection *c = esi_connection_self();

@@ -18,12 +18,27 @@ static void announce(void)
     es_send(test, ES_TUPLE(began, es_self()));
 }
 
-static void cleanup_on_go(void *unused)
+static void cleanup_slowly(void *unused)
 {
     (void)unused;
     announce();
-    if (got_within(go, ES_INFINITY))
-        es_send(test, cleaned);
+    es_sleep(3 * SECOND);
+    es_send(test, cleaned);
+}
+
+static void cleanup_receives(void *unused)
+{
+    (void)unused;
+    EXPECT(!got_within(go, ES_INFINITY));
+}
+
+static void cleanup_any(es_http *request)
+{
+    announce();
+    EXPECT(got(go));
+    es_defer(cleanup_slowly, NULL);
+    es_defer(cleanup_receives, NULL);
+    es_http_reply(request, 201, NULL, "secret");
 }
 
 static void cleanup_last(void *unused)
@@ -32,30 +47,29 @@ static void cleanup_last(void *unused)
     es_send(test, released);
 }
 
-static void cleanup_any(es_http *request)
-{
-    es_defer(cleanup_last, NULL);
-    es_defer(cleanup_on_go, NULL);
-    es_http_body(request);
-    es_http_reply(request, 201, NULL, "secret");
-}
-
-static void cleanup_waits_forever(void *fd)
+static void cleanup_waits_forever(void *request)
 {
     char byte;
     announce();
-    if (fd)
-        EXPECT(es_read(*(int *)fd, &byte, 1, ES_INFINITY) < 0);
+    if (is(request, "read"))
+        EXPECT(es_read(*(int *)es_get_specific(request), &byte, 1, ES_INFINITY) < 0);
     es_sleep(ES_INFINITY);
 }
 
-static void stuck_get(es_http *request)
+static void stuck_any(es_http *request)
 {
     int fd = ask("");
-    es_http_configure(request, .request_ms = INT64_MAX);
-    es_sleep(SECOND);
-    es_http_configure(request, .request_ms = 2 * SECOND);
-    es_defer(cleanup_waits_forever, is(request, "read") ? &fd : NULL);
+    es_must(es_set_specific(request, &fd));
+    es_must(es_own(request, cleanup_last));
+    es_defer(cleanup_waits_forever, request);
+    if (is(request, "read")) {
+        es_http_configure(request, .request_ms = INT64_MAX);
+        es_sleep(6 * SECOND);
+        es_http_configure(request, .request_ms = 2 * SECOND);
+    }
+    if (is(request, "exit"))
+        es_exit(es_am_shutdown);
+    es_http_body(request);
     es_http_reply(request, 201, NULL, "");
 }
 
@@ -93,6 +107,8 @@ static void sized_get(es_http *request)
     es_http_begin(request, 200, NULL);
     es_http_write(request, "ab");
     es_http_write(request, es_http_param(request, "how"));
+    if (is(request, "xy"))
+        es_http_write(request, "z");
 }
 
 static es_answer member_init(int *self, es_term args)
@@ -136,7 +152,7 @@ static void socket_get(es_http *request)
 
 static const es_http_route routes[] = {
     {"/cleanup", cleanup_any},
-    {"/stuck/{how}", stuck_get},
+    {"/stuck/{how}", stuck_any},
     {"/poll/{how}", poll_get},
     {"/rows", rows_get},
     {"/sized/{how}", sized_get},
@@ -162,6 +178,16 @@ static void expect_killed_between(es_pid pid, int64_t early_ms, int64_t late_ms)
     EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, pid, es_am_killed), late_ms - early_ms));
 }
 
+static void expect_cleanup_stopped_between(int64_t early_ms, int64_t late_ms)
+{
+    const es_pid handler = process_await();
+    es_send(handler, go);
+    EXPECT(!got_within(released, early_ms));
+    EXPECT_INT(esi_process_slot(handler.id)->state, ES_STATE_WAITING);
+    EXPECT(got_within(released, late_ms - early_ms));
+    wait_for_end(handler);
+}
+
 /* ---- cleanup ---- */
 
 SIMULATED_STORY(the_response_follows_the_cleanup_and_is_not_in_the_exit_reason, "")
@@ -170,10 +196,11 @@ SIMULATED_STORY(the_response_follows_the_cleanup_and_is_not_in_the_exit_reason, 
     const int fd = ask(GET("/cleanup"));
     const es_pid handler = process_await();
     const es_ref monitor = es_monitor(handler);
-    es_send_exit(handler, es_am_shutdown);
-    EXPECT_TEXT(hear(fd, SECOND), "");
     es_send(handler, go);
-    EXPECT_INT(hear_status(fd, SECOND), 201);
+    EXPECT(got(ES_TUPLE(began, handler)));
+    es_send_exit(handler, es_am_shutdown);
+    EXPECT_TEXT(hear(fd, 2 * SECOND), "");
+    EXPECT_INT(hear_status(fd, 2 * SECOND), 201);
     EXPECT(got(cleaned));
     EXPECT(got_down(monitor, handler, ES_TUPLE(es_am_shutdown, responded)));
 }
@@ -181,21 +208,22 @@ SIMULATED_STORY(the_response_follows_the_cleanup_and_is_not_in_the_exit_reason, 
 SIMULATED_STORY(a_cleanup_has_a_time_limit_with_and_without_a_client, "")
 {
     site_start(&web);
-    const int fd = ask(GET("/cleanup"));
-    expect_killed_between(process_await(), 4 * SECOND, 6 * SECOND);
+    const int fd = ask(GET("/stuck/sleep"));
+    expect_cleanup_stopped_between(4 * SECOND, 6 * SECOND);
     EXPECT_INT(hear_status(fd, SECOND), 201);
-    EXPECT(got(released));
-    say(fd, CHUNKED("/cleanup"));
+    say(fd, CHUNKED("/stuck/sleep"));
     es_close(fd);
-    expect_killed_between(process_await(), 4 * SECOND, 6 * SECOND);
+    expect_cleanup_stopped_between(4 * SECOND, 6 * SECOND);
 }
 
-SIMULATED_STORY(the_limit_of_a_cleanup_ends_any_wait, "")
+SIMULATED_STORY(the_limit_of_a_cleanup_ends_any_wait_after_any_exit, "")
 {
     site_start(&web);
-    ask(GET("/stuck/sleep") GET("/stuck/read"));
-    for (int i = 0; i < 2; i++)
-        expect_killed_between(process_await(), SECOND, 3 * SECOND);
+    ask(GET("/stuck/read"));
+    es_sleep(6 * SECOND);
+    expect_cleanup_stopped_between(SECOND, 3 * SECOND);
+    ask(GET("/stuck/exit"));
+    expect_cleanup_stopped_between(4 * SECOND, 6 * SECOND);
 }
 
 static void sleeps(void *unused)
@@ -232,14 +260,14 @@ SIMULATED_STORY(a_process_that_sleeps_after_its_exit_does_not_run, "")
 SIMULATED_STORY(a_handler_has_its_own_time_and_by_default_serves_a_half_closed_client, "")
 {
     site_start(&web);
-    const int fd = ask(GET("/poll/stop") GET("/poll/plain") GET("/cleanup"));
+    const int fd = ask(GET("/poll/stop") GET("/poll/plain") GET("/stuck/sleep"));
     es_send(process_await(), go);
     EXPECT_INT(hear_status(fd, SECOND), 201);
     es_must(es_shutdown(fd, SHUT_WR));
     EXPECT_TEXT(hear(fd, 90 * SECOND), "");
     es_send(process_await(), go);
     EXPECT_INT(hear_status(fd, SECOND), 201);
-    expect_killed_between(process_await(), 3 * SECOND, 5 * SECOND);
+    expect_cleanup_stopped_between(3 * SECOND, 5 * SECOND);
 }
 
 SIMULATED_STORY(a_handler_can_stop_with_its_client_or_learn_that_it_has_gone, "")
@@ -286,12 +314,13 @@ static const char *hear_from_length(const char *request)
     return strstr(hear(ask(request), SECOND), "Length") ?: "";
 }
 
-SIMULATED_STORY(a_body_that_differs_from_its_length_is_incomplete, "")
+SIMULATED_STORY(a_body_that_differs_from_its_length_closes_the_connection, "")
 {
     site_start(&web);
     EXPECT_TEXT(hear_from_length(GET("/sized/cd")), "Length: 4\r\n\r\nabcd");
     EXPECT_TEXT(hear_from_length(GET("/sized/c")), "Length: 4\r\n\r\nabc" END);
     EXPECT_TEXT(hear_from_length(GET("/sized/cde")), "Length: 4\r\n\r\nab" END);
+    EXPECT_TEXT(hear_from_length(GET("/sized/xy")), "Length: 4\r\n\r\nabxy" END);
 }
 
 /* ---- WebSocket and events ---- */

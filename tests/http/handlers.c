@@ -79,6 +79,28 @@ static void large_get(es_http *request)
     es_http_reply(request, 200, NULL, es_bytes(es_alloc(LARGE_BYTES), LARGE_BYTES));
 }
 
+static es_answer raw_init(int *self, es_term args)
+{
+    (void)self, (void)args;
+    es_http_event(NULL, NULL, "a");
+    if (es_connection_flush() != 0 || dprintf(es_connection_fd(), "data: b\n\n") < 0)
+        es_exit(es_am_error);
+    return es_with_timeout(es_ok(), 0);
+}
+
+static es_answer raw_timeout(int *self)
+{
+    (void)self;
+    return es_stop(es_am_normal);
+}
+
+ES_SERVER(raw_server, int, .init = raw_init, .timeout = raw_timeout);
+
+static void raw_get(es_http *request)
+{
+    es_http_events(request, &raw_server, 0);
+}
+
 static void library_hang(void *unused)
 {
     (void)unused;
@@ -99,6 +121,15 @@ static void cleanup_fail(void *unused)
     es_exit(es_am_error);
 }
 
+static void cleanup_receive(void *unused)
+{
+    (void)unused;
+    es_receive {
+        es_case(es_am_ok) {
+        }
+    }
+}
+
 static void fail_get(es_http *request)
 {
     const char *how = es_http_param(request, "how");
@@ -111,7 +142,7 @@ static void fail_get(es_http *request)
         es_http_configure(request, .request_ms = SHORT_MS);
         es_sleep(ES_INFINITY);
     }
-    es_defer(cleanup_fail, NULL);
+    es_defer(strcmp(how, "receive") == 0 ? cleanup_receive : cleanup_fail, NULL);
     es_http_reply(request, 201, NULL, "");
 }
 
@@ -132,6 +163,7 @@ static const es_http_route routes[] = {
     {"POST /body", body_post},
     {"GET /client", client_get},
     {"GET /files/{name...}", file_get},
+    {"GET /raw", raw_get},
     {"GET /large", large_get},
     {"GET /blocking", blocking_get},
     {"GET /fail/{how}", fail_get},

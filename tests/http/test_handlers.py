@@ -105,13 +105,17 @@ class Requests(Case):
     def test_an_error_keeps_the_headers_of_the_middleware_and_is_reported(self):
         connection, names = self.keep_alive(), ('Access-Control-Allow-Origin', 'Request-Id', 'Cache-Control', 'Content-Language', 'X-Handler')
         self.assertEqual(self.ask('/fail/cleanup', on=connection).status, 201)
-        self.await_log('the cleanup of a request has not finished: error')
+        self.await_log('an es_defer() function has not finished: it has failed')
+        self.soon(lambda: self.ask('/fail/receive').status == 201 and 'cannot receive or call' in self.log())
         for how, status in ('before', 500), ('exit', 500), ('header', 500), ('hang', 503):
             response = self.ask(f'/fail/{how}', on=connection)
             self.assertEqual([response.status, *map(response.getheader, names)], [status, '*', f'/fail/{how}', 'no-store', None, None])
         self.soon(lambda: self.ask('/fail/hang') and 'timeout; it was in fail_get (' in self.log())
         for how, finding in ('hang', 'timed out'), ('exit', 'failed'):
             self.soon(lambda: self.ask(f'/fail/{how}') and f'GET /fail/{{how}} has {finding}' in self.engset('doctor', 'site', '--json', status=None))
+
+    def test_a_server_of_events_may_write_to_its_descriptor(self):
+        self.assertEqual(self.ask('/raw').data, b'data: a\n\ndata: b\n\n')
 
     def test_the_access_log_has_what_was_sent(self):
         with open(self.home / 'sparse', 'wb') as file:

@@ -1,6 +1,8 @@
 /* proc/process/defer.c - keeps a copy of each es_defer(), innermost first. */
 #include "proc/process/defer.h"
 
+#include "proc/mailbox/signal.h"
+
 struct esi_deferred {
     struct esi_deferred *outer;
     uint64_t number;
@@ -62,6 +64,54 @@ bool esi_defers_take(struct esi_process *self, struct esi_defer *out)
         esi_defers_drop_after(self, deferred->number - 1);
         if (!is_gone)
             return true;
+    }
+    return false;
+}
+
+static void defers_abandon(struct esi_process *self)
+{
+    esi_defers_drop_after(self, 0);
+    self->is_deferring = false;
+}
+
+static void cancel_arrive(struct esi_process *self, struct esi_message *signal)
+{
+    defers_abandon(self);
+    esi_message_free(signal);
+}
+
+/* Its presence makes the signal set ESI_FLAG_EXIT_SENT. */
+static bool cancel_must_end(struct esi_process *self, const struct esi_message *signal)
+{
+    (void)signal;
+    return self->is_doomed;
+}
+
+static const struct esi_signal_kind cancel_kind = {
+    .name = "cancel_defers", .arrive = cancel_arrive, .must_end = cancel_must_end};
+
+void esi_defers_cancel(uint64_t id)
+{
+    struct esi_message *signal = esi_message_new(sizeof(uint64_t));
+    if (!signal)
+        return;
+    signal->kind = &cancel_kind;
+    esi_signal_send(id, signal);
+}
+
+bool esi_defers_take_cancel(struct esi_process *self)
+{
+    esi_assert(self->is_doomed);
+    if (self->is_ending) /* a destructor always continues */
+        return false;
+    if (!(self->flags & ESI_FLAG_EXIT_SENT)) /* if the flag is late, the kill wakes the process again */
+        return false;
+    esi_signals_gather(self);
+    for (const struct esi_message *block = self->taken; block; block = block->next) {
+        if (block->kind == &cancel_kind && block->to == self->id) {
+            defers_abandon(self);
+            return true;
+        }
     }
     return false;
 }

@@ -17,4 +17,11 @@ bool esi_defers_take(struct esi_process *self, struct esi_defer *out);
 /* Drops those that were added after `defer_count` of the process's extra part had that value. 0: all. */
 void esi_defers_drop_after(struct esi_process *self, uint64_t defer_count);
 
+/* Sends a signal after which the es_defer() functions of `id` neither start nor return from a wait. No exit signal
+ * does that after es_exit(). A kill must follow. Without memory it does nothing. Any process, in the runtime. */
+void esi_defers_cancel(uint64_t id);
+
+/* A doomed process handles no signals. Handles that one if it has arrived, and returns whether it has. */
+bool esi_defers_take_cancel(struct esi_process *self);
+
 #endif

@@ -82,11 +82,19 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
         esi_switch_out(self, ESI_REQUEST_YIELD);
 }
 
+/* The process keeps its first exit reason, so only the log can show this. */
+static __attribute__((noinline)) void end_log_cut_defer(const char *cause)
+{
+    esi_log_limited(1, ESI_LOG_WARNING, "an es_defer() function has not finished: %s", cause);
+}
+
 __attribute__((noinline)) ES_NORETURN void esi_end_now(struct esi_process *self)
 {
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
     esi_assert(self->is_doomed || self->is_ending);
     esi_abrupt_end_here(self, &at, self->reason);
+    if (self->is_deferring && self->ends_itself)
+        end_log_cut_defer("a process that is exiting cannot receive or call. Send or cast instead");
     end_leave_frames(self);
 }
 
@@ -175,6 +183,8 @@ __attribute__((noinline)) ES_NORETURN void esi_end_with(struct esi_process *self
         esi_branches_end(self);
     if (self->has_terminate_hook && !self->is_doomed && !self->is_ending)
         speak(self, reason);
+    if (self->is_doomed && self->is_deferring)
+        end_log_cut_defer("it has failed or called es_exit() while the process was exiting");
     self->ends_itself = !self->is_doomed;
     if (self->extra && !es_is_none(self->extra->exit_tag) && !self->is_faulted)
         doom_with_tag(self, reason);

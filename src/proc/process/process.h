@@ -245,11 +245,9 @@ struct esi_spawn_limits {
 
 /* The fields that few processes need. */
 struct esi_process_extra {
-    struct esi_list owned;       /* struct esi_owned, newest first */
-    struct esi_deferred *defers; /* defer.h */
-    uint64_t defer_count : 56;   /* that were ever added */
-    /* Once it is doomed, its es_defer() functions have so many time slices, and cannot sleep. 0: no limit. */
-    uint64_t defer_slices : 8;
+    struct esi_list owned;        /* struct esi_owned, newest first */
+    struct esi_deferred *defers;  /* defer.h */
+    uint64_t defer_count;         /* that were ever added */
     int16_t last_error;           /* es_err */
     uint16_t kill_deferred_since; /* the low bits of esi_since_now(); 0: never. deferred_kill.c */
     uint32_t stack_size_bytes;

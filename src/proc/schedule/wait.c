@@ -151,17 +151,6 @@ static void set_alarm(struct esi_process *self, uint64_t deadline_ns)
     esi_timer_start(&self->timeout, deadline_ns);
 }
 
-void esi_wait_doomed(struct esi_process *self, uint64_t deadline_ns)
-{
-    esi_assert(self->is_doomed);
-    /* seq_cst: pairs with esi_wake(). The caller checks its condition after the flag is cleared. */
-    if (atomic_fetch_and(&self->flags, ~(uint32_t)ESI_FLAG_WOKEN) & ESI_FLAG_WOKEN)
-        return;
-    if (deadline_ns != ESI_NO_DEADLINE)
-        set_alarm(self, deadline_ns);
-    esi_switch_out(self, ESI_REQUEST_PARK_DOOMED);
-}
-
 /* A signal that arrived since the caller checked may be what it waits for: it checks again before it
  * sleeps. */
 static void take_and_go_on(struct esi_process *self)
@@ -171,13 +160,32 @@ static void take_and_go_on(struct esi_process *self)
         esi_switch_out(self, ESI_REQUEST_YIELD);
 }
 
+/* A doomed process yields, and so exits. In a destructor or an es_defer() function it sleeps, unless it has branches. */
+static __attribute__((noinline)) void wait_doomed(struct esi_process *self, uint64_t deadline_ns)
+{
+    if ((!self->is_deferring && !self->is_ending) || self->frame_refs) {
+        take_and_go_on(self);
+        return;
+    }
+    /* seq_cst: pairs with esi_wake(). The caller checks its condition after the flag is cleared. */
+    if (atomic_fetch_and(&self->flags, ~(uint32_t)ESI_FLAG_WOKEN) & ESI_FLAG_WOKEN)
+        return;
+    if (deadline_ns != ESI_NO_DEADLINE)
+        set_alarm(self, deadline_ns);
+    esi_switch_out(self, ESI_REQUEST_PARK_DOOMED);
+}
+
 struct esi_fiber *esi_wait_begin(struct esi_process *self, uint64_t deadline_ns)
 {
+    if (self->is_doomed) {
+        wait_doomed(self, deadline_ns);
+        return NULL;
+    }
     if (self->taken || self->turning || esi_inbox_has_any(&self->inbox)) {
         take_and_go_on(self);
         return NULL;
     }
-    if (self->is_doomed || self->suspend_count) {
+    if (self->suspend_count) {
         esi_switch_out(self, ESI_REQUEST_YIELD);
         return NULL;
     }

@@ -20,9 +20,6 @@ void esi_wait_end(struct esi_process *self);
  * it waits for. es_process_info() still shows the time of the whole wait. */
 void esi_wait_since(struct esi_process *self, uint64_t deadline_ns, uint32_t since);
 
-/* As esi_wait(), in a destructor or an es_defer() function of a doomed process, where that would only yield. */
-void esi_wait_doomed(struct esi_process *self, uint64_t deadline_ns);
-
 /* The switch to what esi_wait_begin() has returned, and the part after it. */
 static inline __attribute__((always_inline)) void esi_wait_switch(struct esi_process *self,
                                                                   struct esi_fiber *to, uint32_t since)

@@ -9,6 +9,7 @@
 #include "platform/priority.h"
 #include "proc/affinity/affinity.h"
 #include "proc/affinity/dedicated.h"
+#include "proc/process/defer.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/process/stack_quarantine.h"
@@ -186,16 +187,6 @@ static __attribute__((noinline)) void worker_abandon_wait(struct esi_worker *w, 
     esi_affinity_release(p, ESI_AFFINITY_FOR_WAIT);
 }
 
-/* Takes one of `defer_slices`. False: the doomed process leaves its frames. */
-static bool defers_continue(struct esi_process *p)
-{
-    if (p->is_deferring && p->extra && p->extra->defer_slices) {
-        p->extra->defer_slices--;
-        p->is_deferring = p->extra->defer_slices > 0;
-    }
-    return p->is_deferring;
-}
-
 /* Prepares the process to run its function, its handler or its end. `last` has run it before. False: it cannot
  * run now. */
 static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_worker *last)
@@ -209,7 +200,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
     if (p->taken || p->suspend_count ||
         (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS))
         worker_take_signals(w, p);
-    if (p->is_doomed && !defers_continue(p)) {
+    if (p->is_doomed && (!p->is_deferring || esi_defers_take_cancel(p))) {
         if (esi_waits_in_library(p)) /* the library's call fails, and returns */
             return esi_has_stack(w, p, process_main);
         const bool had_stack = p->fiber.stack != NULL;

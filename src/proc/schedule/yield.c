@@ -69,13 +69,6 @@ static void sleep_in_thread(int64_t time_ms)
     }
 }
 
-static void sleep_in_cleanup(struct esi_process *self, uint64_t deadline_ns)
-{
-    if (!self->is_ending && self->extra && self->extra->defer_slices)
-        esi_end_now(self);
-    esi_wait_doomed(self, deadline_ns);
-}
-
 void es_sleep(int64_t time_ms)
 {
     struct esi_process *self = esi_enter();
@@ -90,10 +83,7 @@ void es_sleep(int64_t time_ms)
     uint64_t deadline_ns = esi_deadline_in_ms(time_ms);
     const uint32_t since = esi_since_now();
     while (deadline_ns == ESI_NO_DEADLINE || esi_clock_now_ns() < deadline_ns)
-        if (self->is_doomed && (self->is_deferring || self->is_ending))
-            sleep_in_cleanup(self, deadline_ns);
-        else
-            esi_wait_since(self, deadline_ns, since);
+        esi_wait_since(self, deadline_ns, since);
     esi_leave();
 }
 
