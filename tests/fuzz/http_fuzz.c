@@ -175,8 +175,8 @@ static uint64_t form_read(es_bin input, size_t step)
 static void try_form(es_bin input)
 {
     const uint64_t whole = form_read(input, input.size);
-    require(whole == form_read(input, 1));
-    require(whole == form_read(input, 7));
+    for (size_t step = 1; step < 8; step++)
+        require(whole == form_read(input, step));
 }
 
 /* ---- the others ---- */
