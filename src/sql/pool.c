@@ -211,6 +211,12 @@ static es_err pool_spawn_worker(const pool *self, struct slot *slot)
                         ES_TUPLE(self->database, es_self(), slot - self->slots), &slot->worker, NULL);
 }
 
+static void slot_send(const struct slot *slot)
+{
+    const es_term kept = slot->request->kept;
+    es_must(es_cast(slot->worker, ES_TUPLE(query, es_tuple_get(kept, 0), es_tuple_get(kept, 1), slot->turn)));
+}
+
 static void pool_start(pool *self, struct request *request)
 {
     assert(pool_can_start(self, request->may_write));
@@ -227,8 +233,7 @@ static void pool_start(pool *self, struct request *request)
     self->busy_count++;
     self->writer_count += request->may_write;
     es_histogram_observe(self->metrics.wait_seconds, esi_sql_seconds(self->now_ns - request->arrived_ns));
-    es_must(es_cast(slot->worker, ES_TUPLE(query, es_tuple_get(request->kept, 0),
-                                           es_tuple_get(request->kept, 1), slot->turn)));
+    slot_send(slot);
 }
 
 /* NULL: none can start. */
@@ -286,13 +291,24 @@ static void pool_on_idle(pool *self, struct slot *slot, int64_t turn, bool has_t
     }
 }
 
-static void pool_on_exit(pool *self, es_pid worker)
+/* A rollback can release a worker that is just exiting at its idle limit. */
+static bool slot_has_missed_request(const struct slot *slot, es_term reason)
+{
+    int64_t last_turn;
+    if (!slot->request || es_pid_is_none(slot->request->caller))
+        return false;
+    return es_match(reason, ES_TUPLE(es_am_shutdown, &last_turn)) && last_turn < slot->turn;
+}
+
+static void pool_on_exit(pool *self, es_pid worker, es_term reason)
 {
     for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
         if (!es_pid_equal(slot->worker, worker))
             continue;
         slot->worker = ES_NO_PID;
-        if (slot->request) {
+        if (slot_has_missed_request(slot, reason) && pool_spawn_worker(self, slot) == ES_OK) {
+            slot_send(slot);
+        } else if (slot->request) {
             request_fail(slot->request, es_fail(ES_ECLOSED, "the connection to the database has ended"));
             pool_release(self, slot);
         }
@@ -384,8 +400,8 @@ static es_answer pool_handle(pool *self, es_term message)
         pool_on_slow(self, number, sql);
     else if (es_match(message, ES_TUPLE(connected, &failure)))
         pool_on_connected(self, failure);
-    else if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, ES_ANY)))
-        pool_on_exit(self, pid);
+    else if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, &failure)))
+        pool_on_exit(self, pid, failure);
     else if (es_is(message, es_am_tick))
         pool_on_tick(self);
     pool_dispatch(self);

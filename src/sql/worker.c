@@ -226,7 +226,7 @@ static es_answer worker_info(worker *self, es_term message)
 static es_answer worker_timeout(worker *self)
 {
     worker_abandon(self, "has sent no statement within .transaction_idle_ms. End it with COMMIT or ROLLBACK");
-    return es_stop(es_am_normal);
+    return es_stop(ES_TUPLE(es_am_shutdown, self->turn));
 }
 
 static es_answer worker_init(worker *self, es_term args)

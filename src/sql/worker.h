@@ -7,6 +7,7 @@
  *     cast  {rollback, Caller}        its worker is free
  *     cast  {abandon, Caller}         it has got no reply, so its worker hangs
  *     cast  {idle, Slot, Turn, HasTimedOut}, {slow, Ms, Sql}, {connected, Detail | []}   from a worker
+ *     exit  {shutdown, Turn}          of a worker whose transaction was idle: it has not run any later query
  *   to a worker
  *     cast  {query, From, Query, Turn}   from the pool. Turn counts the queries that the slot has got
  *     cast  {rollback, Caller}

@@ -15,6 +15,7 @@ enum { SIZE = 4, TIMEOUT_MS = 1000, RUN_MS = 20000 };
 ES_SQL(database, .address = "real.db", .size = SIZE,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE IF NOT EXISTS t (n INTEGER)"}));
 ES_SQL(single, .address = "real.db", .size = 1);
+ES_SQL(impatient, .address = "real.db", .size = 1, .transaction_idle_ms = TIMEOUT_MS);
 ES_SQL(server, .address = "postgresql://127.0.0.1:1/none");
 
 /* nap(Ms) stands for work. */
@@ -183,6 +184,16 @@ SHORT_STORY(a_waiting_query_does_not_start_after_its_caller_has_exited)
     es_sleep(1);
     EXPECT_INT(es_sql_query(&single, TIMEOUT_MS, NULL, "COMMIT"), ES_OK);
     single_expect(es_lend(7));
+}
+
+SHORT_STORY(a_rollback_at_the_idle_limit_fails_no_later_query)
+{
+    es_start(&impatient, 0);
+    for (int i = 0; i < 100; i++) {
+        EXPECT_INT(es_sql_query(&impatient, TIMEOUT_MS, NULL, "BEGIN"), ES_OK);
+        es_sleep(TIMEOUT_MS);
+        EXPECT_INT(es_sql_query(&impatient, TIMEOUT_MS, NULL, "ROLLBACK"), ES_OK);
+    }
 }
 
 SHORT_STORY(a_query_with_no_time_left_does_not_start)
