@@ -152,3 +152,12 @@ bool esi_sql_is_lost(struct esi_sql_connection *connection)
         esi_sql_set_state(connection, ESI_SQL_LOST);
     return connection->state == ESI_SQL_LOST;
 }
+
+es_err esi_sql_lift_time_limit(struct esi_sql_connection *connection, int64_t deadline_ns)
+{
+    es_err error = statement_begin(connection);
+    if (error == ES_OK && connection->driver->lift_time_limit)
+        error = connection->driver->lift_time_limit(connection, deadline_ns);
+    statement_end(connection);
+    return error;
+}

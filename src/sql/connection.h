@@ -24,4 +24,7 @@ ES_CHECKED es_err esi_sql_run_migration(struct esi_sql_connection *connection, c
 /* Returns whether it is of no further use. */
 bool esi_sql_is_lost(struct esi_sql_connection *connection);
 
+/* Turns off the server's own limit for a statement, where that reaches no other client. */
+ES_CHECKED es_err esi_sql_lift_time_limit(struct esi_sql_connection *connection, int64_t deadline_ns);
+
 #endif

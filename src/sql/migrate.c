@@ -195,8 +195,8 @@ static void session_apply_alone(struct session *s, const struct migration *m)
             "then DELETE FROM engset_migration_starts WHERE number = %lld",
             (long long)m->number);
     session_record_start(s, m);
-    if (s->error == ES_OK && s->connection->driver->lift_time_limit)
-        s->error = s->connection->driver->lift_time_limit(s->connection, s->deadline_ns);
+    if (s->error == ES_OK)
+        s->error = esi_sql_lift_time_limit(s->connection, s->deadline_ns);
     es_drop(session_query(s, m->sql, ES_NIL));
     if (s->error == ES_OK && s->connection->state != ESI_SQL_IDLE)
         s->error = es_fail(ES_EINVAL, "it has .no_transaction, and must not begin one");

@@ -23,7 +23,7 @@ bool esi_sql_is_over(const char *rest)
     return *esi_sql_skip_blanks(rest + (*rest == ';')) == '\0';
 }
 
-static bool word_continues(char next)
+bool esi_sql_is_word_character(char next)
 {
     const int letter = next | ('a' - 'A');
     return (letter >= 'a' && letter <= 'z') || (next >= '0' && next <= '9') || next == '_' || next == '$' ||
@@ -34,9 +34,9 @@ bool esi_sql_skip_word(const char **sql, const char *word)
 {
     const char *at = esi_sql_skip_blanks(*sql);
     for (; *word; word++, at++)
-        if (*at != *word && *at != *word - 'A' + 'a')
+        if (*at != *word && (*word < 'A' || *at != *word - 'A' + 'a'))
             return false;
-    if (word_continues(*at))
+    if (esi_sql_is_word_character(*at))
         return false;
     *sql = at;
     return true;
@@ -64,7 +64,7 @@ enum esi_sql_verb esi_sql_verb_of(const char *sql)
 static bool text_has_word(const char *sql, const char *word)
 {
     for (const char *at = sql; (at = strcasestr(at, word)); at++) {
-        if ((at == sql || !word_continues(at[-1])) && !word_continues(at[strlen(word)]))
+        if ((at == sql || !esi_sql_is_word_character(at[-1])) && !esi_sql_is_word_character(at[strlen(word)]))
             return true;
     }
     return false;

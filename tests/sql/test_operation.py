@@ -238,7 +238,13 @@ class Direct(Server, unittest.TestCase):
     def test_only_statements_whose_meaning_cannot_change_are_prepared(self):
         node = self.start(size=1)
         safe = [('SELECT 1 FROM items WHERE id = $1', 1), ('SELECT $1::text, CAST($2 AS date)', binary('a'), binary('2026-01-01'))]
-        for query in *safe, ('SELECT $1', binary('a')), ("SELECT 'now'::timestamptz",), ('SELECT $1 = $1::text', binary('a')):
+        safe += [('INSERT INTO public."items" (id, price) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET price = items.price + 1', 1, 2),
+                 ("SELECT count(*), now() FROM items /* it's */ WHERE id IN ($1) AND id<>$2 AND id > 1 + $3::int", 1, 2, 3)]
+        unsafe = [('SELECT $1', binary('a')), ("SELECT 'now'::timestamptz",), ('SELECT $1 = $1::text', binary('a')), ('SELECT $$a$$',),
+                  ('SELECT "abs" /**/ (1)',), ('SELECT abs /*/**/ */ (1)',), ('SELECT count(1)',),
+                  ('SELECT NULL::items',), ('SELECT CAST(NULL AS items)',), ('SELECT (items).id FROM items',)]
+        unsafe += [(f'SELECT 1 FROM items WHERE {term} > 0', 1) for term in ('id * ($1)', '($1) / id', 'id >> $1')]
+        for query in safe + unsafe:
             self.repeat(node, *query)
         self.assertCountEqual(self.prepared(node), [query[0] for query in safe])
 
@@ -252,19 +258,28 @@ class Direct(Server, unittest.TestCase):
             self.assertEqual(node.price(), value)
         self.assertEqual(node.rows('SELECT 1 FROM items WHERE price = $1', 7), [])
 
-    def test_a_cached_statement_follows_the_settings_of_its_session(self):
-        node, sql = self.start([], size=1), "SELECT '01/02/2026'::date::text AS day"
-        for order, day in ('DMY', '2026-02-01'), ('MDY', '2026-01-02'):
-            node.rows(f"SET DateStyle = 'ISO, {order}'")
-            for _ in OFTEN:
-                self.assertEqual(node.rows(sql), [{'day': day}])
+    def test_a_cached_statement_follows_a_renamed_label_a_new_overload_and_a_real_column(self):
+        node = self.start([(1, "CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t AS SELECT 'a'::mood AS m, 16777217 AS n;"
+                               "CREATE FUNCTION f(bigint) RETURNS int LANGUAGE sql AS 'SELECT 1'")], size=1)
+        for query, ddl, count in (
+                (["SELECT FROM t WHERE m = 'a'"], "ALTER TYPE mood RENAME VALUE 'a' TO 'b'; ALTER TYPE mood ADD VALUE 'a'", 0),
+                (['SELECT FROM t WHERE f(n) = 1'], "CREATE FUNCTION f(int) RETURNS int LANGUAGE sql AS 'SELECT 2'", 0),
+                (['SELECT FROM t WHERE n = $1', 16777217], 'ALTER TABLE t ALTER n TYPE real', 1)):
+            with self.subTest(ddl):
+                self.repeat(node, *query)
+                self.script(ddl)
+                self.assertEqual(len(node.rows(*query)), count)
 
-    def test_a_cached_statement_follows_set_config_and_a_replaced_type(self):
-        node, sql = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")], size=1), "SELECT '01/02/2026'::date::text AS day"
-        for order, day in ('DMY', '2026-02-01'), ('MDY', '2026-01-02'):
-            node.rows(f"SELECT set_config('DateStyle', 'ISO, {order}', false)")
-            for _ in OFTEN:
-                self.assertEqual(node.rows(sql), [{'day': day}])
+    def test_a_cached_statement_follows_the_settings_of_its_session(self):
+        node = self.start([], size=1)
+        for command in 'SET transform_null_equals = {}', "SELECT set_config('transform_null_equals', '{}', false)":
+            for value, result in ('on', False), ('off', None):
+                node.rows(command.format(value))
+                for _ in OFTEN:
+                    self.assertEqual(node.rows('SELECT 1 = NULL AS result'), [{'result': result}])
+
+    def test_a_cached_statement_follows_a_replaced_type(self):
+        node = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")], size=1)
         self.repeat(node, 'SELECT $1::mood::text AS m', binary('a'))
         self.script("DROP TYPE mood; CREATE TYPE mood AS ENUM ('b')")
         self.assertEqual(node.rows('SELECT $1::mood::text AS m', binary('b')), [{'m': 'b'}])
@@ -275,9 +290,10 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(self.server.ask('SELECT price FROM items'), '1')
 
     def test_a_new_table_hides_one_that_is_later_in_the_search_path(self):
-        self.script(f'{ITEMS}; CREATE SCHEMA front')
+        node = self.start(address=self.address + '&options=-csearch_path%3Dfront,public', size=1)
+        node.price()
+        self.script('CREATE SCHEMA front')
         self.addCleanup(self.script, 'DROP SCHEMA front CASCADE')
-        node = self.start([], self.address + '&options=-csearch_path%3Dfront,public', size=1)
         self.assertEqual({node.price() for _ in OFTEN}, {0})
         self.script('CREATE TABLE front.items AS SELECT 7 AS price')
         self.assertEqual(node.price(), 7)
@@ -288,9 +304,10 @@ class Direct(Server, unittest.TestCase):
         self.assertEqual(node.rows(sql, '{blob,<<"a">>}'), [{'t': r'\x61'}])
 
     def test_a_statement_that_has_run_is_not_repeated(self):
-        node = self.start([(1, "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('s'); EXECUTE 'EXECUTE absent'; END$$")], size=1)
+        node = self.start([(1, "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('s'); EXECUTE 'EXECUTE absent'; END$$;"
+                               'CREATE VIEW v AS SELECT f()::text')], size=1)
         for _ in OFTEN:
-            node.fails('ES_EINVAL', 'SELECT f()')
+            node.fails('ES_EINVAL', 'SELECT * FROM v')
         self.assertEqual(self.server.ask('SELECT last_value FROM s'), str(len(OFTEN)))
 
     def test_the_cache_is_bounded_and_survives_a_discard(self):

@@ -6,9 +6,8 @@
 #ifndef SQL_POSTGRES_PREPARED_H
 #define SQL_POSTGRES_PREPARED_H
 
+#include "sql/postgres/text.h"
 #include "sql/postgres/value.h"
-
-enum { ESI_PQ_PREPARED_PARAMETERS_MAX = 32 };
 
 struct esi_pq_prepared {
     bool is_on_server; /* under the name of its slot */
