@@ -255,6 +255,26 @@ SIMULATED_STORY(a_process_that_sleeps_after_its_exit_does_not_run, "")
     wait_for_end(pid);
 }
 
+static void suspends(es_term target)
+{
+    es_pid pid;
+    if (EXPECT(es_get_pid(target, &pid)))
+        es_must(es_suspend(pid));
+}
+
+SIMULATED_STORY(a_process_cannot_be_suspended_after_its_exit, "")
+{
+    es_must(es_register(test, es_self()));
+    const es_pid pid = es_spawn(exits_slowly);
+    es_sleep(SECOND / 4);
+    es_ref monitor;
+    const es_pid caller = es_spawn_monitor(&monitor, suspends, es_lend(pid));
+    EXPECT(got_down(monitor, caller, ES_TUPLE(es_am_badarg, ES_ANY)));
+    EXPECT(got(cleaned));
+    EXPECT(got(cleaned));
+    wait_for_end(pid);
+}
+
 /* ---- clients that leave ---- */
 
 SIMULATED_STORY(a_handler_has_its_own_time_and_by_default_serves_a_half_closed_client, "")

@@ -45,16 +45,20 @@ static bool suspended_add(struct esi_process *self, uint64_t by)
     return true;
 }
 
-/* words: the caller, the reference (call.h). */
-static void suspend_arrive(struct esi_process *self, struct esi_message *signal)
-{
-    bool is_noted = suspended_add(self, signal->words[0]);
-    esi_answer(signal, es_from_atom(is_noted ? es_am_true : es_am_system_limit));
-}
-
 static void suspend_nobody(struct esi_message *signal)
 {
     esi_answer(signal, es_from_atom(es_am_noproc));
+}
+
+/* words: the caller, the reference (call.h). */
+static void suspend_arrive(struct esi_process *self, struct esi_message *signal)
+{
+    if (self->is_doomed) {
+        suspend_nobody(signal);
+        return;
+    }
+    bool is_noted = suspended_add(self, signal->words[0]);
+    esi_answer(signal, es_from_atom(is_noted ? es_am_true : es_am_system_limit));
 }
 
 static const struct esi_signal_kind suspend_kind = {"suspend", suspend_arrive, suspend_nobody, NULL};

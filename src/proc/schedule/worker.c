@@ -217,7 +217,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
             esi_fiber_restart(&p->fiber, esi_end_main, p);
         return true;
     }
-    if (p->suspend_count)
+    if (p->suspend_count && !p->is_doomed)
         return p->suspend_count == 1 && p->extra && p->extra->then && make_ready_for_hook(p);
     if (p->react && !p->fiber.stack) {
         if ((!p->mailbox.count || p->is_held) && !p->taken)
