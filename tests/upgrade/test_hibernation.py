@@ -9,8 +9,8 @@ class Hibernation(Node):
             self.build(version, 'hangup.c')
         self.start('--hibernate-seconds', '0.001')
         pid = str(self.node.pid)
-        self.soon(lambda: 'hibernated' in self.engset('ps', pid))
-        for line in self.engset('ps', pid).splitlines():
+        self.soon(lambda: 'hibernated' in self.engset('ps', pid, '--limit', 1000))
+        for line in self.engset('ps', pid, '--limit', 1000).splitlines():
             if 'hibernated' in line:
                 self.engset('inspect', pid, line.split()[0], status=None)  # it may have ended
         self.engset('upgrade', 'app', '2')

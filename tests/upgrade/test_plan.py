@@ -204,9 +204,9 @@ class Plan(Node):
         self.engset('promote', 'app')
         self.soon(lambda: 'version 2 is retired' in self.log())
         self.assertEqual(self.call('a', 'kept'), '<<"key2">>')
-        self.assertIn('setup of 2', self.engset('ps', 'app'))
+        self.assertIn('setup of 2', self.engset('ps', 'app', '--limit', 1000))
         self.engset('purge', 'app', 2)
-        self.assertNotIn('setup of 2', self.engset('ps', 'app'))
+        self.assertNotIn('setup of 2', self.engset('ps', 'app', '--limit', 1000))
 
     def test_a_canary_has_its_arguments_and_new_siblings_and_no_old_child_changes_before_its_promotion(self):
         above = 'ES_LISTENER(door, .server = &echo, .address = "127.0.0.1:0", .setting = "at");'
