@@ -39,7 +39,7 @@ if (cc.get_id() == 'gcc' and host_machine.cpu_family() == 'x86_64' and get_optio
     and not get_option('b_coverage') and not get_option('tests').disabled() and not meson.is_subproject())
   test('bench/gains', find_program('../scripts/moved-lines'),
     args: ['--gains', '--only', 'timer', '--only', 'monitor_restart', '--build', meson.current_build_dir() / 'gains'],
-    suite: ['bench', 'all'], priority: priority_long, timeout: 1800)
+    suite: ['bench', 'long'], priority: priority_long, timeout: 1800)
 endif
 
 executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])

@@ -50,7 +50,7 @@ foreach name, needed : source_tests
     timeout: name in ['aarch64', 'new_code'] ? 2700 : 600) # these two compile most of the sources
 endforeach
 test('source/fetch_content', python, args: [files('../package/test_fetch_content.py'), root],
-  depends: no_build, suite: ['source', 'all'], env: test_env, priority: priority_long, timeout: 1800)
+  depends: no_build, suite: ['source', 'long'], env: test_env, priority: priority_long, timeout: 1800)
 tls_sample = openssl.found() ? ['--tls', libengset_tls.get_static_lib()] : []
 test('source/doc_samples', python,
   args: [files('doc-samples'), '--library', libengset.get_static_lib(), '--engset', engset_command, tls_sample],
