@@ -11,10 +11,15 @@ static inline int remove_entry(const char *path, const struct stat *about, int k
     return remove(path);
 }
 
-/* As `rm -r`. Returns 0 or -1. */
+/* As `rm -r`. Returns 0 or -1. A file operation of a killed process may still create or rename a file meanwhile. */
 static inline int remove_all(const char *path)
 {
-    return nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+    enum { TRIES = 8 };
+    for (int i = 0; i < TRIES; i++) {
+        if (nftw(path, remove_entry, 8, FTW_DEPTH | FTW_PHYS) == 0)
+            return 0;
+    }
+    return -1;
 }
 
 #endif
