@@ -265,7 +265,7 @@ static inline void sweep_check_end(es_term reason)
 }
 
 /* Plays the row once. Allocation number `fails_at` fails; 0: none. */
-static inline void sweep_play(uint64_t fails_at)
+static inline void sweep_play_once(uint64_t fails_at)
 {
     es_ref ref;
     es_term reason;
@@ -283,7 +283,6 @@ static inline void sweep_play(uint64_t fails_at)
         }
     }
     EXPECT(atomic_load(&sweep_now.tries) == 1);
-    EXPECT(sweep_now.took == 0);
     es_term answer = es_none();
     EXPECT(es_try_call(other, ask, 20000, &answer) == ES_OK &&
            es_match(answer, ES_TUPLE(answered, ES_LIST(1, 2, 3))));
@@ -292,6 +291,31 @@ static inline void sweep_play(uint64_t fails_at)
     sweep_end_others();
     while (there_is(ES_ANY))
         ;
+}
+
+/* The watchdog allocates shortly before it starts a thread. */
+static inline bool sweep_gets_thread(int threads_before)
+{
+    for (int i = 0; i < 200; i++) {
+        if (sweep_entries_of("/proc/self/task") > threads_before)
+            return true;
+        es_sleep(20);
+    }
+    return false;
+}
+
+/* The allocations of all threads count. So a play during which the node has started a thread is repeated. */
+static inline void sweep_play(uint64_t fails_at)
+{
+    enum { TRIES = 4 };
+    for (int i = 0; i < TRIES; i++) {
+        const int threads = sweep_entries_of("/proc/self/task");
+        sweep_play_once(fails_at);
+        if (sweep_now.took == 0 || !sweep_gets_thread(threads))
+            break;
+        print_message("%s: the node has started a thread\n", sweep_now.row->function);
+    }
+    EXPECT(sweep_now.took == 0);
 }
 
 /* Plays the row with that allocation failing, until what it leaves can be compared with `*before`. */
