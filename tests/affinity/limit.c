@@ -19,9 +19,22 @@ static void stays_on_its_thread(void)
     }
 }
 
+/* A thread counts only once its scheduler picks another process. One that has stolen a pinned process may stay idle. */
+static struct crowd crowd_start_dedicated(void)
+{
+    enum { TRIES = 100 };
+    struct crowd crowd = crowd_start(LIMIT, waits_pinned);
+    for (int i = 0; i < TRIES && node_info().dedicated_threads < LIMIT; i++) {
+        crowd_finish(crowd);
+        EXPECT_DEDICATED(0);
+        crowd = crowd_start(LIMIT, waits_pinned);
+    }
+    return crowd;
+}
+
 static void expect_shared_past_limit(void)
 {
-    const struct crowd first = crowd_start(LIMIT, waits_pinned);
+    const struct crowd first = crowd_start_dedicated();
     EXPECT_DEDICATED(LIMIT);
     const struct crowd others = crowd_start(CROWD, stays_on_its_thread);
     EXPECT_INT(node_info().dedicated_threads, LIMIT);
