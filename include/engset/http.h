@@ -19,10 +19,11 @@
  * has no zero byte, but need not be UTF-8. A function that waits for the client exits with `shutdown` if the client
  * is lost, is too slow, or sends an invalid body.
  *
- * These functions exit as es_exit() does, so a receive or a call ends an es_defer() function, which is logged. Such a
- * function must not read the body or respond. Together they have .request_ms again, or 30 s if that is infinite; then
- * the process is killed and logged, and those that remain never run. The destructors of es_own() always do. The
- * response is sent after both, even if they fail.
+ * These functions exit as es_exit() does, so a receive or a call ends an es_defer() function, which is logged.
+ * Cleanup code must not read the body or respond. The es_defer() functions share a new .request_ms, or 30 s if
+ * that is infinite; after the handler's own es_exit() they have only the rest of its time. At that limit the
+ * process is killed and logged, and the remaining ones never run. The destructors of es_own() always run. The
+ * response is sent after all cleanup code, even if that fails.
  *
  * docs/how-to/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are C only. */
 #ifndef ENGSET_HTTP_H

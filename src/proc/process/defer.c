@@ -80,7 +80,7 @@ static void cancel_arrive(struct esi_process *self, struct esi_message *signal)
     esi_message_free(signal);
 }
 
-/* Its presence makes the signal set ESI_FLAG_EXIT_SENT. */
+/* Only a signal whose kind has this function sets ESI_FLAG_EXIT_SENT. */
 static bool cancel_must_end(struct esi_process *self, const struct esi_message *signal)
 {
     (void)signal;

@@ -21,7 +21,7 @@ void esi_defers_drop_after(struct esi_process *self, uint64_t defer_count);
  * does that after es_exit(). A kill must follow. Without memory it does nothing. Any process, in the runtime. */
 void esi_defers_cancel(uint64_t id);
 
-/* A doomed process handles no signals. Handles that one if it has arrived, and returns whether it has. */
+/* Handles the signal of esi_defers_cancel() for a doomed process. False: it has not arrived. */
 bool esi_defers_take_cancel(struct esi_process *self);
 
 #endif
