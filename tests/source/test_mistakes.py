@@ -169,7 +169,7 @@ def run_time_fault(file: pathlib.Path, row: compilers_page.Row | None, runner: s
     reason = re.search(rf'#define {run[1]} +(".*?")', runner) if run[1].isupper() else None
     begin = re.match(r'"(normal|\{signal,\w+|\{\w+)', reason[1] if reason else run[1])
     assert begin, f'{RUNNER}: {run[1]} is no exit reason'
-    cell = 'released when the process ends' if begin[1] == 'normal' else f'`{begin[1].replace(",", ", ")}, …}}`'
+    cell = 'released when the process exits' if begin[1] == 'normal' else f'`{begin[1].replace(",", ", ")}, …}}`'
     cell = f'with `ES_POISON=1` {cell}' if run[1] == 'TOUCHED' else cell
     return '' if cell == row.at_run_time else f'{file.name}: {RUNNER} expects "{cell}", but the table says "{row.at_run_time}"'
 
