@@ -444,11 +444,11 @@ class Postgres(OnPostgres, unittest.TestCase):
         self.follow('Create the objects of format 2')
         for right in ['DELETE ON engset_rows', 'EXECUTE ON PROCEDURE engset_write_2',
                       *(right + ' ON engset_extras' for right in ('SELECT', 'INSERT', 'UPDATE', 'DELETE'))]:
-            self.follow('Grant the rights for format 2')
+            self.follow('Grant the privileges for format 2')
             self.sql(f'REVOKE {right} FROM carts, PUBLIC')
             self.assertRaisesRegex(Failure, refusal, self.open(address=address).call, 'migrate')
         self.assertEqual(self.ask('SELECT shards FROM engset_services'), '4')
-        self.follow('Grant the rights for format 2')
+        self.follow('Grant the privileges for format 2')
         store = self.open(address=address)
         store.call('migrate')
         self.assertEqual([store.write(b'a', 0, 1, b'1', b'x', 1), store.write(b'a', 1, 0, data=b'')], [OK, OK])
