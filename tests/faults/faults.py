@@ -27,10 +27,10 @@ ROWS = {
     'a bad pointer in marked code': 'read_null write_wild write_constant call_null',
     'a division by zero': 'divide_by_zero',
     'a failed `assert()`, or `abort()`': 'assert_fails aborts assert_in_unmarked_file abort_in_unmarked_file',
-    'a bad pointer given to `strlen`': 'strlen_null memcpy_null atoi_null memset_in_a_tail_call',
-    'a bad pointer given to `snprintf`': 'snprintf_wild snprintf_to_null sprintf_to_constant sscanf_null sscanf_without_ampersand '
+    'a bad pointer passed to `strlen`': 'strlen_null memcpy_null atoi_null memset_in_a_tail_call',
+    'a bad pointer passed to `snprintf`': 'snprintf_wild snprintf_to_null sprintf_to_constant sscanf_null sscanf_without_ampersand '
     'strdup_null strndup_wild strftime_null mktime_null inet_pton_null getenv_null readdir_null mutex_null',
-    'a bad pointer given to `printf`': 'puts_null puts_in_unmarked_file printf_wild printf_wild_format fprintf_wild_by_position '
+    'a bad pointer passed to `printf`': 'puts_null puts_in_unmarked_file printf_wild printf_wild_format fprintf_wild_by_position '
     'fprintf_wild_wide fwprintf_wild dprintf_wild asprintf_wild warnx_wild syslog_wild fputs_wild fwrite_wild fgets_null '
     'fread_to_constant fscanf_without_ampersand getline_wild fopen_null_mode printf_in_a_tail_call',
     'a `FILE *` that is NULL': 'fclose_null fprintf_null_stream fgetc_null_stream fseek_wild_stream fputc_to_no_stream fclose_twice '
@@ -38,28 +38,29 @@ ROWS = {
     'a buffer that is too small': 'fortify_refuses',
     'an overrun of a local array': 'overrun_by_a_loop overrun_by_sprintf overrun_by_fgets overrun_to_the_guard',
     '`free()` or `realloc()` of a local variable': 'free_local free_local_like_a_block realloc_local',
-    '`free()` of memory of `es_new()`': 'free_owned',
+    '`free()` of memory from `es_new()`': 'free_owned',
     'endless recursion': 'recursion recursion_with_fprintf recursion_with_snprintf recursion_with_malloc recursion_with_localtime '
     'recursion_with_library recursion_with_send recursion_with_yield recursion_with_call recursion_with_receive recursion_by_qsort '
     'recursion_by_large_qsort overflow_at_first_call',
     'a fault, `assert()` or `abort()` in a library that `es_contain()` names':
     'contained_library_faults contained_library_asserts contained_library_aborts',
-    'a fault in a callback of a library': 'fault_in_callback overrun_in_callback',
+    'a fault in a library callback': 'fault_in_callback overrun_in_callback',
     'a fault with a `pthread_mutex_t` locked': 'fault_with_mutex',
     'the result of `strtok`': 'static_results',
     'a fault or `assert()` in another library': 'library_faults library_asserts',
-    'a bad pointer given to another function of libc': 'setenv_wild strptime_null',
+    'a bad pointer passed to another libc function': 'setenv_wild strptime_null',
     'recursion within a library': 'recursion_in_library',
     'a second `free()`': 'free_twice',
     'an overrun in the block of an `es_par`': 'overrun_in_par overrun_to_the_guard_in_par',
     'a fault in code that the loader calls': 'fault_below_the_loader overrun_below_the_loader',
     'a fault in a thread outside the runtime': 'fault_in_thread misuse_in_thread',
     '`exit()`': 'exits library_exits',
-    'a write beyond a block of `malloc()`': 'heap_overflow use_after_free',
+    'a write past the end of a `malloc()` block': 'heap_overflow use_after_free',
     'a second `close()`': 'close_twice',
 }
 # The beginning of the row's second cell -> what one.c prints, or what else is seen.
-FATES = {'the process ends': 'process', 'the node ends': 'node', 'the program ends': 'exit', 'nothing notices': 'damage', 'no harm': 'nothing'}
+FATES = {'the process crashes': 'process', 'the node crashes': 'node', 'the program exits': 'exit',
+         'the bug is not detected': 'damage', 'no harm': 'nothing'}
 ONLY_ON_X86 = {'divide_by_zero', 'free_owned'}
 # Any line of these functions is right: the protector finds an overrun at the return, and a stack runs out anywhere.
 GUILTY_FUNCTIONS = {
@@ -120,7 +121,7 @@ def shared(library: str) -> list[str]:
 
 def fates_in_the_manual() -> dict[str, str]:
     """Bug -> its fate. Each row of the table has bugs."""
-    table = re.search(r'^\| the bug \| what becomes of it \|\n\|[-|]+\|\n(.*?)\n\n', (ROOT / 'docs/explanation/containment.md').read_text(),
+    table = re.search(r'^\| bug \| effect \|\n\|[-|]+\|\n(.*?)\n\n', (ROOT / 'docs/explanation/containment.md').read_text(),
                       re.S | re.M)
     assert table, 'containment.md has no table of bugs'
     fates = {}
