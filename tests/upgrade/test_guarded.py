@@ -2,6 +2,7 @@
 """test_guarded.py BUILD - `engset run` with versions that are guarded builds."""
 import os
 import re
+import signal
 import subprocess
 
 from release_node import ENGSET, FIXTURES, Node, compiled, flags_of, main
@@ -56,6 +57,25 @@ class Guarded(Node):
         self.assertEqual(self.ask('b', 'count'), '3: 5')
         self.engset('rollback', 'app')
         self.check_overrun(2)
+
+    def test_a_change_from_a_guarded_to_a_plain_version_warns(self) -> None:
+        self.guarded(1)
+        self.guarded(2)
+        for version in 3, 4, 5:
+            self.plain(version)
+        self.start()
+        self.assertNotIn('guarded', self.engset('upgrade', 'app', '2'))
+        self.engset('promote', 'app')
+        warning = 'warning: version 2 is a guarded build, and {} is not'
+        self.assertIn(warning.format(3), self.engset('upgrade', 'app', '3', '--dry-run'))
+        self.assertIn(warning.format(3), self.engset('upgrade', 'app', '3'))
+        self.assertNotIn('guarded', self.engset('upgrade', 'app', '4', '--dry-run'))
+        self.assertNotIn('guarded', self.engset('rollback', 'app'))
+        self.assertNotIn('guarded', self.engset('upgrade', 'app', '6', '--restart', status=1))
+        output = self.engset('upgrade', 'app', '5', '--restart')
+        [pid] = map(int, re.findall(r'runs in the OS process (\d+)', output))
+        self.addCleanup(os.kill, pid, signal.SIGKILL)
+        self.assertIn(warning.format(5), output)
 
     def test_an_unloaded_version_leaves_nothing_that_ends_correct_code(self) -> None:
         for version in 1, 2:

@@ -185,6 +185,7 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
                                               .is_unchecked =
                                                   command->unchecked || (is_rollback && from->is_unchecked),
                                               .shows_warnings = true};
+    esi_warnings_on_guard(&esi_release_options, to->name);
     es_err error = esi_transition_find_routes(from, to, options);
     if (error == ES_OK) {
         esi_transition_open(&t);

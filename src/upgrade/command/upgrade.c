@@ -6,6 +6,7 @@
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/command/prepare.h"
+#include "upgrade/convert/warnings.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
@@ -105,6 +106,7 @@ static es_err upgrade_execute(const struct esi_release_request *request)
         return es_fail(ES_EINVAL,
                        "a restart starts all children again: leave out --restart-children and --strict");
     if (command->restart) {
+        esi_warnings_on_guard(&esi_release_options, request->version);
         error = upgrade_prepare_record(request->version);
         return error == ES_OK ? esi_restart(request) : error;
     }

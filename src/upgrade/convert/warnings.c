@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "base/shadow.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/load/persistent.h"
 #include "upgrade/release/client_output.h"
@@ -100,6 +101,20 @@ void esi_warnings_on_data(const struct esi_version *older, const struct esi_vers
     if (*names)
         esi_release_reply("  begins anew: each version has its own static variables: %s%s", names,
                           omitted ? text : "");
+}
+
+/* ---- the build ---- */
+
+void esi_warnings_on_guard(const es_release_options *release, const char *to)
+{
+    const char *from = esi_version_current->name;
+    if (!esi_shadow_is_on() || esi_version_is_plain(release, from) || !esi_version_is_plain(release, to))
+        return;
+    esi_release_reply(
+        "  warning: version %s is a guarded build, and %s is not: a heap overflow or a use after "
+        "free can then corrupt other processes. To keep the checks, build it with engset-guarded "
+        "(GUARDED=1 in a project of engset new)",
+        from, to);
 }
 
 /* ---- processes ---- */

@@ -14,6 +14,9 @@ void esi_warnings_on_data(const struct esi_version *older, const struct esi_vers
 /* Prints the notes on the processes and event handlers that do not change over. */
 void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to);
 
+/* Prints a warning if the current version is a guarded build, and the version `to` is not. */
+void esi_warnings_on_guard(const es_release_options *release, const char *to);
+
 /* Does a process with that function keep running an earlier version after the change? */
 bool esi_function_stays_old(const void *function, const struct esi_version *from,
                             const struct esi_version *to);

@@ -10,11 +10,13 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/alloc.h"
+#include "base/shadow.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "upgrade/convert/deferred_free.h"
 #include "upgrade/load/objects.h"
 #include "upgrade/load/try_in_child.h"
+#include "platform/needed.h"
 #include "proc/node/status.h"
 #include "proc/process/process.h"
 #include "proc/schedule/current.h"
@@ -189,6 +191,7 @@ struct job {
     const char *obstacle;
     char name[ESI_VERSION_BYTES];
     struct esi_files files;
+    bool is_guarded;
     es_err error;
     char detail[ESI_DETAIL_BYTES];
 };
@@ -429,6 +432,34 @@ es_err esi_version_load(const es_release_options *release, const char *name, boo
         *out = error == ES_OK ? job.version : NULL;
     }
     return error == ES_OK ? ES_OK : esi_fail_within(error, "version %s", name);
+}
+
+static bool files_are_guarded(const struct esi_files *files)
+{
+    char soname[ESI_SONAME_BYTES];
+    return esi_needed_find(files->all[files->count - 1].fd, "libengset-guarded.so", soname);
+}
+
+static es_err job_check_guarded(struct job *job)
+{
+    const es_err error = job_read(job);
+    if (error != ES_OK)
+        return error;
+    job->is_guarded = files_are_guarded(&job->files);
+    esi_files_close(&job->files);
+    return ES_OK;
+}
+
+bool esi_version_is_plain(const es_release_options *release, const char *name)
+{
+    if (release->builtin && strcmp(release->builtin->version, name) == 0)
+        return !esi_shadow_is_on();
+    const struct esi_version *version = esi_version_named(name);
+    if (version)
+        return !files_are_guarded(&version->loaded.files);
+    struct job job = {.release = release};
+    snprintf(job.name, sizeof job.name, "%s", name);
+    return job_do(&job, job_check_guarded) == ES_OK && !job.is_guarded;
 }
 
 es_err esi_version_unload(struct esi_version *version, const char **obstacle)

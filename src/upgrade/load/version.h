@@ -59,6 +59,10 @@ struct esi_version *esi_version_at(uintptr_t address);
 es_err esi_version_load(const es_release_options *release, const char *name, bool compares,
                         struct esi_version **out);
 
+/* Returns whether the module of the version `name` is not a guarded build. It loads nothing, and returns false if
+ * the version cannot be read. */
+bool esi_version_is_plain(const es_release_options *release, const char *name);
+
 /* Retires a version that nothing holds, and unloads it if it has `may_unmap`. `*obstacle` is NULL, or the
  * reason for which the loader keeps its module in spite of that. ES_ENOMEM. */
 es_err esi_version_unload(struct esi_version *version, const char **obstacle);
