@@ -13,6 +13,26 @@ static void test_jansson(es_http *request)
     api_reply(request, 200, json_integer_value(json_deep_copy(wild)));
 }
 
+static void test_double_free(es_http *request)
+{
+    char *volatile block = malloc(1);
+    free(block);
+    free(block);
+    health_get(request);
+}
+
+/* The conflict ends the request inside api_query(). */
+static void test_leak(es_http *request)
+{
+    FILE *file = fopen("leaked", "w");
+    const int fd = open("leaked", O_RDONLY | O_CLOEXEC);
+    es_must(es_own_fd(fd));
+    api_query(request, "INSERT INTO items (name, price) VALUES ('tea', 1)");
+    es_close(fd);
+    fclose(file);
+    health_get(request);
+}
+
 static void test_loop(es_http *request)
 {
     for (volatile bool goes_on = true; goes_on;)

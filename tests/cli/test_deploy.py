@@ -191,6 +191,7 @@ class Image(Project):
         settings = {'SHOP_REQUEST_MS': test_http.LONG_MS, 'SHOP_DATABASE_FILE': '/database'}
         node = self.run_image(**settings)
         self.assertEqual(self.ask('GET', '/health')[0], 200)
+        self.assertIn('libengset-guarded', self.shell('readelf --dynamic ../root/srv/shop/1/shop.so'))
         body = b'{"name": "tea", "price": 3}'
         with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, client.makefile() as replies:
             client.sendall(b'POST /items HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n' % len(body))

@@ -38,7 +38,8 @@ if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which are c
 ROUTES = '''{"GET /test/null", test_null}, {"GET /test/jansson", test_jansson}, {"GET /test/loop", test_loop},
     {"POST /test/sql", test_sql}, {"GET /test/values", test_values}, {"PUT /test/limit/{number}", test_limit},
     {"GET /test/node", test_node}, {"POST /test/echo/{word}", test_echo}, {"GET /test/text/{number}", test_text},
-    {"GET /test/status/{number}", test_status}, {"POST /test/fields", test_fields},'''
+    {"GET /test/status/{number}", test_status}, {"POST /test/fields", test_fields},
+    {"GET /test/double_free", test_double_free}, {"GET /test/leak", test_leak},'''
 WORKERS = 16
 SPARES_KEPT = 2  # threads that a node keeps once it has needed them
 OUTAGE_S = 10
@@ -90,8 +91,10 @@ class Service(test_new.Installed):
     def add_migration(self, number, sql):
         self.edit('NOT NULL)"}', f'NOT NULL)"}}, {{{number}, .sql = "{sql}"}}')
 
-    def serve(self, settings=''):
-        """Starts the service with the routes of http_routes.c and of the manual, and one item."""
+    def serve(self, settings='', is_guarded=False):
+        """Starts the service with the routes of http_routes.c and of the manual, and one item. A plain build compiles faster."""
+        if not is_guarded:
+            self.env['GUARDED'] = '0'
         function, row = re.search(r'```c sketch\n(.*?)```.*?`(.*?)`', MANUAL.read_text(), re.S).groups()
         self.edit('ES_HTTP(', pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + 'ES_HTTP(')
         self.edit('ES_ROUTES(', 'ES_ROUTES(' + row + ROUTES)
@@ -328,8 +331,7 @@ class Sqlite(Service):
         self.assertLess(self.expect('GET /test/node', 200)['processes'] - processes, 1.5 * len(clients))
 
     def test_http_in_its_forms(self):
-        self.env['GUARDED'] = '1'
-        self.serve(f'--set web_shop.client_ms={LIMIT_S * 1000}')
+        self.serve(f'--set web_shop.client_ms={LIMIT_S * 1000}', is_guarded=True)
         self.check_a_request_in_parts()
         self.check_line_ends()
         self.check_the_limit_of_lines()
@@ -371,9 +373,15 @@ class Sqlite(Service):
         self.wait_until(lambda: self.expect('GET /test/node', 200), lambda node: node['hanging'] == 1)
         self.assertIn('too many', self.expect('GET /health', 503)['error'])
 
+    def check_a_request_owns_its_allocations(self):
+        self.expect('GET /test/double_free', 500)
+        for _ in range(20):
+            self.expect('GET /test/leak', 409)
+        self.assertNotIn('leaked', self.shell(f'ls -l /proc/{self.node.pid}/fd || true'))  # a socket may close meanwhile
+
     def test_values_transactions_and_the_time_limit(self):
-        self.env['GUARDED'] = '1'
-        self.serve()
+        self.serve(is_guarded=True)
+        self.check_a_request_owns_its_allocations()
         self.check_values()
         self.check_transactions()
         self.check_time_limit('WITH RECURSIVE ones(n) AS (SELECT 1 UNION ALL SELECT n FROM ones) SELECT count(*) FROM ones')
@@ -415,8 +423,7 @@ class Postgres(Service):
     def test_make_test_values_transactions_and_the_time_limit(self):
         self.assertIn('all tests passed', self.shell(f'make test CFLAGS=-g DATABASE={self.database}'))
         self.assertEqual(self.server.ask('SELECT count(*) FROM items; DROP TABLE items, engset_migrations').split()[0], '1')
-        self.env['GUARDED'] = '1'
-        self.serve()
+        self.serve(is_guarded=True)
         self.check_values()
         self.sql(400, "SELECT CAST('x' AS INTEGER)")
         self.check_transactions()

@@ -119,16 +119,16 @@ class Server(Installed):
         self.make_run()
         self.assertIn('Welcome', self.shell('engset call web_shop counter hello'))
 
-    def test_the_tests_are_guarded_and_a_release_is_on_request(self):
+    def test_each_build_is_guarded_unless_the_makefile_turns_that_off(self):
         self.make_project('shop')
         self.shell('sed -i "s/es_par {/((volatile char *)malloc(20))[20] = 1; &/" test/test.c')
         line = self.shell('grep -n malloc test/test.c').split(':')[0]
-        for option, status in ('', 2), ('GUARDED=0', 0), ('GUARDED=1', 2):
+        for option, status in ('', 2), ('GUARDED=0', 0):
             output = self.shell(f'make test SEEDS=1 CFLAGS=-g {option}', status)
             self.assertEqual(f'test.c:{line}' in output, status != 0, output)
-        for option in 'GUARDED=1', '':
-            self.shell(f'make release CFLAGS= {option}')
-            self.assertEqual('libengset-guarded' in self.shell('readelf --dynamic build/shop.so'), bool(option))
+        for value in '0', '1':
+            self.shell(f'sed "s/^GUARDED ?= 1$/GUARDED ?= {value}/" Makefile >edited.mk && make -f edited.mk release CFLAGS=')
+            self.assertEqual('libengset-guarded' in self.shell('readelf --dynamic build/shop.so'), value == '1')
         self.assertIn('0 or 1', self.shell('make test GUARDED=no', 2))
         self.assertIn('`ulimit -v`', self.shell('ulimit -v 4000000; make test', 2))
 
@@ -155,7 +155,6 @@ class Tcp(Installed):
         port = str(reserve_port())
         self.make_project('web-shop --template tcp')
         self.check_make_test()
-        self.env['GUARDED'] = '1'
         self.make_run(f'--set web_shop.listen={port}', 'listener')
         self.shell('engset call web_shop listener count_children')  # it answers when it listens
         with socket.create_connection(('127.0.0.1', int(port)), LIMIT_S) as client, client.makefile() as replies:

@@ -1,4 +1,7 @@
-/* routes.c - the page, the login, the rooms, health and metrics. Each request runs in its own process. */
+/* routes.c - the page, the login, the rooms, health and metrics.
+ *
+ * Each request runs in its own process, which owns what it gets from malloc() and fopen(). Register a descriptor
+ * with es_own_fd(), and allocate what must outlive the request in an ES_UNOWNED block. */
 #include <sys/random.h>
 #include "chat.h"
 
@@ -156,7 +159,8 @@ ES_HTTP(web,
                      .setting = "listen",
                      .socket_name = "web",
                      .max_connections = 60000},
-        .keep_alive_ms = 75000, /* longer than the 60 s of common load balancers */
+        .keep_alive_ms = 75000,      /* longer than the 60 s of common load balancers */
+        .owns_allocations = GUARDED, /* see the Makefile */
         .request_ms = 2 * QUERY_MS, .body_bytes_max = TEXT_BYTES_MAX, .message_bytes_max = TEXT_BYTES_MAX,
         ES_ROUTES({"GET /", page_get}, {"GET /chat.css", style_get}, {"GET /chat.js", script_get},
                   {"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},

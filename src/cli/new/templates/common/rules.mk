@@ -1,26 +1,26 @@
 NAME = my_app
 SOURCES = $(wildcard src/*.c)
 CFLAGS ?= -O2 -g -Wall -Wextra -Wno-unused-parameter
-# In a guarded build a heap overflow or a use after free ends only its process. GUARDED=1 makes each build a
-# guarded one, and GUARDED=0 none. Without either, only the tests are guarded.
-GUARDED ?=
+# In a guarded build a heap overflow, a use after free or a double free terminates only its process. The checks cost
+# processor time and memory: see docs/how-to/guarded.md of Engset. With GUARDED ?= 0 such a bug can corrupt other
+# processes or terminate the node, and .owns_allocations is off, so a request leaks what it does not free.
+GUARDED ?= 1
 RELEASE = build/release
 # One more than the highest number in the release folder.
 VERSION := $(shell ls "$(RELEASE)" 2>/dev/null | awk '$$0 + 0 > n { n = int($$0) } END { print n + 1 }')
 START = engset run build/release --name $(NAME) $(ARGS)
 
-ifneq ($(filter-out 0 1,$(GUARDED)),)
+ifeq ($(filter 0 1,$(GUARDED)),)
 $(error GUARDED must be 0 or 1)
 endif
-TEST_GUARDED = $(or $(GUARDED),1)
-TEST = build/test$(if $(filter 1,$(TEST_GUARDED)),-guarded)
+TEST = build/test$(if $(filter 1,$(GUARDED)),-guarded)
 
 flags = $(or $(shell pkg-config $1),$(error pkg-config cannot find Engset: set PKG_CONFIG_PATH))
 lacks_guarded = $(shell pkg-config --exists engset && ! pkg-config --exists engset-guarded && echo yes)
 guarded = $(if $(lacks_guarded),$(error this Engset has no guarded build: add GUARDED=0),engset-guarded)
 MODULE_PACKAGES = engset-module $(if $(filter 1,$(GUARDED)),$(guarded))
 # Of two flags that contradict each other the later one wins, so yours stand behind Engset's.
-compile = $(CC) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DVERSION='"$(VERSION)"'
+compile = $(CC) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
 RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset))
 
 .PHONY: run test release clean

@@ -9,5 +9,5 @@ export ERL_AFLAGS += -kernel inet_dist_use_interface {127,0,0,1}
 test: test-elixir
 test-elixir:
 	rm -rf build/test-release
-	@$(MAKE) --no-print-directory release RELEASE=build/test-release VERSION=1 GUARDED=$(TEST_GUARDED)
+	@$(MAKE) --no-print-directory release RELEASE=build/test-release VERSION=1
 	MY_APP_RELEASE=build/test-release elixir --name $(NAME)_test@127.0.0.1 -S mix test

@@ -1,5 +1,11 @@
-/* routes.c - the API: its tables, routes and queries. Replace them with yours. Each request is a process. Rows and
- * JSON values are freed with it, so a route frees nothing, and must keep none in a static variable. */
+/* routes.c - the API: its tables, routes and queries. Replace them with yours.
+ *
+ * Each request runs in its own process, which exits with the response: no code after a reply or a failed call runs.
+ * The exit frees its rows and JSON values, and in a guarded build what it has from malloc() and fopen(). So a route
+ * frees nothing, and must keep none of that in a static variable. Two cases need a line of code:
+ *
+ *     es_must(es_own_fd(fd));                   // a descriptor from open() or socket(): the exit now closes it
+ *     ES_UNOWNED { cache = malloc(size); }      // memory that must outlive the request */
 #include "api.h"
 
 /* Each migration runs once, at a start or an upgrade. To change the tables, add one with the next number. */
@@ -88,7 +94,8 @@ static void metrics_get(es_http *request)
 }
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .socket_name = "web"},
-        .keep_alive_ms = 75000, /* longer than the 60 s of common load balancers */
+        .keep_alive_ms = 75000,      /* longer than the 60 s of common load balancers */
+        .owns_allocations = GUARDED, /* see the Makefile */
         .reads_settings = true, .has_json_errors = true, .after = api_after, .probe = api_probe,
         ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
                   {"GET /items", items_list}, {"POST /items", items_create}, {"GET /items/{id}", item_get},
