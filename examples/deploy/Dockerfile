@@ -9,12 +9,12 @@
 FROM debian:12 AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
     gcc libc6-dev libdw-dev libjansson-dev libmicrohttpd-dev libpq-dev libsqlite3-dev libssl-dev \
-    meson ninja-build pkg-config python3
+    meson ninja-build node-llhttp pkg-config python3
 COPY . /engset
 RUN PREFIX=/usr /engset/scripts/install.sh
 RUN mkdir -p /image/usr/bin /image/usr/lib && cp -L /usr/lib/*/libengset*.so.4 /image/usr/lib/ && \
     cp /usr/bin/engset /usr/bin/engset-observe /image/usr/bin/ && \
-    cc -O2 -g /engset/examples/deploy/greeter.c $(pkg-config --cflags --libs engset) -o /image/usr/bin/greeter
+    cc -O2 -g /engset/examples/deploy/greeter.c $(pkg-config --cflags --libs engset-http) -o /image/usr/bin/greeter
 
 FROM debian:12-slim
 # Only the engset command needs these. For stored entities add libsqlite3-0 or libpq5.

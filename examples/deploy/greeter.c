@@ -1,19 +1,19 @@
-/* greeter.c - a service as systemd, Docker and Kubernetes run it: HTTP behind a supervisor, with probes.
+/* greeter.c - a service as systemd, Docker and Kubernetes run it: HTTP under a supervisor, with probes.
  *
  *   greeter                             serves port 8080 until SIGTERM
  *   greeter --set greeter.port=9000     another port; 0: any free one, which the log names
- *   greeter --probe PORT PATH           asks the service on this machine, and ends with 0 when it answers 200
+ *   greeter --probe PORT PATH           asks the service on this machine, and exits with 0 if it responds with 200
  *
- * GET /live answers as long as the node runs processes. GET /ready asks the process that does the work, and
- * says 503 when that does not answer within a second. Anything else is a request: it is counted. */
-#define _GNU_SOURCE 1 /* memmem() */
+ * GET /live responds as long as the node runs processes. GET /ready calls the process that does the work, and
+ * responds with 503 unless that replies within a second. Any other request is counted. */
 #include <engset.h>
+#include <engset/http.h>
 #include <stdio.h>
 #include <string.h>
 
 ES_ATOMS(worker, greet, look);
 
-enum { HEAD_MAX = 4096, PATIENCE_MS = 5000, READY_MS = 1000 };
+enum { PATIENCE_MS = 5000, READY_MS = 1000 };
 
 /* ---- the work ---- */
 
@@ -28,60 +28,42 @@ static es_answer work_call(work *self, es_term request, es_from from)
 }
 ES_SERVER(work_server, work, .call = work_call);
 
-/* ---- HTTP: a request for each connection, in a process of its own ---- */
+/* ---- the routes: each request runs in its own process ---- */
 
-typedef struct {
+static void reply_with_count(es_http *request, es_atom question)
+{
     int64_t count;
-} http;
-
-static es_answer http_init(http *self, es_term args)
-{
-    (void)self, (void)args;
-    return es_with_timeout(es_ok(), PATIENCE_MS);
+    if (es_try_ask(worker, question, READY_MS, &count) != ES_OK)
+        es_http_refuse(request, 503, "busy");
+    char body[64];
+    snprintf(body, sizeof body, "%lld greeted\n", (long long)count);
+    es_http_reply(request, 200, "text/plain", body);
 }
 
-static es_answer http_timeout(http *self)
+static void live_get(es_http *request)
 {
-    (void)self;
-    return es_stop(es_am_normal);
+    es_http_reply(request, 200, "text/plain", "ok\n");
 }
 
-static int64_t http_frame(http *self, es_bin input)
+static void ready_get(es_http *request)
 {
-    const uint8_t *end = memmem(input.data, input.size, "\r\n\r\n", 4);
-    (void)self;
-    return end ? end + 4 - input.data : 0;
+    reply_with_count(request, look);
 }
 
-static bool begins_with(es_bin head, const char *text)
+static void greeting_get(es_http *request)
 {
-    return head.size >= strlen(text) && memcmp(head.data, text, strlen(text)) == 0;
+    reply_with_count(request, greet);
 }
 
-static es_answer http_request(http *self, es_bin head)
-{
-    char body[64] = "ok\n";
-    bool is_well = true;
-    if (!begins_with(head, "GET /live ")) {
-        is_well = es_try_ask(worker, begins_with(head, "GET /ready ") ? look : greet, READY_MS,
-                             &self->count) == ES_OK;
-        snprintf(body, sizeof body, is_well ? "%lld greeted\n" : "busy\n", (long long)self->count);
-    }
-    es_connection_printf("HTTP/1.1 %s\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
-                         is_well ? "200 OK" : "503 Service Unavailable", strlen(body), body);
-    return es_stop(es_am_normal);
-}
-ES_SERVER(http_server, http, .init = http_init, .timeout = http_timeout, .frame = http_frame,
-          .packet = http_request);
-ES_LISTENER(web, .server = &http_server, .address = "0.0.0.0:8080", .setting = "port",
-            .max_packet_bytes = HEAD_MAX, .send_timeout_ms = PATIENCE_MS);
+ES_HTTP(web, .listener = {.address = "0.0.0.0:8080", .setting = "port"},
+        ES_ROUTES({"GET /live", live_get}, {"GET /ready", ready_get}, {"/{path...}", greeting_get}));
 
 /* ---- the program ---- */
 
 /* The listener is started last and stopped first: the port is open while all the others run. */
 ES_SUPERVISOR(root, .intensity = 10, .period_s = 10,
               ES_CHILDREN({.id = "worker", ES_START(work_server, .name = "worker")},
-                          {.id = "listener", ES_START(web)}));
+                          {.id = "listener", ES_START(web), .shutdown_ms = ES_INFINITY}));
 ES_APPLICATION(greeter, .version = "1.0.0", .supervisor = &root);
 
 static void probe(void *arguments)
