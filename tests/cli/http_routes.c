@@ -78,22 +78,20 @@ static void test_values(es_http *request)
 
 static void test_fields(es_http *request)
 {
-    const double number = json_number_value(api_field(request, 2, "number", JSON_REAL));
-    const bool truth = json_is_true(api_field(request, 2, "truth", JSON_TRUE));
+    const double number = json_number_value(api_field(request, "number", JSON_REAL));
+    const bool truth = json_is_true(api_field(request, "truth", JSON_TRUE));
+    const json_t *first = api_field(request, "number", JSON_REAL);
+    if (api_field(request, "number", JSON_REAL) != first)
+        es_exit("the body was parsed again");
     api_reply(request, 200, ES_LIST(number, truth));
-}
-
-static es_term test_text_or_null(const char *text)
-{
-    return text ? es_keep(text) : es_from_atom(ES_SQL_NULL);
 }
 
 static void test_echo(es_http *request)
 {
     api_reply(request, 200,
-              ES_LIST(es_http_param(request, "word"), test_text_or_null(es_http_query(request, "a b")),
-                      test_text_or_null(es_http_header(request, "empty")),
-                      test_text_or_null(es_http_header(request, "name")), es_http_body(request)));
+              ES_LIST(es_http_param(request, "word"), api_nullable(es_http_query(request, "a b")),
+                      api_nullable(es_http_header(request, "empty")),
+                      api_nullable(es_http_header(request, "name")), es_http_body(request)));
 }
 
 static int64_t test_number(es_http *request)

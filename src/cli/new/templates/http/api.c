@@ -1,20 +1,58 @@
-/* api.c - which fault gets which status and text. */
+/* api.c - reads JSON bodies, runs queries, and decides which error gets which status. */
 #include "api.h"
 
-json_t *api_field(es_http *request, size_t count, const char *name, json_type type)
+/* The first call parses the body, and stores the result in the request's process. */
+static json_t *body_parse(es_http *request)
 {
+    static const char key[] = "body";
+    json_t *body = es_get_specific(key);
+    if (body)
+        return body;
     const es_bin text = es_http_body(request);
     json_error_t error;
-    json_t *body = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
+    body = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
     if (!body)
         es_http_refuse(request, 400, "the body is not JSON: %s", error.text);
-    json_t *field = json_object_get(body, name);
-    const bool is_truth = type == JSON_TRUE && json_is_false(field);
-    if (!field || !(json_typeof(field) == type || is_truth || (type == JSON_REAL && json_is_integer(field))))
-        es_http_refuse(request, 400, "%s is missing, or has the wrong type", name);
-    if (json_object_size(body) > count)
-        es_http_refuse(request, 400, "the body has more than %zu fields", count);
-    return field;
+    es_must(es_set_specific(key, body));
+    return body;
+}
+
+static bool value_has_type(const json_t *value, json_type type)
+{
+    if (type == JSON_REAL)
+        return json_is_number(value);
+    if (type == JSON_TRUE)
+        return json_is_boolean(value);
+    return json_typeof(value) == type;
+}
+
+json_t *api_optional(es_http *request, const char *path, json_type type)
+{
+    char *names = memcpy(es_alloc(strlen(path) + 1), path, strlen(path) + 1);
+    json_t *value = body_parse(request);
+    while (names) {
+        if (!json_is_object(value))
+            es_http_refuse(request, 400, "%s must be a field of an object", path);
+        value = json_object_get(value, strsep(&names, "."));
+        if (!value || json_is_null(value))
+            return NULL;
+    }
+    if (!value_has_type(value, type))
+        es_http_refuse(request, 400, "%s has the wrong type", path);
+    return value;
+}
+
+json_t *api_field(es_http *request, const char *path, json_type type)
+{
+    json_t *value = api_optional(request, path, type);
+    if (!value)
+        es_http_refuse(request, 400, "%s is missing", path);
+    return value;
+}
+
+es_term api_nullable(const char *text)
+{
+    return text ? es_keep(text) : es_keep(ES_SQL_NULL);
 }
 
 int64_t api_integer(es_http *request, const char *what, const char *text)

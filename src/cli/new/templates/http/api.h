@@ -1,4 +1,4 @@
-/* api.h - how the routes read, query and answer. A call that fails ends the request, with the right status. */
+/* api.h - how the routes read, query and respond. A call that fails ends the request, with the right status. */
 #include <engset.h>
 #include <engset/http.h>
 #include <engset/sql.h>
@@ -6,9 +6,15 @@
 
 extern const es_behaviour database, web;
 
-/* Returns the field `name` of the body, which must be a JSON object with `count` fields. JSON_REAL stands for
- * each number, and JSON_TRUE for each boolean. */
-json_t *api_field(es_http *request, size_t count, const char *name, json_type type);
+/* Returns a field of the JSON body. Dots in `path` lead into nested objects: "user.address.city". JSON_REAL accepts
+ * any number, and JSON_TRUE both booleans. The body is parsed once, and fields that no route asks for are ignored. */
+json_t *api_field(es_http *request, const char *path, json_type type);
+
+/* As api_field(), but returns NULL if the field, or an object around it, is missing or null. */
+json_t *api_optional(es_http *request, const char *path, json_type type);
+
+/* Returns `text` as a parameter for api_query(). NULL becomes the NULL of SQL. */
+es_term api_nullable(const char *text);
 
 /* Returns `text` as a number. `what` names it in the error. */
 int64_t api_integer(es_http *request, const char *what, const char *text);
@@ -17,7 +23,7 @@ int64_t api_integer(es_http *request, const char *what, const char *text);
 #define api_query(request, sql, ...) api_run((request), (sql), es_lend(ES_LIST(__VA_ARGS__)))
 es_term api_run(es_http *request, const char *sql, es_term parameters);
 
-/* Answers with `x` as JSON: rows, a row, or a literal such as ES_MAP("status", "ok"). */
+/* Responds with `x` as JSON: rows, a row, or a literal such as ES_MAP("status", "ok"). */
 #define api_reply(request, status, x) \
     es_http_reply((request), (status), "application/json", ES_BINARY(es_sql_to_json(x), "\n"))
 

@@ -20,8 +20,8 @@ ES_SQL(database, .setting = "database", .size = 16, .queue_limit = 1000,
 static es_term item_write(es_http *request, const char *sql, const int64_t *id)
 {
     enum { NAME_BYTES_MAX = 100 };
-    const char *name = json_string_value(api_field(request, 2, "name", JSON_STRING));
-    const int64_t price = json_integer_value(api_field(request, 2, "price", JSON_INTEGER));
+    const char *name = json_string_value(api_field(request, "name", JSON_STRING));
+    const int64_t price = json_integer_value(api_field(request, "price", JSON_INTEGER));
     if (!*name || strlen(name) > NAME_BYTES_MAX)
         es_http_refuse(request, 400, "name must have 1 to %d bytes", NAME_BYTES_MAX);
     if (price < 0)
@@ -43,6 +43,17 @@ static void items_list(es_http *request)
     const int64_t id = api_integer(request, "after", es_http_query(request, "after") ?: "0");
     const char *sql = "SELECT id, name, price FROM items WHERE id > $1 ORDER BY id LIMIT 100";
     api_reply(request, 200, api_query(request, sql, id));
+}
+
+/* The body is {"price": {"min": 1, "max": 5}}, in which each field is optional. */
+static void items_search(es_http *request)
+{
+    const json_t *min = api_optional(request, "price.min", JSON_INTEGER);
+    const json_t *max = api_optional(request, "price.max", JSON_INTEGER);
+    const int64_t lowest = min ? json_integer_value(min) : 0;
+    const int64_t highest = max ? json_integer_value(max) : INT64_MAX;
+    const char *sql = "SELECT id, name, price FROM items WHERE price BETWEEN $1 AND $2 ORDER BY id LIMIT 100";
+    api_reply(request, 200, api_query(request, sql, lowest, highest));
 }
 
 static void items_create(es_http *request)
@@ -99,4 +110,5 @@ ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .soc
         .reads_settings = true, .has_json_errors = true, .after = api_after, .probe = api_probe,
         ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
                   {"GET /items", items_list}, {"POST /items", items_create}, {"GET /items/{id}", item_get},
-                  {"PUT /items/{id}", item_put}, {"DELETE /items/{id}", item_delete}));
+                  {"PUT /items/{id}", item_put}, {"DELETE /items/{id}", item_delete},
+                  {"POST /search", items_search}));

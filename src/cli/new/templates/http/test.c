@@ -1,4 +1,7 @@
-/* test.c - starts the application on a free port, and asks it as a client does. The argument is the database. */
+/* test.c - starts the application on a free port, and sends it requests. The argument is the database.
+ *
+ * To test a route, write a function that calls expect() for each case, and call it in ES_MAIN(). The tests share
+ * one database, which is empty at first. For a request with headers, use expect_raw(). */
 #include <engset.h>
 #include <string.h>
 
@@ -7,7 +10,7 @@ ES_ATOM(listen_key, "listen");
 
 enum { TEXT_BYTES = 8192, WAIT_MS = 30000 };
 
-/* Sends `request` on a new connection. Ends the test unless the answer has `status`, and contains `text`. */
+/* Sends `request` on a new connection. The test fails unless the response has `status`, and contains `text`. */
 static void expect_raw(const char *request, int status, const char *text)
 {
     es_address address;
@@ -15,17 +18,18 @@ static void expect_raw(const char *request, int status, const char *text)
     const int64_t deadline_ns = es_deadline_in_ms(WAIT_MS);
     const int fd = es_must(es_connect(&address, deadline_ns));
     es_must(es_write(fd, request, strlen(request), deadline_ns));
-    char answer[TEXT_BYTES] = "";
+    char response[TEXT_BYTES] = "";
     size_t used = 0;
-    for (int64_t count; (count = es_read(fd, answer + used, sizeof answer - 1 - used, deadline_ns)) > 0;)
+    for (int64_t count; (count = es_read(fd, response + used, sizeof response - 1 - used, deadline_ns)) > 0;)
         used += (size_t)count;
     es_close(fd);
-    if (atoi(answer + strlen("HTTP/1.1")) != status || !strstr(answer, text)) {
-        fprintf(stderr, "%s\n\nexpected %d and %s, got:\n%s\n", request, status, text, answer);
+    if (atoi(response + strlen("HTTP/1.1")) != status || !strstr(response, text)) {
+        fprintf(stderr, "%s\n\nexpected %d and %s, got:\n%s\n", request, status, text, response);
         es_halt(1);
     }
 }
 
+/* The test fails unless the response has `status`, and its headers or body contain `text`. */
 static void expect(const char *method_and_path, const char *body, int status, const char *text)
 {
     char request[TEXT_BYTES];
@@ -45,6 +49,17 @@ static void test_an_item_is_made_changed_and_deleted(void)
     expect("GET /items/1", "", 404, "no such item");
 }
 
+static void test_a_search_has_optional_limits(void)
+{
+    expect("POST /items", "{\"name\": \"cake\", \"price\": 7}", 201, "cake");
+    expect("POST /search", "{\"price\": {\"min\": 7, \"max\": 7}}", 200, "cake");
+    expect("POST /search", "{\"price\": {\"min\": 8}}", 200, "[]");
+    expect("POST /search", "{\"price\": {\"min\": null, \"max\": 6}}", 200, "[]");
+    expect("POST /search", "{}", 200, "cake");
+    expect("POST /search", "{\"price\": {\"min\": \"7\"}}", 400, "price.min has the wrong type");
+    expect("POST /search", "{\"price\": 7}", 400, "price.min must be a field of an object");
+}
+
 static void test_a_name_is_data_and_is_unique(void)
 {
     const char *item = "{\"name\": \"'); DROP TABLE items; --\", \"price\": 1}";
@@ -55,7 +70,7 @@ static void test_a_name_is_data_and_is_unique(void)
 static void test_a_wrong_request_gets_its_cause(void)
 {
     expect("POST /items", "{\"name\": ", 400, "not JSON");
-    expect("POST /items", "{\"name\": \"tea\"}", 400, "price");
+    expect("POST /items", "{\"name\": \"tea\"}", 400, "price is missing");
     expect("POST /items", "{\"name\": \"tea\", \"price\": -1}", 400, "negative");
     expect("GET /items/one", "", 400, "must be an integer");
     expect("GET /nothing", "", 404, "no such path");
@@ -75,7 +90,7 @@ static void health_client(void)
     expect("GET /health", "", 200, "status");
 }
 
-static void test_more_clients_than_workers_get_their_answers(void)
+static void test_more_clients_than_workers_get_their_responses(void)
 {
     es_par {
         for (int i = 0; i < 40; i++)
@@ -91,8 +106,9 @@ ES_MAIN(args)
     es_must(es_application_set_env("my_app", listen_key, 0));
     es_must(es_application_set_env("my_app", request_ms, WAIT_MS)); /* the machine may be busy */
     es_must(es_application_start("my_app", ES_START_PERMANENT, ES_INFINITY, NULL));
-    test_more_clients_than_workers_get_their_answers();
+    test_more_clients_than_workers_get_their_responses();
     test_an_item_is_made_changed_and_deleted();
+    test_a_search_has_optional_limits();
     test_a_name_is_data_and_is_unique();
     test_a_wrong_request_gets_its_cause();
     test_deep_json_is_refused();
