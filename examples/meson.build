@@ -132,6 +132,7 @@ endif
 
 subdir('accounts')
 subdir('auction')
+subdir('conduit')
 subdir('deploy')
 subdir('from_threads')
 subdir('kv')

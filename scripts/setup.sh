@@ -30,6 +30,7 @@ test|iproute2|cmd ip|optional|makes the networks in which the tests of clusters 
 test|netcat-openbsd|cmd nc|optional|the client in the README of engset new --template tcp
 test|libosip2-dev|file /usr/include/osip2/osip.h|optional|parses SIP in the telephone exchange
 test|libuv1-dev|file /usr/include/uv.h|optional|an event loop that drives a node in an example
+test|libsodium-dev|module libsodium|optional|password hashes and signatures in examples/conduit
 test|redis-tools|cmd redis-benchmark|optional|the clients of examples/kv
 test|python3-redis|file /usr/lib/python3/dist-packages/redis|optional|a client of examples/kv
 test|redis-server|cmd redis-server|optional|gives the answers that examples/kv must give
