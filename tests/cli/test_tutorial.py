@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""test_tutorial.py BUILD ELIXIR - runs the commands of the README and the tutorial as they are written, on an installed Engset.
+"""test_tutorial.py BUILD ELIXIR - runs the commands of the README, the tutorial and the web recipes as they are written, on an installed Engset.
 
 tests/source/doc-samples runs the programs of pages 1 to 10, test_new.py the projects of `engset new`, test_contract_page.py the
 mistakes of page 12, and scripts/test-bare `make demo`, `make test` and `make install`."""
@@ -11,8 +11,11 @@ import time
 import unittest
 
 sys.dont_write_bytecode = True
+import test_http
 import test_new
+import os_process
 import runner
+from ports import is_listening, reserve_port
 
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 setUpModule = test_new.setUpModule
@@ -38,7 +41,8 @@ class Page:
 
 
 README = Page('README.md')
-TUTORIAL = {number: Page(f'docs/tutorial/{number}-*.md') for number in (1, 9, 11, 12, 13)}
+TUTORIAL = {number: Page(f'docs/tutorial/{number}-*.md') for number in (1, 9, 11, 12, 13, 14)}
+RECIPES = Page('docs/how-to/web-recipes.md')
 
 
 def pattern_of(block):
@@ -155,6 +159,40 @@ class Pages(test_new.Installed):
         status = self.shell(page.quote('engset status counter'))
         self.assertIn(page.quote('the known good version is 2'), status)
         self.assertIn(page.quote('3            refused: '), status)
+
+    def serve(self, program, commands):
+        """Builds and starts a web server at a free port, and returns it. `commands` are those that compile and run it."""
+        missing = [name for name in test_http.LIBRARIES if os_process.run('pkg-config', '--exists', name, status=None).returncode]
+        if missing or not shutil.which('curl'):
+            self.skipTest('it needs curl, and the libraries of the template http')
+        test_http.link_system_headers()
+        build, run = commands.splitlines()
+        self.port = str(reserve_port())
+        (self.folder / re.search(r'\w+\.c', build)[0]).write_text(program.replace('8080', self.port))
+        self.shell(build)
+        server, _ = self.start(f'>log 2>&1 {run}', lambda _: is_listening(int(self.port)))
+        return server
+
+    def follow_console(self, block):
+        for command, expected in re.findall(r'^\$ (.*)\n((?:[^$].*\n)*)', block.replace('8080', self.port), re.M):
+            self.assertEqual(self.shell(command), expected)
+
+    def test_page_14_serves_notes_and_survives_a_crash(self):
+        page = TUTORIAL[14]
+        started, report = page.blocks('text')
+        self.serve(page.blocks('c')[0], page.commands('cc '))
+        self.wait_for_log(started.replace('8080', self.port))
+        self.follow_console(page.blocks('console')[0])
+        self.wait_for_log(report)
+
+    def test_each_web_recipe_responds_as_shown(self):
+        self.env.update([RECIPES.quote('SITE_API_KEY=sesame').split('=')])
+        self.assertEqual(len(RECIPES.blocks('c')), 3)
+        for program, console in zip(RECIPES.blocks('c'), RECIPES.blocks('console'), strict=True):
+            program = program.replace('WINDOW_MS = 60000', 'WINDOW_MS = 6000000')  # the machine may be busy
+            server = self.serve(program, RECIPES.commands('cc '))
+            self.follow_console(console)
+            self.stop(server)
 
 
 if __name__ == '__main__':
