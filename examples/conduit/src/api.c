@@ -66,14 +66,19 @@ int64_t api_integer(es_http *request, const char *what, const char *text, int64_
     return number;
 }
 
+int64_t api_time_left_ms(es_http *request)
+{
+    const int64_t left_ms = (es_http_deadline_ns(request) - es_now_ns()) / 1000000;
+    return left_ms > 0 ? left_ms : 0;
+}
+
 /* ---- the database ---- */
 
 /* The request times out just before its query, so that the timeout counts against a version on trial. The
  * database's error message may quote the data of other users, so only the log gets it. */
 es_term api_run(es_http *request, const char *sql, es_term parameters)
 {
-    const int64_t left_ms = (es_http_deadline_ns(request) - es_now_ns()) / 1000000;
-    const int64_t timeout_ms = (left_ms > 0 ? left_ms : 0) + 100;
+    const int64_t timeout_ms = api_time_left_ms(request) + 100;
     es_term rows = es_nil();
     const es_err error = es_sql_run(&database, timeout_ms, sql, parameters, &rows);
     if (error == ES_ERANGE)

@@ -19,6 +19,9 @@ const char *api_optional_string(es_http *request, const char *path, size_t min, 
 /* Returns `text` as a number from 0 to `max`. `what` names it in the error. */
 int64_t api_integer(es_http *request, const char *what, const char *text, int64_t max);
 
+/* Returns the time until the request exceeds request_ms. */
+int64_t api_time_left_ms(es_http *request);
+
 /* ---- the database ---- */
 
 extern const es_behaviour database;

@@ -46,14 +46,15 @@ ES_POOL(hasher_pool, .worker = &hasher_server, .size = 2, .queue_limit = 32, .bl
 
 /* ---- for the routes ---- */
 
-/* The time limit of the request also ends this wait. */
+/* A request waits for a worker for half of its time, so that no hash is computed for one that is about to time out. */
 static es_term hashers_call(es_http *request, es_term message)
 {
-    es_term reply = es_nil();
-    const es_err error = es_pool_call(hashers, message, ES_INFINITY, &reply);
-    if (error == ES_EFULL)
+    es_pid worker;
+    if (es_pool_take(hashers, api_time_left_ms(request) / 2, &worker) != ES_OK)
         api_reject(request, 503, "too many passwords are being checked: try again");
-    es_must(error);
+    es_term reply;
+    es_must(es_try_call(worker, message, ES_INFINITY, &reply));
+    es_must(es_pool_give(hashers, worker));
     return reply;
 }
 
