@@ -2,54 +2,62 @@
  *
  * The theme's worker finds any one of the words, drops common ones, and knows no phrases. This one ranks by BM25, and
  * prefers a page that has all the words, has them in its title or a heading, or has them side by side.
- * scripts/site_hooks.py writes the index: for each page one entry with its introduction, and then one for each section. */
+ * scripts/site_hooks.py writes the index: for each page one entry with its introduction, and then one for each section.
+ * It also puts lunr.js beside the worker, which uses only its Porter stemmer. */
+/* global importScripts, lunr */
 'use strict';
+
+importScripts('lunr.js');
 
 const SETUP = 0, READY = 1, QUERY = 2, RESULT = 3;
 const WEIGHTS = { pageTitle: 3, title: 2.2, terms: 0.9, text: 1 }; // `terms`: emphasised, or first in a row of a table
 const PREFIX_WEIGHT = 0.7, PART_WEIGHT = 0.4, COMPOUND_WEIGHT = 0.5;
 const PHRASE_WEIGHT = 1.2, COMMON_WEIGHT = 0.1, WHOLE_PAGE_WEIGHT = 1.5;
 const PAGES_MAX = 30, SECTIONS_MAX = 6, EXCERPT_LENGTH = 220;
-const COMMON = new Set('a an and are can do doe for from how i in is it let my of on or the to what when why with'.split(' '));
+const PREFIX_LENGTH_MIN = 3, STEM_PREFIX_LENGTH_MIN = 5;
+const WORD = /\w+(?:\+\+)?/g;
 
 const sections = [];
-const postings = new Map(); // word -> Map(section -> how often each field has it)
+const stems = new Map(); // each word of the site, as it is written -> its stem
+const postings = new Map(); // stem -> Map(section -> how often each field has it)
+const common = new Set(wordsOf('a an and are can do does for from how i in is it let my of on or the to what when why with').map(stem));
 let meanLength = 1;
 
-/* Cuts off the usual endings. A name of C stays as it is, with its case: ES_ATOM is not es_atom. */
+/* A name of C stays as it is, with its case: ES_ATOM is not es_atom. */
 function stem(word) {
     if (word.includes('_'))
         return word;
-    const singular = word.toLowerCase().replace(/(?<=..)ies$/, 'y').replace(/(?<=.[^su])s$/, '');
-    return singular.replace(/(?<=...)(ing|ed|e)$|(?<=.....)(ation|ence|ent|ment|ly)$/, '').replace(/(?<=..)([a-z])\1$/, '$1');
+    return stems.get(word) || lunr.stemmer(new lunr.Token(word.toLowerCase())).toString();
 }
 
 function wordsOf(text) {
-    return (text.match(/\w+(\+\+)?/g) || []).map(stem);
+    return text.match(WORD) || [];
 }
 
 function addWord(word, section, field, count) {
-    if (!postings.has(word))
-        postings.set(word, new Map());
-    const counts = postings.get(word).get(section) || {};
+    const key = stem(word);
+    stems.set(word, key);
+    if (!postings.has(key))
+        postings.set(key, new Map());
+    const counts = postings.get(key).get(section) || {};
     counts[field] = field === 'text' ? (counts.text || 0) + count : Math.max(counts[field] || 0, count);
-    postings.get(word).set(section, counts);
+    postings.get(key).set(section, counts);
 }
 
 function addField(section, field, text) {
     const words = wordsOf(text);
-    section.phrases[field] = ` ${words.join(' ')} `;
     // A title is the more about a word, the fewer others it has. A list of names is about each of them.
-    const others = words.filter(word => !COMMON.has(word) && !word.includes('_')).length;
+    const others = words.filter(word => !common.has(stem(word)) && !word.includes('_')).length;
     const count = field === 'title' || field === 'pageTitle' ? 0.7 + 0.6 / Math.max(others, 1) : 1;
     const inCompounds = wordsOf((text.match(/\w+(-\w+)+/g) || []).join(' '));
     for (const word of words) {
         addWord(word, section, field, inCompounds.includes(word) ? count * COMPOUND_WEIGHT : count);
         if (word.includes('_'))
-            word.split('_').forEach(part => addWord(stem(part), section, field, PART_WEIGHT));
+            word.split('_').forEach(part => addWord(part, section, field, PART_WEIGHT));
     }
     for (const compound of text.match(/\b[a-z]+[-/][a-z]+/gi) || []) // back-pressure, pub/sub
-        addWord(stem(compound.replace(/[-/]/, '')), section, field, 1);
+        addWord(compound.replace(/[-/]/, ''), section, field, 1);
+    section.phrases[field] = ` ${words.map(stem).join(' ')} `;
 }
 
 function setUp(entries) {
@@ -73,14 +81,33 @@ function saturated(count, ratio) {
     return count * 2.2 / (count + 1.2 * (0.5 + 0.5 * ratio));
 }
 
-/* The word's rarity, and its counts in each section. A longer word that begins with it counts less. */
+/* The stems that a typed word finds, each with its weight. Besides its own stem, these count less:
+ * - Words that begin with it, because the reader may still be typing.
+ * - Words that begin with its stem: "supervision" finds "supervisor". A short stem would find unrelated words, such as
+ *   "cores" for "CORS".
+ * - Names that contain it, if it is a name: Erlang's one_for_all finds ES_ONE_FOR_ALL. */
+function expand(word) {
+    const own = stem(word), lower = word.toLowerCase(), isName = word.includes('_');
+    const isRelated = known => {
+        if (isName)
+            return `_${known}`.includes(`_${lower}`);
+        return known.startsWith(lower) || own.length >= STEM_PREFIX_LENGTH_MIN && known.startsWith(own);
+    };
+    const isPublicName = /^es_/.test(lower) && postings.has(word);
+    const weights = new Map();
+    for (const [known, key] of stems)
+        if (word.length >= PREFIX_LENGTH_MIN && isRelated(known.toLowerCase()))
+            weights.set(key, isPublicName ? PREFIX_WEIGHT / 4 : PREFIX_WEIGHT);
+    if (postings.has(own))
+        weights.set(own, 1);
+    return weights;
+}
+
+/* The word's rarity, its counts in each section and page, and the stems to highlight. */
 function lookUp(word) {
-    const found = new Map(), lower = word.toLowerCase();
-    for (const [known, bySection] of postings) {
-        if (known !== word && (word.length < 3 || !known.toLowerCase().startsWith(lower)))
-            continue;
-        const weight = known === word ? 1 : PREFIX_WEIGHT / (word.includes('_') && postings.has(word) ? 4 : 1);
-        for (const [section, counts] of bySection) {
+    const found = new Map(), weights = expand(word), isCommon = common.has(stem(word));
+    for (const [key, weight] of weights) {
+        for (const [section, counts] of postings.get(key)) {
             const best = found.get(section) || {};
             for (const field in counts)
                 best[field] = Math.max(best[field] || 0, weight * counts[field]);
@@ -90,8 +117,8 @@ function lookUp(word) {
     const inPages = new Map();
     for (const [section, counts] of found)
         inPages.set(section.page, (inPages.get(section.page) || 0) + (counts.text || 0));
-    const rarity = Math.log(1 + sections.length / (found.size + 5)) * (COMMON.has(word) ? COMMON_WEIGHT : 1);
-    return { found, inPages, rarity };
+    const rarity = Math.log(1 + sections.length / (found.size + 5)) * (isCommon ? COMMON_WEIGHT : 1);
+    return { found, inPages, rarity, highlights: isCommon ? [] : [...weights.keys()] };
 }
 
 function scoreOf(section, words, matches) {
@@ -121,26 +148,26 @@ function scoreOf(section, words, matches) {
     return score * (covered / whole) ** 2 * section.weight;
 }
 
-function marked(text, words) {
-    const isFound = word => words.some(it => !COMMON.has(it) && stem(word).toLowerCase().startsWith(it.toLowerCase()));
-    return text.replace(/(\w+)|[&<>]/g, (all, word) => {
+function marked(text, highlights) {
+    return text.replace(new RegExp(`(${WORD.source})|[&<>]`, 'g'), (all, word) => {
         if (!word)
             return `&#${all.charCodeAt(0)};`;
-        return isFound(word) ? `<mark data-md-highlight>${word}</mark>` : word;
+        return highlights.has(stem(word)) ? `<mark data-md-highlight>${word}</mark>` : word;
     });
 }
 
-/* The part of the text that begins a little before the first of the words. */
-function excerpt(text, words) {
-    const places = words.filter(word => !COMMON.has(word)).map(word => text.toLowerCase().indexOf(word.toLowerCase()));
-    const first = Math.min(...places.filter(place => place >= 0));
-    const start = first > 60 && first < text.length ? text.indexOf(' ', first - 40) + 1 : 0;
+/* The part of the text that begins a little before the first highlighted word. */
+function excerpt(text, highlights) {
+    const word = [...text.matchAll(WORD)].find(it => highlights.has(stem(it[0])));
+    const first = word ? word.index : 0;
+    const start = first > 60 ? text.indexOf(' ', first - 40) + 1 : 0;
     return (start ? '… ' : '') + text.slice(start, start + EXCERPT_LENGTH);
 }
 
 /* A list for each page, the best first: the page itself and its best sections. */
 function search(query) {
-    const words = wordsOf(query), matches = words.map(lookUp), pages = new Map();
+    const words = wordsOf(query).map(stem), matches = wordsOf(query).map(lookUp), pages = new Map();
+    const highlights = new Set(matches.flatMap(match => match.highlights));
     const hits = [...new Set(matches.flatMap(match => [...match.found.keys()]))]
         .map(section => ({ section, score: scoreOf(section, words, matches) }))
         .sort((a, b) => b.score - a.score);
@@ -151,8 +178,8 @@ function search(query) {
             best.push({ section: page, score: 0 });
         return best.map(({ section, score }) => ({
             location: section.location,
-            title: marked(section.title, words),
-            text: score ? marked(excerpt(section.text, words), words) : '',
+            title: marked(section.title, highlights),
+            text: score ? marked(excerpt(section.text, highlights), highlights) : '',
             score,
             terms: {},
         }));

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+from mkdocs.contrib import search
 from mkdocs.structure.files import File, Files
 from mkdocs.structure.nav import Navigation
 
@@ -24,6 +25,7 @@ PICTURES = ('.png', '.svg')
 FENCE = re.compile(r'(^ *```.*?^ *```$)', re.S | re.M)
 CODE = r'`[^`]+`'
 REFERENCE = 'docs/reference'
+LUNR = Path(search.__file__).parent / 'templates/search/lunr.js'  # MkDocs has it for its own themes
 # What a page counts in the search; the first pattern that matches. Lists of pages and histories mention everything.
 SEARCH_WEIGHTS = {
     r'CHANGELOG.*|docs/(\w+/|how-to/)?README.md': 0.4,
@@ -243,6 +245,7 @@ def replace_search(folder: Path) -> None:
         log.warning('the theme has no worker for the search that docs/search.js could replace')
     for worker in workers:
         shutil.copyfile(site.root / 'docs/search.js', worker)
+        shutil.copyfile(LUNR, worker.with_name('lunr.js'))
 
 
 def on_config(config: Any) -> None:
