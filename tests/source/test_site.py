@@ -40,6 +40,14 @@ FIRST_RESULTS = {
     'unit test': 'docs/how-to/test.html',
     'graceful shutdown': 'docs/how-to/deploy.html',
     'let it crash': 'docs/explanation/supervision.html',
+    'CORS': 'docs/how-to/web-recipes.html',
+    'rate limit': 'docs/how-to/web-recipes.html',
+    'cron': 'docs/how-to/periodic-jobs.html',
+    'rendezvous': 'docs/how-to/channels.html',
+    'linear types': 'docs/tutorial/8-typed.html',
+    'defensive programming': 'docs/explanation/supervision.html',  # the page says "program defensively"
+    'circuit breaker': 'docs/explanation/supervision.html',
+    'one_for_all': 'docs/explanation/supervision.html',  # the page says ES_ONE_FOR_ALL
 }
 
 
@@ -92,19 +100,44 @@ class Browser(unittest.TestCase):
         self.wait(f'''{{ const element = {element}, box = element?.getBoundingClientRect();
             !!box && element.contains(document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2)) }}''')
 
-    def test_the_search_shows_the_right_page_first(self):
-        first = 'document.querySelector(".md-search-result__link")'
+    def open_search(self):
         self.open('index.html')
         self.browser.evaluate('document.querySelector(".md-header__button[for=__search]").click()')
         self.wait('document.querySelector(".md-search-result__meta").textContent.includes("Type to start")')
+
+    def type_query(self, text):
+        self.browser.evaluate('document.forms.search.query.focus(); document.forms.search.query.select()')
+        self.browser.call('Input.insertText', text=text)
+        self.browser.call('Input.dispatchKeyEvent', type='keyUp')
+
+    def search(self, text):
+        """A query without results goes first, so that the results of the previous query are not taken for these."""
+        self.type_query('zzzzzz')
+        self.wait('document.querySelector(".md-search-result__meta").textContent.includes("No matching")')
+        self.wait('!document.querySelector(".md-search-result__item")')
+        self.type_query(text)
+        self.wait('!!document.querySelector(".md-search-result__item mark")')
+
+    def highlighted(self, text):
+        self.search(text)
+        marks = '[...document.querySelectorAll(".md-search-result__item mark")].map(mark => mark.textContent.toLowerCase())'
+        return set(self.browser.evaluate(marks))
+
+    def test_the_search_finds_forms_of_a_word_and_no_unrelated_word(self):
+        self.open_search()
+        self.browser.emulate(1280, 'light')
+        self.assertEqual([word for word in self.highlighted('CORS') if not word.startswith('cors')], [])
+        self.assertIn('deadlock', self.highlighted('deadlocked'))
+        self.assertIn('deploy', self.highlighted('deployments'))
+        self.assertIn('rendezvous', self.highlighted('rendez'))
+
+    def test_the_search_shows_the_right_page_first(self):
+        first = 'document.querySelector(".md-search-result__link")'
+        self.open_search()
         for width, (word, page) in itertools.product(WIDTHS, FIRST_RESULTS.items()):
             with self.subTest(width=width, word=word):
                 self.browser.emulate(width, 'light')
-                self.browser.evaluate('document.forms.search.query.focus(); document.forms.search.query.select()')
-                self.browser.call('Input.insertText', text=word)
-                self.browser.call('Input.dispatchKeyEvent', type='keyUp')
-                self.wait(f'[...document.querySelectorAll(".md-search-result__item mark")]'
-                          f'.some(mark => mark.textContent.toLowerCase().includes("{word.lower().split()[-1]}"))')
+                self.search(word)
                 self.wait_until_shown(first)
                 self.screenshot(f'search-{word}-{width}')
                 self.assertEqual(self.browser.evaluate(f'{first}.pathname'), f'/{page}')
