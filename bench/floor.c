@@ -10,7 +10,7 @@
  * --cores 1 measures what one core does alone, --cores 2 what passes between two. Every case prints
  * one line. The exit status is 0 when everything asked for was measured. */
 
-#include "channel_floor.h"
+#include "runtime/channel_floor.h"
 #include "echo_floor.h"
 #include <errno.h>
 #include <linux/futex.h>

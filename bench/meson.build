@@ -1,21 +1,21 @@
 # The benchmark programs; scripts/bench.sh runs them beside the peers in peers/. What each benchmark
 # counts, and how a program is asked for it: method.md.
-executable('floor', 'floor.c', 'channel_floor.c', 'echo_floor.c', dependencies: threads)
-executable('steady', 'steady.c', dependencies: threads, build_by_default: false)
+executable('floor', 'floor.c', 'runtime/channel_floor.c', 'echo_floor.c', dependencies: threads)
+executable('steady', 'harness/steady.c', dependencies: threads, build_by_default: false)
 echo_load = executable('echo-load', 'echo_load.c')
 
-question_contract = custom_target('question_contract', input: 'question.contract', output: ['question.h', 'question.c'],
+question_contract = custom_target('question_contract', input: 'runtime/question.contract', output: ['question.h', 'question.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])
 # Erlang's library for C nodes, to compare with.
 ei = cc.find_library('ei', dirs: '/usr/lib/erlang/usr/lib', required: false)
 if ei.found()
   ei = declare_dependency(dependencies: ei, compile_args: ['-DHAS_EI', '-isystem/usr/lib/erlang/usr/include'])
 endif
-preempted_work = static_library('preempted_work', 'preempted_work.c', dependencies: engset_preempt_dep)
+preempted_work = static_library('preempted_work', 'runtime/preempted_work.c', dependencies: engset_preempt_dep)
 engset_bench = executable('engset-bench', question_contract,
-  'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'terms.c',
-  'behaviours.c', 'channels.c', 'tables.c', 'cluster.c',
-  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'savina/barber.c', 'shapes.c', 'streams.c', 'lateness.c',
+  'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'runtime/terms.c',
+  'behaviours.c', 'runtime/channels.c', 'runtime/tables.c', 'runtime/cluster.c',
+  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'savina/barber.c', 'runtime/shapes.c', 'runtime/streams.c', 'runtime/lateness.c',
   link_with: [preempted_work, libengset_preempt], dependencies: [engset_dep, ei])
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were
@@ -42,18 +42,18 @@ if (cc.get_id() == 'gcc' and host_machine.cpu_family() == 'x86_64' and get_optio
     suite: ['bench', 'long'], priority: priority_long, timeout: 1800)
 endif
 
-executable('engset-bench-metrics', 'metrics.c', dependencies: [engset_dep, threads])
-executable('engset-bench-blocking', 'blocking.c', dependencies: engset_dep)
-executable('engset-bench-queues', 'queues.c', question_contract, dependencies: engset_dep)
-waits_stateless = shared_module('waits_stateless', 'waits_library.c')
-waits_static_tls = shared_module('waits_static_tls', 'waits_library.c', c_args: '-DSTATIC_TLS')
-executable('engset-bench-waits', 'waits.c', dependencies: [engset_dep, threads], link_depends: [waits_stateless, waits_static_tls],
+executable('engset-bench-metrics', 'features/metrics.c', dependencies: [engset_dep, threads])
+executable('engset-bench-blocking', 'features/blocking.c', dependencies: engset_dep)
+executable('engset-bench-queues', 'features/queues.c', question_contract, dependencies: engset_dep)
+waits_stateless = shared_module('waits_stateless', 'features/waits_library.c')
+waits_static_tls = shared_module('waits_static_tls', 'features/waits_library.c', c_args: '-DSTATIC_TLS')
+executable('engset-bench-waits', 'features/waits.c', dependencies: [engset_dep, threads], link_depends: [waits_stateless, waits_static_tls],
   c_args: ['-DSTATELESS_LIBRARY="@0@"'.format(waits_stateless.full_path()), '-DSTATIC_TLS_LIBRARY="@0@"'.format(waits_static_tls.full_path())])
 
 # scripts/bench-kv
 if has_guarded
-  executable('worst-plain', 'guarded.c', dependencies: engset_dep, build_by_default: false)
-  executable('worst-guarded', 'guarded.c', dependencies: engset_guarded_dep, build_by_default: false)
+  executable('worst-plain', 'features/guarded.c', dependencies: engset_dep, build_by_default: false)
+  executable('worst-guarded', 'features/guarded.c', dependencies: engset_guarded_dep, build_by_default: false)
 endif
 
 if openssl.found()
@@ -62,16 +62,16 @@ endif
 
 # scripts/bench-libraries
 if has_client_libraries
-  bench_libraries = executable('engset-bench-libraries', 'libraries.c', dependencies: [engset_dep, clients_dep])
+  bench_libraries = executable('engset-bench-libraries', 'features/libraries.c', dependencies: [engset_dep, clients_dep])
   if get_option('b_sanitize') == 'none' and not get_option('tests').disabled()
     test('bench/libraries', bench_libraries, args: ['--quick'], suite: 'bench', timeout: 300)
   endif
 endif
 
 if 'postgres' in store_deps
-  bench_entities = executable('engset-bench-entities', 'entities.c', dependencies: engset_dep, link_depends: store_libraries)
-  bench_posts = executable('engset-bench-posts', 'posts.c', dependencies: engset_dep, link_depends: store_libraries)
-  bench_alarms = executable('engset-bench-alarms', 'alarms.c', dependencies: engset_dep, link_depends: store_libraries)
+  bench_entities = executable('engset-bench-entities', 'entities/entities.c', dependencies: engset_dep, link_depends: store_libraries)
+  bench_posts = executable('engset-bench-posts', 'entities/posts.c', dependencies: engset_dep, link_depends: store_libraries)
+  bench_alarms = executable('engset-bench-alarms', 'entities/alarms.c', dependencies: engset_dep, link_depends: store_libraries)
   if get_option('b_sanitize') == 'none' and not get_option('tests').disabled()
     test('bench/entities', find_program('../scripts/bench-entities'), args: ['--quick', meson.project_build_root()],
       depends: [bench_entities, bench_alarms, bench_posts], suite: 'bench', timeout: 300)
@@ -79,18 +79,18 @@ if 'postgres' in store_deps
 endif
 
 # scripts/bench-upgrade
-executable('engset-bench-upgrade', 'upgrade.c', dependencies: engset_dep, build_by_default: false)
+executable('engset-bench-upgrade', 'upgrade/upgrade.c', dependencies: engset_dep, build_by_default: false)
 foreach version : ['1', '2', '3']
-  shared_module('upgrade_' + version, 'upgrade_module.c', name_prefix: '', c_args: ['-DNUMBER=' + version, '-DVERSION="@0@"'.format(version)],
+  shared_module('upgrade_' + version, 'upgrade/upgrade_module.c', name_prefix: '', c_args: ['-DNUMBER=' + version, '-DVERSION="@0@"'.format(version)],
     dependencies: engset_module_dep, build_by_default: false)
 endforeach
 
 if has_http
-  executable('engset-bench-web', 'web.c', dependencies: [engset_dep, engset_http_dep])
+  executable('engset-bench-web', 'http/web.c', dependencies: [engset_dep, engset_http_dep])
 endif
 if has_sql
-  executable('engset-bench-sqlite', 'sqlite_reads.c', dependencies: engset_sql_dep)
+  executable('engset-bench-sqlite', 'features/sqlite_reads.c', dependencies: engset_sql_dep)
 endif
 if has_http and has_sql
-  executable('engset-bench-web-sql', 'web_sql.c', dependencies: [engset_sql_dep, engset_http_dep])
+  executable('engset-bench-web-sql', 'http/web_sql.c', dependencies: [engset_sql_dep, engset_http_dep])
 endif

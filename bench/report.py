@@ -12,7 +12,7 @@ import statistics
 import sys
 from typing import NamedTuple
 
-import chart
+from harness import chart
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PEERS = ('erlang', 'go', 'tokio')

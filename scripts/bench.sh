@@ -256,7 +256,7 @@ run_failed() {
 
 now_ms() { awk '{ printf "%.0f", $1 * 1000 }' /proc/uptime; }
 
-# Waits until the cores of this run have their full speed (bench/steady.c). All waits together get a tenth of
+# Waits until the cores of this run have their full speed (bench/harness/steady.c). All waits together get a tenth of
 # the time that has passed.
 probe_ns=
 unsteady=0

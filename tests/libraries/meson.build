@@ -1,4 +1,4 @@
-# es_cooperate() with libpq, hiredis and libcurl, against a mock server. bench/libraries.c uses the mock and the clients too.
+# es_cooperate() with libpq, hiredis and libcurl, against a mock server. bench/features/libraries.c uses the mock and the clients too.
 client_libraries = [dependency('libpq', required: false), dependency('hiredis', required: false), dependency('libcurl', required: false), openssl]
 has_client_libraries = true
 foreach library : client_libraries

@@ -1,4 +1,4 @@
-%% peer_lateness.erl - bench/lateness.c in Erlang: sleeps of 3 ms beside processes that compute in bursts.
+%% peer_lateness.erl - bench/runtime/lateness.c in Erlang: sleeps of 3 ms beside processes that compute in bursts.
 -module(peer_lateness).
 -export([run/4]).
 

@@ -1,4 +1,4 @@
-%% peer_tables.erl - the benchmarks of bench/tables.c with ETS. A time is that of the best of several options.
+%% peer_tables.erl - the benchmarks of bench/runtime/tables.c with ETS. A time is that of the best of several options.
 -module(peer_tables).
 -export([fill/2, run/4, memory/3, select_front/1, scan/3]).
 

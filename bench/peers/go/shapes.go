@@ -1,4 +1,4 @@
-// shapes.go - the shapes of bench/shapes.c with goroutines and channels.
+// shapes.go - the shapes of bench/runtime/shapes.c with goroutines and channels.
 package main
 
 import (

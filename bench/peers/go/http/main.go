@@ -1,4 +1,4 @@
-// main.go ADDRESS - the routes of bench/web.c on net/http and gorilla/websocket, for scripts/bench-http.
+// main.go ADDRESS - the routes of bench/http/web.c on net/http and gorilla/websocket, for scripts/bench-http.
 //
 // It limits the time of a client. It has no metrics, and no time limit for a route: http.TimeoutHandler would cost a
 // goroutine for each request. As in that package's example of a chat, each socket has a queue and a goroutine that

@@ -1,4 +1,4 @@
-// The routes of bench/web_sql.c on net/http and pgx, with as many connections. Arguments: the database's URI, the address.
+// The routes of bench/http/web_sql.c on net/http and pgx, with as many connections. Arguments: the database's URI, the address.
 package main
 
 import (

@@ -1,6 +1,6 @@
 /* cluster.c - two nodes on one machine: this program starts itself again as the second one. Also an isolated
  * child. */
-#include "bench.h"
+#include "../bench.h"
 #include <netinet/in.h>
 #include <signal.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* preempted_work.c - work() once more, in the only file that is compiled with engset-preempt. */
-#include "bench.h"
+#include "../bench.h"
 
 static _Atomic(uint32_t) result;
 

@@ -1,5 +1,5 @@
 /* streams.c - how fast are small messages that get no answer? */
-#include "savina/savina.h"
+#include "../savina/savina.h"
 
 /* ---- one sender, many receivers ---- */
 

@@ -1,5 +1,5 @@
 /* terms.c - terms to bytes, as a connection to another node needs it, and back. */
-#include "bench.h"
+#include "../bench.h"
 
 ES_ATOMS(order, item, price, currency, eur);
 

@@ -1,5 +1,5 @@
 /* lateness.c - how late does a short sleep end, while other processes compute in bursts between messages? */
-#include "bench.h"
+#include "../bench.h"
 #include <stdlib.h>
 #include <time.h>
 

@@ -1,7 +1,7 @@
 /* shapes.c - what does a second core gain in programs of several shapes, when each message costs some work?
  *
  * The name of a benchmark ends with the amount of work: shape_farm_10us. */
-#include "bench.h"
+#include "../bench.h"
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* channels.c - channels: values there and back, a ring, a choice among eight, a large object, and a conversation
  * with a contract. */
-#include "bench.h"
+#include "../bench.h"
 #include "question.h"
 
 enum { SENDERS = 8 };

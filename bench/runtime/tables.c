@@ -1,6 +1,6 @@
 /* tables.c - how fast are lookups and inserts in a public set that one process on each core uses, and how large is
  * an entry? How much processor time does a select take? */
-#include "bench.h"
+#include "../bench.h"
 
 #include <time.h>
 
