@@ -68,7 +68,6 @@ var benchmarks = []benchmark{
 	{"savina_bitonic", 4096, 256, repeated(savinaBitonic, 4096)},
 	{"savina_sieve", 100000, 100000, repeated(savinaSieve, 100000)},
 	{"savina_tree", 200000, 10000, repeated(savinaTree, 200000)},
-	{"radix_channels", 100000, 5000, repeated(savinaRadix, 100000)},
 	{"ring100k", 5000000, 250000, func(count int) result { return ring(100000, 1, count) }},
 	{"count8", 10000000, 500000, func(count int) result { return countAll(8, count) }},
 	{"spawn_seq", 1000000, 50000, spawnSeq},
@@ -86,6 +85,7 @@ var benchmarks = []benchmark{
 	{"parallel", 1000, 200, parallel},
 	{"parallel_chatty", 1000000, 50000, parallelChatty},
 	{"crash_restart", 200000, 10000, crashRestart},
+	{"fault_restart", 200000, 10000, faultRestart},
 	{"monitor_restart", 200000, 10000, monitorRestart},
 	{"echo", 200000, 10000, echo},
 	{"wakeup_p99", 2000, 500, wakeupP99},
@@ -170,10 +170,11 @@ func spawnSeq(count int) result {
 	return since(start, count)
 }
 
-// spawn: all at once; each sends one message to the parent and ends.
+// spawn: all at once; each sends one message to the parent and ends. The channel holds all messages,
+// as a mailbox does; with a smaller one nearly all goroutines would block and keep their stacks.
 func spawnAll(count int) result {
-	self := newMailbox()
 	start := time.Now()
+	self := make(chan message, count)
 	for i := 0; i < count; i++ {
 		go func() { self <- message{value: 1} }()
 	}
@@ -363,7 +364,8 @@ func timers(count int) result {
 	return took
 }
 
-// call: a server that owns a total; each request brings a fresh channel for its reply.
+// call: a server that owns a total; each request brings a fresh channel for its reply. Each call has a
+// timeout, as in Engset and Erlang. The caller reuses one timer, which is cheaper than time.After.
 func call(count int) result {
 	type request struct {
 		add   int64
@@ -379,10 +381,18 @@ func call(count int) result {
 	}()
 	start := time.Now()
 	var answer int64
+	const timeout = 5 * time.Second
+	timer := time.NewTimer(timeout)
 	for i := 0; i < count; i++ {
 		reply := make(chan int64, 1)
 		server <- request{1, reply}
-		answer = <-reply
+		timer.Reset(timeout)
+		select {
+		case answer = <-reply:
+			timer.Stop()
+		case <-timer.C:
+			check(false, "call: timeout")
+		}
 	}
 	took := since(start, count)
 	check(answer == int64(count), "call: wrong answer")
@@ -551,6 +561,23 @@ func crashRestart(count int) result {
 			panic("crash")
 		}()
 		check(<-self == "crash", "crash_restart: wrong reason")
+	}
+	return since(start, count)
+}
+
+var nowhere *int64
+
+// fault_restart: as crash_restart, but the goroutine reads through a nil pointer.
+func faultRestart(count int) result {
+	self := make(chan interface{}, mailboxSize)
+	start := time.Now()
+	for i := 0; i < count; i++ {
+		go func() {
+			defer func() { self <- recover() }()
+			atomic.LoadInt64(nowhere)
+		}()
+		_, isFault := (<-self).(runtime.Error)
+		check(isFault, "fault_restart: wrong reason")
 	}
 	return since(start, count)
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::{unbounded_channel as mailbox, UnboundedSender as Address};
 use tokio::sync::oneshot;
 use tokio::task::{spawn, JoinHandle};
+use tokio::time::timeout;
 
 /// Starts a task that does so many operations and returns their time.
 type Benchmark = fn(u64) -> JoinHandle<Duration>;
@@ -189,6 +190,7 @@ async fn big(count: u64) -> Duration {
     time
 }
 
+/// Each call has a timeout, as in Engset and Erlang.
 async fn call(count: u64) -> Duration {
     let (server, mut requests) = mailbox::<(u64, oneshot::Sender<u64>)>();
     spawn(async move {
@@ -202,7 +204,7 @@ async fn call(count: u64) -> Duration {
     for i in 1..=count {
         let (reply, answer) = oneshot::channel();
         server.send((1, reply)).unwrap();
-        assert_eq!(answer.await, Ok(i));
+        assert_eq!(timeout(Duration::from_secs(5), answer).await, Ok(Ok(i)));
     }
     start.elapsed()
 }
@@ -225,7 +227,11 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     }
     let &(_, full, quick, run) = BENCHMARKS.iter().find(|row| row.0 == name).ok_or("no such benchmark: see --list")?;
     let count = if is_quick { quick } else { full };
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(cores).build()?;
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if name == "call" {
+        builder.enable_time(); // the other benchmarks do not pay for the timer driver
+    }
+    let runtime = builder.worker_threads(cores).build()?;
     let time = runtime.block_on(async { run(count).await })?;
     println!(
         r#"{{"bench":"{name}","impl":"tokio","version":"{}","cores":{cores},"ops":{count},"ns_per_op":{:.2}}}"#,
