@@ -45,20 +45,27 @@ test-bare:
 coverage:
 	@scripts/coverage $(FOLDERS) $(addprefix --suite=,$(SUITES))
 
+# PUBLISH=1 writes each table into bench/README.md and README.md as soon as it is measured.
+publish = $(if $(filter-out 0,$(PUBLISH)),bench/readme-bench)
+
 bench:
 	@scripts/setup.sh bench
 ifeq ($(filter-out 0,$(ALL)),)
 	@scripts/bench.sh --main
+	@$(publish)
+	@$(publish) scripts/bench-http --main
 else
 	@scripts/bench.sh
+	@$(publish)
 	@python3 bench/report.py
 	@scripts/bench-cores
-	@scripts/bench-entities
-	@scripts/bench-exchange
-	@scripts/bench-http
-	@scripts/bench-kv
-	@scripts/bench-libraries
-	@scripts/bench-upgrade
+	@$(publish) scripts/bench-entities
+	@$(publish) scripts/bench-exchange
+	@$(publish) scripts/bench-features
+	@$(publish) scripts/bench-http
+	@$(publish) scripts/bench-kv
+	@$(publish) scripts/bench-libraries
+	@$(publish) scripts/bench-upgrade
 	@scripts/moved-lines
 endif
 

@@ -17,6 +17,17 @@
 
 static const char NS[] = "ns_per_op", BYTES[] = "bytes";
 
+/* The guarded build does fewer operations where they would take too much memory or time. */
+#ifdef ES_GUARDED
+#define IMPL        "guarded"
+#define IDLE_STACKS 400000
+#define FAULTS      10000
+#else
+#define IMPL        "engset"
+#define IDLE_STACKS 1000000
+#define FAULTS      200000
+#endif
+
 /* A shape has one row for each amount of work. */
 /* clang-format off */
 #define SHAPE_ROWS(shape)                                     \
@@ -67,8 +78,8 @@ static const struct {
     {"choice8", 2000000, 100000, choice8, NULL, NS, false},
     {"give5", 500000, 25000, give5, NULL, NS, false},
     {"timers", 1000000, 50000, timers, NULL, NS, false},
-    {"memory", 1000000, 50000, memory, memory_react, BYTES, false},
-    {"memory_hibernated", 1000000, 50000, memory_hibernated, NULL, BYTES, false},
+    {"memory", IDLE_STACKS, 50000, memory, memory_react, BYTES, false},
+    {"memory_hibernated", IDLE_STACKS, 50000, memory_hibernated, NULL, BYTES, false},
     {"memory_burst", 400000, 20000, memory_burst, NULL, BYTES, true},
     {"memory10m", 10000000, 500000, NULL, memory10m_react, BYTES, true},
     {"first_message", 1000000, 50000, first_message, first_message_react, NS, false},
@@ -81,7 +92,7 @@ static const struct {
     SHAPE_ROWS(shape_channels),
     SHAPE_ROWS(shape_par),
     {"crash_restart", 200000, 10000, crash_restart, NULL, NS, false},
-    {"fault_restart", 200000, 10000, fault_restart, NULL, NS, false},
+    {"fault_restart", FAULTS, 10000, fault_restart, NULL, NS, false},
     {"exit_restart", 200000, 10000, exit_restart, NULL, NS, false},
     {"monitor_restart", 200000, 10000, monitor_restart, NULL, NS, false},
     {"echo", 200000, 10000, echo, NULL, NS, false},
@@ -172,9 +183,9 @@ void also(const char *name, const char *unit, double figure)
         printf("%-18s %-7s %12.*f %s\n", name, style, figure < 1 ? 6 : 2, figure, unit);
         return;
     }
-    printf("{\"bench\":\"%s\",\"impl\":\"engset\",\"version\":\"%d.%d.%d\",\"cores\":%d,\"style\":\"%s\","
+    printf("{\"bench\":\"%s\",\"impl\":\"%s\",\"version\":\"%d.%d.%d\",\"cores\":%d,\"style\":\"%s\","
            "\"ops\":%lld,",
-           name, ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH, asked.cores, style,
+           name, IMPL, ES_VERSION_MAJOR, ES_VERSION_MINOR, ES_VERSION_PATCH, asked.cores, style,
            (long long)operations());
     if (work_per_ms)
         printf("\"iterations\":%lld,", (long long)work_per_ms);

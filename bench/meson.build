@@ -12,11 +12,17 @@ if ei.found()
   ei = declare_dependency(dependencies: ei, compile_args: ['-DHAS_EI', '-isystem/usr/lib/erlang/usr/include'])
 endif
 preempted_work = static_library('preempted_work', 'runtime/preempted_work.c', dependencies: engset_preempt_dep)
-engset_bench = executable('engset-bench', question_contract,
-  'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c', 'runtime/terms.c',
-  'behaviours.c', 'runtime/channels.c', 'runtime/tables.c', 'runtime/cluster.c',
-  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'savina/barber.c', 'runtime/shapes.c', 'runtime/streams.c', 'runtime/lateness.c',
+engset_bench_sources = files(
+  'engset_bench.c', 'messages.c', 'processes.c', 'crowd.c', 'selective.c', 'clock.c', 'memory.c', 'parallel.c', 'echo.c',
+  'runtime/terms.c', 'behaviours.c', 'runtime/channels.c', 'runtime/tables.c', 'runtime/cluster.c',
+  'savina/micro.c', 'savina/concurrency.c', 'savina/parallelism.c', 'savina/barber.c',
+  'runtime/shapes.c', 'runtime/streams.c', 'runtime/lateness.c')
+engset_bench = executable('engset-bench', question_contract, engset_bench_sources,
   link_with: [preempted_work, libengset_preempt], dependencies: [engset_dep, ei])
+if has_guarded
+  executable('engset-bench-guarded', question_contract, engset_bench_sources,
+    link_with: [preempted_work, libengset_preempt], dependencies: engset_guarded_dep, build_by_default: false)
+endif
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were
 # accepted. They hold for what most people get, gcc with -O2 and nothing else, so only that build compares.
@@ -50,10 +56,11 @@ waits_static_tls = shared_module('waits_static_tls', 'features/waits_library.c',
 executable('engset-bench-waits', 'features/waits.c', dependencies: [engset_dep, threads], link_depends: [waits_stateless, waits_static_tls],
   c_args: ['-DSTATELESS_LIBRARY="@0@"'.format(waits_stateless.full_path()), '-DSTATIC_TLS_LIBRARY="@0@"'.format(waits_static_tls.full_path())])
 
-# scripts/bench-kv
+# scripts/bench-features
+executable('worst-plain', 'features/worst.c', dependencies: engset_dep, build_by_default: false)
+executable('worst-preempt', 'features/worst.c', dependencies: engset_preempt_dep, build_by_default: false)
 if has_guarded
-  executable('worst-plain', 'features/guarded.c', dependencies: engset_dep, build_by_default: false)
-  executable('worst-guarded', 'features/guarded.c', dependencies: engset_guarded_dep, build_by_default: false)
+  executable('worst-guarded', 'features/worst.c', dependencies: engset_guarded_dep, build_by_default: false)
 endif
 
 if openssl.found()
@@ -88,9 +95,16 @@ endforeach
 if has_http
   executable('engset-bench-web', 'http/web.c', dependencies: [engset_dep, engset_http_dep])
 endif
+if has_http and has_guarded
+  executable('engset-bench-web-guarded', 'http/web.c', dependencies: [engset_guarded_dep, engset_http_dep], build_by_default: false)
+endif
 if has_sql
   executable('engset-bench-sqlite', 'features/sqlite_reads.c', dependencies: engset_sql_dep)
 endif
 if has_http and has_sql
   executable('engset-bench-web-sql', 'http/web_sql.c', dependencies: [engset_sql_dep, engset_http_dep])
+endif
+if has_http and has_sql and has_guarded
+  executable('engset-bench-web-sql-guarded', 'http/web_sql.c', dependencies: [engset_guarded_dep, engset_sql_dep, engset_http_dep],
+    build_by_default: false)
 endif

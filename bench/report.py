@@ -1,8 +1,9 @@
 """report.py - divides a run of scripts/bench.sh into the tables of README.md, and sums it up.
 
-    python3 bench/report.py           prints the main tables, and writes their chart to build/bench.svg
-    python3 bench/report.py --rows    prints the patterns of the main rows
-    python3 bench/report.py --means   prints the geometric means of the Savina rows, if the run has any
+    python3 bench/report.py               prints the main tables, and writes their chart to build/bench.svg
+    python3 bench/report.py --rows        prints the patterns of the main rows
+    python3 bench/report.py --only-main   copies the names of main rows from stdin to stdout
+    python3 bench/report.py --means       prints the geometric means of the Savina rows, if the run has any
 """
 import fnmatch
 import json
@@ -16,10 +17,17 @@ from harness import chart
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PEERS = ('erlang', 'go', 'tokio')
-FIGURES = tuple(f'{program} {cores}' for program in ('engset', *PEERS) for cores in (1, 2))
-GAINS = ('engset 1', 'engset 2', 'engset gains', 'go 1', 'go 2', 'go gains', 'ratio', 'range')
+PROGRAMS = ('engset', 'guarded', *PEERS)
 # The styles in which a process waits, with their names in build/bench.json.
 STYLES = {'es_receive': 'direct', 'es_react': 'react'}
+NAMES = {'engset': 'Engset', 'erlang': 'Erlang', 'go': 'Go', 'tokio': 'Tokio'}
+
+# A column is a program and a number of cores, or a program and what is computed for it.
+FIGURES = tuple(f'{program} {cores}' for program in PROGRAMS for cores in (1, 2))
+RATIOS = ('ratio', 'range', 'guarded ratio')
+SPEEDUPS = ('engset 1', 'engset 2', 'engset speedup', 'guarded 1', 'guarded 2', 'go 1', 'go 2', 'go speedup', *RATIOS)
+HEADINGS = {f'{program} {kind}': NAMES.get(program, program) + words for program in (*PROGRAMS, *STYLES)
+            for kind, words in ((1, ', 1 core'), (2, ', 2 cores'), ('speedup', ' speedup'))}
 
 Row = dict[str, str]  # the cells by their columns
 
@@ -28,27 +36,26 @@ class Section(NamedTuple):
     mark: str  # in README.md
     title: str
     patterns: str
-    columns: tuple[str, ...] = (*FIGURES, 'ratio', 'range')
+    columns: tuple[str, ...] = (*FIGURES, *RATIOS)
 
 
 SAVINA = Section('bench savina', 'Savina', 'savina_*',
-                 (*(f'{program} {cores}' for program in (*STYLES, *PEERS) for cores in (1, 2)),
-                  *(f'{style} {kind}' for style in STYLES for kind in ('ratio', 'range'))))
+                 (*(f'{program} {cores}' for program in (*STYLES, 'guarded', *PEERS) for cores in (1, 2)),
+                  *(f'{style} {kind}' for style in STYLES for kind in ('ratio', 'range')), 'guarded ratio'))
 MAIN = (
     SAVINA,
-    Section('bench radix', 'Radix sort with channels', 'radix_channels'),
-    Section('bench shapes', 'Shapes of programs', 'shape_*_1us shape_*_10us', GAINS),
+    Section('bench shapes', 'Shapes of programs', 'shape_*_1us shape_*_10us', SPEEDUPS),
     Section('bench lateness', 'Lateness', 'late_*'),
-    Section('bench', 'Processes', 'spawn_seq skynet big call timers crash_restart monitor_restart'),
-    Section('bench memory', 'Memory', 'memory*'),
+    Section('bench', 'Processes', 'spawn_seq skynet big call timers crash_restart fault_restart monitor_restart'),
+    Section('bench memory', 'Memory', 'memory* server_memory'),
 )
 # A row belongs to the first section that matches it.
 SECTIONS = (
     *MAIN,
-    Section('bench more shapes', 'Other amounts of work', 'shape_*', GAINS),
+    Section('bench more shapes', 'Other amounts of work', 'shape_*', SPEEDUPS),
     Section('bench behaviours', 'Behaviours', 'server_* statem_* family_*'),
-    Section('bench channels', 'Channels', 'rendezvous channel_* contract_* commstime* choice8* give5',
-            (*FIGURES, 'floor', 'ratio', 'range')),
+    Section('bench channels', 'Channels', 'rendezvous channel_* contract_* commstime* choice8* give5 radix_channels',
+            (*FIGURES, 'floor', *RATIOS)),
     Section('bench tables', 'Tables', 'table_*'),
     Section('bench cluster', 'Clusters', 'terms_* far_* ei_* tcp_* isolated_*'),
     Section('bench more', 'More about processes', '*'),
@@ -68,10 +75,21 @@ def markdown(heading: list[str], rows: list[list[str]]) -> str:
                      for row in (heading, rule, *rows))
 
 
+def cells_of(text: str) -> list[list[str]]:
+    """The lines of the table in `text`. The second one is the rule."""
+    return [[cell.strip() for cell in line[1:-1].split('|')] for line in text.splitlines() if line.startswith('|')]
+
+
 def rows_of(text: str) -> dict[str, Row]:
     """The rows of the table in `text`, by the names of their benchmarks."""
-    lines = [[cell.strip() for cell in line.strip('|').split('|')] for line in text.splitlines() if line.startswith('|')]
-    return {cells[0].split(',')[0]: dict(zip(lines[0], cells)) for cells in lines[2:]}
+    headings, _rule, *rows = cells_of(text)
+    columns = {heading: column for column, heading in HEADINGS.items()}
+    return {cells[0].split(',')[0]: {columns.get(heading, heading): cell for heading, cell in zip(headings, cells)} for cells in rows}
+
+
+def value_of(cell: str) -> float:
+    """0 for an empty cell."""
+    return 0 if cell == '-' else float(cell.lstrip('~').replace(',', ''))
 
 
 def range_of(ratios: list[float]) -> str:
@@ -80,14 +98,13 @@ def range_of(ratios: list[float]) -> str:
 
 def cores_of(text: str) -> int:
     """The most cores for which the tables in `text` have figures."""
-    return 2 if re.search(r' (engset|es_receive) 2 \|', text) else 1
+    return 2 if re.search(r' (Engset|es_receive), 2 cores \|', text) else 1
 
 
 def ratios_of(row: Row, ours: str, cores: int) -> dict[str, float]:
     """Each peer's figure divided by that of `ours`, as the table shows them."""
-    cells = {program: row.get(f'{program} {cores}', '-') for program in (ours, *PEERS)}
-    figures = {program: float(cell.lstrip('~').replace(',', '')) for program, cell in cells.items() if cell != '-'}
-    return {peer: figures[peer] / figures[ours] for peer in PEERS if figures.get(peer) and figures.get(ours)}
+    figures = {program: value_of(row.get(f'{program} {cores}', '-')) for program in (ours, *PEERS)}
+    return {peer: figures[peer] / figures[ours] for peer in PEERS if figures[peer] and figures[ours]}
 
 
 def peers_of(text: str) -> dict[str, str]:
@@ -153,6 +170,7 @@ class Run:
         return [theirs / figure for theirs, figure in zip(best, self.figures(name, ours, self.cores)) if figure]
 
     def savina_line(self, style: str) -> str | None:
+        """`style` may also be the guarded build."""
         turns = {name: ratios for name in self.names(SAVINA) if (ratios := self.ratios(name, style))}
         if not turns:
             return None
@@ -161,14 +179,15 @@ class Run:
         medians = {name: statistics.median(ratios) for name, ratios in turns.items()}
         worst = min(medians, key=medians.__getitem__)
         ahead = sum(ratio > 1 for ratio in medians.values())
-        return (f'- With `{style}` the geometric mean is {statistics.median(means):.2f}{spread}. '
+        subject = f'With `{style}`' if style in STYLES else 'In the guarded build'
+        return (f'- {subject} the geometric mean is {statistics.median(means):.2f}{spread}. '
                 f'Engset is ahead in {ahead} of {len(medians)}; the worst ratio is {medians[worst]:.2f}, in `{worst}`.')
 
     def savina_summary(self) -> str:
-        lines = [line for style in STYLES if (line := self.savina_line(style))]
+        lines = [line for style in (*STYLES, 'guarded') if (line := self.savina_line(style))]
         if not lines:
             return 'The geometric mean of the Savina benchmarks needs both Erlang and Go.'
-        return '\n'.join(['Against the better of Erlang and Go in each Savina benchmark:', '', *lines])
+        return '\n'.join(['Compared with the faster of Erlang and Go in each Savina benchmark:', '', *lines])
 
     def cell(self, name: str, column: str) -> str:
         program, _, kind = column.rpartition(' ')
@@ -177,9 +196,11 @@ class Run:
         if kind == 'ratio':
             ratios = self.ratios(name, program or 'engset')
             return f'{statistics.median(ratios):.2f}' if ratios else '-'
-        if kind == 'gains':
+        if kind == 'speedup':
             one, two = (self.median(name, program, cores) for cores in (1, 2))
             return f'{one / two:.2f}' if one and two else '-'
+        if program == 'guarded':  # it runs with one number of cores
+            return self.cells[name].get(program, '-') if int(kind) == self.cores else '-'
         return self.cells[name].get(column.replace('es_receive', 'engset').replace('es_react', 'react'), '-')
 
     def table(self, section: Section) -> str:
@@ -187,7 +208,8 @@ class Run:
         names = self.names(section)
         columns = [column for column in ('benchmark', *section.columns)
                    if any(self.cell(name, column) not in ('-', '') for name in names)]
-        text = markdown(columns, [[self.cell(name, column) for column in columns] for name in names])
+        text = markdown([HEADINGS.get(column, column) for column in columns],
+                        [[self.cell(name, column) for column in columns] for name in names])
         return f'{text}\n\n{self.savina_summary()}' if section == SAVINA else text
 
     def peer_titles(self) -> dict[str, str]:
@@ -216,6 +238,9 @@ def main() -> None:
     if sys.argv[1:] == ['--rows']:
         print(*(section.patterns for section in MAIN))
         return
+    if sys.argv[1:] == ['--only-main']:
+        sys.stdout.writelines(line for line in sys.stdin if section_of(line.strip()) in MAIN)
+        return
     if sys.argv[1:] not in ([], ['--means']):
         sys.exit(__doc__)
     run = Run()
@@ -226,7 +251,7 @@ def main() -> None:
     for section in MAIN:
         if run.names(section):
             print(f'{section.title}\n\n{run.table(section)}\n')
-    print('Nanoseconds an operation, or what the name says; 1 and 2 are cores. bench/README.md explains the tables.',
+    print('Nanoseconds per operation, unless the row names a unit. bench/README.md explains the tables.',
           run.machine(), *run.warnings, sep='\n')
     (ROOT / 'build/bench.svg').write_text(svg({section: run.block(section) for section in MAIN if run.names(section)}))
 

@@ -194,10 +194,10 @@ static double idle_kib(void)
 
 static void row(const char *name, const char *unit, double figure, double plain)
 {
-    printf("%-28s %10.0f %-8s", name, figure, unit);
+    printf("| %s, %s | %.0f |", name, unit, figure);
     if (plain > 0)
-        printf(" plain %10.0f", plain);
-    putchar('\n');
+        printf(" %.0f", plain);
+    puts(" |");
     fflush(stdout);
 }
 
@@ -247,10 +247,11 @@ ES_MAIN(args)
     if (listener < 0 || es_local_address(listener, &at) != ES_OK)
         wrong("listen");
     es_spawn(accepts, ES_TUPLE(listener, 0));
-    row("stream, 16 KiB a write", "MB/s", stream_16k(false), plainly(stream_16k));
-    row("stream, 64 KiB a write", "MB/s", stream_64k(false), plainly(stream_64k));
-    row("questions of 100 bytes", "/s", questions(false), plainly(questions));
-    row("connections, 16 at a time", "/s", handshakes(false), plainly(handshakes));
-    row("an idle connection", "KiB", idle_kib(), 0);
+    puts("## TLS\n\n| | encrypted | unencrypted |\n|---|---:|---:|");
+    row("one stream with writes of 16 KiB", "MB/s", stream_16k(false), plainly(stream_16k));
+    row("one stream with writes of 64 KiB", "MB/s", stream_64k(false), plainly(stream_64k));
+    row("sequential round trips of 100 bytes", "per second", questions(false), plainly(questions));
+    row("new connections (16 at a time)", "per second", handshakes(false), plainly(handshakes));
+    row("an idle connection with both ends and their processes", "KiB", idle_kib(), 0);
     es_close(listener);
 }

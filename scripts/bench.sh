@@ -91,6 +91,9 @@ build_release() {
     if ninja -C $release -t targets all | grep -q '^bench/engset-bench:'; then
         targets="$targets bench/engset-bench"
     fi
+    if ninja -C $release -t targets all | grep -q '^bench/engset-bench-guarded:'; then
+        targets="$targets bench/engset-bench-guarded"
+    fi
     # shellcheck disable=SC2086 # one word a target
     ninja -C $release $targets
 }
@@ -119,6 +122,7 @@ step() {
 floor=$release/bench/floor
 steady=$release/bench/steady
 engset=$release/bench/engset-bench
+guarded=$release/bench/engset-bench-guarded
 erlang=bench/peers/erlang/run.sh
 go=$peers/go-peers
 tokio=$peers/tokio/target/release/tokio-peers
@@ -136,6 +140,10 @@ ln -sf ../release/bench/engset-bench ../release/bench/floor build/bench/
 if [ ! -x $engset ]; then
     engset=
     say 'there is no engset-bench yet: its columns stay empty'
+fi
+if [ ! -x $guarded ]; then
+    guarded=
+    say 'without the guarded build: its column stays empty'
 fi
 if ! command -v erlc >/dev/null 2>&1 || ! command -v erl >/dev/null 2>&1; then
     erlang=
@@ -167,6 +175,7 @@ fi
 runners=
 for n in $core_counts; do
     [ -z "$engset" ] || runners="$runners engset:$n:direct engset:$n:react"
+    [ -z "$guarded" ] || [ "$n" != "${core_counts#* }" ] || runners="$runners guarded:$n:direct"
     [ -z "$erlang" ] || runners="$runners erlang:$n:-"
     [ -z "$go" ] || runners="$runners go:$n:-"
     [ -z "$tokio" ] || runners="$runners tokio:$n:-"
@@ -178,6 +187,7 @@ done
 program_of() {
     case $1 in
     engset) echo "$engset" ;;
+    guarded) echo "$guarded" ;;
     erlang) echo "$erlang" ;;
     go) echo "$go" ;;
     tokio) echo "$tokio" ;;
@@ -201,6 +211,7 @@ plan=$(for runner in $runners; do
     engset:64:*) "$program" --list | grep -vE 'memory|^(idle|tcp_.*|isolated_write|wakeup_p99|late_.*)$' ;;
     engset:*:react) "$program" --list --style react ;;
     engset:*) engset_rows ;;
+    guarded:*) "$program" --list | python3 bench/report.py --only-main ;;
     *) "$program" --list ;;
     esac 2>>"$log" | sed "s/^/$runner /"
 done)
@@ -227,8 +238,9 @@ all=$(echo "$plan" | awk '{ floor = $1 ~ /^floor/ } !seen[$2]++ { if (floor) las
 if [ -n "$main" ]; then
     [ -n "$only" ] || only=$(python3 bench/report.py --rows)
     plan=$(echo "$plan" | awk '$1 !~ /:react$/ || $2 ~ /^savina_/')
-    # These take long, and their main figures are those on two cores.
-    [ "$core_counts" = 1 ] || plan=$(echo "$plan" | grep -vE ':1:.* (savina_|radix_|late_|memory)')
+    # Of the main rows, only the shapes are compared with one core.
+    [ "$core_counts" = 1 ] || plan=$(echo "$plan" |
+        grep -vE ':1:.* (savina_.*|late_.*|memory.*|server_memory|spawn_seq|skynet|big|call|timers|(crash|fault|monitor)_restart)$')
 fi
 if [ -n "$only" ]; then
     named=
@@ -309,7 +321,7 @@ load_before=$(load_of)
 round=1
 while [ "$round" -le "$repeat" ]; do
     for bench in $all; do
-        case $bench in memory_*) [ -z "$main" ] || [ "$round" = 1 ] || continue ;; esac # they hardly vary
+        case $bench in *memory*) [ "$round" = 1 ] || continue ;; esac # they hardly vary
         say "repetition $round of $repeat: $bench"
         turn=$(echo "$plan" | awk -v bench="$bench" '$2 == bench { print $1 }')
         # Every other repetition goes backwards: nobody always runs after the same one.
@@ -327,7 +339,9 @@ model=$(awk -F': *' '/^(model name|CPU part)/ { print $2; exit }' /proc/cpuinfo)
 memory=$(awk '/^MemTotal/ { printf "%.0f GiB", $2 / 1048576 }' /proc/meminfo)
 system=$(sed -n 's/^PRETTY_NAME="\(.*\)"$/\1/p' /etc/os-release 2>/dev/null) || :
 commit=$(git rev-parse --short HEAD 2>/dev/null || echo unknown)
-[ -z "$(git --no-optional-locks status --porcelain --untracked-files=no 2>/dev/null)" ] || commit="$commit, changed"
+# As in bench/readme-bench, the files that it writes do not count.
+changes=$(git --no-optional-locks status --porcelain --untracked-files=no -- ':!README.md' ':!bench/README.md' ':!bench/chart.svg' 2>/dev/null) || :
+[ -z "$changes" ] || commit="$commit, changed"
 
 awk -v benches="$(echo "$all" | tr '\n' ' ')" -v repeat="$repeat" -v quick="${quick:+true}" -v command="$command" \
     -v date="$date" -v model="${model:-$(uname -m)}" -v core_count="$(nproc --all 2>/dev/null || nproc)" -v used="$cores" \
@@ -338,7 +352,7 @@ awk -v benches="$(echo "$all" | tr '\n' ' ')" -v repeat="$repeat" -v quick="${qu
 BEGIN {
     CONVFMT = "%.10g"
     unit_count = split("ns_per_op bytes cores_used per_second", units, " ")
-    called["bytes"] = ", bytes"; called["cores_used"] = ", of a core"; called["per_second"] = ", a second"
+    called["bytes"] = ", bytes"; called["cores_used"] = ", share of a core"; called["per_second"] = ", per second"
 }
 
 # The value of a field of one flat JSON object; "" if it has none.
@@ -517,7 +531,7 @@ END {
     for (k = 1; k <= key_count; k++)
         summarize(keys[k])
 
-    columns = split("benchmark|engset 1|engset 2|react 1|react 2|erlang 1|erlang 2|go 1|go 2|erlang:engset 1 / 2|go:engset 1 / 2|erlang / go:react 2|floor|tokio 1|tokio 2|at least", heading, "|")
+    columns = split("benchmark|engset 1|engset 2|react 1|react 2|erlang 1|erlang 2|go 1|go 2|erlang:engset 1 / 2|go:engset 1 / 2|erlang / go:react 2|floor|tokio 1|tokio 2|guarded|at least", heading, "|")
     for (c = 1; c <= columns; c++)
         table[0, c] = heading[c]
     asked_count = split(benches, asked_at, " ")
@@ -545,7 +559,8 @@ END {
         table[r, 13] = floor_cell(b)
         table[r, 14] = cell(b, "tokio|1|")
         table[r, 15] = cell(b, "tokio|2|")
-        table[r, 16] = b in goal_text ? goal_text[b] : ""
+        table[r, 16] = cell(b, "guarded|" (used ~ /,/ ? 2 : 1) "|direct")
+        table[r, 17] = b in goal_text ? goal_text[b] : ""
     }
     for (r = 0; r <= bench_count; r++)
         for (c = 1; c <= columns; c++)
@@ -575,17 +590,18 @@ END {
     for (r = 1; r <= bench_count; r++)
         row(r)
     put("")
-    put("Nanoseconds an operation, or what the name says: the median of " repeat (repeat == 1 ? " run" : " runs") \
-        ", each a new OS process. 1 and 2 are cores.")
+    put("Nanoseconds per operation, unless the row names a unit: the median of " repeat (repeat == 1 ? " run" : " runs") \
+        ", each a new OS process. 1 and 2 are the numbers of cores.")
     put("Under engset the processes wait in es_receive or on a channel; under react they are handlers of es_react().")
-    put("~ marks where the slowest run took more than 1.5 times the fastest. A ratio is their figure divided by ours:")
+    put("The guarded build runs the main rows, on two cores if there are two. Rows of memory run once.")
+    put("~ marks where the slowest run took more than 1.5 times the fastest. A ratio is the value of the peer divided by ours:")
     put("above 1.00 Engset is faster or smaller. What each row counts: bench/method.md.")
     put(sprintf("At least: the ratio that bench/goals.tsv asks for, and what was reached: %d met, %d short, %d not measured.",
         verdicts["met"], verdicts["short"], verdicts["not measured"]))
     if (quick)
-        put("QUICK: a twentieth of the operations. These figures show that everything runs, not how fast.")
+        put("QUICK: a twentieth of the operations. These numbers only show that everything runs.")
     if (unsteady)
-        put("NOISY: " unsteady " runs began on a core that was not seen at its full speed.")
+        put("NOISY: " unsteady " runs began on a core that was below its full speed.")
     if (failed_count + bad)
         put("INCOMPLETE: " (failed_count + bad) " runs failed; see build/bench.log.")
 

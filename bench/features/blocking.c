@@ -2,7 +2,7 @@
  *
  *     engset-bench-blocking [CALLERS [MILLISECONDS]]      64 callers, 1000 ms for each case
  *
- * A line gives the rate, its ratio to that of the threads, and the processor time for a call. */
+ * A row gives the rate, its ratio to that of the threads, and the processor time for a call. */
 #include <engset.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -126,8 +126,8 @@ static struct figures run_processes(void (*caller)(void))
 
 static void print(const char *name, struct figures figures, struct figures threads)
 {
-    printf("%u ms  %-12s %8.0f calls/s  %.2f of threads  %5.0f us a call\n", sleep_us / 1000, name,
-           figures.calls_per_s, figures.calls_per_s / threads.calls_per_s, figures.cpu_us);
+    printf("| %u ms | %s | %.0f | %.2f | %.0f |\n", sleep_us / 1000, name, figures.calls_per_s,
+           figures.calls_per_s / threads.calls_per_s, figures.cpu_us);
 }
 
 int main(int argc, char **argv)
@@ -141,14 +141,16 @@ int main(int argc, char **argv)
                 CALLERS_MAX);
         return 2;
     }
+    puts("## Blocking calls\n\n| sleep | callers | calls per second | ratio to threads | CPU µs per call |\n"
+         "|---|---|---:|---:|---:|");
     static const useconds_t sleeps_us[] = {1000, 5000};
     for (size_t i = 0; i < sizeof sleeps_us / sizeof *sleeps_us; i++) {
         sleep_us = sleeps_us[i];
         const struct figures threads = run_threads();
         print("threads", threads, threads);
-        print("ES_BLOCKING", run_processes(sleeps_in_a_block), threads);
-        print(".blocks", run_processes(calls_a_server), threads);
-        print("unchanged", run_processes(sleeps_unchanged), threads);
+        print("processes with `ES_BLOCKING`", run_processes(sleeps_in_a_block), threads);
+        print("servers with `.blocks`", run_processes(calls_a_server), threads);
+        print("processes that do not declare the call", run_processes(sleeps_unchanged), threads);
     }
     return 0;
 }

@@ -252,6 +252,7 @@ static void first_process(void *run)
 /* Does one run in a new OS process: in a node, except for run_threads(). */
 static struct figures figures_of(void (*run)(void))
 {
+    fflush(stdout); /* or the child would print a partial row again */
     const pid_t child = fork();
     require(child >= 0, "cannot fork");
     if (child == 0) {
@@ -289,29 +290,18 @@ static void print_rates(void)
     }
     qsort(all, (size_t)turns, sizeof *all, compare_turns);
     const struct turn *median = &all[turns / 2];
-    printf("%-10s %4d callers: %6.0f calls/s, %.2f of the threads' %6.0f; %2d threads; %5.1f us a call, "
-           "the threads need %.2f times that\n",
-           client->library, callers, median->processes.calls_a_second, median->ratio,
-           median->threads.calls_a_second, median->processes.threads, median->processes.cpu_us_a_call,
-           median->threads.cpu_us_a_call / median->processes.cpu_us_a_call);
+    printf("| %s | %d | %.0f | %.2f | %.2f | %d |", client->library, callers,
+           median->processes.calls_a_second, median->ratio,
+           median->threads.cpu_us_a_call / median->processes.cpu_us_a_call, median->processes.threads);
 }
 
 static void print_beside_neighbours(void)
 {
     const struct figures run = figures_of(run_beside_neighbours);
-    printf(
-        "%-10s %4d callers beside %d processes that block for %d ms: %.0f calls/s; 99 %% within %.1f ms, all "
-        "within %.1f ms\n",
-        client->library, callers, NEIGHBOURS, NEIGHBOUR_BLOCKS_MS, run.calls_a_second, run.p99_ms,
-        run.max_ms);
-}
-
-static void print_kills(void)
-{
-    const struct figures run = figures_of(run_kills);
-    printf("%-10s %4d callers killed in a call: all have ended after %.0f ms, with all destructors; %d "
-           "threads\n",
-           client->library, callers, run.max_ms, run.threads);
+    printf("\n%d callers of %s beside %d processes that block for %d ms: %.0f calls per second; "
+           "99 %% within %.1f ms, all within %.1f ms\n",
+           callers, client->library, NEIGHBOURS, NEIGHBOUR_BLOCKS_MS, run.calls_a_second, run.p99_ms,
+           run.max_ms);
 }
 
 int main(int argc, char **argv)
@@ -333,16 +323,21 @@ int main(int argc, char **argv)
     figures = mmap(NULL, sizeof *figures, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     require(figures != MAP_FAILED, "no memory");
 
+    puts(
+        "## Client libraries\n\n| library | callers | calls per second | ratio of rates | ratio of CPU times "
+        "| threads | time to kill all, ms |\n|---|---:|---:|---:|---:|---:|---:|");
     for (size_t i = 0; i < sizeof clients / sizeof *clients; i++) {
         client = clients[i];
         callers = FEW;
         print_rates();
-        if (client == &client_libpq)
-            print_beside_neighbours();
+        puts(" |");
         callers = many;
         print_rates();
-        print_kills();
+        printf(" %.0f |\n", figures_of(run_kills).max_ms);
     }
+    client = &client_libpq;
+    callers = FEW;
+    print_beside_neighbours();
     mock_stop();
     return 0;
 }

@@ -79,14 +79,15 @@ static void *run_measure(void *argument)
 int main(void)
 {
     const struct run runs[] = {
-        {"plain variable", add_plain, 0},
-        {"shared atomic variable", add_atomic, 0},
-        {"counter", add_counter, 0},
-        {"two labels, series kept", add_kept, 0},
-        {"two labels, searched", add_searched, 0},
-        {"histogram", add_histogram, 0},
+        {"a plain variable", add_plain, 0},
+        {"a shared atomic variable", add_atomic, 0},
+        {"a counter without labels", add_counter, 0},
+        {"a counter with two labels, series cached", add_kept, 0},
+        {"a counter with two labels, series looked up", add_searched, 0},
+        {"a histogram", add_histogram, 0},
     };
     kept = requests_total("GET", "200");
+    puts("## Metrics\n\n| update | one thread, ns | each of two threads, ns |\n|---|---:|---:|");
     for (size_t i = 0; i < sizeof runs / sizeof *runs; i++) {
         struct run alone = runs[i], first = runs[i], second = runs[i];
         pthread_t thread;
@@ -99,7 +100,7 @@ int main(void)
             return 1;
         run_measure(&first);
         pthread_join(thread, NULL);
-        printf("%-24s %5.1f ns alone, %5.1f ns in each of two threads\n", alone.name, alone.median_ns,
+        printf("| %s | %.1f | %.1f |\n", alone.name, alone.median_ns,
                (first.median_ns + second.median_ns) / 2);
     }
     return 0;

@@ -1,6 +1,6 @@
 /* waits.c - what does a wait cost if the process may migrate, and what if it keeps its thread?
  *
- * A line gives the processor time and the switches of threads for a round trip between two processes, and the memory
+ * A row gives the processor time and the switches of threads for a round trip between two processes, and the memory
  * and the threads of processes that wait. */
 #include <dlfcn.h>
 #include <engset.h>
@@ -42,7 +42,7 @@ static struct usage usage_now(void)
 static void usage_print(const char *name, struct usage before)
 {
     const struct usage after = usage_now();
-    printf("%-28s %6.3f us  %4.2f switches", name, (after.cpu_us - before.cpu_us) / (double)trips,
+    printf("| %s | %.2f | %.1f |", name, (after.cpu_us - before.cpu_us) / (double)trips,
            (after.switches - before.switches) / (double)trips);
 }
 
@@ -133,8 +133,8 @@ static void waiters_measure(void)
             es_case(ready) {
             }
     }
-    printf("  %4.0f KiB for each of %d waiters, %ld threads\n", (double)(memory_kib() - before_kib) / WAITERS,
-           WAITERS, proc_number("/proc/self/status", "Threads:"));
+    printf(" %.0f | %ld |\n", (double)(memory_kib() - before_kib) / WAITERS,
+           proc_number("/proc/self/status", "Threads:"));
     for (int i = 0; i < WAITERS; i++) {
         es_send(waiters[i], ball);
         await_exit(ends[i]);
@@ -169,8 +169,8 @@ static void threads_run(void)
         abort();
     thread_plays(&turns[0]);
     pthread_join(other, NULL);
-    usage_print("two threads", before);
-    printf("\n");
+    usage_print("for comparison: two threads with semaphores", before);
+    puts(" | |");
 }
 
 /* ---- the cases ---- */
@@ -206,12 +206,16 @@ static void case_run(const char *name, caller_function *function, long count)
 
 int main(void)
 {
-    case_run("plain", calls_directly, FAST_TRIPS);
-    case_run("below a stateless library", library_load(STATELESS_LIBRARY), FAST_TRIPS);
+    puts("## Dedicated threads\n\n"
+         "| where the processes wait | CPU µs per round trip | thread switches | KiB per waiter | threads |\n"
+         "|---|---:|---:|---:|---:|");
+    case_run("in their own code", calls_directly, FAST_TRIPS);
+    case_run("inside a library without thread-local state", library_load(STATELESS_LIBRARY), FAST_TRIPS);
     caller_function *with_state = library_load(STATIC_TLS_LIBRARY);
-    case_run("plain, each wait unwinds", calls_directly, FAST_TRIPS);
-    case_run("below a library with state", with_state, SLOW_TRIPS);
-    case_run("pinned", calls_pinned, SLOW_TRIPS);
+    case_run("in their own code, while a library with initial-exec variables is loaded", calls_directly,
+             FAST_TRIPS);
+    case_run("inside a library with thread-local state", with_state, SLOW_TRIPS);
+    case_run("after `es_pin()`", calls_pinned, SLOW_TRIPS);
     threads_run();
     return 0;
 }

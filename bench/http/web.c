@@ -1,15 +1,16 @@
 /* web.c - how many requests and pushes does libengset-http serve, and in how much memory? It is the server that
- * scripts/bench-http measures. peers/go/http/main.go has the same routes. */
+ * scripts/bench-http measures. ../peers/go/http/main.go has the same routes. */
 #include <engset.h>
 #include <engset/http.h>
+#include "owns.h"
 
 ES_ATOMS(room, push);
 
 enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30, MEMBERS_MAX = 10000 };
 
-static void hello_get(es_http *request)
+static void plaintext_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", ES_BINARY("hello, ", es_http_param(request, "name")));
+    es_http_reply(request, 200, "text/plain", "hello, world");
 }
 
 static es_answer member_init(int *self, es_term args)
@@ -76,7 +77,8 @@ static void rows_get(es_http *request)
 }
 
 ES_HTTP(web, .listener = {.setting = "listen", .max_connections = ES_INFINITY},
-        ES_ROUTES({"GET /hello/{name}", hello_get}, {"GET /socket", socket_get}, {"POST /push", push_post},
+        .owns_allocations = OWNS_ALLOCATIONS,
+        ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /socket", socket_get}, {"POST /push", push_post},
                   {"PUT /data", data_put}, {"GET /data", data_get}, {"GET /files/{name}", file_get},
                   {"GET /export", rows_get}));
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));

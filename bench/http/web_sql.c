@@ -1,8 +1,9 @@
 /* web_sql.c - how many requests with queries do libengset-http and libengset-sql serve? The routes follow the database
- * tests of TechEmpower. scripts/bench-http measures it beside peers/go/sql/main.go. */
+ * tests of TechEmpower. scripts/bench-http measures it beside ../peers/go/sql/main.go. */
 #include <engset.h>
 #include <engset/http.h>
 #include <engset/sql.h>
+#include "owns.h"
 
 enum { ROWS = 10000, QUERIES = 20, TIMEOUT_MS = 30000, STRIDE = 7919 };
 
@@ -22,9 +23,14 @@ static es_term row_read(int64_t id)
     return row;
 }
 
-static void hello_get(es_http *request)
+static void plaintext_get(es_http *request)
 {
     es_http_reply(request, 200, "text/plain", "hello, world");
+}
+
+static void json_get(es_http *request)
+{
+    es_http_reply(request, 200, "application/json", es_sql_to_json(ES_MAP("message", "hello, world")));
 }
 
 static void query_get(es_http *request)
@@ -56,9 +62,9 @@ static void rows_get(es_http *request)
     es_http_reply(request, 200, "application/json", es_sql_to_json(rows));
 }
 
-ES_HTTP(web, .listener = {.setting = "listen"},
-        ES_ROUTES({"GET /hello/world", hello_get}, {"GET /query", query_get}, {"GET /many/{kind}", many_get},
-                  {"GET /rows", rows_get}));
+ES_HTTP(web, .listener = {.setting = "listen"}, .owns_allocations = OWNS_ALLOCATIONS,
+        ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /json", json_get}, {"GET /query", query_get},
+                  {"GET /many/{kind}", many_get}, {"GET /rows", rows_get}));
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "database", ES_START(database)},
                                 {.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
 ES_APPLICATION(bench, .supervisor = &root);

@@ -67,7 +67,7 @@ static void visits(void)
  * in turns, and each ratio is that of one turn, so a change of the machine's speed meets all three. */
 static void measure_proxy(void)
 {
-    static double direct_ns[TURNS], proxied_ns[TURNS], after_ns[TURNS], proxied[TURNS], after[TURNS];
+    static double proxied[TURNS], after[TURNS];
     es_spawn_link(hands_on, es_self());
     for (bool is_over = false; !is_over;)
         es_receive {
@@ -81,14 +81,15 @@ static void measure_proxy(void)
     while (es_pid_equal(es_whereis(service), before))
         es_sleep(1);
     for (int i = 0; i < TURNS; i++) {
-        proxied_ns[i] = call_ns(service);
-        direct_ns[i] = call_ns(direct);
-        after_ns[i] = call_ns(handed_on);
-        proxied[i] = direct_ns[i] / proxied_ns[i];
-        after[i] = direct_ns[i] / after_ns[i];
+        const double proxied_ns = call_ns(service);
+        const double direct_ns = call_ns(direct);
+        const double after_ns = call_ns(handed_on);
+        proxied[i] = direct_ns / proxied_ns;
+        after[i] = direct_ns / after_ns;
     }
-    printf("a call: direct %.0f ns, with a proxy %.0f ns (ratio %.2f), by name later %.0f ns (ratio %.2f)\n",
-           median(direct_ns), median(proxied_ns), median(proxied), median(after_ns), median(after));
+    printf("| a call while a proxy has the name: ratio to a direct call | %.2f |\n", median(proxied));
+    printf("| a call after the proxy has released the name: ratio to a direct call | %.2f |\n",
+           median(after));
     must(DO(ROLLBACK));
     es_receive
         es_case(done)
@@ -108,7 +109,8 @@ static void measure_going_back(void)
     }
     while (es_try_ask(service, ping, ES_INFINITY, 1) != ES_OK)
         es_yield();
-    printf("from the fifth crash to an answer of the known good version: %.2f ms\n", ms_since(begun_ns));
+    printf("| from a bad version's fifth crash to a reply from the known good version, ms | %.2f |\n",
+           ms_since(begun_ns));
 }
 
 static void keeps_busy(void)
@@ -146,8 +148,9 @@ static void measure_growth(void)
     const int mappings = count_mappings();
     const size_t bytes = mallinfo2().uordblks;
     change_often(ROUNDS);
-    printf("%d upgrades under load: %d mappings before, %d after; %zu bytes of malloc() before, %zu after\n",
-           ROUNDS, mappings, count_mappings(), bytes, mallinfo2().uordblks);
+    const long new_bytes = (long)mallinfo2().uordblks - (long)bytes;
+    printf("| %d upgrades under load: growth in mappings | %d |\n", ROUNDS, count_mappings() - mappings);
+    printf("| %d upgrades under load: growth in `malloc()` bytes | %ld |\n", ROUNDS, new_bytes);
     es_send_exit(load, es_am_kill);
 }
 
@@ -160,7 +163,8 @@ static void measure_crowd(void)
             must(es_start_child(cells, 0, &pid, NULL));
         const int64_t begun_ns = es_now_ns();
         must(DO(UPGRADE, .version = "2"));
-        printf("%d processes change over, each with a conversion: %.1f ms\n", count, ms_since(begun_ns));
+        printf("| %d processes switch versions and convert their states, ms | %.1f |\n", count,
+               ms_since(begun_ns));
         must(DO(UPGRADE, .version = "1"));
     }
 }

@@ -21,8 +21,10 @@ median() { # NUMBERS
     echo "$1" | xargs -n 1 | sort -n | awk '{ all[NR] = $1 } END { print (all[int((NR + 1) / 2)] + all[int(NR / 2) + 1]) / 2 }'
 }
 
-echo '| calls a second | microseconds a call, one scheduler | two | one ÷ two, at least 0.87 |'
-echo '|---:|---:|---:|---|'
+echo 'The goal is a ratio of at least 0.87.'
+printf '\n## Exchange\n\n'
+echo '| calls per second | CPU µs per call, 1 scheduler | 2 schedulers | ratio |'
+echo '|---:|---:|---:|---:|'
 for rate in 200 1000; do
     one='' two=''
     for _ in $(seq "$repeat"); do
@@ -30,5 +32,5 @@ for rate in 200 1000; do
         two="$two $(microseconds 2 $rate)"
     done
     awk -v rate=$rate -v one="$(median "$one")" -v two="$(median "$two")" \
-        'BEGIN { printf "| %d | %.0f | %.0f | %.2f %s |\n", rate, one, two, one / two, (two / one <= 1.15 ? "met" : "short") }'
+        'BEGIN { printf "| %d | %.0f | %.0f | %.2f |\n", rate, one, two, one / two }'
 done

@@ -10,7 +10,6 @@ import (
 	"log"
 	"net/http"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -30,9 +29,9 @@ var (
 )
 
 // An error of a write means that the client has left.
-func hello(answer http.ResponseWriter, request *http.Request) {
-	answer.Header().Set("Content-Type", "text/plain")
-	_, _ = io.WriteString(answer, "hello, "+strings.TrimPrefix(request.URL.Path, "/hello/"))
+func plaintext(response http.ResponseWriter, _ *http.Request) {
+	response.Header().Set("Content-Type", "text/plain")
+	_, _ = io.WriteString(response, "hello, world")
 }
 
 func write(connection *websocket.Conn, queue chan []byte) {
@@ -104,7 +103,7 @@ func export(response http.ResponseWriter, _ *http.Request) {
 }
 
 func main() {
-	http.HandleFunc("/hello/", hello)
+	http.HandleFunc("/plaintext", plaintext)
 	http.HandleFunc("/socket", socket)
 	http.HandleFunc("/push", push)
 	http.HandleFunc("/data", data)

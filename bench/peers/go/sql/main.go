@@ -1,4 +1,6 @@
 // The routes of bench/http/web_sql.c on net/http and pgx, with as many connections. Arguments: the database's URI, the address.
+//
+// As in Engset, clients and queries have timeouts. The queries of a request share one context, which is cheaper than one each.
 package main
 
 import (
@@ -8,11 +10,17 @@ import (
 	"net/http"
 	"os"
 	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v4/pgxpool"
 )
 
 const rowCount, queries, stride = 10000, 20, 7919
+const timeout = 30 * time.Second
+
+type greeting struct {
+	Message string `json:"message"`
+}
 
 type world struct {
 	ID     int64 `json:"id"`
@@ -22,7 +30,6 @@ type world struct {
 var (
 	pool  *pgxpool.Pool
 	count int64
-	ctx   = context.Background()
 )
 
 func must(err error) {
@@ -35,15 +42,15 @@ func drawID() int64 {
 	return atomic.AddInt64(&count, 1)*stride%rowCount + 1
 }
 
-func readRow(id int64) (row world) {
+func readRow(ctx context.Context, id int64) (row world) {
 	must(pool.QueryRow(ctx, "SELECT id, number FROM world WHERE id = $1", id).Scan(&row.ID, &row.Number))
 	return row
 }
 
-func readMany(updates bool) []world {
+func readMany(ctx context.Context, updates bool) []world {
 	list := make([]world, queries)
 	for i := range list {
-		list[i] = readRow(drawID())
+		list[i] = readRow(ctx, drawID())
 		if updates {
 			_, err := pool.Exec(ctx, "UPDATE world SET number = $1 WHERE id = $2", drawID(), list[i].ID)
 			must(err)
@@ -52,7 +59,7 @@ func readMany(updates bool) []world {
 	return list
 }
 
-func readRange() (list []world) {
+func readRange(ctx context.Context) (list []world) {
 	rows, err := pool.Query(ctx, "SELECT id, number FROM world WHERE id > $1 ORDER BY id LIMIT 100", drawID()/2)
 	must(err)
 	var row world
@@ -64,21 +71,29 @@ func readRange() (list []world) {
 	return list
 }
 
-func route(path string, result func() interface{}) {
+func respond(w http.ResponseWriter, body interface{}) {
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(body)
+}
+
+func route(path string, result func(context.Context) interface{}) {
 	http.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(result())
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		respond(w, result(ctx))
 	})
 }
 
 func main() {
 	var err error
-	pool, err = pgxpool.Connect(ctx, os.Args[1]+"?pool_max_conns=16")
+	pool, err = pgxpool.Connect(context.Background(), os.Args[1]+"?pool_max_conns=16")
 	must(err)
-	http.HandleFunc("/hello/world", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("hello, world")) })
-	route("/query", func() interface{} { return readRow(drawID()) })
-	route("/many/queries", func() interface{} { return readMany(false) })
-	route("/many/updates", func() interface{} { return readMany(true) })
-	route("/rows", func() interface{} { return readRange() })
-	must(http.ListenAndServe(os.Args[2], nil))
+	http.HandleFunc("/plaintext", func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("hello, world")) })
+	http.HandleFunc("/json", func(w http.ResponseWriter, _ *http.Request) { respond(w, greeting{"hello, world"}) })
+	route("/query", func(ctx context.Context) interface{} { return readRow(ctx, drawID()) })
+	route("/many/queries", func(ctx context.Context) interface{} { return readMany(ctx, false) })
+	route("/many/updates", func(ctx context.Context) interface{} { return readMany(ctx, true) })
+	route("/rows", func(ctx context.Context) interface{} { return readRange(ctx) })
+	server := http.Server{Addr: os.Args[2], ReadTimeout: timeout, WriteTimeout: timeout}
+	must(server.ListenAndServe())
 }
