@@ -204,10 +204,11 @@ class Run:
         return self.cells[name].get(column.replace('es_receive', 'engset').replace('es_react', 'react'), '-')
 
     def table(self, section: Section) -> str:
-        """The rows of the section, without empty columns."""
+        """The rows of the section, without empty columns. Of the main tables, only that of the shapes compares numbers of cores."""
         names = self.names(section)
+        hides_one_core = self.cores == 2 and section in MAIN and section.columns != SPEEDUPS
         columns = [column for column in ('benchmark', *section.columns)
-                   if any(self.cell(name, column) not in ('-', '') for name in names)]
+                   if any(self.cell(name, column) not in ('-', '') for name in names) and not (hides_one_core and column.endswith(' 1'))]
         text = markdown([HEADINGS.get(column, column) for column in columns],
                         [[self.cell(name, column) for column in columns] for name in names])
         return f'{text}\n\n{self.savina_summary()}' if section == SAVINA else text
