@@ -2,7 +2,7 @@
  *
  * llhttp has no limits, and knows nothing of Host. Its version 8 also accepts a CR or LF alone, a folded line and
  * an empty name, with which a proxy may see the request end elsewhere. So the lines are checked first, and llhttp
- * gets the head when it is complete. */
+ * gets the head when it is complete, without the valid headers that mean nothing to it. */
 #include "http/reader.h"
 
 #include <assert.h>
@@ -12,7 +12,7 @@
 static const char invalid_url[] = "the URL is not valid: percent-encode what is not printable ASCII";
 
 /* The first rejection counts. */
-static void reader_reject(struct esi_http_reader *r, int status, const char *error)
+static __attribute__((cold)) void reader_reject(struct esi_http_reader *r, int status, const char *error)
 {
     if (r->status)
         return;
@@ -103,7 +103,7 @@ struct esi_http_head esi_http_head_split(es_bin head)
         const uint8_t *host = scheme_end + 3, *end = parts.path.data + parts.path.size;
         const uint8_t *slash = memchr(host, '/', (size_t)(end - host));
         parts.host = es_bytes(host, (size_t)((slash ?: end) - host));
-        parts.path = slash ? es_bytes(slash, (size_t)(end - slash)) : esi_http_text("/");
+        parts.path = slash ? es_bytes(slash, (size_t)(end - slash)) : es_bytes(host - 1, 1); /* a slash */
     }
     return parts;
 }
@@ -124,10 +124,10 @@ static bool reader_is_query(es_bin query)
 
 static bool reader_is_host(es_bin host)
 {
+    static const bool is_common[UINT8_MAX + 1] = {['.'] = true, ['0' ... ':'] = true, ['a' ... 'z'] = true};
     for (size_t i = 0; i < host.size; i++) {
         const uint8_t byte = host.data[i];
-        const bool is_common = (byte >= '0' && byte <= ':') || (byte >= 'a' && byte <= 'z') || byte == '.';
-        if (!is_common && (byte <= ' ' || byte > '~' || strchr("\"#/<>?@\\^`{|}", byte)))
+        if (!is_common[byte] && (byte <= ' ' || byte > '~' || strchr("\"#/<>?@\\^`{|}", byte)))
             return false;
     }
     return true;
@@ -136,12 +136,13 @@ static bool reader_is_host(es_bin host)
 static void reader_check_line(struct esi_http_reader *r, const struct esi_http_head *head)
 {
     const es_bin version = head->version;
-    const bool is_asterisk = esi_http_is(head->path, "*") && esi_http_is(head->method, "OPTIONS");
+    const bool is_asterisk = esi_http_equals(head->path, "*") && esi_http_is(head->method, "OPTIONS");
+    r->is_http_1_0 = esi_http_equals(version, "HTTP/1.0\r");
     if (version.size != strlen("HTTP/1.1\r") || memcmp(version.data, "HTTP/", strlen("HTTP/")) != 0)
         reader_reject(
             r, 400,
             "the request line must be a method, a URL and a version, with single spaces (RFC 9112, 3)");
-    else if (!esi_http_is(version, "HTTP/1.1\r") && !esi_http_is(version, "HTTP/1.0\r"))
+    else if (!esi_http_equals(version, "HTTP/1.1\r") && !r->is_http_1_0)
         reader_reject(r, 505, "the version of HTTP must be 1.1 or 1.0");
     else if (esi_http_is(head->method, "CONNECT"))
         reader_reject(r, 501, "the server does not know this method");
@@ -153,7 +154,6 @@ static void reader_check_line(struct esi_http_reader *r, const struct esi_http_h
         reader_reject(r, 400, invalid_url);
     else if (esi_http_has_zero(head->path) || esi_http_has_zero(head->query))
         reader_reject(r, 400, "the URL has a zero byte");
-    r->is_http_1_0 = esi_http_is(version, "HTTP/1.0\r");
 }
 
 static void reader_check_coding(struct esi_http_reader *r, es_bin value, int count)
@@ -168,18 +168,13 @@ static void reader_check_coding(struct esi_http_reader *r, es_bin value, int cou
         reader_reject(r, 501, "Transfer-Encoding must be chunked");
 }
 
-static void reader_check_headers(struct esi_http_reader *r, es_bin lines)
+/* The headers Transfer-Encoding and Expect can be checked only when llhttp has found the length of the
+ * body. */
+static void reader_check_body_headers(struct esi_http_reader *r, es_bin lines)
 {
-    int hosts = 0, codings = 0;
+    int codings = 0;
     for (es_bin name, value; esi_http_next_header(&lines, &name, &value);) {
-        if (name.size == 0 || name.data[name.size - 1] <= ' ') { /* also a line without a colon */
-            reader_reject(r, 400, "a header must have a name, directly followed by a colon (RFC 9112, 5.1)");
-        } else if (esi_http_is(name, "Host")) {
-            if (++hosts > 1)
-                reader_reject(r, 400, "duplicate Host header (RFC 9112, 3.2)");
-            if (!reader_is_host(value))
-                reader_reject(r, 400, "invalid Host header (RFC 9112, 3.2)");
-        } else if (esi_http_is(name, "Transfer-Encoding")) {
+        if (esi_http_is(name, "Transfer-Encoding")) {
             reader_check_coding(r, value, ++codings);
         } else if (esi_http_is(name, "Expect")) {
             if (!esi_http_is(value, "100-continue"))
@@ -187,8 +182,6 @@ static void reader_check_headers(struct esi_http_reader *r, es_bin lines)
             r->expects_continue = !r->is_http_1_0 && r->body_bytes != 0;
         }
     }
-    if (hosts == 0 && !r->is_http_1_0)
-        reader_reject(r, 400, "missing Host header (RFC 9112, 3.2)");
 }
 
 /* The reasons of llhttp are constants, such as "Duplicate Content-Length". */
@@ -197,16 +190,89 @@ static void reader_reject_as_parser(struct esi_http_reader *r)
     reader_reject(r, 400, llhttp_get_error_reason(&r->parser) ?: "the request is not valid HTTP/1.1");
 }
 
-/* llhttp would reject UTF-8 in the query, which is checked already. */
-static llhttp_errno_t reader_execute_without(struct esi_http_reader *r, es_bin bytes, es_bin query)
+/* One pass over a complete head. */
+struct pass {
+    llhttp_t *parser;
+    const uint8_t *unparsed;
+    const char *error; /* the first of a header; those of llhttp come before it */
+    int hosts;
+    bool has_body_headers;
+};
+
+/* Gives llhttp all before `part`, which it never gets. It keeps an error for the next call. */
+static void pass_skip(struct pass *pass, es_bin part)
 {
-    const uint8_t *rest = bytes.data;
-    if (query.size > 0) {
-        llhttp_execute(&r->parser, (const char *)bytes.data,
-                       (size_t)(query.data - bytes.data)); /* an error stays */
-        rest = query.data + query.size;
+    if (pass->unparsed < part.data)
+        llhttp_execute(pass->parser, (const char *)pass->unparsed, (size_t)(part.data - pass->unparsed));
+    pass->unparsed = part.data + part.size;
+}
+
+/* Returns the letters, digits and dashes at the start of a line, which ends with CR. */
+static es_bin line_plain_start(es_bin line)
+{
+    static const bool is_plain[UINT8_MAX + 1] = {
+        ['-'] = true, ['0' ... '9'] = true, ['A' ... 'Z'] = true, ['a' ... 'z'] = true};
+    size_t size = 0;
+    while (is_plain[line.data[size]])
+        size++;
+    return es_bytes(line.data, size);
+}
+
+/* Checks a line. True: llhttp must get it, because it interprets that header or may object to its name. */
+static bool pass_check_header(struct pass *pass, es_bin line)
+{
+    es_bin name = line_plain_start(line);
+    if (name.size == 0 || line.data[name.size] != ':') {
+        name = esi_http_split(&line, ':');
+        if (!pass->error && (name.size == 0 || name.data[name.size - 1] <= ' ')) /* also without a colon */
+            pass->error = "a header must have a name, directly followed by a colon (RFC 9112, 5.1)";
+        return true;
     }
-    return llhttp_execute(&r->parser, (const char *)rest, (size_t)(bytes.data + bytes.size - rest));
+    if (esi_http_is(name, "Host")) {
+        const es_bin value = es_bytes(line.data + name.size + 1, line.size - name.size - 1);
+        pass->hosts++;
+        if (!pass->error && pass->hosts > 1)
+            pass->error = "duplicate Host header (RFC 9112, 3.2)";
+        if (!pass->error && !reader_is_host(esi_http_trim(value)))
+            pass->error = "invalid Host header (RFC 9112, 3.2)";
+        return false;
+    }
+    if (esi_http_is(name, "Transfer-Encoding") || esi_http_is(name, "Expect")) {
+        pass->has_body_headers = true;
+        return true;
+    }
+    return esi_http_is(name, "Connection") || esi_http_is(name, "Content-Length") ||
+           esi_http_is(name, "Upgrade") || esi_http_is(name, "Proxy-Connection");
+}
+
+static llhttp_errno_t pass_run(struct pass *pass, const struct esi_http_head *head)
+{
+    if (head->query.size > 0) /* llhttp would reject UTF-8 in the query, which is checked already */
+        pass_skip(pass, head->query);
+    es_bin lines = head->lines;
+    while (lines.size > strlen("\r\n")) {
+        const es_bin line = esi_http_split(&lines, '\n');
+        if (!pass_check_header(pass, line))
+            pass_skip(pass, es_bytes(line.data, line.size + 1));
+    }
+    const size_t rest_bytes = (size_t)(lines.data + lines.size - pass->unparsed);
+    return llhttp_execute(pass->parser, (const char *)pass->unparsed, rest_bytes);
+}
+
+static struct esi_http_span reader_span(es_bin bytes, es_bin part)
+{
+    return (struct esi_http_span){(uint16_t)(part.data - bytes.data), (uint16_t)part.size};
+}
+
+static void reader_accept(struct esi_http_reader *r, es_bin bytes, const struct esi_http_head *head)
+{
+    r->head_bytes = bytes.size;
+    r->layout.method = reader_span(bytes, head->method);
+    r->layout.path = reader_span(bytes, head->path);
+    r->layout.query = reader_span(bytes, head->query);
+    r->layout.lines = reader_span(bytes, head->lines);
+    if (head->host.data)
+        r->layout.host = reader_span(bytes, head->host);
 }
 
 static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
@@ -218,18 +284,24 @@ static void reader_parse_head(struct esi_http_reader *r, es_bin bytes)
     reader_check_line(r, &head);
     if (r->status)
         return;
+    struct pass pass = {.parser = &r->parser, .unparsed = bytes.data};
     llhttp_init(&r->parser, HTTP_REQUEST, &callbacks);
     r->parser.data = r;
-    const llhttp_errno_t result = reader_execute_without(r, bytes, head.query);
+    const llhttp_errno_t result = pass_run(&pass, &head);
     r->parser.data = NULL;
     /* A method of RTSP gives HPE_INVALID_CONSTANT. */
     if ((result == HPE_INVALID_METHOD || result == HPE_INVALID_CONSTANT) && esi_http_is_token(head.method))
         reader_reject(r, 501, "the server does not know this method");
     if (result != (r->body_bytes ? HPE_OK : HPE_PAUSED))
         reader_reject_as_parser(r);
-    reader_check_headers(r, head.lines);
+    if (pass.error)
+        reader_reject(r, 400, pass.error);
+    if (pass.has_body_headers)
+        reader_check_body_headers(r, head.lines);
+    if (pass.hosts == 0 && !r->is_http_1_0)
+        reader_reject(r, 400, "missing Host header (RFC 9112, 3.2)");
     if (!r->status)
-        r->head_bytes = bytes.size;
+        reader_accept(r, bytes, &head);
     r->line_bytes = 0;
 }
 
@@ -243,15 +315,41 @@ static bool reader_ends_in_url(es_bin bytes)
     return space && space == memrchr(bytes.data, ' ', bytes.size) && !memchr(bytes.data, '\n', bytes.size);
 }
 
-/* Passes the bytes to which reader_check() would not object, and leaves at least one. */
-static void reader_skip_visible(struct esi_http_reader *r, es_bin input)
+/* Returns the offset of the first control character from `at` on, or `end`. */
+static size_t reader_find_control(const uint8_t *bytes, size_t at, size_t end)
+{
+    typedef uint8_t block __attribute__((vector_size(16)));
+    typedef uint64_t halves __attribute__((vector_size(16)));
+    _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the first byte is the lowest");
+    for (block next; end - at >= sizeof next; at += sizeof next) {
+        memcpy(&next, bytes + at, sizeof next);
+        const halves found = (halves)((next < ' ') | (next == 0x7f));
+        if (found[0])
+            return at + (size_t)__builtin_ctzll(found[0]) / 8;
+        if (found[1])
+            return at + 8 + (size_t)__builtin_ctzll(found[1]) / 8;
+    }
+    while (at < end && bytes[at] >= ' ' && bytes[at] != 0x7f)
+        at++;
+    return at;
+}
+
+/* Passes the bytes to which reader_check() would not object, but no line end before an empty line. It leaves
+ * at least one byte. */
+static void reader_skip_valid(struct esi_http_reader *r, es_bin input)
 {
     const size_t last = MIN(input.size, ESI_HTTP_HEAD_BYTES_MAX) - 1;
     size_t at = r->line_bytes;
-    if (r->last_byte == '\r')
+    if (at >= last || r->last_byte == '\r' || input.data[at] <= ' ')
         return;
-    while (at < last && input.data[at] > ' ' && input.data[at] < 0x7f)
-        at++;
+    for (;;) {
+        at = reader_find_control(input.data, at, last);
+        const bool has_next_line =
+            last - at >= 2 && memcmp(input.data + at, "\r\n", 2) == 0 && input.data[at + 2] > ' ';
+        if (!has_next_line)
+            break;
+        at += 2;
+    }
     if (at > r->line_bytes)
         r->last_byte = input.data[at - 1];
     r->line_bytes = at;
@@ -261,7 +359,7 @@ void esi_http_reader_head(struct esi_http_reader *r, es_bin input)
 {
     assert(!r->head_bytes);
     while (r->line_bytes < input.size && !r->status) {
-        reader_skip_visible(r, input);
+        reader_skip_valid(r, input);
         reader_check(r, input.data[r->line_bytes]);
         const size_t size = r->line_bytes;
         if (r->last_byte == '\n' && !r->status && (size == 2 || input.data[size - 3] == '\n')) {

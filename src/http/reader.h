@@ -8,6 +8,13 @@
 
 enum { ESI_HTTP_HEAD_BYTES_MAX = 32 << 10, ESI_HTTP_CHUNKED = -1 };
 
+/* Where the parts of a valid head are: esi_http_head_of(). */
+struct esi_http_layout {
+    struct esi_http_span {
+        uint16_t offset, size;
+    } method, path, query, host, lines;
+};
+
 /* All zero before each request. */
 struct esi_http_reader {
     llhttp_t parser;
@@ -16,7 +23,8 @@ struct esi_http_reader {
     size_t head_bytes;  /* 0: the head is not complete */
     int64_t body_bytes; /* those that are still to come, or ESI_HTTP_CHUNKED. 0: the request is complete */
     size_t line_bytes;  /* checked in the head, or since the last byte of a chunk */
-    uint8_t last_byte;  /* of those */
+    struct esi_http_layout layout; /* valid with `head_bytes` */
+    uint8_t last_byte;             /* of `line_bytes` */
     bool keeps_alive, expects_continue;
     bool is_http_1_0; /* HTTP/1.0 */
 };
@@ -38,5 +46,18 @@ struct esi_http_head {
 
 /* Takes any bytes. A path is without the scheme and host that a client may send. */
 struct esi_http_head esi_http_head_split(es_bin head);
+
+/* As esi_http_head_split() for a head that the reader has accepted, but without `version`. */
+static inline struct esi_http_head esi_http_head_of(const struct esi_http_layout *layout,
+                                                    const uint8_t *bytes)
+{
+    return (struct esi_http_head){
+        .method = {bytes + layout->method.offset, layout->method.size},
+        .path = {bytes + layout->path.offset, layout->path.size},
+        .query = {bytes + layout->query.offset, layout->query.size},
+        .host = {layout->host.size ? bytes + layout->host.offset : NULL, layout->host.size},
+        .lines = {bytes + layout->lines.offset, layout->lines.size},
+    };
+}
 
 #endif

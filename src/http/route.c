@@ -5,7 +5,10 @@
 
 es_bin esi_http_route_method(const char *pattern)
 {
-    return es_bytes(pattern, *pattern == '/' ? 0 : strcspn(pattern, " "));
+    size_t size = 0;
+    while (*pattern != '/' && pattern[size] && pattern[size] != ' ')
+        size++;
+    return es_bytes(pattern, size);
 }
 
 static const char *route_path(const char *pattern)
@@ -33,14 +36,24 @@ const char *esi_http_route_error(const char *pattern)
     return NULL;
 }
 
+/* Returns how many bytes at the start are equal, and need no decoding. */
+static size_t route_same_bytes(const char *pattern, es_bin path)
+{
+    static const bool is_special[UINT8_MAX + 1] = {['\0'] = true, ['%'] = true, ['{'] = true};
+    size_t size = 0;
+    while (size < path.size && path.data[size] == (uint8_t)pattern[size] && !is_special[path.data[size]])
+        size++;
+    return size;
+}
+
 bool esi_http_route_matches(const char *pattern, es_bin path, const char *name, es_bin *value)
 {
     for (const char *at = route_path(pattern); *at; at++) {
-        if (*at != '{' && *at != '%' && path.size > 0 &&
-            path.data[0] == (uint8_t)*at) { /* nothing to decode */
-            path = es_bytes(path.data + 1, path.size - 1);
-            continue;
-        }
+        const size_t same_bytes = route_same_bytes(at, path);
+        path = es_bytes(path.data + same_bytes, path.size - same_bytes);
+        at += same_bytes;
+        if (!*at)
+            break;
         if (*at != '{') {
             if (path.size == 0 || (path.data[0] == '/') != (*at == '/') || esi_http_decode_next(&path) != *at)
                 return false;

@@ -21,12 +21,12 @@ static void text_skip(es_bin *text, size_t count)
     *text = es_bytes(text->data + count, text->size - count);
 }
 
-bool esi_http_is(es_bin text, const char *word)
+bool esi_http_begins(const char *word, es_bin text)
 {
     for (size_t i = 0; i < text.size; i++)
-        if (!word[i] || text_lower(text.data[i]) != text_lower((uint8_t)word[i]))
+        if (text.data[i] != (uint8_t)word[i] && text_lower(text.data[i]) != text_lower((uint8_t)word[i]))
             return false;
-    return !word[text.size];
+    return true;
 }
 
 bool esi_http_is_token(es_bin text)
@@ -70,14 +70,6 @@ bool esi_http_is_utf8(es_bin text)
 }
 
 /* ---- headers and lists ---- */
-
-es_bin esi_http_split(es_bin *rest, char separator)
-{
-    const uint8_t *found = rest->size ? memchr(rest->data, separator, rest->size) : NULL;
-    const es_bin first = es_bytes(rest->data, found ? (size_t)(found - rest->data) : rest->size);
-    text_skip(rest, first.size + (found ? 1 : 0));
-    return first;
-}
 
 static bool text_is_space(uint8_t byte)
 {
@@ -163,7 +155,12 @@ void esi_http_decode(es_bin text, char plus, char *out)
 
 bool esi_http_has_zero(es_bin text)
 {
-    return text.size > 0 && (memchr(text.data, 0, text.size) || memmem(text.data, text.size, "%00", 3));
+    for (size_t i = 0; i < text.size; i++) {
+        const uint8_t *at = text.data + i;
+        if (*at == 0 || (*at == '%' && text.size - i >= 3 && at[1] == '0' && at[2] == '0'))
+            return true;
+    }
+    return false;
 }
 
 static bool text_decodes_to(es_bin text, const char *name)
@@ -203,6 +200,13 @@ bool esi_http_find_cookie(es_bin cookies, const char *name, es_bin *value)
 
 static const char days[] = "SunMonTueWedThuFriSat", months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 
+static void date_put_digits(char *to, int number)
+{
+    to[0] = (char)('0' + number / 10);
+    to[1] = (char)('0' + number % 10);
+}
+
+/* Without snprintf(), which would cost a quarter of a whole request. */
 void esi_http_date_print(int64_t time_s, char out[static ESI_HTTP_DATE_BYTES])
 {
     const int64_t last_s = 253402300799; /* the end of the year 9999 */
@@ -211,11 +215,16 @@ void esi_http_date_print(int64_t time_s, char out[static ESI_HTTP_DATE_BYTES])
     if (time < 0)
         time = 0;
     gmtime_r(&time, &parts);
-    const int length =
-        snprintf(out, ESI_HTTP_DATE_BYTES, "%.3s, %02d %.3s %d %02d:%02d:%02d GMT",
-                 &days[3 * (size_t)parts.tm_wday], parts.tm_mday, &months[3 * (size_t)parts.tm_mon],
-                 parts.tm_year + 1900, parts.tm_hour, parts.tm_min, parts.tm_sec);
-    assert(length < ESI_HTTP_DATE_BYTES);
+    const int year = parts.tm_year + 1900;
+    strcpy(out, "Sun, 06 Nov 1994 08:49:37 GMT");
+    memcpy(out, &days[3 * (size_t)parts.tm_wday], 3);
+    date_put_digits(out + 5, parts.tm_mday);
+    memcpy(out + 8, &months[3 * (size_t)parts.tm_mon], 3);
+    date_put_digits(out + 12, year / 100);
+    date_put_digits(out + 14, year % 100);
+    date_put_digits(out + 17, parts.tm_hour);
+    date_put_digits(out + 20, parts.tm_min);
+    date_put_digits(out + 23, parts.tm_sec);
 }
 
 static int text_number_at(es_bin text, size_t offset, size_t size)

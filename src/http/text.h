@@ -10,14 +10,34 @@ static inline es_bin esi_http_text(const char *text)
     return es_bytes(text, strlen(text));
 }
 
-/* Is `text` that word, whatever its case? */
-bool esi_http_is(es_bin text, const char *word);
+/* Is `text` exactly that word? */
+static inline bool esi_http_equals(es_bin text, const char *word)
+{
+    return text.size == strlen(word) && memcmp(text.data, word, strlen(word)) == 0;
+}
+
+/* Are the first `text.size` bytes of `word` those of `text`, whatever their case? */
+bool esi_http_begins(const char *word, es_bin text);
+
+/* Is `text` that word, whatever its case? Inline, since the length of a constant word decides most calls. */
+static inline bool esi_http_is(es_bin text, const char *word)
+{
+    return text.size == strlen(word) && esi_http_begins(word, text);
+}
 
 bool esi_http_is_token(es_bin text);
 bool esi_http_is_utf8(es_bin text);
 
 /* Returns what stands before the first `separator`, or all. `*rest` becomes what follows it. */
-es_bin esi_http_split(es_bin *rest, char separator);
+static inline es_bin esi_http_split(es_bin *rest, char separator)
+{
+    const es_bin all = *rest;
+    const uint8_t *found = all.size ? memchr(all.data, separator, all.size) : NULL;
+    const size_t size = found ? (size_t)(found - all.data) : all.size;
+    const size_t taken = found ? size + 1 : size;
+    *rest = es_bytes(all.data + taken, all.size - taken);
+    return es_bytes(all.data, size);
+}
 
 /* Removes spaces, tabs and CR from both ends. */
 es_bin esi_http_trim(es_bin text);
