@@ -5,6 +5,7 @@
 #include <string.h>
 #include "base/log.h"
 #include "base/probe.h"
+#include "base/shadow.h"
 #include "platform/barrier.h"
 #include "platform/clock.h"
 #include "proc/process/allocations.h"
@@ -82,6 +83,13 @@ static uint64_t needs_extra(const es_spawn_options *o)
            o->owns_allocations;
 }
 
+/* Its argument counts already. Nothing else can be charged to it yet, which saves the sum. */
+static void spawn_check_memory(struct esi_process *p)
+{
+    if (p->extra && (size_t)p->memory_bytes > p->extra->memory_limit_bytes)
+        esi_memory_check(p);
+}
+
 static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *o)
 {
     if (o->hibernate_after_ms < ES_INFINITY || esi_allocations_are_refused(o->owns_allocations))
@@ -99,7 +107,7 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
     extra->limit_policy = (uint8_t)o->message_limit_policy;
     if (o->counts_all_memory || o->owns_allocations)
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_COUNTS_ALL, memory_order_relaxed);
-    esi_memory_check(p); /* its argument counts already */
+    spawn_check_memory(p);
     if (o->message_limit) {
         atomic_store_explicit(&p->message_limit, (int32_t)o->message_limit, memory_order_relaxed);
         atomic_store_explicit(&p->limit_policy, (uint8_t)o->message_limit_policy, memory_order_relaxed);
@@ -186,6 +194,14 @@ static es_err tie(struct esi_process *self, struct esi_process *p, const es_spaw
     return error;
 }
 
+static inline void spawn_give_block(struct esi_process *p, struct esi_message *block)
+{
+    esi_block_become(block, ESI_BLOCK_OWNED);
+    block->to = p->id;
+    p->memory_bytes += (int64_t)block->size_bytes;
+    esi_list_push_back(&p->memory, &block->in_list);
+}
+
 static es_err copy_argument(struct esi_process *p, esi_argument argument)
 {
     p->argument = argument.word;
@@ -196,10 +212,7 @@ static es_err copy_argument(struct esi_process *p, esi_argument argument)
     es_err error = esi_message_copy(term, &block);
     if (error != ES_OK)
         return error;
-    esi_block_become(block, ESI_BLOCK_OWNED);
-    block->to = p->id;
-    p->memory_bytes += (int64_t)block->size_bytes;
-    esi_list_push_back(&p->memory, &block->in_list);
+    spawn_give_block(p, block);
     p->argument = block->term.w;
     return ES_OK;
 }
@@ -444,6 +457,50 @@ es_pid esi_spawn(const es_spawn_options *options, void (*function)(void), esi_ar
     esi_charge(self,
                20); /* first: a kill during a later yield would hide the pid from the caller's destructors */
     es_pid pid = spawn(self, options, function, argument, NULL);
+    esi_leave_here();
+    return pid;
+}
+
+struct pieces {
+    const es_bin *all;
+    size_t count;
+};
+
+static es_err spawn_give_memory(struct esi_process *child, void *context)
+{
+    const struct pieces *pieces = context;
+    size_t size = 0;
+    for (size_t i = 0; i < pieces->count; i++)
+        size += pieces->all[i].size;
+    struct esi_message *block = esi_message_new(size);
+    if (!block)
+        return ES_ENOMEM;
+    if (esi_shadow_is_on())
+        esi_shadow.set_kind(block, ESI_KIND_OWNED);
+    block->is_typed = true;
+    uint8_t *to = (uint8_t *)block->words;
+    for (const es_bin *piece = pieces->all; piece < pieces->all + pieces->count; piece++) {
+        if (piece->data)
+            memcpy(to, piece->data, piece->size);
+        else
+            memset(to, 0, piece->size);
+        to += piece->size;
+    }
+    spawn_give_block(child, block);
+    spawn_check_memory(child);
+    child->argument = esi_word_of_small((intptr_t)block->words);
+    return ES_OK;
+}
+
+es_pid esi_spawn_with_memory(const es_spawn_options *options, void (*function)(es_term address),
+                             const es_bin *pieces, size_t count)
+{
+    const struct born_with with = {.prepare = spawn_give_memory, .context = &(struct pieces){pieces, count}};
+    struct esi_process *self = esi_enter_here();
+    esi_check(are_valid(options, true));
+    esi_memory_enforce(self);
+    esi_charge(self, 20); /* first, as in esi_spawn() */
+    const es_pid pid = spawn(self, options, (void (*)(void))function, (esi_argument){0, 0}, &with);
     esi_leave_here();
     return pid;
 }
