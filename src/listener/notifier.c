@@ -1,6 +1,7 @@
 /* notifier.c - turns the next event of a descriptor into a message.
  *
- * The descriptor's lock guards `message` and `hangup`: events are delivered under it. */
+ * The descriptor's lock guards `message` and `hangup`: events are delivered under it. Only
+ * esi_notifier_is_armed() reads `message` without it. */
 #include "listener/notifier.h"
 
 #include "link/timer.h"
@@ -15,8 +16,8 @@ ES_ATOM(notification, "$socket_ready");
 struct esi_notifier {
     struct esi_attachment attachment;
     struct esi_fd_waiter watch;
-    struct esi_message *message; /* NULL: not armed */
-    struct esi_message *hangup;  /* NULL: none, or it is sent */
+    struct esi_message *_Atomic message; /* NULL: not armed */
+    struct esi_message *hangup;          /* NULL: none, or it is sent */
     void *context;
 };
 
@@ -38,9 +39,11 @@ static const struct esi_attachment_kind notifier_kind = {"notifier", ESI_ATTACHM
 static bool notifier_ready(void *notifier)
 {
     struct esi_notifier *n = notifier;
-    if (n->message)
-        esi_send_uncounted(n->message->to, n->message);
-    n->message = NULL;
+    struct esi_message *message = n->message;
+    /* relaxed: the send publishes it, so a process that has received the message finds NULL. */
+    atomic_store_explicit(&n->message, NULL, memory_order_relaxed);
+    if (message)
+        esi_send_uncounted(message->to, message);
     if (n->hangup && n->watch.descriptor->is_ended) {
         esi_send_uncounted(n->hangup->to, n->hangup);
         n->hangup = NULL;
@@ -68,14 +71,14 @@ void *esi_notifier_context(void)
     struct esi_process *self = esi_enter_here();
     if (!self)
         return NULL;
-    struct esi_attachment *found = esi_attachment_find(self, ESI_ATTACHMENT_NOTIFIER, 0);
+    void *context = esi_notifier_context_of(self);
     esi_leave_here();
-    return found ? ESI_CONTAINER_OF(found, struct esi_notifier, attachment)->context : NULL;
+    return context;
 }
 
 void *esi_notifier_context_of(struct esi_process *p)
 {
-    struct esi_attachment *found = esi_attachment_find(p, ESI_ATTACHMENT_NOTIFIER, 0);
+    struct esi_attachment *found = esi_attachment_find_only(&p->attachments, ESI_ATTACHMENT_NOTIFIER);
     return found ? ESI_CONTAINER_OF(found, struct esi_notifier, attachment)->context : NULL;
 }
 
@@ -104,10 +107,12 @@ void esi_notifier_arm(struct esi_notifier *n)
 {
     struct esi_process *self = esi_enter_here();
     pthread_mutex_lock(&n->watch.descriptor->lock);
-    const bool is_armed =
-        n->message || esi_message_copy_here(es_from_atom(notification), &n->message) == ES_OK;
-    if (is_armed)
-        n->message->to = self->id;
+    struct esi_message *message = n->message;
+    const bool is_armed = message || esi_message_copy_here(es_from_atom(notification), &message) == ES_OK;
+    if (is_armed) {
+        message->to = self->id;
+        atomic_store_explicit(&n->message, message, memory_order_relaxed); /* relaxed: under the lock */
+    }
     pthread_mutex_unlock(&n->watch.descriptor->lock);
     if (!is_armed)
         esi_end_with(self, es_from_atom(es_am_system_limit));
@@ -116,12 +121,14 @@ void esi_notifier_arm(struct esi_notifier *n)
 
 bool esi_notifier_is_armed(struct esi_notifier *n)
 {
+    if (n->message)
+        return true;
+    /* The event that has taken the message sends it before it releases the lock. */
     esi_enter_here();
     pthread_mutex_lock(&n->watch.descriptor->lock);
-    const bool is_armed = n->message != NULL;
     pthread_mutex_unlock(&n->watch.descriptor->lock);
     esi_leave_here();
-    return is_armed;
+    return false;
 }
 
 void esi_notifier_report_hangup(struct esi_notifier *n, es_pid receiver, es_term message)
@@ -148,11 +155,12 @@ void esi_notifier_fire(struct esi_notifier *n)
     esi_leave();
 }
 
-void esi_notifier_remind(int64_t time_ms)
+es_ref esi_notifier_remind(int64_t time_ms)
 {
     es_ref timer;
     if (esi_remind_try(time_ms, ES_T(notification), &timer) != ES_OK)
         esi_end_with(esi_enter(), es_from_atom(es_am_system_limit));
+    return timer;
 }
 
 bool esi_is_notification(es_term message)

@@ -23,6 +23,8 @@ void esi_notifier_move(struct esi_notifier *n, int fd);
 
 void esi_notifier_watch(struct esi_notifier *n, enum esi_direction direction, bool is_wanted);
 void esi_notifier_arm(struct esi_notifier *n);
+
+/* True: a message will come. False: the last one is sent. */
 bool esi_notifier_is_armed(struct esi_notifier *n);
 
 /* Sends `message` to `receiver` once, when the descriptor's peer seems to have closed, whatever the caller does then. */
@@ -31,8 +33,8 @@ void esi_notifier_report_hangup(struct esi_notifier *n, es_pid receiver, es_term
 /* Has the effect of an event. */
 void esi_notifier_fire(struct esi_notifier *n);
 
-/* Sends one more message after `time_ms`, whether the notifier is armed or not. */
-void esi_notifier_remind(int64_t time_ms);
+/* Sends one more message after `time_ms`, whether the notifier is armed or not. Returns its timer. */
+es_ref esi_notifier_remind(int64_t time_ms);
 
 bool esi_is_notification(es_term message);
 

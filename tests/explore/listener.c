@@ -78,6 +78,17 @@ static int64_t notifications(void)
     return server->mailbox.count;
 }
 
+/* The last step of connection_handle(), after a callback that may have received the notification. */
+static void turn_and_check(void)
+{
+    turn();
+    const int64_t received = notifications();
+    if (esi_notifier_is_armed(notifier))
+        explore_expect(received == 0);
+    else
+        explore_expect(notifications() == 1);
+}
+
 static void one_is_announced(void)
 {
     explore_expect(notifications() == 1);
@@ -102,6 +113,7 @@ static const struct explore_script scripts[] = {
      {turn_with_work_left, two_events},
      one_is_announced,
      0},
+    {"a notifier is armed until its message is sent", set_up, {turn_and_check, two_events}, none_is_lost, 0},
     {"events for a process that ends leave nothing", set_up, {turn_and_end, two_events}, nothing_is_left, 0},
 };
 

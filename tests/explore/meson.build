@@ -38,7 +38,8 @@ if (not get_option('tests').disabled() and not get_option('house').disabled() an
   explored_bugs = {
     'inbox': {'inbox-park': 'proc/mailbox/inbox.h', 'inbox-push': 'proc/mailbox/inbox.h'},
     'park': {'park-late': 'platform/park.c', 'park-announce': 'platform/park.c'},
-    'listener': {'notifier-lock': 'listener/notifier.c', 'notifier-once': 'listener/notifier.c'},
+    'listener': {'notifier-lock': 'listener/notifier.c', 'notifier-once': 'listener/notifier.c',
+      'notifier-order': 'listener/notifier.c'},
     'runq': {'runq-count': 'proc/schedule/runq.c', 'slot-exchange': 'proc/schedule/runnable.c', 'slot-order': 'proc/schedule/runnable.c'},
     'late': {'signal-sleeper': 'proc/mailbox/signal.c', 'ended-order': 'proc/process/table.c'},
     'table': {'table-lock': 'proc/process/table.c', 'table-generation': 'proc/process/table.c',

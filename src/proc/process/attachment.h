@@ -71,6 +71,16 @@ bool esi_attachment_insert(struct esi_process *self, struct esi_attachment *atta
 struct esi_attachment *esi_attachment_find(struct esi_process *self, uint64_t order, uint64_t id);
 void esi_attachment_remove(struct esi_process *self, struct esi_attachment *attachment);
 
+/* As esi_attachment_find() in the map of a process, for a kind of which it has at most one. */
+static inline struct esi_attachment *esi_attachment_find_only(const struct esi_map *attachments,
+                                                              uint64_t order)
+{
+    struct esi_map_node *node = attachments->root;
+    while (node && node->key.a != order)
+        node = order < node->key.a ? node->left : node->right;
+    return (struct esi_attachment *)node;
+}
+
 /* Removes the attachment and returns it; NULL: there is none. */
 struct esi_attachment *esi_attachment_take(struct esi_process *self, uint64_t order, uint64_t id);
 
