@@ -24,8 +24,11 @@ static uint8_t *buffer_alloc(size_t capacity)
     return (uint8_t *)block->words;
 }
 
-static void buffer_free(uint8_t *bytes)
+/* `b` is valid at each step, since a destructor may read it after a kill. */
+static void buffer_replace(struct esi_buffer *b, struct esi_buffer next)
 {
+    uint8_t *bytes = b->bytes;
+    *b = next;
     if (!bytes)
         return;
     struct esi_message *block = esi_message_of(bytes);
@@ -42,8 +45,7 @@ void esi_buffer_grow(struct esi_buffer *b, size_t more)
     uint8_t *bytes = buffer_alloc(capacity);
     if (size)
         memcpy(bytes, b->bytes + b->start, size);
-    buffer_free(b->bytes);
-    *b = (struct esi_buffer){bytes, 0, size};
+    buffer_replace(b, (struct esi_buffer){bytes, 0, size});
 }
 
 void esi_buffer_append(struct esi_buffer *b, es_bin bytes)
@@ -53,12 +55,9 @@ void esi_buffer_append(struct esi_buffer *b, es_bin bytes)
     b->end += bytes.size;
 }
 
-void esi_buffer_trim(struct esi_buffer *b)
+void esi_buffer_clear(struct esi_buffer *b)
 {
     esi_assert(b->start <= b->end);
     esi_assert(b->end <= esi_buffer_capacity(b));
-    if (b->start < b->end)
-        return;
-    buffer_free(b->bytes);
-    *b = (struct esi_buffer){0};
+    buffer_replace(b, (struct esi_buffer){0});
 }

@@ -38,7 +38,14 @@ static inline uint8_t *esi_buffer_reserve(struct esi_buffer *b, size_t more)
 
 void esi_buffer_append(struct esi_buffer *b, es_bin bytes);
 
+/* Drops the data, and frees the memory. */
+void esi_buffer_clear(struct esi_buffer *b);
+
 /* Frees the memory of a buffer that is empty, so that an idle connection has none. */
-void esi_buffer_trim(struct esi_buffer *b);
+static inline void esi_buffer_trim(struct esi_buffer *b)
+{
+    if (b->bytes && b->start >= b->end)
+        esi_buffer_clear(b);
+}
 
 #endif

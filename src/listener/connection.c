@@ -129,6 +129,22 @@ static void connection_report_event(const struct esi_connection *c)
     esi_leave();
 }
 
+/* As connection_frame(), for .framing. */
+static __attribute__((noinline)) bool connection_frame_as(struct esi_connection *c, es_packet_type framing,
+                                                          struct esi_packet *out)
+{
+    const struct esi_stream stream = {.packet = framing,
+                                      .packet_max = c->max_packet_bytes,
+                                      .bytes = (char *)c->input.bytes,
+                                      .start = c->input.start,
+                                      .end = c->input.end};
+    size_t size;
+    const es_err error = esi_packet_find(&stream, out, &size);
+    if (error == ES_ERANGE)
+        c->failure = max_packet_bytes;
+    return error == ES_OK || (error == ES_ENOTFOUND && c->is_at_end && framing == ES_PACKET_LINE);
+}
+
 /* Finds the first packet of the input. False: none is complete, or `failure` is set. */
 static bool connection_frame(struct esi_connection *c, struct esi_gen *gen,
                              const struct esi_connection_calls *has, struct esi_packet *out)
@@ -139,17 +155,8 @@ static bool connection_frame(struct esi_connection *c, struct esi_gen *gen,
     if (input.size == 0)
         return false;
     struct esi_protocol *protocol = connection_protocol(c);
-    if (has->framing && !protocol) {
-        const struct esi_stream stream = {.packet = (es_packet_type)has->framing,
-                                          .packet_max = limit,
-                                          .bytes = (char *)c->input.bytes,
-                                          .start = c->input.start,
-                                          .end = c->input.end};
-        const es_err error = esi_packet_find(&stream, out, &size);
-        if (error == ES_ERANGE)
-            c->failure = max_packet_bytes;
-        return error == ES_OK || (error == ES_ENOTFOUND && c->is_at_end && has->framing == ES_PACKET_LINE);
-    }
+    if (has->framing && !protocol)
+        return connection_frame_as(c, (es_packet_type)has->framing, out);
     if (has->frame || protocol) {
         connection_note_event(c, frame, input);
         const int64_t result =
@@ -181,8 +188,8 @@ static void connection_notify(struct esi_gen *gen, es_atom event, es_answer (*ca
                                         : es_stop(es_am_normal));
 }
 
-static void connection_notify_closed(struct esi_connection *c, struct esi_gen *gen,
-                                     const struct esi_connection_calls *has)
+static __attribute__((cold)) void connection_notify_closed(struct esi_connection *c, struct esi_gen *gen,
+                                                           const struct esi_connection_calls *has)
 {
     c->is_closed = true;
     connection_note_event(c, closed, (es_bin){0});
@@ -263,8 +270,8 @@ static bool connection_is_all_sent(const struct esi_connection *c)
     return c->has_written && esi_connection_queued(c) == 0 && !c->failure.w;
 }
 
-static void connection_notify_sent(struct esi_connection *c, struct esi_gen *gen,
-                                   const struct esi_connection_calls *has)
+static __attribute__((noinline)) void connection_notify_sent(struct esi_connection *c, struct esi_gen *gen,
+                                                             const struct esi_connection_calls *has)
 {
     const int64_t idle_ms = gen->more && gen->more->idle.id ? gen->more->idle_ms : ES_INFINITY;
     esi_assert(!c->is_blocked);
@@ -300,7 +307,8 @@ static void connection_extend_idle_time(struct esi_connection *c, struct esi_gen
 }
 
 /* Applies .send_timeout_ms. The clock decides and not a message, which a callback might receive. */
-static void connection_check_progress(struct esi_connection *c, const struct esi_gen *gen)
+static __attribute__((cold)) void connection_check_progress(struct esi_connection *c,
+                                                            const struct esi_gen *gen)
 {
     struct esi_connection_extra *extra = esi_connection_extra(c);
     const int64_t limit_ms = c->send_timeout_ms ?: STALL_WARNING_MS;
@@ -317,7 +325,7 @@ static void connection_check_progress(struct esi_connection *c, const struct esi
         c->send_timeout_ms = ES_INFINITY;
         esi_enter();
         esi_log_limited(1, ESI_LOG_WARNING,
-                        "%s: a client has read nothing for %d s, and %zu bytes wait for it. "
+                        "%s: a client has read nothing for %d s, and %zu bytes are queued for it. "
                         "Set .send_timeout_ms of the listener to close such connections",
                         gen->behaviour->name, STALL_WARNING_MS / 1000, esi_connection_queued(c));
         esi_leave();
@@ -347,6 +355,26 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
         esi_connection_send(c);
 }
 
+/* Deferred output waits only while the server is paused, which means that it works on the next request. */
+static void connection_send_after_message(struct esi_connection *c, struct esi_gen *gen)
+{
+    if (esi_connection_defers(c) && !c->is_paused) {
+        const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
+        c->is_held_back = !connection_receive(c, gen, &has);
+        c->event = 0;
+        esi_buffer_trim(&c->input);
+    }
+    const bool may_wait = esi_connection_defers(c) && c->is_paused;
+    if (!may_wait && !c->is_blocked)
+        esi_connection_send(c);
+}
+
+/* Can a turn find input for which no event comes? */
+static bool connection_has_input(const struct esi_connection *c)
+{
+    return esi_buffer_size(&c->input) > 0 || c->is_at_end || esi_connection_may_read(c);
+}
+
 static ES_NORETURN void connection_fail(const struct esi_connection *c, struct esi_gen *gen)
 {
     const bool is_logged = c->extra && c->extra->is_over_budget;
@@ -358,14 +386,14 @@ static ES_NORETURN void connection_fail(const struct esi_connection *c, struct e
     } else if (c->failure.w == send_timeout.w) {
         esi_enter();
         esi_log_limited(1, ESI_LOG_WARNING,
-                        "%s: a client has read nothing for .send_timeout_ms, and loses its connection",
+                        "%s: a client has read nothing for .send_timeout_ms, so its connection is closed",
                         gen->behaviour->name);
         esi_leave();
     } else if (c->failure.w == bad_packet.w) {
         esi_enter();
         esi_log_limited(
             1, ESI_LOG_WARNING, "%s: a connection is closed with bad_packet: %s", gen->behaviour->name,
-            c->has_lost_packet ? "a write is too long for its .framing" : ".frame has refused its input");
+            c->has_lost_packet ? "a write is too long for its .framing" : ".frame has rejected its input");
         esi_leave();
     }
     esi_gen_stop(gen, es_lend(ES_TUPLE(es_am_shutdown, c->failure)));
@@ -399,7 +427,8 @@ static struct esi_gen *connection_open_server(const es_behaviour *server, const 
 
 /* Replaces the server by that of the protocol, and returns the new block. No terminate hook may run while the
  * process has none. */
-static struct esi_gen *connection_change_server(struct esi_gen *old, struct esi_protocol *protocol)
+static __attribute__((cold)) struct esi_gen *connection_change_server(struct esi_gen *old,
+                                                                      struct esi_protocol *protocol)
 {
     const struct esi_gen_kind *kind = old->kind;
     struct esi_process *self = esi_enter();
@@ -416,7 +445,7 @@ static struct esi_gen *connection_change_server(struct esi_gen *old, struct esi_
     return gen;
 }
 
-static void connection_drain(const struct esi_connection *c, struct esi_gen *gen)
+static __attribute__((cold)) void connection_drain(const struct esi_connection *c, struct esi_gen *gen)
 {
     const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
     struct esi_protocol *protocol = connection_protocol(c);
@@ -454,8 +483,7 @@ static es_next connection_handle(void *block, es_term message)
             connection_take_message(c, gen, message);
         if (!protocol && connection_protocol(c))
             gen = connection_change_server(gen, connection_protocol(c));
-        if (!c->is_blocked)
-            esi_connection_send(c);
+        connection_send_after_message(c, gen);
     }
     c->was_congested |= connection_is_congested(c, gen);
     if (c->is_blocked && !c->failure.w)
@@ -466,6 +494,8 @@ static es_next connection_handle(void *block, es_term message)
     const bool is_missed = !esi_notifier_is_armed(c->notifier) && esi_gen_is_idle();
     if (is_missed)
         esi_notifier_arm(c->notifier);
+    if (c->is_held_back && connection_takes_input(c))
+        c->is_held_back = connection_has_input(c);
     const bool is_sent_due = connection_is_all_sent(c) && connection_owes_sent(c, gen);
     if (is_missed || (c->is_held_back && connection_takes_input(c)) || is_sent_due)
         esi_notifier_fire(c->notifier);

@@ -6,6 +6,7 @@
 #include "listener/raw_access.h"
 #include "port/file_serve.h"
 #include "proc/process/defer.h"
+#include "proc/process/label.h"
 #include "proc/schedule/schedule.h"
 
 static es_pid host_listener(void)
@@ -157,6 +158,12 @@ static void host_kill(es_pid pid)
     es_send_exit(pid, es_am_kill);
 }
 
+static void host_set_label(const char *text)
+{
+    esi_label_set(esi_enter()->id, text);
+    esi_leave();
+}
+
 static void host_raise_memory_limit(int64_t bytes)
 {
     struct esi_process *self = esi_enter();
@@ -176,6 +183,7 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .stop = host_stop,
         .is_held_back = host_is_held_back,
         .write = host_write,
+        .respond = esi_connection_respond,
         .progress = host_progress,
         .send_file = host_send_file,
         .hold_output = host_hold_output,
@@ -186,12 +194,14 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .stop_at_hangup = host_stop_at_hangup,
         .choose = host_choose,
         .report = host_report,
+        .spawn = esi_spawn_with_memory,
         .is_constant = host_is_constant,
         .has_raw_access = esi_raw_access_is_possible,
         .locate = esi_location_print,
         .open_file = esi_file_open_within,
         .share_file = esi_file_share,
         .kill = host_kill,
+        .set_label = host_set_label,
         .raise_memory_limit = host_raise_memory_limit,
     };
     return &host;

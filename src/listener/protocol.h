@@ -53,6 +53,13 @@ struct esi_protocol_host {
     bool (*is_held_back)(void);             /* input is not read now, or output waits */
     /* As es_connection_writev(), for output that is not the server's: no callback `sent` follows. */
     es_err (*write)(const es_bin *pieces, size_t count);
+    /* Writes a whole response, and sends it. True: the server is done with it, and no callback `sent`
+     * follows.
+     *
+     * With `may_defer` a small response waits for the next one if further input has been read. The connection
+     * then takes that input as soon as the callback has returned. It sends the response after 1 ms, when it
+     * is not paused after that input, at any other write, and at its exit, also after a kill. */
+    bool (*respond)(const es_bin *pieces, size_t count, bool may_defer);
     struct esi_protocol_progress (*progress)(void);
     /* As esi_file_send(). It also returns 0 with TLS, and while other output waits. No callback `sent` follows. */
     size_t (*send_file)(int file, int64_t offset, size_t size);
@@ -71,12 +78,17 @@ struct esi_protocol_host {
     void (*report)(enum esi_split_event event);
 
     /* The rest is for any process. */
+    /* As es_spawn_opt(). The new process owns the pieces, joined in one block as of es_alloc(), and gets its
+     * address as an integer. A piece whose data is NULL consists of zeros. */
+    es_pid (*spawn)(const es_spawn_options *options, void (*function)(es_term address), const es_bin *pieces,
+                    size_t count);
     bool (*is_constant)(const void *address);                        /* does it lie in a read-only segment? */
     bool (*has_raw_access)(void);                                    /* raw_access.h */
     void (*locate)(es_pid pid, char out[static ESI_LOCATION_BYTES]); /* location.h */
     int (*open_file)(const char *path, size_t directory_bytes);      /* as esi_file_open_within() */
     int (*share_file)(int fd, es_pid pid);                           /* as esi_file_share() */
     void (*kill)(es_pid pid); /* a local process, also in an es_defer() function after its es_exit() */
+    void (*set_label)(const char *text);       /* as es_label(), without a format */
     void (*raise_memory_limit)(int64_t bytes); /* the caller's; `bytes` may be negative */
 };
 

@@ -1,19 +1,24 @@
 /* transfer.c - reads and writes the data of a connection, and never waits. */
 #include "listener/transfer.h"
 
+#include <engset/link.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include "platform/os.h"
 #include "port/stream.h"
+#include "proc/node/status.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
+#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 
 ES_ATOMS(closed, bad_packet, max_queued_bytes, send_timeout);
 
 enum { READ_MIN = 2048, BATCH_BYTES = 64 << 10, BYTES_A_REDUCTION = 1024 };
+enum { DIRECT_BYTES_MAX = 2048 }; /* of a response that is sent from the stack */
+enum { DEFERRED_BYTES_MAX = 16 << 10, DEFERRED_MS = 1 };
 enum { PIECES_MAX = 32 }; /* the limit of ESI_COUNT() */
 
 static ES_NORETURN void transfer_refuse_caller(void)
@@ -157,10 +162,22 @@ static void transfer_apply_budget(struct esi_connection *c)
     c->extra->is_over_budget = true;
 }
 
+/* Comes before a write, so that the destructor does not repeat one that a kill has interrupted. */
+static void transfer_end_deferral(const struct esi_connection *c)
+{
+    if (!c->extra || !c->extra->deferral.id)
+        return;
+    es_cancel_timer((es_ref){.id = c->extra->deferral.id, .pid = c->extra->deferral.pid});
+    c->extra->deferral.id = 0;
+}
+
 void esi_connection_send(struct esi_connection *c)
 {
+    transfer_end_deferral(c);
     if (transfer_tls(c))
         transfer_encrypt(c);
+    else if (!c->output.bytes && !c->is_blocked)
+        return;
     for (ssize_t count = 1; count > 0 && esi_buffer_size(&c->output);) {
         count = socket_write(c, esi_buffer_get(&c->output));
         if (count < 0) {
@@ -216,13 +233,23 @@ static es_err transfer_admit(struct esi_connection *c, size_t size)
     if (size <= limit && esi_connection_queued(c) <= limit - size)
         return ES_OK;
     c->failure = max_queued_bytes;
-    return es_fail(ES_EFULL, "connection_write: %zu bytes wait, and %zu more exceed .max_queued_bytes",
+    return es_fail(ES_EFULL, "connection_write: %zu bytes are queued, and %zu more exceed .max_queued_bytes",
                    esi_connection_queued(c), size);
 }
 
 static struct esi_buffer *transfer_queue(struct esi_connection *c)
 {
     return transfer_tls(c) ? &c->extra->plaintext : &c->output;
+}
+
+/* At most SIZE_MAX. */
+static size_t pieces_size(const es_bin *pieces, size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++)
+        if (__builtin_add_overflow(size, pieces[i].size, &size))
+            return SIZE_MAX;
+    return size;
 }
 
 static uint8_t *pieces_copy(uint8_t *to, const es_bin *pieces, size_t count)
@@ -259,14 +286,10 @@ static es_err transfer_write_chunk(struct esi_connection *c, const es_bin *piece
     return transfer_commit(c, queue, mempcpy(to, "\r\n", strlen("\r\n")));
 }
 
-es_err es_connection_writev(const es_bin *pieces, size_t count)
+static es_err transfer_write(struct esi_connection *c, const es_bin *pieces, size_t count)
 {
-    struct esi_connection *c = esi_connection_self();
-    size_t whole = c->header_bytes;
-    for (size_t i = 0; i < count; i++)
-        if (__builtin_add_overflow(whole, pieces[i].size, &whole))
-            whole = SIZE_MAX;
-    const size_t size = whole - c->header_bytes;
+    const size_t size = pieces_size(pieces, count);
+    const size_t whole = size < SIZE_MAX - c->header_bytes ? size + c->header_bytes : SIZE_MAX;
     if (c->header_bytes == ESI_HEADER_OF_CHUNK)
         return transfer_write_chunk(c, pieces, count, size);
     const es_err error = transfer_admit(c, whole);
@@ -275,14 +298,85 @@ es_err es_connection_writev(const es_bin *pieces, size_t count)
     if (c->header_bytes && size >> 8 * c->header_bytes) {
         c->failure = bad_packet;
         c->has_lost_packet = true;
-        return es_fail(ES_ERANGE, "connection_write: %zu bytes do not fit behind a length of %d", size,
-                       c->header_bytes);
+        return es_fail(ES_ERANGE, "connection_write: %zu bytes are too many for a length field of %d bytes",
+                       size, c->header_bytes);
     }
     struct esi_buffer *queue = transfer_queue(c);
     uint8_t *to = esi_buffer_reserve(queue, whole);
     for (size_t i = c->header_bytes; i > 0; i--)
         *to++ = (uint8_t)(size >> 8 * (i - 1));
     return transfer_commit(c, queue, pieces_copy(to, pieces, count));
+}
+
+/* ---- whole responses ---- */
+
+/* A destructor. The descriptor and the TLS session are older resources, so they still exist. */
+static void transfer_send_deferred(void *connection)
+{
+    struct esi_connection *c = connection;
+    if (c->extra->deferral.id)
+        esi_connection_send(c);
+}
+
+/* A node that the program's loop drives has no other thread to run the timer while a process computes. */
+static bool transfer_can_defer(const struct esi_connection *c)
+{
+    return esi_connection_queued(c) <= DEFERRED_BYTES_MAX && !c->is_blocked && !esi_node_is_driven();
+}
+
+/* False: there is no memory. */
+static bool transfer_defer(struct esi_connection *c)
+{
+    struct esi_connection_extra *extra = esi_connection_extra(c);
+    if (!extra->has_ever_deferred && esi_own_private(c, transfer_send_deferred) != ES_OK)
+        return false;
+    extra->has_ever_deferred = true;
+    if (extra->deferral.id)
+        return true;
+    const es_ref timer = esi_notifier_remind(DEFERRED_MS);
+    extra->deferral.id = timer.id;
+    extra->deferral.pid = timer.pid;
+    return true;
+}
+
+/* Needs no buffer if the socket takes all. */
+static void transfer_send_directly(struct esi_connection *c, const es_bin *pieces, size_t count)
+{
+    uint8_t bytes[DIRECT_BYTES_MAX];
+    const size_t size = (size_t)(pieces_copy(bytes, pieces, count) - bytes);
+    const ssize_t result = socket_write(c, es_bytes(bytes, size));
+    const size_t sent = result > 0 ? (size_t)result : 0;
+    if (c->extra)
+        c->extra->progress.written_bytes += (int64_t)sent;
+    if (result < 0)
+        transfer_lose(c);
+    else if (sent < size)
+        esi_buffer_append(&c->output, es_bytes(bytes + sent, size - sent));
+}
+
+bool esi_connection_respond(const es_bin *pieces, size_t count, bool may_defer)
+{
+    struct esi_connection *c = esi_connection_self();
+    const bool defers = may_defer && esi_buffer_size(&c->input) > 0;
+    const bool is_plain = !transfer_tls(c) && !c->output.bytes && !c->header_bytes && !c->failure.w;
+    if (!defers && is_plain && pieces_size(pieces, count) <= DIRECT_BYTES_MAX)
+        transfer_send_directly(c, pieces, count);
+    else if (transfer_write(c, pieces, count) != ES_OK)
+        return false;
+    if (defers && transfer_can_defer(c) && transfer_defer(c)) {
+        c->has_written = false;
+        return true;
+    }
+    esi_connection_send(c);
+    c->has_written = c->is_blocked;
+    return !c->is_blocked && !c->failure.w;
+}
+
+/* ---- the server's calls ---- */
+
+es_err es_connection_writev(const es_bin *pieces, size_t count)
+{
+    return transfer_write(esi_connection_self(), pieces, count);
 }
 
 /* A literal may have its bytes in several places. Its copy has them in one. */
@@ -316,7 +410,7 @@ es_err es_connection_printf(const char *format, ...)
     const int length = vsnprintf(small, sizeof small, format, arguments);
     va_end(arguments);
     if (length < 0)
-        esi_misuse("connection_write", "vsnprintf() refuses the format or an argument");
+        esi_misuse("connection_write", "vsnprintf() rejects the format or an argument");
     if ((size_t)length >= sizeof small) {
         large = es_alloc((size_t)length + 1);
         va_start(arguments, format);

@@ -38,11 +38,16 @@ struct esi_connection_extra {
     struct esi_protocol *protocol; /* NULL: none */
     struct esi_split_client split;
     struct esi_budget *budget; /* NULL: none */
+    struct {
+        uint64_t id, pid;
+    } deferral; /* the timer of output that waits to share a write with the next response; id 0: none */
     size_t held_bytes; /* output that the server has not written yet, but that counts for the budget */
     _Atomic uint32_t callback_count; /* with a protocol: hangup.h */
-    bool is_over_budget;
-    bool awaits_close, needs_reset, stops_at_hangup; /* see protocol.h */
+    bool is_over_budget : 1;
+    bool has_ever_deferred : 1;                                  /* so a destructor sends such output */
+    bool awaits_close : 1, needs_reset : 1, stops_at_hangup : 1; /* see protocol.h */
 };
+_Static_assert(sizeof(struct esi_connection_extra) <= 160, "a further byte takes a block of the next size");
 
 /* As `header_bytes`: each write is a chunk of HTTP/1.1. */
 enum { ESI_HEADER_OF_CHUNK = UINT8_MAX };
@@ -83,6 +88,12 @@ static inline size_t esi_connection_queued(const struct esi_connection *c)
     return esi_buffer_size(&c->output) + (c->extra ? esi_buffer_size(&c->extra->plaintext) : 0);
 }
 
+/* Is all output that waits deferred by esi_connection_respond()? */
+static inline bool esi_connection_defers(const struct esi_connection *c)
+{
+    return c->extra && c->extra->deferral.id && !c->has_written;
+}
+
 /* False: the server has closed the descriptor, or given it away. */
 bool esi_connection_has_socket(const struct esi_connection *c);
 
@@ -97,6 +108,9 @@ void esi_connection_read(struct esi_connection *c);
 
 /* Sends what the socket takes, and watches it if output remains. May set `failure`. */
 void esi_connection_send(struct esi_connection *c);
+
+/* As `respond` of protocol.h. */
+bool esi_connection_respond(const es_bin *pieces, size_t count, bool may_defer);
 
 /* Ends the output, and sends it. TLS announces the end only if it `is_complete`. False: closing the socket now
  * would lose some of it. */

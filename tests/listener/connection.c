@@ -203,7 +203,7 @@ LOGGED_STORY(a_packet_that_the_frame_function_refuses_is_logged)
     es_sleep(5000); /* virtual time. Earlier worlds have used the log's limit for their first second */
     say(connected(&counted), "?");
     EXPECT_EQUAL(end_reason(server), ES_TUPLE(es_am_shutdown, bad_packet));
-    EXPECT(is_logged("closed with bad_packet: .frame has refused its input"));
+    EXPECT(is_logged("closed with bad_packet: .frame has rejected its input"));
 }
 
 LOGGED_STORY(a_crash_report_shows_the_input_of_the_callback)
