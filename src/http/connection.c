@@ -9,6 +9,7 @@
 #include "http/failure.h"
 #include "http/proxy.h"
 #include "http/reader.h"
+#include "http/request.h"
 #include "http/stream.h"
 #include "http/trial.h"
 #include "listener/protocol.h"
@@ -26,7 +27,6 @@ enum {
     ENDLESS_MS = 2000000000,  /* 23 days */
     CLEANUP_MS = 30000,       /* of a handler without a time limit */
     STATUS_CLIENT_GONE = 499, /* only for the log, as in nginx */
-    NS_PER_MS = 1000000,
 };
 
 enum phase {
@@ -42,6 +42,7 @@ enum phase {
 
 struct connection {
     enum phase phase;
+    int64_t now_ns;      /* when the callback began; `frame` does not set it */
     int64_t deadline_ns; /* of the phase; INT64_MAX: none */
     int64_t end_ns;      /* once the listener stops; INT64_MAX: it does not */
     es_ref timer;
@@ -116,16 +117,25 @@ static int64_t connection_drain_ms(const struct connection *c)
     return c->start.limits.request_ms == ES_INFINITY ? REQUEST_MS : c->start.limits.request_ms;
 }
 
+static int64_t connection_deadline_in(const struct connection *c, int64_t time_ms)
+{
+    return esi_http_deadline_after(c->now_ns, time_ms);
+}
+
+static __attribute__((cold)) void timer_restart(struct connection *c, int64_t due_ns)
+{
+    if (c->timer_ns != INT64_MAX)
+        es_cancel_timer(c->timer);
+    c->timer_ns = due_ns;
+    c->timer = es_send_at(due_ns / ESI_HTTP_NS_PER_MS + 1, es_self(), http_timer);
+}
+
 /* A timer that expires too early is kept, and starts again then. So most requests start none. */
 static void timer_update(struct connection *c)
 {
     const int64_t due_ns = c->deadline_ns < c->end_ns ? c->deadline_ns : c->end_ns;
-    if (c->timer_ns <= due_ns)
-        return;
-    if (c->timer_ns != INT64_MAX)
-        es_cancel_timer(c->timer);
-    c->timer_ns = due_ns;
-    c->timer = es_send_at(due_ns / NS_PER_MS + 1, es_self(), http_timer);
+    if (due_ns < c->timer_ns)
+        timer_restart(c, due_ns);
 }
 
 static bool phase_reads(enum phase phase)
@@ -170,7 +180,7 @@ static void handler_resume(struct connection *c, es_bin bytes)
 {
     if (!c->record.status)
         esi_protocol_host()->report(ESI_SPLIT_REQUEST);
-    phase_enter(c, PHASE_HANDLER, esi_http_deadline_in(c->handler_ms));
+    phase_enter(c, PHASE_HANDLER, connection_deadline_in(c, c->handler_ms));
     handler_reply(c, bytes, 0);
 }
 
@@ -208,7 +218,7 @@ static bool handler_ask_to_exit(const struct connection *c, es_pid process, bool
 }
 
 /* The link stays until the handler has a time limit or is killed, since this process may be killed, too. */
-static void handler_dismiss(struct connection *c, bool is_client_gone)
+static __attribute__((cold)) void handler_dismiss(struct connection *c, bool is_client_gone)
 {
     const es_pid process = c->process;
     if (es_pid_is_none(process))
@@ -234,7 +244,7 @@ static void handler_dismiss(struct connection *c, bool is_client_gone)
 /* Frees what only the handler has needed. */
 static void request_end(struct connection *c)
 {
-    esi_http_record_count(&c->record);
+    esi_http_record_count(&c->record, c->now_ns);
     c->record.has_access_log = request_site(c)->spec->has_access_log;
     c->canary = NULL;
     handler_set_hangup(c, ESI_HANGUP_IGNORED);
@@ -249,7 +259,7 @@ static es_bin request_error_lines(const struct connection *c)
     return !es_is_none(c->error_lines) && es_get_bin(c->error_lines, &lines) ? lines : esi_http_text("");
 }
 
-static void request_add_error_line(struct connection *c, es_bin line)
+static __attribute__((noinline)) void request_add_error_line(struct connection *c, es_bin line)
 {
     const es_term lines = es_keep(ES_BINARY(request_error_lines(c), line));
     es_drop(c->error_lines);
@@ -267,20 +277,37 @@ static bool response_has_begun(const struct connection *c)
     return c->record.status != 0;
 }
 
-static bool response_has_body(const struct connection *c, int status)
+static bool request_has_method(const struct connection *c, const char *method)
 {
-    return esi_http_status_has_body(status) && strcmp(c->record.method, "HEAD") != 0;
+    return memcmp(c->record.method, method, strlen(method) + 1) == 0;
 }
 
+static bool response_has_body(const struct connection *c, int status)
+{
+    return esi_http_status_has_body(status) && !request_has_method(c, "HEAD");
+}
+
+/* Without es_match(), which makes a call for each variable. */
 static struct esi_http_response response_of(es_term head)
 {
     struct esi_http_response response;
-    if (!es_match(head, ES_TUPLE(&response.status, &response.type, &response.lines, &response.body_bytes)))
+    int64_t status;
+    if (!es_get_int64(es_tuple_get(head, 0), &status) || !es_get_bin(es_tuple_get(head, 1), &response.type) ||
+        !es_get_bin(es_tuple_get(head, 2), &response.lines) ||
+        !es_get_int64(es_tuple_get(head, 3), &response.body_bytes))
         es_exit(es_am_badarg);
+    response.status = (int)status;
     return response;
 }
 
-static void response_begin(struct connection *c, const struct esi_http_response *response)
+static void response_print_head(struct connection *c, const struct esi_http_response *response,
+                                const char *framing, struct esi_http_output *out)
+{
+    esi_http_head_print(response, esi_http_text(framing), esi_http_date_get(&c->date, c->now_ns), out);
+}
+
+static void response_begin(struct connection *c, const struct esi_http_response *response,
+                           struct esi_http_output *head)
 {
     static const char *const framings[2][2] = {
         {"", "Transfer-Encoding: chunked\r\n"},
@@ -297,12 +324,31 @@ static void response_begin(struct connection *c, const struct esi_http_response 
     c->record.status = response->status;
     esi_protocol_host()->report(response->status >= 500 ? ESI_SPLIT_ERROR : ESI_SPLIT_OK);
     const bool needs_keep_alive = c->reader.is_http_1_0 && !c->is_last;
-    esi_http_head_write(response,
-                        needs_keep_alive ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked],
-                        &c->date);
+    const char *framing =
+        needs_keep_alive ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked];
+    response_print_head(c, response, framing, head);
 }
 
-/* Writes the next piece of the response. After the last one the connection takes the next request, or closes. */
+/* The response is sent. The connection takes the next request, or closes. */
+static es_answer response_finish(struct connection *c)
+{
+    response_note_sent(c);
+    if (c->record.body_bytes > ESI_HTTP_PIECE_BYTES)
+        esi_protocol_host()->hold_output(0);
+    esi_http_record_end(&c->record, &c->start.peer);
+    if (!es_is_none(c->response))
+        es_drop(c->response);
+    c->response = es_none();
+    if (c->is_close_delimited)
+        esi_protocol_host()->set_reset(false);
+    if (c->is_last || c->reader.body_bytes != 0 || connection_is_draining(c))
+        return es_stop(es_am_normal);
+    c->reader = (struct esi_http_reader){0};
+    phase_enter(c, PHASE_IDLE, connection_deadline_in(c, c->keep_alive_ms));
+    return es_ok();
+}
+
+/* Writes the next piece of the response. */
 static es_answer response_continue(struct connection *c)
 {
     assert(c->phase == PHASE_RESPONSE);
@@ -314,56 +360,68 @@ static es_answer response_continue(struct connection *c)
     }
     if (c->unsent.size > 0 || es_connection_flush() != 0)
         return es_ok();
-    response_note_sent(c);
-    if (c->record.body_bytes > ESI_HTTP_PIECE_BYTES)
-        esi_protocol_host()->hold_output(0);
-    esi_http_record_end(&c->record, &c->start.peer);
-    es_drop(c->response);
-    c->response = es_none();
-    if (c->is_close_delimited)
-        esi_protocol_host()->set_reset(false);
-    if (c->is_last || c->reader.body_bytes != 0 || connection_is_draining(c))
-        return es_stop(es_am_normal);
-    c->reader = (struct esi_http_reader){0};
-    phase_enter(c, PHASE_IDLE, esi_http_deadline_in(c->keep_alive_ms));
-    return es_ok();
+    return response_finish(c);
 }
 
-static es_answer response_end(struct connection *c)
+static void response_enter(struct connection *c)
 {
     request_end(c);
     phase_enter(c, PHASE_RESPONSE, INT64_MAX);
-    return response_continue(c);
+}
+
+/* May the response wait to share a write with that of a pipelined request? It is lost if the node crashes
+ * meanwhile, so the client must be free to repeat the request. The access log reports only what the socket
+ * has taken. */
+static bool response_may_wait(const struct connection *c)
+{
+    const bool is_safe = request_has_method(c, "GET") || request_has_method(c, "HEAD");
+    return is_safe && !c->record.has_access_log;
 }
 
 /* A `body` of more than one piece lies in `c->response`. */
 static es_answer response_whole(struct connection *c, const struct esi_http_response *response, es_bin body)
 {
+    struct esi_http_output output;
     c->is_last |= c->reader.body_bytes != 0;
-    response_begin(c, response);
-    if (response_has_body(c, response->status))
+    response_begin(c, response, &output);
+    response_enter(c);
+    if (!response_has_body(c, response->status))
+        body.size = 0;
+    if (body.size > ESI_HTTP_PIECE_BYTES) {
+        es_connection_writev(output.pieces, ESI_HTTP_OUTPUT_PIECES);
         c->unsent = body;
-    if (c->unsent.size > ESI_HTTP_PIECE_BYTES)
         esi_protocol_host()->hold_output(body.size);
-    return response_end(c);
+        return response_continue(c);
+    }
+    output.pieces[ESI_HTTP_OUTPUT_PIECES - 1] = body;
+    c->queued_bytes += (int64_t)body.size;
+    if (!esi_protocol_host()->respond(output.pieces, ESI_HTTP_OUTPUT_PIECES, response_may_wait(c)))
+        return es_ok();
+    return response_finish(c);
+}
+
+/* Takes the command `respond`. False: it only ends a response that has begun. */
+static bool response_get_body(es_term command, es_bin *body)
+{
+    return es_get_bin(es_tuple_get(command, 2), body);
 }
 
 /* Carries out the command `respond` after the handler's cleanup. */
 static es_answer response_release(struct connection *c, es_term command)
 {
-    es_term head;
     es_bin body;
     assert(es_pid_is_none(c->process));
-    if (es_match(command, ES_TUPLE(respond, &head, &body))) {
-        const struct esi_http_response response = response_of(head);
+    if (response_get_body(command, &body)) {
+        const struct esi_http_response response = response_of(es_tuple_get(command, 1));
         return response_whole(c, &response, body);
     }
     es_connection_write(c->is_chunked ? "0\r\n\r\n" : "");
-    return response_end(c);
+    response_enter(c);
+    return response_continue(c);
 }
 
 /* Ends the request. If a response has begun, only the close can show that it is incomplete. */
-static es_answer response_error(struct connection *c, int status, const char *text)
+static __attribute__((cold)) es_answer response_error(struct connection *c, int status, const char *text)
 {
     char body[ESI_HTTP_ERROR_BODY_BYTES];
     handler_dismiss(c, false);
@@ -373,7 +431,11 @@ static es_answer response_error(struct connection *c, int status, const char *te
     request_add_error_line(c, esi_http_text("Cache-Control: no-store\r\n"));
     const struct esi_http_response response = {status, esi_http_text(type), request_error_lines(c),
                                                (int64_t)strlen(body)};
-    return response_whole(c, &response, esi_http_text(body));
+    const es_term lines = c->error_lines; /* they must outlast request_end() */
+    c->error_lines = es_none();
+    const es_answer answer = response_whole(c, &response, esi_http_text(body));
+    es_drop(lines);
+    return answer;
 }
 
 /* After such an error the next request cannot be found. */
@@ -404,11 +466,23 @@ static void input_forget_client(struct connection *c)
     c->start.is_encrypted = es_connection_tls() != NULL;
 }
 
-static void input_find_client(struct connection *c, const char *proxies, es_bin head)
+static __attribute__((noinline)) void input_find_client(struct connection *c, const char *proxies,
+                                                        es_bin head)
 {
     if (!c->proxy)
         c->proxy = memcpy(es_alloc(sizeof *c->proxy), &c->start.peer, sizeof *c->proxy);
-    esi_http_proxy_resolve(proxies, esi_http_head_split(head).lines, &c->start.peer, &c->start.is_encrypted);
+    esi_http_proxy_resolve(proxies, esi_http_head_of(&c->reader.layout, head.data).lines, &c->start.peer,
+                           &c->start.is_encrypted);
+}
+
+/* Returns the size of the next packet as `frame` does: a head with a small body, or what is rejected. */
+static int64_t input_find_request(struct connection *c, es_bin input)
+{
+    if (!c->reader.head_bytes)
+        esi_http_reader_head(&c->reader, input);
+    if (c->reader.status)
+        return (int64_t)(input.size < ESI_HTTP_HEAD_BYTES_MAX ? input.size : ESI_HTTP_HEAD_BYTES_MAX);
+    return c->reader.head_bytes ? (int64_t)(c->reader.head_bytes + input_small_body_bytes(c)) : 0;
 }
 
 static int64_t connection_frame(struct connection *c, es_bin input)
@@ -418,20 +492,21 @@ static int64_t connection_frame(struct connection *c, es_bin input)
         return (int64_t)esi_http_reader_body(&c->reader, (uint8_t *)(uintptr_t)input.data, size,
                                              &c->content_bytes);
     }
-    if (c->phase == PHASE_IDLE) {
-        if (input.data[0] == '\r' && (input.size == 1 || input.data[1] == '\n'))
-            return 2;
-        c->record.method[0] = c->record.path[0] = '\0';
-        c->record.body_bytes = 0;
-        c->record.start_ns = es_now_ns();
-        input_forget_client(c);
-        phase_enter(c, PHASE_HEAD, esi_http_deadline_in(c->start.limits.client_ms));
+    if (c->phase != PHASE_IDLE)
+        return input_find_request(c, input);
+    if (input.data[0] == '\r' && (input.size == 1 || input.data[1] == '\n'))
+        return 2;
+    input_forget_client(c);
+    const int64_t size = input_find_request(c, input);
+    if (size > 0 && (size_t)size <= input.size) { /* `packet` follows immediately */
+        phase_enter(c, PHASE_HEAD, INT64_MAX);
+        return size;
     }
-    if (!c->reader.head_bytes)
-        esi_http_reader_head(&c->reader, input);
-    if (c->reader.status)
-        return (int64_t)(input.size < ESI_HTTP_HEAD_BYTES_MAX ? input.size : ESI_HTTP_HEAD_BYTES_MAX);
-    return c->reader.head_bytes ? (int64_t)(c->reader.head_bytes + input_small_body_bytes(c)) : 0;
+    c->record.method[0] = c->record.path[0] = '\0';
+    c->record.body_bytes = 0;
+    c->record.start_ns = es_now_ns();
+    phase_enter(c, PHASE_HEAD, esi_http_deadline_after(c->record.start_ns, c->start.limits.client_ms));
+    return size;
 }
 
 static es_bin input_find_key(es_bin head, const char *wanted, bool is_cookie)
@@ -466,14 +541,20 @@ static es_answer input_start_handler(struct connection *c, es_bin bytes)
     if (site->spec->trusted_proxies)
         input_find_client(c, site->spec->trusted_proxies, es_bytes(bytes.data, c->reader.head_bytes));
     c->handler_ms = c->start.limits.request_ms;
-    phase_enter(c, PHASE_HANDLER, esi_http_deadline_in(c->handler_ms));
-    c->reader.body_bytes -= (int64_t)(bytes.size - c->reader.head_bytes);
+    phase_enter(c, PHASE_HANDLER, connection_deadline_in(c, c->handler_ms));
+    c->start.read_bytes = bytes.size - c->reader.head_bytes;
+    c->reader.body_bytes -= (int64_t)c->start.read_bytes;
     c->start.serial++;
     c->start.deadline_ns = c->deadline_ns;
     c->start.head_bytes = c->reader.head_bytes;
     c->start.unread_bytes = c->reader.body_bytes;
+    c->start.layout = c->reader.layout;
     c->start.is_http_1_0 = c->reader.is_http_1_0;
-    c->process = es_spawn_opt(&options, site->request, ES_TUPLE(es_bytes(&c->start, sizeof c->start), bytes));
+    _Static_assert(offsetof(es_http, bytes) == offsetof(es_http, start) + sizeof c->start,
+                   "the pieces have no gap");
+    const es_bin request[] = {{NULL, offsetof(es_http, start)}, es_bytes(&c->start, sizeof c->start), bytes};
+    c->process = ESI_LOGGED(
+        esi_protocol_host()->spawn(&options, site->request, request, sizeof request / sizeof *request));
     return es_pid_is_none(c->process) ? response_error(c, 503, "the service is overloaded") : es_ok();
 }
 
@@ -482,7 +563,7 @@ static es_answer connection_packet(struct connection *c, es_bin bytes)
     if (c->phase == PHASE_IDLE) /* RFC 9112, section 2.2 allows empty lines before a request */
         return es_ok();
     if (c->phase == PHASE_HEAD)
-        esi_http_record_begin(&c->record, bytes);
+        esi_http_record_begin(&c->record, &c->reader, bytes, c->now_ns);
     if (c->reader.status)
         return response_last_error(c, c->reader.status, c->reader.error);
     if (c->phase == PHASE_HEAD)
@@ -513,9 +594,11 @@ static void command_read(struct connection *c, int64_t deadline_ns)
 static void command_begin(struct connection *c, es_term head)
 {
     const struct esi_http_response response = response_of(head);
+    struct esi_http_output output;
     if (response.status < 300)
         command_ask_for_body(c);
-    response_begin(c, &response);
+    response_begin(c, &response, &output);
+    es_connection_writev(output.pieces, ESI_HTTP_OUTPUT_PIECES);
     phase_enter(c, PHASE_WRITE, INT64_MAX);
 }
 
@@ -570,7 +653,9 @@ static es_answer command_switch(struct connection *c, bool is_websocket, es_term
         [ESI_STREAM_EVENTS_UNFRAMED] = "Connection: close\r\n",
     };
     const enum esi_http_stream_kind kind = is_websocket ? ESI_STREAM_WEBSOCKET : events_kind(c);
-    esi_http_head_write(&response, framings[kind], &c->date);
+    struct esi_http_output output;
+    response_print_head(c, &response, framings[kind], &output);
+    es_connection_writev(output.pieces, ESI_HTTP_OUTPUT_PIECES);
     c->record.status = response.status;
     esi_protocol_host()->report(ESI_SPLIT_OK);
     const es_http_spec *spec = request_site(c)->spec;
@@ -623,7 +708,7 @@ static es_answer connection_call(struct connection *c, es_term request, es_from 
 
 /* ---- the end of a handler, and timeouts ---- */
 
-static void handler_count_timeout(const struct connection *c)
+static __attribute__((cold)) void handler_count_timeout(const struct connection *c)
 {
     if (response_has_begun(c)) /* that has ended its work */
         esi_protocol_host()->report(ESI_SPLIT_REQUEST);
@@ -635,10 +720,10 @@ static void handler_count_timeout(const struct connection *c)
 /* A query may stop by itself at the deadline, so the handler may respond or exit before its kill. */
 static bool handler_is_late(const struct connection *c)
 {
-    return c->phase == PHASE_HANDLER && es_now_ns() >= c->deadline_ns;
+    return c->phase == PHASE_HANDLER && c->now_ns >= c->deadline_ns;
 }
 
-static es_answer connection_on_exit(struct connection *c, es_term reason)
+static __attribute__((noinline)) es_answer connection_on_exit(struct connection *c, es_term reason)
 {
     c->process = ES_NO_PID;
     if (c->phase == PHASE_CLEANUP) {
@@ -675,7 +760,7 @@ static bool handler_take_exit(struct connection *c)
 static bool response_is_large(es_term command)
 {
     es_bin body;
-    return es_match(command, ES_TUPLE(respond, ES_ANY, &body)) && body.size > ESI_HTTP_PIECE_BYTES;
+    return response_get_body(command, &body) && body.size > ESI_HTTP_PIECE_BYTES;
 }
 
 static es_answer connection_on_command(struct connection *c, es_term command)
@@ -693,7 +778,7 @@ static es_answer connection_on_command(struct connection *c, es_term command)
         command = c->response = es_keep(command);
     if (has_exited)
         return response_release(c, command);
-    phase_enter(c, PHASE_CLEANUP, esi_http_deadline_in(handler_cleanup_ms(c)));
+    phase_enter(c, PHASE_CLEANUP, connection_deadline_in(c, handler_cleanup_ms(c)));
     return es_ok();
 }
 
@@ -706,9 +791,9 @@ static es_answer connection_on_slow_cleanup(struct connection *c, bool is_timeou
     return response_release(c, c->response);
 }
 
-static es_answer connection_on_timer(struct connection *c)
+static __attribute__((cold)) es_answer connection_on_timer(struct connection *c)
 {
-    const int64_t now_ns = es_now_ns();
+    const int64_t now_ns = c->now_ns;
     if (now_ns < c->timer_ns) /* of a timer that was cancelled too late */
         return es_ok();
     c->timer_ns = INT64_MAX;
@@ -746,7 +831,7 @@ static void connection_check(const struct connection *c)
     assert(c->timer_ns <= c->end_ns);
 }
 
-/* Also for a callback that runs after a crash in another one. */
+/* For `frame`, and for a callback that runs after a crash in another one. */
 static struct connection *connection_unchecked(void *state)
 {
     return *(struct connection **)state;
@@ -756,6 +841,7 @@ static struct connection *connection_of(void *state)
 {
     struct connection *c = connection_unchecked(state);
     connection_check(c);
+    c->now_ns = es_now_ns();
     return c;
 }
 
@@ -781,7 +867,7 @@ static es_answer server_init(void *state, es_term args)
 
 static int64_t server_frame(void *state, es_bin input)
 {
-    return connection_frame(connection_of(state), input);
+    return connection_frame(connection_unchecked(state), input);
 }
 
 static es_answer server_packet(void *state, es_bin bytes)
@@ -834,7 +920,7 @@ static void server_terminate(void *state, es_term reason)
     if (!es_pid_is_none(c->process) && !response_has_begun(c))
         c->record.status = STATUS_CLIENT_GONE;
     else if (response_has_begun(c) && c->phase != PHASE_RESPONSE)
-        esi_http_record_count(&c->record);
+        esi_http_record_count(&c->record, es_now_ns());
     if (c->phase != PHASE_RESPONSE)
         c->record.has_access_log = request_site(c)->spec->has_access_log;
     handler_dismiss(c, true);

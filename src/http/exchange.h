@@ -1,7 +1,8 @@
 /* http/exchange.h - the messages between a connection and the handler, the process of its request.
  *
- * The connection spawns the handler, linked, with {Start, Bytes}: a struct esi_http_start, and the head with as much of
- * the body as has been read. Each message of the handler is {'$http', Serial, Command}. It sends
+ * The connection spawns the handler, linked, with the address of its struct es_http (request.h), which has a
+ * struct esi_http_start and the bytes of the request. Each message of the handler is {'$http', Serial,
+ * Command}. It sends
  *
  *   {error_header, Line}                a header of the middleware, for the connection's own errors
  *   {respond, Head, Body}               the whole response
@@ -26,6 +27,7 @@
 #include <assert.h>
 #include <engset.h>
 #include <engset/http.h>
+#include "http/reader.h"
 
 ES_ATOM(http_tag, "$http");
 ES_ATOMS(read_, begin, write_, send_file, websocket, events, http_bytes, error_header, respond, responded,
@@ -34,6 +36,7 @@ ES_ATOMS(read_, begin, write_, send_file, websocket, events, http_bytes, error_h
 /* A response's head and one piece fit into the smallest .max_queued_bytes. */
 enum { ESI_HTTP_PIECE_BYTES = 64 << 10, ESI_HTTP_QUEUED_BYTES_MIN = 128 << 10 };
 enum { ESI_HTTP_UNKNOWN_LENGTH = -1 };
+enum { ESI_HTTP_NS_PER_MS = 1000000 };
 
 /* What happens to a handler whose client leaves. */
 enum esi_http_hangup { ESI_HANGUP_IGNORED, ESI_HANGUP_NOTIFIES, ESI_HANGUP_STOPS };
@@ -50,17 +53,26 @@ struct esi_http_start {
     es_atom version; /* whose failures the request counts; 0: none, as for a canary */
     struct esi_http_limits limits;
     size_t head_bytes;
+    size_t read_bytes;    /* of the body, which follow the head */
     int64_t unread_bytes; /* as `body_bytes` of the reader */
+    struct esi_http_layout layout;
     bool is_http_1_0;
     bool is_encrypted; /* this and `peer` are those of a trusted proxy's client */
     es_address peer;
 };
 
 /* INT64_MAX: there is no deadline. */
+static inline int64_t esi_http_deadline_after(int64_t start_ns, int64_t time_ms)
+{
+    int64_t time_ns;
+    if (time_ms == ES_INFINITY || __builtin_mul_overflow(time_ms, ESI_HTTP_NS_PER_MS, &time_ns))
+        return INT64_MAX;
+    return time_ns < INT64_MAX - start_ns ? start_ns + time_ns : INT64_MAX;
+}
+
 static inline int64_t esi_http_deadline_in(int64_t time_ms)
 {
-    const int64_t deadline_ns = es_deadline_in_ms(time_ms);
-    return deadline_ns == ES_INFINITY ? INT64_MAX : deadline_ns;
+    return esi_http_deadline_after(es_now_ns(), time_ms);
 }
 
 /* Returns the bytes of a piece. `*copy` is es_none(), or holds them until es_drop(). A term that is no binary ends the

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include "http/reader.h"
 
-ES_COUNTER(http_requests_total, "Requests that were answered.", "status");
+ES_COUNTER(http_requests_total, "HTTP responses, by status.", "status");
 ES_HISTOGRAM(http_request_seconds, (0.001, 0.005, 0.025, 0.1, 0.25, 1, 2.5),
-             "Time from the start of a route to its end.");
+             "Time from the start of a handler to its response.");
 
 enum { STATUS_END = 600, NUMBER_BYTES = 24 };
 
@@ -69,33 +69,56 @@ static const char *head_number(int64_t number, char space[static NUMBER_BYTES])
     return at;
 }
 
-void esi_http_head_write(const struct esi_http_response *response, const char *framing,
-                         struct esi_http_date *date)
+const char *esi_http_date_get(struct esi_http_date *date, int64_t now_ns)
 {
-    char status[NUMBER_BYTES], length[NUMBER_BYTES];
-    const int64_t now_s = es_wall_ms() / 1000;
-    if (now_s != date->time_s)
-        esi_http_date_print(now_s, date->text);
-    date->time_s = now_s;
+    if (now_ns >= date->until_ns) {
+        const int64_t wall_ms = es_wall_ms();
+        esi_http_date_print(wall_ms / 1000, date->text);
+        date->until_ns = esi_http_deadline_after(now_ns, 999 - wall_ms % 1000);
+    }
+    return date->text;
+}
+
+static inline char *head_put(char *to, es_bin text)
+{
+    return mempcpy(to, text.data, text.size);
+}
+
+/* For a few bytes this is faster than a call. */
+static char *head_put_short(char *to, const char *text)
+{
+    while (*text)
+        *to++ = *text++;
+    return to;
+}
+
+void esi_http_head_print(const struct esi_http_response *response, es_bin framing, const char *date,
+                         struct esi_http_output *out)
+{
     assert(response->status > 0 && response->status < STATUS_END);
-    const bool has_length = esi_http_status_has_body(response->status) && response->body_bytes >= 0;
-    const es_bin pieces[] = {
-        esi_http_text("HTTP/1.1 "),
-        esi_http_text(head_number(response->status, status)),
-        esi_http_text(" "),
-        esi_http_text(reasons[response->status] ?: ""),
-        esi_http_text("\r\nDate: "),
-        esi_http_text(date->text),
-        esi_http_text(response->type.size ? "\r\nContent-Type: " : ""),
-        response->type,
-        esi_http_text(has_length ? "\r\nContent-Length: " : ""),
-        esi_http_text(has_length ? head_number(response->body_bytes, length) : ""),
-        esi_http_text("\r\n"),
-        esi_http_text(framing),
-        response->lines,
-        esi_http_text("\r\n"),
-    };
-    es_connection_writev(pieces, sizeof pieces / sizeof *pieces);
+    assert(response->type.size <= ESI_HTTP_TYPE_BYTES_MAX);
+    char number[NUMBER_BYTES];
+    char *to = head_put(out->text, esi_http_text("HTTP/1.1 "));
+    to = head_put_short(to, head_number(response->status, number));
+    *to++ = ' ';
+    to = head_put_short(to, reasons[response->status] ?: "");
+    to = head_put(to, esi_http_text("\r\nDate: "));
+    to = head_put(to, es_bytes(date, strlen("Sun, 06 Nov 1994 08:49:37 GMT")));
+    if (response->type.size) {
+        to = head_put(to, esi_http_text("\r\nContent-Type: "));
+        to = head_put(to, response->type);
+    }
+    if (esi_http_status_has_body(response->status) && response->body_bytes >= 0) {
+        to = head_put(to, esi_http_text("\r\nContent-Length: "));
+        to = head_put_short(to, head_number(response->body_bytes, number));
+    }
+    to = head_put(to, esi_http_text("\r\n"));
+    if (framing.size)
+        to = head_put(to, framing);
+    out->pieces[0] = es_bytes(out->text, (size_t)(to - out->text));
+    out->pieces[1] = response->lines;
+    out->pieces[2] = esi_http_text("\r\n");
+    out->pieces[3] = esi_http_text("");
 }
 
 /* ---- the record ---- */
@@ -103,29 +126,41 @@ void esi_http_head_write(const struct esi_http_response *response, const char *f
 static void record_copy(char *to, size_t capacity, es_bin text)
 {
     const size_t size = text.size < capacity ? text.size : capacity - 1;
-    for (size_t i = 0; i < size; i++)
-        to[i] = (char)(text.data[i] > ' ' && text.data[i] <= '~' ? text.data[i] : '?');
+    memcpy(to, text.data, size);
     to[size] = '\0';
 }
 
-void esi_http_record_begin(struct esi_http_record *record, es_bin head)
+static void record_make_printable(char *text, size_t capacity, es_bin source)
 {
-    const struct esi_http_head parts = esi_http_head_split(head);
-    record_copy(record->method, sizeof record->method, parts.method);
-    record_copy(record->path, sizeof record->path, parts.path);
-    record->start_ns = es_now_ns();
+    for (size_t i = 0; i < source.size && i < capacity - 1; i++)
+        if (source.data[i] <= ' ' || source.data[i] > '~')
+            text[i] = '?';
+}
+
+void esi_http_record_begin(struct esi_http_record *record, const struct esi_http_reader *reader, es_bin bytes,
+                           int64_t now_ns)
+{
+    const struct esi_http_head head =
+        reader->status ? esi_http_head_split(bytes) : esi_http_head_of(&reader->layout, bytes.data);
+    record_copy(record->method, sizeof record->method, head.method);
+    record_copy(record->path, sizeof record->path, head.path);
+    if (reader->status) {
+        record_make_printable(record->method, sizeof record->method, head.method);
+        record_make_printable(record->path, sizeof record->path, head.path);
+    }
+    record->start_ns = now_ns;
     record->status = 0;
     record->body_bytes = 0;
 }
 
-void esi_http_record_count(const struct esi_http_record *record)
+void esi_http_record_count(const struct esi_http_record *record, int64_t now_ns)
 {
     static es_counter *_Atomic counters[STATUS_END]; /* saves the search for the label */
     char status[NUMBER_BYTES];
     if (!counters[record->status])
         counters[record->status] = http_requests_total(head_number(record->status, status));
     es_counter_add(counters[record->status], 1);
-    es_histogram_observe(http_request_seconds(), (double)(es_now_ns() - record->start_ns) / 1e9);
+    es_histogram_observe(http_request_seconds(), (double)(now_ns - record->start_ns) / 1e9);
 }
 
 void esi_http_record_end(struct esi_http_record *record, const es_address *peer)

@@ -4,6 +4,7 @@
 #include "http/route.h"
 #include "http/site.h"
 #include "http/trial.h"
+#include "listener/protocol.h"
 
 ES_ATOMS(no_answer);
 
@@ -32,30 +33,28 @@ static ES_NORETURN void process_reject(es_http *r)
     if (!*allowed)
         es_http_refuse(r, 404, "there is no such path");
     es_http_add_header(r, "Allow", allowed);
-    es_http_refuse(r, 405, "this path does not take this method");
+    es_http_refuse(r, 405, "this method is not allowed for this path");
 }
 
 void esi_http_request_main(const struct esi_http_site *site, es_term args)
 {
     es_atom version;
-    es_bin start, bytes;
-    if (!es_match(args, ES_TUPLE(&start, &bytes))) {
+    int64_t address;
+    if (!es_get_int64(args, &address)) {
         if (!es_match(args, ES_T(&version)))
             es_exit(es_am_badarg);
         esi_http_trial_main(site, version);
     }
-    es_http *r = es_alloc(sizeof *r);
-    assert(start.size == sizeof r->start);
-    memcpy(&r->start, start.data, sizeof r->start);
+    es_http *r = (es_http *)(uintptr_t)address;
     r->spec = site->spec;
-    r->head = esi_http_head_split(es_bytes(bytes.data, r->start.head_bytes));
-    r->unread = es_bytes(bytes.data + r->start.head_bytes, bytes.size - r->start.head_bytes);
+    r->head = esi_http_head_of(&r->start.layout, r->bytes);
+    r->unread = es_bytes(r->bytes + r->start.head_bytes, r->start.read_bytes);
     r->reply = es_none();
     r->length = ESI_HTTP_UNKNOWN_LENGTH;
     esi_http_site_warn(site);
     r->route = esi_http_route_find(r->spec->routes, r->head.method, r->head.path);
     if (r->route)
-        es_label("%s", r->route->pattern);
+        esi_protocol_host()->set_label(r->route->pattern);
     r->is_in_before = true;
     if (r->spec->before)
         r->spec->before(r);

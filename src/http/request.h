@@ -6,14 +6,14 @@
 #include "http/reader.h"
 #include "http/text.h"
 
+/* The connection makes it, with zeros up to `start`. */
 struct es_http {
     const es_http_spec *spec;
     const es_http_route *route; /* NULL: none matches */
-    struct esi_http_start start;
     struct esi_http_head head;
     const char *method, *path;  /* NULL: not needed yet */
     es_bin unread;              /* the part of the body that this process has, and the handler has not read */
-    es_term reply;              /* holds it; es_none(): the start does */
+    es_term reply;              /* holds it; es_none(): `bytes` does */
     es_bin body;                /* of es_http_body(); data NULL: not read yet */
     struct esi_http_form *form; /* NULL: not needed yet */
     struct esi_http_fields *query; /* likewise */
@@ -28,6 +28,8 @@ struct es_http {
     enum esi_http_hangup hangup;
     bool is_in_before, has_run_after, has_begun;
     bool is_uploading; /* es_http_next_upload() has been called */
+    struct esi_http_start start;
+    uint8_t bytes[]; /* the head, and as much of the body as had been read */
 };
 
 static inline char *esi_http_copy(es_bin text)

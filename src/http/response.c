@@ -9,8 +9,6 @@
 ES_ATOMS(http_reply, http_write, invalid_header, body_exceeds_content_length,
          body_is_shorter_than_content_length);
 
-enum { TYPE_BYTES_MAX = 1024 };
-
 void esi_http_decide(es_http *r, int status)
 {
     if (r->has_begun)
@@ -68,14 +66,16 @@ static ES_NORETURN void response_reject_header(es_http *r, const char *name, con
 
 static void response_check_value(es_http *r, const char *name, const char *value)
 {
+    static const bool is_control[UINT8_MAX + 1] = {
+        [0 ... '\t' - 1] = true, ['\t' + 1 ... ' ' - 1] = true, [0x7f] = true};
     for (const uint8_t *at = (const uint8_t *)value; *at; at++)
-        if ((*at < ' ' && *at != '\t') || *at == 0x7f)
+        if (is_control[*at])
             response_reject_header(r, name, value, "has a control character");
 }
 
 static void response_check_type(es_http *r, const char *type)
 {
-    if (strlen(type) > TYPE_BYTES_MAX)
+    if (strlen(type) > ESI_HTTP_TYPE_BYTES_MAX)
         response_reject_header(r, "Content-Type", type, "has more than 1024 bytes");
     response_check_value(r, "Content-Type", type);
 }

@@ -1,7 +1,8 @@
 # libengset-http, as the versions of an application under `engset run`. tests/fuzz has its parsers.
-module_tests = ['ending', 'long_lived', 'order']
+module_tests = ['ending', 'long_lived', 'order', 'pipeline']
 no_raw_access = declare_dependency(sources: files('no_raw_access.c'), link_args: '-Wl,--wrap=esi_raw_access_is_possible')
-module_needs = {'ending': no_raw_access, 'order': no_raw_access}
+module_needs = {'ending': no_raw_access, 'order': no_raw_access,
+  'pipeline': declare_dependency(link_args: '-Wl,--wrap=esi_sim_send')}
 site_modules = []
 foreach version : ['1', '2', '3', '4']
   site_modules += shared_module('site_' + version, 'site.c',
@@ -24,7 +25,7 @@ test('http/clients', find_program('test_clients.py'),
 handlers_args = [meson.project_build_root(), shared_module('http_handlers', 'handlers.c', c_args: [test_args, outline_args],
   dependencies: [engset_module_dep, engset_http_dep], override_options: unoptimized)]
 test('http/handlers', find_program('test_handlers.py'), args: handlers_args,
-  depends: [engset_command, engset_node], suite: 'http', env: test_env, timeout: 3 * test_timeout)
+  depends: [engset_command, engset_node, engset_observe], suite: 'http', env: test_env, timeout: 3 * test_timeout)
 # It measures memory, which a sanitizer would keep.
 if get_option('b_sanitize') == 'none'
   test('http/browser', find_program('test_handlers.py'), args: handlers_args, depends: [engset_command, engset_node], suite: ['http', 'all'],

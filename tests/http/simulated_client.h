@@ -59,7 +59,7 @@ static const char *hear(int fd, int64_t time_ms)
 }
 
 /* Returns the status of the only answer that comes. 0: there is none, or more than one. */
-static int64_t hear_status(int fd, int64_t time_ms)
+static inline int64_t hear_status(int fd, int64_t time_ms)
 {
     const char *text = hear(fd, time_ms);
     if (strncmp(text, "HTTP/1.1 ", strlen("HTTP/1.1 ")) != 0 || strstr(text + 1, "HTTP/1.1 "))
