@@ -191,10 +191,10 @@ ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
 
 /* ------------------------ responding */
 
-/* Adds a header to the response. It responds with 500 instead, and logs the cause, if `name` is no token, `value` has a
- * control character, or the headers exceed 32 KiB; and for Connection, Date and Transfer-Encoding, which the
- * library writes. If the invalid string is a constant, that 500 counts as a failure of a version on trial. After
- * es_http_begin() the process exits with {badarg, http_reply}.
+/* Adds a header to the response. It responds with 500 instead, and logs the cause, if `name` is invalid,
+ * `value` has a control character, or the headers exceed 32 KiB; and for Connection, Date and
+ * Transfer-Encoding, which the library writes. If the invalid string is a constant, that 500 counts as a
+ * failure of a version on trial. After es_http_begin() the process exits with {badarg, http_reply}.
  *
  * Content-Type is the type for es_http_file(), and for a response whose `type` is NULL. Content-Length is the length
  * for es_http_begin(); other responses have their real length. Process only. */

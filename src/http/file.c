@@ -109,7 +109,7 @@ static int file_open(es_http *r, const char *directory, const char *path, const 
     snprintf(whole, size, "%s/%s%s", directory, path, index);
     const int fd = esi_protocol_host()->open_file(whole, strlen(directory));
     if (fd == ES_EINVAL)
-        es_log(ES_LOG_WARNING, "the folder %s cannot be found%s", directory,
+        es_log(ES_LOG_WARNING, "the directory %s cannot be found%s", directory,
                *directory == '/' ? "" : " in the working directory");
     if (fd == ES_EINVAL || fd == ES_ENOTFOUND)
         file_reject(r);
@@ -218,7 +218,7 @@ void es_http_file(es_http *r, const char *folder, const char *path)
     if (selection.status == 412)
         es_http_refuse(r, 412, "the file has changed");
     if (selection.status == 416)
-        es_http_refuse(r, 416, "the range lies outside of the file");
+        es_http_refuse(r, 416, "the range is outside the file");
     const int64_t end = selection.offset + selection.size_bytes;
     if (selection.size_bytes <= ESI_HTTP_PIECE_BYTES) {
         uint8_t *buffer = es_alloc((size_t)selection.size_bytes);

@@ -32,7 +32,9 @@ static es_err site_check(const es_http_spec *spec)
 {
     if (spec->request_ms < ES_INFINITY || spec->client_ms < ES_INFINITY || spec->ping_ms < ES_INFINITY ||
         spec->keep_alive_ms < ES_INFINITY)
-        return es_fail(ES_EINVAL, "a time is negative");
+        return es_fail(
+            ES_EINVAL,
+            ".request_ms, .client_ms, .ping_ms and .keep_alive_ms must be 0, positive or ES_INFINITY");
     if (spec->stack_size_bytes > STACK_BYTES_MAX)
         return es_fail(ES_EINVAL, ".stack_size_bytes must be at most 64 MiB");
     if (spec->message_bytes_max > MESSAGE_BYTES_MAX)
@@ -41,10 +43,11 @@ static es_err site_check(const es_http_spec *spec)
         return es_fail(ES_EINVAL, ".listener.max_queued_bytes must be at least 128 KiB");
     for (es_bin rest = esi_http_text(spec->origins ?: ""); rest.size > 0;)
         if (!site_is_origin(esi_http_split(&rest, ' ')))
-            return es_fail(ES_EINVAL,
-                           ".origins must be as \"https://a.example https://b.example:8443\", or \"*\"");
+            return es_fail(
+                ES_EINVAL,
+                ".origins must have the form \"https://a.example https://b.example:8443\", or \"*\"");
     if (!esi_http_proxies_are_valid(spec->trusted_proxies ?: ""))
-        return es_fail(ES_EINVAL, ".trusted_proxies must be as \"127.0.0.1 10.0.0.0/8 ::1 unix\"");
+        return es_fail(ES_EINVAL, ".trusted_proxies must have the form \"127.0.0.1 10.0.0.0/8 ::1 unix\"");
     for (const es_http_route *route = spec->routes; route && route->pattern; route++) {
         const char *error = route->function ? esi_http_route_error(route->pattern) : "it has no function";
         if (error)

@@ -79,7 +79,7 @@ void esi_http_websocket(es_http *r, const es_behaviour *server, es_term args)
         es_http_add_header(r, "Upgrade", "websocket");
         esi_http_append_header(r, "Connection", "Upgrade");
         es_http_add_header(r, "Sec-WebSocket-Version", "13");
-        es_http_refuse(r, 426, "this path takes only a WebSocket of version 13");
+        es_http_refuse(r, 426, "this path requires a WebSocket handshake of version 13");
     }
     if (!esi_http_is(r->head.method, "GET") || r->start.is_http_1_0 ||
         !esi_http_accept_key(es_http_header(r, "Sec-WebSocket-Key") ?: "", accept))

@@ -16,8 +16,8 @@ static ES_NORETURN void handshake_exit(void)
 static es_err handshake_fail_read(int64_t result)
 {
     if (result == ES_ETIMEOUT)
-        return es_fail(ES_ETIMEOUT, "no whole PROXY header has come within .handshake_ms");
-    return es_fail(ES_ECLOSED, "a connection has ended before its PROXY header was complete");
+        return es_fail(ES_ETIMEOUT, "no complete PROXY header has arrived within .handshake_ms");
+    return es_fail(ES_ECLOSED, "a connection was closed before its PROXY header was complete");
 }
 
 /* Reads no byte beyond the header, since TLS or the server itself reads the socket next. */

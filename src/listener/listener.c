@@ -801,7 +801,7 @@ es_err esi_listener_command(es_term listener, const char *command)
         error =
             es_fail((es_err)code, "listener_%s: %.*s", command, (int)cause.size, (const char *)cause.data);
     else if (!es_is(answer, es_am_ok))
-        error = es_fail(ES_EINVAL, "listener_%s: the process is no listener", command);
+        error = es_fail(ES_EINVAL, "listener_%s: the process is not a listener", command);
     es_drop(answer);
     return error;
 }

@@ -140,7 +140,8 @@ static es_err settings_address(const struct settings *s, const char *key, es_add
         return error;
     in_port_t *port = address_port(out);
     if (!port)
-        return es_fail(ES_EINVAL, "%s has no port: the setting %s must be a whole address", s->address, key);
+        return es_fail(ES_EINVAL, "%s has no port: the setting %s must be a complete address", s->address,
+                       key);
     *port = htons((uint16_t)s->port);
     return ES_OK;
 }
@@ -240,9 +241,10 @@ static es_err socket_bind(struct esi_listener_socket *socket, const es_behaviour
 static void socket_offer(const struct esi_listener_socket *socket, const es_behaviour *listener)
 {
     if (!socket_pass(socket, socket->fd))
-        ESI_SAY(ESI_LOG_WARNING,
-                "listener %s: a restart passes on too many descriptors to take its socket, too",
-                listener->name);
+        ESI_SAY(
+            ESI_LOG_WARNING,
+            "listener %s: its socket will not survive a restart, because too many descriptors are passed on",
+            listener->name);
 }
 
 static es_err socket_listen(struct esi_listener_socket *socket, const es_behaviour *listener)

@@ -39,7 +39,7 @@ class Files(SiteCase):
     def test_the_log_names_a_missing_folder(self):
         self.assertEqual(self.ask('/asset?name=none').status, 404)
         self.assertEqual(self.ask('/asset?name=a/x&folder=missing').status, 404)
-        self.await_log('the folder missing cannot be found in the working directory')
+        self.await_log('the directory missing cannot be found in the working directory')
         self.assertNotIn('the folder public', self.log())
 
     def test_head_ignores_a_range(self):
@@ -92,7 +92,7 @@ class Origins(SiteCase):
 
     def test_an_origin_that_no_browser_sends_fails_the_start(self):
         self.assertEqual(self.ask('/wrong').data, b'')
-        self.await_log('.origins must be as')
+        self.await_log('.origins must have the form')
 
 
 class Stops(SiteCase):
