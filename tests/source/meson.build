@@ -13,6 +13,7 @@ source_tests = {
   'public_headers': [],       # compile alone in every standard, C++ too
   'compile': [],              # tests/compile: what must not compile does not
   'mistakes': [engset_command],  # tests/compile/contract, ownership: what each compiler reports
+  'typical_mistakes': [],     # tests/compile/typical.c: one mistake gives a short report on its line
   'format': [],               # .clang-format holds
   'skips': [],                # a test that is skipped says why
   'scripts': [],              # shellcheck
