@@ -5,12 +5,19 @@
 #ifndef ENGSET_H
 #define ENGSET_H
 #include <engset/base.h>
-#include <engset/mark.h>
-#include <engset/term.h>
-#include <engset/struct.h>
 #ifndef __cplusplus
+/* mark.h includes these, too. But before an error, gcc prints a line for each file on the way to the
+ * macro. */
+#include <engset/overload.h>
+#include <engset/term.h>
 #include <engset/match.h>
+#include <engset/spawn.h>
+#include <engset/send.h>
+#include <engset/call.h>
+#include <engset/process.h>
 #endif
+#include <engset/mark.h>
+#include <engset/struct.h>
 #include <engset/proc.h>
 #include <engset/receive.h>
 #include <engset/binary.h>

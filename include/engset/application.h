@@ -166,6 +166,10 @@ ES_API ES_CHECKED es_err esi_setting_find_database(const char *reader, const cha
 
 ES_API es_err esi_application_set_env(const char *name, es_atom key, es_term value);
 #ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* Sets the setting `key` for as long as the application is loaded. Loads it if necessary, with the errors of
  * es_application_load(). */
 #define es_application_set_env(name, key, x) esi_application_set_env((name), (key), esi_lend(ES_T(x)))

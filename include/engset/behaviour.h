@@ -36,6 +36,10 @@ ES_API void esi_closes(const void *place);
  * isolated child (es_child_spec.isolated) it runs that child and does not return. */
 ES_API void esi_begins(void (*place)(int, char **, char **), int count, char **arguments, char **environment);
 
+#if !defined(__cplusplus) && ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* Defines that constructor, and the destructor that calls esi_closes(). Each passes its own address, because
  * a name that is not static may refer to a symbol of another module. The constructor is put into .init_array
  * by hand: gcc -flto merges functions with the attribute `constructor` into one that has no parameters. */
@@ -98,11 +102,17 @@ ES_API const void *esi_part_current(const struct esi_part *part);
 /* ESI_PART() for a behaviour or event handler without a state of the program's, and with one of the type S. */
 #define ESI_PART_OF(name_, kind_) \
     static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_)
-#define ESI_PART_WITH_STATE(name_, kind_, S)                                                                \
-    typedef __typeof__(S) esi_state_of_##name_;                                                             \
-    ESI_TYPE_MARKER(state_##name_, S);                                                                      \
+#define ESI_PART_WITH_STATE(name_, kind_, S) \
+    ESI_STATE_TYPE(name_, S);                \
+    ESI_PART_WITH_STATE_TYPE(name_, kind_, S)
+
+/* The same in two steps, for a macro that needs the type before. It should write `esi_state_of_NAME` instead
+ * of S, so that the compiler reports a misspelled type only once. */
+#define ESI_STATE_TYPE(name_, S) typedef S esi_state_of_##name_
+#define ESI_PART_WITH_STATE_TYPE(name_, kind_, S)                                                           \
+    ESI_TYPE_MARKER(state_##name_, esi_state_of_##name_);                                                   \
     static ESI_PART(esi_part_of_##name_, .kind = (kind_), .name = #name_, .what = &name_, .state_name = #S, \
-                    .state_bytes = sizeof(S), .layout = &name_##_has.state,                                 \
+                    .state_bytes = sizeof(esi_state_of_##name_), .layout = &name_##_has.state,              \
                     .code_change = &name_##_has.code_change, .init = &name_##_has.init)
 
 /* The caller that waits for a reply. Valid during the callback that received it; es_keep() keeps it longer.

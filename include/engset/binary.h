@@ -100,26 +100,47 @@ ESI_INLINE es_literal esi_bf(esi_cell *cell, float *variable)
     return esi_bu(cell, (unsigned *)(void *)variable);
 }
 
-ESI_INLINE es_literal esi_tf(esi_cell *cell, float value)
-{
-    return esi_td(cell, (double)value);
-}
-
-ESI_REFUSAL(esi_segment, esi_not_a_segment,
-            "write a number in a binary as ES_UINT(bits, x), and a variable for "
-            "bytes as ES_BYTES(count, &x), ES_SIZED(bits, &x) or ES_REST(&x)");
-ESI_REFUSAL(es_literal, esi_not_an_integer,
-            "this segment takes an integer, the address of one that is neither "
-            "const nor char, or ES_ANY");
-ESI_REFUSAL(es_literal, esi_not_a_float,
-            "this segment takes a number, the address of a double or a float, or ES_ANY");
-ESI_REFUSAL(es_literal, esi_not_bytes,
-            "this segment takes a string, es_bytes(data, size), ES_BINARY(), the "
-            "address of an es_bin, or ES_ANY");
-
 #if ESI_HIDES_MACROS
 #pragma GCC system_header
 #endif
+
+/* clang-format off */
+#define ESI_SEGMENT_TYPES(m, c)                                                                            \
+    m(c, esi_segment, esi_segment_itself) m(c, es_bin, esi_segment_y) m(c, es_shared_bin, esi_segment_z)   \
+    m(c, es_term, esi_segment_t) m(c, es_literal, esi_segment_l) ESI_STRING_ROWS(m, c, esi_segment_s)
+
+#define ESI_NUMBER_ROWS(m, c)                                                                              \
+    m(c, signed char, esi_ti) m(c, short, esi_ti) m(c, int, esi_ti) m(c, long, esi_ti)                     \
+    m(c, long long, esi_ti) m(c, unsigned char, esi_tu) m(c, unsigned short, esi_tu) m(c, unsigned, esi_tu) \
+    m(c, unsigned long, esi_tu) m(c, unsigned long long, esi_tu) ESI_CHECKED_ROWS(m, c)
+
+#define ESI_INTEGER_TYPES(m, c)                                                                            \
+    ESI_NUMBER_ROWS(m, c) m(c, char, esi_ti) m(c, _Bool, esi_tu) m(c, _Bool *, esi_bb)                     \
+    m(c, signed char *, esi_bc) m(c, unsigned char *, esi_bC) m(c, short *, esi_bs)                        \
+    m(c, unsigned short *, esi_bS) m(c, int *, esi_bi) m(c, unsigned *, esi_bu) m(c, long *, esi_bl)       \
+    m(c, unsigned long *, esi_bm) m(c, long long *, esi_bL) m(c, unsigned long long *, esi_bM)
+
+#define ESI_FLOAT_TYPES(m, c)                                                                              \
+    ESI_NUMBER_ROWS(m, c) m(c, float, esi_tf) m(c, double, esi_td) m(c, float *, esi_bf)                   \
+    m(c, double *, esi_bd)
+
+#define ESI_BYTES_TYPES(m, c)                                                                              \
+    m(c, es_bin, esi_ty) m(c, es_shared_bin, esi_tz) m(c, es_bin *, esi_by) ESI_CHECKED_ROWS(m, c)        \
+    ESI_STRING_ROWS(m, c, esi_ts)
+/* clang-format on */
+
+ESI_OVERLOADS(esi_segment, esi_as_segment, ESI_SEGMENT_TYPES,
+              "write a number in a binary as ES_UINT(bits, x), and a variable for "
+              "bytes as ES_BYTES(count, &x), ES_SIZED(bits, &x) or ES_REST(&x)");
+ESI_OVERLOADS(es_literal, esi_as_integer, ESI_INTEGER_TYPES,
+              "this segment takes an integer, the address of one that is neither "
+              "const nor char, or ES_ANY");
+ESI_OVERLOADS(es_literal, esi_as_float, ESI_FLOAT_TYPES,
+              "this segment takes a number, the address of a double or a float, or ES_ANY");
+ESI_OVERLOADS(es_literal, esi_as_bytes, ESI_BYTES_TYPES,
+              "this segment takes a string, es_bytes(data, size), ES_BINARY(), the "
+              "address of an es_bin, or ES_ANY");
+ESI_LENDS(esi_as_bytes, es_bin *);
 
 /* <<A, B, ...>>, as a pattern or a literal: 1 to 32 segments, nested at most 16 deep. A pattern
  * must cover the whole binary.
@@ -127,7 +148,10 @@ ESI_REFUSAL(es_literal, esi_not_bytes,
  * The literal refers to its segments, and its bytes are joined when it is sent, kept or stored. Before that it
  * can be compared, printed and encoded, but has no bytes to lend: es_get_bin() of it, or a pattern that binds
  * its bytes, ends the process with {badarg, Why}. Use es_keep() in place of es_lend() for those. */
-#define ES_BINARY(...) esi_binary((uint64_t[4]){0}, ESI_SEGMENTS(__VA_ARGS__))
+#define ES_BINARY(...)                                             \
+    ((esi_literal){                                                \
+        esi_binary((uint64_t[4]){0}, ESI_SEGMENTS(__VA_ARGS__)).w, \
+    })
 
 /* Returns whether the segments match all of `bytes`, an es_bin. */
 #define es_match_bytes(bytes, ...) \
@@ -149,49 +173,32 @@ ESI_REFUSAL(es_literal, esi_not_bytes,
 
 /* Exactly `count` bytes. In a pattern `count` may be the address of a variable that an earlier segment binds:
  * ES_UINT(8, &n), ES_UINT(8, &type), ES_BYTES(&n, &body). With a negative count no variable matches. */
-#define ES_BYTES(count, x) ((esi_segment){ESI_SEGMENT_BYTES, 0, ESI_T_INTEGER(count), ESI_T_BYTES(x)})
+#define ES_BYTES(count, x) \
+    ((esi_segment){ESI_SEGMENT_BYTES, 0, ESI_T_INTEGER(count), .value = ESI_T_BYTES(x)})
 
 /* Bytes with their number before them, an unsigned integer of `bits` bits. */
-#define ES_SIZED(bits, x) ((esi_segment){ESI_SEGMENT_SIZED, (int64_t)(bits), {0}, ESI_T_BYTES(x)})
+#define ES_SIZED(bits, x) ((esi_segment){ESI_SEGMENT_SIZED, (int64_t)(bits), {0}, .value = ESI_T_BYTES(x)})
 #define ES_SIZED_LE(bits, x) \
-    ((esi_segment){ESI_SEGMENT_SIZED | ESI_SEGMENT_LITTLE, (int64_t)(bits), {0}, ESI_T_BYTES(x)})
+    ((esi_segment){ESI_SEGMENT_SIZED | ESI_SEGMENT_LITTLE, (int64_t)(bits), {0}, .value = ESI_T_BYTES(x)})
 
 /* All bytes that remain, perhaps none. It is the last segment. */
-#define ES_REST(x) ((esi_segment){ESI_SEGMENT_REST, 0, {0}, ESI_T_BYTES(x)})
+#define ES_REST(x) ((esi_segment){ESI_SEGMENT_REST, 0, {0}, .value = ESI_T_BYTES(x)})
 
 #define ESI_INTEGER_SEGMENT(flags, bits, x) \
-    ((esi_segment){ESI_SEGMENT_INTEGER | (flags), (int64_t)(bits), {0}, ESI_T_INTEGER(x)})
+    ((esi_segment){ESI_SEGMENT_INTEGER | (flags), (int64_t)(bits), {0}, .value = ESI_T_INTEGER(x)})
 #define ESI_SEGMENTS(...) (const esi_segment[]){ESI_EACH(ESI_SEGMENT, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__)
 
-/* clang-format off */
-#define ESI_SEGMENT(c, x)                                                                                \
-    _Generic((x), esi_segment: esi_segment_itself, char *: esi_segment_s, const char *: esi_segment_s,   \
-        es_bin: esi_segment_y, es_shared_bin: esi_segment_z, es_term: esi_segment_t,                     \
-        es_literal: esi_segment_l, default: esi_not_a_segment)(&(esi_cell){{0}}, (x)),
+#define ESI_FLOAT_SEGMENT(flags, bits, x)                                                               \
+    ((esi_segment){ESI_SEGMENT_FLOAT | (flags) |                                                        \
+                       _Generic((x), ESI_WHEN(float *, ESI_SEGMENT_BINDS_FLOAT), ESI_WHEN(default, 0)), \
+                   (int64_t)(bits),                                                                     \
+                   {0},                                                                                 \
+                   .value = ESI_T_FLOAT(x)})
 
-#define ESI_T_INTEGER(x)                                                                                 \
-    _Generic((x), char: esi_ti, signed char: esi_ti, short: esi_ti, int: esi_ti, long: esi_ti,           \
-        long long: esi_ti, _Bool: esi_tu, uint8_t: esi_tu, uint16_t: esi_tu, unsigned: esi_tu,           \
-        unsigned long: esi_tu, unsigned long long: esi_tu, es_literal: esi_tl, es_term: esi_tt,          \
-        _Bool *: esi_bb, signed char *: esi_bc, unsigned char *: esi_bC, short *: esi_bs,                \
-        unsigned short *: esi_bS, int *: esi_bi, unsigned *: esi_bu, long *: esi_bl,                     \
-        unsigned long *: esi_bm, long long *: esi_bL, unsigned long long *: esi_bM,                      \
-        default: esi_not_an_integer)(&(esi_cell){{0}}, (x))
-
-#define ESI_FLOAT_SEGMENT(flags, bits, x)                                                                \
-    ((esi_segment){ESI_SEGMENT_FLOAT | (flags) | _Generic((x), float *: ESI_SEGMENT_BINDS_FLOAT,         \
-        default: 0), (int64_t)(bits), {0}, ESI_T_FLOAT(x)})
-
-#define ESI_T_FLOAT(x)                                                                                   \
-    _Generic((x), float: esi_tf, double: esi_td, signed char: esi_ti, short: esi_ti, int: esi_ti,        \
-        long: esi_ti, long long: esi_ti, uint8_t: esi_tu, uint16_t: esi_tu, unsigned: esi_tu,            \
-        unsigned long: esi_tu, unsigned long long: esi_tu, es_literal: esi_tl, es_term: esi_tt,          \
-        float *: esi_bf, double *: esi_bd, default: esi_not_a_float)(&(esi_cell){{0}}, (x))
-
-#define ESI_T_BYTES(x)                                                                                   \
-    _Generic((x), char *: esi_ts, const char *: esi_ts, es_bin: esi_ty, es_shared_bin: esi_tz,           \
-        es_term: esi_tt, es_literal: esi_tl, es_bin *: esi_by, default: esi_not_bytes)(&(esi_cell){{0}}, (x))
-/* clang-format on */
+#define ESI_SEGMENT(c, x) ESI_BY_TYPE(esi_as_segment, ESI_SEGMENT_TYPES, esi_segment_l, x),
+#define ESI_T_INTEGER(x)  ESI_BY_TYPE(esi_as_integer, ESI_INTEGER_TYPES, esi_tl, x)
+#define ESI_T_FLOAT(x)    ESI_BY_TYPE(esi_as_float, ESI_FLOAT_TYPES, esi_tl, x)
+#define ESI_T_BYTES(x)    ESI_BY_TYPE(esi_as_bytes, ESI_BYTES_TYPES, esi_tl, x)
 
 #endif
 #endif

@@ -23,10 +23,17 @@ ES_API es_err esi_reply_to(es_term from, es_term reply);
 ES_API void esi_call_match(es_term to, es_term request, int64_t timeout_ms, es_literal pattern);
 ES_API es_err esi_try_call_match(es_term to, es_term request, int64_t timeout_ms, es_literal pattern);
 
-/* Inside es_ask() these two names hide the functions that bind an es_term and an es_bin. */
+/* Inside es_ask() these names hide what lets a pattern bind an es_term and an es_bin. */
+#if defined(__clang__)
+#define ESI_BINDS_COPIES   \
+    struct esi_lending {   \
+        char forbidden[2]; \
+    }
+#else
 #define ESI_BINDS_COPIES                                                            \
     struct es_ask_drops_the_answer_use_es_call *esi_bt __attribute__((unused)) = 0; \
     struct es_ask_drops_the_answer_use_es_call *esi_by __attribute__((unused)) = 0
+#endif
 
 /* gcc does not warn when the value of a statement expression is unused. It warns for this function. */
 ES_CHECKED ESI_INLINE es_err esi_looked_at(es_err error)
@@ -61,6 +68,10 @@ ES_CHECKED ESI_INLINE es_err esi_looked_at(es_err error)
         ESI_BINDS_COPIES;                                                                               \
         esi_try_call_match(esi_lend(ESI_TO(to)), esi_lend(ES_T(request)), (timeout_ms), ES_T(pattern)); \
     }))
+
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
 
 /* Sends `request` to the process `to` (a pid, a local name or ES_AT(name, node)) and waits for its answer, at
  * most `timeout_ms`.

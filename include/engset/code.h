@@ -142,11 +142,9 @@ ES_END_DECLS
  * Messages that es_receive blocks have taken are freed, and so is the term of the last es_become(). Without
  * memory the process ends with system_limit; a behaviour's process ends with {badarg, become}. Process only
  * (elsewhere it ends the OS process with a message). Source: a tail call in Erlang. */
-#define es_become(...) ESI_SPAWN_PICK(__VA_ARGS__, ESI_BECOME2, ESI_BECOME1, ~)(__VA_ARGS__)
-#define ESI_BECOME1(f) esi_become(((void)sizeof((f)(), 0), (void (*)(void))(f)), (esi_argument){0, 0})
-#define ESI_BECOME2(f, x)                                                                      \
-    esi_become(((void)sizeof((f)(ESI_IF_VALUE((x), es_none(), (x))), 0), (void (*)(void))(f)), \
-               ESI_ARGUMENT(x))
+#define es_become(...)    ESI_SPAWN_PICK(__VA_ARGS__, ESI_BECOME2, ESI_BECOME1, ~)(__VA_ARGS__)
+#define ESI_BECOME1(f)    ESI_IF_VALID((f)(), esi_become((void (*)(void))(f), (esi_argument){0, 0}))
+#define ESI_BECOME2(f, x) ESI_IF_VALID(ESI_CALL_WITH(f, x), esi_become((void (*)(void))(f), ESI_ARGUMENT(x)))
 
 #endif
 #endif

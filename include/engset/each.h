@@ -20,7 +20,8 @@
 
 /* After an error gcc prints three lines for each macro on the way to it, unless a system header defines the
  * macro. So a header with nested macros defines them last, and makes that part a system header if this is 1.
- * A call whose result must be used cannot stand there: see ESI_WATCHED(). */
+ * A call whose result must be used cannot stand there: see ESI_WATCHED(). All macros that a hidden one uses
+ * must be hidden too, or an error in their text does not name the program's line. */
 #if defined(__clang__)
 #define ESI_HIDES_MACROS 0
 #else

@@ -98,6 +98,10 @@ ES_API es_err esi_event_sync_notify(es_term to, es_term event);
 ES_API es_err esi_event_handlers(es_term to, es_term *out);
 ES_API es_answer esi_with_swap(es_answer answer, es_term old_args, es_event_which by, es_term args);
 
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* As `answer`, of event, info or call, and removes the handler: terminate gets remove_handler. */
 ES_API es_answer es_with_remove(es_answer answer);
 #define es_remove_handler() es_with_remove(es_ok())
@@ -185,75 +189,83 @@ ES_END_DECLS
 
 /* Defines `es_event_handler handler`, whose state has the type S. The other arguments are the fields above;
  * the compiler checks each against S. */
-#define ES_EVENT_HANDLER(handler, S, ...)                                                                  \
-    static const struct handler##_callbacks {                                                              \
-        es_answer (*init)(S *, es_term);                                                                   \
-        es_answer (*event)(S *, es_term);                                                                  \
-        es_answer (*call)(S *, es_term, es_from);                                                          \
-        es_answer (*info)(S *, es_term);                                                                   \
-        es_term (*terminate)(S *, es_term);                                                                \
-        es_err (*code_change)(S *, es_term, es_term);                                                      \
-        es_term (*format_status)(S *, es_atom);                                                            \
-        const struct es_struct_descriptor *state;                                                          \
-        void (*configure)(S *);                                                                            \
-    } handler##_has = {__VA_ARGS__};                                                                       \
-    static void esi_configure_##handler(void *self)                                                        \
-    {                                                                                                      \
-        if (handler##_has.configure)                                                                       \
-            handler##_has.configure((S *)self);                                                            \
-    }                                                                                                      \
-    static es_answer handler##_init_(void *self, es_term args)                                             \
-    {                                                                                                      \
-        return handler##_has.init ? handler##_has.init((S *)self, args) : es_ok();                         \
-    }                                                                                                      \
-    static es_answer handler##_event_(void *self, es_term event)                                           \
-    {                                                                                                      \
-        return handler##_has.event ? handler##_has.event((S *)self, event) : esi_unknown(event);           \
-    }                                                                                                      \
-    static es_answer handler##_call_(void *self, es_term request, es_from from)                            \
-    {                                                                                                      \
-        return handler##_has.call ? handler##_has.call((S *)self, request, from) : esi_unknown(request);   \
-    }                                                                                                      \
-    static es_answer handler##_info_(void *self, es_term message)                                          \
-    {                                                                                                      \
-        return handler##_has.info ? handler##_has.info((S *)self, message) : esi_unknown(message);         \
-    }                                                                                                      \
-    static es_term handler##_terminate_(void *self, es_term why)                                           \
-    {                                                                                                      \
-        return handler##_has.terminate ? handler##_has.terminate((S *)self, why) : es_from_atom(es_am_ok); \
-    }                                                                                                      \
-    static es_err handler##_code_change_(void *self, es_term old, es_term extra)                           \
-    {                                                                                                      \
-        return handler##_has.code_change ? handler##_has.code_change((S *)self, old, extra) : ES_OK;       \
-    }                                                                                                      \
-    static es_term handler##_format_status_(void *self, es_atom why)                                       \
-    {                                                                                                      \
-        return handler##_has.format_status ? handler##_has.format_status((S *)self, why)                   \
-                                           : esi_state_term(handler##_has.state, self);                    \
-    }                                                                                                      \
-    static es_err handler##_replace_state_(void *self, es_term state)                                      \
-    {                                                                                                      \
-        return esi_state_from_term(handler##_has.state, state, self);                                      \
-    }                                                                                                      \
-    es_event_handler handler = {#handler,                                                                  \
-                                sizeof(S),                                                                 \
-                                handler##_init_,                                                           \
-                                handler##_event_,                                                          \
-                                handler##_call_,                                                           \
-                                handler##_info_,                                                           \
-                                handler##_terminate_,                                                      \
-                                handler##_code_change_,                                                    \
-                                handler##_format_status_,                                                  \
-                                handler##_replace_state_,                                                  \
-                                NULL,                                                                      \
-                                esi_configure_##handler,                                                   \
-                                {0}};                                                                      \
-    __attribute__((constructor(200))) static void handler##_announce_(void)                                \
-    {                                                                                                      \
-        esi_event_announce(&handler);                                                                      \
-    }                                                                                                      \
-    ESI_PART_WITH_STATE(handler, ESI_PART_HANDLER, S)                                                      \
-    ESI_CLOSES(handler)                                                                                    \
+#define ES_EVENT_HANDLER(handler, S, ...)                                                               \
+    ESI_STATE_TYPE(handler, S);                                                                         \
+    static const struct handler##_callbacks {                                                           \
+        es_answer (*init)(esi_state_of_##handler *, es_term);                                           \
+        es_answer (*event)(esi_state_of_##handler *, es_term);                                          \
+        es_answer (*call)(esi_state_of_##handler *, es_term, es_from);                                  \
+        es_answer (*info)(esi_state_of_##handler *, es_term);                                           \
+        es_term (*terminate)(esi_state_of_##handler *, es_term);                                        \
+        es_err (*code_change)(esi_state_of_##handler *, es_term, es_term);                              \
+        es_term (*format_status)(esi_state_of_##handler *, es_atom);                                    \
+        const struct es_struct_descriptor *state;                                                       \
+        void (*configure)(esi_state_of_##handler *);                                                    \
+    } handler##_has = {__VA_ARGS__};                                                                    \
+    static void esi_configure_##handler(void *self)                                                     \
+    {                                                                                                   \
+        if (handler##_has.configure)                                                                    \
+            handler##_has.configure((esi_state_of_##handler *)self);                                    \
+    }                                                                                                   \
+    static es_answer handler##_init_(void *self, es_term args)                                          \
+    {                                                                                                   \
+        return handler##_has.init ? handler##_has.init((esi_state_of_##handler *)self, args) : es_ok(); \
+    }                                                                                                   \
+    static es_answer handler##_event_(void *self, es_term event)                                        \
+    {                                                                                                   \
+        return handler##_has.event ? handler##_has.event((esi_state_of_##handler *)self, event)         \
+                                   : esi_unknown(event);                                                \
+    }                                                                                                   \
+    static es_answer handler##_call_(void *self, es_term request, es_from from)                         \
+    {                                                                                                   \
+        return handler##_has.call ? handler##_has.call((esi_state_of_##handler *)self, request, from)   \
+                                  : esi_unknown(request);                                               \
+    }                                                                                                   \
+    static es_answer handler##_info_(void *self, es_term message)                                       \
+    {                                                                                                   \
+        return handler##_has.info ? handler##_has.info((esi_state_of_##handler *)self, message)         \
+                                  : esi_unknown(message);                                               \
+    }                                                                                                   \
+    static es_term handler##_terminate_(void *self, es_term why)                                        \
+    {                                                                                                   \
+        return handler##_has.terminate ? handler##_has.terminate((esi_state_of_##handler *)self, why)   \
+                                       : es_from_atom(es_am_ok);                                        \
+    }                                                                                                   \
+    static es_err handler##_code_change_(void *self, es_term old, es_term extra)                        \
+    {                                                                                                   \
+        return handler##_has.code_change                                                                \
+                   ? handler##_has.code_change((esi_state_of_##handler *)self, old, extra)              \
+                   : ES_OK;                                                                             \
+    }                                                                                                   \
+    static es_term handler##_format_status_(void *self, es_atom why)                                    \
+    {                                                                                                   \
+        return handler##_has.format_status                                                              \
+                   ? handler##_has.format_status((esi_state_of_##handler *)self, why)                   \
+                   : esi_state_term(handler##_has.state, self);                                         \
+    }                                                                                                   \
+    static es_err handler##_replace_state_(void *self, es_term state)                                   \
+    {                                                                                                   \
+        return esi_state_from_term(handler##_has.state, state, self);                                   \
+    }                                                                                                   \
+    es_event_handler handler = {#handler,                                                               \
+                                sizeof(esi_state_of_##handler),                                         \
+                                handler##_init_,                                                        \
+                                handler##_event_,                                                       \
+                                handler##_call_,                                                        \
+                                handler##_info_,                                                        \
+                                handler##_terminate_,                                                   \
+                                handler##_code_change_,                                                 \
+                                handler##_format_status_,                                               \
+                                handler##_replace_state_,                                               \
+                                NULL,                                                                   \
+                                esi_configure_##handler,                                                \
+                                {0}};                                                                   \
+    __attribute__((constructor(200))) static void handler##_announce_(void)                             \
+    {                                                                                                   \
+        esi_event_announce(&handler);                                                                   \
+    }                                                                                                   \
+    ESI_PART_WITH_STATE_TYPE(handler, ESI_PART_HANDLER, S)                                              \
+    ESI_CLOSES(handler)                                                                                 \
     _Static_assert(1, "")
 #endif
 #endif

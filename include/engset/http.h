@@ -116,6 +116,10 @@ typedef struct es_http_options {
 
 ES_API void esi_http_configure(es_http *request, const es_http_options *options);
 #ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative time, or both
  * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. Process only. */
 #define es_http_configure(request, ...) esi_http_configure((request), &(const es_http_options){__VA_ARGS__})

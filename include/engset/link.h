@@ -48,17 +48,23 @@ ES_API es_ref esi_monitor_name(es_atom name, const es_monitor_options *options);
 ES_API es_ref esi_monitor_at(es_name name, const es_monitor_options *options);
 
 #ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
+#define ESI_MONITOR_TYPES(m, c) \
+    m(c, es_pid, esi_monitor_pid) m(c, es_atom, esi_monitor_name) m(c, es_name, esi_monitor_at)
+ESI_DISPATCHER(es_ref, esi_monitor_by_type, ESI_MONITOR_TYPES, const es_monitor_options *,
+               "es_monitor() takes an es_pid, a name of ES_ATOMS() or ES_AT(name, node)");
+
 /* Monitors a pid, a local name or ES_AT(name, node). When that process ends, the caller gets {'DOWN', Ref,
  * process, Object, Reason} (Object: the pid, or {Name, Node}). If it does not exist, the message comes at
  * once, with `noproc`. A monitor never ends the process that made it, and each call makes a new one. Without
  * memory the caller ends with system_limit. Process only (elsewhere a none reference). Source:
  * erlang:monitor/2,3. */
 #define es_monitor(object) es_monitor_opt((object), NULL)
-#define es_monitor_opt(object, options)  \
-    _Generic((object), es_pid            \
-             : esi_monitor_pid, es_atom  \
-             : esi_monitor_name, es_name \
-             : esi_monitor_at)((object), (options))
+#define es_monitor_opt(object, options) \
+    ESI_DISPATCH(esi_monitor_by_type, ESI_MONITOR_TYPES, (object), (options))
 #endif
 
 /* For es_demonitor(), or-ed. */

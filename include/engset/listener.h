@@ -187,33 +187,41 @@ ES_END_DECLS
 #ifndef __cplusplus
 #include <engset/strict.h>
 
-ESI_INLINE esi_piece esi_piece_of_bin(es_bin bytes)
+ESI_INLINE esi_piece esi_piece_of_bin(esi_cell *cell, es_bin bytes)
 {
+    (void)cell;
     return (esi_piece){bytes, es_none()};
 }
 
-ESI_INLINE esi_piece esi_piece_of_text(const char *text)
+ESI_INLINE esi_piece esi_piece_of_text(esi_cell *cell, const char *text)
 {
-    return esi_piece_of_bin(es_bytes(text, strlen(text)));
+    return esi_piece_of_bin(cell, es_bytes(text, strlen(text)));
 }
 
-ESI_INLINE esi_piece esi_piece_of_term(es_term term)
+ESI_INLINE esi_piece esi_piece_of_term(esi_cell *cell, es_term term)
 {
+    (void)cell;
     return (esi_piece){{NULL, 0}, es_is_none(term) ? es_nil() : term};
 }
 
-ESI_INLINE esi_piece esi_piece_of_literal(es_literal literal)
+ESI_INLINE esi_piece esi_piece_of_literal(esi_cell *cell, es_literal literal)
 {
-    return esi_piece_of_term(esi_lend(literal));
+    return esi_piece_of_term(cell, esi_lend(literal));
 }
 
-esi_piece esi_not_a_piece(bool value)
-    __attribute__((error("a piece is a string, es_bytes(data, size) or a binary")));
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
 
-#define ESI_PIECE(unused, x)                                                                  \
-    _Generic((x), ESI_WHEN(es_bin, esi_piece_of_bin), ESI_WHEN(es_term, esi_piece_of_term),   \
-             ESI_WHEN(es_literal, esi_piece_of_literal), ESI_WHEN(char *, esi_piece_of_text), \
-             ESI_WHEN(const char *, esi_piece_of_text), ESI_WHEN(default, esi_not_a_piece))(x),
+/* clang-format off */
+#define ESI_PIECE_TYPES(m, c)                                                                             \
+    m(c, es_bin, esi_piece_of_bin) m(c, es_term, esi_piece_of_term) m(c, es_literal, esi_piece_of_literal) \
+    ESI_STRING_ROWS(m, c, esi_piece_of_text)
+/* clang-format on */
+ESI_OVERLOADS(esi_piece, esi_as_piece, ESI_PIECE_TYPES,
+              "a piece is a string, es_bytes(data, size) or a binary");
+
+#define ESI_PIECE(unused, x) ESI_BY_TYPE(esi_as_piece, ESI_PIECE_TYPES, esi_piece_of_literal, x),
 
 /* Defines `const es_behaviour listener`. The other arguments are the fields of es_listener_spec. Write it at
  * file scope. If it cannot listen, its start fails with {listen, Text}. */

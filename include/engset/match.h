@@ -39,6 +39,7 @@
 #include <engset/term.h>
 #include <engset/strict.h>
 #include <engset/each.h>
+#include <engset/overload.h>
 
 ES_BEGIN_DECLS
 
@@ -98,11 +99,6 @@ ES_END_DECLS
 #endif
 
 /* ------------------------ from C values to literals */
-
-/* Temporary memory for one element: a box that is built in place, or a binder. */
-typedef struct esi_cell {
-    uint64_t w[4];
-} esi_cell;
 
 /* In a guarded build, what a literal hands to the runtime is checked here: the runtime's code has no checks. An
  * integer may be a descriptor that is handed to another process. */
@@ -194,6 +190,11 @@ ESI_INLINE es_literal esi_td(esi_cell *cell, double value)
     cell->w[0] = ESI_HEADER(ESI_FLOAT, 1);
     memcpy(&cell->w[1], &value, sizeof value);
     return ESI_LITERAL(esi_word_of_box(esi_written(cell->w)));
+}
+
+ESI_INLINE es_literal esi_tf(esi_cell *cell, float value)
+{
+    return esi_td(cell, (double)value);
 }
 
 ESI_INLINE es_literal esi_tb(esi_cell *cell, bool value)
@@ -331,16 +332,6 @@ ESI_INLINE es_literal esi_tz(esi_cell *cell, es_shared_bin value)
     cell->w[3] = (uint64_t)(uintptr_t)value.shared;
     return ESI_LITERAL(esi_word_of_box(esi_written(cell->w)));
 }
-
-/* Declares the function that a _Generic chooses for a wrong type. The compiler refuses a call of it with `text`.
- * It does so once, although nested macros repeat their arguments. */
-#define ESI_REFUSAL(result, name, text) result name(esi_cell *cell, ...) __attribute__((error(text)))
-
-ESI_REFUSAL(es_literal, esi_not_a_term,
-            "a term takes a number, a string, es_bytes(data, size) or a type of "
-            "engset/term.h, and a pattern binds a non-const integer, double, bool, es_bin (for text), "
-            "es_term, es_atom, "
-            "es_pid, es_ref or es_port");
 
 /* words[0] is unused; after it come `count` cells whose tails are []. */
 ESI_INLINE es_literal esi_list(uint64_t *words, size_t count)
@@ -534,25 +525,64 @@ ESI_INLINE bool es_match_literal(es_term term, es_literal pattern)
 
 /* ------------------------ the types of C */
 
-/* ES_T() compiles faster if each type is one word. ESI_BINDER() names the pointers. */
+/* The rows of a table of engset/overload.h for the two functions that check. Without optimisation clang's
+ * overload has a frame of its own, where a literal of a function that has returned may lie. So it checks,
+ * too. */
+#if defined(__clang__) && !defined(__OPTIMIZE__) && !defined(ESI_RUNTIME)
+#define ESI_CHECKED_ROWS(m, c)       m(c, es_literal, ESI_CHECKED_LITERAL) m(c, es_term, ESI_CHECKED_TERM)
+#define ESI_CHECKED_LITERAL(cell, x) ((void)cell, ESI_CHECK(x.w), x)
+#define ESI_CHECKED_TERM(cell, x)    (ESI_CHECK(x.w), esi_tt(cell, x))
+#else
+#define ESI_CHECKED_ROWS(m, c) m(c, es_literal, esi_tl) m(c, es_term, esi_tt)
+#endif
+
+/* The types of values, and all that ES_T() takes. gcc expands a table at each use, so its tables are written
+ * out, with one word for a type: otherwise a program with many messages compiles a third slower. */
+/* clang-format off */
+#if defined(__clang__) /* promotes the smaller integer types to int */
+#define ESI_VALUE_ROWS(m, c)                                                                                \
+    m(c, _Bool, esi_tb) m(c, int, esi_ti) m(c, long, esi_ti) m(c, long long, esi_ti) m(c, unsigned, esi_tu) \
+    m(c, unsigned long, esi_tu) m(c, unsigned long long, esi_tu) m(c, float, esi_tf) m(c, double, esi_td)   \
+    m(c, es_atom, esi_ta) m(c, es_pid, esi_tp) m(c, es_ref, esi_tr) m(c, es_port, esi_to)                   \
+    m(c, es_bin, esi_ty) m(c, es_shared_bin, esi_tz) ESI_CHECKED_ROWS(m, c) ESI_STRING_ROWS(m, c, esi_ts)
+#define ESI_TERM_TYPES(m, c)                                                                                \
+    ESI_VALUE_ROWS(m, c) m(c, esi_bb_t, esi_bb) m(c, esi_bc_t, esi_bc) m(c, esi_bC_t, esi_bC)               \
+    m(c, esi_bs_t, esi_bs) m(c, esi_bS_t, esi_bS) m(c, esi_bi_t, esi_bi) m(c, esi_bu_t, esi_bu)             \
+    m(c, esi_bl_t, esi_bl) m(c, esi_bm_t, esi_bm) m(c, esi_bL_t, esi_bL) m(c, esi_bM_t, esi_bM)             \
+    m(c, esi_bd_t, esi_bd) m(c, esi_bt_t, esi_bt) m(c, esi_ba_t, esi_ba) m(c, esi_bp_t, esi_bp)             \
+    m(c, esi_br_t, esi_br) m(c, esi_bo_t, esi_bo) m(c, esi_by_t, esi_by)
+#else
 typedef unsigned long long esi_ullong;
 typedef const char *esi_string;
+#define ESI_VALUE_ROWS(m, c)                                                                                \
+    , _Bool: esi_tb, char: esi_ti, int8_t: esi_ti, short: esi_ti, int: esi_ti, long: esi_ti,                \
+    long long: esi_ti, uint8_t: esi_tu, uint16_t: esi_tu, unsigned: esi_tu, uint64_t: esi_tu,               \
+    esi_ullong: esi_tu, float: esi_td, double: esi_td, es_literal: esi_tl, es_term: esi_tt,                 \
+    es_atom: esi_ta, es_pid: esi_tp, es_ref: esi_tr, es_port: esi_to, es_bin: esi_ty,                       \
+    es_shared_bin: esi_tz, char *: esi_ts, esi_string: esi_ts
+#define ESI_TERM_TYPES(m, c)                                                                                \
+    ESI_VALUE_ROWS(m, c), esi_bb_t: esi_bb, esi_bc_t: esi_bc, esi_bC_t: esi_bC, esi_bs_t: esi_bs,           \
+    esi_bS_t: esi_bS, esi_bi_t: esi_bi, esi_bu_t: esi_bu, esi_bl_t: esi_bl, esi_bm_t: esi_bm,               \
+    esi_bL_t: esi_bL, esi_bM_t: esi_bM, esi_bd_t: esi_bd, esi_bt_t: esi_bt, esi_ba_t: esi_ba,               \
+    esi_bp_t: esi_bp, esi_br_t: esi_br, esi_bo_t: esi_bo, esi_by_t: esi_by
+#endif
+/* clang-format on */
 
-/* The literal for a C value, or the binder for a pointer. Types that are not in this list cannot be terms. */
-#define ES_T(x) \
-    _Generic((x), _Bool: esi_tb, char: esi_ti, int8_t: esi_ti, short: esi_ti, int: esi_ti, long: esi_ti,  \
-        long long: esi_ti, uint8_t: esi_tu, uint16_t: esi_tu, unsigned: esi_tu, uint64_t: esi_tu,         \
-        esi_ullong: esi_tu, float: esi_td, double: esi_td, es_literal: esi_tl, es_term: esi_tt,           \
-        es_atom: esi_ta, es_pid: esi_tp, es_ref: esi_tr, es_port: esi_to, es_bin: esi_ty,                 \
-        es_shared_bin: esi_tz, char *: esi_ts, esi_string: esi_ts, esi_bb_t: esi_bb, esi_bc_t: esi_bc,    \
-        esi_bC_t: esi_bC, esi_bs_t: esi_bs, esi_bS_t: esi_bS, esi_bi_t: esi_bi, esi_bu_t: esi_bu,         \
-        esi_bl_t: esi_bl, esi_bm_t: esi_bm, esi_bL_t: esi_bL, esi_bM_t: esi_bM, esi_bd_t: esi_bd,         \
-        esi_bt_t: esi_bt, esi_ba_t: esi_ba, esi_bp_t: esi_bp, esi_br_t: esi_br, esi_bo_t: esi_bo,         \
-        esi_by_t: esi_by, default: esi_not_a_term)(&(esi_cell){{0}}, (x))
+ESI_OVERLOADS(
+    es_literal, esi_as_term, ESI_TERM_TYPES,
+    "a term takes a number, a string, es_bytes(data, size) or a type of engset/term.h, and a pattern "
+    "binds a non-const integer, double, bool, es_bin (for text), es_term, es_atom, es_pid, es_ref or "
+    "es_port");
+ESI_LENDS(esi_as_term, es_term *);
+ESI_LENDS(esi_as_term, es_bin *);
+
+/* The literal for a C value, or the binder for a pointer. A value is a number, a bool, a string, or
+ * has a type of engset/term.h. */
+#define ES_T(x) ESI_BY_TYPE(esi_as_term, ESI_TERM_TYPES, esi_tl, x)
 
 /* The C types whose values can be terms, for all other macros that choose by them: `m(c, type, letter)` for
- * each. The letter is that of the function above that makes the literal: esi_t<letter>(). ES_T() has the same
- * list, written out: a program with many messages otherwise compiles a fifth slower. */
+ * each. The letter is that of the function above that makes the literal: esi_t<letter>(). ESI_VALUE_ROWS()
+ * has the same types, and strings. */
 #define ESI_VALUE_TYPES(m, c)                                                                         \
     m(c, _Bool, b), m(c, char, i), m(c, signed char, i), m(c, short, i), m(c, int, i), m(c, long, i), \
         m(c, long long, i), m(c, unsigned char, u), m(c, unsigned short, u), m(c, unsigned, u),       \
@@ -566,6 +596,10 @@ typedef const char *esi_string;
 
 /* ------------------------ building */
 
+/* A literal of the form `((esi_literal){word, })` is expanded only once in another macro: see
+ * engset/overload.h. */
+typedef es_literal esi_literal;
+
 /* Matches anything. It cannot be sent. */
 #define ES_ANY ESI_LITERAL(ESI_ANY_WORD)
 /* The empty list. */
@@ -573,24 +607,34 @@ typedef const char *esi_string;
 /* {A, B, ...}, 0 to 32 elements. */
 #define ES_TUPLE(...) ESI_TUPLE_OF(ESI_COUNT(__VA_ARGS__), ESI_ELEMENT, ~__VA_OPT__(, ) __VA_ARGS__)
 /* [A, B, ...], 0 to 32 elements. */
-#define ES_LIST(...) esi_list((uint64_t[]){0 ESI_EACH(ESI_LIST_CELL, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
+#define ES_LIST(...)                                                                                 \
+    ((esi_literal){                                                                                  \
+        esi_list((uint64_t[]){0 ESI_EACH(ESI_LIST_CELL, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__)).w, \
+    })
 /* [Head | Tail]. */
-#define ES_CONS(head, tail) \
-    ((es_literal){esi_word_of_cons(esi_written((uint64_t[]){ES_T(head).w, ES_T(tail).w}))})
+#define ES_CONS(head, tail)                                                      \
+    ((esi_literal){                                                              \
+        esi_word_of_cons(esi_written((uint64_t[]){ES_T(head).w, ES_T(tail).w})), \
+    })
 /* #{Key => Value, ...}, 0 to 16 pairs. */
-#define ES_MAP(...)                                                                     \
-    esi_map((uint64_t[]){ESI_HEADER(ESI_MAP_LITERAL, ESI_PAIRS(ESI_COUNT(__VA_ARGS__))) \
-                             ESI_EACH(ESI_ELEMENT, ~, __VA_ARGS__)},                    \
-            ESI_COUNT(__VA_ARGS__) / 2)
+#define ES_MAP(...)                                                                         \
+    ((esi_literal){                                                                         \
+        esi_map((uint64_t[]){ESI_HEADER(ESI_MAP_LITERAL, ESI_PAIRS(ESI_COUNT(__VA_ARGS__))) \
+                                 ESI_EACH(ESI_ELEMENT, ~, __VA_ARGS__)},                    \
+                ESI_COUNT(__VA_ARGS__) / 2)                                                 \
+            .w,                                                                             \
+    })
 /* Converts a literal to a term, which is valid until the end of the block in which the literal is written. */
 #define es_lend(x) esi_lend(ES_T(x))
 /* Returns whether the es_term `term` matches the pattern, and binds the variables to which the pattern
  * points. */
 #define es_match(term, pattern) es_match_literal((term), ES_T(pattern))
 
-#define ESI_TUPLE_OF(count, ...)   \
-    ((es_literal){esi_word_of_box( \
-        esi_written((uint64_t[]){ESI_HEADER(ESI_TUPLE, count) ESI_CAT_(ESI_EACH_, count)(__VA_ARGS__)}))})
+#define ESI_TUPLE_OF(count, ...)                                                                  \
+    ((esi_literal){                                                                               \
+        esi_word_of_box(esi_written(                                                              \
+            (uint64_t[]){ESI_HEADER(ESI_TUPLE, count) ESI_CAT_(ESI_EACH_, count)(__VA_ARGS__)})), \
+    })
 #define ESI_ELEMENT(c, x)   , ES_T(x).w
 #define ESI_LIST_CELL(c, x) , ES_T(x).w, ESI_NIL_WORD
 #define ESI_PAIRS(count)                                                                           \

@@ -53,6 +53,10 @@ ES_API bool esi_par_next(struct esi_par_block *block);
 ES_API void esi_par_end(struct esi_par_block *block);
 ES_API void esi_par_branch(struct esi_par_block *block, void (*function)(void), esi_argument argument);
 
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* Runs the block that follows, which starts branches, and waits until all of them have ended.
  *
  * If a branch ends with a reason other than `normal`, the others are killed, and then the caller ends with
@@ -77,11 +81,9 @@ ES_API void esi_par_branch(struct esi_par_block *block, void (*function)(void), 
          esi_par_next(&ESI_PAR_NAME);)
 
 #define ESI_BRANCH1(f) \
-    esi_par_branch(&ESI_PAR_NAME, ((void)sizeof((f)(), 0), (void (*)(void))(f)), (esi_argument){0, 0})
-#define ESI_BRANCH2(f, x)                                                                          \
-    esi_par_branch(&ESI_PAR_NAME,                                                                  \
-                   ((void)sizeof((f)(ESI_IF_VALUE((x), es_none(), (x))), 0), (void (*)(void))(f)), \
-                   ESI_ARGUMENT(x))
+    ESI_IF_VALID((f)(), esi_par_branch(&ESI_PAR_NAME, (void (*)(void))(f), (esi_argument){0, 0}))
+#define ESI_BRANCH2(f, x) \
+    ESI_IF_VALID(ESI_CALL_WITH(f, x), esi_par_branch(&ESI_PAR_NAME, (void (*)(void))(f), ESI_ARGUMENT(x)))
 
 #endif
 #endif

@@ -25,6 +25,13 @@ ES_API ES_NORETURN void esi_must_failed(int64_t result, const char *expression, 
 ES_API es_err esi_send_exit(es_pid to, es_term reason);
 
 #ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+/* Never defined. If the argument of es_must() is invalid, gcc drops the variable of this name, and would
+ * report each use of it. */
+extern const int esi_result;
+#endif
+
 /* Ends the calling process with `reason`. First its es_defer() functions run, then the destructors of
  * es_own(). Then its memory is freed, and its links and monitors are notified. A reason that is a pattern is
  * replaced by {badarg, exit}. Process only (elsewhere it ends the OS process with a message). Source:

@@ -106,8 +106,16 @@ ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
 #define ESI_RX es_case_outside_es_receive
 
 /* The pattern is built after the call that esi_rx_untype() may make. Otherwise the compiler must assume that
- * the call has changed the pattern, and cannot reduce the match to a few comparisons. */
-#define ESI_RX_MATCHES(pattern) (esi_rx_untype(&ESI_RX), esi_rx_case(&ESI_RX, ES_T(pattern)))
+ * the call has changed the pattern, and cannot reduce the match to a few comparisons. `...` must be empty. */
+#define ESI_RX_MATCHES(pattern, ...) \
+    (__VA_OPT__(ESI_RX_SEVERAL_PATTERNS, ) esi_rx_untype(&ESI_RX), esi_rx_case(&ESI_RX, ES_T(pattern)))
+
+/* The preprocessor's own error would leave no `if`, and syntax errors would follow. */
+#define ESI_RX_SEVERAL_PATTERNS                                                 \
+    (void)sizeof(struct {                                                       \
+        _Static_assert(0, "es_case() takes one pattern: write ES_TUPLE(a, b)"); \
+        char unused;                                                            \
+    })
 
 /* Waits for a message that matches one of the clauses in the block that follows: see above. */
 #define es_receive                                                      \
@@ -116,13 +124,13 @@ ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
          ESI_RX.pass != ESI_RX_DONE && esi_rx_next(&ESI_RX);)
 
 /* A clause: its statement runs for a message that matches the pattern (engset/match.h). */
-#define es_case(pattern)                                      \
-    if (!(ESI_RX_MATCHES(pattern) && esi_rx_take(&ESI_RX))) { \
+#define es_case(...)                                                \
+    if (!(ESI_RX_MATCHES(__VA_ARGS__, ) && esi_rx_take(&ESI_RX))) { \
     } else
 
 /* As es_case(), if `guard` is true too. It may use the variables of the pattern. */
-#define es_case_when(pattern, guard)                                     \
-    if (!(ESI_RX_MATCHES(pattern) && (guard) && esi_rx_take(&ESI_RX))) { \
+#define es_case_when(pattern, guard)                                       \
+    if (!(ESI_RX_MATCHES(pattern, ) && (guard) && esi_rx_take(&ESI_RX))) { \
     } else
 
 /* Matches a call, see es_call(). Binds `from` (es_term) for es_reply_to(), and matches the request with its

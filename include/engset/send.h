@@ -24,14 +24,13 @@ typedef struct es_name {
 #ifndef __cplusplus
 #define ES_AT(name, node) ((es_name){(name), (node)})
 
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* A receiver as a literal, for functions that take it as a term: a pid, a name, ES_AT(), an alias, or a term
  * that is one. Other values are refused when the program runs. */
-#define ESI_TO(to) \
-    _Generic((to), es_pid: esi_tp, es_atom: esi_ta, es_name: esi_t_at, es_ref: esi_tr, es_term: esi_tt, \
-        es_literal: esi_tl, _Bool: esi_tb, char: esi_ti, signed char: esi_ti, short: esi_ti, int: esi_ti, \
-        long: esi_ti, long long: esi_ti, unsigned char: esi_tu, unsigned short: esi_tu, unsigned: esi_tu, \
-        unsigned long: esi_tu, unsigned long long: esi_tu, float: esi_td, double: esi_td, es_port: esi_to, \
-        es_bin: esi_ty, es_shared_bin: esi_tz, char *: esi_ts, const char *: esi_ts)(&(esi_cell){{0}}, (to))
+#define ESI_TO(to) ESI_STRICT_BY_TYPE(esi_as_destination, ESI_TO_TYPES, esi_tl, to)
 ESI_INLINE es_literal esi_t_at(esi_cell *cell, es_name value)
 {
     cell->w[0] = ESI_HEADER(ESI_TUPLE, 2);
@@ -39,6 +38,11 @@ ESI_INLINE es_literal esi_t_at(esi_cell *cell, es_name value)
     cell->w[2] = value.node.w;
     return ESI_LITERAL(esi_word_of_box(esi_written(cell->w)));
 }
+
+#define ESI_TO_TYPES(m, c) ESI_VALUE_ROWS(m, c) m(c, es_name, esi_t_at)
+#define ESI_NOT_A_DESTINATION \
+    "a destination is an es_pid, a name of ES_ATOMS(), ES_AT(name, node), an es_ref or an es_term"
+ESI_STRICT_OVERLOADS(es_literal, esi_as_destination, ESI_TO_TYPES, ESI_NOT_A_DESTINATION);
 #endif
 
 ES_API es_err esi_send_pid(es_pid to, es_term message);
@@ -50,6 +54,13 @@ ES_API es_err esi_send_priority(es_ref to, es_term message);
 ES_API es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms);
 
 #ifndef __cplusplus
+/* clang-format off */
+#define ESI_SEND_TYPES(m, c)                                                              \
+    m(c, es_pid, esi_send_pid) m(c, es_atom, esi_send_name) m(c, es_name, esi_send_at) \
+    m(c, es_ref, esi_send_ref) m(c, es_term, esi_send_term)
+/* clang-format on */
+ESI_DISPATCHER(es_err, esi_send_by_type, ESI_SEND_TYPES, es_term, ESI_NOT_A_DESTINATION);
+
 /* Sends a copy of `x` to `to`: a pid, a local name (es_atom), ES_AT(name, node), an alias (es_ref), or a term
  * that is one of these. Does not wait, except for the connection to another node: while 1,024 messages or
  * 1 MiB wait there (es_join_options.busy_bytes), a process waits for its turn. es_send_wait() limits that
@@ -61,13 +72,7 @@ ES_API es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms);
  *
  * A message that is a pattern, or a term `to` that is not a receiver, ends the sender with {badarg, send}. In
  * a thread that is not a process the result is ES_EINVAL. Any thread. Source: erlang:send/2. */
-#define es_send(to, x)                \
-    _Generic((to), es_pid             \
-             : esi_send_pid, es_atom  \
-             : esi_send_name, es_name \
-             : esi_send_at, es_ref    \
-             : esi_send_ref, es_term  \
-             : esi_send_term)((to), esi_lend(ES_T(x)))
+#define es_send(to, x) ESI_DISPATCH(esi_send_by_type, ESI_SEND_TYPES, (to), esi_lend(ES_T(x)))
 
 /* As es_send() to the alias `alias` (es_ref), but the message comes before all messages without priority that
  * wait in the receiver's mailbox. The receiver allows this: it has made the alias with ES_ALIAS_PRIORITY

@@ -92,136 +92,148 @@ ES_END_DECLS
 #ifndef __cplusplus
 #include <engset/strict.h>
 
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* The description of a state type as a term, see ES_STRUCT(). */
 #define ES_STATE(S) (&S##_has_no_ES_STRUCT)
 
 /* Defines `const es_behaviour server`, whose state has the type S. The other arguments are the fields above;
  * the compiler checks each against S. */
-#define ES_SERVER(server, S, ...)                                                                      \
-    static const struct server##_callbacks {                                                           \
-        es_answer (*init)(S *, es_term);                                                               \
-        es_answer (*call)(S *, es_term, es_from);                                                      \
-        es_answer (*cast)(S *, es_term);                                                               \
-        es_answer (*info)(S *, es_term);                                                               \
-        es_answer (*continued)(S *, es_term);                                                          \
-        es_answer (*timeout)(S *);                                                                     \
-        void (*terminate)(S *, es_term);                                                               \
-        es_err (*code_change)(S *, es_term, es_term);                                                  \
-        es_term (*format_status)(S *, es_atom);                                                        \
-        const struct es_struct_descriptor *state;                                                      \
-        int64_t (*frame)(S *, es_bin);                                                                 \
-        es_answer (*packet)(S *, es_bin);                                                              \
-        es_answer (*closed)(S *);                                                                      \
-        es_answer (*drain)(S *);                                                                       \
-        int framing;                                                                                   \
-        bool blocks;                                                                                   \
-        es_answer (*sent)(S *);                                                                        \
-        void (*configure)(S *);                                                                        \
-    } server##_has = {__VA_ARGS__};                                                                    \
-    static void esi_configure_##server(void *self)                                                     \
-    {                                                                                                  \
-        if (server##_has.configure)                                                                    \
-            server##_has.configure((S *)self);                                                         \
-    }                                                                                                  \
-    static es_answer server##_init_(void *self, es_term args)                                          \
-    {                                                                                                  \
-        return server##_has.init ? server##_has.init((S *)self, args) : es_ok();                       \
-    }                                                                                                  \
-    static es_answer server##_call_(void *self, es_term request, es_from from)                         \
-    {                                                                                                  \
-        return server##_has.call ? server##_has.call((S *)self, request, from) : esi_unknown(request); \
-    }                                                                                                  \
-    static es_answer server##_cast_(void *self, es_term message)                                       \
-    {                                                                                                  \
-        return server##_has.cast ? server##_has.cast((S *)self, message) : esi_unknown(message);       \
-    }                                                                                                  \
-    static es_answer server##_info_(void *self, es_term message)                                       \
-    {                                                                                                  \
-        return server##_has.info ? server##_has.info((S *)self, message) : esi_unknown(message);       \
-    }                                                                                                  \
-    static es_answer server##_continued_(void *self, es_term what)                                     \
-    {                                                                                                  \
-        return server##_has.continued ? server##_has.continued((S *)self, what) : esi_unknown(what);   \
-    }                                                                                                  \
-    static es_answer server##_timeout_(void *self)                                                     \
-    {                                                                                                  \
-        return server##_has.timeout ? server##_has.timeout((S *)self)                                  \
-                                    : server##_info_(self, es_from_atom(es_am_timeout));               \
-    }                                                                                                  \
-    static void server##_terminate_(void *self, es_term reason)                                        \
-    {                                                                                                  \
-        if (server##_has.terminate)                                                                    \
-            server##_has.terminate((S *)self, reason);                                                 \
-    }                                                                                                  \
-    static es_err server##_code_change_(void *self, es_term old, es_term extra)                        \
-    {                                                                                                  \
-        return server##_has.code_change ? server##_has.code_change((S *)self, old, extra) : ES_OK;     \
-    }                                                                                                  \
-    static es_term server##_format_status_(void *self, es_atom why)                                    \
-    {                                                                                                  \
-        return server##_has.format_status ? server##_has.format_status((S *)self, why)                 \
-                                          : esi_state_term(server##_has.state, self);                  \
-    }                                                                                                  \
-    static es_err server##_replace_state_(void *self, es_term state)                                   \
-    {                                                                                                  \
-        return esi_state_from_term(server##_has.state, state, self);                                   \
-    }                                                                                                  \
-    static int64_t server##_frame_(void *self, es_bin bytes)                                           \
-    {                                                                                                  \
-        return server##_has.frame ? server##_has.frame((S *)self, bytes) : 0;                          \
-    }                                                                                                  \
-    static es_answer server##_packet_(void *self, es_bin bytes)                                        \
-    {                                                                                                  \
-        return server##_has.packet ? server##_has.packet((S *)self, bytes) : es_ok();                  \
-    }                                                                                                  \
-    static es_answer server##_closed_(void *self)                                                      \
-    {                                                                                                  \
-        return server##_has.closed ? server##_has.closed((S *)self) : es_ok();                         \
-    }                                                                                                  \
-    static es_answer server##_drain_(void *self)                                                       \
-    {                                                                                                  \
-        return server##_has.drain ? server##_has.drain((S *)self) : es_ok();                           \
-    }                                                                                                  \
-    static es_answer server##_sent_(void *self)                                                        \
-    {                                                                                                  \
-        return server##_has.sent ? server##_has.sent((S *)self) : es_ok();                             \
-    }                                                                                                  \
-    static struct esi_connection_calls server##_connection_(void)                                      \
-    {                                                                                                  \
-        return (struct esi_connection_calls){                                                          \
-            .frame = server##_has.frame ? server##_frame_ : NULL,                                      \
-            .packet = server##_has.packet ? server##_packet_ : NULL,                                   \
-            .closed = server##_has.closed ? server##_closed_ : NULL,                                   \
-            .drain = server##_has.drain ? server##_drain_ : NULL,                                      \
-            .sent = server##_has.sent ? server##_sent_ : NULL,                                         \
-            .framing = server##_has.framing,                                                           \
-        };                                                                                             \
-    }                                                                                                  \
-    static void server##_main(es_term args);                                                           \
-    static const struct esi_server_calls server##_calls = {server##_init_,                             \
-                                                           server##_call_,                             \
-                                                           server##_cast_,                             \
-                                                           server##_info_,                             \
-                                                           server##_continued_,                        \
-                                                           server##_timeout_,                          \
-                                                           server##_terminate_,                        \
-                                                           server##_code_change_,                      \
-                                                           server##_format_status_,                    \
-                                                           server##_replace_state_,                    \
-                                                           NULL,                                       \
-                                                           server##_connection_,                       \
-                                                           &server##_has.blocks,                       \
-                                                           &server##_has.terminate,                    \
-                                                           esi_configure_##server,                     \
-                                                           &server##_has.configure,                    \
-                                                           {0}};                                       \
-    const es_behaviour server = {#server, server##_main, sizeof(S), &server##_calls, {0}};             \
-    ESI_PART_WITH_STATE(server, ESI_PART_SERVER, S)                                                    \
-    ESI_CLOSES(server)                                                                                 \
-    static void server##_main(es_term args)                                                            \
-    {                                                                                                  \
-        esi_server_main(&server, args);                                                                \
-    }                                                                                                  \
+#define ES_SERVER(server, S, ...)                                                                          \
+    ESI_STATE_TYPE(server, S);                                                                             \
+    static const struct server##_callbacks {                                                               \
+        es_answer (*init)(esi_state_of_##server *, es_term);                                               \
+        es_answer (*call)(esi_state_of_##server *, es_term, es_from);                                      \
+        es_answer (*cast)(esi_state_of_##server *, es_term);                                               \
+        es_answer (*info)(esi_state_of_##server *, es_term);                                               \
+        es_answer (*continued)(esi_state_of_##server *, es_term);                                          \
+        es_answer (*timeout)(esi_state_of_##server *);                                                     \
+        void (*terminate)(esi_state_of_##server *, es_term);                                               \
+        es_err (*code_change)(esi_state_of_##server *, es_term, es_term);                                  \
+        es_term (*format_status)(esi_state_of_##server *, es_atom);                                        \
+        const struct es_struct_descriptor *state;                                                          \
+        int64_t (*frame)(esi_state_of_##server *, es_bin);                                                 \
+        es_answer (*packet)(esi_state_of_##server *, es_bin);                                              \
+        es_answer (*closed)(esi_state_of_##server *);                                                      \
+        es_answer (*drain)(esi_state_of_##server *);                                                       \
+        int framing;                                                                                       \
+        bool blocks;                                                                                       \
+        es_answer (*sent)(esi_state_of_##server *);                                                        \
+        void (*configure)(esi_state_of_##server *);                                                        \
+    } server##_has = {__VA_ARGS__};                                                                        \
+    static void esi_configure_##server(void *self)                                                         \
+    {                                                                                                      \
+        if (server##_has.configure)                                                                        \
+            server##_has.configure((esi_state_of_##server *)self);                                         \
+    }                                                                                                      \
+    static es_answer server##_init_(void *self, es_term args)                                              \
+    {                                                                                                      \
+        return server##_has.init ? server##_has.init((esi_state_of_##server *)self, args) : es_ok();       \
+    }                                                                                                      \
+    static es_answer server##_call_(void *self, es_term request, es_from from)                             \
+    {                                                                                                      \
+        return server##_has.call ? server##_has.call((esi_state_of_##server *)self, request, from)         \
+                                 : esi_unknown(request);                                                   \
+    }                                                                                                      \
+    static es_answer server##_cast_(void *self, es_term message)                                           \
+    {                                                                                                      \
+        return server##_has.cast ? server##_has.cast((esi_state_of_##server *)self, message)               \
+                                 : esi_unknown(message);                                                   \
+    }                                                                                                      \
+    static es_answer server##_info_(void *self, es_term message)                                           \
+    {                                                                                                      \
+        return server##_has.info ? server##_has.info((esi_state_of_##server *)self, message)               \
+                                 : esi_unknown(message);                                                   \
+    }                                                                                                      \
+    static es_answer server##_continued_(void *self, es_term what)                                         \
+    {                                                                                                      \
+        return server##_has.continued ? server##_has.continued((esi_state_of_##server *)self, what)        \
+                                      : esi_unknown(what);                                                 \
+    }                                                                                                      \
+    static es_answer server##_timeout_(void *self)                                                         \
+    {                                                                                                      \
+        return server##_has.timeout ? server##_has.timeout((esi_state_of_##server *)self)                  \
+                                    : server##_info_(self, es_from_atom(es_am_timeout));                   \
+    }                                                                                                      \
+    static void server##_terminate_(void *self, es_term reason)                                            \
+    {                                                                                                      \
+        if (server##_has.terminate)                                                                        \
+            server##_has.terminate((esi_state_of_##server *)self, reason);                                 \
+    }                                                                                                      \
+    static es_err server##_code_change_(void *self, es_term old, es_term extra)                            \
+    {                                                                                                      \
+        return server##_has.code_change                                                                    \
+                   ? server##_has.code_change((esi_state_of_##server *)self, old, extra)                   \
+                   : ES_OK;                                                                                \
+    }                                                                                                      \
+    static es_term server##_format_status_(void *self, es_atom why)                                        \
+    {                                                                                                      \
+        return server##_has.format_status ? server##_has.format_status((esi_state_of_##server *)self, why) \
+                                          : esi_state_term(server##_has.state, self);                      \
+    }                                                                                                      \
+    static es_err server##_replace_state_(void *self, es_term state)                                       \
+    {                                                                                                      \
+        return esi_state_from_term(server##_has.state, state, self);                                       \
+    }                                                                                                      \
+    static int64_t server##_frame_(void *self, es_bin bytes)                                               \
+    {                                                                                                      \
+        return server##_has.frame ? server##_has.frame((esi_state_of_##server *)self, bytes) : 0;          \
+    }                                                                                                      \
+    static es_answer server##_packet_(void *self, es_bin bytes)                                            \
+    {                                                                                                      \
+        return server##_has.packet ? server##_has.packet((esi_state_of_##server *)self, bytes) : es_ok();  \
+    }                                                                                                      \
+    static es_answer server##_closed_(void *self)                                                          \
+    {                                                                                                      \
+        return server##_has.closed ? server##_has.closed((esi_state_of_##server *)self) : es_ok();         \
+    }                                                                                                      \
+    static es_answer server##_drain_(void *self)                                                           \
+    {                                                                                                      \
+        return server##_has.drain ? server##_has.drain((esi_state_of_##server *)self) : es_ok();           \
+    }                                                                                                      \
+    static es_answer server##_sent_(void *self)                                                            \
+    {                                                                                                      \
+        return server##_has.sent ? server##_has.sent((esi_state_of_##server *)self) : es_ok();             \
+    }                                                                                                      \
+    static struct esi_connection_calls server##_connection_(void)                                          \
+    {                                                                                                      \
+        return (struct esi_connection_calls){                                                              \
+            .frame = server##_has.frame ? server##_frame_ : NULL,                                          \
+            .packet = server##_has.packet ? server##_packet_ : NULL,                                       \
+            .closed = server##_has.closed ? server##_closed_ : NULL,                                       \
+            .drain = server##_has.drain ? server##_drain_ : NULL,                                          \
+            .sent = server##_has.sent ? server##_sent_ : NULL,                                             \
+            .framing = server##_has.framing,                                                               \
+        };                                                                                                 \
+    }                                                                                                      \
+    static void server##_main(es_term args);                                                               \
+    static const struct esi_server_calls server##_calls = {server##_init_,                                 \
+                                                           server##_call_,                                 \
+                                                           server##_cast_,                                 \
+                                                           server##_info_,                                 \
+                                                           server##_continued_,                            \
+                                                           server##_timeout_,                              \
+                                                           server##_terminate_,                            \
+                                                           server##_code_change_,                          \
+                                                           server##_format_status_,                        \
+                                                           server##_replace_state_,                        \
+                                                           NULL,                                           \
+                                                           server##_connection_,                           \
+                                                           &server##_has.blocks,                           \
+                                                           &server##_has.terminate,                        \
+                                                           esi_configure_##server,                         \
+                                                           &server##_has.configure,                        \
+                                                           {0}};                                           \
+    const es_behaviour server = {                                                                          \
+        #server, server##_main, sizeof(esi_state_of_##server), &server##_calls, {0}};                      \
+    ESI_PART_WITH_STATE_TYPE(server, ESI_PART_SERVER, S)                                                   \
+    ESI_CLOSES(server)                                                                                     \
+    static void server##_main(es_term args)                                                                \
+    {                                                                                                      \
+        esi_server_main(&server, args);                                                                    \
+    }                                                                                                      \
     _Static_assert(1, "")
 #endif
 #endif

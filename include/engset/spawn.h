@@ -98,6 +98,11 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
     return pid;
 }
 
+#ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* The library handles the failures of its own spawns. */
 #if defined(ESI_RUNTIME) || defined(ESI_TLS_LIBRARY)
 #define ESI_LOGGED(pid) pid
@@ -105,7 +110,6 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
 #define ESI_LOGGED(pid) esi_spawn_logged(pid, __FILE__, __LINE__)
 #endif
 
-#ifndef __cplusplus
 /* Starts a process that runs `function`. The process ends with the reason `normal` when the function returns.
  *
  *   es_spawn(f)                f is void f(void)
@@ -146,10 +150,14 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
 
 #define ESI_SPAWN_PICK(a, b, c, ...) c
 #define ESI_SPAWN1(origin, options, f) \
-    esi_spawn((options), ((void)sizeof((f)(), 0), (void (*)(void))(f)), origin(((esi_argument){0, 0})))
-#define ESI_SPAWN2(origin, options, f, x)                                                                \
-    esi_spawn((options), ((void)sizeof((f)(ESI_IF_VALUE((x), es_none(), (x))), 0), (void (*)(void))(f)), \
-              origin((ESI_ARGUMENT(x))))
+    ESI_IF_VALID((f)(), esi_spawn((options), (void (*)(void))(f), origin(((esi_argument){0, 0}))))
+#define ESI_SPAWN2(origin, options, f, x) \
+    ESI_IF_VALID(ESI_CALL_WITH(f, x), esi_spawn((options), (void (*)(void))(f), origin((ESI_ARGUMENT(x)))))
+#define ESI_CALL_WITH(f, x) (f)(ESI_IF_VALUE((x), es_none(), (x)))
+
+/* Gives `result`, and checks `call` without running it. After an error in `call`, gcc skips `result`. */
+#define ESI_IF_VALID(call, result) _Generic((call, 0), ESI_WHEN(default, result))
+
 /* Accepts what ES_T() accepts, but passes pointers as they are. The branches choose a function, and `x`
  * stands after them: gcc reserves a place in the frame for every literal in the source, also for those in
  * branches that are not taken. ESI_IF_VALUE() only checks the parameter type of `f`. */

@@ -96,18 +96,21 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  *
  * es_last_detail() has the database's own words, which may quote data, and ends with the SQLSTATE if there is
  * one. Process only. */
-#define es_sql_query(database, timeout_ms, rows, ...)                              \
-    ESI_SQL_PICK(ESI_CAT(ESI_SQL_ONLY_, ESI_COUNT(__VA_ARGS__)), ESI_SQL_BOUND, ~) \
-    (database, timeout_ms, rows, __VA_ARGS__)
+#define es_sql_query(database, timeout_ms, rows, ...) \
+    es_sql_run(database, timeout_ms, ESI_SQL_STATEMENT(__VA_ARGS__), rows)
+
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
 
 /* Before C23 a macro's `...` needs an argument, so a statement without parameters has a macro of its own. */
+#define ESI_SQL_STATEMENT(...) \
+    ESI_SQL_PICK(ESI_CAT(ESI_SQL_ONLY_, ESI_COUNT(__VA_ARGS__)), ESI_SQL_BOUND, ~)(__VA_ARGS__)
 #define ESI_SQL_ONLY_1            ~, ESI_SQL_PLAIN
 #define ESI_SQL_PICK(...)         ESI_SQL_SECOND(__VA_ARGS__)
 #define ESI_SQL_SECOND(a, b, ...) b
-#define ESI_SQL_PLAIN(database, timeout_ms, rows, sql) \
-    es_sql_run((database), (timeout_ms), (sql), es_nil(), (rows))
-#define ESI_SQL_BOUND(database, timeout_ms, rows, sql, ...) \
-    es_sql_run((database), (timeout_ms), (sql), esi_lend(ES_LIST(__VA_ARGS__)), (rows))
+#define ESI_SQL_PLAIN(sql)        (sql), es_nil()
+#define ESI_SQL_BOUND(sql, ...)   (sql), esi_lend(ES_LIST(__VA_ARGS__))
 #endif
 
 /* What a query has done. A field that does not apply, or that the database does not report, is 0 or "". */

@@ -124,6 +124,10 @@ ES_API es_step esi_stop_and_reply(es_term reason, es_from from, es_term reply);
 ES_API es_step es_unknown_event(const es_event *event);
 
 #ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* The machine goes to `state`: a function that ES_STATES() lists, or with handle_event a term, which is
  * copied at once. If it is the current state, this is es_keep_state(). A state that is not listed ends the
  * machine with {bad_return_from_state_function, {next_state, Which}}. A change while a state is being entered
@@ -239,88 +243,93 @@ static inline __attribute__((unused)) es_literal esi_t_function(esi_cell *cell, 
 
 /* Defines `const es_behaviour machine`, whose data have the type S. The other arguments are the fields above;
  * the compiler checks each against S. */
-#define ES_STATEM(machine, S, ...)                                                                   \
-    static const struct machine##_callbacks {                                                        \
-        es_step (*init)(S *, es_term);                                                               \
-        struct {                                                                                     \
-            const char *name;                                                                        \
-            es_step (*function)(S *, const es_event *);                                              \
-        } states[ESI_STATES_MOST + 1];                                                               \
-        es_step (*handle_event)(S *, const es_event *, es_term);                                     \
-        bool enter;                                                                                  \
-        void (*terminate)(S *, es_term, es_term);                                                    \
-        es_err (*code_change)(S *, es_term, es_term);                                                \
-        es_term (*format_status)(S *, es_atom);                                                      \
-        const struct es_struct_descriptor *state;                                                    \
-        void (*configure)(S *);                                                                      \
-    } machine##_has = {__VA_ARGS__};                                                                 \
-    static void esi_configure_##machine(void *self)                                                  \
-    {                                                                                                \
-        if (machine##_has.configure)                                                                 \
-            machine##_has.configure((S *)self);                                                      \
-    }                                                                                                \
-    static es_atom machine##_names[ESI_STATES_MOST + 1];                                             \
-    static bool machine##_has_handler;                                                               \
-    __attribute__((constructor(200))) static void machine##_names_(void)                             \
-    {                                                                                                \
-        for (int i = 0; machine##_has.states[i].name; i++) {                                         \
-            es_atom *const name = &machine##_names[i];                                               \
-            esi_atoms_declare(&name, &machine##_has.states[i].name, 1, 1);                           \
-        }                                                                                            \
-        machine##_has_handler = machine##_has.handle_event;                                          \
-    }                                                                                                \
-    static es_step machine##_init_(void *self, es_term args)                                         \
-    {                                                                                                \
-        return machine##_has.init ? machine##_has.init((S *)self, args) : es_keep_state();           \
-    }                                                                                                \
-    static es_step machine##_event_(void *self, const es_event *event, es_term state)                \
-    {                                                                                                \
-        if (machine##_has.handle_event)                                                              \
-            return machine##_has.handle_event((S *)self, event, state);                              \
-        return machine##_has.states[esi_small(state.w)].function((S *)self, event);                  \
-    }                                                                                                \
-    static int machine##_place_(void (*function)(void))                                              \
-    {                                                                                                \
-        for (int i = 0; machine##_has.states[i].name; i++)                                           \
-            if ((void (*)(void))machine##_has.states[i].function == function)                        \
-                return i;                                                                            \
-        return -1;                                                                                   \
-    }                                                                                                \
-    static void machine##_terminate_(void *self, es_term reason, es_term state)                      \
-    {                                                                                                \
-        if (machine##_has.terminate)                                                                 \
-            machine##_has.terminate((S *)self, reason, state);                                       \
-    }                                                                                                \
-    static es_err machine##_code_change_(void *self, es_term old, es_term extra)                     \
-    {                                                                                                \
-        return machine##_has.code_change ? machine##_has.code_change((S *)self, old, extra) : ES_OK; \
-    }                                                                                                \
-    static es_term machine##_format_status_(void *self, es_atom why)                                 \
-    {                                                                                                \
-        return machine##_has.format_status ? machine##_has.format_status((S *)self, why)             \
-                                           : esi_state_term(machine##_has.state, self);              \
-    }                                                                                                \
-    static es_err machine##_replace_state_(void *self, es_term data)                                 \
-    {                                                                                                \
-        return esi_state_from_term(machine##_has.state, data, self);                                 \
-    }                                                                                                \
-    static void machine##_main(es_term args);                                                        \
-    static const struct esi_statem_calls machine##_calls = {                                         \
-        machine##_init_,          machine##_event_,                                                  \
-        machine##_place_,         machine##_terminate_,                                              \
-        machine##_code_change_,   machine##_format_status_,                                          \
-        machine##_replace_state_, machine##_names,                                                   \
-        &machine##_has.enter,     &machine##_has_handler,                                            \
-        &machine##_has.terminate, /* field */                                                        \
-        esi_configure_##machine,  {0}};                                                              \
-    const es_behaviour machine = {                                                                   \
-        #machine, machine##_main, sizeof(es_term) + sizeof(S), &machine##_calls, {0}};               \
-    ESI_PART_WITH_STATE(machine, ESI_PART_STATEM, S)                                                 \
-    ESI_CLOSES(machine)                                                                              \
-    static void machine##_main(es_term args)                                                         \
-    {                                                                                                \
-        esi_statem_main(&machine, args);                                                             \
-    }                                                                                                \
+#define ES_STATEM(machine, S, ...)                                                                          \
+    ESI_STATE_TYPE(machine, S);                                                                             \
+    static const struct machine##_callbacks {                                                               \
+        es_step (*init)(esi_state_of_##machine *, es_term);                                                 \
+        struct {                                                                                            \
+            const char *name;                                                                               \
+            es_step (*function)(esi_state_of_##machine *, const es_event *);                                \
+        } states[ESI_STATES_MOST + 1];                                                                      \
+        es_step (*handle_event)(esi_state_of_##machine *, const es_event *, es_term);                       \
+        bool enter;                                                                                         \
+        void (*terminate)(esi_state_of_##machine *, es_term, es_term);                                      \
+        es_err (*code_change)(esi_state_of_##machine *, es_term, es_term);                                  \
+        es_term (*format_status)(esi_state_of_##machine *, es_atom);                                        \
+        const struct es_struct_descriptor *state;                                                           \
+        void (*configure)(esi_state_of_##machine *);                                                        \
+    } machine##_has = {__VA_ARGS__};                                                                        \
+    static void esi_configure_##machine(void *self)                                                         \
+    {                                                                                                       \
+        if (machine##_has.configure)                                                                        \
+            machine##_has.configure((esi_state_of_##machine *)self);                                        \
+    }                                                                                                       \
+    static es_atom machine##_names[ESI_STATES_MOST + 1];                                                    \
+    static bool machine##_has_handler;                                                                      \
+    __attribute__((constructor(200))) static void machine##_names_(void)                                    \
+    {                                                                                                       \
+        for (int i = 0; machine##_has.states[i].name; i++) {                                                \
+            es_atom *const name = &machine##_names[i];                                                      \
+            esi_atoms_declare(&name, &machine##_has.states[i].name, 1, 1);                                  \
+        }                                                                                                   \
+        machine##_has_handler = machine##_has.handle_event;                                                 \
+    }                                                                                                       \
+    static es_step machine##_init_(void *self, es_term args)                                                \
+    {                                                                                                       \
+        return machine##_has.init ? machine##_has.init((esi_state_of_##machine *)self, args)                \
+                                  : es_keep_state();                                                        \
+    }                                                                                                       \
+    static es_step machine##_event_(void *self, const es_event *event, es_term state)                       \
+    {                                                                                                       \
+        if (machine##_has.handle_event)                                                                     \
+            return machine##_has.handle_event((esi_state_of_##machine *)self, event, state);                \
+        return machine##_has.states[esi_small(state.w)].function((esi_state_of_##machine *)self, event);    \
+    }                                                                                                       \
+    static int machine##_place_(void (*function)(void))                                                     \
+    {                                                                                                       \
+        for (int i = 0; machine##_has.states[i].name; i++)                                                  \
+            if ((void (*)(void))machine##_has.states[i].function == function)                               \
+                return i;                                                                                   \
+        return -1;                                                                                          \
+    }                                                                                                       \
+    static void machine##_terminate_(void *self, es_term reason, es_term state)                             \
+    {                                                                                                       \
+        if (machine##_has.terminate)                                                                        \
+            machine##_has.terminate((esi_state_of_##machine *)self, reason, state);                         \
+    }                                                                                                       \
+    static es_err machine##_code_change_(void *self, es_term old, es_term extra)                            \
+    {                                                                                                       \
+        return machine##_has.code_change                                                                    \
+                   ? machine##_has.code_change((esi_state_of_##machine *)self, old, extra)                  \
+                   : ES_OK;                                                                                 \
+    }                                                                                                       \
+    static es_term machine##_format_status_(void *self, es_atom why)                                        \
+    {                                                                                                       \
+        return machine##_has.format_status                                                                  \
+                   ? machine##_has.format_status((esi_state_of_##machine *)self, why)                       \
+                   : esi_state_term(machine##_has.state, self);                                             \
+    }                                                                                                       \
+    static es_err machine##_replace_state_(void *self, es_term data)                                        \
+    {                                                                                                       \
+        return esi_state_from_term(machine##_has.state, data, self);                                        \
+    }                                                                                                       \
+    static void machine##_main(es_term args);                                                               \
+    static const struct esi_statem_calls machine##_calls = {                                                \
+        machine##_init_,          machine##_event_,                                                         \
+        machine##_place_,         machine##_terminate_,                                                     \
+        machine##_code_change_,   machine##_format_status_,                                                 \
+        machine##_replace_state_, machine##_names,                                                          \
+        &machine##_has.enter,     &machine##_has_handler,                                                   \
+        &machine##_has.terminate, /* field */                                                               \
+        esi_configure_##machine,  {0}};                                                                     \
+    const es_behaviour machine = {                                                                          \
+        #machine, machine##_main, sizeof(es_term) + sizeof(esi_state_of_##machine), &machine##_calls, {0}}; \
+    ESI_PART_WITH_STATE_TYPE(machine, ESI_PART_STATEM, S)                                                   \
+    ESI_CLOSES(machine)                                                                                     \
+    static void machine##_main(es_term args)                                                                \
+    {                                                                                                       \
+        esi_statem_main(&machine, args);                                                                    \
+    }                                                                                                       \
     _Static_assert(1, "")
 #endif
 #endif

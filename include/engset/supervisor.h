@@ -179,6 +179,10 @@ ES_API es_err esi_add_child(es_term supervisor, const es_child_spec *spec, es_pi
 ES_API es_err esi_child_call(es_term supervisor, es_atom what, es_term id, es_term *out);
 
 #ifndef __cplusplus
+#if ESI_HIDES_MACROS
+#pragma GCC system_header
+#endif
+
 /* For ES_SIMPLE_ONE_FOR_ONE: starts one more child, whose init gets `args`. ES_ECLOSED: its start failed, and
  * `*why` is the reason; or the supervisor has another strategy. ES_EIGNORE: its init returned es_ignore(),
  * and there is no child. */

@@ -76,7 +76,7 @@ def read(headers):
     numbers = dict(re.findall(r'(ESI?_\w+) = (\d+) ?[,}]', code))
     code = re.sub(r'(?<=\[)\w+(?=\])', lambda length: numbers.get(length[0], length[0]), code)  # of an array
     declarations = []
-    for statement in statements(ATTRIBUTE.sub('', code).replace('extern extern', 'extern')):
+    for statement in statements(re.sub(r'extern +extern', 'extern', ATTRIBUTE.sub('', code))):
         if enum := ENUM.search(statement):  # an enum may get more values, so its type stands without them
             constants += re.findall(r'(?:^|,) ?(\w+)', enum[2])
             constants += [f'sizeof(enum {enum[1].strip()})'] if enum[1] else []

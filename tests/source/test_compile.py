@@ -9,6 +9,7 @@ Every tests/compile/*/*.c opens with lines of these forms and is tried with each
     // expect-clang: clean
     // flags: -O2 ...          added for both; also flags-gcc, flags-clang
     // lines: 12               it is the first error, of at most so many lines in all with the source quoted; also lines-gcc
+    // errors: 2               there are exactly so many errors; also errors-gcc
 
 The error or warning must be about the line with /* here */. REGEX holds names, never a compiler's wording.
 
@@ -29,7 +30,7 @@ import source_tree
 def expectations(text: str) -> dict[str, str]:
     found = {}
     for line in text.splitlines():
-        said = re.match(r'// (expect|flags|lines)(-gcc|-clang)?: *(.*?) *$', line)
+        said = re.match(r'// (expect|flags|lines|errors)(-gcc|-clang)?: *(.*?) *$', line)
         if said:
             found[said.group(1) + (said.group(2) or '')] = said.group(3)
         elif not line.startswith('//'):
@@ -56,6 +57,9 @@ def fault_of(root: pathlib.Path, file: pathlib.Path, compiler: compilers.Compile
         return f'{file}: no line has {compilers.MARK}'
     if lines and len(said.splitlines()) > int(lines):
         return f'{file}: {compiler} should say at most {lines} lines, but says:\n{said}'
+    errors = wanted.get(f'errors-{compiler.family}', wanted.get('errors'))
+    if errors and sum(report.severity == 'error' for report in compilers.reports(said)) != int(errors):
+        return f'{file}: {compiler} should give {errors} errors, but says:\n{said}'
     severity = 'warning' if expect.startswith('warning: ') else 'error'
     names = expect.removeprefix('warning: ')
     if bool(status) == (severity == 'error') and any(
@@ -74,6 +78,7 @@ def seeded(root: pathlib.Path, compiler: compilers.Compiler) -> list[str]:
         (right, True), (f'// expect: clean\n// expect-{compiler.family}: missing\n' + right, True),
         ('// expect: missing\n/* here */\n' + wrong, True), ('// expect: warning: missing\n' + wrong, True),
         ('// expect: missing\n' + wrong.replace(compilers.MARK, ''), True), ('// expect: missing\n// lines: 1\n' + wrong, True),
+        ('// expect: missing\n// errors: 2\n' + wrong, True),
     ]
     faults = []
     for text, is_fault in trials:

@@ -2,6 +2,9 @@
 
 tests/compile/typical.c has twenty mistakes. With each compiler, each of them must be rejected. For at least 18 the
 whole output has at most 15 lines, with the source quoted, and the first error is on the line of the mistake.
+
+gcc has only the flags of engset.pc. No header can shorten clang's list of macros, so clang also gets the option of
+new projects, which changes the number of notes and not that of errors.
 """
 from __future__ import annotations
 
@@ -14,10 +17,11 @@ import source_tree
 FILE = pathlib.Path('tests/compile/typical.c')
 LINES_MAX = 15
 READABLE_MIN = 18
+CLANG_FLAGS = ['-fcaret-diagnostics', '-fmacro-backtrace-limit=1']
 
 
 def output_of(root: pathlib.Path, compiler: compilers.Compiler, mistake: int) -> tuple[int, str]:
-    quoted = ['-fdiagnostics-show-caret', '-fdiagnostics-show-line-numbers'] if compiler.family == 'gcc' else ['-fcaret-diagnostics']
+    quoted = ['-fdiagnostics-show-caret', '-fdiagnostics-show-line-numbers'] if compiler.family == 'gcc' else CLANG_FLAGS
     return compiler.run('-O2', '-Wall', '-Wextra', '-Wno-unused-parameter', *source_tree.consumer_cflags(root), *quoted,
                         '-I', root / 'include', f'-DMISTAKE={mistake}', '-S', root / FILE, '-o', '/dev/null')
 

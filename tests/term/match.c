@@ -256,6 +256,51 @@ static void test_random_terms_match_themselves_and_their_tags_meet(void **state)
     }
 }
 
+static void test_each_kind_of_integer_keeps_its_value(void **state)
+{
+    enum colour { RED, BLUE } colour = BLUE;
+    enum __attribute__((packed)) { SMALL = 200 } small = SMALL;
+    es_err error = ES_ENOMEM;
+    const volatile short negative = -3;
+    _Atomic long atomic = LONG_MIN;
+    struct {
+        bool flag : 1;
+    } bits = {true};
+    (void)state;
+    es_term term = es_lend(ES_TUPLE(colour, small, error, negative, atomic, bits.flag, (signed char)-128,
+                                    (unsigned char)255, (unsigned short)65535, UINT_MAX, ULLONG_MAX, 0.5f));
+    struct esi_parse_result expected = parsed("{1, 200, -1, -3, -9223372036854775808, true, -128, 255, "
+                                              "65535, 4294967295, 18446744073709551615, 0.5}");
+    assert_true(es_equal(term, expected.term));
+    esi_parse_free(&expected);
+    assert_true(es_match(es_lend(0), &colour));
+    assert_int_equal(colour, RED);
+}
+
+/* gcc's preprocessor looks for nested literals: see engset/overload.h. */
+static void test_an_expression_that_resembles_a_literal_keeps_its_type(void **state)
+{
+#define add(a, b) ((a) + (b))
+#define BRACES                    \
+    (es_bin)                      \
+    {                             \
+        (const uint8_t *)"abc", 2 \
+    }
+    int count = 0;
+    (void)state;
+    assert_true(es_match(es_lend(ES_LIST().w), ESI_NIL_WORD));
+    assert_true(es_match(es_lend(((void)count, ES_LIST(1))), ES_LIST(1)));
+    assert_true(es_match(es_lend(((count = 1, count = 0), 2)), 2));
+    assert_true(es_match(es_lend(((es_bin){(const uint8_t *)"abc", 2})), "ab"));
+    assert_true(es_match(es_lend(((char[]){'a', 'b', 0})), "ab"));
+    assert_true(es_match_literal(es_lend("ab"), ES_T(BRACES)));
+    assert_true(es_match(es_lend(ES_TUPLE(add, (add), ((add)))), ES_TUPLE(add, add, add)));
+    assert_true(es_match(es_lend(ES_TUPLE(ES_LIST(ES_TUPLE(++count)))), ES_TUPLE(ES_LIST(ES_TUPLE(1)))));
+    assert_int_equal(count, 1);
+#undef add
+#undef BRACES
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +313,8 @@ int main(void)
         cmocka_unit_test(test_a_bound_term_in_a_pattern_is_compared_however_deep),
         cmocka_unit_test(test_the_tags_of_a_pattern_and_of_a_term_it_matches_always_meet),
         cmocka_unit_test(test_random_terms_match_themselves_and_their_tags_meet),
+        cmocka_unit_test(test_each_kind_of_integer_keeps_its_value),
+        cmocka_unit_test(test_an_expression_that_resembles_a_literal_keeps_its_type),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

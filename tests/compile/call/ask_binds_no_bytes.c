@@ -1,4 +1,5 @@
 // expect: es_ask_drops_the_answer
+// expect-clang: es_ask\(\) drops the reply
 // flags-gcc: -fdiagnostics-show-caret -fdiagnostics-show-line-numbers
 #include <engset.h>
 ES_ATOMS(get, ok);
