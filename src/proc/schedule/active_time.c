@@ -72,12 +72,17 @@ void esi_active_watch(int64_t time_ms)
         active_watch_from(esi_clock_now_ns(), time_ms);
 }
 
-bool esi_pause_ended_within(int64_t time_ms)
+uint64_t esi_pause_end_ns(void)
 {
     if (esi_platform_is_sim())
-        return false;
+        return 0;
     active_settle();
-    const uint64_t end_ns = resumed_ns;
+    return resumed_ns;
+}
+
+bool esi_pause_ended_within(int64_t time_ms)
+{
+    const uint64_t end_ns = esi_pause_end_ns();
     return end_ns && (int64_t)((esi_clock_now_ns() - end_ns) / ESI_NS_PER_MS) < time_ms;
 }
 
@@ -102,6 +107,13 @@ uint64_t esi_active_promise(uint64_t wake_ns)
         overdue_ns = (wake_ns > now_ns ? wake_ns : now_ns) + LATE_NS;
     pthread_mutex_unlock(&lock);
     return wake_ns;
+}
+
+void esi_active_rouse(void)
+{
+    /* Needs no lock: without a due time no thread notes a pause, and the next promise replaces this one. */
+    uint64_t none_ns = ESI_NO_DEADLINE;
+    atomic_compare_exchange_strong(&overdue_ns, &none_ns, esi_clock_now_ns() + LATE_NS);
 }
 
 void esi_active_suspend(void)

@@ -132,8 +132,10 @@ void esi_watchdog_rouse(void)
 {
     /* If the watchdog is seen awake, it ticks at least once more and then checks all workers. */
     if (atomic_load_explicit(&dog.is_asleep, memory_order_seq_cst) &&
-        atomic_exchange_explicit(&dog.is_asleep, 0, memory_order_seq_cst))
+        atomic_exchange_explicit(&dog.is_asleep, 0, memory_order_seq_cst)) {
+        esi_active_rouse();
         esi_park_wake(&dog.park);
+    }
 }
 
 void esi_watchdog_wake(void)
