@@ -71,14 +71,6 @@ static void origin_rename(struct esi_origin *origin)
         origin->loader_name = __atomic_exchange_n(&origin->map->l_name, origin->file, __ATOMIC_SEQ_CST);
 }
 
-static bool origin_is_traced(void)
-{
-    char status[512];
-    if (!esi_proc_read_start(ESI_PROC_SELF("status"), status, sizeof status))
-        return false;
-    return !strstr(status, "\nTracerPid:\t0\n");
-}
-
 void esi_origin_set_loaded(struct esi_origin *origin, struct link_map *map, uintptr_t start, uintptr_t end)
 {
     origin->map = map;
@@ -87,7 +79,7 @@ void esi_origin_set_loaded(struct esi_origin *origin, struct link_map *map, uint
     origin->end = end;
     loading = NULL; /* after `end` (I3) */
     /* A debugger that has seen the first name takes a new one for another module, and loses its breakpoints. */
-    if (!origin_is_traced())
+    if (!esi_proc_is_traced())
         origin_rename(origin);
 }
 

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 
 bool esi_proc_read_start(const char *path, char *text, size_t size)
 {
@@ -29,4 +30,12 @@ struct esi_resident_memory esi_proc_self_memory(void)
     memory.all_bytes = strtoll(at, &at, 10) * page_bytes;
     memory.file_bytes = strtoll(at, &at, 10) * page_bytes;
     return memory;
+}
+
+bool esi_proc_is_traced(void)
+{
+    char status[512];
+    if (!esi_proc_read_start(ESI_PROC_SELF("status"), status, sizeof status))
+        return false;
+    return !strstr(status, "\nTracerPid:\t0\n");
 }

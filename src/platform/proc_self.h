@@ -24,6 +24,9 @@ static inline bool esi_proc_self_has_ended(void)
  * read. In the second case errno says why. Async-signal-safe. */
 bool esi_proc_read_start(const char *path, char *text, size_t size);
 
+/* Is a debugger or another tracer attached? False if /proc does not tell. */
+bool esi_proc_is_traced(void);
+
 struct esi_resident_memory {
     int64_t all_bytes;
     int64_t file_bytes; /* the part that files or shared memory back */

@@ -504,6 +504,11 @@ SWEEP(esi_doctor_notice, TAKES_NOTHING)
     TRY_VOID(esi_doctor_notice(es_self(), "pool", 0, 1, "", "%d", 1));
 }
 
+SWEEP(esi_deadline_after_debugger, TAKES_NOTHING)
+{
+    EXPECT(TRY(esi_deadline_after_debugger(1, 1000)) == 1);
+}
+
 SWEEP(es_simulated_machine, TAKES_NOTHING)
 {
     EXPECT(TRY(es_simulated_machine()) == 0);

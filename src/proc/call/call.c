@@ -75,9 +75,13 @@ wait_for_answer(struct esi_process *self, struct esi_call *call, uint64_t deadli
             esi_charge(self, 0);
         if (self->is_doomed)
             break;
-        if (call->is_answered ||
-            (has_waited && deadline_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= deadline_ns))
+        if (call->is_answered)
             break;
+        if (has_waited && deadline_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= deadline_ns) {
+            deadline_ns = (uint64_t)esi_deadline_after_debugger((int64_t)deadline_ns, call->timeout_ms);
+            if (esi_clock_now_ns() >= deadline_ns)
+                break;
+        }
         if (is_vain && is_vain(self, call->server)) {
             call->is_vain = true;
             break;
@@ -227,6 +231,7 @@ static inline __attribute__((always_inline)) es_err call_local(struct esi_proces
                                                                uint32_t tag, es_term request,
                                                                int64_t timeout_ms)
 {
+    call->timeout_ms = timeout_ms;
     uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
     esi_check(!self->call);
     self->call = call;

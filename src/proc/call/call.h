@@ -18,6 +18,7 @@ struct esi_call {
     uint32_t cycle_mark; /* proc/process/cycle.h */
     es_term answer;
     struct esi_message *block; /* the block that holds the answer, or NULL */
+    int64_t timeout_ms;        /* starts again after a stop in a debugger; 0: it does not */
 };
 
 /* Returns a new request signal of the kind `kind`. esi_ask() fills in words[0], the caller's pid id, and
