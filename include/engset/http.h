@@ -179,8 +179,8 @@ ES_API es_address es_http_peer(es_http *request);
 /* Returns "https" or "http". Behind .trusted_proxies that follows the last X-Forwarded-Proto. Process only. */
 ES_API const char *es_http_scheme(es_http *request);
 
-/* Returns the time of es_now_ns() at which the process is killed, unless it waits for its client before. Process
- * only. */
+/* Returns the time of es_now_ns() at which the process is killed, unless it waits for its client before, or
+ * a debugger stops it. Process only. */
 ES_API int64_t es_http_deadline_ns(es_http *request);
 
 /* Returns the body, or what es_http_read() has left of it. A zero byte follows it. It waits at most .client_ms,

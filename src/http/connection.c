@@ -717,10 +717,19 @@ static __attribute__((cold)) void handler_count_timeout(const struct connection 
     esi_http_notify_doctor(request_site(c)->spec, &c->record, true);
 }
 
+/* A stop in a debugger restarts the time limit of each phase. */
+static int64_t connection_extended_deadline(const struct connection *c)
+{
+    const bool handler_runs = c->phase == PHASE_HANDLER || c->phase == PHASE_CLEANUP;
+    return esi_deadline_after_debugger(c->deadline_ns,
+                                       handler_runs ? handler_cleanup_ms(c) : c->start.limits.client_ms);
+}
+
 /* A query may stop by itself at the deadline, so the handler may respond or exit before its kill. */
 static bool handler_is_late(const struct connection *c)
 {
-    return c->phase == PHASE_HANDLER && c->now_ns >= c->deadline_ns;
+    return c->phase == PHASE_HANDLER && c->now_ns >= c->deadline_ns &&
+           c->now_ns >= connection_extended_deadline(c);
 }
 
 static __attribute__((noinline)) es_answer connection_on_exit(struct connection *c, es_term reason)
@@ -797,6 +806,7 @@ static __attribute__((cold)) es_answer connection_on_timer(struct connection *c)
     if (now_ns < c->timer_ns) /* of a timer that was cancelled too late */
         return es_ok();
     c->timer_ns = INT64_MAX;
+    c->deadline_ns = connection_extended_deadline(c);
     if (now_ns < c->deadline_ns && now_ns < c->end_ns) {
         timer_update(c);
         return es_ok();

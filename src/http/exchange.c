@@ -38,6 +38,8 @@ void esi_http_configure(es_http *r, const es_http_options *options)
 {
     if (options->request_ms < ES_INFINITY || (options->stops_with_client && options->watches_client))
         es_exit(ES_TUPLE(es_am_badarg, http_configure));
+    if (options->request_ms)
+        r->start.limits.request_ms = options->request_ms;
     if (options->body_bytes_max)
         r->start.limits.body_bytes_max = options->body_bytes_max;
     if (options->buffers_writes && !r->buffer)

@@ -90,5 +90,7 @@ const char *es_http_scheme(es_http *r)
 
 int64_t es_http_deadline_ns(es_http *r)
 {
-    return r->start.deadline_ns == INT64_MAX ? ES_INFINITY : r->start.deadline_ns;
+    if (r->start.deadline_ns == INT64_MAX)
+        return ES_INFINITY;
+    return esi_deadline_after_debugger(r->start.deadline_ns, r->start.limits.request_ms);
 }
