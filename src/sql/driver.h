@@ -104,6 +104,19 @@ static inline int64_t esi_sql_ms_until(int64_t deadline_ns)
     return left_ns > 0 ? (left_ns - 1) / ESI_SQL_NS_PER_MS + 1 : 0;
 }
 
+/* After a stop in a debugger, a statement gets at least a second. That is GRACE_MS of query.c, so its caller
+ * waits. */
+static inline int64_t esi_sql_extended(int64_t deadline_ns)
+{
+    return esi_deadline_after_debugger(deadline_ns, 1000);
+}
+
+/* Must a statement with this deadline stop? */
+static inline bool esi_sql_is_due(int64_t deadline_ns, int64_t now_ns)
+{
+    return now_ns >= deadline_ns && now_ns >= esi_sql_extended(deadline_ns);
+}
+
 /* Limits a time to ten years, which also stand for ES_INFINITY. */
 static inline int64_t esi_sql_deadline_in_ms(int64_t timeout_ms)
 {

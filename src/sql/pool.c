@@ -165,6 +165,8 @@ static bool pool_expire(pool *self, struct request *request, bool checks_caller)
     }
     if (waited_ns < esi_sql_shedder_limit_ns(&self->shedder, request->timeout_ns))
         return false;
+    if (!esi_sql_is_due(self->now_ns, self->now_ns)) /* a debugger has just stopped the node */
+        return false;
     pool_dequeue(self, request);
     if (waited_ns < request->timeout_ns) {
         pool_reject(self, request,

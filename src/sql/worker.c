@@ -132,12 +132,12 @@ static es_err worker_run(worker *self, struct statement *s)
 {
     if (self->connection && !worker_has_transaction(self) && esi_sql_is_lost(self->connection))
         worker_disconnect(self);
-    es_err error =
-        self->connection || es_now_ns() >= s->deadline_ns ? ES_OK : worker_connect(self, s->deadline_ns);
+    const bool connects = !self->connection && !esi_sql_is_due(s->deadline_ns, es_now_ns());
+    es_err error = connects ? worker_connect(self, esi_sql_extended(s->deadline_ns)) : ES_OK;
     if (error != ES_OK)
         return error;
     const int64_t begin_ns = es_now_ns();
-    if (begin_ns >= s->deadline_ns || !self->connection)
+    if (esi_sql_is_due(s->deadline_ns, begin_ns) || !self->connection)
         return es_fail(ES_ETIMEOUT, "the time was over before the statement began");
     if (worker_has_transaction(self) && esi_sql_verb_of(s->sql) != ESI_SQL_COMMIT)
         self->connection->watched = self->caller;
@@ -225,6 +225,9 @@ static es_answer worker_info(worker *self, es_term message)
 /* The caller's next statement would wait behind those of others. So the worker exits, and the pool starts another. */
 static es_answer worker_timeout(worker *self)
 {
+    const int64_t left_ms = esi_sql_ms_until(esi_deadline_after_debugger(es_now_ns(), self->idle_ms));
+    if (left_ms > 0)
+        return es_with_timeout(es_noreply(), left_ms);
     worker_abandon(self, "has sent no statement within .transaction_idle_ms. End it with COMMIT or ROLLBACK");
     return es_stop(ES_TUPLE(es_am_shutdown, self->turn));
 }

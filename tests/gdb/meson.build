@@ -7,3 +7,9 @@ foreach name : gdb_tests
     env: {'PYTHONPATH': meson.project_source_root() / 'tests/source', 'CC': ' '.join(cc.cmd_array())},
     suite: ['gdb', 'all'], timeout: 600)
 endforeach
+if has_http and has_sql
+  test('gdb/breakpoint', import('python').find_installation(),
+    args: [files('test_breakpoint.py'),
+           executable('gdb_breakpoint', 'breakpoint.c', dependencies: [engset_http_dep, engset_sql_dep], override_options: unoptimized)],
+    suite: ['gdb', 'all'], env: test_env, timeout: 600)
+endif

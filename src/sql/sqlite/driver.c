@@ -54,7 +54,7 @@ static int connection_must_stop(void *connection)
         ES_BLOCKING { /* the check has taken a scheduler */
         }
     }
-    return c->is_on_scheduler || now_ns >= c->deadline_ns;
+    return c->is_on_scheduler || esi_sql_is_due(c->deadline_ns, now_ns);
 }
 
 /* SQLite's own handler sleeps for up to 100 ms, so that under load new writers overtake the old ones. */
