@@ -40,7 +40,8 @@ typedef struct es_phase {
 } es_phase;
 
 /* Describes an application. ES_APPLICATION() defines it. Strings and arrays must last as long as the program.
- * A field that is 0 has its default. */
+ * A field that is 0 has its default. Without .supervisor or .start it only has settings: its start fails with
+ * {badarg, Text}. An upgrade of a running application to it warns, and a strict one is rejected. */
 typedef struct es_application {
     const char *name, *version;
     const es_behaviour *supervisor; /* the top supervisor */

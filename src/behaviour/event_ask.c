@@ -61,6 +61,8 @@ const es_event_handler *esi_event_known(const char *name)
 static es_err which_term(es_event_which which, es_term *out)
 {
     es_atom name;
+    if (!which.handler)
+        return es_fail(ES_EINVAL, "event: no handler is named: write ES_HANDLER(handler)");
     es_err error = es_atom_make(which.handler->name, strlen(which.handler->name), &name);
     if (error != ES_OK)
         return es_fail(error, "event: no atom for the handler's name");

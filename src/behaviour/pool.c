@@ -430,6 +430,8 @@ static es_answer pool_init(void *self, es_term args)
     esi_list_init(&p->idle);
     esi_list_init(&p->busy);
     esi_list_init(&p->queue);
+    if (!p->spec->worker)
+        return esi_stop(es_lend(ES_TUPLE(es_am_badarg, "a pool needs .worker")));
     if (p->spec->stack_size_bytes > ESI_STACK_MAX)
         return esi_stop(es_lend(ES_TUPLE(es_am_badarg, ESI_STACK_TOO_LARGE)));
     if (esi_allocations_are_refused(p->spec->owns_allocations))

@@ -103,6 +103,8 @@ static es_err spec_check(const es_sql_spec *spec)
 {
     if (spec->size < 0 || spec->transaction_idle_ms < ES_INFINITY || spec->migration_ms < ES_INFINITY)
         return es_fail(ES_EINVAL, ".size, .transaction_idle_ms and .migration_ms must not be negative");
+    if (spec->migration_count > 0 && !spec->migrations)
+        return es_fail(ES_EINVAL, ".migration_count needs .migrations: write ES_MIGRATIONS()");
     return ES_OK;
 }
 

@@ -91,6 +91,9 @@ es_pid esi_application_controller(void);
 /* Returns the master of an application that starts, runs or stops; otherwise ES_NO_PID. */
 es_pid esi_application_master_of(es_atom name);
 
+/* Returns a static text that says what the application lacks for a start; NULL: nothing. */
+const char *esi_application_omission(const es_application *application);
+
 /* The time limit for an orderly stop of all applications: ES_STOP_MS, or 30 s. */
 int64_t esi_application_stop_ms(void);
 

@@ -314,6 +314,11 @@ static void controller_begin(controller *c, struct app *app, es_start_type type,
         controller_answer(&app->starter, ES_TUPLE(es_am_error, ES_TUPLE(invalid_limit, ESI_STACK_TOO_LARGE)));
         return;
     }
+    const char *omission = esi_application_omission(app->about);
+    if (omission) {
+        controller_answer(&app->starter, ES_TUPLE(es_am_error, ES_TUPLE(es_am_badarg, omission)));
+        return;
+    }
     esi_default_stack_raise(app->about->stack_size_bytes);
     esi_reserve_use(true);
     app->master = es_spawn_monitor(&app->monitor, esi_application_master, ES_TUPLE(app->name, es_self()));

@@ -68,6 +68,16 @@ __attribute__((constructor(150))) static void application_list_register(void)
     esi_closed_keep_clean(&list);
 }
 
+const char *esi_application_omission(const es_application *application)
+{
+    if (!application->supervisor && !application->start)
+        return "it has nothing to start: set .supervisor or .start in ES_APPLICATION()";
+    for (int64_t i = 0; i < application->phase_count; i++)
+        if (!application->phases || !application->phases[i].run)
+            return "a start phase has no function: write ES_PHASES({name, function})";
+    return NULL;
+}
+
 enum { STOP_MS = 30000 };
 
 int64_t esi_application_stop_ms(void)

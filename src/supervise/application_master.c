@@ -206,7 +206,8 @@ static void run_phases(const es_application *a, es_pid master)
             continue;
         const char *detail = es_last_error() == error ? es_last_detail() : "";
         snprintf(text, sizeof text, "%s%s%s", es_strerror(error), *detail ? ": " : "", detail);
-        ESI_RETRY(es_send(master, ES_TUPLE(phases_failed, ES_TUPLE(phase, a->phases[i].name, text))));
+        const char *name = a->phases[i].name ? a->phases[i].name : "";
+        ESI_RETRY(es_send(master, ES_TUPLE(phases_failed, ES_TUPLE(phase, name, text))));
         return;
     }
     ESI_RETRY(es_send(master, phases_are_over));

@@ -62,6 +62,10 @@ void esi_program_main(void *argument)
     struct esi_program *program = argument;
     es_ref start;
     esi_program_clear_failure();
+    if (!program->application->name) {
+        esi_last_printf("engset: the application has no name: define it with ES_APPLICATION()\n");
+        es_exit(es_am_error);
+    }
     es_trap_exit(true);
     es_pid controller = esi_application_controller();
     es_ref watch = es_monitor(controller);

@@ -334,6 +334,8 @@ es_term esi_spec_fault(const es_supervisor_spec *spec)
     es_term fault = esi_flags_fault(spec);
     if (!es_is_none(fault))
         return wrapped(supervisor_data, fault);
+    if (spec->child_count > 0 && !spec->children)
+        return wrapped(start_spec, spec_kept(ES_TUPLE(bad_start_spec, ".child_count needs .children")));
     bool is_simple = spec->strategy == ES_SIMPLE_ONE_FOR_ONE;
     if (is_simple && spec->child_count != 1)
         return wrapped(start_spec, spec_kept(ES_TUPLE(bad_start_spec, "simple_one_for_one takes one child")));

@@ -16,6 +16,7 @@ ES_SQL(database, .address = "real.db", .size = SIZE,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE IF NOT EXISTS t (n INTEGER)"}));
 ES_SQL(single, .address = "real.db", .size = 1);
 ES_SQL(impatient, .address = "real.db", .size = 1, .transaction_idle_ms = TIMEOUT_MS);
+ES_SQL(counted, .address = "real.db", .migration_count = 1);
 ES_SQL(server, .address = "postgresql://127.0.0.1:1/none");
 
 /* nap(Ms) stands for work. */
@@ -194,6 +195,13 @@ SHORT_STORY(a_rollback_at_the_idle_limit_fails_no_later_query)
         es_sleep(TIMEOUT_MS);
         EXPECT_INT(es_sql_query(&impatient, TIMEOUT_MS, NULL, "ROLLBACK"), ES_OK);
     }
+}
+
+SHORT_STORY(a_count_without_migrations_fails_the_start)
+{
+    es_pid pid;
+    EXPECT_INT(es_try_start(NULL, &counted, 0, &pid, NULL), ES_ECLOSED);
+    EXPECT(strstr(es_last_detail(), ".migration_count needs .migrations"));
 }
 
 SHORT_STORY(a_query_with_no_time_left_does_not_start)

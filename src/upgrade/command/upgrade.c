@@ -31,6 +31,23 @@ es_err esi_command_load(const struct esi_release_request *request)
     return ES_OK;
 }
 
+/* An upgrade starts no application, so only the next start of the node would notice. */
+static es_err upgrade_check_startable(const struct esi_version *to, bool is_strict)
+{
+    for (const es_application *application = NULL;
+         (application = esi_version_next_application(to, application));) {
+        const char *omission = esi_application_omission(application);
+        if (!omission || !es_application_runs(application->name))
+            continue;
+        if (is_strict)
+            return es_fail(ES_EINVAL, "a restart could not start %s in version %s: %s", application->name,
+                           to->name, omission);
+        esi_release_reply("  warning: a restart could not start %s in version %s: %s", application->name,
+                          to->name, omission);
+    }
+    return ES_OK;
+}
+
 /* Makes all checks that involve no process. */
 static es_err upgrade_check(struct esi_version *to, bool is_unchecked)
 {
@@ -116,6 +133,8 @@ static es_err upgrade_execute(const struct esi_release_request *request)
         return error;
     to->may_retire |= !was_loaded;
     error = upgrade_check(to, command->unchecked);
+    if (error == ES_OK)
+        error = upgrade_check_startable(to, command->strict || to->application->strict_upgrades);
     if (error == ES_OK)
         error = esi_change_version_by_request(to, request, upgrade_prepare);
     return error == ES_EPROTO ? upgrade_refuse(to) : error;

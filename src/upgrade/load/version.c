@@ -243,14 +243,16 @@ static es_err version_check_default_stack(const es_application *application)
     return ES_OK;
 }
 
-/* Supervisors and listeners check their own sizes before they change over. */
-static es_err version_check_stacks(const struct esi_version *version)
+/* Supervisors and listeners check their own specifications before they change over. */
+static es_err version_check_specs(const struct esi_version *version)
 {
     for (size_t i = 0; i < version->part_count; i++) {
         const struct esi_part *part = version->parts[i];
         if (part->kind != ESI_PART_POOL)
             continue;
         const es_pool_spec *spec = ((const es_behaviour *)part->what)->calls;
+        if (!spec->worker)
+            return es_fail(ES_EINVAL, "pool %s needs .worker", part->name);
         if (spec->stack_size_bytes > ESI_STACK_MAX)
             return es_fail(ES_EINVAL, "pool %s: " ESI_STACK_TOO_LARGE, part->name);
     }
@@ -331,7 +333,7 @@ static es_err job_load(struct job *job)
     if (error == ES_OK)
         error = version_list_parts(version);
     if (error == ES_OK)
-        error = version_check_stacks(version);
+        error = version_check_specs(version);
     if (error == ES_OK)
         esi_deferred_free_install(version->loaded.objects.handles[job->files.count - 1]);
     else

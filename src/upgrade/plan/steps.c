@@ -61,7 +61,7 @@ static bool spec_visit(const struct esi_upgrade_plan *plan, const es_child_spec 
     if (!part || part->kind != ESI_PART_SUPERVISOR)
         return true;
     const es_supervisor_spec *below = spec->behaviour->calls;
-    if (below->init || depth == DEPTH_MAX)
+    if (below->init || depth == DEPTH_MAX || (below->child_count > 0 && !below->children))
         return false;
     for (int64_t i = 0; below->strategy != ES_SIMPLE_ONE_FOR_ONE && i < below->child_count; i++) {
         if (!spec_visit(plan, &below->children[i], visit, depth + 1))

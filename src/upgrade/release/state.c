@@ -25,6 +25,8 @@ es_err esi_release_set_options(const es_release_options *o)
         return es_fail(
             ES_EINVAL,
             "a release needs a .folder, and its .builtin a .version of letters, digits and . _ + -");
+    if (o->builtin && !o->builtin->name)
+        return es_fail(ES_EINVAL, ".builtin has no name: define it with ES_APPLICATION()");
     if (!realpath(o->folder, folder) || (*o->folder != '/' && !getcwd(directory, sizeof directory)))
         return es_fail(ES_ENOTFOUND, "%s: %s", o->folder, strerror_r(*es_errno(), reason, sizeof reason));
     snprintf(given_folder, sizeof given_folder, "%s/%s", directory, o->folder);
