@@ -199,7 +199,7 @@ ES_END_DECLS
  * `undef` for the caller. es_exit() in `run` is what exit/1 is in a function of Erlang: erpc:call() exits
  * with {exception, Reason}, and a linked process gets {Tag, exit, Reason}. */
 #define ES_EXPORT(module_, function_, arity_, run_) \
-    ESI_EXPORT(ESI_COUNTER, #module_, #function_, (arity_), (run_))
+    ESI_EXPORT(ESI_SUFFIX, #module_, #function_, (arity_), (run_))
 #define ESI_EXPORT(number, ...)                                                           \
     static struct esi_exported ESI_CAT(esi_exported_, number) = {__VA_ARGS__, NULL, {0}}; \
     __attribute__((constructor(250))) static void ESI_CAT(esi_exports_, number)(void)     \

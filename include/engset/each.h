@@ -16,6 +16,11 @@
 /* A new number at each use. clang's -Wpedantic reports __COUNTER__ unless a system header has written it. */
 #define ESI_COUNTER __COUNTER__
 
+/* A new suffix for a name at file scope. clangd starts to count again after the first #include lines. */
+#define ESI_SUFFIX                         ESI_SUFFIX_OF(ESI_COUNTER, __INCLUDE_LEVEL__, __LINE__)
+#define ESI_SUFFIX_OF(count, level, line)  ESI_SUFFIX_OF_(count, level, line)
+#define ESI_SUFFIX_OF_(count, level, line) count##_##level##_##line
+
 #ifndef __cplusplus
 
 /* After an error gcc prints three lines for each macro on the way to it, unless a system header defines the

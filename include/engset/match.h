@@ -495,9 +495,9 @@ ESI_INLINE bool es_match_literal(es_term term, es_literal pattern)
 #define ES_ATOMS(...)                                                                      \
     _Static_assert(!(0 ESI_EACH(ESI_ATOM_IS_TYPE, ~, __VA_ARGS__)),                        \
                    "an atom has the name of a type: write name_, which is the same atom"); \
-    ESI_ATOMS(ESI_COUNTER, __VA_ARGS__)
+    ESI_ATOMS(ESI_SUFFIX, __VA_ARGS__)
 /* Declares one atom with any text: ES_ATOM(node_down, "node.down"); */
-#define ES_ATOM(name, text) ESI_ATOM(ESI_COUNTER, name, text)
+#define ES_ATOM(name, text) ESI_ATOM(ESI_SUFFIX, name, text)
 
 /* The parameter `int(name)` is an int, unless `name` is a type: then it is a function. */
 #define ESI_ATOM_IS_TYPE(c, name)  || !__builtin_types_compatible_p(void(int(name)), void(int))
