@@ -5,6 +5,7 @@
 #include "backtrace/demangle.h"
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include "platform/context.h"
@@ -34,8 +35,25 @@ static void **demangle_main(void *argument)
     return &job->caller_sp;
 }
 
+/* clang mangles the overloads of engset/overload.h, also in a program in C: _ZL11esi_as_termP8esi_celli. Reports
+ * recognize Engset's functions by their prefix. False: `symbol` is not one of them. */
+static bool demangle_overload(const char *symbol, char *name, size_t size)
+{
+    char *start;
+    if (strncmp(symbol, "_ZL", 3) != 0)
+        return false;
+    const size_t length = strtoul(symbol + 3, &start, 10);
+    if (strncmp(start, "esi_", 4) != 0 || length >= size || length > strlen(start))
+        return false;
+    memcpy(name, start, length);
+    name[length] = '\0';
+    return true;
+}
+
 void esi_demangle(const char *symbol, char *name, size_t size)
 {
+    if (demangle_overload(symbol, name, size))
+        return;
     struct job job = {.demangler = atomic_load_explicit(&the_demangler, memory_order_relaxed),
                       .symbol = symbol};
     struct esi_stack *stack;

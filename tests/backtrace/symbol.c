@@ -58,6 +58,19 @@ TEST(test_the_first_function_of_a_file_has_a_name_too)
     assert_string_equal(symbol.function, "_init");
 }
 
+static void overload(void) __asm__("_ZL11esi_as_termP8esi_celli");
+static void overload(void)
+{
+    __asm__ volatile("nop");
+}
+
+TEST(test_an_overload_of_the_headers_has_its_plain_name)
+{
+    struct esi_symbol symbol;
+    esi_symbol_find((uintptr_t)&overload, false, &symbol);
+    assert_string_equal(symbol.function, "esi_as_term");
+}
+
 TEST(test_a_function_of_an_unloaded_module_still_has_its_name)
 {
     struct esi_symbol symbol;
