@@ -150,6 +150,16 @@ class Server(Installed):
         self.assertIn(','.join(results).split('<')[0], output)
 
 
+class Editing(Installed):
+    def test_clang_reports_each_mistake_briefly(self):
+        runner.need('clang')
+        self.make_project('shop')
+        self.shell('sed -i "s/ok, self->total/ok, self->totl/" src/counter.c')
+        output = self.shell('make -s release CC=clang GUARDED=0', 2)
+        self.assertEqual(output.count('error: '), 2, output)
+        self.assertLessEqual(len(output.splitlines()), 2 * 15, output)
+
+
 class Tcp(Installed):
     def test_the_readme_holds_and_a_connection_outlives_the_upgrade(self):
         port = str(reserve_port())
