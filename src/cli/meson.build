@@ -24,7 +24,8 @@ cli_files = files(
 subdir('new')
 engset_command = executable('engset', cli_files, new_sources,
   include_directories: [public_include, source_include],
-  c_args: ['-DES_NO_MARK=', '-DESI_RUNTIME', '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()), '-DESI_HAS_GUARDED=@0@'.format(has_guarded.to_int())],
+  c_args: ['-DES_NO_MARK=', '-DESI_RUNTIME', '-DESI_HAS_OBSERVE=@0@'.format(jansson.found().to_int()), '-DESI_HAS_GUARDED=@0@'.format(has_guarded.to_int()),
+           '-DESI_INCLUDE_DIRECTORY="@0@"'.format(get_option('includedir'))],
   dependencies: contract_dep,
   install: true)
 meson.override_find_program('engset', engset_command)

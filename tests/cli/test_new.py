@@ -159,6 +159,26 @@ class Editing(Installed):
         self.assertEqual(output.count('error: '), 2, output)
         self.assertLessEqual(len(output.splitlines()), 2 * 15, output)
 
+    def check_with_clangd(self, *files):
+        for file in files:
+            output = self.attempt(f'clangd --check={file} --check-lines=1-1').stdout
+            self.assertIn('All checks completed, 0 errors', output)
+
+    def test_clangd_understands_each_template_before_the_first_build(self):
+        runner.need('clangd')
+        for template, header in ('server', 'counter'), ('tcp', 'counter'), ('elixir', 'counter'), ('http', 'api'), ('chat', 'chat'):
+            self.make_project(f'my_{template} --template {template}')
+            if template not in ('http', 'chat') or self.attempt('pkg-config --exists engset-http engset-sql').returncode == 0:
+                self.check_with_clangd('src/application.c', f'src/{header}.h', 'test/test.c')
+
+    def test_a_build_gives_clangd_the_new_flags_but_not_those_of_gcc(self):
+        runner.need('clangd')
+        self.make_project('shop')
+        self.shell('mkdir "my headers" && echo "int own(void);" >"my headers/own.h" && echo "#include <own.h>" >>src/counter.c')
+        self.shell('''make release GUARDED=1 CPPFLAGS="-I'my headers'" CFLAGS=-fno-omit-frame-pointer''')
+        self.assertNotRegex((self.folder / 'compile_flags.txt').read_text(), '(?m)^-(f|specs|Wp,)')
+        self.check_with_clangd('src/counter.c')
+
 
 class Tcp(Installed):
     def test_the_readme_holds_and_a_connection_outlives_the_upgrade(self):

@@ -10,6 +10,7 @@ FOLDER = Path(__file__).resolve().parent / 'templates'
 COMMON = {
     '.gitignore': ['common/gitignore'],
     'Makefile': ['common/rules.mk', 'common/seeds.mk'],
+    'compile_flags.txt': ['common/compile_flags.txt'],
     'src/counter.c': ['common/counter.c'],
     'src/counter.h': ['common/counter.h'],
 }
@@ -36,6 +37,7 @@ TCP = COMMON | SERVICE | {
 # For the templates on engset-http and engset-sql.
 WEB = SERVICE | {
     '.gitignore': ['common/gitignore', 'http/gitignore'],
+    'compile_flags.txt': ['common/compile_flags.txt'],
     'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'common/image.docker', 'http/image.docker',
                    'common/start.docker'],
 }

@@ -120,6 +120,15 @@ static char *file_path(const struct project *project, const struct esi_template_
     return out;
 }
 
+/* Writes the directory of the installed headers. This program is in PREFIX/bin. */
+static void file_put_include_directory(FILE *out)
+{
+    char program[PATH_MAX] = "";
+    if (*ESI_INCLUDE_DIRECTORY != '/' && readlink("/proc/self/exe", program, sizeof program - 1) > 0)
+        fprintf(out, "%s/", dirname(dirname(program)));
+    fputs(ESI_INCLUDE_DIRECTORY, out);
+}
+
 /* False: errno gives the cause. */
 static bool file_write(const struct project *project, const struct esi_template_file *file)
 {
@@ -136,6 +145,8 @@ static bool file_write(const struct project *project, const struct esi_template_
             fputs(project->camel, out);
         else if (text_skip(&text, "MY_APP"))
             fputs(project->upper, out);
+        else if (text_skip(&text, "ENGSET_INCLUDE_DIRECTORY"))
+            file_put_include_directory(out);
         else
             fputc(*text++, out);
     }

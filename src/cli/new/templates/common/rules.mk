@@ -50,5 +50,13 @@ release:
 	install -D -m 644 -t "$(RELEASE)/$(VERSION)" build/$(NAME).so build/SHA256SUMS
 	@echo "version $(VERSION) is in $(RELEASE)"
 
+# For editors with clangd, which rejects gcc's options: so it gets only directories, macros and warnings.
+.PHONY: compile_flags.txt
+build/test build/test-guarded release: | compile_flags.txt
+compile_flags.txt: override CC = -xc
+compile_flags.txt: override LDFLAGS =
+compile_flags.txt:
+	@printf '%s\n' $(call compile,engset) | grep -E '^([^-]|-[xIDUi]|-std=|-W(all|extra|no-unused-parameter)$$)' >$@
+
 clean:
 	rm -rf build
