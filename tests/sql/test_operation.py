@@ -229,7 +229,7 @@ class Server(Both):
 
 class Direct(Server, unittest.TestCase):
     def prepared(self, node):
-        return [row['statement'] for row in node.rows('TABLE pg_prepared_statements')]
+        return [row['statement'] for row in node.rows('TABLE pg_prepared_statements') if row['name'] != 'engset_path_check']
 
     def repeat(self, node, sql, *parameters):
         for _ in OFTEN:
@@ -298,6 +298,30 @@ class Direct(Server, unittest.TestCase):
         self.script('CREATE TABLE front.items AS SELECT 7 AS price')
         self.assertEqual(node.price(), 7)
 
+    def test_a_new_table_hides_that_of_a_statement_that_was_prepared_before_its_schema_existed(self):
+        node, update = self.start(size=1), 'UPDATE items SET price = price + 1 RETURNING price'
+        self.repeat(node, update)
+        self.assertIn(update, self.prepared(node))
+        self.script('CREATE SCHEMA AUTHORIZATION CURRENT_USER')
+        self.addCleanup(self.script, "DO $$BEGIN EXECUTE format('DROP SCHEMA %I CASCADE', current_user); END$$")
+        self.assertEqual(node.rows(update), [{'price': len(OFTEN) + 1}])
+        self.script('CREATE TABLE items AS SELECT 100 AS price')
+        self.assertEqual(node.rows(update), [{'price': 101}])
+
+    def test_a_path_that_cannot_grow_needs_no_check(self):
+        node = self.start(address=self.address + '&options=-csearch_path%3Dpublic', size=1)
+        self.repeat(node, 'SELECT 1')
+        self.assertEqual([row['statement'] for row in node.rows('TABLE pg_prepared_statements')], ['SELECT 1'])
+
+    def test_a_prepared_statement_reports_the_failure_of_its_commit(self):
+        node, insert = self.start([(1, 'CREATE TABLE t (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)')], size=1), 'INSERT INTO t VALUES ($1)'
+        for number in OFTEN:
+            node.rows(insert, number)
+        backend = node.rows('SELECT pg_backend_pid()')
+        self.assertIn(insert, self.prepared(node))
+        node.fails('ES_EEXIST', insert, 0)
+        self.assertEqual(node.rows('SELECT pg_backend_pid()'), backend)
+
     def test_a_blob_stays_one_in_a_statement_that_was_prepared_for_a_string(self):
         node, sql = self.start([], size=1), 'SELECT $1::text AS t'
         self.repeat(node, sql, binary('a'))
@@ -329,6 +353,18 @@ class Direct(Server, unittest.TestCase):
         self.await_waiting("wait_event = 'relation' AND now() - query_start > '2 s'")
         node.rows('COMMIT', who='holder')
         self.assertEqual(node.receive('a').error, 'ES_OK')
+
+    def test_a_prepared_statement_is_cancelled(self):
+        node = self.start(size=1)
+        self.repeat(node, RAISE)
+        self.assertIn(RAISE, self.prepared(node))
+        holder = self.start(size=1)
+        for sql in 'BEGIN', 'LOCK items':
+            holder.rows(sql)
+        node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
+        self.await_waiting("wait_event = 'relation'", 0)
+        holder.rows('COMMIT')
+        self.assertEqual(node.price(), len(OFTEN))
 
     def test_a_cancelled_wait_for_a_standby_is_no_success(self):
         node = self.start(size=1)

@@ -6,6 +6,7 @@
 
 #include <sys/param.h>
 #include "sql/driver.h"
+#include "sql/postgres/pipeline.h"
 
 enum { CANCEL_MS = 800, REPEAT_MS = 50, ERROR_BYTES = 256 };
 
@@ -59,10 +60,11 @@ static es_err session_discard_results(struct esi_pq_session *session, int64_t de
             es_now_ns() < deadline_ns ? esi_pq_await_result(session, deadline_ns) : ES_ETIMEOUT;
         if (error != ES_OK)
             return error;
-        PQclear(session->result);
-        session->result = PQgetResult(session->connection);
-    } while (session->result);
-    return PQstatus(session->connection) == CONNECTION_OK ? ES_OK : ES_ECLOSED;
+        esi_pq_take_result(session);
+        if (PQstatus(session->connection) != CONNECTION_OK)
+            return ES_ECLOSED;
+    } while (session->result || esi_pq_is_in_pipeline(session));
+    return ES_OK;
 }
 
 /* The server ignores a request that arrives before its statement. */
