@@ -170,3 +170,6 @@ foreach kind : get_option('b_sanitize') == 'none' ? ['static', 'static-pie'] : [
     test('story/' + name, find_program('sh'), args: ['-c', 'echo "the compiler cannot link with -@0@"; exit 77'.format(kind)], suite: 'story')
   endif
 endforeach
+
+module_tests += 'errno_search'
+module_compiler_tests += 'errno_search'
