@@ -63,9 +63,6 @@ enum esi_lost esi_lost_recover(struct esi_worker *worker);
  * `worker` is in the runtime at this moment, or if there is no spare thread. The watchdog. */
 bool esi_worker_hand_over(struct esi_worker *worker);
 
-/* Gives long time slices to a worker that has lost its scheduler, until its process comes back. The watchdog. */
-void esi_worker_lengthen_slices(struct esi_worker *worker);
-
 /* Calls look(worker, argument) if `worker` runs user code outside the runtime, and returns true. That code
  * cannot enter the runtime meanwhile, so the process and its stack stay. `look` must be short. The
  * watchdog. */

@@ -127,7 +127,8 @@ struct esi_process {
     /* enum esi_request. From here up to `limit_policy`: fields that are cleared for a new process. */
     uint8_t request;
     /* Its locale and signal mask move with it from thread to thread: thread_settings.h. */
-    bool has_thread_settings;
+    bool has_thread_settings : 1;
+    uint8_t long_job_credit : 7; /* long_job.h */
     uint8_t libc_wait : 2;       /* enum esi_libc_wait of library_wait.h */
     uint8_t was_interrupted : 1; /* es_was_interrupted() */
     uint8_t has_spawned : 1, is_counted_child : 1, has_lent_stack : 1; /* stack_quarantine.h */

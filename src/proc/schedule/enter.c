@@ -3,6 +3,7 @@
 #include "proc/schedule/enter.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
+#include "proc/schedule/long_job.h"
 #include "proc/schedule/rules.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/stranded.h"
@@ -36,7 +37,7 @@ static void enter_end_turn(struct esi_worker *w, struct esi_process *self)
 }
 
 /* The holder of a lock keeps its thread to itself, and waits for no scheduler: those may all be with threads that
- * wait for the lock. Its next call comes here again. */
+ * wait for the lock. Nor does a process between long jobs. Its next call comes here again. */
 static void enter_without_scheduler(struct esi_worker *w, struct esi_process *self)
 {
     /* inspect/ sees from this figure that the process may have taken messages. */
@@ -65,7 +66,7 @@ struct esi_process *esi_enter_lost(struct esi_worker *w, struct esi_process *sel
     if (lost != ESI_LOST_SCHEDULER)
         return self;
     const bool has_ended = esi_process_was_stranded(self) && !self->is_ending;
-    if (!has_ended && esi_must_continue(w, self)) {
+    if (!has_ended && (esi_must_continue(w, self) || esi_long_job_continue(w, self))) {
         enter_without_scheduler(w, self);
         return self;
     }

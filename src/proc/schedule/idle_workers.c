@@ -96,6 +96,7 @@ static void worker_recover(struct esi_worker *w)
     if (w->has_long_slices)
         esi_thread_set_slices(0, ESI_SLICES_USUAL);
     w->has_long_slices = false;
+    w->job_since_ns = 0;
     pthread_mutex_unlock(&w->handover);
 }
 
@@ -121,9 +122,10 @@ struct esi_process *esi_worker_await_scheduler(struct esi_worker *w)
     bool has_lingered = false;
     worker_recover(w);
     pthread_mutex_lock(&esi_node.lock);
-    if (!w->lent && w->idle == ESI_IDLE_NOT)
+    const bool has_work = w->lent || w->given;
+    if (!has_work && w->idle == ESI_IDLE_NOT)
         idle_enter(w, &esi_node.schedulers[0]);
-    if (!w->lent && !worker_is_surplus(w, false)) {
+    if (!has_work && !worker_is_surplus(w, false)) {
         const bool may_exit = w->idle == ESI_IDLE_SPARE;
         pthread_mutex_unlock(&esi_node.lock);
         has_lingered =
@@ -226,4 +228,21 @@ enum esi_pass esi_worker_pass_scheduler(struct esi_worker *w, struct esi_success
     if (result == ESI_PASS_DONE)
         esi_park_wake(&successor->park);
     return result;
+}
+
+bool esi_worker_pass_process(struct esi_worker *w, struct esi_process *p)
+{
+    pthread_mutex_lock(&esi_node.lock);
+    if (esi_list_is_empty(&esi_node.spares)) {
+        pthread_mutex_unlock(&esi_node.lock);
+        return false;
+    }
+    struct esi_worker *spare = WORKER_OF(esi_list_first(&esi_node.spares));
+    idle_become(spare, ESI_IDLE_NOT);
+    atomic_store_explicit(&w->current, NULL, memory_order_relaxed);
+    esi_process_show(p, ES_STATE_RUNNABLE);
+    spare->given = p;
+    pthread_mutex_unlock(&esi_node.lock);
+    esi_park_wake(&spare->park);
+    return true;
 }

@@ -20,8 +20,8 @@
 /* Empties the lists. Call it while the node has no threads. */
 void esi_idle_workers_start(void);
 
-/* Sleeps until `worker` gets a scheduler, and returns the process that it must run first, or NULL. It may also return
- * without a scheduler, and has then perhaps retired. Call from: that worker. */
+/* Sleeps until `worker` gets a scheduler, a process or both, and returns that process or NULL. It may also return with
+ * neither, and has then perhaps retired. Call from: that worker. */
 struct esi_process *esi_worker_await_scheduler(struct esi_worker *worker);
 
 /* Gives `p`, which `worker` has picked, to the worker whose resident it is. An idle one gets the scheduler with it.
@@ -44,5 +44,9 @@ struct esi_successor {
 /* Gives the scheduler of `worker` to a spare or a new thread. The limit of spare threads applies unless `worker` is
  * dedicated. Call from: `worker`, or the watchdog while `worker` waits for it or is caught. */
 enum esi_pass esi_worker_pass_scheduler(struct esi_worker *worker, struct esi_successor successor);
+
+/* Gives `p`, whose slice `worker` has begun, to a spare, which runs it without a scheduler. False: no spare is idle.
+ * Call from: `worker`. */
+bool esi_worker_pass_process(struct esi_worker *worker, struct esi_process *p);
 
 #endif

@@ -23,7 +23,8 @@ static inline bool is_plainly_ready(struct esi_process *q)
 {
     /* One branch for conditions that are rare. */
     uintptr_t hindrances = (uintptr_t)q->taken | (uintptr_t)q->turning | q->affinity |
-                           q->has_thread_settings | q->is_doomed | q->is_ending | q->suspend_count;
+                           (q->has_thread_settings || q->long_job_credit) | q->is_doomed | q->is_ending |
+                           q->suspend_count;
     return !hindrances && (q->fiber.stack || !q->react) &&
            !(atomic_load_explicit(&q->flags, memory_order_relaxed) & (ESI_FLAG_SIGNALS | ESI_FLAG_WOKEN)) &&
            !atomic_load_explicit(&q->is_hibernated, memory_order_relaxed);

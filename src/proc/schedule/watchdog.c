@@ -67,6 +67,7 @@
 #include "proc/schedule/blocked_calls.h"
 #include "proc/schedule/evict.h"
 #include "proc/schedule/hibernate.h"
+#include "proc/schedule/long_job.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/placement.h"
 #include "proc/schedule/scheduler.h"
@@ -507,7 +508,7 @@ static void watchdog_lengthen_slices(struct esi_worker *w, uint64_t ran_ns)
     if (used - w->used_when_seen_ns < ESI_TURN_NS / 2)
         return;
     w->check_slices_at_ns = UINT64_MAX;
-    esi_worker_lengthen_slices(w);
+    esi_long_job_notice(w, w->used_when_seen_ns);
 }
 
 /* A tick does not end the turn of a process that has mostly waited for a core since the tick before. */

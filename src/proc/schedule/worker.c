@@ -26,6 +26,7 @@
 #include "proc/node/node.h"
 #include "proc/schedule/idle_workers.h"
 #include "proc/schedule/library_wait.h"
+#include "proc/schedule/long_job.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/route.h"
 #include "proc/schedule/rules.h"
@@ -262,23 +263,40 @@ static void cannot_run(struct esi_process *p)
     esi_process_gone(p);
 }
 
+static inline __attribute__((always_inline)) void worker_switch_to(struct esi_worker *w,
+                                                                   struct esi_process *p)
+{
+    if (__builtin_expect(p->affinity & ESI_AFFINITY_FOR_WAIT, 0))
+        esi_affinity_resume(w, p);
+    if (__builtin_expect(p->has_thread_settings, 0))
+        esi_thread_settings_on(p);
+    esi_check(!atomic_load_explicit(&p->is_hibernated, memory_order_relaxed));
+    esi_check(!w->fault->is_handling);
+    esi_fiber_switch(&w->fiber, &p->fiber);
+}
+
 static void worker_run(struct esi_worker *w, struct esi_process *p)
 {
     if (esi_route(w, p))
         return;
     struct esi_worker *last = p->last_worker;
     esi_slice_begin(w, p);
-    if (make_ready(w, p, last)) {
-        if (__builtin_expect(p->affinity & ESI_AFFINITY_FOR_WAIT, 0))
-            esi_affinity_resume(w, p);
-        if (__builtin_expect(p->has_thread_settings, 0))
-            esi_thread_settings_on(p);
-        esi_check(!atomic_load_explicit(&p->is_hibernated, memory_order_relaxed));
-        esi_check(!w->fault->is_handling);
-        esi_fiber_switch(&w->fiber, &p->fiber);
-    } else {
+    if (!make_ready(w, p, last))
         cannot_run(p);
-    }
+    else if (__builtin_expect(!p->long_job_credit, 1) || !esi_long_job_pass(w, p))
+        worker_switch_to(w, p);
+    atomic_store_explicit(&w->current, NULL, memory_order_relaxed);
+    esi_arrived(w);
+}
+
+/* Another worker has made `p` ready. */
+static void worker_run_long_job(struct esi_worker *w, struct esi_process *p)
+{
+    esi_slice_begin(w, p);
+    esi_long_job_begin(w);
+    esi_watchdog_rouse();
+    p->budget = w->budget_given = ESI_BUDGET;
+    worker_switch_to(w, p);
     atomic_store_explicit(&w->current, NULL, memory_order_relaxed);
     esi_arrived(w);
 }
@@ -318,8 +336,10 @@ static __attribute__((noinline)) void worker_await_scheduler(struct esi_worker *
         esi_watchdog_rouse();
     if (w->scheduler && !w->slice) /* the start of a thread is no work of processes */
         w->scheduler->placement.since_ns = esi_clock_now_ns();
-    if (first)
+    if (first && w->scheduler)
         worker_run(w, first);
+    else if (first)
+        worker_run_long_job(w, first);
 }
 
 /* relaxed: the watchdog sets the flag only while a process runs. */

@@ -208,7 +208,8 @@ struct esi_worker {
     sigjmp_buf jump;            /* to its loop, from a fault or a kill */
     bool jump_is_set;
     struct esi_list in_spares; /* while idle or retired; guarded by the node's lock */
-    bool has_long_slices;      /* guarded by `handover` */
+    uint64_t job_since_ns; /* long_job.h: processor time, or 0. Guarded by `handover`, as is the next one */
+    bool has_long_slices;
     bool is_sleeping;
     bool may_be_parent;   /* of an OS process; only the worker uses it */
     uint32_t quiet_slice; /* only the worker uses it: `slice` when it last reported what it ran (quiet.c) */
@@ -399,14 +400,19 @@ struct esi_node {
 enum esi_node_state { ESI_NODE_DOWN, ESI_NODE_UP, ESI_NODE_STOPPING, ESI_NODE_STOPPED, ESI_NODE_FORKED };
 extern struct esi_node esi_node;
 
-/* Do as many threads block or compute without a scheduler as may do so? Dedicated ones do not count. Certain only
- * under the node's lock. */
-static inline bool esi_spares_are_at_limit(void)
+/* Returns how many threads block or compute without a scheduler. Dedicated ones do not count. Certain only under the
+ * node's lock. */
+static inline int32_t esi_spares_in_use(void)
 {
     const int32_t busy_count = atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) -
                                atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed) -
                                atomic_load_explicit(&esi_node.dedicated_count, memory_order_relaxed);
-    return busy_count >= esi_node.scheduler_count + esi_node_options.spare_thread_limit;
+    return busy_count - esi_node.scheduler_count;
+}
+
+static inline bool esi_spares_are_at_limit(void)
+{
+    return esi_spares_in_use() >= esi_node_options.spare_thread_limit;
 }
 
 /* The thread of a driven node is the program's, and a simulated world has only one. */

@@ -18,7 +18,6 @@
 #include "base/assert.h"
 #include "base/probe.h"
 #include "platform/clock.h"
-#include "platform/priority.h"
 #include "proc/affinity/dedicated.h"
 #include "proc/call/alive.h"
 #include "proc/fault/place.h"
@@ -130,17 +129,6 @@ void esi_worker_replace(struct esi_worker *w)
     esi_worker_pass_scheduler(w, wanted);
     atomic_store_explicit(&w->wants_successor, false, memory_order_seq_cst);
     esi_park_wake(&w->park);
-}
-
-void esi_worker_lengthen_slices(struct esi_worker *w)
-{
-    pthread_mutex_lock(&w->handover);
-    const bool is_lost = atomic_load_explicit(&w->lost, memory_order_relaxed) == ESI_LOST_SCHEDULER;
-    if (is_lost && !w->has_long_slices) {
-        esi_thread_set_slices(w->tid, ESI_SLICES_LONG);
-        w->has_long_slices = true;
-    }
-    pthread_mutex_unlock(&w->handover);
 }
 
 bool esi_worker_look_at(struct esi_worker *w, void (*look)(struct esi_worker *, void *), void *argument)
