@@ -39,6 +39,9 @@ void esi_context_inherit(void *made);
  * there is no assembly. */
 bool esi_context_place(const void *from, uintptr_t *pc, uintptr_t *sp, uintptr_t *fp);
 
+/* The return address of every entry function; 0 where there is no assembly. */
+extern const uintptr_t esi_context_outermost_pc __attribute__((visibility("hidden")));
+
 /* Call on the stack that ends at `high`: discards all frames on it and calls `entry(argument)` at its top, as
  * a new stack would. Returns, with false, only where there is no assembly. */
 bool esi_context_again(void *high, void **(*entry)(void *argument), void *argument);

@@ -133,6 +133,7 @@ esi_context_entry:
         mov     x29, #0
         mov     x30, #0
         blr     x9
+.Lreturned:
         ldr     x1, [x0]
         mrs     x2, fpcr
         mrs     x7, fpsr
@@ -156,6 +157,16 @@ esi_context_again:
         b       .Lcall_entry
         .cfi_endproc
         .size   esi_context_again, .-esi_context_again
+
+/* A variable and not a label, which backtraces would show instead of esi_context_entry. */
+        .section .data.rel.ro, "aw"
+        .globl  esi_context_outermost_pc
+        .hidden esi_context_outermost_pc
+        .type   esi_context_outermost_pc, %object
+        .size   esi_context_outermost_pc, 8
+        .p2align 3
+esi_context_outermost_pc:
+        .xword  .Lreturned
 
         .section .note.GNU-stack, "", %progbits
 

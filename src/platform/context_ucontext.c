@@ -10,6 +10,8 @@
 #include <ucontext.h>
 #include "base/assert.h"
 
+const uintptr_t esi_context_outermost_pc = 0;
+
 void esi_context_switch(void **from, void *to)
 {
     ucontext_t here;

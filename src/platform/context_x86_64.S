@@ -132,6 +132,7 @@ esi_context_entry:
 .Lcall_entry:
         xorl    %ebp, %ebp
         call    *%rax
+.Lreturned:
         movq    (%rax), %rsi
         stmxcsr (%rsp)
         fnstcw  4(%rsp)
@@ -158,5 +159,15 @@ esi_context_again:
         jmp     .Lcall_entry
         .cfi_endproc
         .size   esi_context_again, .-esi_context_again
+
+/* A variable and not a label, which backtraces would show instead of esi_context_entry. */
+        .section .data.rel.ro, "aw"
+        .globl  esi_context_outermost_pc
+        .hidden esi_context_outermost_pc
+        .type   esi_context_outermost_pc, @object
+        .size   esi_context_outermost_pc, 8
+        .p2align 3
+esi_context_outermost_pc:
+        .quad   .Lreturned
 
         .section .note.GNU-stack, "", @progbits

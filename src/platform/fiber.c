@@ -139,7 +139,6 @@ void esi_fiber_after_longjmp(struct esi_fiber *thread)
 void esi_fiber_again(struct esi_fiber *fiber, esi_fiber_entry *entry, void *argument)
 {
 #if !ESI_ASAN && !ESI_TSAN /* their record of the frames would stay */
-    esi_stack_announce_left(fiber->stack);
     esi_context_again(fiber->stack->high, entry, argument);
 #else
     (void)fiber, (void)entry, (void)argument;

@@ -129,7 +129,7 @@ static inline __attribute__((always_inline)) void esi_fiber_switch(struct esi_fi
 }
 
 /* Leaves `from`, the running fiber, for good and continues with `to`. Afterwards the stack may be closed, or
- * used again by esi_fiber_restart() or esi_fiber_make(). Call esi_stack_announce_left() first. */
+ * used again by esi_fiber_restart() or esi_fiber_make(). In a guarded build, clear its red zones first. */
 ES_NORETURN void esi_fiber_finish(struct esi_fiber *from, struct esi_fiber *to);
 
 /* The same for an entry function, which returns the result of this one. When all calls on a stack return, the
@@ -138,7 +138,8 @@ ES_NORETURN void esi_fiber_finish(struct esi_fiber *from, struct esi_fiber *to);
 void **esi_fiber_end(struct esi_fiber *from, struct esi_fiber *to);
 
 /* Discards all frames on the stack of `fiber`, the running one, and runs `entry(argument)` from its top.
- * Returns where that is not possible; then leave the fiber and let another one restart it. */
+ * Returns where that is not possible; then leave the fiber and let another one restart it. In a guarded
+ * build, clear the red zones of the frames first. */
 void esi_fiber_again(struct esi_fiber *fiber, esi_fiber_entry *entry, void *argument);
 
 #endif

@@ -1,6 +1,6 @@
 /* platform/stack_announce.h - tells the sanitizers and valgrind about a stack's memory.
  *
- * For stack.c, fiber.c and the callers of esi_fiber_finish().
+ * For stack.c and fiber.c.
  * It does nothing in a plain build outside valgrind.
  *   valgrind              knows the bounds, from when a stack is made until its pages are given back
  *   AddressSanitizer      faults on the frames nearest the top of a closed stack

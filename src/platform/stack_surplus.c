@@ -11,7 +11,7 @@
 #include "platform/stack_announce.h"
 #include "platform/stack_slab.h"
 
-enum { SURPLUS_CLASSES = 5 };
+enum { SURPLUS_CLASSES = 9 };
 _Static_assert(ESI_STACK_MIN << (SURPLUS_CLASSES - 1) == ESI_SURPLUS_STACK_MAX,
                "each class that waits has a list");
 

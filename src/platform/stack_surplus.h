@@ -12,8 +12,8 @@
 
 #define ESI_SURPLUS_DELAY_NS UINT64_C(1000000000)
 
-/* Larger stacks never wait: each may hold much memory, and a slab of them takes long to free. */
-#define ESI_SURPLUS_STACK_MAX (256u << 10)
+/* The stack of a guarded HTTP request. Larger ones never wait, since each may hold much memory. */
+#define ESI_SURPLUS_STACK_MAX (4u << 20)
 
 /* Lets stacks wait from now on, unless the OS process has a limit of address space or data, which they would
  * use up. The caller must call esi_surplus_release_due() regularly until esi_surplus_stop(). */

@@ -10,7 +10,7 @@ module_sources = files(
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/debugger.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
   'schedule/worker_slots.c', 'schedule/idle_workers.c', 'schedule/route.c', 'schedule/evict.c',
-  'schedule/stranded.c', 'schedule/deferred_kill.c', 'schedule/blocking_section.c', 'schedule/long_job.c',
+  'schedule/stranded.c', 'schedule/deferred_kill.c', 'schedule/blocking_section.c', 'schedule/long_job.c', 'schedule/idle_stacks.c',
   # what keeps a process on its thread
   'affinity/affinity.c', 'affinity/callers.c', 'affinity/dedicated.c', 'affinity/errno_search.c', 'affinity/library_state.c',
   'affinity/notes.c', 'affinity/pin.c', 'affinity/thread_limit.c', 'libc/ctype_cells.c', 'schedule/locked_wait.c',

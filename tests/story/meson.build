@@ -171,6 +171,6 @@ foreach kind : get_option('b_sanitize') == 'none' ? ['static', 'static-pie'] : [
   endif
 endforeach
 
-module_tests += ['long_jobs', 'errno_search']
+module_tests += ['long_jobs', 'idle_stacks', 'errno_search']
 module_thread_tests += 'long_jobs'
 module_compiler_tests += 'errno_search'

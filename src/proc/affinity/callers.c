@@ -1,8 +1,10 @@
 /* proc/affinity/callers.c - unwinds a process's stack by the cache of frames, and classifies each frame by its module. */
 #include "proc/affinity/callers.h"
 
+#include <sys/param.h>
 #include "backtrace/module.h"
 #include "backtrace/search.h"
+#include "base/shadow.h"
 #include "platform/context.h"
 #include "proc/fault/frame_cache.h"
 #include "proc/fault/libc_code.h"
@@ -186,6 +188,43 @@ __attribute__((noinline)) unsigned esi_callers_find(const struct esi_process *se
     if (stack_is_plain(frame.pc, frame.sp, stack.high, &kinds))
         return kinds;
     return kinds | callers_classify(frame, stack).kinds;
+}
+
+/* The outermost frame of makecontext() is libc's, and its return address follows no call. A step from there could
+ * find the return address of the function that has the array. */
+bool esi_callers_reach_entry(const struct esi_frame *first, struct esi_stack_span stack)
+{
+    const uint64_t salt = esi_frame_cache_salt();
+    struct esi_frame frame = {.pc = first->pc, .sp = first->sp, .fp = first->fp};
+    if (frame.sp < stack.low)
+        return false;
+    while (frame.pc != esi_context_outermost_pc) {
+        const struct esi_frame_entry entry = esi_frame_entry_of(frame.pc, salt);
+        if (entry.kind == ESI_MODULE_NONE || entry.kind == ESI_MODULE_LIBC)
+            return false;
+        if (!esi_frame_entry_step(&frame, entry, stack))
+            return false;
+    }
+    return stack.high - frame.sp <= OUTERMOST_BYTES;
+}
+
+__attribute__((noinline)) bool esi_callers_are_known(const struct esi_process *self)
+{
+    const struct esi_frame frame = esi_frame_for_cache(__builtin_frame_address(0));
+    return esi_callers_reach_entry(&frame, esi_span_of(self));
+}
+
+/* Functions that return, and jumps, have cleared the shadow below this frame. The margin is for a coroutine that was
+ * abandoned on the local array of a function that has returned. */
+void esi_callers_abandon(const struct esi_process *self)
+{
+    enum { MARGIN_BYTES = 16 << 10, ALIGNMENT = 512 };
+    const struct esi_stack_span stack = esi_span_of(self);
+    const uintptr_t sp = (uintptr_t)__builtin_frame_address(0);
+    uintptr_t low = stack.low;
+    if (esi_callers_are_known(self))
+        low = MAX(low, (sp - MARGIN_BYTES) & ~(uintptr_t)(ALIGNMENT - 1));
+    esi_shadow.clear(low, stack.high);
 }
 
 struct esi_callers esi_callers_of_fiber(const struct esi_fiber *fiber)

@@ -40,6 +40,16 @@ struct esi_callers esi_callers_at(const struct esi_frame *frame, struct esi_stac
 /* Returns the kinds on all stacks of the calling process. */
 unsigned esi_callers_find(const struct esi_process *self);
 
+/* Does unwinding lead from `frame` to the entry of the stack, past no frame of libc? Only then is all memory below `frame`
+ * surely unused: a coroutine may run on a local array, with live frames below it. */
+bool esi_callers_reach_entry(const struct esi_frame *frame, struct esi_stack_span stack);
+
+/* The same for the calling process. */
+bool esi_callers_are_known(const struct esi_process *self);
+
+/* Clears the red zones of the frames that the calling process abandons. Only in a guarded build. */
+void esi_callers_abandon(const struct esi_process *self);
+
 /* Classifies the callers on a stack that was left by a switch, and is not hibernated. */
 struct esi_callers esi_callers_of_fiber(const struct esi_fiber *fiber);
 

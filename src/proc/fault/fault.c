@@ -26,6 +26,7 @@
 #include "platform/barrier.h"
 #include "platform/fiber.h"
 #include "platform/signal_set.h"
+#include "proc/affinity/callers.h"
 #include "proc/fault/chain.h"
 #include "proc/fault/contain_hint.h"
 #include "proc/process/defer.h"
@@ -489,8 +490,11 @@ static __attribute__((noinline)) void leave_for_abort(const struct esi_frame *at
     memcpy(fault->text, text, length);
     fault->text[length] = '\0';
     if (is_near_the_top(at, esi_span_of(p)) && !p->frame_refs && kind != ESI_FAULT_STACK_OVERFLOW &&
-        !fault->library && esi_stack_is_private(p))
+        !fault->library && esi_stack_is_private(p)) {
+        if (esi_shadow_is_on())
+            esi_callers_abandon(p);
         esi_fiber_again(&p->fiber, ends_by_abort, p);
+    }
     fault_leave(w);
 }
 

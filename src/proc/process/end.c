@@ -22,6 +22,7 @@
 #include "base/log.h"
 #include "base/probe.h"
 #include "platform/clock.h"
+#include "proc/affinity/callers.h"
 #include "proc/node/hooks.h"
 #include "proc/libc/results.h"
 #include "proc/mailbox/block.h"
@@ -68,16 +69,19 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
         end_run_defers(self);
     while (__builtin_expect(self->frame_refs != 0, 0)) /* the worker thread ends it when they have ended */
         esi_switch_out(self, ESI_REQUEST_YIELD);
-    if (__builtin_expect(esi_modules_change(), 0))
-        esi_fault_check_end(self);
+    if (__builtin_expect(esi_modules_change(), 0) && !esi_callers_are_known(self))
+        esi_fault_check_end(self); /* the loader may be among them */
     esi_cxx_discard();
     if (self->is_ending) { /* in a destructor: the end goes on with the next one */
         end_end(self);
         esi_leave_for_good(self, ESI_REQUEST_ENDED);
     }
     esi_worker_now()->use.has_lock_or_note = 0; /* they were those of its frames */
-    if (esi_stack_is_private(self))
+    if (esi_stack_is_private(self)) {
+        if (esi_shadow_is_on())
+            esi_callers_abandon(self);
         esi_fiber_again(&self->fiber, esi_end_main, self);
+    }
     for (;;) /* the worker thread starts the end at the top of the stack and does not return here */
         esi_switch_out(self, ESI_REQUEST_YIELD);
 }

@@ -8,6 +8,7 @@
 #include "proc/node/hooks.h"
 #include "proc/node/node.h"
 #include "proc/process/table.h"
+#include "proc/schedule/idle_stacks.h"
 #include "proc/schedule/quiet.h"
 #include "term/spare.h"
 
@@ -27,6 +28,7 @@ void esi_trim_start(void)
 {
     trim.stage = 0;
     trim.peak_bytes = 0;
+    esi_idle_stacks_start();
     esi_quiet_start(&esi_trim_job, esi_trim_every_ns);
 }
 
@@ -85,7 +87,8 @@ static bool trim_arenas(void)
 }
 
 static bool (*const stages[])(void) = {
-    trim_begin, trim_modules, trim_table, esi_stack_pool_trim_step, trim_pool_begin, trim_pool, trim_arenas,
+    trim_begin,      trim_modules, trim_table,  esi_idle_stacks_trim_step, esi_stack_pool_trim_step,
+    trim_pool_begin, trim_pool,    trim_arenas,
 };
 
 static uint64_t trim_bout(struct esi_worker *w, uint64_t now)

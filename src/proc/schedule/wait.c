@@ -3,9 +3,10 @@
  * The usual way leads to the worker's loop, which does what the process asked for and picks the next one. If
  * the process in the next slot is ready, the thread switches directly to that one's stack. The process that
  * arrives there then does what the one that left asked for (esi_arrived). */
+#include "base/shadow.h"
 #include "platform/clock.h"
-#include "platform/stack_announce.h"
 #include "proc/affinity/affinity.h"
+#include "proc/affinity/callers.h"
 #include "proc/affinity/dedicated.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
@@ -126,7 +127,8 @@ void **esi_leave_at_top(struct esi_process *self, enum esi_request request)
 
 ES_NORETURN void esi_leave_for_good(struct esi_process *self, enum esi_request request)
 {
-    esi_stack_announce_left(self->fiber.stack);
+    if (esi_shadow_is_on())
+        esi_callers_abandon(self);
     esi_cxx_discard();
     struct esi_worker *w = esi_worker_now();
     self->request = (uint8_t)request;
