@@ -92,7 +92,7 @@ if has_guarded
   # nodlopen: a program cannot get another malloc() while it runs.
   libengset_guarded = shared_library('engset-guarded',
     files('guarded/access.c', 'guarded/allocator.c', 'guarded/calls.c', 'guarded/compiler.c', 'guarded/descriptors.c',
-      'guarded/globals.c', 'guarded/heap.c', 'guarded/opening_calls.c', 'guarded/owner.c',
+      'guarded/globals.c', 'guarded/heap.c', 'guarded/messages.c', 'guarded/opening_calls.c', 'guarded/owner.c',
       'guarded/print_calls.c', 'guarded/quarantine.c', 'guarded/runtime.c',
       'guarded/scan_calls.c', 'guarded/shadow.c', 'guarded/stacks.c', 'guarded/start.c', 'guarded/violation.c',
       'platform/dso.c', 'platform/spin.c'),

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include "base/pool_centre.h"
 #include "base/pool_malloc.h"
 #include "base/shadow.h"
@@ -51,6 +52,32 @@ static void free_malloc_block(struct esi_pool *pool, unsigned home, void *block,
     atomic_fetch_sub_explicit(&pool->from_malloc[home].bytes, bytes, memory_order_relaxed);
     atomic_fetch_sub_explicit(&pool->from_malloc[home].count, 1, memory_order_relaxed);
     free(block);
+}
+
+/* relaxed: as above. Only the owner of the cache writes these counts, so they need no locked instruction. */
+static void cache_count_guarded(struct esi_pool_cache *cache, uint64_t bytes, uint64_t count)
+{
+    _Atomic uint64_t *own_bytes = &cache->pool->from_malloc[cache->home].own_bytes;
+    _Atomic uint64_t *own_count = &cache->pool->from_malloc[cache->home].own_count;
+    bytes += atomic_load_explicit(own_bytes, memory_order_relaxed);
+    count += atomic_load_explicit(own_count, memory_order_relaxed);
+    atomic_store_explicit(own_bytes, bytes, memory_order_relaxed);
+    atomic_store_explicit(own_count, count, memory_order_relaxed);
+}
+
+static __attribute__((noinline)) void *cache_alloc_guarded(struct esi_pool_cache *cache, size_t bytes)
+{
+    void *block = esi_shadow.alloc_cached(cache->home, bytes ? bytes : 1, __builtin_frame_address(0));
+    if (block)
+        cache_count_guarded(cache, bytes, 1);
+    return block;
+}
+
+static __attribute__((noinline)) void cache_free_guarded(struct esi_pool_cache *cache, void *block,
+                                                         size_t bytes)
+{
+    esi_shadow.free_cached(cache->home, block, __builtin_frame_address(0));
+    cache_count_guarded(cache, -(uint64_t)bytes, -(uint64_t)1);
 }
 
 /* Maps a chunk at a multiple of its size; NULL if there is no memory. */
@@ -213,7 +240,9 @@ void esi_pool_cache_init(struct esi_pool_cache *cache, struct esi_pool *pool)
 {
     memset(cache, 0, sizeof *cache);
     cache->pool = pool;
-    cache->home = atomic_fetch_add_explicit(&pool->cache_count, 1, memory_order_relaxed) % ESI_POOL_HOMES;
+    const unsigned number = atomic_fetch_add_explicit(&pool->cache_count, 1, memory_order_relaxed);
+    cache->home = number % ESI_POOL_HOMES;
+    cache->is_guarded = esi_shadow_is_on() && number < MIN((unsigned)ESI_POOL_HOMES, ESI_SHADOW_CACHES);
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++)
         cache->bins[class_].hot_limit = pool->is_malloc ? 0 : batch_blocks(class_);
 }
@@ -280,7 +309,8 @@ uint64_t esi_pool_malloc_bytes(struct esi_pool *pool)
 {
     uint64_t bytes = 0;
     for (unsigned home = 0; home < ESI_POOL_HOMES; home++)
-        bytes += atomic_load_explicit(&pool->from_malloc[home].bytes, memory_order_relaxed);
+        bytes += atomic_load_explicit(&pool->from_malloc[home].bytes, memory_order_relaxed) +
+                 atomic_load_explicit(&pool->from_malloc[home].own_bytes, memory_order_relaxed);
     return bytes;
 }
 
@@ -288,7 +318,8 @@ struct esi_pool_stats esi_pool_stats(struct esi_pool *pool)
 {
     struct esi_pool_stats stats = {.used_bytes = esi_pool_malloc_bytes(pool)};
     for (unsigned home = 0; home < ESI_POOL_HOMES; home++)
-        stats.malloc_count += atomic_load_explicit(&pool->from_malloc[home].count, memory_order_relaxed);
+        stats.malloc_count += atomic_load_explicit(&pool->from_malloc[home].count, memory_order_relaxed) +
+                              atomic_load_explicit(&pool->from_malloc[home].own_count, memory_order_relaxed);
     stats.used_count = stats.malloc_count;
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
         struct esi_pool_centre *centre = &pool->centres[class_];
@@ -340,7 +371,7 @@ void esi_pool_free_foreign(struct esi_pool *pool, void *block, size_t bytes)
     centre_unlock(centre);
 }
 
-void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
+static __attribute__((noinline)) void *cache_alloc_refilling(struct esi_pool_cache *cache, size_t bytes)
 {
     if (esi_fail_is_armed() && esi_fail_injection())
         return NULL;
@@ -371,7 +402,15 @@ void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
     return block;
 }
 
-void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes)
+void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
+{
+    if (cache->is_guarded && !esi_fail_is_armed())
+        return cache_alloc_guarded(cache, bytes);
+    return cache_alloc_refilling(cache, bytes);
+}
+
+static __attribute__((noinline)) void cache_free_spilling(struct esi_pool_cache *cache, void *memory,
+                                                          size_t bytes)
 {
     if (cache->pool->is_malloc || !is_small(bytes)) {
         free_malloc_block(cache->pool, cache->home, memory, bytes);
@@ -398,4 +437,12 @@ void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes
     push_batch(centre, cache->home, full);
     centre->out_count -= bin->hot_limit;
     centre_unlock(centre);
+}
+
+void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes)
+{
+    if (cache->is_guarded)
+        cache_free_guarded(cache, memory, bytes);
+    else
+        cache_free_spilling(cache, memory, bytes);
 }

@@ -71,6 +71,7 @@ struct esi_pool {
     struct {
         _Alignas(64) _Atomic uint64_t bytes;
         _Atomic uint64_t count;
+        _Atomic uint64_t own_bytes, own_count; /* the part of its first cache, in a guarded build */
     } from_malloc[ESI_POOL_HOMES];
 };
 
@@ -88,6 +89,7 @@ struct esi_pool_cache {
     struct esi_pool_bin bins[ESI_POOL_CLASSES];
     struct esi_pool *pool;
     unsigned home;
+    bool is_guarded; /* it has the cache of libengset-guarded with the number `home`: shadow.h */
     uint32_t spare_count, spare_limit;               /* batches of all classes; the owner may set the limit */
     struct esi_pool_block *spares[ESI_POOL_CLASSES]; /* stacks of batches, through next_batch */
 };

@@ -33,7 +33,7 @@ enum esi_block_kind {
     ESI_KIND_OWNED,   /* of es_alloc() or es_new(): the program must not touch the message's header */
     ESI_KIND_GIVEN,   /* es_give() has copied it */
 };
-enum { ESI_OWNED_HEADER_BYTES = 64 };
+enum { ESI_OWNED_HEADER_BYTES = 64, ESI_SHADOW_CACHES = 64 };
 
 enum { ESI_KNOWN_CALLS = 7 }; /* a prime, since calls may be aligned */
 
@@ -65,6 +65,10 @@ struct esi_shadow {
     void (*release)(uintptr_t low, uintptr_t high);
     /* Allocates a block of ESI_KIND_RUNTIME, for free(). */
     void *(*alloc)(size_t bytes, bool is_zeroed);
+    /* The same, and its free(), faster. Only one thread at a time passes the same `cache`, which is less than
+     * ESI_SHADOW_CACHES. `frame` is the caller's __builtin_frame_address(0). */
+    void *(*alloc_cached)(unsigned cache, size_t bytes, const void *frame);
+    void (*free_cached)(unsigned cache, void *block, const void *frame);
     void (*set_kind)(void *block, enum esi_block_kind kind);
     /* For memory that the program never sees: it needs no red zones. */
     void *(*alloc_unchecked)(size_t bytes);

@@ -17,7 +17,7 @@ void esi_libc_free(void *block) __asm__("__libc_free");
 struct esi_heap_request {
     size_t size;
     size_t alignment; /* a power of two, or 0 */
-    bool is_zeroed;   /* only without an alignment */
+    bool is_zeroed;
     bool has_links;   /* ESI_HEAP_LINKS_BYTES of zeros stand before the header, for owner.h */
     enum esi_block_kind kind;
     struct esi_call_site site;
@@ -50,6 +50,9 @@ bool esi_heap_free(void *block, const struct esi_call_site *site);
 
 /* The same, because its owner `process` has ended. */
 void esi_heap_release(void *block, uint64_t process);
+
+/* Returns a freed block to glibc: an esi_quarantine_release. */
+size_t esi_heap_give_back(void *block);
 
 /* Changes the size of a live block. False: it must move. */
 bool esi_heap_resize(void *block, size_t size);

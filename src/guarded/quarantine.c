@@ -11,20 +11,14 @@
 #include "guarded/runtime.h"
 #include "platform/spin.h"
 
-enum { MESSAGE_DIVISOR = 4 }; /* messages come and go so fast that their queue should fit in the cache */
 enum { SHARDS = 16, LIMIT_MB_MAX = 1 << 16 };
-
-struct queue {
-    struct esi_quarantined *oldest, *newest;
-    size_t bytes;
-};
 
 static struct shard {
     _Alignas(64) struct esi_spin lock; /* guards the queues; glibc's allocator takes its locks under it */
-    struct queue queues[2];
+    struct esi_quarantine queues[2];
 } shards[SHARDS];
 
-static size_t limit_bytes = 1 << 20;
+size_t esi_quarantine_bytes = 1 << 20;
 static _Atomic(unsigned) thread_count; /* relaxed: it only spreads the threads */
 static __thread struct shard *own_shard __attribute__((tls_model("initial-exec")));
 
@@ -61,7 +55,7 @@ void esi_quarantine_start(void)
         const long megabytes = strtol(text, &end, 10);
         if (*end || megabytes < 1 || megabytes > LIMIT_MB_MAX)
             esi_guarded_refuse("ES_QUARANTINE_MB must be a number from 1 to %d", LIMIT_MB_MAX);
-        limit_bytes = (size_t)megabytes << 20;
+        esi_quarantine_bytes = (size_t)megabytes << 20;
     }
     /* glibc's fast bins serve blocks that are still in the cache, which ours are not. Without them it joins free
      * neighbours, and new blocks lie side by side. Bins of our own, by size, were no faster than that. */
@@ -70,31 +64,37 @@ void esi_quarantine_start(void)
         esi_guarded_refuse("there is no memory to start a guarded build");
 }
 
-void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool is_message,
-                        esi_quarantine_release *release)
+/* NULL: its holder may be gone after a fork. */
+static struct shard *shard_lock_own(void)
 {
     if (!own_shard)
         own_shard = &shards[atomic_fetch_add_explicit(&thread_count, 1, memory_order_relaxed) % SHARDS];
     struct shard *shard = own_shard;
-    struct queue *queue = &shard->queues[is_message];
-    const size_t limit = is_message ? limit_bytes / MESSAGE_DIVISOR : limit_bytes;
-    entry->next = NULL;
-    if (!is_forking)
-        esi_spin_lock(&shard->lock);
-    else if (!esi_spin_try(&shard->lock))
-        return; /* its holder may be gone: the block leaks */
-    if (queue->newest)
-        queue->newest->next = entry;
-    else
-        queue->oldest = entry;
-    queue->newest = entry;
-    queue->bytes += cost_bytes;
-    while (queue->bytes > limit && queue->oldest != entry) {
-        const struct esi_quarantined oldest = *queue->oldest;
-        queue->oldest = oldest.next;
-        __builtin_prefetch(oldest.next); /* it has left the cache, and the next call reads it */
-        queue->bytes -= release(oldest.block);
-    }
+    if (is_forking)
+        return esi_spin_try(&shard->lock) ? shard : NULL;
+    esi_spin_lock(&shard->lock);
+    return shard;
+}
+
+void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool is_message,
+                        esi_quarantine_release *release)
+{
+    struct shard *shard = shard_lock_own();
+    if (!shard)
+        return; /* the block leaks */
+    struct esi_quarantine *queue = &shard->queues[is_message];
+    esi_quarantine_push(queue, entry, cost_bytes);
+    for (const struct esi_quarantined *oldest; (oldest = esi_quarantine_pop_excess(queue, is_message));)
+        queue->bytes -= release(oldest->block);
+    esi_spin_unlock(&shard->lock);
+}
+
+void esi_quarantine_release_now(void *block, esi_quarantine_release *release)
+{
+    struct shard *shard = shard_lock_own();
+    if (!shard)
+        return;
+    release(block);
     esi_spin_unlock(&shard->lock);
 }
 

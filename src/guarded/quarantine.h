@@ -14,6 +14,39 @@ struct esi_quarantined {
     void *block;
 };
 
+struct esi_quarantine {
+    struct esi_quarantined *oldest, *newest;
+    size_t bytes;
+};
+
+/* The limit of a queue of malloc()'s blocks. */
+extern size_t esi_quarantine_bytes __attribute__((visibility("hidden")));
+
+static inline void esi_quarantine_push(struct esi_quarantine *queue, struct esi_quarantined *entry,
+                                       size_t cost_bytes)
+{
+    entry->next = NULL;
+    if (queue->newest)
+        queue->newest->next = entry;
+    else
+        queue->oldest = entry;
+    queue->newest = entry;
+    queue->bytes += cost_bytes;
+}
+
+/* Removes the oldest block if the queue is over its limit. The newest always stays. The caller subtracts the cost. */
+static inline struct esi_quarantined *esi_quarantine_pop_excess(struct esi_quarantine *queue, bool is_message)
+{
+    enum { MESSAGE_DIVISOR = 4 }; /* messages come and go so fast that their queue should fit in the cache */
+    const size_t limit = is_message ? esi_quarantine_bytes / MESSAGE_DIVISOR : esi_quarantine_bytes;
+    struct esi_quarantined *oldest = queue->oldest;
+    if (queue->bytes <= limit || oldest == queue->newest)
+        return NULL;
+    queue->oldest = oldest->next;
+    __builtin_prefetch(oldest->next); /* it has left the cache, and the next call reads it */
+    return oldest;
+}
+
 /* Gives the block's memory back, and returns what it has cost. It runs under a lock of the quarantine. */
 typedef size_t esi_quarantine_release(void *block);
 
@@ -24,6 +57,9 @@ void esi_quarantine_start(void);
  * always stays. Any thread. */
 void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool is_message,
                         esi_quarantine_release *release);
+
+/* Releases a block that has waited in another queue. Any thread. */
+void esi_quarantine_release_now(void *block, esi_quarantine_release *release);
 
 /* No block is released between these two calls, and the caller must not free one. */
 void esi_quarantine_lock_all(void);

@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
+#include "platform/valgrind.h"
 
 enum { SCAN_BYTES_MAX = 2 << 20 };
 
@@ -31,15 +32,22 @@ static void *shadow_reserve(void *start, size_t bytes)
     return mapped == MAP_FAILED ? mmap(start, bytes, PROT_READ | PROT_WRITE, flags, -1, 0) : mapped;
 }
 
+/* aarch64 has 39, 42, 47 or 48 bits, and valgrind gives its client 37. The first stack lies near the end. */
+static uintptr_t shadow_find_address_end(void)
+{
+#if defined(__x86_64__)
+    const bool is_memcheck = esi_valgrind_make_defined(&esi_address_end, sizeof esi_address_end);
+    if (!esi_valgrind_is_running() || is_memcheck) /* it has its own malloc(), and the mapping must fail */
+        return (uintptr_t)1 << 47;
+#endif
+    return (uintptr_t)1 << (64 - __builtin_clzl((uintptr_t)__builtin_frame_address(0)));
+}
+
 void esi_shadow_map(void)
 {
     if (esi_address_end)
         return;
-#if defined(__x86_64__)
-    const uintptr_t end = (uintptr_t)1 << 47;
-#else /* the kernel has 39, 42, 47 or 48 bits, and the first stack lies near the end */
-    const uintptr_t end = (uintptr_t)1 << (64 - __builtin_clzl((uintptr_t)__builtin_frame_address(0)));
-#endif
+    const uintptr_t end = shadow_find_address_end();
     uint8_t *start = esi_shadow_of(0);
     const size_t bytes = end / ESI_GRANULE;
     const void *mapped = shadow_reserve(start, bytes);

@@ -10,6 +10,7 @@
 #include "guarded/violation.h"
 #include "guarded/heap.h"
 #include "guarded/allocator.h"
+#include "guarded/messages.h"
 #include "guarded/opening_calls.h"
 #include "guarded/owner.h"
 #include "guarded/quarantine.h"
@@ -79,6 +80,8 @@ __attribute__((constructor)) static void guarded_start(void)
         .clear = esi_shadow_clear,
         .release = esi_shadow_release,
         .alloc = esi_malloc_for_runtime,
+        .alloc_cached = esi_messages_alloc,
+        .free_cached = esi_messages_free,
         .set_kind = start_set_kind,
         .alloc_unchecked = esi_libc_malloc,
         .free_unchecked = esi_libc_free,
