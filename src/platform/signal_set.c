@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/signalfd.h>
+#include "platform/bare.h"
 
 static esi_signal_set signals_read_pending(void)
 {
@@ -14,7 +15,7 @@ static esi_signal_set signals_read_pending(void)
     if (fd < 0)
         return UINT64_MAX;
     const long length = syscall(SYS_read, fd, text, sizeof text - 1);
-    (void)syscall(SYS_close, fd); /* it was only read */
+    (void)ESI_BARE_CLOSE(fd); /* it was only read */
     text[length > 0 ? length : 0] = '\0';
     const char *line = strstr(text, key);
     return line && strchr(line + 1, '\n') ? strtoull(line + strlen(key), NULL, 16) : UINT64_MAX;
@@ -41,7 +42,7 @@ int esi_signals_discard(esi_signal_set signals)
         struct signalfd_siginfo info;
         for (count = 0; syscall(SYS_read, fd, &info, sizeof info) > 0;)
             count++;
-        (void)syscall(SYS_close, fd); /* it is closed whatever the call says */
+        (void)ESI_BARE_CLOSE(fd); /* it is closed whatever the call says */
     }
     errno = saved_errno;
     return count;

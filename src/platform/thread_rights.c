@@ -76,7 +76,7 @@ ESI_BARE bool esi_rights_read(const char *path, struct esi_rights *out)
     while ((count = syscall(SYS_read, fd, chunk, sizeof chunk)) > 0)
         for (long i = 0; i < count; i++)
             rights_add_byte(out, &line, chunk[i]);
-    (void)syscall(SYS_close, fd); /* the file was only read */
+    (void)ESI_BARE_CLOSE(fd); /* the file was only read */
     return count == 0 && out->hashes[ESI_RIGHTS_USER] != 0;
 }
 

@@ -178,7 +178,7 @@ static BARE void close_line(struct child *c)
 {
     if (c->line < 0)
         return;
-    SYS(close, c->line); /* epoll drops it by itself, since there is no other copy */
+    ESI_BARE_CLOSE(c->line); /* epoll drops it by itself, since there is no other copy */
     c->line = -1;
 }
 
@@ -201,7 +201,7 @@ static BARE void hear_owner(struct child *c)
         length == sizeof command && command.signal ? signal_child(c, command.signal) : stop_child(c);
     for (int i = 0; i < count; i++) {
         SYS(write, fds[i], &code, sizeof code);
-        SYS(close, fds[i]);
+        ESI_BARE_CLOSE(fds[i]);
     }
 }
 
@@ -260,10 +260,10 @@ static BARE void child_server_give_up(enum esi_child_step step)
 
 static BARE void close_from(unsigned first)
 {
-    if (SYS(close_range, first, ~0u, 0) == 0)
+    if (ESI_BARE_CLOSE_RANGE(first, ~0u) == 0)
         return;
     for (unsigned fd = first; fd < 65536; fd++) /* before Linux 5.9 */
-        SYS(close, fd);
+        ESI_BARE_CLOSE(fd);
 }
 
 /* Signals that a child may not ignore, even if its parent does. A program that writes to a closed pipe must
@@ -443,7 +443,7 @@ static BARE void hear_the_last(bool node_is_gone)
         return;
     }
     server.node_is_gone = true;
-    SYS(close, server.socket);
+    ESI_BARE_CLOSE(server.socket);
     for (uint32_t i = 0; i < server.room; i++)
         if (server.children[i].pid)
             stop_child(&server.children[i]);
@@ -478,7 +478,7 @@ static BARE void hear_node(bool is_closed)
                                          : child_server_failed(ESI_CHILD_STEP_SERVER, EMFILE);
     child_server_tell(fds[ESI_CHILD_FD_LINE], answer);
     for (int i = answer.kind == ESI_CHILD_STARTED ? 1 : 0; i < count; i++)
-        SYS(close, fds[i]);
+        ESI_BARE_CLOSE(fds[i]);
 }
 
 /* ---------------------------------------------------------------- without children */
@@ -673,7 +673,7 @@ static BARE void drop_memory(void)
             text[i - begin] = text[i];
         length -= begin;
     }
-    SYS(close, maps);
+    ESI_BARE_CLOSE(maps);
 }
 
 /* Makes 0 to 2 /dev/null and 3 the socket. It closes all other descriptors first, since the node may have none
@@ -691,7 +691,7 @@ static BARE bool keep_only(int socket)
         if (null != i && SYS(dup3, null, i, 0) < 0)
             return false;
     if (null > 2)
-        SYS(close, null);
+        ESI_BARE_CLOSE(null);
     return true;
 }
 

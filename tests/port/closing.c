@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include "waiting.h"
 #include "proc/process/own.h"
+#include "platform/bare.h"
 
 ES_ATOMS(ready);
 
@@ -33,7 +34,7 @@ int close(int fd)
 {
     if (fd == pair[0])
         call_once(&before_close);
-    return (int)syscall(SYS_close, fd);
+    return (int)ESI_BARE_CLOSE(fd);
 }
 
 static void make_pair(void)

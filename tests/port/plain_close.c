@@ -11,6 +11,7 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "streams.h"
+#include "platform/bare.h"
 
 ES_ATOMS(ready);
 
@@ -29,10 +30,10 @@ static int by_closedir(int fd)
     return closedir(fdopendir(fd));
 }
 
-/* The runtime cannot notice this one. */
+/* The runtime does not notice this one. */
 static int by_system_call(int fd)
 {
-    return (int)syscall(SYS_close, fd);
+    return (int)ESI_BARE_CLOSE(fd);
 }
 
 static bool is_open(int fd)

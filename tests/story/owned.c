@@ -6,6 +6,7 @@
 #include "ending.h"
 #include "os_process.h"
 #include "quiet.h"
+#include "platform/bare.h"
 
 typedef struct {
     int32_t number;
@@ -75,7 +76,7 @@ STORY(only_its_owner_closes_a_descriptor_and_only_once, "")
 STORY(a_close_that_fails_gives_its_cause_and_ends_the_ownership, "")
 {
     int fd = open_high();
-    EXPECT(es_own_fd(fd) == ES_OK && syscall(SYS_close, fd) == 0); /* close() would end the ownership */
+    EXPECT(es_own_fd(fd) == ES_OK && ESI_BARE_CLOSE(fd) == 0); /* close() would end the ownership */
     EXPECT(es_close(fd) == ES_EOS && errno == EBADF);
     EXPECT_IN(es_last_detail(), strerror(EBADF));
     EXPECT(es_close(fd) == ES_ENOTFOUND);

@@ -6,18 +6,22 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <unistd.h>
 #include "base/uninterrupted.h"
+#include "platform/bare.h"
 #include "platform/thread.h"
 #include "proc/libc/check.h"
+#include "proc/libc/trampoline.h"
 #include "proc/node/fork.h"
 #include "proc/process/fd_claim.h"
 
 static esi_function *original_close, *original_fclose, *original_closedir, *original_dup2, *original_dup3;
-static esi_function *original_vfork, *original_clone;
+static esi_function *original_close_range, *original_closefrom, *original_vfork, *original_clone;
 
 /* ---- children that share our memory ---- */
 
@@ -52,6 +56,16 @@ void esi_closes_note(int fd)
         esi_fd_void_claim(fd);
     if (closes_concern_waiters(fd))
         esi_claim_hooks.closing_awaited(fd);
+}
+
+/* With a flag, close_range() closes nothing now, or only in the calling thread. */
+static void closes_note_range(unsigned first, unsigned last, int flags)
+{
+    if (flags != 0 || first > INT_MAX)
+        return;
+    for (int fd = esi_fd_next_claimed((int)first); fd >= 0 && (unsigned)fd <= last;
+         fd = esi_fd_next_claimed(fd + 1))
+        esi_closes_note(fd);
 }
 
 static void closes_note_replacing(int from, int to)
@@ -108,12 +122,44 @@ static ESI_CHECK_CODE int closes_dup3(int from, int to, int flags)
     return result;
 }
 
+static ESI_CHECK_CODE int closes_close_range(unsigned first, unsigned last, int flags)
+{
+    closes_note_range(first, last, flags);
+    return ((__typeof__(close_range) *)original_close_range)(first, last, flags);
+}
+
+static ESI_CHECK_CODE void closes_closefrom(int first)
+{
+    closes_note_range((unsigned)MAX(first, 0), UINT_MAX, 0);
+    ((__typeof__(closefrom) *)original_closefrom)(first);
+}
+
+/* libuv closes each descriptor by syscall(). Other calls, such as vfork, must not get a frame. The server of child
+ * programs calls this after it has unmapped most of .bss. */
+ESI_SYSCALL_FILTER(esi_closes_syscall, esi_closes_by_number, SYS_close, SYS_close_range);
+
+long esi_closes_by_number(long number, long a, long b, long c, long mark);
+__attribute__((used)) ESI_CHECK_CODE ESI_BARE long esi_closes_by_number(long number, long a, long b, long c,
+                                                                        long mark)
+{
+    if (mark != ESI_BARE_MARK && (int)number == SYS_close)
+        esi_closes_note((int)a);
+    else if (mark != ESI_BARE_MARK)
+        closes_note_range((unsigned)a, (unsigned)b, (int)c);
+    return ((__typeof__(syscall) *)esi_closes_syscall_original)(number, a, b, c);
+}
+
 static const struct esi_import close_rows[] = {
     {.name = "close", .replacement = (esi_function *)closes_close, .original = &original_close},
     {.name = "fclose", .replacement = (esi_function *)closes_fclose, .original = &original_fclose},
     {.name = "closedir", .replacement = (esi_function *)closes_closedir, .original = &original_closedir},
     {.name = "dup2", .replacement = (esi_function *)closes_dup2, .original = &original_dup2},
     {.name = "dup3", .replacement = (esi_function *)closes_dup3, .original = &original_dup3},
+    {.name = "close_range",
+     .replacement = (esi_function *)closes_close_range,
+     .original = &original_close_range},
+    {.name = "closefrom", .replacement = (esi_function *)closes_closefrom, .original = &original_closefrom},
+    {.name = "syscall", .replacement = esi_closes_syscall, .original = &esi_closes_syscall_original},
     {.name = "vfork", .original = &original_vfork},
     {.name = "clone", .original = &original_clone},
     {.name = NULL},
