@@ -179,7 +179,8 @@ ES_API int64_t esi_deadline_after_debugger(int64_t deadline_ns, int64_t limit_ms
 ES_API uint64_t es_random(void);
 
 /* Declares that a fault whose address is in the library `soname` ("libosip2.so.15") ends only the process.
- * The program thereby promises that the library holds no lock and no shared state. ES_ENOTFOUND: the library
+ * The program thereby promises that the library holds no lock and no shared state. The log has a warning if the
+ * library imports functions for locks, for thread keys, or uselocale(). ES_ENOTFOUND: the library
  * is not loaded. ES_ELIMIT: 32 libraries are declared already. ES_EINVAL: the name has more than 63 bytes.
  * ES_ENOMEM: nothing was declared. Any thread. See docs/explanation/containment.md. */
 ES_API es_err es_contain(const char *soname);

@@ -97,6 +97,36 @@ static bool mark_has_name(const struct esi_dso *dso, void *name)
     return strcmp(dso->name, *(const char **)name) == 0;
 }
 
+/* Returns the first import that suggests a lock or state which outlasts a call, or NULL. */
+static const char *mark_find_shared_state(const struct esi_dso *dso)
+{
+    static const char functions[] =
+        "pthread_mutex_lock pthread_mutex_trylock pthread_rwlock_rdlock pthread_rwlock_wrlock "
+        "pthread_spin_lock "
+        "mtx_lock sem_wait pthread_key_create __pthread_key_create tss_create uselocale __uselocale";
+    struct esi_import_slot slot;
+    struct esi_imports imports;
+    esi_imports_begin(dso, &imports);
+    while (esi_imports_next(&imports, &slot)) {
+        if (esi_libc_list_has(functions, slot.name))
+            return slot.name;
+    }
+    return NULL;
+}
+
+static void mark_warn_of_shared_state(const struct esi_dso *dso)
+{
+    const char *function = mark_find_shared_state(dso);
+    if (function)
+        esi_log(
+            ESI_LOG_WARNING,
+            "es_contain(\"%s\"): the library imports %s(), so it may have locks or shared state. A process "
+            "that is terminated inside it could then block or corrupt others. Remove the call unless you "
+            "know "
+            "that this is safe: see docs/how-to/libraries.md",
+            dso->name, function);
+}
+
 es_err es_contain(const char *soname)
 {
     struct esi_dso dso;
@@ -105,10 +135,14 @@ es_err es_contain(const char *soname)
     if (!esi_dso_find(mark_has_name, &soname, &dso))
         return ES_ENOTFOUND;
     esi_layers_update();
+    const bool is_repeated = esi_module_kinds_has_promise(soname);
     const es_err err = esi_module_kinds_add_promise(soname);
     const bool is_runtime = esi_dso_holds(&dso, (const void *)mark_has_name);
-    if (err == ES_OK && !is_runtime && !mark_is_libc(&dso))
-        esi_mark_redirect((const void *)dso.start,
-                          ESI_SCOPE_BIT(ESI_SCOPE_MARKED) | ESI_SCOPE_BIT(ESI_SCOPE_CONTAINED));
-    return err;
+    if (err != ES_OK || is_runtime || mark_is_libc(&dso))
+        return err;
+    if (!is_repeated)
+        mark_warn_of_shared_state(&dso);
+    esi_mark_redirect((const void *)dso.start,
+                      ESI_SCOPE_BIT(ESI_SCOPE_MARKED) | ESI_SCOPE_BIT(ESI_SCOPE_CONTAINED));
+    return ES_OK;
 }

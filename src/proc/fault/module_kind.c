@@ -338,6 +338,11 @@ es_err esi_module_kinds_add_promise(const char *soname)
     return names_add(&promises, is_promised, soname);
 }
 
+bool esi_module_kinds_has_promise(const char *soname)
+{
+    return is_promised(soname);
+}
+
 es_err esi_module_kinds_add_cooperating(const char *name)
 {
     return names_add(&cooperating, esi_library_cooperates, name);

@@ -51,7 +51,10 @@ void esi_module_kinds_remove_mark(uintptr_t base);
 enum { ESI_PROMISE_BYTES = 64 };
 es_err esi_module_kinds_add_promise(const char *soname);
 
-/* The same for es_cooperate(). */
+/* Has es_contain() named it? Takes no lock. */
+bool esi_module_kinds_has_promise(const char *soname);
+
+/* As esi_module_kinds_add_promise(), for es_cooperate(). */
 es_err esi_module_kinds_add_cooperating(const char *name);
 
 /* Is `name` the file of a sanitizer's runtime, or of libengset-guarded? */
