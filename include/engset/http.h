@@ -94,7 +94,8 @@ typedef struct es_http_spec {
     /* The peers whose X-Forwarded-For and X-Forwarded-Proto are believed, separated by spaces: addresses, networks, and
      * "unix" for a Unix socket, as in "127.0.0.1 10.0.0.0/8 ::1". They must write both headers. NULL: none. */
     const char *trusted_proxies;
-    ESI_RESERVED(104);
+    bool except_descriptors; /* for .owns_allocations, as in es_spawn_options */
+    ESI_RESERVED(103);
 } es_http_spec;
 
 /* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */

@@ -142,10 +142,10 @@ ES_API bool esi_unowned_begin(void);
 ES_API void esi_unowned_end(const bool *was_suspended);
 
 /* In a process with .owns_allocations, what the block that follows allocates or opens belongs to nobody. Use it
- * for what must outlive the process, such as the tables that a library makes at its first use:
+ * for what must outlive the process, such as a table that is made at its first use:
  *
  *     ES_UNOWNED {
- *         pthread_once(&once, parser_init);
+ *         table = table ? table : table_new();
  *     }
  *
  * realloc() keeps the owner, also here. Blocks nest. `break` and `continue` leave the block, not a loop around it;

@@ -58,12 +58,16 @@ typedef struct es_spawn_options {
      * of registries and groups, timers, monitors, links and more. See docs/how-to/limits.md. */
     bool counts_all_memory;
     /* The process is hibernated, as by es_hibernate(), when it has waited in a function for this time.
-     * 0: es_options.hibernate_after_ms. ES_INFINITY: never, for a process whose local variables others use. */
+     * 0: es_options.hibernate_after_ms. ES_INFINITY: never, for a process whose local variables others use. It then
+     * also keeps the pages below its stack pointer. */
     int32_t hibernate_after_ms;
     /* The end of the process releases what its code has got from malloc() and has opened: engset/memory.h. Implies
      * .counts_all_memory. ES_EINVAL, and no process is spawned: the program lacks libengset-guarded. */
     bool owns_allocations;
-    ESI_RESERVED(63);
+    /* With .owns_allocations: the process owns its streams, but no bare descriptor, such as that of open() or socket().
+     * A later use of a closed descriptor cannot be detected, so set this if code may keep one in a static variable. */
+    bool except_descriptors;
+    ESI_RESERVED(62);
 } es_spawn_options;
 
 typedef struct esi_argument {

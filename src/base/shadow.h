@@ -45,11 +45,23 @@ struct esi_allocations {
     int64_t admitted_bytes; /* it may allocate these before its memory limit is checked again */
     bool is_suspended;      /* in ES_UNOWNED */
     bool is_opening;        /* in a call of libc whose result it will own: each new block gets links */
+    bool is_called_back; /* the running call comes from a callback of a library, which may keep the result */
+    bool has_grace;      /* it has exceeded its memory limit in such a callback */
+    bool excepts_descriptors; /* .except_descriptors */
+    bool releases_nothing;    /* at its exit: a stream without an owner may use anything */
     /* Return addresses of calls that are the program's own. To decode one takes half the time of a malloc(). */
     uintptr_t known_calls[ESI_KNOWN_CALLS];
 };
 
-enum esi_owned_kind { ESI_OWNED_NOTHING, ESI_OWNED_BLOCK, ESI_OWNED_FILE, ESI_OWNED_DIRECTORY };
+enum esi_owned_kind {
+    ESI_OWNED_NOTHING,
+    ESI_OWNED_BLOCK,
+    ESI_OWNED_FILE,
+    ESI_OWNED_DIRECTORY,
+    /* The process does not own these, although they are on its lists. */
+    ESI_OWNED_COUNTED, /* a block that only counts for its memory limit */
+    ESI_OWNED_COOKIE,  /* an open stream of fopencookie() */
+};
 
 /* Any thread may call these. */
 struct esi_shadow {
@@ -74,12 +86,15 @@ struct esi_shadow {
     void *(*alloc_unchecked)(size_t bytes);
     void (*free_unchecked)(void *block);
     /* Only its process passes `owner`. disown() gives up what is at any address, and returns what that was.
-     * take_stream() gives up a stream, and returns it, or NULL. release_blocks() frees up to `count`; false: none is
-     * left. */
+     * take_stream() gives up a stream, those of fopencookie() first, and returns it, or NULL. release_blocks()
+     * releases up to `count`; false: none is left. */
     bool (*owns)(const struct esi_allocations *owner, const void *address);
     enum esi_owned_kind (*disown)(struct esi_allocations *owner, void *address);
     void *(*take_stream)(struct esi_allocations *owner, enum esi_owned_kind *kind);
     bool (*release_blocks)(struct esi_allocations *owner, int count);
+    /* May take milliseconds, to find the released blocks whose memory can be used again. False: wait, and call it
+     * again. Outside the runtime. */
+    bool (*collect_released)(void);
 };
 
 extern struct esi_shadow esi_shadow __attribute__((visibility("hidden")));

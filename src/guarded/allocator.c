@@ -122,13 +122,20 @@ static ESI_CHECK_CODE __attribute__((noinline, noreturn)) void free_fail(const c
     esi_runtime.fail(&violation);
 }
 
+/* May the caller free a block that is freed already? Only if an exit has released it, which the caller cannot know. */
+static ESI_CHECK_CODE __attribute__((noinline)) bool free_is_tolerated(const void *block)
+{
+    const struct esi_call_site *allocated = esi_heap_released_site(block);
+    return allocated && esi_runtime.tolerate_free(allocated);
+}
+
 ESI_CHECK_INLINE void free_for(const char *function, void *block, const struct esi_call_site *site)
 {
     if (!esi_heap_is_block(block))
         free_fail(function, block);
     const bool was_live =
         esi_heap_has_links(block) ? esi_owner_free(block, site) : esi_heap_free(block, site);
-    if (!was_live)
+    if (!was_live && !free_is_tolerated(block))
         free_fail(function, block);
 }
 
@@ -142,6 +149,18 @@ ESI_EXPORTED ESI_CHECK_CODE void free(void *block)
     free_for("free", block, &site);
 }
 
+static ESI_CHECK_CODE __attribute__((noinline)) void *realloc_freed(const void *block,
+                                                                    const struct esi_heap_request *request)
+{
+    if (!esi_heap_is_block(block) || !free_is_tolerated(block))
+        free_fail("realloc", block);
+    const size_t old_size = esi_heap_size(block);
+    void *copy = request->size > 0 ? esi_heap_alloc(request) : NULL;
+    if (copy)
+        memcpy(copy, block, request->size < old_size ? request->size : old_size);
+    return copy;
+}
+
 /* A block moves whenever that is cheap, so that a use of the old address is found. */
 ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
 {
@@ -153,7 +172,7 @@ ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
     if (!block)
         return owner ? malloc_in_owner(owner, frame, &request) : esi_heap_alloc(&request);
     if (!esi_heap_is_block(block) || esi_heap_is_freed(block))
-        free_fail("realloc", block);
+        return realloc_freed(block, &request);
     const size_t old_size = esi_heap_size(block);
     const bool has_links = esi_heap_has_links(block);
     /* libc or another library may hold a lock here, so the limit ends only a process whose own code has called. */

@@ -14,6 +14,7 @@
  * I4  glibc gets a block back only from the quarantine, under the lock of a shard, and with a cleared shadow.
  *     So a search that holds all these locks reads no header that is gone. A block that messages.c uses again keeps
  *     its capacity.
+ * I5  A block with a left red zone also has a right one. So a reader of the shadow finds its end without the header.
  *
  * No assertion tests a header or a trailer: code without checks may have overwritten it. */
 #ifndef GUARDED_BLOCK_H

@@ -147,11 +147,8 @@ ESI_CHECK_CODE void esi_descriptor_check_close(int fd)
 
 /* No close may go unnoticed: the next open might too, and the old opener would pass for its caller. */
 
-#define NEXT(name)                                            \
-    __extension__({                                           \
-        static _Atomic(esi_function *) known;                 \
-        (__typeof__(name) *)esi_next_function(&known, #name); \
-    })
+static _Atomic(esi_function *) next_fclose, next_closedir;
+#define NEXT(name) ((__typeof__(name) *)esi_next_function(&next_##name, #name))
 
 int esi_libc_close(int fd) __asm__("__close"); /* dlsym() is not async-signal-safe */
 
@@ -179,4 +176,10 @@ ESI_EXPORTED int closedir(DIR *directory)
     if (maybe_null)
         descriptor_note_close(dirfd(directory));
     return NEXT(closedir)(directory);
+}
+
+void esi_descriptors_start(void)
+{
+    esi_next_function(&next_fclose, "fclose");
+    esi_next_function(&next_closedir, "closedir");
 }

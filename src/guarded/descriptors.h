@@ -24,4 +24,7 @@ void esi_descriptors_may_pass(void);
 /* The calling process passes on these bytes. A few of them may be a descriptor. Call from: a check. */
 void esi_descriptors_may_be_in(uintptr_t address, size_t bytes);
 
+/* Call from: the first thread, before others exist. */
+void esi_descriptors_start(void);
+
 #endif

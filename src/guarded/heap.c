@@ -5,16 +5,18 @@
 #include <errno.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 #include "base/assert.h"
 #include "guarded/block.h"
+#include "guarded/regions.h"
 
 void *esi_libc_memalign(size_t alignment, size_t bytes) __asm__("__libc_memalign");
 
 enum {
     LARGE_BYTES = ESI_BLOCK_LARGE_BYTES,
-    FILL_BYTE = 0xbe,        /* eight of them are no valid pointer */
-    FILL_UNIT_BYTES = 4096,  /* no page is smaller */
+    FILL_BYTE = 0xbe,       /* eight of them are no valid pointer */
+    FILL_UNIT_BYTES = 4096, /* no page is smaller */
     GLIBC_HEADER_BYTES = sizeof(size_t),
 };
 
@@ -97,16 +99,17 @@ void *esi_heap_alloc(const struct esi_heap_request *request)
         return NULL;
     const uintptr_t start = base + left;
     *esi_header_of((void *)start) = (struct esi_header){.allocated = request->site,
-                                                .size = size & ESI_BLOCK_SIZE_MASK,
-                                                .has_links = request->has_links,
-                                                .left_log2 = __builtin_ctzl(left) & 63,
-                                                .kind = request->kind & 3};
+                                                        .size = size & ESI_BLOCK_SIZE_MASK,
+                                                        .has_links = request->has_links,
+                                                        .left_log2 = __builtin_ctzl(left) & 63,
+                                                        .kind = request->kind & 3};
     heap_fill(request, start);
     if (request->has_links)
         memset((void *)(start - ours), 0, ESI_HEAP_LINKS_BYTES);
-    atomic_thread_fence(memory_order_release); /* esi_heap_find() reads the shadow, and then the header */
-    esi_shadow_set(base - GLIBC_HEADER_BYTES, start, ESI_POISON_HEAP_LEFT);
+    esi_regions_note(start - 1);
     esi_shadow_set_behind(start + size, esi_right_zone_end(start, size), ESI_POISON_HEAP_RIGHT);
+    atomic_thread_fence(memory_order_release); /* I5. A search reads the left red zone first */
+    esi_shadow_set(base - GLIBC_HEADER_BYTES, start, ESI_POISON_HEAP_LEFT);
     return (void *)start;
 }
 
@@ -130,56 +133,86 @@ static void heap_drop_pages(uintptr_t start, size_t size)
     pages_drop((start + page - 1) & ~(page - 1), (start + size) & ~(page - 1));
 }
 
-static inline bool heap_free_as(void *block, const struct esi_call_site *site, enum esi_heap_state final)
+/* False: the block was freed before. */
+static inline bool heap_close(void *block, size_t size, const struct esi_call_site *site,
+                              enum esi_heap_state final)
 {
-    struct esi_header *header = esi_header_of(block);
-    const size_t size = header->size,
-                 cost = cost_of(header); /* a read behind the exchange would wait for it */
-    const bool is_message = header->kind != ESI_KIND_MALLOC;
     uint8_t state = ESI_HEAP_LIVE;
     /* relaxed: it only chooses one of two that free at once. */
-    if (!atomic_compare_exchange_strong_explicit(&header->state, &state, ESI_HEAP_FREEING, memory_order_relaxed,
-                                                 memory_order_relaxed))
+    if (!atomic_compare_exchange_strong_explicit(&esi_header_of(block)->state, &state, ESI_HEAP_FREEING,
+                                                 memory_order_relaxed, memory_order_relaxed))
         return false;
-    const uintptr_t start = (uintptr_t)block;
-    struct esi_trailer *trailer = esi_trailer_of(start, size);
-    trailer->freed = *site;
+    esi_trailer_of((uintptr_t)block, size)->freed = *site;
     esi_block_close(block, size, final);
-    if (size >= LARGE_BYTES)
-        heap_drop_pages(start, size);
-    esi_quarantine_add(&trailer->entry, cost, is_message, esi_heap_give_back);
     return true;
+}
+
+static inline void heap_quarantine(void *block, size_t size, size_t cost, bool is_message)
+{
+    if (size >= LARGE_BYTES)
+        heap_drop_pages((uintptr_t)block, size);
+    esi_quarantine_add(&esi_trailer_of((uintptr_t)block, size)->entry, cost, is_message, esi_heap_give_back);
 }
 
 bool esi_heap_free(void *block, const struct esi_call_site *site)
 {
-    return heap_free_as(block, site, ESI_HEAP_FREED);
+    const struct esi_header *header = esi_header_of(block);
+    const size_t size = header->size,
+                 cost = cost_of(header); /* a read after the exchange would wait for it */
+    const bool is_message = header->kind != ESI_KIND_MALLOC;
+    if (!heap_close(block, size, site, ESI_HEAP_FREED))
+        return false;
+    heap_quarantine(block, size, cost, is_message);
+    return true;
 }
 
-void esi_heap_release(void *block, uint64_t process)
+bool esi_heap_release(void *block, uint64_t process)
 {
-    heap_free_as(block, &(struct esi_call_site){.process = process}, ESI_HEAP_RELEASED);
+    const struct esi_call_site site = {.process = process};
+    return heap_close(block, esi_heap_size(block), &site, ESI_HEAP_RELEASED);
 }
 
+void esi_heap_quarantine(void *block)
+{
+    const struct esi_header *header = esi_header_of(block);
+    heap_quarantine(block, header->size, cost_of(header), header->kind != ESI_KIND_MALLOC);
+}
+
+/* The block has a right red zone at each moment (I5). */
 bool esi_heap_resize(void *block, size_t size)
 {
     struct esi_header *header = esi_header_of(block);
     const uintptr_t start = (uintptr_t)block;
     const size_t old_size = header->size;
-    if (size <= ESI_BLOCK_SMALL_BYTES || size >> ESI_HEAP_SIZE_BITS || esi_capacity_of(size) != esi_capacity_of(old_size))
+    if (size <= ESI_BLOCK_SMALL_BYTES || size >> ESI_HEAP_SIZE_BITS ||
+        esi_capacity_of(size) != esi_capacity_of(old_size))
         return false;
-    esi_shadow_set((start + old_size) & ~(uintptr_t)(ESI_GRANULE - 1), esi_right_zone_end(start, old_size), 0);
+    esi_assert(esi_granule_up(size) + sizeof(struct esi_trailer) <= esi_capacity_of(size)); /* I2 */
     if (size > old_size)
         range_fill(start + old_size, size - old_size, FILL_BYTE);
-    esi_assert(esi_granule_up(size) + sizeof(struct esi_trailer) <= esi_capacity_of(size)); /* I2 */
+    const uintptr_t old_low = (start + old_size) & ~(uintptr_t)(ESI_GRANULE - 1);
+    const uintptr_t low = (start + size) & ~(uintptr_t)(ESI_GRANULE - 1);
+    const uintptr_t old_high = esi_right_zone_end(start, old_size), high = esi_right_zone_end(start, size);
     header->size = size & ESI_BLOCK_SIZE_MASK;
-    esi_shadow_set_behind(start + size, esi_right_zone_end(start, size), ESI_POISON_HEAP_RIGHT);
+    esi_shadow_set_behind(start + size, high, ESI_POISON_HEAP_RIGHT);
+    atomic_thread_fence(memory_order_release); /* as in esi_heap_alloc() */
+    if (old_low < low)
+        esi_shadow_set(old_low, MIN(old_high, low), 0);
+    if (old_high > high)
+        esi_shadow_set(MAX(old_low, high), old_high, 0);
     return true;
 }
 
 bool esi_heap_is_freed(const void *block)
 {
     return atomic_load_explicit(&esi_header_of(block)->state, memory_order_relaxed) != ESI_HEAP_LIVE;
+}
+
+const struct esi_call_site *esi_heap_released_site(const void *block)
+{
+    const struct esi_header *header = esi_header_of(block);
+    const bool is_released = atomic_load_explicit(&header->state, memory_order_relaxed) == ESI_HEAP_RELEASED;
+    return is_released ? &header->allocated : NULL;
 }
 
 bool esi_heap_has_links(const void *block)

@@ -18,7 +18,7 @@ struct esi_heap_request {
     size_t size;
     size_t alignment; /* a power of two, or 0 */
     bool is_zeroed;
-    bool has_links;   /* ESI_HEAP_LINKS_BYTES of zeros stand before the header, for owner.h */
+    bool has_links; /* ESI_HEAP_LINKS_BYTES of zeros stand before the header, for owner.h */
     enum esi_block_kind kind;
     struct esi_call_site site;
 };
@@ -48,14 +48,18 @@ ESI_CHECK_INLINE void esi_heap_prefetch(const void *block)
 /* Puts a block into the quarantine. False: it was freed before, and nothing is done. */
 bool esi_heap_free(void *block, const struct esi_call_site *site);
 
-/* The same, because its owner `process` has ended. */
-void esi_heap_release(void *block, uint64_t process);
+/* The same in two steps, because its owner `process` has exited. The block keeps its contents between them. */
+bool esi_heap_release(void *block, uint64_t process);
+void esi_heap_quarantine(void *block);
 
 /* Returns a freed block to glibc: an esi_quarantine_release. */
 size_t esi_heap_give_back(void *block);
 
 /* Changes the size of a live block. False: it must move. */
 bool esi_heap_resize(void *block, size_t size);
+
+/* Returns where a block was allocated; NULL: it is not released. */
+const struct esi_call_site *esi_heap_released_site(const void *block);
 
 bool esi_heap_is_freed(const void *block);
 bool esi_heap_has_links(const void *block);

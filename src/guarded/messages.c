@@ -61,7 +61,8 @@ static void cache_recycle(struct cache *cache, struct esi_quarantined *entry)
     struct bin *bin = cache_find_bin(cache, capacity);
     cache->queue.bytes -= ESI_HEAP_HEADER_BYTES + capacity;
     if (!bin || bin->bytes >= BIN_BYTES) {
-        esi_quarantine_release_now(entry->block, esi_heap_give_back);
+        if (!esi_quarantine_release_now(entry->block, esi_heap_give_back))
+            esi_heap_quarantine(entry->block);
         return;
     }
     entry->next = bin->top;

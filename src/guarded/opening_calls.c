@@ -13,60 +13,71 @@
 
 /* clang-format off */
 /* The name, what takes the result `r`, and what comes before the call. The arguments are a to f. Not here: dup2(),
- * whose number the program chooses; popen(), open_memstream() and fopencookie(), whose fclose() waits, or uses what
- * the process has left. */
+ * whose number the program chooses; popen() and open_memstream(), whose fclose() waits, or uses what the process has
+ * left. */
 #define OPENING(X) \
-    X(open, descriptor(r)) \
-    X(open64, descriptor(r)) \
-    X(__open_2, descriptor(r)) \
-    X(__open64_2, descriptor(r)) \
-    X(openat, descriptor(r)) \
-    X(openat64, descriptor(r)) \
-    X(__openat_2, descriptor(r)) \
-    X(__openat64_2, descriptor(r)) \
-    X(creat, descriptor(r)) \
-    X(creat64, descriptor(r)) \
-    X(shm_open, descriptor(r)) \
-    X(memfd_create, descriptor(r)) \
-    X(mkstemp, descriptor(r)) \
-    X(mkstemp64, descriptor(r)) \
-    X(mkostemp, descriptor(r)) \
-    X(mkostemp64, descriptor(r)) \
-    X(mkstemps, descriptor(r)) \
-    X(mkstemps64, descriptor(r)) \
-    X(mkostemps, descriptor(r)) \
-    X(mkostemps64, descriptor(r)) \
-    X(dup, descriptor(r)) \
-    X(fcntl, duplicate(b, r)) \
-    X(fcntl64, duplicate(b, r)) \
-    X(socket, descriptor(r)) \
-    X(accept, descriptor(r)) \
-    X(accept4, descriptor(r)) \
-    X(eventfd, descriptor(r)) \
-    X(timerfd_create, descriptor(r)) \
-    X(epoll_create, descriptor(r)) \
-    X(epoll_create1, descriptor(r)) \
-    X(inotify_init, descriptor(r)) \
-    X(inotify_init1, descriptor(r)) \
-    X(pipe, descriptor_pair(r, a)) \
-    X(pipe2, descriptor_pair(r, a)) \
-    X(socketpair, descriptor_pair(r, d)) \
+    X(open, descriptor(owner, r)) \
+    X(open64, descriptor(owner, r)) \
+    X(__open_2, descriptor(owner, r)) \
+    X(__open64_2, descriptor(owner, r)) \
+    X(openat, descriptor(owner, r)) \
+    X(openat64, descriptor(owner, r)) \
+    X(__openat_2, descriptor(owner, r)) \
+    X(__openat64_2, descriptor(owner, r)) \
+    X(creat, descriptor(owner, r)) \
+    X(creat64, descriptor(owner, r)) \
+    X(shm_open, descriptor(owner, r)) \
+    X(memfd_create, descriptor(owner, r)) \
+    X(mkstemp, descriptor(owner, r)) \
+    X(mkstemp64, descriptor(owner, r)) \
+    X(mkostemp, descriptor(owner, r)) \
+    X(mkostemp64, descriptor(owner, r)) \
+    X(mkstemps, descriptor(owner, r)) \
+    X(mkstemps64, descriptor(owner, r)) \
+    X(mkostemps, descriptor(owner, r)) \
+    X(mkostemps64, descriptor(owner, r)) \
+    X(dup, descriptor(owner, r)) \
+    X(fcntl, duplicate(owner, b, r)) \
+    X(fcntl64, duplicate(owner, b, r)) \
+    X(socket, descriptor(owner, r)) \
+    X(accept, descriptor(owner, r)) \
+    X(accept4, descriptor(owner, r)) \
+    X(eventfd, descriptor(owner, r)) \
+    X(timerfd_create, descriptor(owner, r)) \
+    X(epoll_create, descriptor(owner, r)) \
+    X(epoll_create1, descriptor(owner, r)) \
+    X(inotify_init, descriptor(owner, r)) \
+    X(inotify_init1, descriptor(owner, r)) \
+    X(pipe, descriptor_pair(owner, r, a)) \
+    X(pipe2, descriptor_pair(owner, r, a)) \
+    X(socketpair, descriptor_pair(owner, r, d)) \
     X(fopen, file(owner, r, false)) \
     X(fopen64, file(owner, r, false)) \
-    X(fdopen, file(owner, r, true)) \
     X(tmpfile, file(owner, r, false)) \
     X(tmpfile64, file(owner, r, false)) \
-    X(fmemopen, file(owner, r, false)) \
     X(freopen, reopened(owner, r), reopening(owner, c)) \
     X(freopen64, reopened(owner, r), reopening(owner, c)) \
     X(opendir, directory(owner, r, false)) \
-    X(fdopendir, directory(owner, r, true)) \
     X(realpath, if (!b) block(owner, r)) \
     X(canonicalize_file_name, block(owner, r)) \
     X(getcwd, if (!a) block(owner, r)) \
     X(get_current_dir_name, block(owner, r)) \
     X(vasprintf, printed(owner, r, a)) \
     X(__vasprintf_chk, printed(owner, r, a))
+
+/* The same for streams that use an argument, and what gives that up if the stream has no owner. */
+#define WRAPPING(X) \
+    X(fdopen, esi_runtime.yield_fd((int)a), file(owner, r, true)) \
+    X(fdopendir, esi_runtime.yield_fd((int)a), directory(owner, r, true)) \
+    X(fmemopen, keep(a), file(owner, r, false))
+
+/* The name of a function that keeps a pointer, and what gives that up. */
+#define KEEPING(X) \
+    X(putenv, keep(a)) \
+    X(openlog, keep(a)) \
+    X(setbuf, keep_buffer(a, b)) \
+    X(setbuffer, keep_buffer(a, b)) \
+    X(setvbuf, keep_buffer(a, b))
 
 /* The name, and the length of the text in characters of so many bytes. */
 #define DUPLICATING(X) \
@@ -85,23 +96,24 @@ typedef word call(word, word, word, word, word, word);
 
 /* ---- what takes a result ---- */
 
-static void descriptor(word fd)
+static void descriptor(const struct esi_allocations *owner, word fd)
 {
-    esi_runtime.own_fd((int)fd, false);
+    if (!owner->excepts_descriptors)
+        esi_runtime.own_fd((int)fd, false);
 }
 
-static void duplicate(word command, word fd)
+static void duplicate(const struct esi_allocations *owner, word command, word fd)
 {
     if ((int)command == F_DUPFD || (int)command == F_DUPFD_CLOEXEC)
-        descriptor(fd);
+        descriptor(owner, fd);
 }
 
-static void descriptor_pair(word error, word fds)
+static void descriptor_pair(const struct esi_allocations *owner, word error, word fds)
 {
     if ((int)error != 0)
         return;
     for (int i = 0; i < 2; i++)
-        descriptor((word)((const int *)fds)[i]);
+        descriptor(owner, (word)((const int *)fds)[i]);
 }
 
 static void block(struct esi_allocations *owner, word address)
@@ -123,12 +135,19 @@ static void file(struct esi_allocations *owner, word stream, bool had_fd)
     const int fd = ((const FILE *)stream)->_fileno;
     if (fd < 0 || esi_runtime.own_fd(fd, had_fd))
         esi_owner_adopt(owner, (void *)stream, ESI_OWNED_FILE);
+    else
+        esi_runtime.yield_fd(fd);
 }
 
 static void directory(struct esi_allocations *owner, word stream, bool had_fd)
 {
-    if (stream && esi_runtime.own_fd(dirfd((DIR *)stream), had_fd))
+    if (!stream)
+        return;
+    const int fd = dirfd((DIR *)stream);
+    if (esi_runtime.own_fd(fd, had_fd))
         esi_owner_adopt(owner, (void *)stream, ESI_OWNED_DIRECTORY);
+    else
+        esi_runtime.yield_fd(fd);
 }
 
 /* If the call fails, libc closes the number, and another process may get it at once. */
@@ -142,7 +161,30 @@ static void reopening(const struct esi_allocations *owner, word stream)
 static void reopened(const struct esi_allocations *owner, word stream)
 {
     if (esi_owner_has(owner, (void *)stream))
-        descriptor((word)((const FILE *)stream)->_fileno);
+        esi_runtime.own_fd(((const FILE *)stream)->_fileno, false);
+}
+
+/* ---- what libc keeps ---- */
+
+/* Returns the record of the calling process, whichever code runs in it; NULL: it has no .owns_allocations. */
+static struct esi_allocations *process_find_owner(void)
+{
+    struct esi_call_site unused;
+    return esi_runtime.find_site(__builtin_frame_address(0), &unused);
+}
+
+static __attribute__((noinline)) void keep(word address)
+{
+    struct esi_allocations *owner = process_find_owner();
+    if (owner)
+        esi_owner_disown(owner, (void *)address);
+}
+
+static __attribute__((noinline)) void keep_buffer(word stream, word buffer)
+{
+    const struct esi_allocations *owner = process_find_owner();
+    if (owner && !esi_owner_has(owner, (void *)stream))
+        keep(buffer);
 }
 
 /* ---- the definitions ---- */
@@ -158,7 +200,8 @@ static void reopened(const struct esi_allocations *owner, word stream)
 
 /* The first function is no check, so no kill comes between libc's call and the owner. A signal nearly always
  * arrives at the return of a system call, so a loop of such calls needs a safe point of its own. */
-#define DEFINE_OPENING(name, takes, ...)                                               \
+#define DEFINE_OPENING(name, ...) DEFINE_WRAPPING(name, , __VA_ARGS__)
+#define DEFINE_WRAPPING(name, unowned, takes, ...)                                     \
     DECLARE(name)                                                                      \
     static __attribute__((noinline))                                                   \
     word owning_##name(struct esi_allocations *owner, const word *arguments)           \
@@ -175,8 +218,10 @@ static void reopened(const struct esi_allocations *owner, word stream)
     ESI_CHECK_CODE word defined_##name(PARAMETERS)                                     \
     {                                                                                  \
         struct esi_allocations *owner = esi_runtime.owner(__builtin_frame_address(0)); \
-        if (!owner)                                                                    \
+        if (!owner || owner->is_called_back) {                                         \
+            unowned;                                                                   \
             return NEXT(name)(ARGUMENTS);                                              \
+        }                                                                              \
         const word r = owning_##name(owner, (const word[]){ARGUMENTS});                \
         if (owner->admitted_bytes < 0)                                                 \
             esi_runtime.admit(0, true);                                                \
@@ -184,6 +229,31 @@ static void reopened(const struct esi_allocations *owner, word stream)
         return r;                                                                      \
     }
 OPENING(DEFINE_OPENING)
+WRAPPING(DEFINE_WRAPPING)
+
+#define DEFINE_KEEPING(name, keeps)                \
+    DECLARE(name)                                  \
+    ESI_CHECK_CODE word defined_##name(PARAMETERS) \
+    {                                              \
+        keeps;                                     \
+        return NEXT(name)(ARGUMENTS);              \
+    }
+KEEPING(DEFINE_KEEPING)
+
+/* No process owns such a stream. It is on the list of the one that has opened it, whose exit must know of it. */
+static _Atomic(esi_function *) next_fopencookie;
+ESI_EXPORTED FILE *fopencookie(void *cookie, const char *mode, cookie_io_functions_t functions)
+{
+    __typeof__(fopencookie) *next = (__typeof__(next))esi_next_function(&next_fopencookie, "fopencookie");
+    struct esi_allocations *owner = process_find_owner();
+    if (!owner)
+        return next(cookie, mode, functions);
+    owner->is_opening = true;
+    FILE *file = next(cookie, mode, functions);
+    owner->is_opening = false;
+    esi_owner_adopt(owner, file, ESI_OWNED_COOKIE);
+    return file;
+}
 
 /* A bad pointer faults here, as in libc's function, and ends only the process. */
 #define DEFINE_DUPLICATING(name, length, unit)                                         \
@@ -227,11 +297,20 @@ READING(DEFINE_READING)
 
 void esi_opening_calls_start(void)
 {
-    OPENING(FIND) DUPLICATING(FIND) READING(FIND)
+    OPENING(FIND) WRAPPING(FIND) KEEPING(FIND) DUPLICATING(FIND) READING(FIND) FIND(fopencookie)
 }
 
 #define ROW(symbol, ...) {.name = #symbol},
-static const struct esi_import opening_rows[] = {OPENING(ROW) DUPLICATING(ROW) READING(ROW){.name = NULL}};
+static const struct esi_import opening_rows[] = {OPENING(ROW) WRAPPING(ROW) DUPLICATING(ROW)
+                                                     READING(ROW){.name = NULL}};
+
+static const struct esi_import keeping_rows[] = {KEEPING(ROW) ROW(fopencookie){.name = NULL}};
+
+const struct esi_layer esi_keeping_layer = {
+    .purpose = "keeps a process with `.owns_allocations` from releasing what libc still uses",
+    .scope = ESI_SCOPE_DEFINED,
+    .rows = keeping_rows,
+};
 
 const struct esi_layer esi_opening_layer = {
     .purpose = "gives the result to a process with `.owns_allocations`",

@@ -6,7 +6,7 @@
 
 #include "proc/libc/registry.h"
 
-extern const struct esi_layer esi_opening_layer;
+extern const struct esi_layer esi_opening_layer, esi_keeping_layer;
 
 /* Finds libc's functions. Afterwards a call is async-signal-safe if libc's is. */
 void esi_opening_calls_start(void);

@@ -12,13 +12,18 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include "base/assert.h"
+#include "guarded/released.h"
 
 enum { LOCKS = 251 }; /* a prime, so that all bits of an address choose the lock */
 
 struct links {
-    struct esi_list in_owner;
+    union {
+        struct esi_list in_owner;
+        uint64_t releaser; /* while `is_released`: the process that closes this stream at its exit */
+    };
     _Atomic(struct esi_allocations *) owner;
     enum esi_owned_kind kind;
+    bool is_released;
 };
 _Static_assert(sizeof(struct links) <= ESI_HEAP_LINKS_BYTES, "they lie before the header");
 
@@ -95,7 +100,12 @@ static int64_t links_add(struct esi_allocations *owner, void *block, enum esi_ow
     esi_assert(
         !atomic_load_explicit(&links->owner, memory_order_relaxed)); /* I1, I3. relaxed: only compared */
     links->kind = kind;
-    esi_list_push_back(kind == ESI_OWNED_BLOCK ? &owner->blocks : &owner->streams, &links->in_owner);
+    if (kind == ESI_OWNED_BLOCK || kind == ESI_OWNED_COUNTED)
+        esi_list_push_back(&owner->blocks, &links->in_owner);
+    else if (kind == ESI_OWNED_COOKIE)
+        esi_list_push_front(&owner->streams, &links->in_owner);
+    else
+        esi_list_push_back(&owner->streams, &links->in_owner);
     atomic_store_explicit(&links->owner, owner, memory_order_relaxed); /* the program publishes the block */
     return (int64_t)esi_heap_footprint(block);
 }
@@ -122,7 +132,7 @@ void *esi_owner_alloc(struct esi_allocations *owner, struct esi_heap_request *re
     request->has_links = true;
     void *block = esi_heap_alloc(request);
     if (block)
-        owner_add(owner, block, ESI_OWNED_BLOCK);
+        owner_add(owner, block, owner->is_called_back ? ESI_OWNED_COUNTED : ESI_OWNED_BLOCK);
     return block;
 }
 
@@ -151,6 +161,8 @@ bool esi_owner_free(void *block, const struct esi_call_site *site)
     struct esi_allocations *owner = owner_lock_by_block(block);
     if (owner)
         owner_unlock(owner, links_remove(block));
+    if (links_of(block)->is_released)
+        return esi_released_add(block, links_of(block)->releaser);
     return esi_heap_free(block, site);
 }
 
@@ -170,7 +182,7 @@ void *esi_owner_alloc_beside(void *block, struct esi_heap_request *request)
     void *other = esi_heap_alloc(request);
     struct esi_allocations *owner = other ? owner_lock_by_block(block) : NULL;
     if (owner)
-        owner_unlock(owner, links_add(owner, other, ESI_OWNED_BLOCK));
+        owner_unlock(owner, links_add(owner, other, links_of(block)->kind));
     return other;
 }
 
@@ -185,30 +197,46 @@ enum esi_owned_kind esi_owner_disown(struct esi_allocations *owner, void *addres
     return kind;
 }
 
-/* The newest goes first, as in exit(). fclose() searches libc's list from there. */
+/* Returns a stream of fopencookie(), or else the newest, as exit() does. fclose() searches libc's list from there. */
+static void *owner_find_stream(struct esi_allocations *owner)
+{
+    if (esi_list_is_empty(&owner->streams))
+        return NULL;
+    void *first = block_of(owner->streams.next);
+    return links_of(first)->kind == ESI_OWNED_COOKIE ? first : block_of(owner->streams.prev);
+}
+
 void *esi_owner_take_stream(struct esi_allocations *owner, enum esi_owned_kind *kind)
 {
     pthread_mutex_lock(lock_of(owner));
-    void *stream = esi_list_is_empty(&owner->streams) ? NULL : block_of(owner->streams.prev);
-    if (stream)
-        *kind = links_of(stream)->kind;
-    owner_unlock(owner, stream ? links_remove(stream) : 0);
+    void *stream = owner_find_stream(owner);
+    if (!stream) {
+        pthread_mutex_unlock(lock_of(owner));
+        return NULL;
+    }
+    struct links *links = links_of(stream);
+    const int64_t bytes = links_remove(stream);
+    *kind = links->kind;
+    links->releaser = owner->process;
+    links->is_released = *kind != ESI_OWNED_COOKIE && !owner->releases_nothing;
+    owner_unlock(owner, bytes);
     return stream;
 }
 
-/* The oldest go last, and so stay longest in the quarantine: a library makes its caches at its first use. The figure
- * of the process ends with it, and needs no credit. */
+/* The figure of the process ends with it, and needs no credit. */
 bool esi_owner_release_blocks(struct esi_allocations *owner, int count)
 {
     for (int i = 0; i < count; i++) {
         pthread_mutex_lock(lock_of(owner));
         void *block = esi_list_is_empty(&owner->blocks) ? NULL : block_of(owner->blocks.prev);
+        const bool is_owned = block && links_of(block)->kind == ESI_OWNED_BLOCK;
         if (block)
             links_remove(block);
         pthread_mutex_unlock(lock_of(owner));
         if (!block)
             return false;
-        esi_heap_release(block, owner->process);
+        if (is_owned && !owner->releases_nothing)
+            esi_released_add(block, owner->process);
     }
     return true;
 }

@@ -58,11 +58,14 @@ void esi_quarantine_start(void);
 void esi_quarantine_add(struct esi_quarantined *entry, size_t cost_bytes, bool is_message,
                         esi_quarantine_release *release);
 
-/* Releases a block that has waited in another queue. Any thread. */
-void esi_quarantine_release_now(void *block, esi_quarantine_release *release);
+/* Releases a block that has waited in another queue. False: that is not possible now. Any thread. */
+bool esi_quarantine_release_now(void *block, esi_quarantine_release *release);
 
 /* No block is released between these two calls, and the caller must not free one. */
 void esi_quarantine_lock_all(void);
 void esi_quarantine_unlock_all(void);
+
+/* No block is released while the quarantine is held. Its queues grow meanwhile. One thread at a time. */
+void esi_quarantine_hold(bool holds);
 
 #endif

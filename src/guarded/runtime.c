@@ -49,6 +49,7 @@ struct esi_guarded_runtime esi_runtime = {.find_site = early_find_site,
                                           .owner = early_owner,
                                           .process = early_process,
                                           .closing = early_descriptor,
+                                          .yield_fd = early_descriptor,
                                           .stack = early_stack,
                                           .fail = early_fail};
 

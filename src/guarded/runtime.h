@@ -14,7 +14,7 @@ extern struct esi_guarded_runtime esi_runtime;
 __attribute__((noreturn, format(printf, 1, 2))) void esi_guarded_refuse(const char *format, ...);
 
 /* Returns the function that this library's own one with that name hides. `*known` remembers it, and then the call
- * is async-signal-safe. */
+ * is async-signal-safe. The first call discards the text of dlerror(), so make it when the library starts. */
 esi_function *esi_next_function(_Atomic(esi_function *) *known, const char *name);
 
 #endif

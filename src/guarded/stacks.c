@@ -15,6 +15,8 @@ enum { STACK_BYTES_MAX = 1 << 30 };
 
 static __thread struct esi_stack_span thread_stack __attribute__((tls_model("initial-exec")));
 
+static _Atomic(esi_function *) next_raise, next_create, next_cancel;
+
 /* ---- jumps ---- */
 
 static bool span_holds(struct esi_stack_span span, uintptr_t address)
@@ -70,11 +72,10 @@ JUMPS(JUMP_REPLACEMENT)
 ESI_EXPORTED int esi_raise_exception(void *exception) __asm__("_Unwind_RaiseException");
 int esi_raise_exception(void *exception)
 {
-    static _Atomic(esi_function *) known;
-    esi_function *next = esi_next_function(&known, "_Unwind_RaiseException");
+    esi_function *next = esi_next_function(&next_raise, "_Unwind_RaiseException");
     if (!next) { /* the unwinder came by dlopen(), and its names are local */
         next = (esi_function *)dlsym(dlopen("libgcc_s.so.1", RTLD_LAZY), "_Unwind_RaiseException");
-        known = next;
+        next_raise = next;
     }
     esi_stacks_before_jump();
     return ((int (*)(void *))next)(exception);
@@ -123,8 +124,7 @@ static void *thread_main(void *argument)
 ESI_EXPORTED int pthread_create(pthread_t *thread, const pthread_attr_t *attributes,
                                 void *(*function)(void *), void *argument)
 {
-    static _Atomic(esi_function *) known;
-    __typeof__(pthread_create) *next = (__typeof__(next))esi_next_function(&known, "pthread_create");
+    __typeof__(pthread_create) *next = (__typeof__(next))esi_next_function(&next_create, "pthread_create");
     esi_shadow_map();
     struct thread_start *start = esi_libc_malloc(sizeof *start);
     if (!start)
@@ -139,11 +139,10 @@ ESI_EXPORTED int pthread_create(pthread_t *thread, const pthread_attr_t *attribu
 /* Cleanup handlers run where the cancelled frames were. Usually the thread waits in these frames by now. */
 ESI_EXPORTED int pthread_cancel(pthread_t thread)
 {
-    static _Atomic(esi_function *) known;
     const struct esi_stack_span stack = thread_stack_of(thread);
     if (stack.high - stack.low <= STACK_BYTES_MAX)
         esi_shadow_clear(stack.low, stack.high);
-    return ((int (*)(pthread_t))esi_next_function(&known, "pthread_cancel"))(thread);
+    return ((int (*)(pthread_t))esi_next_function(&next_cancel, "pthread_cancel"))(thread);
 }
 
 void esi_stacks_start(void)
@@ -153,6 +152,10 @@ void esi_stacks_start(void)
         thread_stack.low = thread_stack.high - STACK_BYTES_MAX;
 #define JUMP_FIND(name) esi_next_function(&next_##name, #name);
     JUMPS(JUMP_FIND)
+    esi_next_function(&next_create, "pthread_create");
+    esi_next_function(&next_cancel, "pthread_cancel");
+    if (!esi_next_function(&next_raise, "_Unwind_RaiseException"))
+        (void)dlerror(); /* only clears the message */
 }
 
 /* ---- descriptions ---- */

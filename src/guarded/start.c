@@ -6,6 +6,7 @@
 #include <engset/mark.h>
 #include "guarded/access.h"
 #include "guarded/calls.h"
+#include "guarded/deepbind.h"
 #include "guarded/descriptors.h"
 #include "guarded/violation.h"
 #include "guarded/heap.h"
@@ -14,6 +15,7 @@
 #include "guarded/opening_calls.h"
 #include "guarded/owner.h"
 #include "guarded/quarantine.h"
+#include "guarded/released.h"
 #include "guarded/stacks.h"
 
 static _Atomic(bool) has_module;
@@ -89,12 +91,16 @@ __attribute__((constructor)) static void guarded_start(void)
         .disown = esi_owner_disown,
         .take_stream = esi_owner_take_stream,
         .release_blocks = esi_owner_release_blocks,
+        .collect_released = esi_released_collect,
     };
     esi_shadow_map();
     esi_malloc_start();
     esi_quarantine_start();
     esi_owner_start();
+    esi_released_start();
     esi_opening_calls_start();
+    esi_descriptors_start();
+    esi_deepbind_start();
     esi_stacks_start();
     const struct esi_guarded_runtime *runtime = esi_guarded_attach(&shadow, ES_VERSION_NUMBER);
     if (!runtime)
@@ -102,6 +108,7 @@ __attribute__((constructor)) static void guarded_start(void)
     esi_runtime = *runtime;
     runtime->add_layer(&defined_layer);
     runtime->add_layer(&esi_opening_layer);
+    runtime->add_layer(&esi_keeping_layer);
     runtime->add_layer(&esi_guarded_wait_layer); /* first: the next one alone would hide the waits */
     runtime->add_layer(&esi_guarded_call_layer);
     runtime->add_layer(&esi_guarded_print_layer);

@@ -15,7 +15,7 @@ static const char *plural(size_t count)
     return count == 1 ? "" : "s";
 }
 
-/* "3 bytes behind a block of malloc(), of 24 bytes at 0x..." */
+/* "3 bytes past the end of a block of malloc(), of 24 bytes at 0x..." */
 static void violation_place(struct esi_violation *out, uintptr_t address, const char *object, uintptr_t start,
                             size_t size)
 {
@@ -25,7 +25,7 @@ static void violation_place(struct esi_violation *out, uintptr_t address, const 
         relation = "before";
         distance = start - address;
     } else if (distance >= size) {
-        relation = "behind";
+        relation = "past the end of";
         distance -= size;
     }
     WRITE(out->object, "%zu byte%s %s %s, %zu byte%s at 0x%" PRIxPTR, distance, plural(distance), relation,
@@ -50,8 +50,8 @@ static void violation_block(struct esi_violation *out, uintptr_t address, const 
     if (!block->is_released)
         return;
     out->events[1] = (struct esi_violation_event){"released", block->freed, 0};
-    out->hint =
-        "that process had .owns_allocations, and has ended: allocate in ES_UNOWNED { }, or call es_disown()";
+    out->hint = "that process owned the block (.owns_allocations), and has exited: allocate in ES_UNOWNED { "
+                "}, or call es_disown()";
 }
 
 /* The compilers give literals names of their own, which C does not allow. */
@@ -89,7 +89,7 @@ static void violation_refused(struct esi_violation *out, uintptr_t address)
     if (poison == ESI_POISON_ALLOCA_LEFT || poison == ESI_POISON_ALLOCA_RIGHT) {
         out->error = "stack buffer overflow";
         WRITE(out->object, "%s an array of variable length, or a block of alloca()",
-              poison == ESI_POISON_ALLOCA_LEFT ? "before" : "behind");
+              poison == ESI_POISON_ALLOCA_LEFT ? "before" : "past the end of");
     } else if (esi_poison_is_of_stack(poison)) {
         out->error = poison == ESI_POISON_OUT_OF_SCOPE ? "use after scope" : "stack buffer overflow";
         if (esi_stacks_find(address, &variable))

@@ -537,7 +537,8 @@ static es_answer input_start_handler(struct connection *c, es_bin bytes)
                                       .memory_limit_bytes =
                                           site->spec->memory_limit_bytes ?: MEMORY_LIMIT_BYTES,
                                       .counts_all_memory = true,
-                                      .owns_allocations = site->spec->owns_allocations};
+                                      .owns_allocations = site->spec->owns_allocations,
+                                      .except_descriptors = site->spec->except_descriptors};
     if (site->spec->trusted_proxies)
         input_find_client(c, site->spec->trusted_proxies, es_bytes(bytes.data, c->reader.head_bytes));
     c->handler_ms = c->start.limits.request_ms;

@@ -77,6 +77,13 @@ static APART es_bin lent(void)
     return bytes;
 }
 
+/* Afterwards each new block of this size has been through the quarantine. */
+static APART void churn(size_t size)
+{
+    for (int i = 0; i < 5000; i++)
+        es_free(es_alloc(size));
+}
+
 static APART es_term dropped(void)
 {
     es_term term = es_keep(ES_TUPLE(done, 1));
@@ -132,22 +139,22 @@ static APART FILE *text_stream(void)
 
 /* clang-format off */
 #define LOCAL char local[10]; char *at = hide(local)
-BUG(write_behind, "heap buffer overflow.*write of 1 byte.*0 bytes behind a block of malloc.., 10 bytes.*ALLOCATED", block(10)[ten] = 1)
-BUG(write_behind_in_es_blocking, "heap buffer overflow.*write of 1 byte.*0 bytes behind", ES_BLOCKING { block(10)[ten] = 1; })
+BUG(write_behind, "heap buffer overflow.*write of 1 byte.*0 bytes past the end of a block of malloc.., 10 bytes.*ALLOCATED", block(10)[ten] = 1)
+BUG(write_behind_in_es_blocking, "heap buffer overflow.*write of 1 byte.*0 bytes past the end", ES_BLOCKING { block(10)[ten] = 1; })
 BUG(read_before, "heap buffer overflow.*read of 1 byte.*10 bytes before a block.*ALLOCATED", sink = *(block(10) - ten))
-BUG(write_across_the_end, "write of 4 bytes.*0 bytes behind", *(int *)(block(10) + 8) = 1)
-BUG(write_to_empty_block, "0 bytes behind a block of malloc.., 0 bytes", *block(0) = 1)
-BUG(write_behind_large, "behind a block of malloc.., 10000000 bytes", block(10000000)[1000000 * ten] = 1)
-BUG(write_behind_aligned, "behind a block of malloc.., 64 bytes", ((char *)hide(aligned_alloc(256, 64)))[64] = 1)
-BUG(write_behind_shrunk, "behind a block of malloc.., 990 bytes", ((char *)hide(realloc(block(1000), 990)))[990] = 1)
-BUG(write_behind_strdup, "behind a block.*allocated by process <[0-9.]+>.* at write_behind_strdup", ((char *)hide(strdup(hide("abc"))))[4] = 1)
-BUG(write_behind_es_alloc, "0 bytes behind a block of es_alloc.. or es_new.., 10 bytes", ((char *)hide(es_alloc(10)))[ten] = 1)
+BUG(write_across_the_end, "write of 4 bytes.*0 bytes past the end", *(int *)(block(10) + 8) = 1)
+BUG(write_to_empty_block, "0 bytes past the end of a block of malloc.., 0 bytes", *block(0) = 1)
+BUG(write_behind_large, "past the end of a block of malloc.., 10000000 bytes", block(10000000)[1000000 * ten] = 1)
+BUG(write_behind_aligned, "past the end of a block of malloc.., 64 bytes", ((char *)hide(aligned_alloc(256, 64)))[64] = 1)
+BUG(write_behind_shrunk, "past the end of a block of malloc.., 990 bytes", ((char *)hide(realloc(block(1000), 990)))[990] = 1)
+BUG(write_behind_strdup, "past the end of a block.*allocated by process <[0-9.]+>.* at write_behind_strdup", ((char *)hide(strdup(hide("abc"))))[4] = 1)
+BUG(write_behind_es_alloc, "0 bytes past the end of a block of es_alloc.. or es_new.., 10 bytes", ((char *)hide(es_alloc(10)))[ten] = 1)
 BUG(write_before_es_new, "1 byte before a block of es_alloc.. or es_new..", ((char *)hide(es_new(parcel)))[-1] = 1)
 BUG(write_before_received, "1 byte before a block of es_alloc.. or es_new..", es_give(es_self(), es_new(parcel)); es_receive { es_case_struct(parcel, taken) ((char *)hide(taken))[-1] = 1; })
-BUG(write_behind_local, "stack buffer overflow.*0 bytes behind the local variable `local`, 10 bytes", LOCAL; at[ten] = 1)
+BUG(write_behind_local, "stack buffer overflow.*0 bytes past the end of the local variable `local`, 10 bytes", LOCAL; at[ten] = 1)
 BUG(write_before_local, "1 byte before the local variable `local`", LOCAL; at[-1] = 1)
-BUG(write_behind_alloca, "stack buffer overflow.*behind an array of variable length", ((char *)hide(alloca(ten)))[ten] = 1)
-BUG(write_behind_global, "global buffer overflow.*behind the global variable `global`, 10 bytes", ((char *)hide(global))[ten] = 1)
+BUG(write_behind_alloca, "stack buffer overflow.*past the end of an array of variable length", ((char *)hide(alloca(ten)))[ten] = 1)
+BUG(write_behind_global, "global buffer overflow.*past the end of the global variable `global`, 10 bytes", ((char *)hide(global))[ten] = 1)
 BUG(index_in_struct, "index 10 . object an array of the type 'int .4.'|an index outside its array", struct { int a[4], b[20]; } s; s.a[ten] = 1; hide(&s))
 BUG(read_after_free, "use after free.*1 byte inside a block.*ALLOCATED.*FREED", sink = freed(10)[one])
 BUG(read_after_the_owners_end, "use after free.*allocated by process.*bugs.c.*released by process <.*ES_UNOWNED", sink = *released())
@@ -158,6 +165,8 @@ BUG(read_after_free_of_more_than_the_quarantine, "use after free.*FREED", char *
 BUG(read_after_messages, "use after free.*FREED", sink = *freed_before_messages())
 BUG(read_after_realloc, "use after free", char *old = block(10); hide(realloc(hide(old), 20)); sink = *old)
 BUG(read_after_es_free, "use after free.*es_alloc", char *memory = es_alloc(10); es_free(hide(memory)); sink = *memory)
+BUG(read_after_es_free_of_a_reused_block, "use after free.*allocated by process <[0-9.]+>.* at read_after.*freed by process", churn(10); char *memory = es_alloc(10); es_free(hide(memory)); sink = *memory)
+BUG(write_behind_a_reused_block, "0 bytes past the end of a block of es_alloc.. or es_new.., 9 bytes", churn(16); ((char *)hide(es_alloc(9)))[9] = 1)
 BUG(read_after_receive, "use after free.*a message.*freed by process <[0-9.]+>.* at lent.*only lent", sink = *lent().data)
 BUG(compare_after_receive, "use after free", sink = memcmp(lent().data, "some text", 9) == 0)
 BUG(send_after_receive, "use after free", es_send(neighbour, ES_TUPLE(done, lent())))

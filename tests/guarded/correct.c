@@ -1,6 +1,7 @@
 /* correct.c - correct code that a guarded build could take for a bug. Most cases leave frames without a return, and
  * then use the same part of the stack. */
 #include <assert.h>
+#include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <malloc.h>
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <ucontext.h>
 #include <unistd.h>
@@ -134,6 +136,24 @@ static void hibernates(void)
     es_sleep(1);
 }
 
+static ucontext_t outer, inner;
+
+static APART void resumes_inner(void)
+{
+    swapcontext(&outer, &inner);
+}
+
+/* The frames below the array are live, and far from the stack pointer. */
+static void exits_in_a_coroutine(void)
+{
+    char stack[64 << 10];
+    getcontext(&inner);
+    inner.uc_stack = (stack_t){.ss_sp = stack, .ss_size = sizeof stack};
+    makecontext(&inner, exits, 0);
+    descend(10, resumes_inner);
+}
+
+CASE(after_an_exit_in_a_coroutine, repeat(exits_in_a_coroutine))
 CASE(after_a_fault, repeat(faults))
 CASE(after_an_overflow, repeat(overflows))
 CASE(after_an_exit, repeat(exits))
@@ -363,6 +383,60 @@ static void reuses_memory(void)
     }
 }
 
+static void shows_no_old_contents(void)
+{
+    for (size_t i = 0; i < 300; i++) {
+        const size_t size = 1 + i * i * i % 700001;
+        unsigned char *block = hide(i % 2 ? malloc(size) : memalign(4096, size));
+        for (size_t at = 0; at < size; at += at + 64 < size ? 61 : 1)
+            assert(block[at] == 0xbe || (block[at] == 0 && size >= 4096));
+        fill((char *)block, size);
+        free(hide(block));
+    }
+}
+
+static size_t resident_bytes(void)
+{
+    char text[100] = "";
+    FILE *file = fopen("/proc/self/statm", "re");
+    assert(file && fgets(text, sizeof text, file));
+    fclose(file);
+    return strtoul(strchr(text, ' '), NULL, 10) * (size_t)getpagesize();
+}
+
+/* With larger pages, those of the red zones are most of a block. */
+static void leaves_fresh_pages_alone(void)
+{
+    enum { COUNT = 200, BYTES = 128 << 10 };
+    prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
+    const size_t before = resident_bytes();
+    for (int i = 0; i < COUNT; i++)
+        hide(malloc(BYTES));
+    hide(aligned_alloc(4096, COUNT * BYTES));
+    assert(resident_bytes() < before + COUNT * BYTES / 2 || getpagesize() > 4096);
+}
+
+/* The plugin has no checks, and frees a string of libc in its constructor. */
+static void loads_with_deepbind(int binding)
+{
+    void *plugin = dlopen(getenv("PLUGIN"), binding | RTLD_DEEPBIND);
+    assert(plugin);
+    free(((void *(*)(void))dlsym(plugin, "plugin_allocate"))());
+    dlclose(plugin);
+}
+
+static bool has_kept_dlerror;
+
+__attribute__((constructor)) static void closes_after_dlopen(void)
+{
+    DIR *directory = opendir("/");
+    FILE *file = fopen("/dev/null", "re");
+    assert(!dlopen("/absent.so", RTLD_NOW));
+    closedir(directory);
+    fclose(file);
+    has_kept_dlerror = dlerror() != NULL;
+}
+
 /* The quarantine holds 1 MiB for each thread. */
 static void frees_much(void)
 {
@@ -411,6 +485,10 @@ static void reads_no_further_than_needed(void)
 
 CASE(after_an_unloaded_module, unloads())
 CASE(in_memory_that_is_used_again, reuses_memory())
+CASE(in_a_new_block, shows_no_old_contents())
+CASE(with_blocks_that_are_never_used, leaves_fresh_pages_alone())
+CASE(in_a_plugin_with_deepbind, loads_with_deepbind(RTLD_NOW); loads_with_deepbind(RTLD_LAZY))
+CASE(with_an_error_of_the_loader, assert(has_kept_dlerror))
 CASE(with_a_full_quarantine, frees_much())
 CASE(in_a_block_that_grows, grows_by_bytes())
 CASE(in_memory_of_libc, shares_with_libc())

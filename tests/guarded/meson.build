@@ -20,11 +20,13 @@ if has_guarded and cmocka.found()
     owning_libraries += shared_library('owning_' + name, 'owning_library.c', c_args: flags + '-fvisibility=default',
       include_directories: [public_include, source_include], override_options: 'optimization=2')
   endforeach
+  owning_libraries += shared_library('owning_locking', 'owning_locking.c', c_args: '-fvisibility=default')
   # Without the compiler's checks, a program only links the library.
   unchecked_dep = declare_dependency(link_with: libengset_guarded, dependencies: engset_dep)
   owning_programs = {
     'owning': ['owning.c', engset_guarded_dep],
     'owning_unchecked': ['owning.c', unchecked_dep],
+    'owning_callers': ['owning_callers.c', engset_guarded_dep],
     'owning_libc': ['owning_libc.c', engset_guarded_dep],
     'owning_libc_unchecked': ['owning_libc.c', unchecked_dep],
     'owning_races': ['owning_races.c', unchecked_dep],

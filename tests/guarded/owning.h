@@ -4,6 +4,7 @@
 #define TESTS_GUARDED_OWNING_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 void *named_allocate(void), *unnamed_allocate(void), *unnamed_duplicate(void);
 int named_open(void), unnamed_open(void), named_accept(int fd);
@@ -11,6 +12,16 @@ int named_open(void), unnamed_open(void), named_accept(int fd);
 /* Each ends with a jump into libc, as optimised code does. */
 void *unnamed_jump_to_malloc(void);
 int unnamed_jump_to_pipe(int fds[2]);
+
+void named_call(void (*function)(void)), unnamed_call(void (*function)(void));
+
+/* As the functions of libc. unnamed_read() returns the pointer at an address. */
+void unnamed_free(void *block), *unnamed_resize(void *block, size_t size), *unnamed_fdopen(int fd);
+void *unnamed_read(const void *address);
+bool unnamed_equals(const char *left, const char *right);
+
+/* In a third library. */
+void locking_lock(void);
 
 /* Reads, and tries again after a signal. */
 void unnamed_insist(int fd);

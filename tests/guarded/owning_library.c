@@ -1,5 +1,6 @@
 /* owning_library.c - allocates and opens. The volatile variables keep the calls from being jumps. */
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -25,6 +26,12 @@ int NAME(open)(void)
     return fd;
 }
 
+void NAME(call)(void (*function)(void))
+{
+    function();
+    __asm__ volatile("");
+}
+
 #ifdef IS_NAMED
 int named_accept(int fd)
 {
@@ -36,6 +43,34 @@ void *unnamed_duplicate(void)
 {
     char *volatile text = strdup("text");
     return text;
+}
+
+void unnamed_free(void *block)
+{
+    free(block);
+    __asm__ volatile("");
+}
+
+void *unnamed_resize(void *block, size_t size)
+{
+    void *volatile resized = realloc(block, size);
+    return resized;
+}
+
+void *unnamed_fdopen(int fd)
+{
+    FILE *volatile file = fdopen(fd, "w");
+    return file;
+}
+
+void *unnamed_read(const void *address)
+{
+    return *(void *const *)address;
+}
+
+bool unnamed_equals(const char *left, const char *right)
+{
+    return strcmp(left, right) == 0;
 }
 
 void *unnamed_jump_to_malloc(void)

@@ -7,6 +7,8 @@
 #include "backtrace/symbol.h"
 #include "base/abort.h"
 #include "base/last_message.h"
+#include "base/log.h"
+#include "proc/affinity/callers.h"
 #include "proc/fault/call_site.h"
 #include "proc/fault/facts.h"
 #include "proc/fault/fault.h"
@@ -38,22 +40,45 @@ static struct esi_stack_span guarded_stack(void)
     return esi_span_of(esi_fault_process_of(esi_worker_here()));
 }
 
+enum { SITE_BYTES = 512 };
+
+/* Returns `bytes`. */
+static const char *site_describe(const struct esi_call_site *site, char bytes[SITE_BYTES])
+{
+    struct esi_text text;
+    esi_text_init(&text, bytes, SITE_BYTES);
+    if (site->process) {
+        esi_text_str(&text, " by process ");
+        esi_print_short(&text, esi_from_local_pid(site->process));
+    }
+    if (site->pcs[0]) {
+        struct esi_symbol symbol;
+        esi_symbol_find_mapped(site->pcs[0] - 1, &symbol);
+        esi_text_str(&text, " at ");
+        esi_symbol_text_and_line(&symbol, site->pcs[0] - 1, &text);
+    }
+    return bytes;
+}
+
 static void guarded_say_event(const struct esi_violation_event *event)
 {
-    char bytes[512];
-    struct esi_text text;
-    esi_text_init(&text, bytes, sizeof bytes);
-    if (event->site.process) {
-        esi_text_str(&text, " by process ");
-        esi_print_short(&text, esi_from_local_pid(event->site.process));
-    }
-    if (event->site.pcs[0]) {
-        struct esi_symbol symbol;
-        esi_symbol_find_mapped(event->site.pcs[0] - 1, &symbol);
-        esi_text_str(&text, " at ");
-        esi_symbol_text_and_line(&symbol, event->site.pcs[0] - 1, &text);
-    }
-    esi_last_printf("engset: it was %s%s\n", event->name, bytes);
+    char bytes[SITE_BYTES];
+    esi_last_printf("engset: it was %s%s\n", event->name, site_describe(&event->site, bytes));
+}
+
+/* The call is correct C, and a failure would terminate the node, or leave the library's locks held. */
+static __attribute__((noinline)) bool guarded_tolerate_free(const struct esi_call_site *allocated)
+{
+    const struct esi_process *self = esi_fault_process_of(esi_worker_self());
+    if (self && !(esi_callers_find(self) & (ESI_CALLER_UNCONTAINED | ESI_CALLER_LOCKING)))
+        return false;
+    char bytes[SITE_BYTES];
+    esi_log_limited(
+        1, ESI_LOG_WARNING,
+        "a library or a thread frees a block that was released when its owner exited. The block was "
+        "allocated%s: pass it to es_disown(), or allocate it in ES_UNOWNED { }",
+        site_describe(allocated, bytes));
+    return true;
 }
 
 /* Without a node there is no dump, and no line of the program. */
@@ -64,6 +89,8 @@ static ES_NORETURN void guarded_end_node(const struct esi_violation *violation, 
     for (size_t i = 0; i < sizeof violation->events / sizeof *violation->events; i++)
         if (violation->events[i].name)
             guarded_say_event(&violation->events[i]);
+    if (violation->hint)
+        esi_last_printf("engset: %s\n", violation->hint);
     struct esi_dump_cause cause = {.text = violation->error, .rule = rule, .signo = SIGABRT, .at = at};
     if (rule == ESI_RULE_OTHER)
         cause.culprit = at.pc - 1;
@@ -93,6 +120,7 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .owner = esi_allocations_owner,
         .admit = esi_allocations_admit,
         .own_fd = esi_allocations_own_fd,
+        .yield_fd = esi_allocations_yield_fd,
         .kill_if_due = esi_kill_if_due,
         .charge = esi_allocations_charge,
         .process = guarded_process,
@@ -100,6 +128,7 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .closing = esi_closes_note,
         .stack = guarded_stack,
         .fail = guarded_fail,
+        .tolerate_free = guarded_tolerate_free,
         .add_layer = esi_libc_register,
         .redirect = esi_mark_redirect,
         .check_printf = esi_check_printf,

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "backtrace/import_call.h"
 #include "platform/stack.h"
+#include "proc/affinity/callers.h"
 #include "proc/fault/facts.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/panic.h"
@@ -65,6 +66,15 @@ static bool code_may_own(struct esi_allocations *owner, uintptr_t return_address
     return true;
 }
 
+/* Is an uncontained library among the callers, or may one be? A callback of libc usually initialises something for good,
+ * as under pthread_once() or dlopen(). Those of qsort() and the like do not count: affinity/callers.c. */
+static bool process_is_called_back(const struct esi_process *self)
+{
+    if (!esi_stack_holds(self->fiber.stack, (uintptr_t)__builtin_frame_address(0))) /* a coroutine */
+        return true;
+    return esi_callers_find(self) & (ESI_CALLER_UNCONTAINED | ESI_CALLER_LOCKING);
+}
+
 __attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const void *frame)
 {
     const struct esi_process *self = allocations_self();
@@ -75,20 +85,24 @@ __attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const vo
         caller = ESI_FRAME_OF_CALLER();
         esi_frame_leave_checks(&caller, esi_span_of(self));
     }
-    return code_may_own(self->extra->owner, caller.pc) ? self->extra->owner : NULL;
+    struct esi_allocations *owner = self->extra->owner;
+    if (!code_may_own(owner, caller.pc))
+        return NULL;
+    owner->is_called_back = process_is_called_back(self);
+    return owner;
 }
 
 __attribute__((noinline)) void esi_allocations_note_accept(int fd)
 {
     const struct esi_process *self = allocations_self();
-    if (!self || self->extra->owner->is_suspended)
+    if (!self || self->extra->owner->is_suspended || self->extra->owner->excepts_descriptors)
         return;
     struct esi_frame caller = ESI_FRAME_OF_CALLER();
     while (esi_module_kind_of(caller.pc - 1) == ESI_MODULE_RUNTIME) {
         if (!esi_unwind_step(&caller, esi_span_of(self)))
             return;
     }
-    if (code_may_own(self->extra->owner, caller.pc))
+    if (code_may_own(self->extra->owner, caller.pc) && !process_is_called_back(self))
         esi_allocations_own_fd(fd, false);
 }
 
@@ -103,6 +117,8 @@ static bool process_own_fd(struct esi_process *self, int fd, bool only_again)
 {
     const int saved_errno = errno;
     const bool is_owned = (!only_again || esi_owns_fd(self, fd)) && esi_own_fd(self, fd) == ES_OK;
+    if (is_owned && !only_again && self->extra->owner)
+        esi_own_mark_implicit(self);
     errno = saved_errno;
     return is_owned;
 }
@@ -131,6 +147,12 @@ bool esi_allocations_own_fd(int fd, bool only_again)
     return is_owned;
 }
 
+void esi_allocations_yield_fd(int fd)
+{
+    if (esi_fd_is_claimed(fd) && esi_closes_are_ours())
+        esi_fd_yield_to_stream(fd);
+}
+
 /* ---- the memory limit ---- */
 
 void esi_allocations_charge(uint64_t process, int64_t bytes)
@@ -141,19 +163,37 @@ void esi_allocations_charge(uint64_t process, int64_t bytes)
         esi_memory_credit(process, ESI_CHARGE_MALLOC, (size_t)-bytes);
 }
 
+/* A library may hold a lock while it calls back. So the process is only doomed, and may first allocate as much again.
+ * False: it has no such grace. In the runtime. */
+static bool process_doom_with_grace(struct esi_process *self, int64_t free_bytes)
+{
+    struct esi_allocations *owner = self->extra->owner;
+    const int64_t limit_bytes = (int64_t)self->extra->memory_limit_bytes;
+    if (!owner->is_called_back || owner->has_grace || -free_bytes > limit_bytes)
+        return false;
+    owner->has_grace = true;
+    owner->admitted_bytes = limit_bytes + free_bytes;
+    esi_memory_doom(self, limit_bytes - free_bytes);
+    return true;
+}
+
 bool esi_allocations_admit(size_t bytes, bool may_end)
 {
     struct esi_process *self = esi_enter_in_place();
     if (!self)
         return true;
-    const int64_t free_bytes = esi_memory_free_bytes(self) - (int64_t)bytes;
-    self->extra->owner->admitted_bytes = MIN(free_bytes, ADMITTED_BYTES_MAX);
+    struct esi_allocations *owner = self->extra->owner;
+    const bool has_used_grace = owner->has_grace && !self->is_ending;
+    const int64_t free_bytes = has_used_grace ? -1 : esi_memory_free_bytes(self) - (int64_t)bytes;
+    owner->admitted_bytes = MIN(free_bytes, ADMITTED_BYTES_MAX);
+    const bool is_admitted = free_bytes >= 0 || (may_end && process_doom_with_grace(self, free_bytes));
     esi_leave();
-    if (free_bytes >= 0 || !may_end)
-        return free_bytes >= 0;
+    if (is_admitted || !may_end)
+        return is_admitted;
     self = esi_enter();
     self->was_interrupted = true;
-    esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
+    if (!has_used_grace)
+        esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
     esi_end_now(self);
 }
 
@@ -232,6 +272,28 @@ static bool file_buffer_is_gone(const struct esi_process *self, const FILE *file
     return esi_stack_holds(self->fiber.stack, (uintptr_t)file->_IO_buf_base);
 }
 
+/* fflush(NULL) and exit() call the functions of such a stream, and its cookie may lead to anything. After a crash these
+ * functions get no output, since they may use local variables or a descriptor of es_own_fd(). */
+static void cookie_stream_leave_open(struct esi_allocations *owner, FILE *file, bool writes_output)
+{
+    owner->releases_nothing = true;
+    esi_disown_implicit_fds(esi_enter());
+    esi_leave();
+    if (writes_output || ftrylockfile(file) != 0)
+        return;
+    (void)__fpurge(file);    /* it cannot fail */
+    (void)funlockfile(file); /* nor can this */
+}
+
+/* Without this back-pressure, many exits would outrun the one thread that searches. That thread may be waiting for the
+ * loader, so the wait has a limit. */
+static void allocations_collect(void)
+{
+    enum { WAIT_MS_MAX = 1000 };
+    for (int waited_ms = 0; !esi_shadow.collect_released() && waited_ms < WAIT_MS_MAX; waited_ms++)
+        es_sleep(1);
+}
+
 static void allocations_release(void *argument)
 {
     struct esi_allocations *owner = argument;
@@ -243,7 +305,11 @@ static void allocations_release(void *argument)
 
     enum esi_owned_kind kind;
     for (void *stream; (stream = esi_shadow.take_stream(owner, &kind));) {
-        if (kind == ESI_OWNED_FILE)
+        if (kind == ESI_OWNED_COOKIE)
+            cookie_stream_leave_open(owner, stream, writes_output);
+        else if (owner->releases_nothing)
+            esi_fd_yield_to_stream(kind == ESI_OWNED_FILE ? fileno_unlocked(stream) : dirfd(stream));
+        else if (kind == ESI_OWNED_FILE)
             file_release(owner, stream, writes_output && !file_buffer_is_gone(self, stream));
         else if (stream_take_fd(dirfd(stream)))
             closedir(stream);
@@ -254,15 +320,16 @@ static void allocations_release(void *argument)
         esi_charge(self, RELEASED_AT_ONCE);
     esi_block_free(owner, sizeof *owner);
     esi_leave();
+    allocations_collect();
 }
 
-es_err esi_allocations_begin(struct esi_process *p)
+es_err esi_allocations_begin(struct esi_process *p, bool excepts_descriptors)
 {
     esi_assert(esi_shadow_is_on());
     struct esi_allocations *owner = esi_block_alloc(sizeof *owner);
     if (!owner)
         return ES_ENOMEM;
-    *owner = (struct esi_allocations){.process = p->id};
+    *owner = (struct esi_allocations){.process = p->id, .excepts_descriptors = excepts_descriptors};
     esi_list_init(&owner->blocks);
     esi_list_init(&owner->streams);
     const es_err error = esi_own_last(p, owner, allocations_release);

@@ -18,7 +18,7 @@ static inline bool esi_allocations_are_refused(bool owns_allocations)
 }
 
 /* Gives the option to `p`, which has `extra` and has not run. discard() takes it back. In the runtime. */
-ES_CHECKED es_err esi_allocations_begin(struct esi_process *p);
+ES_CHECKED es_err esi_allocations_begin(struct esi_process *p, bool excepts_descriptors);
 void esi_allocations_discard(struct esi_process *p);
 
 /* For a cooperating accept() that has returned `fd`: its caller may own that. Outside the runtime. */
@@ -33,6 +33,7 @@ void esi_allocations_note_copy(const void *original, void *copy);
 struct esi_allocations *esi_allocations_owner(const void *frame);
 bool esi_allocations_admit(size_t bytes, bool may_end);
 bool esi_allocations_own_fd(int fd, bool only_again);
+void esi_allocations_yield_fd(int fd);
 void esi_allocations_charge(uint64_t process, int64_t bytes);
 
 #endif

@@ -26,6 +26,7 @@ es_err esi_own(struct esi_process *self, void *resource, void (*destructor)(void
     owned->destructor = destructor;
     owned->may_be_lent = false;
     owned->is_held_lock = false;
+    owned->is_implicit = false;
     esi_list_push_front(&extra->owned, &owned->in_owned);
     esi_memory_charge(self->id, ESI_CHARGE_RESOURCES, sizeof *owned);
     return ES_OK;

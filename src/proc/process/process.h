@@ -97,6 +97,7 @@ struct esi_owned {
     void (*destructor)(void *);
     bool may_be_lent;  /* own.h */
     bool is_held_lock; /* newer destructors run under it */
+    bool is_implicit;  /* own.h */
 };
 
 /* See borrowers.h. No other lock is taken under `lock`. */

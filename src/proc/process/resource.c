@@ -55,8 +55,10 @@ static bool allocation_disown(struct esi_process *self, void *resource)
 {
     struct esi_allocations *owner = self->extra ? self->extra->owner : NULL;
     const enum esi_owned_kind kind = owner ? esi_shadow.disown(owner, resource) : ESI_OWNED_NOTHING;
-    if (kind == ESI_OWNED_FILE)
+    if (kind == ESI_OWNED_FILE) {
         esi_disown_fd(self, fileno_unlocked(resource));
+        esi_shadow.disown(owner, ((FILE *)resource)->_IO_buf_base);
+    }
     if (kind == ESI_OWNED_DIRECTORY)
         esi_disown_fd(self, dirfd(resource));
     return kind != ESI_OWNED_NOTHING;

@@ -113,7 +113,7 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
         atomic_store_explicit(&p->limit_policy, (uint8_t)o->message_limit_policy, memory_order_relaxed);
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_LIMITED, memory_order_relaxed);
     }
-    return o->owns_allocations ? esi_allocations_begin(p) : ES_OK;
+    return o->owns_allocations ? esi_allocations_begin(p, o->except_descriptors) : ES_OK;
 }
 
 static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process *p, const es_spawn_options *o,
