@@ -387,6 +387,7 @@ REAL_STORY(a_process_that_was_killed_in_its_call_registers_the_result_before_it_
     close(ends[0]);
     kill_without_scheduler(disowns_afterwards);
     EXPECT(released == 1);
+    EXPECT(gone_on == 1);
     strand(owns_afterwards, 1);
     let_return(1);
 }

@@ -73,7 +73,10 @@ es_err es_disown(void *resource)
     const bool was_allocated = allocation_disown(self, resource);
     const es_err error =
         was_registered || was_allocated ? ES_OK : esi_fail(self, ES_ENOTFOUND, "disown: it is not owned");
-    esi_leave_unscheduled();
+    if (esi_process_was_stranded(self))
+        esi_leave_unscheduled();
+    else
+        esi_leave(); /* a kill waits for the next call, so that the caller can still free the resource */
     return error;
 }
 
