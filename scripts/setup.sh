@@ -1,7 +1,7 @@
 #!/bin/sh
 # scripts/setup.sh [--list] GROUP... - makes sure that what a task needs is on this machine.
 #
-# Groups: build test test-all coverage bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
+# Groups: build test test-all test-long coverage bare demo soak bench tools package docs ci. What is there already is not touched, and then nothing is printed. What is
 # missing is installed with apt-get, by root or through sudo. On another system the list of what is needed is
 # printed instead. A missing optional package is named with what is lost; only a missing required one stops.
 set -u
@@ -89,6 +89,10 @@ test-all|libhiredis-dev|module hiredis|optional|a library that must wait without
 test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
+test-long|libglib2.0-dev|module glib-2.0|optional|a library whose callers time out
+test-long|libpcre2-dev|module libpcre2-8|optional|a library whose callers time out
+test-long|libjson-c-dev|module json-c|optional|a library whose callers time out
+test-long|libarchive-dev|module libarchive|optional|a library whose callers time out
 coverage|clang|cmd clang|required|compiles the counters into the code
 coverage|libclang-rt|tsan|required|keeps the counters in a file
 coverage|llvm|cmd llvm-cov|required|finds the lines of the counters

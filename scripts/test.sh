@@ -42,6 +42,7 @@ for name in "${builds[@]}"; do
     esac
 done
 
+[ "$rounds" != 1 ] || packages+=' test-long'
 scripts/setup.sh $packages || { echo '0 passed, 1 failed'; exit 1; }
 mkdir -p build
 exec 9>build/.lock

@@ -46,4 +46,4 @@ static const es_http_route routes[] = {
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen"}, .routes = routes,
         .before = cors_allow, .after = api_after, .probe = api_probe, .owns_allocations = GUARDED,
-        .reads_settings = true, .has_json_errors = true);
+        .except_descriptors = true, .reads_settings = true, .has_json_errors = true);

@@ -159,8 +159,8 @@ ES_HTTP(web,
                      .setting = "listen",
                      .socket_name = "web",
                      .max_connections = 60000},
-        .keep_alive_ms = 75000,      /* longer than the 60 s of common load balancers */
-        .owns_allocations = GUARDED, /* see the Makefile */
+        .keep_alive_ms = 75000, /* longer than the 60 s of common load balancers */
+        .owns_allocations = GUARDED, .except_descriptors = true, /* see the Makefile */
         .request_ms = 2 * QUERY_MS, .body_bytes_max = TEXT_BYTES_MAX, .message_bytes_max = TEXT_BYTES_MAX,
         ES_ROUTES({"GET /", page_get}, {"GET /chat.css", style_get}, {"GET /chat.js", script_get},
                   {"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},

@@ -105,8 +105,8 @@ static void metrics_get(es_http *request)
 }
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .socket_name = "web"},
-        .keep_alive_ms = 75000,      /* longer than the 60 s of common load balancers */
-        .owns_allocations = GUARDED, /* see the Makefile */
+        .keep_alive_ms = 75000, /* longer than the 60 s of common load balancers */
+        .owns_allocations = GUARDED, .except_descriptors = true, /* see the Makefile */
         .reads_settings = true, .has_json_errors = true, .after = api_after, .probe = api_probe,
         ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
                   {"GET /items", items_list}, {"POST /items", items_create}, {"GET /items/{id}", item_get},

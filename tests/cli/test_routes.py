@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""test_routes.py BUILD ELIXIR CLASS - bugs, ordinary C and shared libraries in the routes of a new project.
+
+The first two arguments are those of test_new.py."""
+import os
+import pathlib
+import sys
+
+import test_http
+import os_process
+import procfs
+import runner
+
+setUpModule = test_http.setUpModule
+HERE = pathlib.Path(__file__).parent
+CLIENTS = 4
+ROUNDS = max(1000 // int(os.environ.get('ES_ROUNDS_DIVISOR', 100)) // CLIENTS, 1)  # of each client
+BUGS = ['null', 'heap_overflow', 'local_overflow', 'bad_free', 'double_free', 'use_after_free', 'assertion', 'division',
+        'recursion', 'endless_allocation']
+PACKAGES = {'Ordinary': ['sqlite3'], 'Libraries': ['libcrypto', 'glib-2.0', 'libpcre2-8', 'json-c', 'libarchive']}
+
+
+class Routes(test_http.Service):
+    def serve_with(self, source, rows):
+        """The project is unchanged except for its routes, and the libraries that they call."""
+        self.edit('ES_HTTP(', (HERE / source).read_text() + 'ES_HTTP(')
+        self.edit('ES_ROUTES(', 'ES_ROUTES(' + ''.join(f'{{"GET {path}", {function}}}, ' for path, function in rows.items()))
+        makefile = self.folder / 'Makefile'
+        makefile.write_text(makefile.read_text().replace(' jansson\n', ' '.join([' jansson', *PACKAGES[type(self).__name__]]) + '\n'))
+        self.serve(is_guarded=True)
+
+    def repeat(self, request, status):
+        def client():
+            connection = self.connect()
+            for _ in range(ROUNDS):
+                self.expect(request, status, connection=connection)
+            connection.close()
+        self.at_once(CLIENTS, client)
+
+    def resident_kib(self):
+        return int(procfs.status(self.node.pid)['RssAnon'].split()[0])
+
+    def check_nothing_is_left(self, files_before):
+        self.expect('GET /health', 200)
+        self.wait_until(lambda: self.expect('GET /test/node', 200), lambda node: node['stranded'] == 0)
+        self.wait_until(self.files, lambda files: files == files_before)
+
+    def files(self):
+        """The pool opens its connections when it needs them."""
+        return sorted(name for name in procfs.open_files(self.node.pid) if 'socket:' not in name and '.db' not in name)
+
+
+class Ordinary(Routes):
+    def check_bugs(self):
+        def run_all():
+            for bug in BUGS:
+                with self.subTest(bug):
+                    if bug != 'division' or os.uname().machine == 'x86_64':
+                        self.repeat(f'GET /bug/{bug}', 500)
+        run_all()
+        files, before_kib = self.files(), self.resident_kib()
+        run_all()
+        self.check_nothing_is_left(files)
+        self.assertLess(self.resident_kib() - before_kib, 20 << 10)
+
+    def check_what_is_kept(self):
+        """The bugs between the requests reuse all memory that is free."""
+        works, fails = ['unowned_cache', 'descriptor', 'once', 'environment', 'library'], ['cache', 'stream']
+        for name in works + fails:
+            self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
+        self.check_bugs()
+        for name in works:
+            self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
+        for name in fails:
+            start = len(self.log())
+            self.wait_until(lambda: self.expect(f'GET /{name}', 500) and self.log()[start:], lambda log: 'ES_UNOWNED' in log)
+        self.expect('GET /library?replace', 200)
+        self.wait_until(self.log, lambda log: 'pass it to es_disown()' in log)
+
+    def test_a_bug_fails_only_its_request_and_what_is_kept_works_or_names_es_unowned(self):
+        (self.folder / 'kept').write_text('kept')
+        names = 'cache', 'unowned_cache', 'stream', 'descriptor', 'once', 'environment', 'library'
+        self.serve_with('routes_ordinary.c', {'/bug/{name}': 'bug_get', **{f'/{name}': f'{name}_get' for name in names}})
+        self.check_what_is_kept()
+        self.assertNotIn('es_contain', self.log())
+
+
+class Libraries(Routes):
+    def test_each_library_survives_timeouts_and_leaks_little(self):
+        self.serve_with('routes_libraries.c', {'/library/{name}': 'library_get'})
+        for name in 'openssl', 'glib', 'pcre2', 'json-c', 'libarchive':
+            with self.subTest(name):
+                self.set_limit(5)
+                self.repeat(f'GET /library/{name}?forever', 503)
+                files, before_kib = self.files(), self.resident_kib()
+                self.repeat(f'GET /library/{name}?forever', 503)
+                self.wait_until(lambda: self.ask(f'PUT /test/limit/{test_http.LONG_MS}')[0], lambda status: status == 204)
+                self.check_nothing_is_left(files)
+                growth_kib = self.resident_kib() - before_kib
+                print(f'{name}: {growth_kib} KiB after {CLIENTS * ROUNDS} timeouts')
+                self.assertLess(growth_kib, 10 << 10)
+                self.repeat(f'GET /library/{name}', 204)
+
+
+if __name__ == '__main__':
+    test_http.LIBRARIES += PACKAGES[sys.argv[1].split('.')[0]]
+    for package in test_http.LIBRARIES:
+        if os_process.run('pkg-config', '--exists', package, status=None).returncode:
+            runner.skip(f'{package} is not installed')
+    runner.main()
