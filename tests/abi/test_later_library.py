@@ -53,8 +53,8 @@ class LaterLibrary(Node):
         done = self.run_program('#include <engset.h>\nES_MAIN(args, .esi_reserved = {[7] = 1}) {}\n')
         self.assertEqual(done.returncode, FIELD_IS_SET, done.stderr)
 
-    def test_the_program_of_the_readme_runs(self):
-        text = re.search(r'```c\n(.*?)```', (ROOT / 'README.md').read_text(), re.S)[1]
+    def test_a_supervised_server_runs(self):
+        text = (ROOT / 'tests/support/restarts_counter.c').read_text()
         for level in '-O0', '-O2':
             done = self.run_program(text, level)
             self.assertEqual((done.returncode, done.stdout), (0, '1\n2\n1\n2\n'), done.stderr)

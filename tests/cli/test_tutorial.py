@@ -79,10 +79,9 @@ class Pages(test_new.Installed):
         return run
 
     def test_the_readme_program_reports_the_line_of_its_crash(self):
-        self.save_program(README, 'hello.c')
-        printed, report = README.blocks('text')[:2]
-        self.assertEqual(self.shell(README.commands('cc ').strip() + ' 2>report'), printed)
-        self.assertRegex((self.folder / 'report').read_text(), pattern_of(report))
+        self.serve(README.blocks('c')[0], README.commands('cc '))
+        self.follow_console(README.blocks('console')[0])
+        self.wait_for_log(README.blocks('text')[0])
 
     def test_the_readme_names_targets_and_man_pages_that_exist(self):
         shutil.copy(SOURCE / 'Makefile', self.folder)

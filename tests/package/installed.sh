@@ -10,6 +10,7 @@ if [ $# -eq 0 ]; then
 fi
 export LC_ALL=C.UTF-8
 manual=/usr/share/doc/libengset-dev
+scripts=$(dirname "$(realpath "$0")")
 work=$(mktemp -d)
 node=
 trap '[ -z "$node" ] || kill "$node" || true; rm -rf "$work"' EXIT
@@ -61,16 +62,10 @@ sudo apt-get update -qq
 prints 'Setting up libengset-dev' \
     sudo env DEBIAN_FRONTEND=noninteractive apt-get install --yes --reinstall --no-install-recommends ./*.deb
 
-block c README.md >hello.c
-block text README.md >expected
-# shellcheck disable=SC2046 # one word a flag
-cc -g hello.c $(pkg-config --cflags --libs engset) -o hello
-./hello >printed 2>report || fail "the README's program failed: $(cat report)"
-diff expected printed || fail "the README's program prints something else"
-prints 'crashed: {signal,sigabrt,<<"count' cat report
-prints 'hello.c:8' cat report
-echo "the README's program runs"
+"$scripts/readme.sh" $manual/README.md
 
+block c docs/tutorial/5-links.md >hello.c
+block text docs/tutorial/5-links.md >expected
 # Each library, shared and static, has what it needs to be linked.
 for library in engset-tls engset-http engset-sqlite engset-postgres engset-sql engset-preempt engset-guarded '--static engset'; do
     # shellcheck disable=SC2046,SC2086

@@ -46,8 +46,8 @@ def is_silent(said: str) -> bool:
     return set(re.findall(r'ERROR SUMMARY: (\d+)', said)) == {'0'} and 'warning' not in said.lower() and said.endswith('status 0')
 
 
-def test_the_program_of_the_readme_has_no_error(root: pathlib.Path, temp: pathlib.Path) -> str:
-    said = under_valgrind(user_build.readme_program(root, temp), temp, '--leak-check=full')
+def test_a_restarted_server_has_no_error(root: pathlib.Path, temp: pathlib.Path) -> str:
+    said = under_valgrind(root / 'tests/support/restarts_counter.c', temp, '--leak-check=full')
     return '' if is_silent(said) else said
 
 

@@ -1,7 +1,6 @@
 """user_build.py - compiles and runs programs against a build folder, as a user does: by pkg-config."""
 import os
 import pathlib
-import re
 import shutil
 import sys
 import tempfile
@@ -28,13 +27,6 @@ def flags_of(build: pathlib.Path, *packages: str) -> list[str] | None:
     """What pkg-config gives to compile and link with them. None: one is missing."""
     status, said = source_tree.run('pkg-config', '--cflags', '--libs', *packages, env=environment_for(build))
     return None if status else said.split()
-
-
-def readme_program(root: pathlib.Path, folder: pathlib.Path) -> pathlib.Path:
-    """Writes the first program of the README into `folder`."""
-    source = folder / 'readme.c'
-    source.write_text(re.findall(r'^```c\n(.*?)^```', (root / 'README.md').read_text(), re.S | re.M)[0])
-    return source
 
 
 def path_with(folder: pathlib.Path, programs: list[str]) -> str:
