@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <glib.h>
 #include <locale.h>
+#include <malloc.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <pcre2.h>
@@ -141,4 +142,11 @@ static void library_get(es_http *request)
         libraries[i].use();
     while (is_endless);
     es_http_reply(request, 204, NULL, "");
+}
+
+/* In KiB. Resident memory varies more, with the stacks of spare threads. */
+static void heap_get(es_http *request)
+{
+    const struct mallinfo2 heap = mallinfo2();
+    api_reply(request, 200, (heap.uordblks + heap.hblkhd) >> 10);
 }

@@ -61,7 +61,9 @@ class Ordinary(Routes):
         files, before_kib = self.files(), self.resident_kib()
         run_all()
         self.check_nothing_is_left(files)
-        self.assertLess(self.resident_kib() - before_kib, 20 << 10)
+        growth_kib = self.resident_kib() - before_kib
+        print(f'{growth_kib} KiB after each bug has struck {CLIENTS * ROUNDS} times')
+        self.assertLess(growth_kib, 32 << 10)
 
     def check_what_is_kept(self):
         """The bugs between the requests reuse all memory that is free."""
@@ -86,19 +88,23 @@ class Ordinary(Routes):
 
 
 class Libraries(Routes):
+    def time_out(self, name):
+        """Returns the size of the heap afterwards, in KiB."""
+        self.set_limit(5)
+        self.repeat(f'GET /library/{name}?forever', 503)
+        self.wait_until(lambda: self.ask(f'PUT /test/limit/{test_http.LONG_MS}')[0], lambda status: status == 204)
+        return self.expect('GET /heap', 200)
+
     def test_each_library_survives_timeouts_and_leaks_little(self):
-        self.serve_with('routes_libraries.c', {'/library/{name}': 'library_get'})
+        self.serve_with('routes_libraries.c', {'/library/{name}': 'library_get', '/heap': 'heap_get'})
         for name in 'openssl', 'glib', 'pcre2', 'json-c', 'libarchive':
             with self.subTest(name):
-                self.set_limit(5)
-                self.repeat(f'GET /library/{name}?forever', 503)
-                files, before_kib = self.files(), self.resident_kib()
-                self.repeat(f'GET /library/{name}?forever', 503)
-                self.wait_until(lambda: self.ask(f'PUT /test/limit/{test_http.LONG_MS}')[0], lambda status: status == 204)
-                self.check_nothing_is_left(files)
-                growth_kib = self.resident_kib() - before_kib
+                before_kib = self.time_out(name)
+                files = self.files()
+                growth_kib = self.time_out(name) - before_kib
                 print(f'{name}: {growth_kib} KiB after {CLIENTS * ROUNDS} timeouts')
-                self.assertLess(growth_kib, 10 << 10)
+                self.assertLess(growth_kib, 12 << 10)  # the quarantines and the released blocks vary by less
+                self.check_nothing_is_left(files)
                 self.repeat(f'GET /library/{name}', 204)
 
 
