@@ -59,7 +59,7 @@ def module_of(template, version):
         file.write_text(file.read_text().replace(place, place + code))
     packages = {'tcp': '', 'http': 'engset-http engset-sql jansson', 'chat': 'engset-http engset-sql'}[template]
     flags = flags_of(f'engset-module {packages}')
-    os_process.run('cc', '-g', '-include', 'unistd.h', f'-DVERSION="{version}"', '-o', 'app.so', *project.glob('src/*.c'), *flags,
+    os_process.run('cc', '-g', '-include', 'unistd.h', f'-DVERSION="{version}"', '-DGUARDED=0', '-o', 'app.so', *project.glob('src/*.c'), *flags,
                    *(f'-Wl,-rpath,{flag[2:]}' for flag in flags if flag.startswith('-L')), cwd=project)
     return str(project / 'app.so')
 
