@@ -109,6 +109,7 @@ bench|postgresql|postgres|optional|the database of entities, and pgbench to comp
 bench|libhiredis-dev|module hiredis|optional|a library whose calls are measured
 bench|libcurl4-openssl-dev|module libcurl|optional|a library whose calls are measured
 bench|wrk|cmd wrk|optional|the load on libengset-http
+bench|nginx|cmd /usr/sbin/nginx|optional|nginx, to compare with; the benchmarks do not need the service that Debian starts
 bench|golang-go|cmd go|optional|Go, to compare with
 bench|golang-github-gorilla-websocket-dev|file /usr/share/gocode/src/github.com/gorilla/websocket|optional|Go's WebSocket, to compare with
 bench|golang-github-jackc-pgx-v4-dev|file /usr/share/gocode/src/github.com/jackc/pgx|optional|Go's driver for PostgreSQL, to compare with
