@@ -75,6 +75,7 @@ struct esi_shadow {
     /* The frames on a stack are gone. release() also gives the pages of its shadow back. */
     void (*clear)(uintptr_t low, uintptr_t high);
     void (*release)(uintptr_t low, uintptr_t high);
+    bool (*has_coroutines)(void); /* has guarded code called makecontext()? */
     /* Allocates a block of ESI_KIND_RUNTIME, for free(). */
     void *(*alloc)(size_t bytes, bool is_zeroed);
     /* The same, and its free(), faster. Only one thread at a time passes the same `cache`, which is less than

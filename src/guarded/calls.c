@@ -394,12 +394,20 @@ TWO_RANGES(REPLACEMENT_OF_TWO_RANGES)
     }
 CHECKED_AFTER(REPLACEMENT_AFTER)
 
+static _Atomic(bool) has_coroutines; /* relaxed: a process needs to see only its own calls */
+
+bool esi_calls_have_made_coroutine(void)
+{
+    return atomic_load_explicit(&has_coroutines, memory_order_relaxed);
+}
+
 /* The stack may hold the red zones of a coroutine that has not returned. Up to eight arguments are passed on. */
 static esi_function *original_makecontext;
 static ESI_CHECK_CODE void checked_makecontext(ucontext_t *context, void (*function)(void), int count, word a,
                                                word b, word c, word d, word e, word f, word g, word h)
 {
     const word low = (word)context->uc_stack.ss_sp;
+    atomic_store_explicit(&has_coroutines, true, memory_order_relaxed);
     esi_shadow_clear(esi_granule_up(low), low + context->uc_stack.ss_size);
     ((__typeof__(makecontext) *)original_makecontext)(context, function, count, a, b, c, d, e, f, g, h);
 }

@@ -13,4 +13,6 @@ extern const struct esi_layer esi_guarded_scan_layer;  /* scan_calls.c */
 /* The calls of the first layer that may wait, once more: for a module with ES_COOPERATE. */
 extern const struct esi_layer esi_guarded_wait_layer;
 
+bool esi_calls_have_made_coroutine(void);
+
 #endif

@@ -81,6 +81,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .describe = esi_violation_of_block,
         .clear = esi_shadow_clear,
         .release = esi_shadow_release,
+        .has_coroutines = esi_calls_have_made_coroutine,
         .alloc = esi_malloc_for_runtime,
         .alloc_cached = esi_messages_alloc,
         .free_cached = esi_messages_free,

@@ -153,7 +153,33 @@ static void exits_in_a_coroutine(void)
     descend(10, resumes_inner);
 }
 
+static void yields(void)
+{
+    swapcontext(&inner, &outer);
+}
+
+static void descends_and_yields(void)
+{
+    descend(10, yields);
+}
+
+static APART void abandons_coroutine(void)
+{
+    char stack[64 << 10];
+    getcontext(&inner);
+    inner.uc_stack = (stack_t){.ss_sp = stack, .ss_size = sizeof stack / 2};
+    makecontext(&inner, descends_and_yields, 0);
+    resumes_inner();
+}
+
+static void exits_after_a_coroutine(void)
+{
+    abandons_coroutine();
+    exits();
+}
+
 CASE(after_an_exit_in_a_coroutine, repeat(exits_in_a_coroutine))
+CASE(after_an_exit_above_an_abandoned_coroutine, repeat(exits_after_a_coroutine))
 CASE(after_a_fault, repeat(faults))
 CASE(after_an_overflow, repeat(overflows))
 CASE(after_an_exit, repeat(exits))

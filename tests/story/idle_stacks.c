@@ -160,6 +160,54 @@ REAL_STORY(a_process_that_may_jump_back_down_keeps_them, 1, "")
     expect_no_trim(waits_after_setjmp, 0);
 }
 
+static _Atomic(bool) may_close;
+
+static void closes_slowly(void *unused)
+{
+    (void)unused;
+    es_send(parent, ready);
+    REPEAT_UNTIL(may_close, es_sleep(1));
+}
+
+static void slow_branch(void *argument)
+{
+    const es_pid server = *(const es_pid *)argument;
+    EXPECT_INT(es_own(&parent, closes_slowly), ES_OK);
+    es_send(server, ready);
+    es_sleep(ES_INFINITY);
+}
+
+static es_answer faults_beside_branch(int *state, es_term request)
+{
+    (void)request;
+    es_pid self = es_self();
+    es_par {
+        es_branch(slow_branch, &self);
+        EXPECT(got(ready));
+        *(volatile int *)(uintptr_t)*state = 1;
+    }
+    return es_noreply();
+}
+
+static void terminates(int *state, es_term reason)
+{
+    (void)state, (void)reason;
+}
+
+ES_SERVER(faulty, int, .cast = faults_beside_branch, .terminate = terminates);
+
+REAL_STORY(a_server_that_awaits_its_branch_after_a_fault_is_left_alone, 1, "")
+{
+    parent = es_self();
+    const es_pid server = es_start(&faulty, 0);
+    const es_ref monitor = es_monitor(server);
+    es_cast(server, go);
+    EXPECT(got(ready));
+    await_trims();
+    may_close = true;
+    EXPECT(got_down(monitor, server, ES_ANY));
+}
+
 int main(void)
 {
     /* The sanitizers must be told of coroutines, and a switch by ucontext hides the frames. */

@@ -214,15 +214,15 @@ __attribute__((noinline)) bool esi_callers_are_known(const struct esi_process *s
     return esi_callers_reach_entry(&frame, esi_span_of(self));
 }
 
-/* Functions that return, and jumps, have cleared the shadow below this frame. The margin is for a coroutine that was
- * abandoned on the local array of a function that has returned. */
+/* Functions that return, and jumps, have cleared the shadow below this frame. But a coroutine may have been abandoned on
+ * the local array of a function that has returned. The margin is for one that does not use makecontext(). */
 void esi_callers_abandon(const struct esi_process *self)
 {
     enum { MARGIN_BYTES = 16 << 10, ALIGNMENT = 512 };
     const struct esi_stack_span stack = esi_span_of(self);
     const uintptr_t sp = (uintptr_t)__builtin_frame_address(0);
     uintptr_t low = stack.low;
-    if (esi_callers_are_known(self))
+    if (!esi_shadow.has_coroutines() && esi_callers_are_known(self))
         low = MAX(low, (sp - MARGIN_BYTES) & ~(uintptr_t)(ALIGNMENT - 1));
     esi_shadow.clear(low, stack.high);
 }

@@ -38,10 +38,11 @@ process_seems_to_have_stack(const volatile struct esi_process *p)
     return p->fiber.stack != NULL;
 }
 
-/* Some libraries of coroutines leave frames below the stack pointer by longjmp(), and return to them later. */
+/* A fault leaves no stack pointer. Some libraries of coroutines leave frames below that pointer by longjmp(), and return
+ * to them later. */
 static bool process_may_be_trimmed(const struct esi_process *p)
 {
-    if (!p->fiber.stack || p->is_hibernated || p->is_doomed || p->is_ending)
+    if (!p->fiber.stack || !p->fiber.sp || p->is_hibernated || p->is_doomed || p->is_ending)
         return false;
     if (esi_hibernate_time_of(p) == ES_INFINITY || (p->extra && p->extra->jump_targets))
         return false;
