@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 #include "guarded/heap.h"
 
@@ -24,10 +25,15 @@ static bool span_holds(struct esi_stack_span span, uintptr_t address)
     return address >= span.low && address < span.high;
 }
 
-/* The end of the stack of a coroutine or a signal handler is not known. So this clears only what frames write, and
- * stops at any other red zone. Other stacks above it may lose theirs. */
+/* The end of a coroutine's stack is not known. So this clears only what frames write, and stops at any other red zone.
+ * Other stacks above it may lose theirs. */
 static void stack_clear_unknown(uintptr_t sp)
 {
+    stack_t signal_stack;
+    if (sigaltstack(NULL, &signal_stack) == 0 && (signal_stack.ss_flags & SS_ONSTACK)) {
+        esi_shadow_clear(sp, (uintptr_t)signal_stack.ss_sp + signal_stack.ss_size);
+        return;
+    }
     const size_t reach = esi_shadow_reach(sp);
     uint8_t *end = esi_shadow_of(sp + (reach < SEARCH_BYTES ? reach : SEARCH_BYTES));
     for (uint8_t *at = esi_shadow_of(sp) + 1; at < end && *at <= ESI_POISON_OUT_OF_SCOPE; at++) {
