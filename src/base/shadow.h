@@ -63,6 +63,13 @@ enum esi_owned_kind {
     ESI_OWNED_COOKIE,  /* an open stream of fopencookie() */
 };
 
+enum esi_collection {
+    ESI_COLLECTION_NOT_DUE,
+    ESI_COLLECTION_DUE,
+    ESI_COLLECTION_OVERDUE, /* twice as much has been released */
+    ESI_COLLECTION_BEHIND,  /* so much has been released while one runs that the next is due */
+};
+
 /* Any thread may call these. */
 struct esi_shadow {
     bool is_on;
@@ -93,9 +100,10 @@ struct esi_shadow {
     enum esi_owned_kind (*disown)(struct esi_allocations *owner, void *address);
     void *(*take_stream)(struct esi_allocations *owner, enum esi_owned_kind *kind);
     bool (*release_blocks)(struct esi_allocations *owner, int count);
-    /* May take milliseconds, to find the released blocks whose memory can be used again. False: wait, and call it
-     * again. Outside the runtime. */
-    bool (*collect_released)(void);
+    /* collect_released() finds the released blocks whose memory can be used again, if that is due. It takes time in
+     * proportion to the heap, and calls `must_stop` often. Outside the runtime. */
+    enum esi_collection (*check_released)(void);
+    void (*collect_released)(bool (*must_stop)(void));
 };
 
 extern struct esi_shadow esi_shadow __attribute__((visibility("hidden")));

@@ -39,12 +39,19 @@ void esi_deepbind_start(void)
     esi_dso_at(gnu_get_libc_version(), &libc);
 }
 
-/* A slot that is not bound yet is assumed to lead to libc, as in proc/libc/redirect.c. */
+static bool module_has_other_allocator(const struct esi_dso *dso, void *unused)
+{
+    (void)unused;
+    return dso->base != libc.base && !esi_dso_holds(dso, &libc) && esi_imports_is_defined(dso, "malloc");
+}
+
+/* A slot that is not bound yet leads to libc or to us, unless a third module has an allocator. */
 static void slot_rebind(const struct esi_dso *dso, const struct esi_import_slot *slot, esi_function *ours)
 {
     esi_function *now = *slot->address;
     const bool is_unbound = slot->kind == ESI_SLOT_CALLS && esi_dso_holds(dso, (const void *)now);
-    if (is_unbound || esi_dso_holds(&libc, (const void *)now))
+    if (is_unbound ? !esi_dso_find(module_has_other_allocator, NULL, NULL)
+                   : esi_dso_holds(&libc, (const void *)now))
         esi_import_store(dso, slot, now, ours);
 }
 

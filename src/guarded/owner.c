@@ -162,7 +162,7 @@ bool esi_owner_free(void *block, const struct esi_call_site *site)
     if (owner)
         owner_unlock(owner, links_remove(block));
     if (links_of(block)->is_released)
-        return esi_released_add(block, links_of(block)->releaser);
+        return esi_released_add(block, links_of(block)->releaser, true);
     return esi_heap_free(block, site);
 }
 
@@ -236,7 +236,7 @@ bool esi_owner_release_blocks(struct esi_allocations *owner, int count)
         if (!block)
             return false;
         if (is_owned && !owner->releases_nothing)
-            esi_released_add(block, owner->process);
+            esi_released_add(block, owner->process, false);
     }
     return true;
 }

@@ -13,8 +13,9 @@
 #include "guarded/roots.h"
 #include "platform/spin.h"
 
-/* A search is due when the new blocks take an eighth of the memory that the last one has read, within these bounds. */
-enum { DUE_BYTES_MIN = 2 << 20, DUE_BYTES_MAX = 64 << 20, READ_PER_RELEASED = 8 };
+/* A search is due when the new blocks take an eighth of the memory that the last one has read. So its cost per released
+ * byte is constant. */
+enum { DUE_BYTES_MIN = 2 << 20, READ_PER_RELEASED = 8 };
 
 static struct {
     struct esi_spin lock; /* guards the other fields; no lock is taken under it */
@@ -24,22 +25,22 @@ static struct {
     bool is_searching;
 } released = {.bytes_until_due = DUE_BYTES_MIN, .due_bytes = DUE_BYTES_MIN};
 
-/* Only the thread that searches uses this. */
+/* Only the thread that searches writes this. */
 static struct {
+    struct esi_search roots;
     uintptr_t low, high; /* all its blocks lie between these */
     void *pending;       /* referenced blocks whose own pointers are still to be read */
-    uint64_t owner;      /* of the one that is being read; 0: the roots are */
 } search;
 
-/* The links of a released block are no longer in use. owner.c reads their later words. */
-static void **block_next_pending(void *block)
-{
-    return (void **)((char *)block - ESI_HEAP_HEADER_BYTES - ESI_HEAP_LINKS_BYTES);
-}
+/* It replaces the first words of the links, which are no longer in use. owner.c reads the later ones. */
+struct note {
+    void *next_pending;
+    bool is_stream; /* its pointers are stale, and would chain all closed streams together */
+};
 
-static uint64_t block_releaser(const void *block)
+static struct note *block_note(void *block)
 {
-    return esi_trailer_of((uintptr_t)block, esi_heap_size(block))->freed.process;
+    return (struct note *)((char *)block - ESI_HEAP_HEADER_BYTES - ESI_HEAP_LINKS_BYTES);
 }
 
 /* An empty block has only its right red zone. */
@@ -51,17 +52,15 @@ static void block_paint(void *block, enum esi_poison poison)
 
 /* ---- the search ---- */
 
-/* A released block keeps only those of the same owner. Its other pointers are mostly stale, and would chain the garbage
- * of all processes together. */
 static void search_mark(uintptr_t address)
 {
     uintptr_t start = address & ~(uintptr_t)(ESI_GRANULE - 1);
     while (*esi_shadow_of(start - ESI_GRANULE) == ESI_POISON_UNREFERENCED)
         start -= ESI_GRANULE;
-    if (search.owner && search.owner != block_releaser((void *)start))
-        return;
     block_paint((void *)start, ESI_POISON_FREED);
-    *block_next_pending((void *)start) = search.pending;
+    if (block_note((void *)start)->is_stream)
+        return;
+    block_note((void *)start)->next_pending = search.pending;
     search.pending = (void *)start;
 }
 
@@ -76,29 +75,30 @@ static void search_words(const uintptr_t *words, size_t count)
     }
 }
 
-/* Returns how many bytes it has read. */
-static size_t search_run(struct esi_quarantined *blocks)
+static void search_run(struct esi_quarantined *blocks, bool (*must_stop)(void))
 {
+    search.roots.visit = search_words;
+    search.roots.must_stop = must_stop;
+    search.roots.is_cancelled = false;
     search.low = UINTPTR_MAX;
     search.high = 0;
-    search.owner = 0;
     for (const struct esi_quarantined *entry = blocks; entry; entry = entry->next) {
         block_paint(entry->block, ESI_POISON_UNREFERENCED);
         search.low = MIN(search.low, (uintptr_t)entry->block);
         search.high = MAX(search.high, (uintptr_t)entry + 1);
     }
     esi_quarantine_hold(true);
-    size_t bytes = esi_roots_visit(search_words);
+    esi_roots_visit(&search.roots);
     esi_quarantine_hold(false);
     while (search.pending) {
         const uintptr_t start = (uintptr_t)search.pending;
         const size_t size = esi_heap_size(search.pending);
-        search.owner = block_releaser(search.pending);
-        search.pending = *block_next_pending(search.pending);
-        esi_roots_visit_range(start, start + size, search_words);
-        bytes += esi_heap_footprint((void *)start);
+        search.pending = block_note(search.pending)->next_pending;
+        esi_roots_visit_range(&search.roots, start, start + size);
     }
-    return bytes;
+    for (const struct esi_quarantined *entry = blocks; entry && search.roots.is_cancelled;
+         entry = entry->next)
+        block_paint(entry->block, ESI_POISON_FREED);
 }
 
 /* ---- the list ---- */
@@ -113,51 +113,66 @@ static void released_push(struct esi_quarantined *entry, size_t bytes)
     esi_spin_unlock(&released.lock);
 }
 
-bool esi_released_add(void *block, uint64_t process)
+bool esi_released_add(void *block, uint64_t process, bool is_stream)
 {
     if (!esi_heap_release(block, process))
         return false;
+    block_note(block)->is_stream = is_stream;
     released_push(&esi_trailer_of((uintptr_t)block, esi_heap_size(block))->entry, esi_heap_footprint(block));
     return true;
 }
 
-/* NULL: no search is due, or another thread does it. `*is_behind`: the next one is due before that has ended. */
-static struct esi_quarantined *released_begin_search(bool *is_behind)
+enum esi_collection esi_released_check(void)
 {
-    struct esi_quarantined *blocks = NULL;
+    if (atomic_load_explicit(&released.bytes_until_due, memory_order_relaxed) > 0)
+        return ESI_COLLECTION_NOT_DUE;
+    enum esi_collection result = ESI_COLLECTION_NOT_DUE;
     esi_spin_lock(&released.lock);
-    *is_behind = released.is_searching && -released.bytes_until_due >= released.due_bytes;
-    if (!released.is_searching && released.newest && released.bytes_until_due <= 0) {
-        blocks = released.newest;
+    if (-released.bytes_until_due >= MAX(released.due_bytes, search.roots.work_bytes / READ_PER_RELEASED))
+        result = released.is_searching ? ESI_COLLECTION_BEHIND : ESI_COLLECTION_OVERDUE;
+    else if (!released.is_searching && released.bytes_until_due <= 0)
+        result = ESI_COLLECTION_DUE;
+    esi_spin_unlock(&released.lock);
+    return result;
+}
+
+/* False: no search is due, or another thread does it. */
+static bool released_begin_search(struct esi_quarantined **blocks)
+{
+    esi_spin_lock(&released.lock);
+    const bool begins = !released.is_searching && released.bytes_until_due <= 0;
+    if (begins) {
+        *blocks = released.newest;
         released.newest = NULL;
         released.bytes_until_due = 0;
         released.is_searching = true;
     }
     esi_spin_unlock(&released.lock);
-    return blocks;
+    return begins;
 }
 
-static void released_end_search(size_t read_bytes)
+static void released_end_search(void)
 {
-    const size_t due_bytes = MIN(MAX(read_bytes / READ_PER_RELEASED, DUE_BYTES_MIN), DUE_BYTES_MAX);
     esi_spin_lock(&released.lock);
     esi_assert(released.is_searching);
-    released.due_bytes = (int64_t)due_bytes;
+    released.due_bytes = MAX(search.roots.work_bytes / READ_PER_RELEASED, DUE_BYTES_MIN);
     released.bytes_until_due += released.due_bytes;
     released.is_searching = false;
+    search.roots.work_bytes = 0;
     esi_spin_unlock(&released.lock);
 }
 
-bool esi_released_collect(void)
+/* If the search is not possible now, or is cancelled, all blocks wait for the next one. */
+void esi_released_collect(bool (*must_stop)(void))
 {
-    bool is_behind;
-    if (atomic_load_explicit(&released.bytes_until_due, memory_order_relaxed) > 0)
-        return true;
-    struct esi_quarantined *blocks = released_begin_search(&is_behind);
-    if (!blocks)
-        return !is_behind;
+    struct esi_quarantined *blocks;
+    if (!released_begin_search(&blocks))
+        return;
     const int saved_errno = errno;
-    const size_t read_bytes = search_run(blocks);
+    if (blocks && esi_roots_open()) {
+        search_run(blocks, must_stop);
+        esi_roots_close();
+    }
     for (struct esi_quarantined *entry = blocks, *next; entry; entry = next) {
         next = entry->next;
         if (*esi_shadow_of((uintptr_t)entry->block) != ESI_POISON_UNREFERENCED) {
@@ -167,9 +182,8 @@ bool esi_released_collect(void)
         block_paint(entry->block, ESI_POISON_FREED);
         esi_heap_quarantine(entry->block);
     }
-    released_end_search(read_bytes);
+    released_end_search();
     errno = saved_errno;
-    return true;
 }
 
 /* A thread that held the lock is gone. The blocks leak. */

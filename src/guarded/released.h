@@ -8,14 +8,15 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include "base/shadow.h"
 
 void esi_released_start(void);
 
 /* Releases a block with links, whose owner `process` has exited. False: it was freed before. */
-bool esi_released_add(void *block, uint64_t process);
+bool esi_released_add(void *block, uint64_t process, bool is_stream);
 
-/* Passes the blocks without a pointer on to the quarantine, if enough have been released since the last time.
- * False: another thread is doing that and has fallen behind, so the caller should wait and call again. */
-bool esi_released_collect(void);
+/* For base/shadow.h. The second one passes the blocks without a pointer on to the quarantine. */
+enum esi_collection esi_released_check(void);
+void esi_released_collect(bool (*must_stop)(void));
 
 #endif

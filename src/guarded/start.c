@@ -92,6 +92,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .disown = esi_owner_disown,
         .take_stream = esi_owner_take_stream,
         .release_blocks = esi_owner_release_blocks,
+        .check_released = esi_released_check,
         .collect_released = esi_released_collect,
     };
     esi_shadow_map();

@@ -44,6 +44,30 @@ void esi_imports_begin(const struct esi_dso *dso, struct esi_imports *out)
     };
 }
 
+/* The table has four counts, a Bloom filter, the first symbol of each bucket, and a word for each symbol. The lowest bit
+ * of that word marks the end of a bucket. */
+bool esi_imports_is_defined(const struct esi_dso *dso, const char *name)
+{
+    const uint32_t *table = dynamic_address(dso, DT_GNU_HASH);
+    if (!table || table[0] == 0)
+        return false;
+    const uint32_t bucket_count = table[0], first_hashed = table[1], filter_count = table[2];
+    const uint32_t *buckets = table + 4 + filter_count * (sizeof(ElfW(Addr)) / sizeof *table);
+    const uint32_t *chains = buckets + bucket_count;
+    const ElfW(Sym) *symbols = dynamic_address(dso, DT_SYMTAB);
+    const char *names = dynamic_address(dso, DT_STRTAB);
+    uint32_t hash = 5381;
+    for (const char *at = name; *at; at++)
+        hash = hash * 33 + (uint8_t)*at;
+    for (uint32_t i = buckets[hash % bucket_count]; i != 0; i++) {
+        if (symbols[i].st_shndx != SHN_UNDEF && strcmp(names + symbols[i].st_name, name) == 0)
+            return true;
+        if (chains[i - first_hashed] & 1)
+            break;
+    }
+    return false;
+}
+
 static bool relocation_read(const struct esi_imports *imports, const ElfW(Rela) * relocation,
                             struct esi_import_slot *out)
 {

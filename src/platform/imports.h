@@ -42,6 +42,9 @@ const char *esi_import_version(const struct esi_dso *dso, const struct esi_impor
 /* Does the module reach thread-local variables by the initial-exec or the TLSDESC model? Those of libc do not count. */
 bool esi_imports_have_static_tls(const struct esi_dso *dso);
 
+/* Does the module define and export `name`? One without a GNU hash table counts as defining nothing. */
+bool esi_imports_is_defined(const struct esi_dso *dso, const char *name);
+
 /* Returns the name of the module's dependency number `index`; NULL: it has no more. */
 const char *esi_import_library(const struct esi_dso *dso, size_t index);
 

@@ -451,6 +451,15 @@ static void loads_with_deepbind(int binding)
     dlclose(plugin);
 }
 
+static void loads_with_private_allocator(void)
+{
+    void *plugin = dlopen(getenv("PRIVATE_PLUGIN"), RTLD_LAZY | RTLD_DEEPBIND);
+    assert(plugin);
+    void *(*allocate)(void) = (void *(*)(void))dlsym(plugin, "plugin_allocate");
+    const void *first = allocate();
+    assert(allocate() == first);
+}
+
 static bool has_kept_dlerror;
 
 __attribute__((constructor)) static void closes_after_dlopen(void)
@@ -514,6 +523,7 @@ CASE(in_memory_that_is_used_again, reuses_memory())
 CASE(in_a_new_block, shows_no_old_contents())
 CASE(with_blocks_that_are_never_used, leaves_fresh_pages_alone())
 CASE(in_a_plugin_with_deepbind, loads_with_deepbind(RTLD_NOW); loads_with_deepbind(RTLD_LAZY))
+CASE(in_a_plugin_with_its_own_allocator, loads_with_private_allocator())
 CASE(with_an_error_of_the_loader, assert(has_kept_dlerror))
 CASE(with_a_full_quarantine, frees_much())
 CASE(in_a_block_that_grows, grows_by_bytes())

@@ -58,11 +58,13 @@ def check_correct(build: faults.Build) -> list[str]:
     correct = program(build, 'correct.c', 'main.c')
     module = build.compile('module.so', '-fPIC', '-shared', HERE / 'module.c', *build.library)
     plugin = build.compile('plugin.so', '-fPIC', '-shared', HERE / 'plugin.c')
+    allocator = build.compile('allocator.so', '-fPIC', '-shared', HERE / 'plugin_allocator.c')
+    private = build.compile('private.so', '-fPIC', '-shared', HERE / 'plugin.c', allocator)
     names = build.run(correct).stdout.split()
     assert len(names) > 15
 
     def check(name: str) -> str:
-        done = build.run(correct, name, MODULE=str(module), PLUGIN=str(plugin), ES_REPORTS='1')
+        done = build.run(correct, name, MODULE=str(module), PLUGIN=str(plugin), PRIVATE_PLUGIN=str(private), ES_REPORTS='1')
         is_reported = re.search(r'^  error ', done.stderr, re.M) and not name.startswith('after_an_overflow')
         return f'{name}: {done.stdout}{done.stderr[:1500]}' if done.stdout != 'returned\n' or is_reported else ''
 

@@ -199,6 +199,23 @@ REAL_STORY(an_open_stream_of_fopencookie_keeps_everything_and_gets_no_output_aft
     EXPECT_INT(write_count, 0);
 }
 
+static void buffers_in_local_array(void)
+{
+    char buffer[BUFSIZ];
+    EXPECT(fopencookie(NULL, "w", (cookie_io_functions_t){0}) != NULL);
+    blocks[0] = tmpfile();
+    setvbuf(blocks[0], buffer, _IOFBF, sizeof buffer);
+    fputs("text", blocks[0]);
+    es_exit(es_am_normal);
+}
+
+REAL_STORY(a_stream_that_stays_open_does_not_write_the_stack_of_another_process, 1, "")
+{
+    run(buffers_in_local_array);
+    fflush(NULL);
+    EXPECT_INT(lseek(fileno(blocks[0]), 0, SEEK_END), 0);
+}
+
 /* ---- descriptors ---- */
 
 REAL_STORY(with_except_descriptors_it_owns_streams_but_no_bare_descriptor, 1, "")
@@ -252,6 +269,7 @@ REAL_STORY(a_close_by_syscall_or_close_range_ends_the_ownership, 1, "")
 
 struct entry {
     char *name;
+    struct entry *older;
 };
 static struct entry *volatile *table; /* a live block */
 
@@ -262,6 +280,7 @@ static void leaves_pointers(void)
     blocks[2] = fopen("/dev/null", "w");
     struct entry *entry = malloc(sizeof *entry);
     entry->name = strdup("indirect");
+    entry->older = table[0];
     table[0] = entry;
 }
 
@@ -287,10 +306,11 @@ REAL_STORY(a_released_block_keeps_its_contents_and_stays_forbidden_while_a_point
     EXPECT_INT(mprotect(guard, page, PROT_NONE), 0);
     table = calloc(1, sizeof *table);
     run(leaves_pointers);
+    run(leaves_pointers);
     const size_t before = mallinfo2().uordblks;
     release_much();
     EXPECT_COMPARE(mallinfo2().uordblks, <, before + 12 * MIB);
-    char *name = unnamed_read(&table[0]->name);
+    char *name = unnamed_read(&((struct entry *)unnamed_read(&table[0]->older))->name);
     void *const kept[] = {blocks[0], blocks[1], blocks[2], table[0], name};
     for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
         EXPECT(is_released(kept[i]));

@@ -100,7 +100,7 @@ def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, 
     runtime, library = folder / 'libengset-lower.so', folder / 'libengset-guarded.so'
     status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, '-fPIC', '-shared', '-pthread', '-Wl,-Bsymbolic-functions,-z,now',
                                    *source_tree.sources(root, 'src/guarded', endings=('.c',)), root / 'src/platform/dso.c',
-                                   root / 'src/platform/spin.c', runtime, '-o', library)
+                                   root / 'src/platform/imports.c', root / 'src/platform/spin.c', runtime, '-o', library)
     if status:
         return [str(said)]
     # The flags also link the library of this machine.

@@ -3,6 +3,7 @@
 #include "proc/process/allocations.h"
 
 #include <dirent.h>
+#include <engset/blocking.h>
 #include <engset/memory.h>
 #include <errno.h>
 #include <stdio.h>
@@ -272,6 +273,21 @@ static bool file_buffer_is_gone(const struct esi_process *self, const FILE *file
     return esi_stack_holds(self->fiber.stack, (uintptr_t)file->_IO_buf_base);
 }
 
+/* A stream of fopencookie() may still write to it. It must neither flush nor use memory that another process now has. */
+static void file_leave_open(const struct esi_process *self, FILE *file, bool writes_output)
+{
+    const int fd = fileno_unlocked(file);
+    esi_fd_yield_to_stream(fd);
+    if (ftrylockfile(file) != 0)
+        return;
+    const bool is_buffer_gone = file_buffer_is_gone(self, file);
+    if (!writes_output || fd < 0 || is_buffer_gone)
+        (void)__fpurge(file); /* it cannot fail */
+    (void)funlockfile(file);  /* nor can this */
+    if (is_buffer_gone)
+        (void)setvbuf(file, NULL, _IONBF, 0); /* nor can this, without output */
+}
+
 /* fflush(NULL) and exit() call the functions of such a stream, and its cookie may lead to anything. After a crash these
  * functions get no output, since they may use local variables or a descriptor of es_own_fd(). */
 static void cookie_stream_leave_open(struct esi_allocations *owner, FILE *file, bool writes_output)
@@ -285,13 +301,37 @@ static void cookie_stream_leave_open(struct esi_allocations *owner, FILE *file, 
     (void)funlockfile(file); /* nor can this */
 }
 
-/* Without this back-pressure, many exits would outrun the one thread that searches. That thread may be waiting for the
- * loader, so the wait has a limit. */
+/* A kill or the stop of the node must not wait for a long search. relaxed: both are hints. */
+static bool collector_must_stop(void)
+{
+    const struct esi_process *self = esi_fault_process_of(esi_worker_here());
+    const bool is_killed = atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
+    return (is_killed && !self->is_ending) ||
+           atomic_load_explicit(&esi_node.state, memory_order_relaxed) != ESI_NODE_UP;
+}
+
+static void collector_main(void)
+{
+    es_label("search for released memory");
+    ES_BLOCKING {
+        esi_shadow.collect_released(collector_must_stop);
+    }
+}
+
+/* A new process searches, so that no exit is delayed. That would change the run of a simulated world. Without the
+ * back-pressure, many exits would outrun the search. It may be waiting for the loader, so the wait has a limit. */
 static void allocations_collect(void)
 {
     enum { WAIT_MS_MAX = 1000 };
-    for (int waited_ms = 0; !esi_shadow.collect_released() && waited_ms < WAIT_MS_MAX; waited_ms++)
+    enum esi_collection state = esi_shadow.check_released();
+    for (int waited_ms = 0; state == ESI_COLLECTION_BEHIND && waited_ms < WAIT_MS_MAX; waited_ms++) {
         es_sleep(1);
+        state = esi_shadow.check_released();
+    }
+    if (state == ESI_COLLECTION_DUE && !esi_node.is_sim)
+        (void)esi_spawn_unmarked(NULL, collector_main); /* after a failure the search becomes overdue */
+    else if (state == ESI_COLLECTION_OVERDUE)
+        esi_shadow.collect_released(collector_must_stop);
 }
 
 static void allocations_release(void *argument)
@@ -307,8 +347,10 @@ static void allocations_release(void *argument)
     for (void *stream; (stream = esi_shadow.take_stream(owner, &kind));) {
         if (kind == ESI_OWNED_COOKIE)
             cookie_stream_leave_open(owner, stream, writes_output);
+        else if (owner->releases_nothing && kind == ESI_OWNED_FILE)
+            file_leave_open(self, stream, writes_output);
         else if (owner->releases_nothing)
-            esi_fd_yield_to_stream(kind == ESI_OWNED_FILE ? fileno_unlocked(stream) : dirfd(stream));
+            esi_fd_yield_to_stream(dirfd(stream));
         else if (kind == ESI_OWNED_FILE)
             file_release(owner, stream, writes_output && !file_buffer_is_gone(self, stream));
         else if (stream_take_fd(dirfd(stream)))
