@@ -9,6 +9,7 @@
 #include "http/route.h"
 #include "http/stream.h"
 #include "http/text.h"
+#include "listener/protocol.h"
 
 ES_ATOM(listen_failed, "listen");
 
@@ -53,7 +54,7 @@ static es_err site_check(const es_http_spec *spec)
         if (error)
             return es_fail(ES_EINVAL, "the route \"%s\" is invalid: %s", route->pattern, error);
     }
-    return ES_OK;
+    return esi_protocol_host()->check_ownership(spec->owns_allocations);
 }
 
 /* That depends on the version of llhttp. */

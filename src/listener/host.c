@@ -5,6 +5,7 @@
 #include "listener/hangup.h"
 #include "listener/raw_access.h"
 #include "port/file_serve.h"
+#include "proc/process/allocations.h"
 #include "proc/process/defer.h"
 #include "proc/process/label.h"
 #include "proc/schedule/schedule.h"
@@ -164,6 +165,12 @@ static void host_set_label(const char *text)
     esi_leave();
 }
 
+static es_err host_check_ownership(bool owns_allocations)
+{
+    return esi_allocations_are_refused(owns_allocations) ? es_fail(ES_EINVAL, ESI_ALLOCATIONS_NEED_LIBRARY)
+                                                         : ES_OK;
+}
+
 static void host_raise_memory_limit(int64_t bytes)
 {
     struct esi_process *self = esi_enter();
@@ -195,6 +202,7 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .choose = host_choose,
         .report = host_report,
         .spawn = esi_spawn_with_memory,
+        .check_ownership = host_check_ownership,
         .is_constant = host_is_constant,
         .has_raw_access = esi_raw_access_is_possible,
         .locate = esi_location_print,

@@ -54,6 +54,7 @@ ES_HTTP(with_comma, .listener = {.address = "127.0.0.1:0"},
         .origins = "https://a.example, https://b.example");
 ES_HTTP(with_star, .listener = {.address = "127.0.0.1:0"}, .origins = "https://*.example");
 ES_HTTP(with_host, .listener = {.address = "127.0.0.1:0"}, .origins = "a.example");
+ES_HTTP(unguarded, .listener = {.address = "127.0.0.1:0"}, .owns_allocations = true);
 
 /* Answers 204 if none of them starts. */
 static void wrong_get(es_http *request)
@@ -62,6 +63,10 @@ static void wrong_get(es_http *request)
     for (size_t i = 0; i < sizeof sites / sizeof(const es_behaviour *); i++)
         if (!es_pid_is_none(es_start(sites[i], 0)))
             es_http_refuse(request, 409, "%s has started", sites[i]->name);
+#ifndef ES_GUARDED
+    if (!es_pid_is_none(es_start(&unguarded, 0)))
+        es_http_refuse(request, 409, "it has started without libengset-guarded");
+#endif
     es_http_reply(request, 204, NULL, "");
 }
 
