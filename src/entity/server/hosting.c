@@ -167,7 +167,8 @@ void esi_hosting_log_kills(struct esi_entities *service)
     for (int cause = ESI_NOT_KILLED + 1; cause < ESI_KILL_CAUSES; cause++) {
         const int64_t count = atomic_exchange(&hosting_of(service)->killed_counts[cause], 0);
         if (count > 0)
-            es_log(ES_LOG_WARNING, "service %s: %lld entities were killed before the end of terminate: %s",
-                   es_atom_text(service->name), (long long)count, causes[cause]);
+            es_log(ES_LOG_WARNING, "service %s: %lld %s killed before terminate returned: %s",
+                   es_atom_text(service->name), (long long)count, count == 1 ? "entity was" : "entities were",
+                   causes[cause]);
     }
 }

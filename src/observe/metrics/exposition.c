@@ -17,7 +17,7 @@ static const struct figure {
     {"schedulers", "schedulers", 1, "Schedulers of the node."},
     {"threads", "threads", 1, "Worker threads of the node."},
     {"run_queue_processes", "run_queue", 1, "Processes that wait for a scheduler."},
-    {"stranded_processes", "stranded", 1, "Processes that block or compute on a thread of their own."},
+    {"stranded_processes", "stranded", 1, "Killed processes whose thread is still stuck in a call."},
     {"processes", "processes", 1, "Processes that exist."},
     {"processes_max", "processes_max", 1, "The limit of processes."},
     {"atoms", "atoms", 1, "Atoms that exist."},

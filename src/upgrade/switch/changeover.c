@@ -241,8 +241,8 @@ static void fail_for_timeout(void)
     esi_member_fail(esi_member_id(late), ES_ETIMEOUT,
                     late->state == ESI_MEMBER_WORKING
                         ? "its conversion has not returned in time"
-                        : "it has not come between two messages in time: it is suspended, or in a long "
-                          "callback. --skip-busy goes on without it");
+                        : "it is suspended, or its callback did not return before the timeout. "
+                          "--skip-busy continues without it");
 }
 
 /* With the lock held. The other members get the whole time once more. */
@@ -595,7 +595,7 @@ static es_err changeover_finish_last(const struct esi_changeover *next)
         return ES_OK;
     snprintf(cause, sizeof cause, "%s", es_last_detail());
     if (is_dry || (next->mode != ESI_CHANGEOVER_FORCED && !next->skips))
-        return es_fail(ES_EBUSY, "%s. --skip-busy goes on without it%s", cause,
+        return es_fail(ES_EBUSY, "%s. --skip-busy continues without it%s", cause,
                        is_dry ? ", but not in a dry run" : "");
     if (left_version != next->to && next->kills && (next->skips || esi_clock_now_ns() >= overdue_ns))
         late_act(LATE_KILL, ": killed");
