@@ -18,6 +18,7 @@ enum { SPARES_KEPT = 2 };
 
 void esi_idle_workers_start(void)
 {
+    atomic_store_explicit(&esi_node.long_job_count, 0, memory_order_relaxed);
     esi_list_init(&esi_node.spares);
     esi_list_init(&esi_node.shared_spares);
     atomic_store_explicit(&esi_node.spare_count, 0, memory_order_relaxed);
@@ -93,8 +94,10 @@ static void worker_recover(struct esi_worker *w)
 {
     pthread_mutex_lock(&w->handover);
     atomic_store_explicit(&w->lost, ESI_LOST_NOT, memory_order_relaxed);
-    if (w->has_long_slices)
+    if (w->has_long_slices) {
         esi_thread_set_slices(0, ESI_SLICES_USUAL);
+        atomic_fetch_sub_explicit(&esi_node.long_job_count, 1, memory_order_relaxed);
+    }
     w->has_long_slices = false;
     w->job_since_ns = 0;
     pthread_mutex_unlock(&w->handover);

@@ -18,9 +18,11 @@ enum {
 static void job_measure_from(struct esi_worker *w, uint64_t since_ns)
 {
     w->job_since_ns = since_ns;
-    if (!w->has_long_slices)
-        esi_thread_set_slices(w->tid, ESI_SLICES_LONG);
+    if (w->has_long_slices)
+        return;
+    esi_thread_set_slices(w->tid, ESI_SLICES_LONG);
     w->has_long_slices = true;
+    atomic_fetch_add_explicit(&esi_node.long_job_count, 1, memory_order_relaxed);
 }
 
 void esi_long_job_notice(struct esi_worker *w, uint64_t since_ns)

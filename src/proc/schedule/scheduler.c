@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/probe.h"
 #include "platform/clock.h"
+#include "platform/priority.h"
 #include "platform/platform.h"
 #include "platform/poller.h"
 #include "platform/sim.h"
@@ -324,6 +325,12 @@ void esi_scheduler_sleep(struct esi_worker *w)
     announce_idle(s);
     if (!something_came(w)) {
         uint64_t deadline = sooner(atomic_load_explicit(&s->wheel_next_ns, memory_order_seq_cst), quiet_ns);
+        /* With short time slices the thread preempts a long job when it wakes up. Processes never run with them, since
+         * their threads and programs would inherit them. relaxed: a hint. */
+        const bool is_crowded =
+            atomic_load_explicit(&esi_node.long_job_count, memory_order_relaxed) >= esi_node.scheduler_count;
+        if (is_crowded)
+            esi_thread_set_slices(0, ESI_SLICES_SHORT);
         uint32_t nobody = 0;
         /* One sleeping worker waits in the poller, the others in their own parks. */
         if (atomic_compare_exchange_strong_explicit(&esi_node.polling, &nobody, (uint32_t)s->index + 1,
@@ -333,6 +340,8 @@ void esi_scheduler_sleep(struct esi_worker *w)
         } else {
             esi_park_wait(&w->park, deadline);
         }
+        if (is_crowded)
+            esi_thread_set_slices(0, ESI_SLICES_USUAL);
     }
     esi_scheduler_end_idle(s);
     const uint64_t awake_ns = fire_timers_now(s);

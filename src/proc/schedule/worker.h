@@ -388,7 +388,8 @@ struct esi_node {
 
     struct esi_pool pool;
     _Atomic(int32_t) worker_count, spare_count, stranded_count, dedicated_count;
-    pthread_mutex_t lock; /* guards the idle workers and the making of workers */
+    _Atomic(int32_t) long_job_count; /* of workers with `has_long_slices` */
+    pthread_mutex_t lock;            /* guards the idle workers and the making of workers */
     struct esi_list spares, shared_spares;
     _Atomic(int64_t) crashes, contained, handovers, forced_kills, spawned;
     _Atomic(int64_t) forced_stops; /* for tests: nodes that `shutdown` alone did not end in time */
