@@ -23,23 +23,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
 
 ES_ATOMS(item, add, ok, done, begin);
 
 static int64_t count;
 static es_pid starter;
-
-/* Replaces libc's with a clock that is a day ahead, so that the watchdog sleeps through the run. Its ticks, and the
- * turns that they end, would make a count depend on the speed of callgrind. No path waits for a timer. */
-__attribute__((visibility("default"))) int clock_gettime(clockid_t clock, struct timespec *now)
-{
-    const int status = (int)syscall(SYS_clock_gettime, clock, now);
-    now->tv_sec += 86400;
-    return status;
-}
 
 static void wait_for(es_atom word)
 {

@@ -26,7 +26,13 @@ endif
 
 # How many instructions a send, a receive, a spawn, a call and a switch take: instructions.tsv has the figures that were
 # accepted. They hold for what most people get, gcc with -O2 and nothing else, so only that build compares.
-instructions = executable('engset-instructions', 'instructions.c', dependencies: engset_dep)
+instructions = executable('engset-instructions', 'instructions.c', 'harness/clock_ahead.c', dependencies: engset_dep)
+more_instructions = [executable('engset-instructions-ordinary', 'features/ordinary.c', 'harness/clock_ahead.c', dependencies: engset_dep,
+  link_with: shared_library('ordinary', 'features/ordinary_library.c'))]
+if has_http and has_guarded
+  more_instructions += executable('engset-instructions-request', 'http/request.c', 'harness/clock_ahead.c',
+    dependencies: [engset_guarded_dep, engset_http_dep])
+endif
 if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b_sanitize') == 'none'
     and not get_option('b_lto') and not get_option('b_coverage') and get_option('context') == 'auto'
     and not get_option('tests').disabled())
@@ -34,6 +40,7 @@ if (cc.get_id() == 'gcc' and get_option('optimization') == '2' and get_option('b
   test('bench/quick', engset_bench, args: ['--quick'], depends: echo_load, suite: 'bench', timeout: 300)
   test('bench/instructions', find_program('python3'),
     args: [files('accept-instructions'), '--check', '--program', instructions],
+    depends: more_instructions,
     suite: 'bench',
     priority: priority_long,
     env: ['MALLOC_PERTURB_=0'], # filling memory takes instructions, too
