@@ -36,6 +36,7 @@ static void session_on_notice(void *argument, const PGresult *notice)
     struct esi_pq_session *session = argument;
     const char *severity = PQresultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
     const char *file = PQresultErrorField(notice, PG_DIAG_SOURCE_FILE);
+    session->has_notice = true;
     if (severity && strcmp(severity, "WARNING") == 0 && (!file || strstr(file, "syncrep")))
         session->has_missed_standby = true;
 }

@@ -14,6 +14,7 @@ struct esi_pq_session {
     PGresult *result; /* of the last statement; it is valid until the next one */
     PGresult *held;   /* an earlier result, or NULL. It is here so that esi_pq_fini() frees it after a kill */
     bool has_missed_standby; /* that statement has committed, but has not waited for its standby */
+    bool has_notice;         /* of any kind; the user clears it */
 };
 
 /* Makes one attempt to connect with these options of libpq. Call esi_pq_fini() also after an error. */

@@ -308,6 +308,18 @@ class Direct(Server, unittest.TestCase):
         self.script('CREATE TABLE items AS SELECT 100 AS price')
         self.assertEqual(node.rows(update), [{'price': 101}])
 
+    def test_a_statement_that_fails_beside_a_new_schema_is_not_used_again_unchecked(self):
+        node = self.start(size=1)
+        self.script('ALTER TABLE items ADD CHECK (price < 50)')
+        update = 'UPDATE items SET price = $1::int RETURNING id'
+        self.repeat(node, update, 1)
+        self.assertIn(update, self.prepared(node))
+        self.script('CREATE SCHEMA AUTHORIZATION CURRENT_USER')
+        self.addCleanup(self.script, "DO $$BEGIN EXECUTE format('DROP SCHEMA %I CASCADE', current_user); END$$")
+        node.fails('ES_EEXIST', update, 99)
+        self.script('CREATE TABLE items AS SELECT 0 AS price, 7 AS id')
+        self.assertEqual(node.rows(update, 2), [{'id': 7}])
+
     def test_a_path_that_cannot_grow_needs_no_check(self):
         node = self.start(address=self.address + '&options=-csearch_path%3Dpublic', size=1)
         self.repeat(node, 'SELECT 1')
