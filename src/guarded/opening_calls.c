@@ -307,13 +307,13 @@ static const struct esi_import opening_rows[] = {OPENING(ROW) WRAPPING(ROW) DUPL
 static const struct esi_import keeping_rows[] = {KEEPING(ROW) ROW(fopencookie){.name = NULL}};
 
 const struct esi_layer esi_keeping_layer = {
-    .purpose = "keeps a process with `.owns_allocations` from releasing what libc still uses",
+    .purpose = "prevents `.owns_allocations` from releasing what libc still uses",
     .scope = ESI_SCOPE_DEFINED,
     .rows = keeping_rows,
 };
 
 const struct esi_layer esi_opening_layer = {
-    .purpose = "gives the result to a process with `.owns_allocations`",
+    .purpose = "makes a caller with `.owns_allocations` the owner of the result",
     .scope = ESI_SCOPE_DEFINED,
     .rows = opening_rows,
 };

@@ -150,7 +150,7 @@ static const struct esi_import connection_rows[] = {
 };
 
 const struct esi_layer esi_connection_layer = {
-    .purpose = "makes only the process wait",
+    .purpose = "blocks only the process, not its thread",
     .scope = ESI_SCOPE_COOPERATING,
     .rows = connection_rows,
 };

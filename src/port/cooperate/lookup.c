@@ -98,7 +98,7 @@ static const struct esi_import resolver_rows[] = {ESI_COOPERATE_ROW(getaddrinfo,
                                                   {.name = NULL}};
 
 const struct esi_layer esi_resolver_layer = {
-    .purpose = "makes only the process wait",
+    .purpose = "blocks only the process, not its thread",
     .scope = ESI_SCOPE_COOPERATING,
     .rows = resolver_rows,
 };

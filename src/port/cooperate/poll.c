@@ -299,7 +299,7 @@ static const struct esi_import poll_rows[] = {
 };
 
 const struct esi_layer esi_poll_layer = {
-    .purpose = "makes only the process wait",
+    .purpose = "blocks only the process, not its thread",
     .scope = ESI_SCOPE_COOPERATING,
     .rows = poll_rows,
     .hides = "ppoll __ppoll_chk pselect epoll_pwait", /* they adjust the mask themselves */

@@ -69,7 +69,7 @@ static const struct esi_import sleep_rows[] = {
 };
 
 const struct esi_layer esi_sleep_layer = {
-    .purpose = "makes only the process wait",
+    .purpose = "blocks only the process, not its thread",
     .scope = ESI_SCOPE_COOPERATING,
     .rows = sleep_rows,
 };

@@ -192,7 +192,7 @@ static const struct esi_import transfer_rows[] = {
 };
 
 const struct esi_layer esi_transfer_layer = {
-    .purpose = "makes only the process wait",
+    .purpose = "blocks only the process, not its thread",
     .scope = ESI_SCOPE_COOPERATING,
     .rows = transfer_rows,
 };

@@ -65,7 +65,7 @@ static const struct esi_import note_rows[] = {
 };
 
 const struct esi_layer esi_note_layer = {
-    .purpose = "notes that the process may depend on its thread",
+    .purpose = "records that the process may depend on its thread",
     .scope = ESI_SCOPE_ALL,
     .rows = note_rows,
 };
@@ -77,7 +77,7 @@ const struct esi_layer esi_note_layer = {
 static const struct esi_import marked_rows[] = {ERRNO_FUNCTIONS(MARKED_ROW){.name = NULL}};
 
 const struct esi_layer esi_marked_note_layer = {
-    .purpose = "notes that the program's own code may keep the result",
+    .purpose = "records that the program's own code may keep the returned pointer",
     .scope = ESI_SCOPE_MARKED,
     .rows = marked_rows,
 };

@@ -49,13 +49,13 @@ static const struct esi_import abort_rows[] = {
 };
 
 const struct esi_layer esi_assert_layer = {
-    .purpose = "ends only the process",
+    .purpose = "terminates only the process",
     .scope = ESI_SCOPE_MARKED,
     .rows = assert_rows,
 };
 
 const struct esi_layer esi_abort_layer = {
-    .purpose = "ends only the process",
+    .purpose = "terminates only the process",
     .scope = ESI_SCOPE_CONTAINED,
     .rows = abort_rows,
 };

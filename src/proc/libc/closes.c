@@ -166,7 +166,7 @@ static const struct esi_import close_rows[] = {
 };
 
 const struct esi_layer esi_close_layer = {
-    .purpose = "tells the owner of a descriptor, and those that wait for it",
+    .purpose = "notifies the descriptor's owner and any waiting processes",
     .scope = ESI_SCOPE_ALL,
     .rows = close_rows,
 };

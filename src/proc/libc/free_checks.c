@@ -52,7 +52,7 @@ static const struct esi_import free_rows[] = {
 };
 
 const struct esi_layer esi_free_layer = {
-    .purpose = "refuses an address on the stack",
+    .purpose = "rejects a stack address",
     .scope = ESI_SCOPE_MARKED,
     .rows = free_rows,
     .only_checks = true,

@@ -217,7 +217,7 @@ FUNCTIONS(DEFINE)
 static const struct esi_import jump_rows[] = {FUNCTIONS(ROW){.name = NULL}};
 
 const struct esi_layer esi_jump_layer = {
-    .purpose = "closes the blocks of Engset that a jump leaves",
+    .purpose = "cleans up the Engset blocks that a jump leaves",
     .scope = ESI_SCOPE_ALL,
     .rows = jump_rows,
 };

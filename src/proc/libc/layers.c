@@ -97,7 +97,7 @@ static const struct esi_import loader_rows[] = {
 };
 
 static const struct esi_layer loader_layer = {
-    .purpose = "notices loaded and unloaded modules",
+    .purpose = "detects loaded and unloaded modules",
     .scope = ESI_SCOPE_ALL,
     .rows = loader_rows,
 };
@@ -119,7 +119,7 @@ static const struct esi_import header_rows[] = {
 };
 
 static const struct esi_layer header_layer = {
-    .purpose = "acts on the process in place of its thread",
+    .purpose = "acts on the process instead of its thread",
     .scope = ESI_SCOPE_HEADER,
     .rows = header_rows,
 };

@@ -48,7 +48,7 @@ static const struct esi_import signalfd_rows[] = {
 };
 
 const struct esi_layer esi_signalfd_layer = {
-    .purpose = "warns of signals that will not come",
+    .purpose = "warns if the descriptor will not receive a requested signal",
     .scope = ESI_SCOPE_MARKED,
     .rows = signalfd_rows,
     .only_checks = true,

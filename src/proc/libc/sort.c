@@ -78,7 +78,7 @@ static const struct esi_import sort_rows[] = {
 };
 
 const struct esi_layer esi_sort_layer = {
-    .purpose = "ends the process at a stack overflow",
+    .purpose = "terminates the process after a stack overflow",
     .scope = ESI_SCOPE_MARKED,
     .rows = sort_rows,
     .only_checks = true,

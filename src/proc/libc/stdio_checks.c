@@ -285,7 +285,7 @@ static const struct esi_import stdio_rows[] = {PLAIN_FUNCTIONS(PLAIN_ROW)
                                                    FORMAT_FUNCTIONS(FORMAT_ROWS){.name = NULL}};
 
 const struct esi_layer esi_stdio_layer = {
-    .purpose = "touches the arguments before a stream is locked",
+    .purpose = "probes the arguments before a stream is locked",
     .scope = ESI_SCOPE_MARKED,
     .rows = stdio_rows,
     .only_checks = true,

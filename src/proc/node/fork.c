@@ -61,7 +61,7 @@ static const struct esi_import fork_rows[] = {
 };
 
 const struct esi_layer esi_fork_layer = {
-    .purpose = "notes that the child is no node, as a handler of fork() does",
+    .purpose = "records that the child is not a node, as the fork() handler does",
     .scope = ESI_SCOPE_ALL,
     .rows = fork_rows,
 };

@@ -265,7 +265,7 @@ WAKES(DEFINE_WAKE)
 static const struct esi_import condition_rows[] = {WAITS(ROW) WAKES(ROW){.name = NULL}};
 
 const struct esi_layer esi_condition_layer = {
-    .purpose = "dedicates the thread to the waiter; past the limit, makes only the process wait",
+    .purpose = "dedicates the thread to the waiter; past the thread limit, blocks only the process",
     .scope = ESI_SCOPE_ALL,
     .rows = condition_rows,
 };

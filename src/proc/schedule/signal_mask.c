@@ -150,7 +150,7 @@ static const struct esi_import mask_rows[] = {
 };
 
 const struct esi_layer esi_mask_layer = {
-    .purpose = "keeps the signal mask with its process",
+    .purpose = "gives each process its own signal mask",
     .scope = ESI_SCOPE_ALL,
     .rows = mask_rows,
 };
@@ -191,7 +191,7 @@ static const struct esi_import locale_rows[] = {
 };
 
 const struct esi_layer esi_locale_layer = {
-    .purpose = "keeps the locale with its process",
+    .purpose = "gives each process its own locale",
     .scope = ESI_SCOPE_ALL,
     .rows = locale_rows,
 };
