@@ -51,7 +51,7 @@ ROWS = {
     'a bad pointer passed to another libc function': 'setenv_wild strptime_null',
     'recursion within a library': 'recursion_in_library',
     'a second `free()`': 'free_twice',
-    'an overrun in the block of an `es_par`': 'overrun_in_par overrun_to_the_guard_in_par',
+    'a local array that is overrun inside an `es_par`': 'overrun_in_par overrun_to_the_guard_in_par',
     'a fault in code that the loader calls': 'fault_below_the_loader overrun_below_the_loader',
     'a fault in a thread outside the runtime': 'fault_in_thread misuse_in_thread',
     '`exit()`': 'exits library_exits',
