@@ -8,13 +8,13 @@
 
 enum { FRAMES_MAX = 14 };
 
-/* For all other stacks than those of the next function. */
-static __attribute__((noinline)) void site_find_slowly(struct esi_frame frame, struct esi_stack_span stack,
-                                                       struct esi_call_site *out)
+/* Continues at a frame that is unusual or not in the cache. `count` frames have been passed. */
+static __attribute__((noinline)) void site_find_slowly(struct esi_frame frame, int count,
+                                                       struct esi_stack_span stack, struct esi_call_site *out)
 {
     const bool is_on_stack = frame.sp >= stack.low;
     const uint64_t salt = esi_frame_cache_salt();
-    for (int i = 0; i < FRAMES_MAX; i++) {
+    for (; count < FRAMES_MAX; count++) {
         const struct esi_frame_entry entry = esi_frame_entry_of(frame.pc, salt);
         if (entry.kind == ESI_MODULE_MARKED)
             out->pcs[0] = frame.pc;
@@ -27,44 +27,40 @@ static __attribute__((noinline)) void site_find_slowly(struct esi_frame frame, s
     }
 }
 
-/* Usually the cache knows each frame, and only the runtime's lie before the marked one. False: that is not so. */
-static inline __attribute__((always_inline)) bool
-site_find_quickly(struct esi_frame frame, struct esi_stack_span stack, struct esi_call_site *out)
+/* Usually the cache knows each frame, and finds its caller from the stack pointer alone. */
+static inline __attribute__((always_inline)) void
+site_find(struct esi_frame frame, struct esi_stack_span stack, struct esi_call_site *out)
 {
     const uint64_t salt = esi_frame_cache_salt();
     struct esi_frame_entry entry;
-    if (frame.sp < stack.low)
-        return false;
-    for (;;) {
-        if (!esi_frame_entry_find(frame.pc, salt, &entry))
-            return false;
-        if (entry.kind != ESI_MODULE_RUNTIME || !entry.is_plain)
+    int count = 0;
+    const bool is_on_stack = frame.sp >= stack.low;
+    while (is_on_stack && esi_frame_entry_find(frame.pc, salt, &entry)) {
+        if (entry.kind == ESI_MODULE_MARKED) {
+            out->pcs[0] = frame.pc;
+            if (esi_frame_entry_step(&frame, entry, stack))
+                out->pcs[1] = frame.pc;
+            return;
+        }
+        if (entry.is_from_fp || !entry.cfa_words)
             break;
         frame.sp += entry.cfa_words * sizeof(uintptr_t);
-        if (frame.sp > stack.high)
-            return false;
+        if (frame.sp > stack.high || ++count == FRAMES_MAX)
+            return;
         frame.pc = esi_without_signature(esi_frame_word(frame.sp, entry.back_words));
         if (entry.fp_words)
             frame.fp = esi_frame_word(frame.sp, entry.fp_words);
     }
-    const uintptr_t marked_pc = frame.pc;
-    if (entry.kind != ESI_MODULE_MARKED || !esi_frame_entry_step(&frame, entry, stack))
-        return false;
-    out->pcs[0] = marked_pc;
-    out->pcs[1] = frame.pc;
-    return true;
+    site_find_slowly(frame, count, stack, out);
 }
 
 struct esi_allocations *esi_call_site_find(const void *record, struct esi_call_site *out)
 {
     const struct esi_process *self = esi_fault_process_of(esi_worker_here());
-    const struct esi_stack_span stack = esi_span_of(self);
-    if (!self || !site_find_quickly(esi_frame_for_cache(record), stack, out)) {
-        *out = (struct esi_call_site){.pcs = {esi_without_signature(((const uintptr_t *)record)[1])}};
-        if (!self)
-            return NULL;
-        site_find_slowly(esi_frame_for_cache(record), stack, out);
-    }
+    *out = (struct esi_call_site){.pcs = {esi_without_signature(((const uintptr_t *)record)[1])}};
+    if (!self)
+        return NULL;
     out->process = self->id;
+    site_find(esi_frame_for_cache(record), esi_span_of(self), out);
     return self->extra ? self->extra->owner : NULL;
 }
