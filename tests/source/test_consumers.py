@@ -212,6 +212,10 @@ def check_guarded(root: pathlib.Path, temp: pathlib.Path, env: dict[str, str], l
         (folder / name).write_text(text)
     flags = must('pkg-config engset-guarded', 'pkg-config', '--cflags', '--libs', 'engset-guarded', env=env).split()
     must('guarded by pkg-config', 'cc', '-o', folder / 'cc/overrun', folder / 'overrun.c', *flags, env=env)
+    said = must('a guarded warning', 'cc', '-fsyntax-only', '-Wpadded',
+                folder / 'overrun.c', *flags, env=env)
+    if 'warning' not in said or 'unrecognized' in said:
+        raise Failed(f'after a warning, the compiler mentions a flag of engset-guarded\n{said}')
     must('guarded by CMake', 'cmake', '-G', 'Ninja', '-S', folder, '-B', folder / 'cmake', f'-Dengset_DIR={libraries}/cmake/engset', env=env)
     must('guarded by Meson', 'meson', 'setup', folder / 'meson', folder, env=env)
     for way in 'cc', 'cmake', 'meson':
