@@ -19,8 +19,10 @@ flags = $(or $(shell pkg-config $1),$(error pkg-config cannot find Engset: set P
 lacks_guarded = $(shell pkg-config --exists engset && ! pkg-config --exists engset-guarded && echo yes)
 guarded = $(if $(lacks_guarded),$(error this Engset has no guarded build: add GUARDED=0),engset-guarded)
 MODULE_PACKAGES = engset-module $(if $(filter 1,$(GUARDED)),$(guarded))
+# After each error clang would list six of Engset's macros. It still reports every error.
+BRIEF := $(if $(findstring clang,$(shell $(CC) --version 2>&1)),-fmacro-backtrace-limit=1)
 # Of two flags that contradict each other the later one wins, so yours stand behind Engset's.
-compile = $(CC) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
+compile = $(CC) $(BRIEF) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
 RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset))
 
 .PHONY: run test release clean
@@ -47,6 +49,14 @@ release:
 	cd build && sha256sum $(NAME).so >SHA256SUMS
 	install -D -m 644 -t "$(RELEASE)/$(VERSION)" build/$(NAME).so build/SHA256SUMS
 	@echo "version $(VERSION) is in $(RELEASE)"
+
+# For editors with clangd, which rejects gcc's options: so it gets only directories, macros and warnings.
+.PHONY: compile_flags.txt
+build/test build/test-guarded release: | compile_flags.txt
+compile_flags.txt: override CC = -xc
+compile_flags.txt: override LDFLAGS =
+compile_flags.txt:
+	@printf '%s\n' $(call compile,engset) | grep -E '^([^-]|-[xIDUi]|-std=|-W(all|extra|no-unused-parameter)$$)' >$@
 
 clean:
 	rm -rf build
