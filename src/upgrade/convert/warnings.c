@@ -112,8 +112,8 @@ void esi_warnings_on_guard(const es_release_options *release, const char *to)
         return;
     esi_release_reply(
         "  warning: version %s is a guarded build, and %s is not: a heap overflow or a use after "
-        "free can then corrupt other processes. To keep the checks, build it with engset-guarded "
-        "(GUARDED=1 in a project of engset new)",
+        "free can then corrupt other processes, and an exit no longer calls free() or fclose(). "
+        "To keep the checks, build it with engset-guarded (GUARDED=1 in a project of engset new)",
         from, to);
 }
 

@@ -79,7 +79,8 @@ static void notes_on_database(struct esi_upgrade_plan *plan, const es_behaviour 
     for (int64_t i = 0; spec->migrations && i < spec->migration_count; i++) {
         if (spec->migrations[i].number > last)
             esi_plan_add(plan, ESI_PLAN_UPDATE, after->name, "migrations", 0,
-                         "the database in use gets migration %lld, which outlasts a rollback or a rejection",
+                         "the database in use gets migration %lld unless it has it already; "
+                         "that outlasts a rollback or a rejection",
                          (long long)spec->migrations[i].number);
     }
 }
