@@ -117,8 +117,9 @@ ES_API es_err es_parse_term(const char *text, es_term *out);
 /* ------------------------ other resources */
 
 /* Registers `destructor(resource)`, which runs in this process when it ends, whatever the cause. Destructors
- * run in the reverse order of registration. A destructor must not wait. A fault in one is reported, and the
- * others still run. A destructor that walks a structure asks es_was_interrupted() first. Linked children that
+ * run in the reverse order of registration. The local variables are gone by then, so a destructor must not use
+ * one: allocate a regex_t, for example, with malloc(). A destructor must not wait. A fault in one is reported, and
+ * the others still run. A destructor that walks a structure asks es_was_interrupted() first. Linked children that
  * die with the process stop first; if one is stuck, the destructors run after the DOWN. ES_ENOMEM: the resource
  * is not registered. Process only. */
 ES_API ES_CHECKED es_err es_own(void *resource, void (*destructor)(void *resource));
@@ -148,8 +149,9 @@ ES_API void esi_unowned_end(const bool *was_suspended);
  *         table = table ? table : table_new();
  *     }
  *
- * realloc() keeps the owner, also here. Blocks nest. `break` and `continue` leave the block, not a loop around it;
- * `return`, `goto` and longjmp() may also leave it. Elsewhere it is a plain block. Any thread.
+ * Terms and blocks of es_alloc() still belong to the process. realloc() keeps the owner, also here. Blocks nest.
+ * `break` and `continue` leave the block, not a loop around it; `return`, `goto` and longjmp() may also leave it.
+ * Elsewhere it is a plain block. Any thread.
  * See docs/how-to/own-allocations.md. */
 #define ES_UNOWNED ESI_UNOWNED(ESI_COUNTER)
 

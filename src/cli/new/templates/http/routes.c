@@ -4,8 +4,8 @@
  * The exit frees its rows and JSON values, and in a guarded build what it has from malloc() and fopen(). So a route
  * frees nothing, and must keep none of that in a static variable. Two cases need a line of code:
  *
- *     es_must(es_own_fd(fd));                   // a descriptor from open() or socket(): the exit now closes it
- *     ES_UNOWNED { cache = malloc(size); }      // memory that must outlive the request */
+ *     if (fd >= 0) es_must(es_own_fd(fd));      // a descriptor from open() or socket(): the exit now closes it
+ *     ES_UNOWNED { cache = strdup(text); }      // memory that must outlive the request; rows and JSON cannot */
 #include "api.h"
 
 /* Each migration runs once, at a start or an upgrade. To change the tables, add one with the next number. */
