@@ -57,6 +57,7 @@ typedef struct esi_segment {
     es_literal count; /* of ES_BYTES(): an integer, or the binder of its variable */
     es_literal value;
 } esi_segment;
+typedef esi_segment esi_one_segment[1];
 
 /* Makes the literal or the pattern in the four `words`. */
 ES_API es_literal esi_binary(uint64_t *words, const esi_segment *segments, size_t count);
@@ -173,27 +174,27 @@ ESI_LENDS(esi_as_bytes, es_bin *);
 
 /* Exactly `count` bytes. In a pattern `count` may be the address of a variable that an earlier segment binds:
  * ES_UINT(8, &n), ES_UINT(8, &type), ES_BYTES(&n, &body). With a negative count no variable matches. */
-#define ES_BYTES(count, x) \
-    ((esi_segment){ESI_SEGMENT_BYTES, 0, ESI_T_INTEGER(count), .value = ESI_T_BYTES(x)})
+#define ES_BYTES(count, x) ESI_ONE_SEGMENT(ESI_SEGMENT_BYTES, 0, ESI_T_INTEGER(count), ESI_T_BYTES(x))
 
 /* Bytes with their number before them, an unsigned integer of `bits` bits. */
-#define ES_SIZED(bits, x) ((esi_segment){ESI_SEGMENT_SIZED, (int64_t)(bits), {0}, .value = ESI_T_BYTES(x)})
+#define ES_SIZED(bits, x) ESI_ONE_SEGMENT(ESI_SEGMENT_SIZED, (int64_t)(bits), {0}, ESI_T_BYTES(x))
 #define ES_SIZED_LE(bits, x) \
-    ((esi_segment){ESI_SEGMENT_SIZED | ESI_SEGMENT_LITTLE, (int64_t)(bits), {0}, .value = ESI_T_BYTES(x)})
+    ESI_ONE_SEGMENT(ESI_SEGMENT_SIZED | ESI_SEGMENT_LITTLE, (int64_t)(bits), {0}, ESI_T_BYTES(x))
 
 /* All bytes that remain, perhaps none. It is the last segment. */
-#define ES_REST(x) ((esi_segment){ESI_SEGMENT_REST, 0, {0}, .value = ESI_T_BYTES(x)})
+#define ES_REST(x) ESI_ONE_SEGMENT(ESI_SEGMENT_REST, 0, {0}, ESI_T_BYTES(x))
 
+/* Without a designator, gcc would add a warning about a missing field to an error in `...`. The name of a
+ * field may be a macro of the program. */
+#define ESI_ONE_SEGMENT(...) ((esi_one_segment){[0] = {__VA_ARGS__}}[0])
 #define ESI_INTEGER_SEGMENT(flags, bits, x) \
-    ((esi_segment){ESI_SEGMENT_INTEGER | (flags), (int64_t)(bits), {0}, .value = ESI_T_INTEGER(x)})
+    ESI_ONE_SEGMENT(ESI_SEGMENT_INTEGER | (flags), (int64_t)(bits), {0}, ESI_T_INTEGER(x))
 #define ESI_SEGMENTS(...) (const esi_segment[]){ESI_EACH(ESI_SEGMENT, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__)
 
-#define ESI_FLOAT_SEGMENT(flags, bits, x)                                                               \
-    ((esi_segment){ESI_SEGMENT_FLOAT | (flags) |                                                        \
-                       _Generic((x), ESI_WHEN(float *, ESI_SEGMENT_BINDS_FLOAT), ESI_WHEN(default, 0)), \
-                   (int64_t)(bits),                                                                     \
-                   {0},                                                                                 \
-                   .value = ESI_T_FLOAT(x)})
+#define ESI_FLOAT_SEGMENT(flags, bits, x)                                                                \
+    ESI_ONE_SEGMENT(ESI_SEGMENT_FLOAT | (flags) |                                                        \
+                        _Generic((x), ESI_WHEN(float *, ESI_SEGMENT_BINDS_FLOAT), ESI_WHEN(default, 0)), \
+                    (int64_t)(bits), {0}, ESI_T_FLOAT(x))
 
 #define ESI_SEGMENT(c, x) ESI_BY_TYPE(esi_as_segment, ESI_SEGMENT_TYPES, esi_segment_l, x),
 #define ESI_T_INTEGER(x)  ESI_BY_TYPE(esi_as_integer, ESI_INTEGER_TYPES, esi_tl, x)

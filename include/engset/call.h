@@ -25,9 +25,9 @@ ES_API es_err esi_try_call_match(es_term to, es_term request, int64_t timeout_ms
 
 /* Inside es_ask() these names hide what lets a pattern bind an es_term and an es_bin. */
 #if defined(__clang__)
-#define ESI_BINDS_COPIES   \
-    struct esi_lending {   \
-        char forbidden[2]; \
+#define ESI_BINDS_COPIES       \
+    struct esi_lending {       \
+        char esi_forbidden[2]; \
     }
 #else
 #define ESI_BINDS_COPIES                                                            \

@@ -168,9 +168,9 @@ ES_API int64_t es_now_ns(void);
  * The log warns of a deadline that is plainly a duration, such as 5000. Any thread. */
 ES_API int64_t es_deadline_in_ms(int64_t time_ms);
 
-/* For Engset's libraries. Returns `deadline_ns`, or `limit_ms` after the end of the last stop in a debugger
+/* For Engset's libraries. Returns `deadline_ns`, or `timeout_ms` after the end of the last stop in a debugger
  * if that is later. Never use it for a lease. Any thread. */
-ES_API int64_t esi_deadline_after_debugger(int64_t deadline_ns, int64_t limit_ms);
+ES_API int64_t esi_deadline_after_debugger(int64_t deadline_ns, int64_t timeout_ms);
 
 /* Returns an unpredictable random number, for names, tokens and choices. It costs a system call. In a
  * simulated world the number comes from the seed, so that a program that calls this function, and not the

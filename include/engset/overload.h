@@ -58,7 +58,7 @@ typedef struct esi_cell {
         unavailable("es_ask() drops the reply, so it binds no es_term and no es_bin: use es_call()")))
 #define ESI_MAY_LEND (sizeof(struct esi_lending) == 1)
 struct esi_lending {
-    char allowed;
+    char esi_allowed;
 };
 
 /* The rows of a table for strings. A string literal would suit `char *` and `const char *` equally. */
@@ -85,7 +85,7 @@ struct esi_lending {
 /* Every number and pointer converts to this union. With `enable_if` that conversion wins over all others of
  * its rank, such as that of a pointer to bool. So only the types of a table reach its functions. */
 typedef union __attribute__((transparent_union)) {
-    bool any;
+    bool esi_any;
 } esi_other_scalar;
 
 /* The overloads for all types that a table lacks. NULL needs its own. `before` has the parameters before the
@@ -123,10 +123,10 @@ typedef union __attribute__((transparent_union)) {
 
 #define ESI_ASSOCIATION(c, type, function) , type: function
 
-/* The macros that build a literal or a segment expand to `((T){...})`, with a comma in the braces. T is one
+/* The macros that build a literal or a segment begin with `((T){...}`, with a comma in the braces. T is one
  * of these two types, which are macros as well when `()` follows them. */
-#define esi_literal() ~, ESI_OF_LITERAL,
-#define esi_segment() ~, ESI_OF_SEGMENT,
+#define esi_literal()     ~, ESI_OF_LITERAL,
+#define esi_one_segment() ~, ESI_OF_SEGMENT,
 
 /* ESI_FORM(ESI_PROBE x) is the form for `x`. If `x` begins with parentheses around a comma, ESI_PROBE()
  * replaces them by `~, form,`. That form applies only if nothing follows, as `.w` might. */

@@ -14,12 +14,12 @@
  * thread that sees a pause as examined also sees whether it was a stop. */
 static _Atomic(uint64_t) examined_ns, stop_end_ns;
 
-int64_t esi_deadline_after_debugger(int64_t deadline_ns, int64_t limit_ms)
+int64_t esi_deadline_after_debugger(int64_t deadline_ns, int64_t timeout_ms)
 {
     enum { LIMIT_MAX_MS = INT32_MAX };
-    if (deadline_ns == ES_INFINITY || limit_ms <= 0)
+    if (deadline_ns == ES_INFINITY || timeout_ms <= 0)
         return deadline_ns;
-    const int64_t limit_ns = (limit_ms < LIMIT_MAX_MS ? limit_ms : LIMIT_MAX_MS) * (int64_t)ESI_NS_PER_MS;
+    const int64_t limit_ns = (timeout_ms < LIMIT_MAX_MS ? timeout_ms : LIMIT_MAX_MS) * (int64_t)ESI_NS_PER_MS;
     const uint64_t pause_end_ns = esi_pause_end_ns();
     if (!pause_end_ns || (int64_t)pause_end_ns + limit_ns <= deadline_ns)
         return deadline_ns;
