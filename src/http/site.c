@@ -54,7 +54,7 @@ static es_err site_check(const es_http_spec *spec)
         if (error)
             return es_fail(ES_EINVAL, "the route \"%s\" is invalid: %s", route->pattern, error);
     }
-    return esi_protocol_host()->check_ownership(spec->owns_allocations);
+    return ES_OK;
 }
 
 /* That depends on the version of llhttp. */
@@ -75,6 +75,9 @@ void esi_http_site_warn(const struct esi_http_site *site)
     if (__atomic_load_n(has_warned, __ATOMIC_RELAXED) ||
         __atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED))
         return;
+    if (esi_protocol_host()->check_ownership(site->spec->owns_allocations) != ES_OK)
+        es_log(ES_LOG_ERROR, "%s will respond to every request with 503: %s", site->connection->name,
+               es_last_detail());
     for (const es_http_route *route = site->spec->routes; route && route->pattern; route++) {
         const es_http_route *wider = site->spec->routes;
         while (wider < route && !esi_http_route_covers(wider->pattern, route->pattern))

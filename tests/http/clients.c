@@ -63,16 +63,22 @@ static void wrong_get(es_http *request)
     for (size_t i = 0; i < sizeof sites / sizeof(const es_behaviour *); i++)
         if (!es_pid_is_none(es_start(sites[i], 0)))
             es_http_refuse(request, 409, "%s has started", sites[i]->name);
-#ifndef ES_GUARDED
-    if (!es_pid_is_none(es_start(&unguarded, 0)))
-        es_http_refuse(request, 409, "it has started without libengset-guarded");
-#endif
     es_http_reply(request, 204, NULL, "");
 }
 
+static void unguarded_get(es_http *request)
+{
+    es_http_reply(request, es_pid_is_none(es_start(&unguarded, 0)) ? 409 : 204, NULL, "");
+}
+
 static const es_http_route routes[] = {
-    {"GET /socket", socket_get}, {"GET /events", events_get},  {"GET /asset", asset_get},
-    {"GET /wrong", wrong_get},   {"GET /{path...}", file_get}, {NULL, NULL},
+    {"GET /socket", socket_get},
+    {"GET /events", events_get},
+    {"GET /asset", asset_get},
+    {"GET /wrong", wrong_get},
+    {"GET /unguarded", unguarded_get},
+    {"GET /{path...}", file_get},
+    {NULL, NULL},
 };
 
 ES_HTTP(web, .listener = {.setting = "listen"}, .routes = routes, .request_ms = ES_INFINITY,

@@ -94,6 +94,10 @@ class Origins(SiteCase):
         self.assertEqual(self.ask('/wrong').data, b'')
         self.await_log('.origins must have the form')
 
+    def test_a_plain_program_says_that_it_cannot_own_allocations(self):
+        self.assertEqual(self.ask('/unguarded').status, 204)
+        self.await_log('will respond to every request with 503: .owns_allocations needs libengset-guarded')
+
 
 class Stops(SiteCase):
     def test_drain_ms_gives_a_slow_client_more_time(self):
