@@ -136,7 +136,6 @@ static __attribute__((noinline)) void resumes_coroutine(void)
 static void waits_in_coroutine(void)
 {
     char stack[64 << 10];
-    getcontext(&away);
     away.uc_stack = (stack_t){.ss_sp = stack, .ss_size = sizeof stack};
     away.uc_link = &home;
     makecontext(&away, coroutine, 0);
@@ -145,6 +144,7 @@ static void waits_in_coroutine(void)
 
 REAL_STORY(a_coroutine_on_a_local_array_keeps_the_live_frames_below_it, 1, "")
 {
+    getcontext(&away); /* here, since that call alone would keep the stack of its process */
     expect_no_trim(waits_in_coroutine, 0);
 }
 
@@ -155,9 +155,16 @@ static void waits_after_setjmp(void)
         report_and_wait(use_buffer());
 }
 
+static void waits_after_getcontext(void)
+{
+    getcontext(&home);
+    report_and_wait(use_buffer());
+}
+
 REAL_STORY(a_process_that_may_jump_back_down_keeps_them, 1, "")
 {
     expect_no_trim(waits_after_setjmp, 0);
+    expect_no_trim(waits_after_getcontext, 0);
 }
 
 static _Atomic(bool) may_close;

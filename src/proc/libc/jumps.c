@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include "platform/context.h"
 #include "platform/valgrind.h"
 #include "proc/fault/chain.h"
 #include "proc/fault/fault.h"
@@ -198,11 +199,27 @@ ESI_CHECK_CODE void esi_jump_before_jump(const void *buffer, uintptr_t sp)
     esi_leave();
 }
 
+/* A context is no target, but the process may now leave frames below its stack pointer and return to them. */
+void esi_jump_before_context(const void *context, uintptr_t sp);
+ESI_CHECK_CODE void esi_jump_before_context(const void *context, uintptr_t sp)
+{
+    (void)context, (void)sp;
+    /* A runtime that switches by ucontext calls this itself, and trims no stack. */
+    struct esi_process *self = esi_context_outermost_pc ? jump_enter() : NULL;
+    if (!self)
+        return;
+    struct esi_process_extra *extra = esi_process_extra(self);
+    if (extra && !extra->jump_targets)
+        targets_reserve(extra);
+    esi_leave();
+}
+
 /* clang-format off */
 #define FUNCTIONS(X) \
     X(setjmp, esi_jump_before_set) \
     X(_setjmp, esi_jump_before_set) \
     X(__sigsetjmp, esi_jump_before_set) \
+    X(getcontext, esi_jump_before_context) \
     X(longjmp, esi_jump_before_jump) \
     X(_longjmp, esi_jump_before_jump) \
     X(siglongjmp, esi_jump_before_jump) \
@@ -217,7 +234,7 @@ FUNCTIONS(DEFINE)
 static const struct esi_import jump_rows[] = {FUNCTIONS(ROW){.name = NULL}};
 
 const struct esi_layer esi_jump_layer = {
-    .purpose = "cleans up the Engset blocks that a jump leaves",
+    .purpose = "notes where a jump can go, and cleans up the Engset blocks that it leaves",
     .scope = ESI_SCOPE_ALL,
     .rows = jump_rows,
 };

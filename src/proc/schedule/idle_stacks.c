@@ -38,8 +38,8 @@ process_seems_to_have_stack(const volatile struct esi_process *p)
     return p->fiber.stack != NULL;
 }
 
-/* A fault leaves no stack pointer. Some libraries of coroutines leave frames below that pointer by longjmp(), and return
- * to them later. */
+/* A fault leaves no stack pointer. Some libraries of coroutines leave frames below that pointer by longjmp() or
+ * swapcontext(), and return to them later. */
 static bool process_may_be_trimmed(const struct esi_process *p)
 {
     if (!p->fiber.stack || !p->fiber.sp || p->is_hibernated || p->is_doomed || p->is_ending)
