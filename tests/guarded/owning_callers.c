@@ -199,6 +199,20 @@ REAL_STORY(an_open_stream_of_fopencookie_keeps_everything_and_gets_no_output_aft
     EXPECT_INT(write_count, 0);
 }
 
+static void writes_beside_cookie_stream(void)
+{
+    EXPECT(fopencookie(NULL, "w", (cookie_io_functions_t){0}) != NULL);
+    FILE *file = tmpfile();
+    fds[0] = fileno(file);
+    fputs("text", file);
+}
+
+REAL_STORY(a_stream_that_stays_open_is_flushed_after_a_normal_exit, 1, "")
+{
+    run(writes_beside_cookie_stream);
+    EXPECT_INT(lseek(fds[0], 0, SEEK_END), 4);
+}
+
 static void buffers_in_local_array(void)
 {
     char buffer[BUFSIZ];

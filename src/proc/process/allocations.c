@@ -273,7 +273,7 @@ static bool file_buffer_is_gone(const struct esi_process *self, const FILE *file
     return esi_stack_holds(self->fiber.stack, (uintptr_t)file->_IO_buf_base);
 }
 
-/* A stream of fopencookie() may still write to it. It must neither flush nor use memory that another process now has. */
+/* A stream of fopencookie() may still write to it. It must not keep memory that another process will have. */
 static void file_leave_open(const struct esi_process *self, FILE *file, bool writes_output)
 {
     const int fd = fileno_unlocked(file);
@@ -284,6 +284,8 @@ static void file_leave_open(const struct esi_process *self, FILE *file, bool wri
     if (!writes_output || fd < 0 || is_buffer_gone)
         (void)__fpurge(file); /* it cannot fail */
     (void)funlockfile(file);  /* nor can this */
+    if (fd >= 0)
+        (void)fflush(file); /* as in file_detach() */
     if (is_buffer_gone)
         (void)setvbuf(file, NULL, _IONBF, 0); /* nor can this, without output */
 }
