@@ -320,10 +320,25 @@ class Direct(Server, unittest.TestCase):
         self.script('CREATE TABLE items AS SELECT 0 AS price, 7 AS id')
         self.assertEqual(node.rows(update, 2), [{'id': 7}])
 
-    def test_a_path_that_cannot_grow_needs_no_check(self):
-        node = self.start(address=self.address + '&options=-csearch_path%3Dpublic', size=1)
+    def test_a_temporary_table_that_a_function_creates_hides_that_of_a_frequent_statement(self):
+        node, select = self.start(address=self.address + '&options=-csearch_path%3Dpublic', size=1), 'SELECT price FROM items'
+        node.price()
+        self.script('CREATE FUNCTION create_temporary(name text) RETURNS void LANGUAGE plpgsql AS'
+                    " $$BEGIN EXECUTE format('CREATE TEMP TABLE %I AS SELECT 7 AS price', name); END$$")
+        self.repeat(node, select)
+        self.assertIn(select, self.prepared(node))
+        node.rows("SELECT create_temporary('other')")
+        self.repeat(node, select)
+        node.rows("SELECT create_temporary('items')")
+        self.assertEqual(node.rows(select), [{'price': 7}])
+
+    def test_a_procedure_may_deallocate_all_statements(self):
+        node = self.start(size=1)
         self.repeat(node, 'SELECT 1')
-        self.assertEqual([row['statement'] for row in node.rows('TABLE pg_prepared_statements')], ['SELECT 1'])
+        self.script('CREATE PROCEDURE forget() LANGUAGE plpgsql AS $$BEGIN DEALLOCATE ALL; END$$')
+        node.rows('CALL forget()')
+        self.repeat(node, 'SELECT 1')
+        self.assertEqual(self.prepared(node), ['SELECT 1'])
 
     def test_a_prepared_statement_reports_the_failure_of_its_commit(self):
         node, insert = self.start([(1, 'CREATE TABLE t (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)')], size=1), 'INSERT INTO t VALUES ($1)'
