@@ -57,9 +57,10 @@ def check_bugs(build: faults.Build, names: Sequence[str] = (), *arguments: str) 
 def check_correct(build: faults.Build) -> list[str]:
     correct = program(build, 'correct.c', 'main.c')
     module = build.compile('module.so', '-fPIC', '-shared', HERE / 'module.c', *build.library)
-    plugin = build.compile('plugin.so', '-fPIC', '-shared', HERE / 'plugin.c')
-    allocator = build.compile('allocator.so', '-fPIC', '-shared', HERE / 'plugin_allocator.c')
-    private = build.compile('private.so', '-fPIC', '-shared', HERE / 'plugin.c', allocator)
+    plain = faults.Build(build.compiler, [], [], build.folder)  # the guarded flags would link the library's allocator
+    plugin = plain.compile('plugin.so', '-fPIC', '-shared', HERE / 'plugin.c')
+    allocator = plain.compile('allocator.so', '-fPIC', '-shared', HERE / 'plugin_allocator.c')
+    private = plain.compile('private.so', '-fPIC', '-shared', HERE / 'plugin.c', allocator)
     names = build.run(correct).stdout.split()
     assert len(names) > 15
 
