@@ -31,6 +31,7 @@ class Requests(SiteCase):
             'GET / HTTP/1.1\r\nHost: a\r\n: b\r\n\r\n': 400,
             'GET / HTTP/1.1\r\nHost: a\r\nnothing\r\n\r\n': 400,
             'GET / HTTP/1.1\r\nHost: a\r\nA: b\r\n c\r\n\r\n': 400,
+            'GET / HTTP/1.1\r\nHost: a\r\nConnection: a,\r\n b: c\r\n\r\n': 400,
             'GET / HTTP/1.1\nHost: a\n\n': 400,
             'GET / HTTP/1.1\r\nHost: a\rA: b\r\n\r\n': 400,
             'GET  / HTTP/1.1\r\nHost: a\r\n\r\n': 400,
