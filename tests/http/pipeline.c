@@ -9,13 +9,17 @@ enum { PATIENCE_MS = 20 * SECOND, FILLER_BYTES = 4000 };
 /* ---- the writes of a simulated server ---- */
 
 static int write_count;
+static bool shortens_next_write;
 
 ssize_t __real_esi_sim_send(int fd, const void *data, size_t size, int flags);
 ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags);
 ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags)
 {
-    if (size >= strlen("HTTP/") && memcmp(data, "HTTP/", strlen("HTTP/")) == 0)
+    if (size >= strlen("HTTP/") && memcmp(data, "HTTP/", strlen("HTTP/")) == 0) {
         write_count++;
+        size = shortens_next_write ? strlen("HTTP/") : size;
+        shortens_next_write = false;
+    }
     return __real_esi_sim_send(fd, data, size, flags);
 }
 
@@ -178,6 +182,16 @@ SIMULATED_STORY(pipelined_responses_share_a_write, "")
     EXPECT(hears(fd, "<2>HTTP/1.1 200"));
     EXPECT(hears(fd, "<3>"));
     EXPECT(write_count <= 3); /* a simulated clock may advance at any time */
+}
+
+SIMULATED_STORY(a_response_continues_after_a_partial_write, "")
+{
+    site_start(&web);
+    shortens_next_write = true;
+    const int fd = ask(GET("/echo/1"));
+    EXPECT(hears(fd, "HTTP/1.1 200"));
+    EXPECT(!shortens_next_write);
+    EXPECT(hears(fd, "\r\n\r\n<1>"));
 }
 
 static void expect_write_before_next_handler(const char *requests)
