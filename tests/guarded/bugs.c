@@ -66,6 +66,13 @@ static APART char *unterminated(void)
     return memset(block(10), '1', 10);
 }
 
+/* Only the frame pointer, which strdup() saves, leads to its caller. The second call finds the frames in the cache. */
+static APART char *duplicate(void)
+{
+    hide(alloca(ten));
+    return hide(strdup(hide("abc")));
+}
+
 static APART es_bin lent(void)
 {
     es_bin bytes = {0};
@@ -148,6 +155,7 @@ BUG(write_behind_large, "past the end of a block of malloc.., 10000000 bytes", b
 BUG(write_behind_aligned, "past the end of a block of malloc.., 64 bytes", ((char *)hide(aligned_alloc(256, 64)))[64] = 1)
 BUG(write_behind_shrunk, "past the end of a block of malloc.., 990 bytes", ((char *)hide(realloc(block(1000), 990)))[990] = 1)
 BUG(write_behind_strdup, "past the end of a block.*allocated by process <[0-9.]+>.* at write_behind_strdup", ((char *)hide(strdup(hide("abc"))))[4] = 1)
+BUG(write_behind_second_strdup, "allocated by process <[0-9.]+>[^|]* at duplicate[^|]*called by write_behind_second_strdup", free(duplicate()); duplicate()[4] = 1)
 BUG(write_behind_es_alloc, "0 bytes past the end of a block of es_alloc.. or es_new.., 10 bytes", ((char *)hide(es_alloc(10)))[ten] = 1)
 BUG(write_before_es_new, "1 byte before a block of es_alloc.. or es_new..", ((char *)hide(es_new(parcel)))[-1] = 1)
 BUG(write_before_received, "1 byte before a block of es_alloc.. or es_new..", es_give(es_self(), es_new(parcel)); es_receive { es_case_struct(parcel, taken) ((char *)hide(taken))[-1] = 1; })
