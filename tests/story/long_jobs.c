@@ -100,6 +100,18 @@ REAL_STORY(a_spare_thread_resumes_it_after_a_wait_until_its_work_is_short, 1, ""
     REPEAT_UNTIL(begins_with_scheduler(server, done), (void)0);
 }
 
+REAL_STORY(a_pinned_process_resumes_on_its_own_thread, 1, "")
+{
+    es_pin();
+    struct esi_worker *const worker = esi_worker_self();
+    for (int i = 0; i < 10; i++) {
+        compute();
+        es_sleep(1);
+        EXPECT(esi_worker_self() == worker);
+    }
+    es_unpin();
+}
+
 static _Atomic(int) job_count;
 
 static void computes_forever(void)
