@@ -229,7 +229,8 @@ class Server(Both):
 
 class Direct(Server, unittest.TestCase):
     def prepared(self, node):
-        return [row['statement'] for row in node.rows('TABLE pg_prepared_statements') if row['name'] != 'engset_path_check']
+        """It uses SELECT, because TABLE would make the driver clear its cache."""
+        return [row['statement'] for row in node.rows("SELECT statement FROM pg_prepared_statements WHERE name <> 'engset_path_check'")]
 
     def repeat(self, node, sql, *parameters):
         for _ in OFTEN:
