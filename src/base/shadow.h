@@ -65,7 +65,7 @@ enum esi_owned_kind {
 
 enum esi_collection {
     ESI_COLLECTION_NOT_DUE,
-    ESI_COLLECTION_DUE,
+    ESI_COLLECTION_DUE,     /* only one caller gets this for each search */
     ESI_COLLECTION_OVERDUE, /* twice as much has been released */
     ESI_COLLECTION_BEHIND,  /* so much has been released while one runs that the next is due */
 };

@@ -22,7 +22,7 @@ static struct {
     struct esi_quarantined *newest;
     _Atomic(int64_t) bytes_until_due; /* relaxed: a hint without the lock */
     int64_t due_bytes;                /* between two searches */
-    bool is_searching;
+    bool is_announced, is_searching;  /* the next search; the present one */
 } released = {.bytes_until_due = DUE_BYTES_MIN, .due_bytes = DUE_BYTES_MIN};
 
 /* Only the thread that searches writes this. */
@@ -128,10 +128,12 @@ enum esi_collection esi_released_check(void)
         return ESI_COLLECTION_NOT_DUE;
     enum esi_collection result = ESI_COLLECTION_NOT_DUE;
     esi_spin_lock(&released.lock);
-    if (-released.bytes_until_due >= MAX(released.due_bytes, search.roots.work_bytes / READ_PER_RELEASED))
-        result = released.is_searching ? ESI_COLLECTION_BEHIND : ESI_COLLECTION_OVERDUE;
-    else if (!released.is_searching && released.bytes_until_due <= 0)
+    if (!released.is_searching && !released.is_announced && released.bytes_until_due <= 0)
         result = ESI_COLLECTION_DUE;
+    else if (-released.bytes_until_due >=
+             MAX(released.due_bytes, search.roots.work_bytes / READ_PER_RELEASED))
+        result = released.is_searching ? ESI_COLLECTION_BEHIND : ESI_COLLECTION_OVERDUE;
+    released.is_announced |= result == ESI_COLLECTION_DUE;
     esi_spin_unlock(&released.lock);
     return result;
 }
@@ -145,6 +147,7 @@ static bool released_begin_search(struct esi_quarantined **blocks)
         *blocks = released.newest;
         released.newest = NULL;
         released.bytes_until_due = 0;
+        released.is_announced = false;
         released.is_searching = true;
     }
     esi_spin_unlock(&released.lock);

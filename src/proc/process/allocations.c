@@ -3,7 +3,6 @@
 #include "proc/process/allocations.h"
 
 #include <dirent.h>
-#include <engset/blocking.h>
 #include <engset/memory.h>
 #include <errno.h>
 #include <stdio.h>
@@ -19,6 +18,7 @@
 #include "proc/libc/check.h"
 #include "proc/libc/closes.h"
 #include "proc/node/fork.h"
+#include "proc/node/hooks.h"
 #include "proc/process/charge.h"
 #include "proc/process/end.h"
 #include "proc/process/memory.h"
@@ -307,33 +307,39 @@ static void cookie_stream_leave_open(struct esi_allocations *owner, FILE *file, 
 static bool collector_must_stop(void)
 {
     const struct esi_process *self = esi_fault_process_of(esi_worker_here());
-    const bool is_killed = atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
-    return (is_killed && !self->is_ending) ||
-           atomic_load_explicit(&esi_node.state, memory_order_relaxed) != ESI_NODE_UP;
+    const bool is_killed = self && !self->is_ending &&
+                           (atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT);
+    return is_killed || atomic_load_explicit(&esi_node.state, memory_order_relaxed) != ESI_NODE_UP;
 }
 
-static void collector_main(void)
+static void collector_run(void *unused)
 {
-    es_label("search for released memory");
-    ES_BLOCKING {
-        esi_shadow.collect_released(collector_must_stop);
-    }
+    (void)unused;
+    esi_shadow.collect_released(collector_must_stop);
 }
 
-/* A new process searches, so that no exit is delayed. That would change the run of a simulated world. Without the
- * back-pressure, many exits would outrun the search. It may be waiting for the loader, so the wait has a limit. */
+/* Without back-pressure, many exits would outrun the search. It may be waiting for the loader or for a thread, so each
+ * wait has a limit. */
+static int collection_patience_ms(enum esi_collection state)
+{
+    enum { FOR_END_MS = 1000, FOR_START_MS = 20 };
+    if (state == ESI_COLLECTION_BEHIND)
+        return FOR_END_MS;
+    return state == ESI_COLLECTION_OVERDUE && !esi_node.is_sim ? FOR_START_MS : 0;
+}
+
+/* Another thread searches, so that no exit is delayed. That would change the run of a simulated world. */
 static void allocations_collect(void)
 {
-    enum { WAIT_MS_MAX = 1000 };
     enum esi_collection state = esi_shadow.check_released();
-    for (int waited_ms = 0; state == ESI_COLLECTION_BEHIND && waited_ms < WAIT_MS_MAX; waited_ms++) {
+    for (int waited_ms = 0; waited_ms < collection_patience_ms(state); waited_ms++) {
         es_sleep(1);
         state = esi_shadow.check_released();
     }
-    if (state == ESI_COLLECTION_DUE && !esi_node.is_sim)
-        (void)esi_spawn_unmarked(NULL, collector_main); /* after a failure the search becomes overdue */
+    if (state == ESI_COLLECTION_DUE && !esi_node.is_sim && esi_background_hook)
+        esi_background_hook(collector_run);
     else if (state == ESI_COLLECTION_OVERDUE)
-        esi_shadow.collect_released(collector_must_stop);
+        collector_run(NULL);
 }
 
 static void allocations_release(void *argument)
