@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <lauxlib.h>
 #include <lualib.h>
+#include <malloc.h>
 #include <unistd.h>
 #include "descriptors.h"
 #include "expect.h"
@@ -140,21 +141,26 @@ static void handlers_run(long count, json_t *items, unsigned *seed)
     }
 }
 
+/* Free pages in the arena of each thread are no leak: the node returns them later, in the same way. */
 static long resident_kib(void)
 {
     char text[128] = "";
+    malloc_trim(0);
     const int fd = open("/proc/self/statm", O_RDONLY);
     EXPECT(read(fd, text, sizeof text - 1) > 0);
     close(fd);
     return strtol(text + strcspn(text, " "), NULL, 10) * (getpagesize() / 1024);
 }
 
-/* On a loaded machine a handler may be stranded for a moment, and ends after its monitor has fired. */
-static void descriptors_await(int expected)
+/* On a loaded machine a handler may be stranded for a moment, and ends after its monitor has fired. A search for
+ * released blocks has a pipe while it runs. Returns the last count. */
+static int descriptors_await(int expected)
 {
     const int64_t deadline_ns = es_deadline_in_ms(STORY_PATIENCE_MS);
-    while (descriptors_open() > expected && es_now_ns() < deadline_ns)
+    int count;
+    while ((count = descriptors_open()) > expected && es_now_ns() < deadline_ns)
         es_sleep(1);
+    return count;
 }
 
 static void ends_leak_nothing(void)
@@ -168,11 +174,11 @@ static void ends_leak_nothing(void)
     handlers_run(count, items, &seed);
     const long first_kib = resident_kib();
     handlers_run(count * (PARTS - 1), items, &seed);
-    descriptors_await(descriptors);
+    const int last_descriptors = descriptors_await(descriptors);
     const long last_kib = resident_kib();
     print_message("%ld ends: resident KiB %ld -> %ld, descriptors %d -> %d\n", count * PARTS, first_kib,
-                  last_kib, descriptors, descriptors_open());
-    EXPECT(descriptors_open() <= descriptors);
+                  last_kib, descriptors, last_descriptors);
+    EXPECT(last_descriptors <= descriptors);
     EXPECT(last_kib - first_kib <= (rounds(ENDS) == ENDS ? GROWTH_KIB_MAX : SHORT_GROWTH_KIB_MAX));
     for (int i = 0; (size_t)i < json_array_size(items); i++)
         item_renew(items, i);
