@@ -197,7 +197,11 @@ static inline int64_t leftovers_malloc_bytes(void)
 /* A reading of an idle node, whose bytes include those of malloc(). */
 static inline struct leftovers leftovers_of_memory(void)
 {
-    esi_enter();
+    /* After a long computation the process runs without a scheduler for a while. */
+    for (esi_enter(); !esi_worker_self()->scheduler; esi_enter()) {
+        esi_leave();
+        es_yield();
+    }
     esi_pool_cache_shed(&esi_worker_self()->scheduler->pool);
     esi_leave();
     struct leftovers now = leftovers_now();
