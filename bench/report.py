@@ -41,7 +41,7 @@ class Section(NamedTuple):
 
 SAVINA = Section('bench savina', 'Savina', 'savina_*',
                  (*(f'{program} {cores}' for program in (*STYLES, 'guarded', *PEERS) for cores in (1, 2)),
-                  *(f'{style} {kind}' for style in STYLES for kind in ('ratio', 'range')), 'guarded ratio'))
+                  *(f'{style} ratio' for style in STYLES), 'guarded ratio'))
 MAIN = (
     SAVINA,
     Section('bench shapes', 'Shapes of programs', 'shape_*_1us shape_*_10us', SPEEDUPS),

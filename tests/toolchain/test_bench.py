@@ -93,7 +93,7 @@ def test_the_main_run_fills_both_pages_and_the_chart(root, temp):
         assert 'In the guarded build the geometric mean is 0.50' in text, text
         assert 'QUICK' in text, text
         assert not re.search(r'\d (met|short)\b', text), text
-    assert re.search(r'savina_a +\| +100 \| +25.0 \|.*\| +0.50 \| +0.50 to 0.50 \| +2.00 \|', said), said
+    assert re.search(r'savina_a +\| +100 \| +25.0 \|.*\| +0.50 \| +2.00 \| +0\.\d\d \|$', said, re.M), said
     assert re.search(r'crash_restart +\| +~200 \| +~800 \|.* 6.00 \| +3.00 to 9.00 \| +1.50 \|', said), said  # medians of ratios
     table = speed_table(temp)
     assert re.search(r'`abort\(\)`.* \| 200 ns \| 800 ns \| Erlang 900 ns, Go 900 ns', table), table
