@@ -9,6 +9,7 @@ if has_guarded and has_http and has_sql and jansson.found() and sodium.found()
   if not get_option('guard_examples') # the Makefile builds it guarded in any case
     test('examples/conduit', find_program('test/test_run.py'), args: meson.project_build_root(),
       env: {'CC': cc.cmd_array()[-1], 'PYTHONDONTWRITEBYTECODE': '1'},
-      depends: [http_both, sql_libraries, engset_command, engset_node_guarded, engset_types], suite: 'examples', timeout: 600)
+      depends: [http_both, sql_libraries, engset_command, engset_node, engset_node_guarded, engset_observe, engset_types],
+      suite: 'examples', timeout: 600)
   endif
 endif
