@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "accumulation.h"
 #include "client.h"
+#include "quiet_watchdog.h"
 
 ES_ATOMS(door, address, max_connections, key_file);
 

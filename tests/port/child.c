@@ -15,6 +15,7 @@
 #include "descriptors.h"
 #include "base/fail.h"
 #include "platform/os.h"
+#include "quiet_watchdog.h"
 #include "waiting.h"
 
 ES_ATOMS(started, ended_, tcp);

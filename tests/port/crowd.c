@@ -12,6 +12,7 @@
 #include "platform/sanitize.h"
 #include "port/pause.h"
 #include "proc/schedule/schedule.h"
+#include "quiet_watchdog.h"
 #include "streams.h"
 #include "test_clock.h"
 

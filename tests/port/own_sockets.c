@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 #include "expect.h"
+#include "quiet_watchdog.h"
 #include "streams.h"
 
 ES_ATOMS(accepted);
