@@ -2,6 +2,7 @@
 """test_routes.py BUILD ELIXIR CLASS - bugs, ordinary C and shared libraries in the routes of a new project.
 
 The first two arguments are those of test_new.py."""
+import collections
 import os
 import pathlib
 import sys
@@ -43,7 +44,8 @@ class Routes(test_http.Service):
     def check_nothing_is_left(self, files_before):
         self.expect('GET /health', 200)
         self.wait_until(lambda: self.expect('GET /test/node', 200), lambda node: node['stranded'] == 0)
-        self.wait_until(self.files, lambda files: files == files_before)
+        # `files_before` may include a file that was open only for a moment, such as one of a request that had not yet exited.
+        self.wait_until(lambda: collections.Counter(self.files()) - collections.Counter(files_before), lambda added: not added)
 
     def files(self):
         """The pool opens its connections when it needs them."""
