@@ -63,9 +63,9 @@ class Ordinary(Routes):
         files, before_kib = self.files(), self.resident_kib()
         run_all()
         self.check_nothing_is_left(files)
-        growth_kib = self.resident_kib() - before_kib
+        # The node returns free memory to the kernel only after it has been idle for a moment.
+        growth_kib = self.wait_until(lambda: self.resident_kib() - before_kib, lambda kib: kib < 32 << 10)
         print(f'{growth_kib} KiB after each bug has struck {CLIENTS * ROUNDS} times')
-        self.assertLess(growth_kib, 32 << 10)
 
     def check_what_is_kept(self):
         """The bugs between the requests reuse all memory that is free."""
