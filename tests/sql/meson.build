@@ -8,7 +8,7 @@ if jansson.found()
   foreach name : ['Sqlite', 'Direct', 'Pooled']
     test('sql/operation/' + name.to_lower(), import('python').find_installation(),
       args: [files('test_operation.py'), sql_driver, sql_storm, engset_command, name], depends: engset_observe,
-      suite: 'sql', env: test_env, timeout: 600)
+      suite: name == 'Pooled' ? ['sql', 'all'] : 'sql', env: test_env, timeout: 600)
   endforeach
 endif
 test('sql/settings', import('python').find_installation(),
