@@ -35,7 +35,9 @@ class Case(unittest.TestCase):
         return self.query('call', process=process, term=term, timeout_ms=1000 * PATIENCE_S)['reply']
 
     def row(self, name):
-        return self.query('processes', filter=name)['processes'][0]
+        """The filter also matches other processes by the name of their function."""
+        row, = (each for each in self.query('processes', filter=name)['processes'] if each['name'] == name)
+        return row
 
 
 class Looking(Case):
