@@ -70,6 +70,10 @@ void esi_needs_0_5(void)
 {
 }
 
+void esi_needs_0_6(void)
+{
+}
+
 void esi_module_mark(const void *address, unsigned flags)
 {
     const struct esi_dso dso = mark_module_of(address);
