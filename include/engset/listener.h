@@ -101,7 +101,9 @@ typedef struct es_listener_spec {
     /* The limit of the unsent output of all connections together; 0: none. A connection whose output would exceed it
      * is closed as for .max_queued_bytes. Output that a socket takes immediately never counts. */
     size_t max_total_queued_bytes;
-    ESI_RESERVED(120);
+    bool owns_in_callbacks; /* of each connection, as in es_spawn_options */
+    bool counts_malloc;     /* likewise */
+    ESI_RESERVED(118);
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */

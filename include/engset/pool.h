@@ -35,7 +35,8 @@ typedef struct es_pool_spec {
     size_t stack_size_bytes; /* of each worker, at most 64 MiB; 0: the node's default */
     bool blocks;             /* each worker runs as a server with `.blocks = true` (engset/server.h) */
     bool owns_allocations;   /* of each worker, as in es_spawn_options */
-    ESI_RESERVED(134);
+    bool owns_in_callbacks;  /* likewise */
+    ESI_RESERVED(133);
 } es_pool_spec;
 
 /* The function that a pool's process runs. Process only. */

@@ -67,7 +67,14 @@ typedef struct es_spawn_options {
     /* With .owns_allocations: the process owns its streams, but no bare descriptor, such as that of open() or socket().
      * A later use of a closed descriptor cannot be detected, so set this if code may keep one in a static variable. */
     bool except_descriptors;
-    ESI_RESERVED(62);
+    /* With .owns_allocations: the process also owns the blocks that it allocates in a callback from a library.
+     * Set it only if no library keeps such a block after the process has exited. */
+    bool owns_in_callbacks;
+    /* The blocks that the process gets from malloc(), also through libraries, count for .memory_limit_bytes
+     * until any code frees them. Its exit frees none of them. ES_EINVAL, and no process is spawned: the program
+     * lacks libengset-guarded. */
+    bool counts_malloc;
+    ESI_RESERVED(60);
 } es_spawn_options;
 
 typedef struct esi_argument {

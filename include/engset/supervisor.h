@@ -136,7 +136,8 @@ typedef struct es_child_spec {
     size_t stack_size_bytes;
     bool counts_all_memory; /* as in es_spawn_options, for .memory_limit_bytes */
     bool owns_allocations;  /* as in es_spawn_options. It applies as .stack_size_bytes does */
-    ESI_RESERVED(134);
+    bool owns_in_callbacks; /* likewise */
+    ESI_RESERVED(133);
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */

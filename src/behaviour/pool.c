@@ -160,7 +160,8 @@ static bool add_worker(pool_state *p)
     esi_reserve_use(is_needed); /* as a supervisor does for a child that it restarts */
     const es_spawn_options options = {.link = true,
                                       .stack_size_bytes = p->spec->stack_size_bytes,
-                                      .owns_allocations = p->spec->owns_allocations};
+                                      .owns_allocations = p->spec->owns_allocations,
+                                      .owns_in_callbacks = p->spec->owns_in_callbacks};
     es_err error = pool_start_worker(p, &options, &worker->pid, &why);
     if (!is_needed && (error == ES_ELIMIT || error == ES_ENOMEM)) {
         es_drop(why);

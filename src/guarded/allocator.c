@@ -7,8 +7,22 @@
 #include <stdlib.h>
 #include <unistd.h>
 #include "guarded/access.h"
+#include "guarded/counting.h"
 #include "guarded/violation.h"
 #include "guarded/owner.h"
+
+/* ---- blocks without an owner ---- */
+
+/* The block comes first, so that an impossible size fails as it does without a memory limit. */
+ESI_CHECK_INLINE void *malloc_counted(const struct esi_heap_request *request)
+{
+    void *block = esi_heap_alloc(request);
+    if (!block || !request->site.process || esi_counting_begin(block))
+        return block;
+    esi_counting_end(block);
+    esi_heap_free(block, &request->site);
+    esi_runtime.exit_over_limit();
+}
 
 /* ---- for a process with .owns_allocations ---- */
 
@@ -39,9 +53,9 @@ ESI_CHECK_CODE void *esi_malloc_owned(struct esi_allocations *owner, size_t size
 static ESI_CHECK_CODE __attribute__((noinline)) void *
 malloc_in_owner(struct esi_allocations *owner, const void *frame, struct esi_heap_request *request)
 {
-    if (!esi_runtime.owner(frame)) {
+    if (!esi_runtime.owner(frame, ESI_OWNED_BLOCK)) {
         request->has_links = owner->is_opening;
-        return esi_heap_alloc(request);
+        return owner->is_opening ? esi_heap_alloc(request) : malloc_counted(request);
     }
     malloc_admit(owner, request->size, true);
     return esi_owner_alloc(owner, request);
@@ -54,7 +68,7 @@ ESI_CHECK_INLINE void *malloc_as(struct esi_heap_request request)
 {
     const void *frame = __builtin_frame_address(0);
     struct esi_allocations *owner = esi_runtime.find_site(frame, &request.site);
-    return owner ? malloc_in_owner(owner, frame, &request) : esi_heap_alloc(&request);
+    return owner ? malloc_in_owner(owner, frame, &request) : malloc_counted(&request);
 }
 
 void *esi_malloc_for_runtime(size_t bytes, bool is_zeroed)
@@ -133,6 +147,7 @@ ESI_CHECK_INLINE void free_for(const char *function, void *block, const struct e
 {
     if (!esi_heap_is_block(block))
         free_fail(function, block);
+    esi_counting_end(block);
     const bool was_live =
         esi_heap_has_links(block) ? esi_owner_free(block, site) : esi_heap_free(block, site);
     if (!was_live && !free_is_tolerated(block))
@@ -161,7 +176,38 @@ static ESI_CHECK_CODE __attribute__((noinline)) void *realloc_freed(const void *
     return copy;
 }
 
-/* A block moves whenever that is cheap, so that a use of the old address is found. */
+/* Changes the size of a live block, which moves whenever that is cheap, so that a use of the old address is found. */
+ESI_CHECK_INLINE void *realloc_live(void *block, struct esi_heap_request *request)
+{
+    const size_t size = request->size, old_size = esi_heap_size(block);
+    const bool has_links = esi_heap_has_links(block);
+    if (has_links ? esi_owner_resize(block, size) : esi_heap_resize(block, size))
+        return block;
+    void *moved = NULL;
+    if (size > 0) { /* as in glibc, 0 frees the block */
+        moved = has_links ? esi_owner_alloc_beside(block, request) : esi_heap_alloc(request);
+        if (!moved)
+            return NULL;
+        memcpy(moved, block, size < old_size ? size : old_size);
+    }
+    free_for("realloc", block, &request->site);
+    return moved;
+}
+
+/* The same for a block that counts for a process. If that is another one, the block is shared, and counts for none
+ * from now on. Over its limit the caller is doomed, but gets the result: other code may point to the old block. */
+static ESI_CHECK_CODE __attribute__((noinline)) void *realloc_counted(void *block,
+                                                                      struct esi_heap_request *request)
+{
+    const bool is_own = esi_counted_process(block) == request->site.process;
+    esi_counting_end(block);
+    void *result = realloc_live(block, request);
+    void *live = result || request->size == 0 ? result : block;
+    if (is_own && live)
+        esi_counting_begin(live);
+    return result;
+}
+
 ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
 {
     struct esi_heap_request request = {.size = size};
@@ -170,26 +216,18 @@ ESI_EXPORTED ESI_CHECK_CODE void *realloc(void *block, size_t size)
         esi_heap_prefetch(block);
     struct esi_allocations *owner = esi_runtime.find_site(frame, &request.site);
     if (!block)
-        return owner ? malloc_in_owner(owner, frame, &request) : esi_heap_alloc(&request);
+        return owner ? malloc_in_owner(owner, frame, &request) : malloc_counted(&request);
     if (!esi_heap_is_block(block) || esi_heap_is_freed(block))
         return realloc_freed(block, &request);
+    if (esi_counted_process(block))
+        return realloc_counted(block, &request);
     const size_t old_size = esi_heap_size(block);
-    const bool has_links = esi_heap_has_links(block);
     /* libc or another library may hold a lock here, so the limit ends only a process whose own code has called. */
     const bool is_limited = owner && size > old_size && esi_owner_has(owner, block);
-    if (is_limited && !malloc_admit(owner, size - old_size, esi_runtime.owner(frame) != NULL))
+    if (is_limited &&
+        !malloc_admit(owner, size - old_size, esi_runtime.owner(frame, ESI_OWNED_BLOCK) != NULL))
         return NULL;
-    if (has_links ? esi_owner_resize(block, size) : esi_heap_resize(block, size))
-        return block;
-    void *moved = NULL;
-    if (size > 0) { /* as in glibc, 0 frees the block */
-        moved = has_links ? esi_owner_alloc_beside(block, &request) : esi_heap_alloc(&request);
-        if (!moved)
-            return NULL;
-        memcpy(moved, block, size < old_size ? size : old_size);
-    }
-    free_for("realloc", block, &request.site);
-    return moved;
+    return realloc_live(block, &request);
 }
 
 ESI_EXPORTED ESI_CHECK_CODE void *reallocarray(void *block, size_t count, size_t size)

@@ -5,7 +5,7 @@
 #include "guarded/shadow.h"
 
 enum {
-    ESI_HEAP_SIZE_BITS = 47,
+    ESI_HEAP_SIZE_BITS = 46,
     ESI_HEAP_ALIGNMENT = 16,
     ESI_HEAP_HEADER_BYTES = 32,
     ESI_HEAP_LINKS_BYTES = 32

@@ -51,13 +51,14 @@
     X(pipe, descriptor_pair(owner, r, a)) \
     X(pipe2, descriptor_pair(owner, r, a)) \
     X(socketpair, descriptor_pair(owner, r, d)) \
-    X(fopen, file(owner, r, false)) \
-    X(fopen64, file(owner, r, false)) \
     X(tmpfile, file(owner, r, false)) \
     X(tmpfile64, file(owner, r, false)) \
     X(freopen, reopened(owner, r), reopening(owner, c)) \
     X(freopen64, reopened(owner, r), reopening(owner, c)) \
-    X(opendir, directory(owner, r, false)) \
+    X(opendir, directory(owner, r, false))
+
+/* The same for functions whose result is a block. */
+#define ALLOCATING(X) \
     X(realpath, if (!b) block(owner, r)) \
     X(canonicalize_file_name, block(owner, r)) \
     X(getcwd, if (!a) block(owner, r)) \
@@ -67,9 +68,14 @@
 
 /* The same for streams that use an argument, and what gives that up if the stream has no owner. */
 #define WRAPPING(X) \
-    X(fdopen, esi_runtime.yield_fd((int)a), file(owner, r, true)) \
     X(fdopendir, esi_runtime.yield_fd((int)a), directory(owner, r, true)) \
     X(fmemopen, keep(a), file(owner, r, false))
+
+/* As WRAPPING, for streams that an exit flushes even if a library's callback has opened them. */
+#define FLUSHING(X) \
+    X(fopen, , file(owner, r, false)) \
+    X(fopen64, , file(owner, r, false)) \
+    X(fdopen, esi_runtime.yield_fd((int)a), file(owner, r, true))
 
 /* The name of a function that keeps a pointer, and what gives that up. */
 #define KEEPING(X) \
@@ -153,14 +159,14 @@ static void directory(struct esi_allocations *owner, word stream, bool had_fd)
 /* If the call fails, libc closes the number, and another process may get it at once. */
 static void reopening(const struct esi_allocations *owner, word stream)
 {
-    if (esi_owner_has(owner, (void *)stream))
+    if (esi_owner_has_stream(owner, (void *)stream))
         esi_runtime.closing(((const FILE *)stream)->_fileno);
 }
 
 /* The number has another file now. */
 static void reopened(const struct esi_allocations *owner, word stream)
 {
-    if (esi_owner_has(owner, (void *)stream))
+    if (esi_owner_has_stream(owner, (void *)stream))
         esi_runtime.own_fd(((const FILE *)stream)->_fileno, false);
 }
 
@@ -183,7 +189,7 @@ static __attribute__((noinline)) void keep(word address)
 static __attribute__((noinline)) void keep_buffer(word stream, word buffer)
 {
     const struct esi_allocations *owner = process_find_owner();
-    if (owner && !esi_owner_has(owner, (void *)stream))
+    if (owner && !esi_owner_has_stream(owner, (void *)stream))
         keep(buffer);
 }
 
@@ -198,38 +204,55 @@ static __attribute__((noinline)) void keep_buffer(word stream, word buffer)
     ((call *)(atomic_load_explicit(&next_##name, memory_order_relaxed) \
                   ?: esi_next_function(&next_##name, #name)))
 
+/* For a stream that a callback opens. It is no check, as the first function below. */
+static __attribute__((noinline)) word open_flushed(struct esi_allocations *owner, call *next, word a, word b)
+{
+    owner->is_opening = true;
+    const word stream = next(a, b, 0, 0, 0, 0);
+    owner->is_opening = false;
+    esi_owner_adopt(owner, (void *)stream, ESI_OWNED_FLUSHED);
+    return stream;
+}
+
 /* The first function is no check, so no kill comes between libc's call and the owner. A signal nearly always
  * arrives at the return of a system call, so a loop of such calls needs a safe point of its own. */
-#define DEFINE_OPENING(name, ...) DEFINE_WRAPPING(name, , __VA_ARGS__)
-#define DEFINE_WRAPPING(name, unowned, takes, ...)                                     \
-    DECLARE(name)                                                                      \
-    static __attribute__((noinline))                                                   \
-    word owning_##name(struct esi_allocations *owner, const word *arguments)           \
-    {                                                                                  \
-        const word a = arguments[0], b = arguments[1], c = arguments[2];               \
-        const word d = arguments[3], e = arguments[4], f = arguments[5];               \
-        __VA_ARGS__;                                                                   \
-        owner->is_opening = true;                                                      \
-        const word r = NEXT(name)(ARGUMENTS);                                          \
-        owner->is_opening = false;                                                     \
-        takes;                                                                         \
-        return r;                                                                      \
-    }                                                                                  \
-    ESI_CHECK_CODE word defined_##name(PARAMETERS)                                     \
-    {                                                                                  \
-        struct esi_allocations *owner = esi_runtime.owner(__builtin_frame_address(0)); \
-        if (!owner || owner->is_called_back) {                                         \
-            unowned;                                                                   \
-            return NEXT(name)(ARGUMENTS);                                              \
-        }                                                                              \
-        const word r = owning_##name(owner, (const word[]){ARGUMENTS});                \
-        if (owner->admitted_bytes < 0)                                                 \
-            esi_runtime.admit(0, true);                                                \
-        esi_runtime.kill_if_due();                                                     \
-        return r;                                                                      \
+#define DEFINE_OPENING(name, ...)    DEFINE(name, ESI_OWNED_NOTHING, , __VA_ARGS__)
+#define DEFINE_ALLOCATING(name, ...) DEFINE(name, ESI_OWNED_BLOCK, , __VA_ARGS__)
+#define DEFINE_WRAPPING(name, ...)   DEFINE(name, ESI_OWNED_NOTHING, __VA_ARGS__)
+#define DEFINE_FLUSHING(name, ...)   DEFINE(name, ESI_OWNED_FLUSHED, __VA_ARGS__)
+#define DEFINE(name, kind, unowned, takes, ...)                                              \
+    DECLARE(name)                                                                            \
+    static __attribute__((noinline))                                                         \
+    word owning_##name(struct esi_allocations *owner, const word *arguments)                 \
+    {                                                                                        \
+        const word a = arguments[0], b = arguments[1], c = arguments[2];                     \
+        const word d = arguments[3], e = arguments[4], f = arguments[5];                     \
+        __VA_ARGS__;                                                                         \
+        owner->is_opening = true;                                                            \
+        const word r = NEXT(name)(ARGUMENTS);                                                \
+        owner->is_opening = false;                                                           \
+        takes;                                                                               \
+        return r;                                                                            \
+    }                                                                                        \
+    ESI_CHECK_CODE word defined_##name(PARAMETERS)                                           \
+    {                                                                                        \
+        struct esi_allocations *owner = esi_runtime.owner(__builtin_frame_address(0), kind); \
+        if (!owner || owner->is_called_back) {                                               \
+            unowned;                                                                         \
+            if (owner && (kind) == ESI_OWNED_FLUSHED)                                        \
+                return open_flushed(owner, NEXT(name), a, b);                                \
+            return NEXT(name)(ARGUMENTS);                                                    \
+        }                                                                                    \
+        const word r = owning_##name(owner, (const word[]){ARGUMENTS});                      \
+        if (owner->admitted_bytes < 0)                                                       \
+            esi_runtime.admit(0, true);                                                      \
+        esi_runtime.kill_if_due();                                                           \
+        return r;                                                                            \
     }
 OPENING(DEFINE_OPENING)
+ALLOCATING(DEFINE_ALLOCATING)
 WRAPPING(DEFINE_WRAPPING)
+FLUSHING(DEFINE_FLUSHING)
 
 #define DEFINE_KEEPING(name, keeps)                \
     DECLARE(name)                                  \
@@ -256,20 +279,20 @@ ESI_EXPORTED FILE *fopencookie(void *cookie, const char *mode, cookie_io_functio
 }
 
 /* A bad pointer faults here, as in libc's function, and ends only the process. */
-#define DEFINE_DUPLICATING(name, length, unit)                                         \
-    DECLARE(name)                                                                      \
-    ESI_CHECK_CODE word defined_##name(PARAMETERS)                                     \
-    {                                                                                  \
-        struct esi_allocations *owner = esi_runtime.owner(__builtin_frame_address(0)); \
-        if (!owner)                                                                    \
-            return NEXT(name)(ARGUMENTS);                                              \
-        const size_t bytes = (length) * (unit);                                        \
-        char *copy = esi_malloc_owned(owner, bytes + (unit));                          \
-        if (copy) {                                                                    \
-            memcpy(copy, (const void *)a, bytes);                                      \
-            memset(copy + bytes, 0, unit);                                             \
-        }                                                                              \
-        return (word)copy;                                                             \
+#define DEFINE_DUPLICATING(name, length, unit)                                                          \
+    DECLARE(name)                                                                                       \
+    ESI_CHECK_CODE word defined_##name(PARAMETERS)                                                      \
+    {                                                                                                   \
+        struct esi_allocations *owner = esi_runtime.owner(__builtin_frame_address(0), ESI_OWNED_BLOCK); \
+        if (!owner)                                                                                     \
+            return NEXT(name)(ARGUMENTS);                                                               \
+        const size_t bytes = (length) * (unit);                                                         \
+        char *copy = esi_malloc_owned(owner, bytes + (unit));                                           \
+        if (copy) {                                                                                     \
+            memcpy(copy, (const void *)a, bytes);                                                       \
+            memset(copy + bytes, 0, unit);                                                              \
+        }                                                                                               \
+        return (word)copy;                                                                              \
     }
 DUPLICATING(DEFINE_DUPLICATING)
 
@@ -277,7 +300,7 @@ DUPLICATING(DEFINE_DUPLICATING)
 ESI_CHECK_INLINE void line_prepare(const void *frame, char **line, size_t *size)
 {
     enum { FIRST_BYTES = 120 };
-    struct esi_allocations *owner = esi_runtime.owner(frame);
+    struct esi_allocations *owner = esi_runtime.owner(frame, ESI_OWNED_BLOCK);
     if (!owner || !line || !size || (*line && *size))
         return;
     *line = esi_malloc_owned(owner, FIRST_BYTES);
@@ -297,12 +320,14 @@ READING(DEFINE_READING)
 
 void esi_opening_calls_start(void)
 {
-    OPENING(FIND) WRAPPING(FIND) KEEPING(FIND) DUPLICATING(FIND) READING(FIND) FIND(fopencookie)
+    OPENING(FIND)
+    ALLOCATING(FIND)
+    WRAPPING(FIND) FLUSHING(FIND) KEEPING(FIND) DUPLICATING(FIND) READING(FIND) FIND(fopencookie)
 }
 
 #define ROW(symbol, ...) {.name = #symbol},
-static const struct esi_import opening_rows[] = {OPENING(ROW) WRAPPING(ROW) DUPLICATING(ROW)
-                                                     READING(ROW){.name = NULL}};
+static const struct esi_import opening_rows[] = {OPENING(ROW) ALLOCATING(ROW) WRAPPING(ROW) FLUSHING(ROW)
+                                                     DUPLICATING(ROW) READING(ROW){.name = NULL}};
 
 static const struct esi_import keeping_rows[] = {KEEPING(ROW) ROW(fopencookie){.name = NULL}};
 

@@ -1,8 +1,8 @@
 /* guarded/owner.c - lists the blocks and streams of each process that has .owns_allocations.
  *
  * I1  A block is on a list of an owner if and only if its links name that owner.
- * I2  The lock of an owner guards its lists, and the links on them. No other lock is taken under it. The locks are
- *     static, so a thread may take that of an owner that has just ended: it then finds that the links have changed.
+ * I2  The lock of an owner guards its lists, and the links on them. No thread waits for another lock under it. The
+ *     locks are static, so a thread may take that of an owner that has just ended: it then finds that the links have changed.
  * I3  A block never passes from one owner to another.
  *
  * Only links_add() asserts, on links that were just cleared or read. Code without checks may have overwritten
@@ -11,7 +11,9 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio_ext.h>
 #include "base/assert.h"
+#include "guarded/block.h"
 #include "guarded/released.h"
 
 enum { LOCKS = 251 }; /* a prime, so that all bits of an address choose the lock */
@@ -104,6 +106,8 @@ static int64_t links_add(struct esi_allocations *owner, void *block, enum esi_ow
         esi_list_push_back(&owner->blocks, &links->in_owner);
     else if (kind == ESI_OWNED_COOKIE)
         esi_list_push_front(&owner->streams, &links->in_owner);
+    else if (kind == ESI_OWNED_FLUSHED)
+        esi_list_push_back(&owner->flushed, &links->in_owner);
     else
         esi_list_push_back(&owner->streams, &links->in_owner);
     atomic_store_explicit(&links->owner, owner, memory_order_relaxed); /* the program publishes the block */
@@ -156,6 +160,11 @@ bool esi_owner_has(const struct esi_allocations *owner, const void *address)
            atomic_load_explicit(&links_of(address)->owner, memory_order_relaxed) == owner;
 }
 
+bool esi_owner_has_stream(const struct esi_allocations *owner, const void *stream)
+{
+    return esi_owner_has(owner, stream) && links_of(stream)->kind != ESI_OWNED_FLUSHED;
+}
+
 bool esi_owner_free(void *block, const struct esi_call_site *site)
 {
     struct esi_allocations *owner = owner_lock_by_block(block);
@@ -197,6 +206,39 @@ enum esi_owned_kind esi_owner_disown(struct esi_allocations *owner, void *addres
     return kind;
 }
 
+/* Locks a stream if it has output that is safe to write. The owner's lock keeps its memory valid until then. Another
+ * thread may close it at any time, but pending output shows that fclose() has yet to take the stream's lock. */
+static bool stream_lock_for_flush(FILE *file)
+{
+    if (ftrylockfile(file) != 0)
+        return false;
+    const struct esi_stack_span stack = esi_runtime.stack();
+    const bool is_buffer_gone = (uintptr_t)file->_IO_buf_base - stack.low < stack.high - stack.low;
+    const bool has_locking = __fsetlocking(file, FSETLOCKING_QUERY) == FSETLOCKING_INTERNAL;
+    if (has_locking && !is_buffer_gone && __fpending(file) > 0)
+        return true;
+    funlockfile(file);
+    return false;
+}
+
+void esi_owner_leave_streams(struct esi_allocations *owner, bool flushes)
+{
+    for (;;) {
+        pthread_mutex_lock(lock_of(owner));
+        if (esi_list_is_empty(&owner->flushed)) {
+            pthread_mutex_unlock(lock_of(owner));
+            return;
+        }
+        FILE *file = block_of(owner->flushed.next);
+        const bool is_locked = flushes && stream_lock_for_flush(file);
+        owner_unlock(owner, links_remove(file));
+        if (is_locked) {
+            (void)fflush_unlocked(file); /* the stream keeps the error */
+            funlockfile(file);
+        }
+    }
+}
+
 /* Returns a stream of fopencookie(), or else the newest, as exit() does. fclose() searches libc's list from there. */
 static void *owner_find_stream(struct esi_allocations *owner)
 {
@@ -230,6 +272,8 @@ bool esi_owner_release_blocks(struct esi_allocations *owner, int count)
         pthread_mutex_lock(lock_of(owner));
         void *block = esi_list_is_empty(&owner->blocks) ? NULL : block_of(owner->blocks.prev);
         const bool is_owned = block && links_of(block)->kind == ESI_OWNED_BLOCK;
+        if (block && !is_owned)
+            owner->left_site = esi_header_of(block)->allocated;
         if (block)
             links_remove(block);
         pthread_mutex_unlock(lock_of(owner));

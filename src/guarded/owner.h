@@ -21,6 +21,9 @@ void esi_owner_adopt(struct esi_allocations *owner, void *block, enum esi_owned_
 /* Is `address` a block of `owner`? Any address is safe. */
 bool esi_owner_has(const struct esi_allocations *owner, const void *address);
 
+/* The same for a stream, unless it is one of ESI_OWNED_FLUSHED. */
+bool esi_owner_has_stream(const struct esi_allocations *owner, const void *stream);
+
 /* For a live block that has links: as esi_heap_free() and esi_heap_resize(). alloc_beside() allocates a block that
  * has the same owner, or none. */
 bool esi_owner_free(void *block, const struct esi_call_site *site);
@@ -29,6 +32,7 @@ void *esi_owner_alloc_beside(void *block, struct esi_heap_request *request);
 
 /* For base/shadow.h. */
 enum esi_owned_kind esi_owner_disown(struct esi_allocations *owner, void *address);
+void esi_owner_leave_streams(struct esi_allocations *owner, bool flushes);
 void *esi_owner_take_stream(struct esi_allocations *owner, enum esi_owned_kind *kind);
 bool esi_owner_release_blocks(struct esi_allocations *owner, int count);
 

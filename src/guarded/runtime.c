@@ -18,9 +18,9 @@ static struct esi_allocations *early_find_site(const void *frame, struct esi_cal
     return NULL;
 }
 
-static struct esi_allocations *early_owner(const void *frame)
+static struct esi_allocations *early_owner(const void *frame, enum esi_owned_kind kind)
 {
-    (void)frame;
+    (void)frame, (void)kind;
     return NULL;
 }
 

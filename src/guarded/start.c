@@ -90,6 +90,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .free_unchecked = esi_libc_free,
         .owns = esi_owner_has,
         .disown = esi_owner_disown,
+        .leave_streams = esi_owner_leave_streams,
         .take_stream = esi_owner_take_stream,
         .release_blocks = esi_owner_release_blocks,
         .check_released = esi_released_check,

@@ -202,7 +202,9 @@ static es_spawn_options listener_spawn_options(const es_listener_spec *spec)
                               .memory_limit_bytes = spec->memory_limit_bytes,
                               .stack_size_bytes = spec->stack_size_bytes,
                               .counts_all_memory = spec->counts_all_memory,
-                              .owns_allocations = spec->owns_allocations};
+                              .owns_allocations = spec->owns_allocations,
+                              .owns_in_callbacks = spec->owns_in_callbacks,
+                              .counts_malloc = spec->counts_malloc};
 }
 
 /* `spec` may be that of a canary. The handshake is always the listener's own. */
@@ -655,8 +657,10 @@ static es_err listener_check(const es_listener_spec *spec)
         return es_fail(ES_EINVAL, "a limit or a time is negative");
     if (spec->stack_size_bytes > ESI_STACK_MAX)
         return es_fail(ES_EINVAL, ESI_STACK_TOO_LARGE);
-    if (esi_allocations_are_refused(spec->owns_allocations))
-        return es_fail(ES_EINVAL, ESI_ALLOCATIONS_NEED_LIBRARY);
+    const es_spawn_options options = listener_spawn_options(spec);
+    const char *obstacle = esi_allocations_check(&options);
+    if (obstacle)
+        return es_fail(ES_EINVAL, "%s", obstacle);
     return esi_connection_check(spec->server, spec->tls);
 }
 

@@ -7,6 +7,7 @@ module_sources = files(
   'delegate.c',
   'descriptors.c',
   'doctor/blocks_often.c',
+  'doctor/crash_leaks.c',
   'doctor/crash_loops.c',
   'doctor/dedicated_threads.c',
   'doctor/diagnose.c',

@@ -29,6 +29,7 @@ if has_guarded and cmocka.found()
     'owning_callers': ['owning_callers.c', engset_guarded_dep],
     'owning_libc': ['owning_libc.c', engset_guarded_dep],
     'owning_libc_unchecked': ['owning_libc.c', unchecked_dep],
+    'leaks': ['leaks.c', engset_guarded_dep],
     'owning_races': ['owning_races.c', unchecked_dep],
   }
   foreach name, program : owning_programs

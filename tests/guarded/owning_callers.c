@@ -31,7 +31,7 @@ static int count_warnings(void (*function)(void), const char *text)
 {
     awaited_text = text;
     match_count = 0;
-    EXPECT_INT(es_log_add_handler("test", ES_LOG_WARNING, counts_matches, NULL), ES_OK);
+    EXPECT_INT(es_log_add_handler("test", ES_LOG_NOTICE, counts_matches, NULL), ES_OK);
     function();
     EXPECT_INT(es_log_remove_handler("test"), ES_OK);
     return match_count;
@@ -104,6 +104,66 @@ REAL_STORY(nothing_is_owned_below_an_uncontained_library_or_pthread_once, 1, "")
     expect_owned(below_once, false);
     expect_owned(below_named, true);
     expect_owned(below_qsort, true);
+}
+
+static void allocates_below_unnamed(void)
+{
+    blocks[0] = malloc(1);
+}
+
+static void leaves_block(void)
+{
+    unnamed_call(allocates_below_unnamed);
+}
+
+static void leaves_block_twice(void)
+{
+    for (int i = 0; i < 2; i++)
+        run(leaves_block);
+}
+
+REAL_STORY(the_log_names_the_line_of_such_a_block_once, 1, "")
+{
+    EXPECT_INT(count_warnings(leaves_block_twice, "from allocates_below_unnamed+"), 1);
+}
+
+REAL_STORY(with_owns_in_callbacks_it_owns_the_blocks_but_no_stream_or_descriptor, 1, "")
+{
+    EXPECT_INT(es_contain("libowning_named.so"), ES_OK);
+    wait_for_end(es_spawn_opt(ES_WITH(.owns_allocations = true, .owns_in_callbacks = true), below_unnamed));
+    for (int i = 0; i < 3; i++)
+        EXPECT(is_released(blocks[i]));
+    EXPECT(!is_released(blocks[3]));
+    EXPECT(is_open(fds[0]));
+}
+
+static es_atom writer_reason;
+
+static void opens_and_writes(void)
+{
+    fds[0] = memfd_create("output", 0);
+    blocks[0] = fdopen(fds[0], "w");
+    fputs("text", blocks[0]);
+    fclose(fopen("/dev/null", "w"));
+}
+
+static void writes_below_unnamed(void)
+{
+    unnamed_call(opens_and_writes);
+    es_exit(writer_reason);
+}
+
+REAL_STORY(a_stream_from_a_callback_stays_open_and_is_flushed_only_by_an_orderly_exit, 1, "")
+{
+    for (int is_orderly = 0; is_orderly < 2; is_orderly++) {
+        writer_reason = is_orderly ? es_am_normal : es_am_badarg;
+        run(writes_below_unnamed);
+        EXPECT_INT(lseek(fds[0], 0, SEEK_END), is_orderly ? 4 : 0);
+        fputs("more", blocks[0]);
+        EXPECT_INT(fflush(blocks[0]), 0);
+        EXPECT_INT(lseek(fds[0], 0, SEEK_END), 8);
+        EXPECT_INT(fclose(blocks[0]), 0);
+    }
 }
 
 static int allocated_count, wanted_count;

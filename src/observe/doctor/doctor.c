@@ -13,6 +13,7 @@
 #include <sys/param.h>
 #include "base/assert.h"
 #include "observe/doctor/blocks_often.h"
+#include "observe/doctor/crash_leaks.h"
 #include "observe/doctor/crash_loops.h"
 #include "observe/doctor/dedicated_threads.h"
 #include "observe/doctor/growth/growth.h"
@@ -337,6 +338,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_dedicated_threads(finding);
     esi_doctor_report_services(finding);
     esi_doctor_report_pending_restarts(finding);
+    esi_doctor_report_crash_leaks(finding);
     esi_finding_examine(finding, ESI_KINDS_OF_DOCTOR);
     esi_findings_close(finding);
 }

@@ -1,5 +1,5 @@
 /* exposition.c - names the figures of a node, and writes them. No label of the runtime names a process or a
- * peer, so the number of its series depends only on the number of services. */
+ * peer, so the number of its series depends only on the number of services, and of sources of leaks. */
 #include "observe/metrics/exposition.h"
 
 #include <locale.h>
@@ -154,6 +154,18 @@ static void figures_write(struct writer *w, const struct figure *figure, struct 
     }
 }
 
+static void leaks_write(struct writer *w, struct esi_etf_reader reply)
+{
+    struct esi_reply_items leaks = esi_reply_items(esi_reply_field(reply, "leaks"));
+    if (leaks.left > 0)
+        runtime_begin(w, "leaked_bytes_total",
+                      "Bytes of malloc() that crashes and kills have left allocated.");
+    for (struct esi_etf_reader leak; esi_reply_next(&leaks, &leak);) {
+        label_add(w, "source", esi_reply_field(leak, "source"));
+        runtime_sample(w, value_number(esi_reply_field(leak, "bytes")));
+    }
+}
+
 static void overview_write(struct writer *w, struct esi_etf_reader reply)
 {
     runtime_begin(w, "node_info", "The node, its program and the version of Engset.");
@@ -162,6 +174,7 @@ static void overview_write(struct writer *w, struct esi_etf_reader reply)
     label_add(w, "version", esi_reply_field(reply, "engset_version"));
     runtime_sample(w, 1);
     figures_write(w, figures, reply);
+    leaks_write(w, reply);
     runtime_begin(w, "memory_bytes", "Memory by kind.");
     struct esi_reply_items memory = esi_reply_items(esi_reply_field(reply, "memory"));
     for (struct esi_etf_reader kind, bytes;

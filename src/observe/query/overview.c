@@ -15,6 +15,7 @@
 #include "platform/proc_self.h"
 #include "platform/quota.h"
 #include "proc/fault/crash_history.h"
+#include "proc/fault/leaks.h"
 #include "proc/node/counters.h"
 #include "proc/node/outside.h"
 #include "proc/node/status.h"
@@ -90,6 +91,19 @@ static void overview_put_sums(struct esi_query *q)
     esi_put_int(q, "reductions", reductions);
 }
 
+static void overview_put_leaks(struct esi_query *q)
+{
+    struct esi_leak_source source;
+    esi_put_list(q, "leaks");
+    for (int i = 0; esi_leaks_get(i, &source); i++) {
+        esi_put_object(q, NULL);
+        esi_put_text(q, "source", source.name);
+        esi_put_int(q, "bytes", source.bytes);
+        esi_put_end(q);
+    }
+    esi_put_end(q);
+}
+
 void esi_answer_overview(struct esi_query *q)
 {
     es_node_info info;
@@ -130,5 +144,6 @@ void esi_answer_overview(struct esi_query *q)
     overview_put_os(q);
     overview_put_cgroup(q);
     overview_put_memory(q, info.processes);
+    overview_put_leaks(q);
     esi_outside_leave();
 }

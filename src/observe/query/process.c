@@ -78,7 +78,7 @@ static void details_read_charges(struct details *details)
     es_info *info = &details->info;
     info->memory_bytes -= info_counted_runtime_bytes(info);
     info->runtime_bytes = 0;
-    for (enum esi_charge_kind kind = 0; kind < ESI_CHARGE_KINDS; kind++) {
+    for (enum esi_charge_kind kind = ESI_CHARGE_FIRST_HELD; kind < ESI_CHARGE_KINDS; kind++) {
         details->charged_bytes[kind] = esi_charged_bytes(info->pid.id, kind);
         info->runtime_bytes += details->charged_bytes[kind];
     }
@@ -325,7 +325,7 @@ static void details_put_memory(struct esi_query *query, const struct details *de
     esi_put_int(query, "allocated", details->allocated_bytes);
     esi_put_int(query, "binaries", details->binary_bytes);
     esi_put_int(query, "tables", details->info.table_bytes);
-    for (enum esi_charge_kind kind = 0; kind < ESI_CHARGE_KINDS; kind++)
+    for (enum esi_charge_kind kind = ESI_CHARGE_FIRST_HELD; kind < ESI_CHARGE_KINDS; kind++)
         esi_put_int(query, charge_keys[kind], details->charged_bytes[kind]);
     esi_put_int(query, "other", other_bytes > 0 ? other_bytes : 0);
     esi_put_end(query);

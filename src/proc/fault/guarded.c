@@ -21,6 +21,7 @@
 #include "proc/libc/locks.h"
 #include "proc/node/fork.h"
 #include "proc/process/allocations.h"
+#include "proc/process/malloc_use.h"
 #include "term/print.h"
 
 static uint64_t guarded_process(void)
@@ -118,6 +119,9 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
     static const struct esi_guarded_runtime runtime = {
         .find_site = esi_call_site_find,
         .owner = esi_allocations_owner,
+        .charge_malloc = esi_malloc_use_charge,
+        .credit_malloc = esi_malloc_use_credit,
+        .exit_over_limit = esi_malloc_use_exit,
         .admit = esi_allocations_admit,
         .own_fd = esi_allocations_own_fd,
         .yield_fd = esi_allocations_yield_fd,

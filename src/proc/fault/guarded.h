@@ -12,8 +12,13 @@
 struct esi_guarded_runtime {
     struct esi_allocations *(*find_site)(const void *frame, struct esi_call_site *out); /* call_site.h */
     /* Returns who owns the result of the running check whose __builtin_frame_address(0) is `frame`, or NULL. With
-     * `is_called_back` the result only counts for its memory limit. Call from: a check. Async-signal-safe. */
-    struct esi_allocations *(*owner)(const void *frame);
+     * `is_called_back` the result only counts for its memory limit. `kind` is ESI_OWNED_BLOCK if the result is a
+     * block. Call from: a check. Async-signal-safe. */
+    struct esi_allocations *(*owner)(const void *frame, enum esi_owned_kind kind);
+    /* For blocks without an owner: process/malloc_use.h. */
+    enum esi_malloc_verdict (*charge_malloc)(size_t bytes);
+    void (*credit_malloc)(uint64_t process, size_t bytes);
+    __attribute__((noreturn)) void (*exit_over_limit)(void);
     /* Does the memory limit of the calling owner allow `bytes` more? If not and `may_end`, this ends the process.
      * Call from: a check. */
     bool (*admit)(size_t bytes, bool may_end);

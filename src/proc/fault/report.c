@@ -11,6 +11,7 @@
 #include "platform/clock.h"
 #include "proc/process/attachment.h"
 #include "proc/fault/crash_history.h"
+#include "proc/fault/leaks.h"
 #include "proc/fault/lock_wait.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/report_text.h"
@@ -533,6 +534,36 @@ static void add_ended_owner_hint(struct esi_report_text *r, uint64_t owner)
     esi_report_text_finish(r, "hint");
 }
 
+static void add_leak(struct esi_report_text *r, const struct esi_process *p)
+{
+    const int64_t bytes = esi_leaks_pending_bytes(p);
+    if (bytes == 0)
+        return;
+    struct esi_text *text = esi_report_text_field(r);
+    esi_text_i64(text, bytes);
+    esi_text_str(text, " bytes of malloc(), unless other code still uses them. " ESI_LEAK_ADVICE);
+    esi_report_text_finish(r, "leaked");
+}
+
+/* Publishes the report of a fault. It waits for esi_report_complete() if cleanup code may still free blocks. */
+static void report_finish_fault(struct esi_report_text *r, struct esi_process *p)
+{
+    const bool has_cleanup = p->has_terminate_hook || (p->extra && !esi_list_is_empty(&p->extra->owned));
+    if (has_cleanup && esi_leaks_pending_bytes(p) > 0 && esi_report_hold_for_exit(r))
+        return;
+    if (!has_cleanup)
+        add_leak(r, p);
+    esi_report_publish_decided(r, p);
+}
+
+void esi_report_complete(struct esi_process *p)
+{
+    for (struct esi_report_text *r; (r = esi_report_take_for_exit(p->id));) {
+        add_leak(r, p);
+        esi_report_publish_decided(r, p);
+    }
+}
+
 void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_term reason)
 {
     /* First, since that process may wake while the symbols are read. */
@@ -572,7 +603,7 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     } else {
         add_fault_hint(r, p, fault);
     }
-    esi_report_publish_decided(r, p);
+    report_finish_fault(r, p);
 }
 
 /* Is there nothing to report? True for reasons that are no errors (normal, shutdown, {shutdown, _}, killed),
@@ -671,6 +702,7 @@ void esi_report_crash(struct esi_process *p, es_term reason)
         p->is_faulted ? report_hint_for(is_over ? es_from_atom(es_am_memory_limit) : reason) : NULL;
     if (hint)
         esi_report_text_say(r, "hint", hint);
+    add_leak(r, p);
     esi_report_publish_decided(r, p);
 }
 

@@ -10,6 +10,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 #include "backtrace/import_call.h"
+#include "backtrace/symbol.h"
+#include "base/log.h"
 #include "platform/stack.h"
 #include "proc/affinity/callers.h"
 #include "proc/fault/facts.h"
@@ -67,16 +69,17 @@ static bool code_may_own(struct esi_allocations *owner, uintptr_t return_address
     return true;
 }
 
-/* Is an uncontained library among the callers, or may one be? A callback of libc usually initialises something for good,
- * as under pthread_once() or dlopen(). Those of qsort() and the like do not count: affinity/callers.c. */
-static bool process_is_called_back(const struct esi_process *self)
+/* A callback of libc usually initialises something for good, as under pthread_once() or dlopen(). Those of
+ * qsort() and the like do not count: affinity/callers.c. */
+bool esi_is_called_back(const struct esi_process *self)
 {
     if (!esi_stack_holds(self->fiber.stack, (uintptr_t)__builtin_frame_address(0))) /* a coroutine */
         return true;
     return esi_callers_find(self) & (ESI_CALLER_UNCONTAINED | ESI_CALLER_LOCKING);
 }
 
-__attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const void *frame)
+__attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const void *frame,
+                                                                        enum esi_owned_kind kind)
 {
     const struct esi_process *self = allocations_self();
     if (!self || self->extra->owner->is_suspended)
@@ -89,7 +92,8 @@ __attribute__((noinline)) struct esi_allocations *esi_allocations_owner(const vo
     struct esi_allocations *owner = self->extra->owner;
     if (!code_may_own(owner, caller.pc))
         return NULL;
-    owner->is_called_back = process_is_called_back(self);
+    const bool owns_anyway = kind == ESI_OWNED_BLOCK && owner->owns_in_callbacks;
+    owner->is_called_back = !owns_anyway && esi_is_called_back(self);
     return owner;
 }
 
@@ -103,7 +107,7 @@ __attribute__((noinline)) void esi_allocations_note_accept(int fd)
         if (!esi_unwind_step(&caller, esi_span_of(self)))
             return;
     }
-    if (code_may_own(self->extra->owner, caller.pc) && !process_is_called_back(self))
+    if (code_may_own(self->extra->owner, caller.pc) && !esi_is_called_back(self))
         esi_allocations_own_fd(fd, false);
 }
 
@@ -170,7 +174,9 @@ static bool process_doom_with_grace(struct esi_process *self, int64_t free_bytes
 {
     struct esi_allocations *owner = self->extra->owner;
     const int64_t limit_bytes = (int64_t)self->extra->memory_limit_bytes;
-    if (!owner->is_called_back || owner->has_grace || -free_bytes > limit_bytes)
+    if (owner->has_grace || -free_bytes > limit_bytes)
+        return false;
+    if (!(owner->owns_in_callbacks ? esi_is_called_back(self) : owner->is_called_back))
         return false;
     owner->has_grace = true;
     owner->admitted_bytes = limit_bytes + free_bytes;
@@ -218,16 +224,6 @@ void esi_unowned_end(const bool *was_suspended)
 }
 
 /* ---- the end ---- */
-
-static bool process_ends_in_order(const struct esi_process *self)
-{
-    const es_term reason = self->reason;
-    if (self->is_faulted || self->was_interrupted)
-        return false;
-    if (es_tuple_size(reason) == 2)
-        return es_is(es_tuple_get(reason, 0), es_am_shutdown);
-    return es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown);
-}
 
 /* Ends the claim to a stream's descriptor. False: the number is not that of its file any more. */
 static bool stream_take_fd(int fd)
@@ -342,15 +338,43 @@ static void allocations_collect(void)
         collector_run(NULL);
 }
 
+/* Logs that a block from `site` has outlived its process, once for each of the first few sites. */
+static void allocations_log_left_block(const struct esi_call_site *site)
+{
+    enum { SITES_MAX = 16, SITE_BYTES = 512 };
+    static _Atomic(uintptr_t) logged[SITES_MAX];
+    bool is_new = false;
+    for (int i = 0; i < SITES_MAX && !is_new; i++) {
+        uintptr_t seen = 0;
+        is_new = atomic_compare_exchange_strong(&logged[i], &seen, site->pcs[0]);
+        if (seen == site->pcs[0])
+            return;
+    }
+    if (!is_new)
+        return;
+    char bytes[SITE_BYTES];
+    struct esi_text text;
+    struct esi_symbol symbol;
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_symbol_find(site->pcs[0] - 1, true, &symbol);
+    esi_symbol_text_and_line(&symbol, site->pcs[0] - 1, &text);
+    esi_log(ESI_LOG_NOTICE,
+            "the exit of a process with .owns_allocations has not freed the block from %s, because a library "
+            "had called that code and may keep the block. If it does not, free the block, or set "
+            ".owns_in_callbacks",
+            bytes);
+}
+
 static void allocations_release(void *argument)
 {
     struct esi_allocations *owner = argument;
     struct esi_process *self = esi_enter();
-    const bool writes_output = process_ends_in_order(self);
+    const bool writes_output = esi_ends_in_order(self);
     esi_assert(self->extra->owner == owner);
     self->extra->owner = NULL;
     esi_leave();
 
+    esi_shadow.leave_streams(owner, writes_output);
     enum esi_owned_kind kind;
     for (void *stream; (stream = esi_shadow.take_stream(owner, &kind));) {
         if (kind == ESI_OWNED_COOKIE)
@@ -368,20 +392,25 @@ static void allocations_release(void *argument)
     self = esi_enter();
     while (esi_shadow.release_blocks(owner, RELEASED_AT_ONCE))
         esi_charge(self, RELEASED_AT_ONCE);
+    if (owner->left_site.pcs[0])
+        allocations_log_left_block(&owner->left_site);
     esi_block_free(owner, sizeof *owner);
     esi_leave();
     allocations_collect();
 }
 
-es_err esi_allocations_begin(struct esi_process *p, bool excepts_descriptors)
+es_err esi_allocations_begin(struct esi_process *p, const es_spawn_options *options)
 {
     esi_assert(esi_shadow_is_on());
     struct esi_allocations *owner = esi_block_alloc(sizeof *owner);
     if (!owner)
         return ES_ENOMEM;
-    *owner = (struct esi_allocations){.process = p->id, .excepts_descriptors = excepts_descriptors};
+    *owner = (struct esi_allocations){.process = p->id,
+                                      .excepts_descriptors = options->except_descriptors,
+                                      .owns_in_callbacks = options->owns_in_callbacks};
     esi_list_init(&owner->blocks);
     esi_list_init(&owner->streams);
+    esi_list_init(&owner->flushed);
     const es_err error = esi_own_last(p, owner, allocations_release);
     if (error == ES_OK)
         p->extra->owner = owner;

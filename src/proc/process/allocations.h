@@ -17,8 +17,22 @@ static inline bool esi_allocations_are_refused(bool owns_allocations)
     return owns_allocations && !esi_shadow_is_on();
 }
 
+/* Returns why this program cannot spawn a process with these options, or NULL. Any thread. */
+static inline const char *esi_allocations_check(const es_spawn_options *options)
+{
+    if (esi_allocations_are_refused(options->owns_allocations))
+        return ESI_ALLOCATIONS_NEED_LIBRARY;
+    if (esi_allocations_are_refused(options->counts_malloc))
+        return ".counts_malloc needs libengset-guarded: link the program with $(pkg-config --libs "
+               "engset-guarded)";
+    return NULL;
+}
+
+/* Is an uncontained library among the callers of `self`, or may one be? The process itself. */
+bool esi_is_called_back(const struct esi_process *self);
+
 /* Gives the option to `p`, which has `extra` and has not run. discard() takes it back. In the runtime. */
-ES_CHECKED es_err esi_allocations_begin(struct esi_process *p, bool excepts_descriptors);
+ES_CHECKED es_err esi_allocations_begin(struct esi_process *p, const es_spawn_options *options);
 void esi_allocations_discard(struct esi_process *p);
 
 /* For a cooperating accept() that has returned `fd`: its caller may own that. Outside the runtime. */
@@ -30,7 +44,7 @@ void esi_allocations_note_copy(const void *original, void *copy);
 
 /* ---- for libengset-guarded: proc/fault/guarded.h ---- */
 
-struct esi_allocations *esi_allocations_owner(const void *frame);
+struct esi_allocations *esi_allocations_owner(const void *frame, enum esi_owned_kind kind);
 bool esi_allocations_admit(size_t bytes, bool may_end);
 bool esi_allocations_own_fd(int fd, bool only_again);
 void esi_allocations_yield_fd(int fd);

@@ -9,6 +9,7 @@
 #include "proc/process/charge.h"
 
 #include <stdlib.h>
+#include "base/shadow.h"
 
 enum {
     SLOT_BITS = 28,
@@ -51,10 +52,12 @@ static charge_word *charge_credits_of(charge_word *timers)
     return timers + PAGE_WORDS;
 }
 
-/* Not esi_alloc(): pages outlive a simulated world, whose injected faults must not depend on earlier worlds. */
+/* Not esi_alloc(): pages outlive a simulated world, whose injected faults must not depend on earlier worlds.
+ * The calloc() of a guarded build would charge its caller, and so come here again. */
 static __attribute__((noinline, cold)) void charge_add_page(uint64_t id, enum esi_charge_kind kind)
 {
-    charge_word *page = calloc(kind == ESI_CHARGE_TIMERS ? 2 * PAGE_WORDS : PAGE_WORDS, sizeof *page);
+    const size_t bytes = (kind == ESI_CHARGE_TIMERS ? 2 * PAGE_WORDS : PAGE_WORDS) * sizeof(charge_word);
+    charge_word *page = esi_shadow_is_on() ? esi_shadow.alloc(bytes, true) : calloc(1, bytes);
     charge_word *none = NULL;
     if (!atomic_compare_exchange_strong(&pages[esi_process_place(id) / PAGE_WORDS][kind], &none, page))
         free(page);
@@ -119,19 +122,20 @@ void esi_memory_credit_timer(uint64_t id, size_t bytes)
             return;
 }
 
-void esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes)
+size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes)
 {
     esi_check(kind != ESI_CHARGE_TIMERS);
     charge_word *word = charge_find_or_add(id, kind);
     if (!word)
-        return;
+        return 0;
     uint64_t old = atomic_load(word);
     while (!esi_process_has_ended(id)) { /* after the load, for I2 */
         const uint64_t sum = charge_bytes_in(old, id) + bytes;
         const uint64_t stored = sum < BYTES_MASK ? sum : BYTES_MASK;
         if (atomic_compare_exchange_weak(word, &old, charge_generation(id) | stored))
-            return;
+            return stored;
     }
+    return 0;
 }
 
 void esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes)
@@ -195,7 +199,7 @@ int64_t esi_charged_total_bytes(uint64_t id)
         return 0;
     int64_t bytes = 0;
 #pragma GCC unroll 16 /* the kinds share their index */
-    for (enum esi_charge_kind kind = 0; kind < ESI_CHARGE_KINDS; kind++)
+    for (enum esi_charge_kind kind = ESI_CHARGE_FIRST_HELD; kind < ESI_CHARGE_KINDS; kind++)
         bytes += charge_read(p, id, kind);
     return bytes;
 }

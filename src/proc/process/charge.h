@@ -11,9 +11,11 @@
 #include "proc/process/process.h"
 
 enum esi_charge_kind {
-    ESI_CHARGE_LOANS,    /* copies that lookups in tables have lent */
-    ESI_CHARGE_REGISTRY, /* names and memberships in registries */
-    ESI_CHARGE_GROUPS,   /* memberships of es_join() */
+    ESI_CHARGE_UNOWNED, /* malloc_use.h. The runtime does not hold these blocks, so no total includes them */
+    ESI_CHARGE_FIRST_HELD,
+    ESI_CHARGE_LOANS = ESI_CHARGE_FIRST_HELD, /* copies that lookups in tables have lent */
+    ESI_CHARGE_REGISTRY,                      /* names and memberships in registries */
+    ESI_CHARGE_GROUPS,                        /* memberships of es_join() */
     ESI_CHARGE_TIMERS,
     ESI_CHARGE_ALIASES,
     ESI_CHARGE_CHANNELS,
@@ -31,8 +33,8 @@ enum { ESI_MONITOR_BYTES = 248, ESI_LINK_BYTES = 96 };
 
 /* Adds `bytes` to the figure of the process `id` of this node, or takes them from it. Credit each charge, also
  * during or after the end of the process. Neither fails, waits or checks the limit, so the caller may hold
- * locks. Each costs one compare-and-swap. Not for timers. Any thread. */
-void esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes);
+ * locks. Each costs one compare-and-swap. Not for timers. The first returns the new figure. Any thread. */
+size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes);
 void esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes);
 
 /* Adds `bytes`, which may be negative, without a compare-and-swap. For loans and timers, which no other process

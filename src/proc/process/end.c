@@ -42,6 +42,7 @@
 #include "proc/node/node.h"
 #include "proc/fault/abrupt_end.h"
 #include "proc/fault/cxx_runtime.h"
+#include "proc/fault/leaks.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/report.h"
 #include "proc/fault/error_trace.h"
@@ -478,6 +479,16 @@ static __attribute__((noinline)) void end_follow_parent(struct esi_process *self
     esi_leave_for_good(self, ESI_REQUEST_FOLLOW_PARENT);
 }
 
+/* The destructors have run, so a crash or a kill leaks the blocks that `p` still has. */
+static __attribute__((noinline)) void end_count_leak(struct esi_process *p)
+{
+    const int64_t bytes = esi_ends_in_order(p) ? 0 : esi_leaks_pending_bytes(p);
+    if (bytes > 0)
+        esi_leaks_add(p, bytes);
+    if (esi_report_is_held())
+        esi_report_complete(p);
+}
+
 static void end_end(struct esi_process *self)
 {
     self->is_ending = true;
@@ -493,6 +504,8 @@ static void end_end(struct esi_process *self)
         if (self->extra->borrowers.must_follow)
             end_follow_parent(self);
     }
+    if (esi_shadow_is_on())
+        end_count_leak(self);
     esi_check(esi_memory_is_counted(self));
     esi_check(esi_answers_are_counted(self));
     free_memory(self, true);
@@ -517,6 +530,8 @@ void esi_end_without_stack(struct esi_process *p)
 {
     esi_assert(!p->extra || esi_list_is_empty(&p->extra->owned));
     p->is_ending = true;
+    if (esi_shadow_is_on())
+        end_count_leak(p);
     free_memory(p, false);
     end_for_others(p, false, false);
     free_messages(p, false);

@@ -201,5 +201,7 @@ void es_label(const char *format, ...)
     if (!self)
         return;
     esi_label_set(self->id, text);
+    if (self->extra)
+        self->extra->has_route_label = false;
     esi_leave();
 }

@@ -11,6 +11,8 @@ int64_t esi_memory_free_bytes(const struct esi_process *self)
     int64_t bytes = self->memory_bytes + esi_owned_table_bytes(self->id);
     if (esi_counts_all_memory(self))
         bytes += esi_charged_total_bytes(self->id);
+    if (self->extra->counts_malloc)
+        bytes += esi_charged_bytes(self->id, ESI_CHARGE_UNOWNED);
     return (int64_t)self->extra->memory_limit_bytes - bytes;
 }
 

@@ -241,7 +241,7 @@ struct esi_spawn_limits {
     int64_t messages;
     es_limit_policy policy;
     size_t memory_bytes, stack_bytes;
-    bool counts_all_memory, owns_allocations;
+    bool counts_all_memory, owns_allocations, owns_in_callbacks;
     bool is_used; /* a process has got them */
 };
 
@@ -265,7 +265,9 @@ struct esi_process_extra {
     char *metadata;
     uint16_t metadata_size;
     uint16_t shown_count;                /* messages in its mailbox that are ESI_BLOCK_SHOWN */
-    uint8_t limit_policy;                /* es_limit_policy */
+    uint8_t limit_policy : 6;            /* es_limit_policy */
+    uint8_t counts_malloc : 1;           /* the spawn option */
+    uint8_t has_route_label : 1;         /* its label is the pattern of an HTTP route, and no client's data */
     uint8_t is_on_big_stack : 1;         /* in es_on_big_stack() or es_uninterrupted() */
     uint8_t earlier_callers : 7;         /* esi_callers_find() of the stacks that it has left for a big one */
     uint8_t library_failure_count;       /* calls of a library that have failed since it was killed */
@@ -474,6 +476,16 @@ void esi_process_extra_init(struct esi_process *self, struct esi_process_extra *
  * it is system_limit. Only the first call counts. On behalf of `self`; the process itself calls
  * esi_end_now() after it. */
 void esi_process_doom(struct esi_process *self, es_term reason);
+
+/* Does `p`, which is ending, exit with normal, shutdown or {shutdown, _}, and was its code not interrupted? */
+static inline bool esi_ends_in_order(const struct esi_process *p)
+{
+    if (p->is_faulted || p->was_interrupted)
+        return false;
+    if (es_tuple_size(p->reason) == 2)
+        return es_is(es_tuple_get(p->reason, 0), es_am_shutdown);
+    return es_is(p->reason, es_am_normal) || es_is(p->reason, es_am_shutdown);
+}
 
 /* Free words in front of a reason that is not an immediate, in the same block: the block can become the
  * message that reports the end. */

@@ -80,7 +80,7 @@ static void init(struct esi_process *p, void (*function)(void), uint64_t argumen
 static uint64_t needs_extra(const es_spawn_options *o)
 {
     return o->stack_size_bytes | (uint64_t)o->message_limit | o->memory_limit_bytes | o->counts_all_memory |
-           o->owns_allocations;
+           o->owns_allocations | o->counts_malloc;
 }
 
 /* Its argument counts already. Nothing else can be charged to it yet, which saves the sum. */
@@ -92,7 +92,7 @@ static void spawn_check_memory(struct esi_process *p)
 
 static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *o)
 {
-    if (o->hibernate_after_ms < ES_INFINITY || esi_allocations_are_refused(o->owns_allocations))
+    if (o->hibernate_after_ms < ES_INFINITY || esi_allocations_check(o))
         return ES_EINVAL;
     esi_hibernate_time_set(p, o->hibernate_after_ms);
     if (o->hibernate_after_ms > 0)
@@ -105,6 +105,7 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
     extra->stack_size_bytes = (uint32_t)o->stack_size_bytes;
     extra->memory_limit_bytes = o->memory_limit_bytes;
     extra->limit_policy = (uint8_t)o->message_limit_policy;
+    extra->counts_malloc = o->counts_malloc;
     if (o->counts_all_memory || o->owns_allocations)
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_COUNTS_ALL, memory_order_relaxed);
     spawn_check_memory(p);
@@ -113,7 +114,7 @@ static es_err spawn_apply_limits(struct esi_process *p, const es_spawn_options *
         atomic_store_explicit(&p->limit_policy, (uint8_t)o->message_limit_policy, memory_order_relaxed);
         atomic_fetch_or_explicit(&p->flags, ESI_FLAG_LIMITED, memory_order_relaxed);
     }
-    return o->owns_allocations ? esi_allocations_begin(p, o->except_descriptors) : ES_OK;
+    return o->owns_allocations ? esi_allocations_begin(p, o) : ES_OK;
 }
 
 static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process *p, const es_spawn_options *o,
@@ -130,6 +131,7 @@ static __attribute__((noinline)) es_err spawn_replace_limits(struct esi_process 
         options.stack_size_bytes = limits->stack_bytes;
     options.counts_all_memory |= limits->counts_all_memory;
     options.owns_allocations |= limits->owns_allocations;
+    options.owns_in_callbacks |= limits->owns_in_callbacks;
     limits->is_used = true;
     return spawn_apply_limits(p, &options);
 }
@@ -372,8 +374,8 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
         discard(p);
         if (self && o && o->hibernate_after_ms < ES_INFINITY)
             esi_misuse_badarg(self, "spawn", negative_time);
-        if (o && esi_allocations_are_refused(o->owns_allocations))
-            return spawn_refuse(self, ES_EINVAL, ESI_ALLOCATIONS_NEED_LIBRARY);
+        if (o && esi_allocations_check(o))
+            return spawn_refuse(self, ES_EINVAL, esi_allocations_check(o));
         if (self && error == ES_EINVAL)
             esi_misuse_badarg(self, "spawn",
                               "an option or the argument is not valid. "

@@ -79,6 +79,7 @@ const struct esi_spec_field esi_child_fields[] = {
     FIELD(es_child_spec, stack_size_bytes,            NUMBER,    RESTART),
     FIELD(es_child_spec, counts_all_memory,           NUMBER,    RESTART),
     FIELD(es_child_spec, owns_allocations,            NUMBER,    RESTART),
+    FIELD(es_child_spec, owns_in_callbacks,           NUMBER,    RESTART),
     {0},
 };
 
@@ -110,6 +111,8 @@ const struct esi_spec_field esi_listener_fields[] = {
     FIELD(es_listener_spec, proxy_protocol,              NUMBER,    FOR_NEW),
     FIELD(es_listener_spec, owns_allocations,            NUMBER,    FOR_NEW),
     FIELD(es_listener_spec, max_total_queued_bytes,      NUMBER,    FOR_NEW),
+    FIELD(es_listener_spec, owns_in_callbacks,           NUMBER,    FOR_NEW),
+    FIELD(es_listener_spec, counts_malloc,               NUMBER,    FOR_NEW),
     {0},
 };
 
@@ -146,6 +149,7 @@ const struct esi_spec_field esi_pool_fields[] = {
     FIELD(es_pool_spec, stack_size_bytes,            NUMBER,    RESTART),
     FIELD(es_pool_spec, blocks,                      NUMBER,    RESTART),
     FIELD(es_pool_spec, owns_allocations,            NUMBER,    RESTART),
+    FIELD(es_pool_spec, owns_in_callbacks,           NUMBER,    RESTART),
     {0},
 };
 

@@ -40,7 +40,7 @@ struct esi_spec_field {
     enum esi_field_rule rule;
 };
 
-enum { ESI_SPEC_FIELDS_MAX = 28 };
+enum { ESI_SPEC_FIELDS_MAX = 32 };
 
 /* Each ends with a row without a name. */
 extern const struct esi_spec_field esi_application_fields[], esi_supervisor_fields[], esi_child_fields[],

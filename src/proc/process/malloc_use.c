@@ -1,0 +1,58 @@
+/* proc/process/malloc_use.c - charges a process for its malloc(), and applies .counts_malloc. */
+#include "proc/process/malloc_use.h"
+
+#include "proc/fault/facts.h"
+#include "proc/fault/panic.h"
+#include "proc/process/allocations.h"
+#include "proc/process/charge.h"
+#include "proc/process/memory.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
+
+/* The limit is checked whenever the sum passes a multiple of this, so a process can exceed it by that much. */
+enum { STEP_BYTES = 16 << 10 };
+
+/* Dooms the calling process if it exceeds its limit. If it may hold a lock, it continues as after a kill, until
+ * the watchdog or an unlock finds a safe point. True: it can exit here. */
+static __attribute__((noinline)) bool malloc_use_enforce(void)
+{
+    struct esi_process *self = esi_enter_in_place();
+    if (!self)
+        return false;
+    const int64_t free_bytes = esi_memory_free_bytes(self);
+    bool can_exit = false;
+    if (free_bytes < 0) {
+        esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
+        /* relaxed: the watchdog reads it again at each check. */
+        atomic_fetch_or_explicit(&self->flags, ESI_FLAG_EXIT_SENT, memory_order_relaxed);
+        can_exit = esi_worker_here()->use.lock_count == 0 && !esi_is_called_back(self);
+    }
+    esi_leave();
+    return can_exit;
+}
+
+enum esi_malloc_verdict esi_malloc_use_charge(size_t bytes)
+{
+    struct esi_worker *w = esi_worker_here();
+    const struct esi_process *self = esi_fault_process_of(w);
+    /* relaxed: this thread writes it. */
+    if (!self || atomic_load_explicit(&w->in_runtime, memory_order_relaxed))
+        return ESI_MALLOC_UNCOUNTED;
+    const size_t sum = esi_memory_charge(self->id, ESI_CHARGE_UNOWNED, bytes);
+    const bool passes_step = sum % STEP_BYTES < bytes;
+    if (passes_step && self->extra && self->extra->counts_malloc && malloc_use_enforce())
+        return ESI_MALLOC_FATAL;
+    return ESI_MALLOC_COUNTED;
+}
+
+void esi_malloc_use_exit(void)
+{
+    struct esi_process *self = esi_enter();
+    self->was_interrupted = true;
+    esi_end_now(self);
+}
+
+void esi_malloc_use_credit(uint64_t process, size_t bytes)
+{
+    esi_memory_credit(process, ESI_CHARGE_UNOWNED, bytes);
+}

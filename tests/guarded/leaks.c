@@ -1,0 +1,211 @@
+/* leaks.c - what a crash leaves of malloc() is counted and reported, and .counts_malloc limits it. */
+#include <engset.h>
+#include <pthread.h>
+#include "bounds.h"
+#include "owning_story.h"
+
+enum { KIB = 1 << 10, MIB = 1 << 20 };
+
+static void *volatile blocks[3];
+
+/* ---- the report ---- */
+
+static _Atomic(long) reported_bytes; /* -1: no report has come */
+
+static es_err reads_report(const es_log_event *event, void *state)
+{
+    (void)state;
+    if (!strstr(event->message, " crashed: "))
+        return ES_OK;
+    long bytes = 0;
+    for (int64_t i = 0; i < event->field_count; i++)
+        if (strcmp(event->fields[i].key, "leaked") == 0 && strstr(event->fields[i].value, "es_own()"))
+            bytes = atol(event->fields[i].value);
+    reported_bytes = bytes;
+    return ES_OK;
+}
+
+static long leak_of(void (*function)(void), const es_spawn_options *options)
+{
+    reported_bytes = -1;
+    EXPECT_INT(es_log_add_handler("test", ES_LOG_ERROR, reads_report, NULL), ES_OK);
+    wait_for_end(es_spawn_opt(options, function));
+    REPEAT_UNTIL(reported_bytes >= 0, es_sleep(1));
+    EXPECT_INT(es_log_remove_handler("test"), ES_OK);
+    return reported_bytes;
+}
+
+static void allocates_and_crashes(void)
+{
+    blocks[0] = realloc(realloc(malloc(10), 5000), 5001);
+    blocks[1] = unnamed_duplicate();
+    blocks[2] = calloc(2, KIB);
+    free(blocks[2]);
+    blocks[2] = es_alloc(KIB);
+    abort();
+}
+
+REAL_STORY(a_crash_reports_the_bytes_that_it_leaves_and_frees_none, 1, "")
+{
+    for (int i = 0; i < 2; i++) {
+        EXPECT_INT(leak_of(allocates_and_crashes, ES_WITH(.label = "a")), 5001 + 64);
+        EXPECT(!is_released(blocks[0]));
+        EXPECT(!is_released(blocks[1]));
+    }
+    EXPECT_INT(leak_of(allocates_and_crashes, ES_WITH(.owns_allocations = true)), 64);
+}
+
+static void *frees(void *block)
+{
+    free(block);
+    return NULL;
+}
+
+static void frees_one_block(void)
+{
+    free(blocks[0]);
+    blocks[1] = realloc(blocks[1], MIB);
+}
+
+static void shares_and_crashes(void)
+{
+    blocks[0] = malloc(KIB);
+    blocks[1] = malloc(KIB);
+    wait_for_end(es_spawn(frees_one_block));
+    es_must(es_own(malloc(2 * KIB), free));
+    blocks[2] = malloc(100);
+    abort();
+}
+
+static void misuses_a_call(void)
+{
+    es_must(es_own(malloc(2 * KIB), free));
+    blocks[2] = malloc(200);
+    es_must(es_own(NULL, NULL));
+}
+
+REAL_STORY(blocks_that_a_destructor_or_another_process_frees_are_no_leak, 1, "")
+{
+    EXPECT_INT(leak_of(shares_and_crashes, ES_WITH(.label = "a")), 100);
+    EXPECT_INT(leak_of(misuses_a_call, ES_WITH(.label = "a")), 200);
+}
+
+/* ---- the metric ---- */
+
+static es_term leaving_reason;
+
+static void leaves_a_block(void)
+{
+    blocks[0] = malloc(1000);
+    if (es_is(leaving_reason, es_am_kill))
+        es_send_exit(es_self(), es_am_kill);
+    es_yield();
+    es_exit(leaving_reason);
+}
+
+static long metric_after(es_atom reason)
+{
+    static const char series[] = "engset_leaked_bytes_total{source=\"leaves_a_block\"} ";
+    leaving_reason = es_from_atom(reason);
+    wait_for_end(es_spawn(leaves_a_block));
+    const char *line = strstr(es_metrics_text(), series);
+    return line ? atol(line + strlen(series)) : 0;
+}
+
+REAL_STORY(the_metric_counts_errors_and_kills_but_no_orderly_exit, 1, "")
+{
+    EXPECT_INT(metric_after(es_am_normal), 0);
+    EXPECT_INT(metric_after(es_am_shutdown), 0);
+    EXPECT_INT(metric_after(es_am_badarg), 1000);
+    EXPECT_INT(metric_after(es_am_kill), 2000);
+}
+
+/* ---- .counts_malloc ---- */
+
+static _Atomic(long) allocated_count;
+
+static void expect_limited_exit(void (*function)(void), bool counts_malloc, es_atom reason)
+{
+    es_ref monitor;
+    allocated_count = 0;
+    const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB, .counts_all_memory = true,
+                                            .counts_malloc = counts_malloc, .monitor = &monitor),
+                                    function);
+    EXPECT(got_down(monitor, pid, reason));
+}
+
+static void allocates_two_mib(void)
+{
+    for (; allocated_count < 2048; allocated_count++)
+        blocks[0] = malloc(KIB);
+}
+
+REAL_STORY(only_with_the_option_does_malloc_count_for_the_limit, 1, "")
+{
+    expect_limited_exit(allocates_two_mib, false, es_am_normal);
+    expect_limited_exit(allocates_two_mib, true, es_am_killed);
+    EXPECT_COMPARE(allocated_count, >, 1000);
+    EXPECT_COMPARE(allocated_count, <, 1050);
+    EXPECT(!is_released(blocks[0]));
+}
+
+static void hands_blocks_to_threads(void)
+{
+    for (int i = 0; i < 10; i++) {
+        pthread_t thread;
+        pthread_create(&thread, NULL, frees, malloc(MIB / 2));
+        pthread_join(thread, NULL);
+    }
+    blocks[1] = realloc(blocks[1], 4 * MIB);
+    blocks[2] = malloc((size_t)1 << 50);
+    EXPECT(!blocks[2]);
+    es_free(es_alloc(1));
+}
+
+REAL_STORY(a_block_that_is_freed_elsewhere_or_shared_or_impossible_does_not_count, 1, "")
+{
+    blocks[1] = malloc(1);
+    expect_limited_exit(hands_blocks_to_threads, true, es_am_normal);
+}
+
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void allocates_under_lock(void)
+{
+    pthread_mutex_lock(&lock);
+    allocates_two_mib();
+    pthread_mutex_unlock(&lock);
+    waits();
+}
+
+static void allocates_below_library(void)
+{
+    unnamed_call(allocates_two_mib);
+    waits();
+}
+
+REAL_STORY(over_its_limit_a_process_first_unlocks_or_returns_from_a_library, 1, "")
+{
+    expect_limited_exit(allocates_under_lock, true, es_am_killed);
+    EXPECT_INT(pthread_mutex_trylock(&lock), 0);
+    pthread_mutex_unlock(&lock);
+    expect_limited_exit(allocates_below_library, true, es_am_killed);
+    EXPECT_INT(allocated_count, 2048);
+}
+
+static void resizes_and_spins(void)
+{
+    blocks[0] = realloc(malloc(1), 2 * MIB);
+    for (;;)
+        allocated_count++;
+}
+
+REAL_STORY(a_process_that_never_waits_after_exceeding_its_limit_is_killed, 1, "")
+{
+    expect_limited_exit(resizes_and_spins, true, es_am_killed);
+}
+
+int main(void)
+{
+    return run_all_tests(NULL, NULL);
+}
