@@ -2,17 +2,17 @@
  *
  *     engset-instructions-request request N
  *
- * A client in the same node sends N requests over one connection. Each handler is guarded, and owns its allocations. */
+ * A client in the same node sends N requests over one connection. Each handler is guarded, and counts its malloc(). */
 #include <engset.h>
 #include <engset/http.h>
 
 static void hello_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", "Hello, World!");
+    es_http_respond(request, 200, "text/plain", "Hello, World!");
 }
 
-ES_HTTP(web, .listener = {.address = "127.0.0.1:0"}, .owns_allocations = true, .except_descriptors = true,
-        .request_ms = 100000, ES_ROUTES({"GET /", hello_get}));
+ES_HTTP(web, .listener = {.address = "127.0.0.1:0"}, .counts_malloc = true, .request_ms = 100000,
+        ES_ROUTES({"GET /", hello_get}));
 
 ES_MAIN(args, .schedulers = 1)
 {

@@ -2,7 +2,7 @@
  * scripts/bench-http measures. ../peers/go/http/main.go has the same routes. */
 #include <engset.h>
 #include <engset/http.h>
-#include "owns.h"
+#include "guarded.h"
 
 ES_ATOMS(room, push);
 
@@ -10,7 +10,7 @@ enum { PIECE_BYTES = 64 << 10, DOWNLOAD_BYTES = 1 << 30, MEMBERS_MAX = 10000 };
 
 static void plaintext_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", "hello, world");
+    es_http_respond(request, 200, "text/plain", "hello, world");
 }
 
 static es_answer member_init(int *self, es_term args)
@@ -33,51 +33,53 @@ ES_SERVER(member_server, int, .init = member_init, .info = member_info);
 
 static void socket_get(es_http *request)
 {
-    es_http_websocket(request, &member_server, 0);
+    es_http_respond_websocket(request, &member_server, 0);
 }
 
 static void push_post(es_http *request)
 {
-    const es_bin text = es_http_body(request);
+    es_bin text;
+    if (es_http_try_body(request, &text) != ES_OK)
+        return;
     es_pid *members = es_alloc(MEMBERS_MAX * sizeof *members);
     const int64_t count = es_members(room, members, MEMBERS_MAX);
     for (int64_t i = 0; i < count && i < MEMBERS_MAX; i++)
         es_send(members[i], ES_TUPLE(push, text));
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void data_put(es_http *request)
 {
     char *piece = es_alloc(PIECE_BYTES);
-    while (es_http_read(request, piece, PIECE_BYTES) > 0) {
+    while (es_http_try_read(request, piece, PIECE_BYTES) > 0) {
     }
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void data_get(es_http *request)
 {
     const es_bin piece = es_bytes(es_alloc(PIECE_BYTES), PIECE_BYTES);
-    es_http_begin(request, 200, "application/octet-stream");
-    for (int i = 0; i < DOWNLOAD_BYTES / PIECE_BYTES; i++)
-        es_http_write(request, piece);
+    es_err error = es_http_try_begin(request, 200, "application/octet-stream");
+    for (int i = 0; error == ES_OK && i < DOWNLOAD_BYTES / PIECE_BYTES; i++)
+        error = es_http_try_write(request, piece);
 }
 
 static void file_get(es_http *request)
 {
-    es_http_file(request, ".", es_http_param(request, "name"));
+    es_http_respond_file(request, ".", es_http_param(request, "name"));
 }
 
 static void rows_get(es_http *request)
 {
     enum { ROWS = 1000 };
     es_http_configure(request, .buffers_writes = true);
-    es_http_begin(request, 200, "text/csv");
-    for (int i = 0; i < ROWS; i++)
-        es_http_write(request, "1234567,a row of an export,19.99,EUR,ok\n");
+    es_err error = es_http_try_begin(request, 200, "text/csv");
+    for (int i = 0; error == ES_OK && i < ROWS; i++)
+        error = es_http_try_write(request, "1234567,a row of an export,19.99,EUR,ok\n");
 }
 
 ES_HTTP(web, .listener = {.setting = "listen", .max_connections = ES_INFINITY},
-        .owns_allocations = OWNS_ALLOCATIONS,
+        .counts_malloc = COUNTS_MALLOC,
         ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /socket", socket_get}, {"POST /push", push_post},
                   {"PUT /data", data_put}, {"GET /data", data_get}, {"GET /files/{name}", file_get},
                   {"GET /export", rows_get}));

@@ -3,7 +3,7 @@
 #include <engset.h>
 #include <engset/http.h>
 #include <engset/sql.h>
-#include "owns.h"
+#include "guarded.h"
 
 enum { ROWS = 10000, QUERIES = 20, TIMEOUT_MS = 30000, STRIDE = 7919 };
 
@@ -25,17 +25,17 @@ static es_term row_read(int64_t id)
 
 static void plaintext_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", "hello, world");
+    es_http_respond(request, 200, "text/plain", "hello, world");
 }
 
 static void json_get(es_http *request)
 {
-    es_http_reply(request, 200, "application/json", es_sql_to_json(ES_MAP("message", "hello, world")));
+    es_http_respond(request, 200, "application/json", es_sql_to_json(ES_MAP("message", "hello, world")));
 }
 
 static void query_get(es_http *request)
 {
-    es_http_reply(request, 200, "application/json", es_sql_to_json(row_read(id_draw())));
+    es_http_respond(request, 200, "application/json", es_sql_to_json(row_read(id_draw())));
 }
 
 static void many_get(es_http *request)
@@ -51,7 +51,7 @@ static void many_get(es_http *request)
                                  id_draw(), id));
     }
     es_build_end(list);
-    es_http_reply(request, 200, "application/json", es_sql_to_json(es_builder_finish(list)));
+    es_http_respond(request, 200, "application/json", es_sql_to_json(es_builder_finish(list)));
 }
 
 static void rows_get(es_http *request)
@@ -59,10 +59,10 @@ static void rows_get(es_http *request)
     es_term rows;
     es_must(es_sql_query(&database, TIMEOUT_MS, &rows,
                          "SELECT id, number FROM world WHERE id > $1 ORDER BY id LIMIT 100", id_draw() / 2));
-    es_http_reply(request, 200, "application/json", es_sql_to_json(rows));
+    es_http_respond(request, 200, "application/json", es_sql_to_json(rows));
 }
 
-ES_HTTP(web, .listener = {.setting = "listen"}, .owns_allocations = OWNS_ALLOCATIONS,
+ES_HTTP(web, .listener = {.setting = "listen"}, .counts_malloc = COUNTS_MALLOC,
         ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /json", json_get}, {"GET /query", query_get},
                   {"GET /many/{kind}", many_get}, {"GET /rows", rows_get}));
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "database", ES_START(database)},

@@ -33,16 +33,18 @@ ES_SERVER(work_server, work, .call = work_call);
 static void reply_with_count(es_http *request, es_atom question)
 {
     int64_t count;
-    if (es_try_ask(worker, question, READY_MS, &count) != ES_OK)
-        es_http_refuse(request, 503, "busy");
+    if (es_try_ask(worker, question, READY_MS, &count) != ES_OK) {
+        es_http_error(request, 503, "busy");
+        return;
+    }
     char body[64];
     snprintf(body, sizeof body, "%lld greeted\n", (long long)count);
-    es_http_reply(request, 200, "text/plain", body);
+    es_http_respond(request, 200, "text/plain", body);
 }
 
 static void live_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", "ok\n");
+    es_http_respond(request, 200, "text/plain", "ok\n");
 }
 
 static void ready_get(es_http *request)

@@ -2,7 +2,7 @@
  *
  *     static void hello_get(es_http *request)
  *     {
- *         es_http_reply(request, 200, "text/plain", ES_BINARY("hello, ", es_http_param(request, "name")));
+ *         es_http_respond(request, 200, "text/plain", ES_BINARY("hello, ", es_http_param(request, "name")));
  *     }
  *     ES_HTTP(web, .listener = {.address = "127.0.0.1:8080"}, ES_ROUTES({"GET /hello/{name}", hello_get}));
  *     ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
@@ -10,20 +10,25 @@
  * This header is not part of engset.h. It belongs to a library of its own, libengset-http.so (pkg-config
  * engset-http), which uses llhttp.
  *
- * The handler of each request runs in its own process, which exits with the response. Its exit reason is
- * {shutdown, responded}, so linked processes exit with it. If it crashes, its client gets 500, and the connection
- * stays open. After an upgrade the next request runs the new routes, also on an open connection. A crash, a kill and
- * a timeout of a handler count against a version on trial. A wait for the client never does.
+ * The handler of each request runs in its own process. It is ordinary C: it responds, cleans up, and returns.
+ * The client gets the response when the handler has returned and the es_own() destructors have run. The exit
+ * reason is {shutdown, responded}, so linked processes exit too. If the handler crashes before it responds,
+ * its client gets 500, and the connection stays open. After an upgrade the next request runs the new routes,
+ * also on an open connection. A crash, a kill and a timeout of a handler count against a version on trial.
+ * A wait for the client never does.
  *
- * Only that process may call the functions that take an es_http. What they return is valid until it exits. A string
- * has no zero byte, but need not be UTF-8. A function that waits for the client exits with `shutdown` if the client
- * is lost, is too slow, or sends an invalid body.
+ * The first response counts, and later ones do nothing. The code after it has a new .request_ms, or 30 s if
+ * that is infinite. At that limit the process is killed and logged. The response is sent even if that code
+ * fails.
  *
- * These functions exit as es_exit() does, so a receive or a call ends an es_defer() function, which is logged.
- * Cleanup code must not read the body or respond. The es_defer() functions share a new .request_ms, or 30 s if
- * that is infinite; after the handler's own es_exit() they have only the rest of its time. At that limit the
- * process is killed and logged, and the remaining ones never run. The destructors of es_own() always run. The
- * response is sent after all cleanup code, even if that fails.
+ * A client can make the functions es_http_try_...() fail. The request then has its response, and the
+ * handler should clean up and return. Their errors are:
+ *   ES_EINVAL    the request is invalid: the client gets 400 or 415. For a header it gets 500
+ *   ES_ELIMIT    the body is too large: the client gets 413
+ *   ES_ECLOSED   the client is lost, is too slow or has sent invalid chunks; or the response is complete
+ *
+ * Only the handler's process may call the functions that take an es_http. What they return is valid until it
+ * exits. A string has no zero byte, but need not be UTF-8.
  *
  * docs/how-to/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are C only. */
 #ifndef ENGSET_HTTP_H
@@ -56,26 +61,28 @@ typedef struct es_http_spec {
     /* ES_ROUTES(). The first that matches runs, and the log warns of one that never can. Without a match the client
      * gets 404, or 405 with Allow. */
     const es_http_route *routes;
-    /* Middleware: runs first in the process of each request, also if no route matches. It may respond instead of the
-     * handler. The library's own errors keep its headers, except those that describe a body or allow caching. */
+    /* Middleware: runs first in the process of each request, also if no route matches. If it responds, the
+     * handler does not run. The library's own errors keep its headers, except those that describe a body or
+     * allow caching. */
     void (*before)(es_http *request);
-    /* Runs in that process once, when it has chosen the status of its response. It may add headers, or give another
-     * response by es_http_reply() or es_http_refuse(). */
+    /* Runs in that process once, inside the call that chooses the status of the response. It may add headers,
+     * or give another response by es_http_respond() or es_http_error(). */
     void (*after)(es_http *request, int status);
     /* Returns whether the services that the routes need, such as a database, answer. With it a timeout counts
      * against a version only if a probe before the request and one after it have succeeded. A timeout starts it, in
      * a process of its own that has 1 s. One probe runs at a time. */
     bool (*probe)(void);
-    /* The time limit of a handler; 0: 5,000. The client then gets 503, and the process is killed. The time begins
-     * again after each wait for the client, so a stream may last as long as it makes progress. */
+    /* The time limit of a handler; 0: 5,000. The client then gets 503, and the process is killed after
+     * .grace_ms. The time begins again after each wait for the client, so a stream may last as long as it
+     * makes progress. */
     int64_t request_ms;
-    /* How long a client may take for its headers, take for the body of es_http_body(), or make no progress in a
-     * stream or in reading a response; 0: 30,000. */
+    /* How long a client may take for its headers, take for the body of es_http_try_body(), or make no
+     * progress in a stream or in reading a response; 0: 30,000. */
     int64_t client_ms;
     /* The time between two pings of a WebSocket, or two comments among events; 0: 30,000. A WebSocket that has sent
      * nothing between two pings is closed, unless it is still reading the output before the ping. */
     int64_t ping_ms;
-    size_t body_bytes_max;     /* of es_http_body(), in addition to .memory_limit_bytes; 0: 1 MiB */
+    size_t body_bytes_max;     /* of es_http_try_body(), in addition to .memory_limit_bytes; 0: 1 MiB */
     size_t message_bytes_max;  /* of a message that a WebSocket receives; 0: 1 MiB */
     size_t memory_limit_bytes; /* of a request, as with .counts_all_memory of es_spawn_options; 0: 256 MiB */
     size_t stack_size_bytes;   /* of a request; 0: 1 MiB */
@@ -95,7 +102,15 @@ typedef struct es_http_spec {
      * "unix" for a Unix socket, as in "127.0.0.1 10.0.0.0/8 ::1". They must write both headers. NULL: none. */
     const char *trusted_proxies;
     bool except_descriptors; /* for .owns_allocations, as in es_spawn_options */
-    ESI_RESERVED(103);
+    bool owns_in_callbacks;  /* likewise */
+    bool counts_malloc;      /* for .memory_limit_bytes, as in es_spawn_options */
+    /* How long a handler may continue after its client has got 503 for .request_ms, so that it can return
+     * from a call that times out, and free what it has. Its response is then dropped. */
+    int64_t grace_ms;
+    /* Runs last in the process of each request, when the handler has returned. It does not run after a crash
+     * or a kill. */
+    void (*cleanup)(es_http *request);
+    ESI_RESERVED(80);
 } es_http_spec;
 
 /* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */
@@ -103,14 +118,14 @@ typedef struct es_http_options {
     int64_t
         request_ms; /* as in es_http_spec; the time begins again. A stop of the listener keeps its own limit */
     size_t body_bytes_max; /* as in es_http_spec */
-    /* When the client has gone, the process gets the exit signal `shutdown`, so es_own() cleans up and es_defer() does
-     * not. The end of the client's input counts as gone. By default a handler continues. */
+    /* When the client has gone, the process gets the exit signal `shutdown`, so only es_own() cleans up. The
+     * end of the client's input counts as gone. By default a handler continues. */
     bool stops_with_client;
-    /* Instead, the process gets the atom http_closed as a message. It then has as much time as es_defer() functions
-     * have, and should end with any response, which is dropped. */
+    /* Instead, the process gets the atom http_closed as a message. It then has as much time as the code after
+     * a response has, and should return after any response, which is dropped. */
     bool watches_client;
-    /* es_http_write() collects up to 64 KiB. They are also sent by an empty write, before a wait for the body, and when
-     * the handler returns. Only a write that sends restarts .request_ms. */
+    /* es_http_try_write() collects up to 64 KiB. They are also sent by an empty write, before a wait for the
+     * body, and when the handler returns. Only a write that sends restarts .request_ms. */
     bool buffers_writes;
     ESI_RESERVED(45);
 } es_http_options;
@@ -122,7 +137,8 @@ ES_API void esi_http_configure(es_http *request, const es_http_options *options)
 #endif
 
 /* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative time, or both
- * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. Process only. */
+ * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. It does nothing
+ * once the response is complete. Process only. */
 #define es_http_configure(request, ...) esi_http_configure((request), &(const es_http_options){__VA_ARGS__})
 #endif
 
@@ -149,15 +165,20 @@ ES_API const char *es_http_header(es_http *request, const char *name);
 /* Returns the value of a cookie, percent-decoded. NULL: there is none, or it has %00. Process only. */
 ES_API const char *es_http_cookie(es_http *request, const char *name);
 
-/* As es_http_query(), for a text field of a form: application/x-www-form-urlencoded, or multipart/form-data if `name`
- * is not NULL. It reads the form by es_http_body(). If es_http_next_upload() was called first, it reads nothing, and
- * knows the fields before the current file. It responds with 415 to another type, and with 400 to a zero byte or
- * invalid syntax. Process only. */
-ES_API const char *es_http_form(es_http *request, const char *name);
-
-/* As es_http_query() and es_http_form(), but return all values of `name` in their order, and then NULL. Process only. */
+/* As es_http_query(), but returns all values of `name` in their order, and then NULL. Process only. */
 ES_API const char *const *es_http_query_values(es_http *request, const char *name);
-ES_API const char *const *es_http_form_values(es_http *request, const char *name);
+
+/* Writes the first value of a text field of a form, decoded, or NULL if there is none. The form is
+ * application/x-www-form-urlencoded, or multipart/form-data if `name` is not NULL. With `name` NULL it writes
+ * the whole form, as it was sent. It reads the form by es_http_try_body(). If es_http_try_next_upload() was
+ * called first, it reads nothing, and knows the fields before the current file.
+ *
+ * ES_EINVAL: the body has another type (415), a zero byte or invalid syntax (400). Otherwise it fails as
+ * es_http_try_body() does. Process only. */
+ES_API ES_CHECKED es_err es_http_try_form(es_http *request, const char *name, const char **out);
+
+/* As es_http_try_form(), but writes a list of all values of `name`, which ends with NULL. Process only. */
+ES_API ES_CHECKED es_err es_http_try_form_values(es_http *request, const char *name, const char *const **out);
 
 /* A file of a form. The client has chosen all of these strings. */
 typedef struct es_http_upload {
@@ -167,11 +188,12 @@ typedef struct es_http_upload {
     ESI_RESERVED(16);
 } es_http_upload;
 
-/* Reads a form up to its next file, whose content es_http_read() then returns. NULL: there are no more files, and
- * es_http_form() knows all fields. It waits at most .client_ms. Everything that es_http_read() does not return counts
- * for .body_bytes_max: fields, headers and skipped files. Errors as es_http_form(). A first es_http_body() after it
- * exits with {badarg, http_body}. Process only. */
-ES_API const es_http_upload *es_http_next_upload(es_http *request);
+/* Reads a form up to its next file, whose content es_http_try_read() then returns. It writes NULL if there are
+ * no more files; es_http_try_form() then knows all fields. It waits at most .client_ms. Everything that
+ * es_http_try_read() does not return counts for .body_bytes_max: fields, headers and skipped files. It fails
+ * as es_http_try_form() does. A first es_http_try_body() after it exits with {badarg, http_body}.
+ * Process only. */
+ES_API ES_CHECKED es_err es_http_try_next_upload(es_http *request, const es_http_upload **out);
 
 /* Returns the client's address, as es_connection_addresses() does. Behind .trusted_proxies it is the last address of
  * X-Forwarded-For that is not one of them, with port 0. Process only. */
@@ -180,79 +202,101 @@ ES_API es_address es_http_peer(es_http *request);
 /* Returns "https" or "http". Behind .trusted_proxies that follows the last X-Forwarded-Proto. Process only. */
 ES_API const char *es_http_scheme(es_http *request);
 
-/* Returns the time of es_now_ns() at which the process is killed, unless it waits for its client before, or
- * a debugger stops it. Process only. */
+/* Returns the time of es_now_ns() at which the request exceeds .request_ms, unless it waits for its client
+ * before, or a debugger stops it. Process only. */
 ES_API int64_t es_http_deadline_ns(es_http *request);
 
-/* Returns the body, or what es_http_read() has left of it. A zero byte follows it. It waits at most .client_ms,
- * and responds with 413 to more than .body_bytes_max. A further call returns the same. Process only. */
-ES_API es_bin es_http_body(es_http *request);
+/* Writes the body, or what es_http_try_read() has left of it. A zero byte follows it. It waits at most
+ * .client_ms. A further call writes the same. ES_ELIMIT: it exceeds .body_bytes_max. ES_ECLOSED.
+ * Process only. */
+ES_API ES_CHECKED es_err es_http_try_body(es_http *request, es_bin *out);
 
-/* Reads at most `size` bytes of the body or the current upload, and returns their number: 0 at its end. It waits at most
- * .client_ms. The client has to wait while the route does not read, and the route decides how much it accepts. If
- * the client expects 100 Continue, the first read sends that, or es_http_begin() with a status below 300. Process
- * only. */
-ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
+/* Reads at most `size` bytes of the body or the current upload. Returns their number, 0 at the end, or a
+ * negative error, after which the input is incomplete. It waits at most .client_ms. The client has to wait
+ * while the route does not read, and the route decides how much it accepts. If the client expects
+ * 100 Continue, the first read sends that, or es_http_try_begin() with a status below 300. It fails with
+ * ES_ECLOSED, and in an upload as es_http_try_next_upload() does. Process only. */
+ES_API ES_CHECKED int64_t es_http_try_read(es_http *request, void *buffer, size_t size);
 
 /* ------------------------ responding */
 
-/* Adds a header to the response. It responds with 500 instead, and logs the cause, if `name` is invalid,
- * `value` has a control character, or the headers exceed 32 KiB; and for Connection, Date and
- * Transfer-Encoding, which the library writes. If the invalid string is a constant, that 500 counts as a
- * failure of a version on trial. After es_http_begin() the process exits with {badarg, http_reply}.
+/* Adds a header to the response. After es_http_try_begin() the process exits with {badarg, http_reply}.
+ * Content-Type is the type for es_http_respond_file(), and for a response whose `type` is NULL. Content-Length
+ * is the length for es_http_try_begin(); other responses have their real length.
  *
- * Content-Type is the type for es_http_file(), and for a response whose `type` is NULL. Content-Length is the length
- * for es_http_begin(); other responses have their real length. Process only. */
-ES_API void es_http_add_header(es_http *request, const char *name, const char *value);
+ * ES_EINVAL: `name` is invalid, `value` has a control character, or the headers exceed 32 KiB; or `name` is
+ * Connection, Date or Transfer-Encoding, which the library writes. The client gets 500, and the cause is
+ * logged. If the invalid string is a constant, that counts as a failure of a version on trial. ES_ECLOSED.
+ * Process only. */
+ES_API ES_CHECKED es_err es_http_try_add_header(es_http *request, const char *name, const char *value);
 
-/* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with https Secure. It lasts
- * `max_age_s`. With ES_INFINITY it ends with the browser's session; another value below 1 removes it. For other
- * attributes use es_http_add_header(). Process only. */
+/* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with https Secure. It
+ * lasts `max_age_s`. With ES_INFINITY it ends with the browser's session; another value below 1 removes it.
+ * For other attributes use es_http_try_add_header(), whose errors it has. Process only. */
+ES_API ES_CHECKED es_err es_http_try_set_cookie(es_http *request, const char *name, const char *value,
+                                                int64_t max_age_s);
+
+/* As the last two functions, for a header that the program chooses, and that a client therefore cannot make
+ * invalid. They exit instead of returning ES_EINVAL, and do nothing once the response is complete.
+ * Process only. */
+ES_API void es_http_add_header(es_http *request, const char *name, const char *value);
 ES_API void es_http_set_cookie(es_http *request, const char *name, const char *value, int64_t max_age_s);
 
-ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char *type, const esi_piece *body);
+ES_API void esi_http_respond(es_http *request, int status, const char *type, const esi_piece *body);
 #ifndef __cplusplus
-/* Responds, and exits. `status` is from 200 to 599, and `type` is the Content-Type or
- * NULL. `body` is a string, an es_bin, an ES_BINARY(), or a term that is a binary. Another status, or a second
- * response, ends the process with {badarg, http_reply}. Process only. */
-#define es_http_reply(request, status, type, body) \
-    esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
+/* Responds with a copy of `body`, which is a string, an es_bin, an ES_BINARY(), or a term that is a binary.
+ * `type` is the Content-Type or NULL; an invalid one gives 500. For a `status` outside 200 to 599 the process
+ * exits with {badarg, http_reply}.
+ *
+ * After es_http_try_begin(), a status from 400 on aborts that response, so that the client sees an incomplete
+ * body. Process only. */
+#define es_http_respond(request, status, type, body) \
+    esi_http_respond((request), (status), (type), ESI_HTTP_BYTES(body))
 #endif
 
-/* As es_http_reply(), with an error text that is formatted as by printf(3), and cut at 500 bytes. See
- * .has_json_errors. Process only. */
-ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char *format, ...)
+/* As es_http_respond(), with an error message that is formatted as by printf(3), and truncated at 500 bytes.
+ * See .has_json_errors. Process only. */
+ES_API void es_http_error(es_http *request, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Responds with the file `path` of `folder`, and ends the process. `path` may come from the client. If it is empty
- * or ends with a slash, index.html is added. By default the type follows from the extension. The response has ETag and
- * Last-Modified, and heeds conditions (304, 412) and one range (206, 416).
+/* Returns the status of the response, or of the error that has aborted it. 0: there is none yet. 499: a call
+ * has found that the client is lost, is too slow or has sent invalid chunks. Process only. */
+ES_API int es_http_status(es_http *request);
+
+/* Responds with the file `path` of `directory`, and waits while a large one is sent. `path` may come from the
+ * client. If it is empty or ends with a slash, index.html is added. By default the type follows from the
+ * extension. The response has ETag and Last-Modified, and honors conditions (304, 412) and one range
+ * (206, 416).
  *
- * The client gets 404 for NULL, for what is no regular file, for a name that is empty (a//b) or begins with a
- * dot, except .well-known, and for a symbolic link that leads out of the folder. An error has Cache-Control:
- * no-store instead of the headers that describe the file or allow caching. Process only.
+ * The client gets 404 for NULL, for what is not a regular file, for a name that is empty (a//b) or begins with
+ * a dot, except .well-known, and for a symbolic link that leads out of the directory. An error has
+ * Cache-Control: no-store instead of the headers that describe the file or allow caching. Process only.
  * Not in a simulated world. */
-ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
+ES_API void es_http_respond_file(es_http *request, const char *directory, const char *path);
 
-/* Begins a response whose body es_http_write() sends, and which ends when the handler returns. If it crashes,
- * the connection is closed, or with HTTP/1.0 reset, and the client sees that the body is incomplete. The connection is
- * also closed if the body differs from a Content-Length, and no part of a write that exceeds it is sent. For HEAD, 204
- * and 304 the process exits here. Otherwise as es_http_reply(). Process only. */
-ES_API void es_http_begin(es_http *request, int status, const char *type);
+/* Begins a response whose body es_http_try_write() sends, and which ends when the handler returns. If the
+ * handler crashes, the connection is closed, or with HTTP/1.0 reset, and the client sees that the body is
+ * incomplete. The connection is also closed if the body differs from a Content-Length. `status` and `type` are
+ * as for es_http_respond().
+ *
+ * ES_ECLOSED: no body can follow. That includes HEAD, 204 and 304, whose response is then complete.
+ * Process only. */
+ES_API ES_CHECKED es_err es_http_try_begin(es_http *request, int status, const char *type);
 
-ES_API void esi_http_write(es_http *request, const esi_piece *bytes);
+ES_API ES_CHECKED es_err esi_http_try_write(es_http *request, const esi_piece *bytes);
 #ifndef __cplusplus
-/* Sends `bytes`, which are as the body of es_http_reply(), and waits until the system has taken them, unless
- * .buffers_writes is set. Before es_http_begin() the process ends with {badarg, http_write}. Process only. */
-#define es_http_write(request, bytes) esi_http_write((request), ESI_HTTP_BYTES(bytes))
+/* Sends `bytes`, which are as the body of es_http_respond(), and waits until the system has taken them, unless
+ * .buffers_writes is set. ES_ELIMIT: they exceed the Content-Length, so none of them is sent, and the response
+ * is aborted. ES_ECLOSED. Before any response the process exits with {badarg, http_write}. Process only. */
+#define es_http_try_write(request, bytes) esi_http_try_write((request), ESI_HTTP_BYTES(bytes))
 #endif
 
 /* ------------------------ WebSocket and server-sent events */
 
-ES_API ES_NORETURN void esi_http_websocket(es_http *request, const es_behaviour *server, es_term args);
-ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *server, es_term args);
+ES_API void esi_http_respond_websocket(es_http *request, const es_behaviour *server, es_term args);
+ES_API void esi_http_respond_events(es_http *request, const es_behaviour *server, es_term args);
 #ifndef __cplusplus
-/* Accepts a WebSocket, or begins a stream of server-sent events, and ends the process of the request. The process
+/* Accepts a WebSocket, or begins a stream of server-sent events, without waiting for the handler's return. The process
  * of the connection becomes `server`, an ES_SERVER(), whose init gets a copy of `args`. It is a child of the
  * listener, with the limits of .listener, and changes over at an upgrade. Of the callbacks of engset/listener.h it
  * may have:
@@ -275,13 +319,15 @@ ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *se
  *
  * The client gets 403 if it names an Origin that is neither its Host nor in .origins, and 426 or 400 if it does
  * not ask for a WebSocket as RFC 6455 says. To choose a subprotocol, add Sec-WebSocket-Protocol. Process only. */
-#define es_http_websocket(request, server, args) esi_http_websocket((request), (server), esi_lend(ES_T(args)))
-#define es_http_events(request, server, args)    esi_http_events((request), (server), esi_lend(ES_T(args)))
+#define es_http_respond_websocket(request, server, args) \
+    esi_http_respond_websocket((request), (server), esi_lend(ES_T(args)))
+#define es_http_respond_events(request, server, args) \
+    esi_http_respond_events((request), (server), esi_lend(ES_T(args)))
 #endif
 
 ES_API es_err esi_websocket_send(bool is_text, const esi_piece *bytes);
 #ifndef __cplusplus
-/* Send one message, which is as the body of es_http_reply(). They never wait. ES_EINVAL: the text is not UTF-8,
+/* Send one message, which is as the body of es_http_respond(). They never wait. ES_EINVAL: the text is not UTF-8,
  * and nothing is sent. Otherwise as es_connection_writev().
  *
  * A process that is no server of a WebSocket ends with {badarg, websocket}, also in the next two functions.
@@ -299,10 +345,52 @@ ES_API es_answer es_websocket_close(int code, const char *reason);
 
 ES_API es_err esi_http_event(const char *name, const char *id, const esi_piece *data);
 #ifndef __cplusplus
-/* Sends one event, and never waits. `name` and `id` may be NULL. `data` is as the body of es_http_reply(), and may
+/* Sends one event, and never waits. `name` and `id` may be NULL. `data` is as the body of es_http_respond(), and may
  * have several lines. ES_EINVAL: `name` or `id` has a line end, and nothing is sent. Otherwise as
  * es_connection_writev(). A process that is no server of events ends with {badarg, http_event}. Process only. */
 #define es_http_event(name, id, data) esi_http_event((name), (id), ESI_HTTP_BYTES(data))
+#endif
+
+/* ------------------------ forms that exit */
+
+ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char *type, const esi_piece *body);
+ES_API ES_NORETURN void esi_http_websocket(es_http *request, const es_behaviour *server, es_term args);
+ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *server, es_term args);
+#ifndef __cplusplus
+/* As es_http_respond(), es_http_respond_websocket() and es_http_respond_events(), and then the process exits.
+ * After a stream has begun, it exits with {badarg, http_reply}.
+ *
+ * It exits as by es_exit(), so only .cleanup, es_defer() functions and es_own() destructors still run. They must
+ * not read the body or respond. A receive or a call ends an es_defer() function, which is logged. Those
+ * functions have the time of the code after a response; after the handler's own es_exit() they have only the
+ * rest of its time. At that limit the remaining ones never run. The destructors always run. Process only. */
+#define es_http_reply(request, status, type, body) \
+    esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
+#define es_http_websocket(request, server, args) esi_http_websocket((request), (server), esi_lend(ES_T(args)))
+#define es_http_events(request, server, args)    esi_http_events((request), (server), esi_lend(ES_T(args)))
+#endif
+
+/* As es_http_error() and es_http_respond_file(), and then the process exits as in es_http_reply().
+ * Process only. */
+ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
+
+/* As es_http_try_body() and the others, but they return their result, and exit where those fail. The exit
+ * reason is `shutdown` if the client is lost, is too slow, or has sent invalid chunks. Process only. */
+ES_API es_bin es_http_body(es_http *request);
+ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
+ES_API const char *es_http_form(es_http *request, const char *name);
+ES_API const char *const *es_http_form_values(es_http *request, const char *name);
+ES_API const es_http_upload *es_http_next_upload(es_http *request);
+
+/* As es_http_try_begin(), but exits where that fails, also for HEAD, 204 and 304. Process only. */
+ES_API void es_http_begin(es_http *request, int status, const char *type);
+
+ES_API void esi_http_write(es_http *request, const esi_piece *bytes);
+#ifndef __cplusplus
+/* As es_http_try_write(), but exits where that fails. Process only. */
+#define es_http_write(request, bytes) esi_http_write((request), ESI_HTTP_BYTES(bytes))
 #endif
 
 /* ------------------------ for the macros */

@@ -14,7 +14,7 @@
 #include "http/trial.h"
 #include "listener/protocol.h"
 
-ES_ATOMS(request_killed, incomplete, http_closed);
+ES_ATOMS(request_killed, incomplete, closed);
 
 enum {
     REQUEST_MS = 5000,
@@ -22,11 +22,10 @@ enum {
     BODY_BYTES_MAX = 1 << 20,
     MEMORY_LIMIT_BYTES = 256 << 20,
     STACK_BYTES = 1 << 20,
-    IDLE_DRAIN_MS = 500,      /* for a request that is on its way when the listener stops */
-    DRAIN_MS = 1500,          /* all that a connection gets then, besides .request_ms */
-    ENDLESS_MS = 2000000000,  /* 23 days */
-    CLEANUP_MS = 30000,       /* of a handler without a time limit */
-    STATUS_CLIENT_GONE = 499, /* only for the log, as in nginx */
+    IDLE_DRAIN_MS = 500,     /* for a request that is on its way when the listener stops */
+    DRAIN_MS = 1500,         /* all that a connection gets then, besides .request_ms */
+    ENDLESS_MS = 2000000000, /* 23 days */
+    CLEANUP_MS = 30000,      /* of a handler without a time limit */
 };
 
 enum phase {
@@ -203,29 +202,40 @@ static int64_t handler_cleanup_ms(const struct connection *c)
     return c->handler_ms == ES_INFINITY ? CLEANUP_MS : c->handler_ms;
 }
 
-/* Asks the handler to exit by itself, so that its es_defer() functions run. False: it must be killed. */
-static bool handler_ask_to_exit(const struct connection *c, es_pid process, bool is_client_gone)
+/* Why the connection gives up a handler that has not exited. */
+enum dismissal {
+    DISMISSED_BY_RESPONSE, /* The connection responds without it. */
+    DISMISSED_BY_TIMEOUT,  /* It has exceeded .request_ms. */
+    DISMISSED_BY_CLIENT,   /* The client has gone. */
+    DISMISSED_BY_EXIT,     /* The connection exits for another reason. */
+};
+
+/* Asks the handler to exit by itself, so that its cleanup code runs. False: it must be killed. */
+static bool handler_ask_to_exit(const struct connection *c, es_pid process, enum dismissal dismissal)
 {
     if (!es_is_none(c->caller))
         return es_reply_to(c->caller, es_am_shutdown) == ES_OK;
-    if (!is_client_gone)
+    if (dismissal == DISMISSED_BY_RESPONSE || dismissal == DISMISSED_BY_TIMEOUT)
         return false;
     if (c->hangup == ESI_HANGUP_NOTIFIES)
         return es_send(process, http_closed) == ES_OK;
     if (c->hangup == ESI_HANGUP_STOPS)
         return es_send_exit(process, es_am_shutdown) == ES_OK;
-    return c->phase == PHASE_CLEANUP;
+    return c->phase == PHASE_CLEANUP || dismissal == DISMISSED_BY_CLIENT;
 }
 
 /* The link stays until the handler has a time limit or is killed, since this process may be killed, too. */
-static __attribute__((cold)) void handler_dismiss(struct connection *c, bool is_client_gone)
+static __attribute__((cold)) void handler_dismiss(struct connection *c, enum dismissal dismissal)
 {
     const es_pid process = c->process;
     if (es_pid_is_none(process))
         return;
     c->process = ES_NO_PID;
-    if (handler_ask_to_exit(c, process, is_client_gone))
+    const int64_t grace_ms = dismissal == DISMISSED_BY_TIMEOUT ? request_site(c)->spec->grace_ms : 0;
+    if (handler_ask_to_exit(c, process, dismissal))
         esi_http_limit_cleanup(&c->record, process, handler_cleanup_ms(c));
+    else if (grace_ms > 0)
+        esi_http_limit_cleanup(&c->record, process, grace_ms);
     else
         esi_protocol_host()->kill(process);
     es_unlink(process);
@@ -424,7 +434,7 @@ static es_answer response_release(struct connection *c, es_term command)
 static __attribute__((cold)) es_answer response_error(struct connection *c, int status, const char *text)
 {
     char body[ESI_HTTP_ERROR_BODY_BYTES];
-    handler_dismiss(c, false);
+    handler_dismiss(c, DISMISSED_BY_RESPONSE);
     if (response_has_begun(c))
         return es_stop(ES_TUPLE(es_am_shutdown, incomplete));
     const char *type = esi_http_error_body(text, request_site(c)->spec->has_json_errors, body);
@@ -538,7 +548,9 @@ static es_answer input_start_handler(struct connection *c, es_bin bytes)
                                           site->spec->memory_limit_bytes ?: MEMORY_LIMIT_BYTES,
                                       .counts_all_memory = true,
                                       .owns_allocations = site->spec->owns_allocations,
-                                      .except_descriptors = site->spec->except_descriptors};
+                                      .except_descriptors = site->spec->except_descriptors,
+                                      .owns_in_callbacks = site->spec->owns_in_callbacks,
+                                      .counts_malloc = site->spec->counts_malloc};
     if (site->spec->trusted_proxies)
         input_find_client(c, site->spec->trusted_proxies, es_bytes(bytes.data, c->reader.head_bytes));
     c->handler_ms = c->start.limits.request_ms;
@@ -663,7 +675,7 @@ static es_answer command_switch(struct connection *c, bool is_websocket, es_term
     request_end(c);
     esi_http_record_end(&c->record, &c->start.peer);
     esi_http_stream_open(spec, kind, server, args, connection_drain_ms(c));
-    handler_dismiss(c, false);
+    handler_dismiss(c, DISMISSED_BY_RESPONSE);
     if (c->timer_ns != INT64_MAX)
         es_cancel_timer(c->timer);
     es_trap_exit(false);
@@ -737,8 +749,10 @@ static __attribute__((noinline)) es_answer connection_on_exit(struct connection 
 {
     c->process = ES_NO_PID;
     if (c->phase == PHASE_CLEANUP) {
-        if (!es_match(reason, ES_TUPLE(es_am_shutdown, responded)))
+        if (!es_match(reason, ES_TUPLE(es_am_shutdown, responded))) {
+            esi_http_notify_doctor(request_site(c)->spec, &c->record, false);
             esi_http_log_exit(&c->record, true, reason);
+        }
         return response_release(c, c->response);
     }
     es_drop(c->caller);
@@ -797,7 +811,7 @@ static es_answer connection_on_slow_cleanup(struct connection *c, bool is_timeou
     if (is_timeout)
         handler_count_timeout(c);
     esi_http_log_timeout(&c->record, true, c->process);
-    handler_dismiss(c, false);
+    handler_dismiss(c, DISMISSED_BY_RESPONSE);
     return response_release(c, c->response);
 }
 
@@ -822,6 +836,7 @@ static __attribute__((cold)) es_answer connection_on_timer(struct connection *c)
         return response_last_error(c, 408, "the request has not arrived within its time limit");
     handler_count_timeout(c);
     esi_http_log_timeout(&c->record, false, c->process);
+    handler_dismiss(c, DISMISSED_BY_TIMEOUT);
     return response_error(c, 503, "the request has exceeded its time limit");
 }
 
@@ -926,15 +941,15 @@ static es_answer server_drain(void *state)
 static void server_terminate(void *state, es_term reason)
 {
     struct connection *c = connection_unchecked(state);
-    (void)reason;
+    const bool is_closed = es_match(reason, ES_TUPLE(es_am_shutdown, closed));
     esi_protocol_host()->report(ESI_SPLIT_CANCEL);
     if (!es_pid_is_none(c->process) && !response_has_begun(c))
-        c->record.status = STATUS_CLIENT_GONE;
+        c->record.status = ESI_HTTP_STATUS_CLIENT_GONE;
     else if (response_has_begun(c) && c->phase != PHASE_RESPONSE)
         esi_http_record_count(&c->record, es_now_ns());
     if (c->phase != PHASE_RESPONSE)
         c->record.has_access_log = request_site(c)->spec->has_access_log;
-    handler_dismiss(c, true);
+    handler_dismiss(c, is_closed ? DISMISSED_BY_CLIENT : DISMISSED_BY_EXIT);
     esi_http_record_end(&c->record, &c->start.peer);
     if (c->reader.body_bytes != 0)
         esi_protocol_host()->await_close();

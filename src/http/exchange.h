@@ -20,7 +20,8 @@
  *   {websocket | events, Head, ServerAddress, Args}
  *
  * Head is {Status, Type, HeaderLines, BodyBytes}. The reply is {DeadlineNs, Bytes, UnreadBytes, SentBytes}, with the
- * handler's new deadline. After any other reply, or if the connection exits, the handler exits with `shutdown`. */
+ * handler's new deadline. After any other reply, or if the connection exits, the handler is dismissed: it sends
+ * nothing more, and its exit reason is `shutdown`. */
 #ifndef HTTP_EXCHANGE_H
 #define HTTP_EXCHANGE_H
 
@@ -31,11 +32,12 @@
 
 ES_ATOM(http_tag, "$http");
 ES_ATOMS(read_, begin, write_, send_file, websocket, events, http_bytes, error_header, respond, responded,
-         configure);
+         configure, http_closed);
 
 /* A response's head and one piece fit into the smallest .max_queued_bytes. */
 enum { ESI_HTTP_PIECE_BYTES = 64 << 10, ESI_HTTP_QUEUED_BYTES_MIN = 128 << 10 };
 enum { ESI_HTTP_UNKNOWN_LENGTH = -1 };
+enum { ESI_HTTP_STATUS_CLIENT_GONE = 499 }; /* never sent; as in the log of nginx */
 enum { ESI_HTTP_NS_PER_MS = 1000000 };
 
 /* What happens to a handler whose client leaves. */

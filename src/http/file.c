@@ -78,15 +78,17 @@ static const char *file_type(const char *path)
     return "application/octet-stream";
 }
 
-static ES_NORETURN void file_fail(es_http *r, int status, const char *text)
+/* Responds, and returns an error. */
+static es_err file_fail(es_http *r, int status, const char *text)
 {
     esi_http_keep_error_headers(r);
-    es_http_refuse(r, status, "%s", text);
+    es_http_error(r, status, "%s", text);
+    return ES_ECLOSED;
 }
 
-static ES_NORETURN void file_reject(es_http *r)
+static es_err file_reject(es_http *r)
 {
-    file_fail(r, 404, "there is no such file");
+    return file_fail(r, 404, "there is no such file");
 }
 
 /* The system skips an empty name, so //private/x would pass a check of the program or a proxy for /private/. One
@@ -96,15 +98,15 @@ static bool file_has_empty_name(es_http *r, const char *path)
     return strstr(path, "//") || (*path == '/' && strstr(es_http_path(r), "//"));
 }
 
-/* Returns the descriptor. */
+/* Returns the descriptor, which the process owns, or an error after it has responded. */
 static int file_open(es_http *r, const char *directory, const char *path, const char **type)
 {
     if (!path || !esi_http_path_is_public(path) || file_has_empty_name(r, path))
-        file_reject(r);
+        return file_reject(r);
     const char *index = !*path || path[strlen(path) - 1] == '/' ? "index.html" : "";
     const size_t size = strlen(directory) + strlen(path) + strlen(index) + sizeof "/";
     if (size > PATH_MAX)
-        file_reject(r);
+        return file_reject(r);
     char *whole = es_alloc(size);
     snprintf(whole, size, "%s/%s%s", directory, path, index);
     const int fd = esi_protocol_host()->open_file(whole, strlen(directory));
@@ -112,10 +114,10 @@ static int file_open(es_http *r, const char *directory, const char *path, const 
         es_log(ES_LOG_WARNING, "the directory %s cannot be found%s", directory,
                *directory == '/' ? "" : " in the working directory");
     if (fd == ES_EINVAL || fd == ES_ENOTFOUND)
-        file_reject(r);
+        return file_reject(r);
     if (fd < 0) {
         es_log(ES_LOG_WARNING, "a file of %s cannot be opened: %s", directory, es_strerror((es_err)fd));
-        file_fail(r, 503, "the file cannot be opened now");
+        return file_fail(r, 503, "the file cannot be opened now");
     }
     *type = r->type ?: file_type(whole);
     return fd;
@@ -163,25 +165,43 @@ static struct esi_http_selection file_select(es_http *r, const struct stat *stat
     return selection;
 }
 
-/* A file that shrinks is no fault of the version. */
-static es_bin file_read(int fd, uint8_t *buffer, int64_t offset, int64_t end)
+/* Reads the next piece before `end`. False: the file has shrunk. That ends the request, but is no fault of the
+ * version. */
+static bool file_read(es_http *r, int fd, uint8_t *buffer, int64_t offset, int64_t end, es_bin *out)
 {
-    const int64_t size = end - offset < ESI_HTTP_PIECE_BYTES ? end - offset : ESI_HTTP_PIECE_BYTES;
-    if (es_file_pread(fd, buffer, (size_t)size, offset) != size)
-        es_exit(ES_TUPLE(es_am_shutdown, file_is_shorter));
-    return es_bytes(buffer, (size_t)size);
+    const int64_t size = MIN(end - offset, ESI_HTTP_PIECE_BYTES);
+    if (es_file_pread(fd, buffer, (size_t)size, offset) != size) {
+        esi_http_end(r, 500, file_is_shorter);
+        return false;
+    }
+    *out = es_bytes(buffer, (size_t)size);
+    return true;
 }
 
 /* Asks the connection to send a range without copying it. It gets its own descriptor, since this process may be killed
- * meanwhile. */
+ * meanwhile. Returns the bytes that were sent, or an error. */
 static int64_t file_send(es_http *r, int fd, int64_t offset, int64_t size)
 {
     const int copy = esi_protocol_host()->share_file(fd, r->start.connection);
     if (copy < 0)
         return 0;
     const int64_t count = esi_http_command(r, es_lend(ES_TUPLE(send_file, copy, offset, size)));
-    r->length -= count;
+    if (count > 0)
+        r->length -= count;
     return count;
+}
+
+/* Sends about `size` further bytes by ordinary writes, unless the request ends. */
+static void file_copy(es_http *r, int fd, uint8_t *buffer, int64_t size, int64_t end)
+{
+    for (int64_t done = 0; done < size && r->length > 0; done += ESI_HTTP_PIECE_BYTES) {
+        es_bin piece;
+        if (!file_read(r, fd, buffer, end - r->length, end, &piece))
+            return;
+        if (es_http_try_write(r, piece) != ES_OK)
+            return;
+    }
+    esi_http_flush(r);
 }
 
 /* If the socket is full or the range is not cached, an ordinary write waits for the client or the disk. After each
@@ -194,37 +214,54 @@ static void file_stream(es_http *r, int fd, int64_t end)
     while (r->length > 0) {
         const int64_t size = MIN(r->length, SEND_BYTES);
         const int64_t count = file_send(r, fd, end - r->length, size);
+        if (count < 0)
+            return;
         if (count == size)
             continue;
         copied_bytes = count > 0 ? ESI_HTTP_PIECE_BYTES : MIN(2 * copied_bytes, SEND_BYTES);
         if (!buffer)
             buffer = es_alloc(ESI_HTTP_PIECE_BYTES);
-        for (int64_t done = 0; done < copied_bytes && r->length > 0; done += ESI_HTTP_PIECE_BYTES)
-            es_http_write(r, file_read(fd, buffer, end - r->length, end));
-        esi_http_flush(r);
+        file_copy(r, fd, buffer, copied_bytes, end);
+        if (r->state == ESI_HTTP_ENDED)
+            return;
     }
+    esi_http_end_stream(r);
 }
 
-void es_http_file(es_http *r, const char *folder, const char *path)
+static void file_respond_with_content(es_http *r, int fd, const char *type,
+                                      struct esi_http_selection selection)
+{
+    const int64_t end = selection.offset + selection.size_bytes;
+    if (selection.size_bytes > ESI_HTTP_PIECE_BYTES) {
+        if (esi_http_begin(r, selection.status, type, selection.size_bytes) == ES_OK)
+            file_stream(r, fd, end);
+        return;
+    }
+    es_bin content;
+    if (file_read(r, fd, es_alloc((size_t)selection.size_bytes), selection.offset, end, &content))
+        es_http_respond(r, selection.status, type, content);
+}
+
+void es_http_respond_file(es_http *r, const char *directory, const char *path)
 {
     struct stat status;
-    const char *type;
-    const int fd = file_open(r, folder, path, &type);
-    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode))
+    const char *type = NULL;
+    if (r->state != ESI_HTTP_OPEN)
+        return;
+    const int fd = file_open(r, directory, path, &type);
+    if (fd < 0)
+        return;
+    if (fstat(fd, &status) != 0 || !S_ISREG(status.st_mode)) {
         file_reject(r);
+        return;
+    }
     const struct esi_http_selection selection = file_select(r, &status);
     if (selection.status == 304)
-        es_http_reply(r, 304, "", "");
-    if (selection.status == 412)
-        es_http_refuse(r, 412, "the file has changed");
-    if (selection.status == 416)
-        es_http_refuse(r, 416, "the range is outside the file");
-    const int64_t end = selection.offset + selection.size_bytes;
-    if (selection.size_bytes <= ESI_HTTP_PIECE_BYTES) {
-        uint8_t *buffer = es_alloc((size_t)selection.size_bytes);
-        es_http_reply(r, selection.status, type, file_read(fd, buffer, selection.offset, end));
-    }
-    esi_http_begin(r, selection.status, type, selection.size_bytes);
-    file_stream(r, fd, end);
-    esi_http_end(r);
+        es_http_respond(r, 304, "", "");
+    else if (selection.status == 412)
+        es_http_error(r, 412, "the file has changed");
+    else if (selection.status == 416)
+        es_http_error(r, 416, "the range is outside the file");
+    else
+        file_respond_with_content(r, fd, type, selection);
 }

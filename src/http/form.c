@@ -1,7 +1,8 @@
 /* form.c - the functions by which a handler reads the fields and the files of a form.
  *
- * A multipart form is parsed either as it arrives, or from the copy that es_http_body() has made. In the second case one
- * pass collects the fields, and es_http_next_upload() makes another. */
+ * A multipart form is parsed either as it arrives, or from the copy that es_http_try_body() has made. In the second
+ * case one pass collects the fields, and es_http_try_next_upload() makes another. After an error no pass
+ * continues, since the request has ended. */
 #include <sys/param.h>
 #include "http/fields.h"
 #include "http/multipart.h"
@@ -13,8 +14,8 @@ struct pass {
     struct esi_multipart parser;
     enum esi_multipart_event event;  /* the last one; MORE: it has been handled */
     es_bin data;                     /* what is left of a DATA */
-    es_bin stored;                   /* the rest of es_http_body(); data NULL: the input is `unread` */
-    uint64_t used_bytes, read_bytes; /* of the input; of those, what es_http_read() has returned */
+    es_bin stored;                   /* the rest of es_http_try_body(); data NULL: the input is `unread` */
+    uint64_t used_bytes, read_bytes; /* of the input; of those, what es_http_try_read() has returned */
     struct esi_http_fields *fields;  /* NULL: the pass skips them */
 };
 
@@ -36,8 +37,8 @@ static struct pass *pass_new(const es_http *r, struct esi_http_fields *fields)
     return pass;
 }
 
-/* Returns the next event that is not handled: PART, DATA or END. */
-static enum esi_multipart_event pass_peek(es_http *r, struct pass *pass, int64_t deadline_ns)
+/* Parses until `pass->event` is PART, DATA or END. */
+static es_err pass_peek(es_http *r, struct pass *pass, int64_t deadline_ns)
 {
     es_bin *input = pass->stored.data ? &pass->stored : &r->unread;
     while (pass->event == ESI_MULTIPART_MORE) {
@@ -46,23 +47,35 @@ static enum esi_multipart_event pass_peek(es_http *r, struct pass *pass, int64_t
         pass->event = esi_http_multipart_next(&pass->parser, input, &pass->data);
         pass->used_bytes += size - input->size;
         assert(pass->read_bytes + pass->data.size <= pass->used_bytes);
-        esi_http_check_size(r, pass->used_bytes - pass->read_bytes - pass->data.size);
-        if (pass->event == ESI_MULTIPART_MORE && esi_http_fill(r, deadline_ns) == 0)
-            esi_http_reject(r, 400, "the form ends before its last boundary (RFC 2046, 5.1.1)");
+        const es_err error = esi_http_check_size(r, pass->used_bytes - pass->read_bytes - pass->data.size);
+        if (error != ES_OK)
+            return error;
+        if (pass->event != ESI_MULTIPART_MORE)
+            break;
+        const int64_t count = esi_http_fill(r, deadline_ns);
+        if (count < 0)
+            return (es_err)count;
+        if (count == 0)
+            return esi_http_reject(r, 400, "the form ends before its last boundary (RFC 2046, 5.1.1)");
     }
     if (pass->event == ESI_MULTIPART_ERROR)
-        esi_http_reject(r, 400, pass->parser.error);
-    return pass->event;
+        return esi_http_reject(r, 400, pass->parser.error);
+    return ES_OK;
 }
 
-static void pass_collect_field(es_http *r, struct pass *pass, int64_t deadline_ns)
+static es_err pass_collect_field(es_http *r, struct pass *pass, int64_t deadline_ns)
 {
     size_t size = pass->parser.name.size + 1, capacity = size + 1;
     char *pair = memcpy(esi_http_resize(NULL, 0, capacity), pass->parser.name.data, pass->parser.name.size);
-    while (pass_peek(r, pass, deadline_ns) == ESI_MULTIPART_DATA) {
+    for (;;) {
+        const es_err error = pass_peek(r, pass, deadline_ns);
+        if (error != ES_OK)
+            return error;
+        if (pass->event != ESI_MULTIPART_DATA)
+            break;
         const es_bin data = pass->data;
         if (memchr(data.data, 0, data.size))
-            esi_http_reject(r, 400, "the form has a zero byte");
+            return esi_http_reject(r, 400, "the form has a zero byte");
         if (size + data.size >= capacity) {
             pair = esi_http_resize(pair, capacity, 2 * size + data.size);
             capacity = 2 * size + data.size;
@@ -72,79 +85,105 @@ static void pass_collect_field(es_http *r, struct pass *pass, int64_t deadline_n
         pass->event = ESI_MULTIPART_MORE;
     }
     esi_http_fields_add(pass->fields, pair);
+    return ES_OK;
 }
 
-/* Continues to the start of the next file. False: the whole body is read, so the connection can be kept alive. */
-static bool pass_find_file(es_http *r, struct pass *pass)
+/* Reads what follows the last boundary, so that the connection can be kept alive. */
+static es_err pass_skip_epilogue(es_http *r, struct pass *pass, int64_t deadline_ns)
+{
+    int64_t count;
+    while ((count = esi_http_fill(r, deadline_ns)) > 0) {
+        pass->used_bytes += r->unread.size;
+        r->unread.size = 0;
+        const es_err error = esi_http_check_size(r, pass->used_bytes - pass->read_bytes);
+        if (error != ES_OK)
+            return error;
+    }
+    return (es_err)count;
+}
+
+/* Continues to the start of the next file. If there is none, `pass->event` is END, and the whole body is read. */
+static es_err pass_find_file(es_http *r, struct pass *pass)
 {
     const int64_t deadline_ns = esi_http_client_deadline(r);
-    while (pass_peek(r, pass, deadline_ns) != ESI_MULTIPART_END) {
+    for (;;) {
+        es_err error = pass_peek(r, pass, deadline_ns);
+        if (error != ES_OK)
+            return error;
+        if (pass->event == ESI_MULTIPART_END)
+            return pass_skip_epilogue(r, pass, deadline_ns);
         const bool is_part = pass->event == ESI_MULTIPART_PART;
         pass->event = ESI_MULTIPART_MORE;
         if (is_part && pass->parser.filename.size > 0)
-            return true;
+            return ES_OK;
         if (is_part && pass->fields)
-            pass_collect_field(r, pass, deadline_ns);
+            error = pass_collect_field(r, pass, deadline_ns);
+        if (error != ES_OK)
+            return error;
     }
-    while (esi_http_fill(r, deadline_ns) > 0) {
-        pass->used_bytes += r->unread.size;
-        r->unread.size = 0;
-        esi_http_check_size(r, pass->used_bytes - pass->read_bytes);
-    }
-    return false;
 }
 
 /* ---- fields ---- */
 
-static void form_open(es_http *r)
+static es_err form_open(es_http *r)
 {
     es_bin parameters = esi_http_text(es_http_header(r, "Content-Type") ?: "");
     const es_bin type = esi_http_trim(esi_http_split(&parameters, ';'));
     const bool is_multipart = esi_http_is(type, "multipart/form-data");
     if (!is_multipart && !esi_http_is(type, "application/x-www-form-urlencoded"))
-        esi_http_reject(r, 415, "the body must be application/x-www-form-urlencoded or multipart/form-data");
+        return esi_http_reject(r, 415,
+                               "the body must be application/x-www-form-urlencoded or multipart/form-data");
     r->form = es_alloc(sizeof *r->form);
     if (is_multipart)
         r->form->parameters = parameters;
+    return ES_OK;
 }
 
-static void form_read_whole(es_http *r)
+static es_err form_read_whole(es_http *r)
 {
-    const es_bin body = es_http_body(r);
+    es_bin body;
+    es_err error = es_http_try_body(r, &body);
+    if (error != ES_OK)
+        return error;
     if (r->form->parameters.data) {
         struct pass *pass = pass_new(r, &r->form->fields);
-        while (pass_find_file(r, pass))
-            continue;
+        while (error == ES_OK && pass->event != ESI_MULTIPART_END)
+            error = pass_find_file(r, pass);
         es_free(pass);
-        return;
+        return error;
     }
     if (esi_http_has_zero(body))
-        esi_http_reject(r, 400, "the form has a zero byte");
+        return esi_http_reject(r, 400, "the form has a zero byte");
     esi_http_fields_parse(&r->form->fields, body);
+    return ES_OK;
 }
 
-static const struct esi_http_fields *form_fields(es_http *r)
+/* Reads the fields at the first call. After any failed read they may be incomplete. */
+static es_err form_read_fields(es_http *r)
 {
-    if (!r->form) {
-        form_open(r);
-        form_read_whole(r);
-    }
-    return &r->form->fields;
+    if (r->form || r->input_error != ES_OK)
+        return r->input_error;
+    const es_err error = form_open(r);
+    return error == ES_OK ? form_read_whole(r) : error;
 }
 
-const char *es_http_form(es_http *r, const char *name)
+es_err es_http_try_form(es_http *r, const char *name, const char **out)
 {
-    const struct esi_http_fields *fields = form_fields(r);
-    if (name)
-        return esi_http_fields_first(fields, name);
-    if (r->form->parameters.data)
-        esi_http_reject(r, 415, "the body must be application/x-www-form-urlencoded");
-    return (const char *)r->body.data;
+    const es_err error = form_read_fields(r);
+    if (error != ES_OK)
+        return error;
+    if (!name && r->form->parameters.data)
+        return esi_http_reject(r, 415, "the body must be application/x-www-form-urlencoded");
+    *out = name ? esi_http_fields_first(&r->form->fields, name) : (const char *)r->body.data;
+    return ES_OK;
 }
 
-const char *const *es_http_form_values(es_http *r, const char *name)
+es_err es_http_try_form_values(es_http *r, const char *name, const char *const **out)
 {
-    return esi_http_fields_all(form_fields(r), name);
+    const es_err error = form_read_fields(r);
+    if (error == ES_OK)
+        *out = esi_http_fields_all(&r->form->fields, name);
+    return error;
 }
 
 /* ---- files ---- */
@@ -167,24 +206,35 @@ static const es_http_upload *upload_new(const struct esi_multipart *part)
     return upload;
 }
 
-static void uploads_begin(es_http *r)
+static es_err uploads_begin(es_http *r)
 {
     const bool has_fields = r->form != NULL;
-    if (!has_fields)
-        form_open(r);
+    es_err error = has_fields ? ES_OK : form_open(r);
+    if (error != ES_OK)
+        return error;
     if (r->form->parameters.data)
         r->form->uploads = pass_new(r, has_fields ? NULL : &r->form->fields);
     else if (!has_fields)
-        form_read_whole(r);
+        error = form_read_whole(r);
     r->is_uploading = true;
+    return error;
 }
 
-const es_http_upload *es_http_next_upload(es_http *r)
+es_err es_http_try_next_upload(es_http *r, const es_http_upload **out)
 {
-    if (!r->is_uploading)
-        uploads_begin(r);
+    es_err error = esi_http_check_input(r);
+    if (error == ES_OK && !r->is_uploading)
+        error = uploads_begin(r);
+    if (error != ES_OK)
+        return error;
     struct pass *pass = r->form->uploads;
-    return pass && pass_find_file(r, pass) ? upload_new(&pass->parser) : NULL;
+    if (pass)
+        error = pass_find_file(r, pass);
+    if (error != ES_OK)
+        return error;
+    const bool has_file = pass && pass->event != ESI_MULTIPART_END;
+    *out = has_file ? upload_new(&pass->parser) : NULL;
+    return ES_OK;
 }
 
 static size_t bytes_move(es_bin *from, void *buffer, size_t size)
@@ -196,18 +246,23 @@ static size_t bytes_move(es_bin *from, void *buffer, size_t size)
     return size;
 }
 
-size_t es_http_read(es_http *r, void *buffer, size_t size)
+int64_t es_http_try_read(es_http *r, void *buffer, size_t size)
 {
     struct pass *pass = r->form ? r->form->uploads : NULL;
     if (!pass) {
-        esi_http_fill(r, esi_http_client_deadline(r));
-        return bytes_move(&r->unread, buffer, size);
+        const int64_t count = esi_http_fill(r, esi_http_client_deadline(r));
+        return count < 0 ? count : (int64_t)bytes_move(&r->unread, buffer, size);
     }
-    if (pass_peek(r, pass, esi_http_client_deadline(r)) != ESI_MULTIPART_DATA)
+    es_err error = esi_http_check_input(r);
+    if (error == ES_OK)
+        error = pass_peek(r, pass, esi_http_client_deadline(r));
+    if (error != ES_OK)
+        return error;
+    if (pass->event != ESI_MULTIPART_DATA)
         return 0;
     size = bytes_move(&pass->data, buffer, size);
     pass->read_bytes += size;
     if (pass->data.size == 0)
         pass->event = ESI_MULTIPART_MORE;
-    return size;
+    return (int64_t)size;
 }

@@ -6,8 +6,6 @@
 #include "http/trial.h"
 #include "listener/protocol.h"
 
-ES_ATOMS(no_answer);
-
 enum { ALLOW_BYTES = 512 };
 
 static bool process_has_path(const es_http *r, const es_http_route *route)
@@ -15,11 +13,13 @@ static bool process_has_path(const es_http *r, const es_http_route *route)
     return esi_http_route_matches(route->pattern, r->head.path, NULL, NULL);
 }
 
-static ES_NORETURN void process_reject(es_http *r)
+static void process_reject(es_http *r)
 {
     char allowed[ALLOW_BYTES] = "", name[32];
-    if (esi_http_is(r->head.path, "*"))
-        es_http_reply(r, 204, NULL, "");
+    if (esi_http_is(r->head.path, "*")) {
+        es_http_respond(r, 204, NULL, "");
+        return;
+    }
     for (const es_http_route *route = r->spec->routes; route && route->pattern; route++) {
         const es_bin method = esi_http_route_method(route->pattern);
         const size_t used = strlen(allowed);
@@ -30,10 +30,12 @@ static ES_NORETURN void process_reject(es_http *r)
                        name, /* all methods fit */
                        strcmp(name, "GET") == 0 ? ", HEAD" : "");
     }
-    if (!*allowed)
-        es_http_refuse(r, 404, "there is no such path");
-    es_http_add_header(r, "Allow", allowed);
-    es_http_refuse(r, 405, "this method is not allowed for this path");
+    if (!*allowed) {
+        es_http_error(r, 404, "there is no such path");
+        return;
+    }
+    esi_http_add_header(r, "Allow", allowed);
+    es_http_error(r, 405, "this method is not allowed for this path");
 }
 
 void esi_http_request_main(const struct esi_http_site *site, es_term args)
@@ -54,17 +56,12 @@ void esi_http_request_main(const struct esi_http_site *site, es_term args)
     esi_http_site_warn(site);
     r->route = esi_http_route_find(r->spec->routes, r->head.method, r->head.path);
     if (r->route)
-        esi_protocol_host()->set_label(r->route->pattern);
+        esi_protocol_host()->set_route(r->route->pattern);
     r->is_in_before = true;
     if (r->spec->before)
         r->spec->before(r);
     r->is_in_before = false;
-    if (r->has_begun)
-        esi_http_end(r);
-    if (!r->route)
-        process_reject(r);
-    r->route->function(r);
-    if (r->has_begun)
-        esi_http_end(r);
-    es_exit(ES_TUPLE(no_answer, r->route->pattern));
+    if (r->state == ESI_HTTP_OPEN)
+        (r->route ? r->route->function : process_reject)(r);
+    esi_http_exit(r);
 }

@@ -2,9 +2,17 @@
 #ifndef HTTP_REQUEST_H
 #define HTTP_REQUEST_H
 
+#include <stdarg.h>
 #include "http/exchange.h"
 #include "http/reader.h"
 #include "http/text.h"
+
+/* A response passes through these in order, and may skip the second. */
+enum esi_http_state {
+    ESI_HTTP_OPEN,      /* The handler has not responded. */
+    ESI_HTTP_STREAMING, /* The head is sent, and the handler writes the body. */
+    ESI_HTTP_ENDED, /* The response is complete or aborted, or the connection has dismissed the handler. */
+};
 
 /* The connection makes it, with zeros up to `start`. */
 struct es_http {
@@ -14,7 +22,7 @@ struct es_http {
     const char *method, *path;  /* NULL: not needed yet */
     es_bin unread;              /* the part of the body that this process has, and the handler has not read */
     es_term reply;              /* holds it; es_none(): `bytes` does */
-    es_bin body;                /* of es_http_body(); data NULL: not read yet */
+    es_bin body;                /* of es_http_try_body(); data NULL: not read yet */
     struct esi_http_form *form; /* NULL: not needed yet */
     struct esi_http_fields *query; /* likewise */
     char *lines;                   /* the headers of the response; NULL: none */
@@ -26,8 +34,12 @@ struct es_http {
     uint8_t *buffer; /* of .buffers_writes; NULL: none */
     size_t buffered_bytes;
     enum esi_http_hangup hangup;
-    bool is_in_before, has_run_after, has_begun;
-    bool is_uploading; /* es_http_next_upload() has been called */
+    enum esi_http_state state;
+    int status;         /* of es_http_status() */
+    es_err input_error; /* of the first read that has failed */
+    es_atom cause;      /* once it has ended, the process exits with {shutdown, Cause}; 0: with `shutdown` */
+    bool is_in_before, has_run_after, has_run_cleanup;
+    bool is_uploading; /* es_http_try_next_upload() has been called */
     struct esi_http_start start;
     uint8_t bytes[]; /* the head, and as much of the body as had been read */
 };
@@ -39,16 +51,27 @@ static inline char *esi_http_copy(es_bin text)
 
 /* ---- exchange.c ---- */
 
-/* Makes a call of exchange.h, and returns its SentBytes. `unread` changes only after a read. */
+/* The only way to ESI_HTTP_ENDED. */
+void esi_http_end(es_http *request, int status, es_atom cause);
+
+/* Returns ES_ECLOSED, and sets es_last_detail(). The request has ended. */
+es_err esi_http_fail_closed(const es_http *request);
+
+/* Makes a call of exchange.h, and returns its SentBytes. `unread` changes only after a read. ES_ECLOSED: the
+ * request has ended, before the call or by it. */
 int64_t esi_http_command(es_http *request, es_term command);
 
-/* Sends the command `respond`, cleans up, and exits. */
-ES_NORETURN void esi_http_respond(es_http *request, es_term command);
+/* Sends the command `respond`, which ends the request. */
+void esi_http_send_response(es_http *request, int status, es_term command);
 
 /* ---- response.c ---- */
 
-/* Checks that the handler may respond now with `status`, and runs the middleware `after`. */
-void esi_http_decide(es_http *request, int status);
+/* Runs the middleware `after` for `status`. False: the request has a response already, perhaps from there. */
+bool esi_http_decide(es_http *request, int status);
+
+/* As es_http_error(). */
+__attribute__((format(printf, 3, 0))) void esi_http_verror(es_http *request, int status, const char *format,
+                                                           va_list values);
 
 static inline es_bin esi_http_lines(const es_http *request)
 {
@@ -58,28 +81,40 @@ static inline es_bin esi_http_lines(const es_http *request)
 /* Removes the headers that do not suit an error, and forbids caching. */
 void esi_http_keep_error_headers(es_http *request);
 
-/* As es_http_add_header(), also for a name that only the library may use. */
+/* As es_http_try_add_header(), for a caller that relies on the first response to count. */
+es_err esi_http_add_header(es_http *request, const char *name, const char *value);
+
+/* Adds a header without any check, also one that only the library may use. */
 void esi_http_append_header(es_http *request, const char *name, const char *value);
 
-/* As es_http_begin(). A known `body_bytes` overrides the handler's Content-Length. */
-void esi_http_begin(es_http *request, int status, const char *type, int64_t body_bytes);
+/* As es_http_try_begin(). A known `body_bytes` overrides the handler's Content-Length. */
+es_err esi_http_begin(es_http *request, int status, const char *type, int64_t body_bytes);
 
+/* Sends what .buffers_writes has collected. A failure ends the request. */
 void esi_http_flush(es_http *request);
 
-/* Exits after the last write. */
-ES_NORETURN void esi_http_end(es_http *request);
+/* Ends a response that is streaming, after its last write. */
+void esi_http_end_stream(es_http *request);
 
 /* ---- body.c ---- */
 
 int64_t esi_http_client_deadline(const es_http *request);
 
-/* Returns how many bytes `unread` has now. 0: the body is at its end. */
-size_t esi_http_fill(es_http *request, int64_t deadline_ns);
+/* Fails if the request has ended, since its input is then incomplete. */
+ES_CHECKED es_err esi_http_check_input(es_http *request);
 
-/* Rejects the body, even after the response has begun. */
-ES_NORETURN void esi_http_reject(es_http *request, int status, const char *text);
+/* Returns how many bytes `unread` has now, or an error. 0: the body is at its end. */
+ES_CHECKED int64_t esi_http_fill(es_http *request, int64_t deadline_ns);
+
+/* Rejects the body, even after the response has begun, and returns the error for `status`. */
+ES_CHECKED es_err esi_http_reject(es_http *request, int status, const char *text);
 
 /* Rejects the body if `size` exceeds its limit. */
-void esi_http_check_size(es_http *request, uint64_t size);
+ES_CHECKED es_err esi_http_check_size(es_http *request, uint64_t size);
+
+/* ---- exit.c ---- */
+
+/* Runs .cleanup, completes a stream, and exits. */
+ES_NORETURN void esi_http_exit(es_http *request);
 
 #endif

@@ -1,5 +1,4 @@
 /* response.c - the functions by which a handler responds. They check all that the connection writes. */
-#include <stdarg.h>
 #include <stdio.h>
 #include <sys/param.h>
 #include "http/head.h"
@@ -7,94 +6,114 @@
 #include "listener/protocol.h"
 
 ES_ATOMS(http_reply, http_write, invalid_header, body_exceeds_content_length,
-         body_is_shorter_than_content_length);
+         body_is_shorter_than_content_length, error_after_response_began);
 
-void esi_http_decide(es_http *r, int status)
+bool esi_http_decide(es_http *r, int status)
 {
-    if (r->has_begun)
-        es_exit(ES_TUPLE(es_am_badarg, http_reply));
+    if (r->state != ESI_HTTP_OPEN)
+        return false;
     if (r->has_run_after || !r->spec->after)
-        return;
+        return true;
     r->has_run_after = true;
     r->is_in_before = false;
     r->spec->after(r, status);
-    if (r->has_begun)
+    if (r->state == ESI_HTTP_STREAMING)
         es_exit(ES_TUPLE(es_am_badarg, http_reply));
+    return r->state == ESI_HTTP_OPEN;
+}
+
+int es_http_status(es_http *r)
+{
+    return r->status;
 }
 
 /* ---- whole responses ---- */
 
-static ES_NORETURN void response_exit(es_http *r, int status, const char *type, int64_t body_bytes,
-                                      es_term body)
+static void response_send(es_http *r, int status, const char *type, int64_t body_bytes, es_term body)
 {
-    esi_http_respond(r,
-                     es_lend(ES_TUPLE(respond, ES_TUPLE(status, type, esi_http_lines(r), body_bytes), body)));
+    esi_http_send_response(
+        r, status, es_lend(ES_TUPLE(respond, ES_TUPLE(status, type, esi_http_lines(r), body_bytes), body)));
 }
 
-static void response_decide_final(es_http *r, int status)
+/* As esi_http_decide(). An error aborts a stream, whose body would otherwise look complete. */
+static bool response_decide_final(es_http *r, int status)
 {
     if (status < 200 || status > 599)
         es_exit(ES_TUPLE(es_am_badarg, http_reply));
-    esi_http_decide(r, status);
+    if (r->state == ESI_HTTP_STREAMING && status >= 400)
+        esi_http_end(r, status, error_after_response_began);
+    return esi_http_decide(r, status);
 }
 
-void es_http_refuse(es_http *r, int status, const char *format, ...)
+void esi_http_verror(es_http *r, int status, const char *format, va_list values)
 {
     char text[ESI_HTTP_ERROR_BYTES] = "", body[ESI_HTTP_ERROR_BODY_BYTES];
+    (void)vsnprintf(text, sizeof text, format, values); /* a long text is cut */
+    if (!response_decide_final(r, status))
+        return;
+    const char *type = esi_http_error_body(text, r->spec->has_json_errors, body);
+    response_send(r, status, type, (int64_t)strlen(body), es_lend(ES_T(esi_http_text(body))));
+}
+
+void es_http_error(es_http *r, int status, const char *format, ...)
+{
     va_list values;
     va_start(values, format);
-    (void)vsnprintf(text, sizeof text, format, values); /* a long text is cut */
+    esi_http_verror(r, status, format, values);
     va_end(values);
-    response_decide_final(r, status);
-    const char *type = esi_http_error_body(text, r->spec->has_json_errors, body);
-    response_exit(r, status, type, (int64_t)strlen(body), es_lend(ES_T(esi_http_text(body))));
 }
 
 /* A client may have chosen the `invalid` string, so only a constant one counts against the version. It may be NULL. */
-static ES_NORETURN void response_reject_header(es_http *r, const char *name, const char *invalid,
-                                               const char *cause)
+static es_err response_reject_header(es_http *r, const char *name, const char *invalid, const char *cause)
 {
+    const char *shown_name = esi_http_is_token(esi_http_text(name)) ? name : "?";
     if (invalid && r->start.version.w && esi_protocol_host()->is_constant(invalid))
         es_release_count_failure(r->start.version, invalid_header);
     es_log_with(ES_LOG_ERROR, ES_LOG_FIELDS({"route", r->route ? r->route->pattern : ""}),
-                "a request has failed: the header %s of its response %s",
-                esi_http_is_token(esi_http_text(name)) ? name : "?", cause);
+                "a request has failed: the header %s of its response %s", shown_name, cause);
     r->line_bytes = r->before_bytes;
     esi_http_keep_error_headers(r);
-    es_http_refuse(r, 500, "the request has failed: see the log of the service");
+    es_http_error(r, 500, "the request has failed: see the log of the service");
+    return es_fail(ES_EINVAL, "http: the header %s %s", shown_name, cause);
 }
 
-static void response_check_value(es_http *r, const char *name, const char *value)
+static es_err response_check_value(es_http *r, const char *name, const char *value)
 {
     static const bool is_control[UINT8_MAX + 1] = {
         [0 ... '\t' - 1] = true, ['\t' + 1 ... ' ' - 1] = true, [0x7f] = true};
     for (const uint8_t *at = (const uint8_t *)value; *at; at++)
         if (is_control[*at])
-            response_reject_header(r, name, value, "has a control character");
+            return response_reject_header(r, name, value, "has a control character");
+    return ES_OK;
 }
 
-static void response_check_type(es_http *r, const char *type)
+static es_err response_check_type(es_http *r, const char *type)
 {
     if (strlen(type) > ESI_HTTP_TYPE_BYTES_MAX)
-        response_reject_header(r, "Content-Type", type, "has more than 1024 bytes");
-    response_check_value(r, "Content-Type", type);
+        return response_reject_header(r, "Content-Type", type, "has more than 1024 bytes");
+    return response_check_value(r, "Content-Type", type);
 }
 
-/* Returns the Content-Type, which `after` may have added. */
+/* Returns the Content-Type, which `after` may have added. NULL: the request has another response. */
 static const char *response_decide_typed(es_http *r, int status, const char *type)
 {
-    if (type)
-        response_check_type(r, type);
-    response_decide_final(r, status);
+    const bool must_check = type && r->state == ESI_HTTP_OPEN;
+    if (must_check && response_check_type(r, type) != ES_OK)
+        return NULL;
+    if (!response_decide_final(r, status))
+        return NULL;
     return type ?: r->type ?: "";
 }
 
-void esi_http_reply(es_http *r, int status, const char *type, const esi_piece *body)
+void esi_http_respond(es_http *r, int status, const char *type, const esi_piece *body)
 {
     es_term copy;
     const es_bin bytes = esi_http_bytes(body, &copy);
     type = response_decide_typed(r, status, type);
-    response_exit(r, status, type, (int64_t)bytes.size, es_is_none(copy) ? es_lend(ES_T(bytes)) : copy);
+    if (type)
+        response_send(r, status, type, (int64_t)bytes.size, es_is_none(copy) ? es_lend(ES_T(bytes)) : copy);
+    if (!es_is_none(copy))
+        es_drop(copy);
 }
 
 /* ---- headers ---- */
@@ -164,53 +183,79 @@ void esi_http_keep_error_headers(es_http *r)
 }
 
 /* The connection gets each header of the middleware immediately, since that may be what crashes or hangs next. */
-static void header_add(es_http *r, const char *name, const char *value)
+static es_err header_add(es_http *r, const char *name, const char *value)
 {
     const size_t start = r->line_bytes;
+    const es_err error = response_check_value(r, name, value);
+    if (error != ES_OK)
+        return error;
     if (start + strlen(name) + strlen(": \r\n") + strlen(value) > ESI_HTTP_HEAD_BYTES_MAX)
-        response_reject_header(r, name, NULL, "exceeds the limit of 32768 bytes for all");
+        return response_reject_header(r, name, NULL, "exceeds the limit of 32768 bytes for all");
     esi_http_append_header(r, name, value);
     if (!r->is_in_before)
-        return;
+        return ES_OK;
     r->before_bytes = r->line_bytes;
     const es_bin line = es_bytes(r->lines + start, r->line_bytes - start);
     if (header_suits_error(esi_http_text(name)))
         es_send(r->start.connection, ES_TUPLE(http_tag, r->start.serial, ES_TUPLE(error_header, line)));
+    return ES_OK;
 }
 
-static void header_set_length(es_http *r, const char *value)
+static es_err header_set_length(es_http *r, const char *value)
 {
     es_bin digits = esi_http_text(value);
     r->length = esi_http_take_number(&digits);
     if (r->length < 0 || r->length == INT64_MAX || digits.size > 0)
-        response_reject_header(r, "Content-Length", value, "is not a number of bytes");
+        return response_reject_header(r, "Content-Length", value, "is not a number of bytes");
+    return ES_OK;
 }
 
-void es_http_add_header(es_http *r, const char *name, const char *value)
+static es_err header_set_type(es_http *r, const char *value)
+{
+    const es_err error = response_check_type(r, value);
+    if (error == ES_OK)
+        r->type = esi_http_copy(esi_http_text(value));
+    return error;
+}
+
+/* Fails unless the head of the response is still open. */
+static es_err header_check_state(const es_http *r)
+{
+    if (r->state == ESI_HTTP_STREAMING)
+        es_exit(ES_TUPLE(es_am_badarg, http_reply));
+    return r->state == ESI_HTTP_OPEN ? ES_OK : esi_http_fail_closed(r);
+}
+
+es_err esi_http_add_header(es_http *r, const char *name, const char *value)
 {
     const es_bin key = esi_http_text(name);
-    if (r->has_begun)
-        es_exit(ES_TUPLE(es_am_badarg, http_reply));
+    const es_err error = header_check_state(r);
+    if (error != ES_OK)
+        return error;
     if (!esi_http_is_token(key))
-        response_reject_header(r, name, name, "has an invalid name");
+        return response_reject_header(r, name, name, "has an invalid name");
     if (esi_http_is(key, "Connection") || esi_http_is(key, "Date") || esi_http_is(key, "Transfer-Encoding"))
-        response_reject_header(r, name, name, "is written by the library");
-    if (esi_http_is(key, "Content-Length")) {
-        header_set_length(r, value);
-    } else if (esi_http_is(key, "Content-Type")) {
-        response_check_type(r, value);
-        r->type = esi_http_copy(esi_http_text(value));
-    } else {
-        response_check_value(r, name, value);
-        header_add(r, name, value);
-    }
+        return response_reject_header(r, name, name, "is written by the library");
+    if (esi_http_is(key, "Content-Length"))
+        return header_set_length(r, value);
+    if (esi_http_is(key, "Content-Type"))
+        return header_set_type(r, value);
+    return header_add(r, name, value);
 }
 
-void es_http_set_cookie(es_http *r, const char *name, const char *value, int64_t max_age_s)
+es_err es_http_try_add_header(es_http *r, const char *name, const char *value)
+{
+    return esi_http_add_header(r, name, value);
+}
+
+es_err es_http_try_set_cookie(es_http *r, const char *name, const char *value, int64_t max_age_s)
 {
     enum { ATTRIBUTE_BYTES = 100 };
+    es_err error = header_check_state(r);
+    if (error != ES_OK)
+        return error;
     if (!esi_http_is_token(esi_http_text(name)))
-        response_reject_header(r, "Set-Cookie", name, "has an invalid cookie name");
+        return response_reject_header(r, "Set-Cookie", name, "has an invalid cookie name");
     char *cookie = es_alloc(strlen(name) + 3 * strlen(value) + ATTRIBUTE_BYTES);
     char *to = stpcpy(stpcpy(cookie, name), "=");
     for (const uint8_t *at = (const uint8_t *)value; *at; at++)
@@ -221,33 +266,46 @@ void es_http_set_cookie(es_http *r, const char *name, const char *value, int64_t
     if (max_age_s != ES_INFINITY)
         to += snprintf(to, ATTRIBUTE_BYTES / 2, "; Max-Age=%lld", max_age_s > 0 ? (long long)max_age_s : 0);
     stpcpy(stpcpy(to, "; Path=/; HttpOnly; SameSite=Lax"), r->start.is_encrypted ? "; Secure" : "");
-    es_http_add_header(r, "Set-Cookie", cookie);
+    error = esi_http_add_header(r, "Set-Cookie", cookie);
     es_free(cookie);
+    return error;
 }
 
 /* ---- streams ---- */
 
-void esi_http_begin(es_http *r, int status, const char *type, int64_t body_bytes)
+static es_err stream_check_state(const es_http *r)
 {
-    type = response_decide_typed(r, status, type);
-    if (body_bytes != ESI_HTTP_UNKNOWN_LENGTH)
-        r->length = body_bytes;
-    if (!esi_http_status_has_body(status) || esi_http_is(r->head.method, "HEAD"))
-        response_exit(r, status, type, r->length, es_lend(ES_T("")));
-    r->has_begun = true;
-    esi_http_command(r, es_lend(ES_TUPLE(begin, ES_TUPLE(status, type, esi_http_lines(r), r->length))));
+    return r->state == ESI_HTTP_ENDED ? esi_http_fail_closed(r) : ES_OK;
 }
 
-void es_http_begin(es_http *r, int status, const char *type)
+es_err esi_http_begin(es_http *r, int status, const char *type, int64_t body_bytes)
 {
-    esi_http_begin(r, status, type, ESI_HTTP_UNKNOWN_LENGTH);
+    type = response_decide_typed(r, status, type);
+    if (!type)
+        return es_fail(ES_ECLOSED, "http: the request has another response, with status %d", r->status);
+    if (body_bytes != ESI_HTTP_UNKNOWN_LENGTH)
+        r->length = body_bytes;
+    if (!esi_http_status_has_body(status) || esi_http_is(r->head.method, "HEAD")) {
+        response_send(r, status, type, r->length, es_lend(ES_T("")));
+        return esi_http_fail_closed(r);
+    }
+    r->state = ESI_HTTP_STREAMING;
+    r->status = status;
+    esi_http_command(r, es_lend(ES_TUPLE(begin, ES_TUPLE(status, type, esi_http_lines(r), r->length))));
+    return stream_check_state(r);
+}
+
+es_err es_http_try_begin(es_http *r, int status, const char *type)
+{
+    return esi_http_begin(r, status, type, ESI_HTTP_UNKNOWN_LENGTH);
 }
 
 static void stream_send(es_http *r, es_bin bytes)
 {
     for (size_t done = 0; done < bytes.size; done += ESI_HTTP_PIECE_BYTES) {
         const size_t size = MIN(bytes.size - done, ESI_HTTP_PIECE_BYTES);
-        esi_http_command(r, es_lend(ES_TUPLE(write_, es_bytes(bytes.data + done, size))));
+        if (esi_http_command(r, es_lend(ES_TUPLE(write_, es_bytes(bytes.data + done, size)))) < 0)
+            return;
     }
 }
 
@@ -260,22 +318,15 @@ void esi_http_flush(es_http *r)
 
 /* No part of a write that is too long is sent, so that the body does not look complete. The source of the data may have
  * changed its size, so this is no crash of the version. */
-static void stream_count(es_http *r, size_t size)
+static es_err stream_write(es_http *r, es_bin bytes)
 {
-    if (r->length == ESI_HTTP_UNKNOWN_LENGTH)
-        return;
-    if (size > (uint64_t)r->length)
-        es_exit(ES_TUPLE(es_am_shutdown, body_exceeds_content_length));
-    r->length -= (int64_t)size;
-}
-
-void esi_http_write(es_http *r, const esi_piece *piece)
-{
-    es_term copy;
-    if (!r->has_begun)
-        es_exit(ES_TUPLE(es_am_badarg, http_write));
-    const es_bin bytes = esi_http_bytes(piece, &copy);
-    stream_count(r, bytes.size);
+    if (r->length != ESI_HTTP_UNKNOWN_LENGTH) {
+        if (bytes.size > (uint64_t)r->length) {
+            esi_http_end(r, 500, body_exceeds_content_length);
+            return es_fail(ES_ELIMIT, "http: the body exceeds its Content-Length");
+        }
+        r->length -= (int64_t)bytes.size;
+    }
     if (bytes.size == 0 || bytes.size > ESI_HTTP_PIECE_BYTES - r->buffered_bytes)
         esi_http_flush(r);
     if (r->buffer && bytes.size > 0 && bytes.size < ESI_HTTP_PIECE_BYTES) {
@@ -284,14 +335,30 @@ void esi_http_write(es_http *r, const esi_piece *piece)
     } else {
         stream_send(r, bytes);
     }
-    if (!es_is_none(copy))
-        es_drop(copy);
+    return stream_check_state(r);
 }
 
-void esi_http_end(es_http *r)
+es_err esi_http_try_write(es_http *r, const esi_piece *piece)
 {
+    es_term copy;
+    if (r->state == ESI_HTTP_OPEN)
+        es_exit(ES_TUPLE(es_am_badarg, http_write));
+    if (r->state == ESI_HTTP_ENDED)
+        return esi_http_fail_closed(r);
+    const es_err error = stream_write(r, esi_http_bytes(piece, &copy));
+    if (!es_is_none(copy))
+        es_drop(copy);
+    return error;
+}
+
+void esi_http_end_stream(es_http *r)
+{
+    assert(r->state == ESI_HTTP_STREAMING);
     esi_http_flush(r);
+    if (r->state == ESI_HTTP_ENDED)
+        return;
     if (r->length > 0)
-        es_exit(ES_TUPLE(es_am_shutdown, body_is_shorter_than_content_length));
-    esi_http_respond(r, es_from_atom(respond));
+        esi_http_end(r, 500, body_is_shorter_than_content_length);
+    else
+        esi_http_send_response(r, r->status, es_from_atom(respond));
 }

@@ -36,6 +36,8 @@ static es_err site_check(const es_http_spec *spec)
         return es_fail(
             ES_EINVAL,
             ".request_ms, .client_ms, .ping_ms and .keep_alive_ms must be 0, positive or ES_INFINITY");
+    if (spec->grace_ms < 0)
+        return es_fail(ES_EINVAL, ".grace_ms must not be negative");
     if (spec->stack_size_bytes > STACK_BYTES_MAX)
         return es_fail(ES_EINVAL, ".stack_size_bytes must be at most 64 MiB");
     if (spec->message_bytes_max > MESSAGE_BYTES_MAX)
@@ -75,7 +77,9 @@ void esi_http_site_warn(const struct esi_http_site *site)
     if (__atomic_load_n(has_warned, __ATOMIC_RELAXED) ||
         __atomic_exchange_n(has_warned, true, __ATOMIC_RELAXED))
         return;
-    if (esi_protocol_host()->check_ownership(site->spec->owns_allocations) != ES_OK)
+    const es_spawn_options options = {.owns_allocations = site->spec->owns_allocations,
+                                      .counts_malloc = site->spec->counts_malloc};
+    if (esi_protocol_host()->check_allocations(&options) != ES_OK)
         es_log(ES_LOG_ERROR, "%s will respond to every request with 503: %s", site->connection->name,
                es_last_detail());
     for (const es_http_route *route = site->spec->routes; route && route->pattern; route++) {

@@ -159,16 +159,19 @@ static void host_kill(es_pid pid)
     es_send_exit(pid, es_am_kill);
 }
 
-static void host_set_label(const char *text)
+static void host_set_route(const char *text)
 {
-    esi_label_set(esi_enter()->id, text);
+    struct esi_process *self = esi_enter();
+    esi_label_set(self->id, text);
+    if (self->extra)
+        self->extra->has_route_label = true;
     esi_leave();
 }
 
-static es_err host_check_ownership(bool owns_allocations)
+static es_err host_check_allocations(const es_spawn_options *options)
 {
-    return esi_allocations_are_refused(owns_allocations) ? es_fail(ES_EINVAL, ESI_ALLOCATIONS_NEED_LIBRARY)
-                                                         : ES_OK;
+    const char *obstacle = esi_allocations_check(options);
+    return obstacle ? es_fail(ES_EINVAL, "%s", obstacle) : ES_OK;
 }
 
 static void host_raise_memory_limit(int64_t bytes)
@@ -202,14 +205,14 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .choose = host_choose,
         .report = host_report,
         .spawn = esi_spawn_with_memory,
-        .check_ownership = host_check_ownership,
+        .check_allocations = host_check_allocations,
         .is_constant = host_is_constant,
         .has_raw_access = esi_raw_access_is_possible,
         .locate = esi_location_print,
         .open_file = esi_file_open_within,
         .share_file = esi_file_share,
         .kill = host_kill,
-        .set_label = host_set_label,
+        .set_route = host_set_route,
         .raise_memory_limit = host_raise_memory_limit,
     };
     return &host;

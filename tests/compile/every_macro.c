@@ -421,6 +421,11 @@ static void answers(es_http *request)
 {
     es_http_configure(request, .buffers_writes = true);
     es_http_write(request, es_http_body(request));
+    if (es_http_try_write(request, "text") != ES_OK) {
+        es_http_respond_websocket(request, &framer, 1);
+        es_http_respond_events(request, &framer, ES_TUPLE(ok, 1));
+        es_http_respond(request, 200, NULL, "text");
+    }
     if (es_websocket_text("text") || es_websocket_binary(ES_BINARY("a", "b")) ||
         es_http_event("name", NULL, "data"))
         es_http_websocket(request, &framer, 1);

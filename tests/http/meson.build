@@ -1,5 +1,5 @@
 # libengset-http, as the versions of an application under `engset run`. tests/fuzz has its parsers.
-module_tests = ['ending', 'long_lived', 'order', 'pipeline']
+module_tests = ['ending', 'long_lived', 'order', 'pipeline', 'returning']
 no_raw_access = declare_dependency(sources: files('no_raw_access.c'), link_args: '-Wl,--wrap=esi_raw_access_is_possible')
 module_needs = {'ending': no_raw_access, 'order': no_raw_access,
   'pipeline': declare_dependency(link_args: '-Wl,--wrap=esi_sim_send')}

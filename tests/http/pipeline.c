@@ -9,7 +9,7 @@ enum { PATIENCE_MS = 20 * SECOND, FILLER_BYTES = 4000 };
 /* ---- the writes of a simulated server ---- */
 
 static int write_count;
-static bool shortens_next_write;
+static bool shortens_next_write, fails_next_write;
 
 ssize_t __real_esi_sim_send(int fd, const void *data, size_t size, int flags);
 ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags);
@@ -17,6 +17,11 @@ ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags)
 {
     if (size >= strlen("HTTP/") && memcmp(data, "HTTP/", strlen("HTTP/")) == 0) {
         write_count++;
+        if (fails_next_write) {
+            fails_next_write = false;
+            errno = EPIPE;
+            return -1;
+        }
         size = shortens_next_write ? strlen("HTTP/") : size;
         shortens_next_write = false;
     }
@@ -350,4 +355,21 @@ SIMULATED_STORY(a_client_that_does_not_read_holds_its_requests_back, "")
     EXPECT(started_count < COUNT / 2);
     for (int i = 0; i < COUNT && EXPECT(hears(fd, "Content-Length: 4000\r\n\r\n")); i++)
         EXPECT_INT(es_read_exactly(fd, text, sizeof text, ES_INFINITY), FILLER_BYTES);
+}
+
+/* The connection finds that its client has gone when it sends the first response. Unless the clock advances first, the
+ * second handler has started by then. */
+SIMULATED_STORY(a_handler_continues_when_the_response_before_it_finds_no_client, "")
+{
+    es_pid handler = ES_NO_PID;
+    site_start(&web);
+    for (int i = 0; i < 20 && !there_is(ES_TUPLE(began, &handler)); i++) {
+        fails_next_write = true;
+        EXPECT_TEXT(hear(ask(GET("/echo/a") GET("/wait")), SECOND), END);
+        es_sleep(1);
+    }
+    EXPECT(es_is_alive(handler));
+    const es_ref monitor = es_monitor(handler);
+    es_send(handler, go);
+    EXPECT(got_down(monitor, handler, ES_TUPLE(es_am_shutdown, ES_ANY)));
 }

@@ -93,6 +93,13 @@ static void write_and_end(es_http *request)
     es_exit(es_am_shutdown);
 }
 
+static void try_write_and_end(es_http *request)
+{
+    if (es_http_try_begin(request, 200, NULL) == ES_OK)
+        EXPECT(es_http_try_write(request, ES_BINARY("a", "b")) != ES_ELIMIT);
+    es_exit(es_am_shutdown);
+}
+
 SWEEP_ROUTE(esi_http_prepare, 0, (void)0)
 SWEEP_ROUTE(esi_http_main, 0, (void)0)
 SWEEP_ROUTE(esi_http_request_main, 0, (void)0)
@@ -120,6 +127,23 @@ SWEEP_ROUTE(es_http_refuse, 0, es_http_refuse(request, 400, "no"))
 SWEEP_ROUTE(es_http_file, REAL, es_http_file(request, "/etc", "services"))
 SWEEP_ROUTE(es_http_begin, 0, es_http_begin(request, 204, NULL))
 SWEEP_ROUTE(esi_http_write, 0, write_and_end(request))
+SWEEP_ROUTE(es_http_try_body, 0, EXPECT(es_http_try_body(request, &(es_bin){0}) != ES_EINVAL))
+SWEEP_ROUTE(es_http_try_read, 0, EXPECT(es_http_try_read(request, (char[1]){0}, 1) != 0))
+SWEEP_ROUTE(es_http_try_form, 0, EXPECT(es_http_try_form(request, "f", &(const char *){0}) != ES_EINVAL))
+SWEEP_ROUTE(es_http_try_form_values, 0,
+            EXPECT(es_http_try_form_values(request, "f", &(const char *const *){0}) != ES_EINVAL))
+SWEEP_ROUTE(es_http_try_next_upload, 0,
+            EXPECT(es_http_try_next_upload(request, &(const es_http_upload *){0}) != ES_EINVAL))
+SWEEP_ROUTE(es_http_try_add_header, 0, EXPECT_INT(es_http_try_add_header(request, "A", "b"), ES_OK))
+SWEEP_ROUTE(es_http_try_set_cookie, 0, EXPECT_INT(es_http_try_set_cookie(request, "a", "b", 1), ES_OK))
+SWEEP_ROUTE(esi_http_respond, 0, es_http_respond(request, 200, "text/plain", ES_BINARY("a", "b")))
+SWEEP_ROUTE(es_http_error, 0, es_http_error(request, 400, "no"))
+SWEEP_ROUTE(es_http_status, 0, EXPECT_INT(es_http_status(request), 0))
+SWEEP_ROUTE(es_http_respond_file, REAL, es_http_respond_file(request, "/etc", "services"))
+SWEEP_ROUTE(es_http_try_begin, 0, EXPECT_INT(es_http_try_begin(request, 204, NULL), ES_ECLOSED))
+SWEEP_ROUTE(esi_http_try_write, 0, try_write_and_end(request))
+SWEEP_STREAM(esi_http_respond_websocket, es_http_respond_websocket, (void)0)
+SWEEP_STREAM(esi_http_respond_events, es_http_respond_events, (void)0)
 SWEEP_STREAM(esi_http_websocket, es_http_websocket, (void)0)
 SWEEP_STREAM(esi_websocket_send, es_http_websocket, es_websocket_text(ES_BINARY("a", "b")))
 SWEEP_STREAM(es_websocket_is_text, es_http_websocket, EXPECT(!es_websocket_is_text()))

@@ -137,6 +137,10 @@ const struct esi_spec_field esi_http_fields[] = {
     FIELD(es_http_spec, keep_alive_ms,               NUMBER,    FOR_NEW),
     FIELD(es_http_spec, trusted_proxies,             STRING,    LIVE),
     FIELD(es_http_spec, except_descriptors,          NUMBER,    LIVE),
+    FIELD(es_http_spec, owns_in_callbacks,           NUMBER,    LIVE),
+    FIELD(es_http_spec, counts_malloc,               NUMBER,    LIVE),
+    FIELD(es_http_spec, grace_ms,                    NUMBER,    LIVE),
+    FIELD(es_http_spec, cleanup,                     POINTER,   LIVE),
     {0},
 };
 
