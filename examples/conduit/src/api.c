@@ -6,64 +6,80 @@
 
 /* ---- the request ---- */
 
-/* The first call parses the body, and stores the result in the request's process. */
-static json_t *body_parse(es_http *request)
+static void body_free(void *body)
+{
+    json_decref(body);
+}
+
+/* The first call parses the body. The request's process owns the result, and frees it even after a crash. */
+static ES_CHECKED bool body_parse(es_http *request, json_t **out)
 {
     static const char key[] = "body";
-    json_t *body = es_get_specific(key);
-    if (body)
-        return body;
-    const es_bin text = es_http_body(request);
+    *out = es_get_specific(key);
+    if (*out)
+        return true;
+    es_bin text;
+    if (es_http_try_body(request, &text) != ES_OK)
+        return false;
+    const char *start = (const char *)text.data;
+    const size_t mark_bytes = strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
     json_error_t error;
-    body = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
-    if (!body)
-        api_reject(request, 422, "the body is not JSON: %s", error.text);
-    es_must(es_set_specific(key, body));
-    return body;
+    *out = json_loadb(start + mark_bytes, text.size - mark_bytes, JSON_REJECT_DUPLICATES, &error);
+    if (!*out)
+        return api_reject(request, 422, "the body is not JSON: %s", error.text);
+    es_must(es_own(*out, body_free));
+    es_must(es_set_specific(key, *out));
+    return true;
 }
 
-json_t *api_optional(es_http *request, const char *path, json_type type)
+bool api_optional(es_http *request, const char *path, json_type type, json_t **out)
 {
+    json_t *value;
+    if (!body_parse(request, &value))
+        return false;
+    *out = NULL;
     char *names = memcpy(es_alloc(strlen(path) + 1), path, strlen(path) + 1);
-    json_t *value = body_parse(request);
     while (names) {
         if (!json_is_object(value))
-            api_reject(request, 422, "%s must be a field of an object", path);
+            return api_reject(request, 422, "%s must be a field of an object", path);
         value = json_object_get(value, strsep(&names, "."));
         if (!value || json_is_null(value))
-            return NULL;
+            return true;
     }
     if (json_typeof(value) != type)
-        api_reject(request, 422, "%s has the wrong type", path);
-    return value;
+        return api_reject(request, 422, "%s has the wrong type", path);
+    *out = value;
+    return true;
 }
 
-const char *api_optional_string(es_http *request, const char *path, size_t min, size_t max)
+bool api_optional_string(es_http *request, const char *path, size_t min, size_t max, const char **out)
 {
-    const json_t *value = api_optional(request, path, JSON_STRING);
-    if (!value)
-        return NULL;
+    json_t *value;
+    if (!api_optional(request, path, JSON_STRING, &value))
+        return false;
     const size_t size = json_string_length(value);
-    if (size < min || size > max)
-        api_reject(request, 422, "%s must have %zu to %zu bytes", path, min, max);
-    return json_string_value(value);
+    if (value && (size < min || size > max))
+        return api_reject(request, 422, "%s must have %zu to %zu bytes", path, min, max);
+    *out = json_string_value(value);
+    return true;
 }
 
-const char *api_string(es_http *request, const char *path, size_t min, size_t max)
+bool api_string(es_http *request, const char *path, size_t min, size_t max, const char **out)
 {
-    const char *text = api_optional_string(request, path, min, max);
-    if (!text)
-        api_reject(request, 422, "%s is missing", path);
-    return text;
+    if (!api_optional_string(request, path, min, max, out))
+        return false;
+    return *out ? true : api_reject(request, 422, "%s is missing", path);
 }
 
-int64_t api_integer(es_http *request, const char *what, const char *text, int64_t max)
+bool api_integer(es_http *request, const char *what, const char *text, int64_t max, int64_t *out)
 {
-    const json_t *value = json_loads(text, JSON_DECODE_ANY, NULL);
-    const int64_t number = json_integer_value(value);
-    if (!json_is_integer(value) || number < 0 || number > max)
-        api_reject(request, 422, "%s must be an integer from 0 to %lld", what, (long long)max);
-    return number;
+    char *end;
+    errno = 0;
+    *out = strtoll(text, &end, 10);
+    const bool is_integer = errno == 0 && end != text && !*end;
+    if (!is_integer || *out < 0 || *out > max)
+        return api_reject(request, 422, "%s must be an integer from 0 to %lld", what, (long long)max);
+    return true;
 }
 
 int64_t api_time_left_ms(es_http *request)
@@ -74,21 +90,31 @@ int64_t api_time_left_ms(es_http *request)
 
 /* ---- the database ---- */
 
-/* The request times out just before its query, so that the timeout counts against a version on trial. The
- * database's error message may quote the data of other users, so only the log gets it. */
-es_term api_run(es_http *request, const char *sql, es_term parameters)
+/* The request times out just before its query, so that the timeout counts against a version on trial. The route
+ * then has .grace_ms to return. The database's error may quote the data of others, so only the log gets it. */
+bool api_run(es_http *request, const char *sql, es_term parameters, es_term *rows)
 {
-    const int64_t timeout_ms = api_time_left_ms(request) + 100;
-    es_term rows = es_nil();
-    const es_err error = es_sql_run(&database, timeout_ms, sql, parameters, &rows);
+    const int64_t left_ms = api_time_left_ms(request);
+    const bool has_failed = es_http_status(request) >= 400 || es_now_ns() > es_http_deadline_ns(request);
+    if (has_failed && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
+        return api_reject(request, 503, "the request has exceeded its time limit");
+    const es_err error = es_sql_run(&database, left_ms + 100, sql, parameters, rows);
     if (error == ES_ERANGE)
-        api_reject(request, 422, "a value does not fit into the database");
+        return api_reject(request, 422, "a value does not fit into the database");
     if (error == ES_EEXIST)
-        api_reject(request, 422, "this conflicts with the stored data");
+        return api_reject(request, 422, "this conflicts with the stored data");
     if (error == ES_EFULL || error == ES_EBUSY || error == ES_ETIMEOUT || error == ES_ECLOSED)
-        api_reject(request, 503, "the database is not available");
+        return api_reject(request, 503, "the database is not available");
     es_must(error);
-    return rows;
+    return true;
+}
+
+bool api_run_for_row(es_http *request, const char *what, const char *sql, es_term parameters, es_term *row)
+{
+    es_term rows;
+    if (!api_run(request, sql, parameters, &rows))
+        return false;
+    return es_match(rows, ES_LIST(row)) ? true : api_reject(request, 404, "there is no such %s", what);
 }
 
 es_term api_nullable(const char *text)
@@ -101,22 +127,21 @@ es_term api_now(void)
     return es_keep(ES_SQL_TIME(es_wall_ms() * 1000));
 }
 
-es_term api_row(es_http *request, es_term rows, const char *what)
-{
-    es_term row;
-    if (!es_match(rows, ES_LIST(&row)))
-        api_reject(request, 404, "there is no such %s", what);
-    return row;
-}
-
-/* An error rolls its transaction back. A success without COMMIT would lose data, so it becomes an error. */
+/* A success without COMMIT would lose data, so it becomes an error. */
 void api_after(es_http *request, int status)
 {
-    if (!es_sql_is_in_transaction(&database))
-        return;
-    if (status < 400)
+    (void)request;
+    if (status < 400 && es_sql_is_in_transaction(&database))
         es_exit("the route has not ended its transaction");
-    api_query(request, "ROLLBACK");
+}
+
+/* Rolls back the transaction of a route that has returned after an error. */
+void api_cleanup(es_http *request)
+{
+    if (es_http_status(request) < 400 || !es_sql_is_in_transaction(&database))
+        return;
+    if (!api_query(request, "ROLLBACK"))
+        es_log(ES_LOG_WARNING, "ROLLBACK has failed, so the exit of the request ends its transaction");
 }
 
 bool api_probe(void)
@@ -152,13 +177,25 @@ json_t *api_array(es_term rows, json_t *(*convert)(es_term row))
     return array;
 }
 
-void api_reply(es_http *request, int status, const json_t *body)
+char *api_dump(json_t *value)
 {
-    es_http_reply(request, status, "application/json; charset=utf-8", json_dumps(body, JSON_COMPACT));
+    char *dump = json_dumps(value, JSON_COMPACT);
+    json_decref(value);
+    if (!dump)
+        es_exit("there is no memory for a JSON text");
+    const size_t size = strlen(dump) + 1;
+    char *text = memcpy(es_alloc(size), dump, size);
+    free(dump);
+    return text;
+}
+
+void api_reply(es_http *request, int status, json_t *body)
+{
+    es_http_respond(request, status, "application/json; charset=utf-8", api_dump(body));
 }
 
 /* The text may quote invalid UTF-8 from the client, which es_sql_to_json() replaces. */
-void api_reject(es_http *request, int status, const char *format, ...)
+void api_error(es_http *request, int status, const char *format, ...)
 {
     char text[256];
     va_list values;
@@ -166,5 +203,5 @@ void api_reject(es_http *request, int status, const char *format, ...)
     vsnprintf(text, sizeof text, format, values);
     va_end(values);
     const char *body = es_sql_to_json(ES_MAP("errors", ES_MAP("body", ES_LIST(text))));
-    es_http_reply(request, status, "application/json; charset=utf-8", body);
+    es_http_respond(request, status, "application/json; charset=utf-8", body);
 }

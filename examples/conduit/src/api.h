@@ -1,4 +1,5 @@
-/* api.h - how the routes read, query and respond. A call that fails responds with an error, and does not return. */
+/* api.h - how the routes read, query and respond. A function that returns false has responded with an error, so
+ * its caller returns. */
 #ifndef API_H
 #define API_H
 
@@ -9,15 +10,17 @@
 
 /* ---- the request ---- */
 
-/* Returns a field of the JSON body, or NULL if it is missing or null. Dots in `path` lead into nested objects. */
-json_t *api_optional(es_http *request, const char *path, json_type type);
+/* Finds a field of the JSON body, which the request owns. It writes NULL if the field is missing or null. Dots
+ * in `path` lead into nested objects. */
+ES_CHECKED bool api_optional(es_http *request, const char *path, json_type type, json_t **out);
 
-/* Return a field that is a string of `min` to `max` bytes. If it is missing, the second returns NULL. */
-const char *api_string(es_http *request, const char *path, size_t min, size_t max);
-const char *api_optional_string(es_http *request, const char *path, size_t min, size_t max);
+/* Find a field that is a string of `min` to `max` bytes. If it is missing, the second writes NULL. */
+ES_CHECKED bool api_string(es_http *request, const char *path, size_t min, size_t max, const char **out);
+ES_CHECKED bool api_optional_string(es_http *request, const char *path, size_t min, size_t max,
+                                    const char **out);
 
-/* Returns `text` as a number from 0 to `max`. `what` names it in the error. */
-int64_t api_integer(es_http *request, const char *what, const char *text, int64_t max);
+/* Converts `text` to a number from 0 to `max`. `what` names it in the error. */
+ES_CHECKED bool api_integer(es_http *request, const char *what, const char *text, int64_t max, int64_t *out);
 
 /* Returns the time until the request exceeds request_ms. */
 int64_t api_time_left_ms(es_http *request);
@@ -26,34 +29,44 @@ int64_t api_time_left_ms(es_http *request);
 
 extern const es_behaviour database;
 
-/* Returns the rows of one statement. The further arguments are bound to $1, $2 and so on. */
-#define api_query(request, sql, ...) api_run((request), (sql), es_lend(ES_LIST(__VA_ARGS__)))
-es_term api_run(es_http *request, const char *sql, es_term parameters);
+/* Run one statement. The further arguments are bound to $1, $2 and so on. api_fetch() also writes the rows, which
+ * last until the request ends. After an error response they run nothing but ROLLBACK. */
+#define api_query(request, sql, ...)       api_run((request), (sql), es_lend(ES_LIST(__VA_ARGS__)), NULL)
+#define api_fetch(request, rows, sql, ...) api_run((request), (sql), es_lend(ES_LIST(__VA_ARGS__)), (rows))
+ES_CHECKED bool api_run(es_http *request, const char *sql, es_term parameters, es_term *rows);
 
-/* Parameters for api_query(): a string that may be NULL, and the current time. */
+/* As api_fetch(), for one row. If there is none, it responds with 404: there is no such `what`. */
+#define api_fetch_row(request, row, what, sql, ...) \
+    api_run_for_row((request), (what), (sql), es_lend(ES_LIST(__VA_ARGS__)), (row))
+ES_CHECKED bool api_run_for_row(es_http *request, const char *what, const char *sql, es_term parameters,
+                                es_term *row);
+
+/* Parameters for a statement: a string that may be NULL, and the current time. */
 es_term api_nullable(const char *text);
 es_term api_now(void);
 
-/* Returns the only one of `rows`. If there is none, it responds with 404: there is no such `what`. */
-es_term api_row(es_http *request, es_term rows, const char *what);
-
 /* For ES_HTTP(). */
 void api_after(es_http *request, int status);
+void api_cleanup(es_http *request);
 bool api_probe(void);
 
 /* ---- the response ---- */
 
-/* Return a column as a JSON string. The first returns null for NULL. */
+/* Return a column as a new JSON string. The first returns null for NULL. */
 json_t *api_text_column(es_term row, const char *name);
 json_t *api_time_column(es_term row, const char *name);
 
-/* Returns an array with the result of `convert` for each of `rows`. */
+/* Returns a new array with the result of `convert` for each of `rows`. */
 json_t *api_array(es_term rows, json_t *(*convert)(es_term row));
 
-ES_NORETURN void api_reply(es_http *request, int status, const json_t *body);
+/* Takes the reference to `value`, and returns its text, which lasts until the request ends. */
+char *api_dump(json_t *value);
 
-/* Responds with {"errors": {"body": [Text]}}. */
-ES_NORETURN void api_reject(es_http *request, int status, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+/* Responds with `body`, and takes the reference to it. */
+void api_reply(es_http *request, int status, json_t *body);
+
+/* Responds with {"errors": {"body": [Text]}}. api_reject() is also false: for `return api_reject(...);`. */
+void api_error(es_http *request, int status, const char *format, ...) __attribute__((format(printf, 3, 4)));
+#define api_reject(request, ...) (api_error((request), __VA_ARGS__), false)
 
 #endif

@@ -11,10 +11,8 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
 /* Runs at the start, and before each change to this version. An error rejects the start or the upgrade. */
 static es_err application_setup(void)
 {
-    /* A JSON value belongs to its process, and a fault in jansson terminates only that process. */
-    json_set_alloc_funcs(es_alloc, es_free);
     json_object_seed(0);
-    es_must(es_contain("libjansson.so.4"));
+    es_must(es_contain("libjansson.so.4")); /* a fault in it fails only its request */
 
     /* libsodium has a lock and shared state, so it must not be contained. */
     if (sodium_init() < 0)

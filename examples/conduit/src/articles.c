@@ -44,47 +44,64 @@ static json_t *summary_to_json(es_term row)
 }
 
 /* The newest come first. articlesCount counts the matches on all pages. */
-static ES_NORETURN void articles_reply(es_http *request, int64_t viewer, bool is_feed)
+static void articles_reply(es_http *request, int64_t viewer, bool is_feed)
 {
     const char *author = es_http_query(request, "author") ?: "";
     const char *tag = es_http_query(request, "tag") ?: "";
     const char *favorited = es_http_query(request, "favorited") ?: "";
-    const int64_t limit = api_integer(request, "limit", es_http_query(request, "limit") ?: "20", PAGE_MAX);
-    const int64_t offset = api_integer(request, "offset", es_http_query(request, "offset") ?: "0", INT32_MAX);
+    int64_t limit, offset;
+    if (!api_integer(request, "limit", es_http_query(request, "limit") ?: "20", PAGE_MAX, &limit) ||
+        !api_integer(request, "offset", es_http_query(request, "offset") ?: "0", INT32_MAX, &offset))
+        return;
 
     const char *page_sql = ARTICLES_SELECT ARTICLES_WHERE " ORDER BY id DESC LIMIT $6 OFFSET $7";
     const char *count_sql = "SELECT count(*) AS total FROM article_details" ARTICLES_WHERE;
-    const es_term page = api_query(request, page_sql, viewer, is_feed, author, tag, favorited, limit, offset);
-    const es_term counts = api_query(request, count_sql, viewer, is_feed, author, tag, favorited);
-    const int64_t total = es_sql_int(api_row(request, counts, "count"), "total", 0);
+    es_term page, count;
+    if (!api_fetch(request, &page, page_sql, viewer, is_feed, author, tag, favorited, limit, offset) ||
+        !api_fetch_row(request, &count, "count", count_sql, viewer, is_feed, author, tag, favorited))
+        return;
 
     json_t *body = json_object();
     json_object_set_new(body, "articles", api_array(page, summary_to_json));
-    json_object_set_new(body, "articlesCount", json_integer(total));
+    json_object_set_new(body, "articlesCount", json_integer(es_sql_int(count, "total", 0)));
     api_reply(request, 200, body);
 }
 
 void articles_list(es_http *request)
 {
-    articles_reply(request, auth_optional(request), false);
+    int64_t viewer;
+    if (auth_optional(request, &viewer))
+        articles_reply(request, viewer, false);
 }
 
 void articles_feed(es_http *request)
 {
-    articles_reply(request, auth_require(request), true);
+    int64_t user;
+    if (auth_require(request, &user))
+        articles_reply(request, user, true);
 }
 
-es_term article_find(es_http *request, int64_t viewer)
+/* Finds the row for the path's {slug}. */
+static ES_CHECKED bool article_find_row(es_http *request, es_term *row)
 {
-    const char *slug = es_http_param(request, "slug");
-    const es_term rows = api_query(request, ARTICLES_SELECT " WHERE slug = $2", viewer, slug);
-    return api_row(request, rows, "article");
+    const char *sql = "SELECT id, author_id, title FROM articles WHERE slug = $1";
+    return api_fetch_row(request, row, "article", sql, es_http_param(request, "slug"));
 }
 
-static ES_NORETURN void article_reply(es_http *request, int status, int64_t viewer, int64_t id)
+bool article_find(es_http *request, int64_t *id)
 {
-    const es_term rows = api_query(request, ARTICLES_SELECT " WHERE id = $2", viewer, id);
-    const es_term row = api_row(request, rows, "article");
+    es_term row;
+    if (!article_find_row(request, &row))
+        return false;
+    *id = es_sql_int(row, "id", 0);
+    return true;
+}
+
+static void article_reply(es_http *request, int status, int64_t viewer, int64_t id)
+{
+    es_term row;
+    if (!api_fetch_row(request, &row, "article", ARTICLES_SELECT " WHERE id = $2", viewer, id))
+        return;
     json_t *article = summary_to_json(row);
     json_object_set_new(article, "body", api_text_column(row, "body"));
     api_reply(request, status, json_pack("{s:o}", "article", article));
@@ -92,9 +109,9 @@ static ES_NORETURN void article_reply(es_http *request, int status, int64_t view
 
 void article_get(es_http *request)
 {
-    const int64_t viewer = auth_optional(request);
-    const int64_t id = es_sql_int(article_find(request, viewer), "id", 0);
-    article_reply(request, 200, viewer, id);
+    int64_t viewer, id;
+    if (auth_optional(request, &viewer) && article_find(request, &id))
+        article_reply(request, 200, viewer, id);
 }
 
 /* ---- writing ---- */
@@ -102,72 +119,90 @@ void article_get(es_http *request)
 /* "Hello, world!" becomes "hello-world-" and a random number, so that two articles can have the same title. */
 static const char *slug_create(const char *title)
 {
-    char words[TITLE_MAX + 2] = "";
+    enum { NUMBER_BYTES = sizeof "-123456789abc" };
+    char *slug = es_alloc(strlen(title) + NUMBER_BYTES);
     size_t length = 0;
     for (const unsigned char *at = (const unsigned char *)title; *at; at++) {
         if (!isalnum(*at))
             continue;
-        words[length++] = (char)tolower(*at);
+        slug[length++] = (char)tolower(*at);
         if (!isalnum(at[1]))
-            words[length++] = '-';
+            slug[length++] = '-';
     }
     const unsigned long long number = es_random() >> 16;
-    return json_string_value(json_sprintf("%s%012llx", words, number));
+    snprintf(slug + length, NUMBER_BYTES - 1, "%012llx", number);
+    return slug;
 }
 
-static void tags_insert(es_http *request, int64_t article, const json_t *tags)
+static ES_CHECKED bool tags_insert(es_http *request, int64_t article, const json_t *tags)
 {
     if (json_array_size(tags) > TAGS_MAX)
-        api_reject(request, 422, "article.tagList has more than %d tags", TAGS_MAX);
+        return api_reject(request, 422, "article.tagList has more than %d tags", TAGS_MAX);
     for (size_t i = 0; i < json_array_size(tags); i++) {
         const char *name = json_string_value(json_array_get(tags, i));
         if (!name || !*name || strlen(name) > TAG_MAX)
-            api_reject(request, 422, "each tag must be a string of 1 to %d bytes", TAG_MAX);
+            return api_reject(request, 422, "each tag must be a string of 1 to %d bytes", TAG_MAX);
         const char *sql = "INSERT INTO tags (article_id, name) VALUES ($1, $2) ON CONFLICT DO NOTHING";
-        api_query(request, sql, article, name);
+        if (!api_query(request, sql, article, name))
+            return false;
     }
+    return true;
 }
 
-/* If a tag is rejected, api_after() rolls the article back. */
+/* If a tag is rejected, api_cleanup() rolls the article back. */
 void article_create(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const char *title = api_string(request, "article.title", 1, TITLE_MAX);
-    const char *description = api_string(request, "article.description", 1, DESCRIPTION_MAX);
-    const char *body = api_string(request, "article.body", 1, BODY_MAX);
-    const json_t *tags = api_optional(request, "article.tagList", JSON_ARRAY);
+    int64_t user;
+    if (!auth_require(request, &user))
+        return;
+    const char *title, *description, *body;
+    json_t *tags;
+    if (!api_string(request, "article.title", 1, TITLE_MAX, &title) ||
+        !api_string(request, "article.description", 1, DESCRIPTION_MAX, &description) ||
+        !api_string(request, "article.body", 1, BODY_MAX, &body) ||
+        !api_optional(request, "article.tagList", JSON_ARRAY, &tags))
+        return;
 
     const char *sql =
         "INSERT INTO articles (author_id, slug, title, description, body, created_at, updated_at)"
         " VALUES ($1, $2, $3, $4, $5, $6, $6) RETURNING id";
-    api_query(request, "BEGIN");
-    const es_term rows =
-        api_query(request, sql, user, slug_create(title), title, description, body, api_now());
-    const int64_t id = es_sql_int(api_row(request, rows, "article"), "id", 0);
-    tags_insert(request, id, tags);
-    api_query(request, "COMMIT");
-    article_reply(request, 201, user, id);
+    const char *slug = slug_create(title);
+    es_term row;
+    if (!api_query(request, "BEGIN"))
+        return;
+    if (!api_fetch_row(request, &row, "article", sql, user, slug, title, description, body, api_now()))
+        return;
+    const int64_t id = es_sql_int(row, "id", 0);
+    if (tags_insert(request, id, tags) && api_query(request, "COMMIT"))
+        article_reply(request, 201, user, id);
 }
 
-/* As article_find(), but responds with 403 unless `user` is the author. */
-static es_term article_find_own(es_http *request, int64_t user)
+/* Finds the user and the row for the path's {slug}, and responds with 403 unless that user is the author. */
+static ES_CHECKED bool article_find_own(es_http *request, int64_t *user, es_term *row)
 {
-    const es_term row = article_find(request, user);
-    if (es_sql_int(row, "author_id", 0) != user)
-        api_reject(request, 403, "only the author may change an article");
-    return row;
+    if (!auth_require(request, user) || !article_find_row(request, row))
+        return false;
+    if (es_sql_int(*row, "author_id", 0) != *user)
+        return api_reject(request, 403, "only the author may change an article");
+    return true;
 }
 
 /* A missing field keeps its value. A new title gives a new slug. */
 void article_update(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const es_term row = article_find_own(request, user);
-    const char *title = api_optional_string(request, "article.title", 1, TITLE_MAX);
-    const char *description = api_optional_string(request, "article.description", 1, DESCRIPTION_MAX);
-    const char *body = api_optional_string(request, "article.body", 1, BODY_MAX);
-    if (!title && !description && !body)
-        api_reject(request, 422, "article has no field to change");
+    int64_t user;
+    es_term row;
+    if (!article_find_own(request, &user, &row))
+        return;
+    const char *title, *description, *body;
+    if (!api_optional_string(request, "article.title", 1, TITLE_MAX, &title) ||
+        !api_optional_string(request, "article.description", 1, DESCRIPTION_MAX, &description) ||
+        !api_optional_string(request, "article.body", 1, BODY_MAX, &body))
+        return;
+    if (!title && !description && !body) {
+        api_error(request, 422, "article has no field to change");
+        return;
+    }
 
     const bool has_new_title = title && strcmp(title, es_sql_string(row, "title")) != 0;
     const char *slug = has_new_title ? slug_create(title) : NULL;
@@ -175,37 +210,43 @@ void article_update(es_http *request)
     const char *sql = "UPDATE articles SET slug = COALESCE($2, slug), title = COALESCE($3, title),"
                       " description = COALESCE($4, description), body = COALESCE($5, body), updated_at = $6"
                       " WHERE id = $1";
-    api_query(request, sql, id, api_nullable(slug), api_nullable(title), api_nullable(description),
-              api_nullable(body), api_now());
-    article_reply(request, 200, user, id);
+    if (api_query(request, sql, id, api_nullable(slug), api_nullable(title), api_nullable(description),
+                  api_nullable(body), api_now()))
+        article_reply(request, 200, user, id);
 }
 
 /* The database also deletes its tags, favorites and comments. */
 void article_delete(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t id = es_sql_int(article_find_own(request, user), "id", 0);
-    api_query(request, "DELETE FROM articles WHERE id = $1", id);
-    es_http_reply(request, 204, NULL, "");
+    int64_t user;
+    es_term row;
+    if (!article_find_own(request, &user, &row))
+        return;
+    if (api_query(request, "DELETE FROM articles WHERE id = $1", es_sql_int(row, "id", 0)))
+        es_http_respond(request, 204, NULL, "");
 }
 
 /* ---- favorites and tags ---- */
 
+/* Runs `sql` with the ids of the path's article and of the user. */
+static void favorite_change(es_http *request, const char *sql)
+{
+    int64_t user, id;
+    if (!auth_require(request, &user) || !article_find(request, &id))
+        return;
+    if (api_query(request, sql, id, user))
+        article_reply(request, 200, user, id);
+}
+
 void article_favorite(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t id = es_sql_int(article_find(request, user), "id", 0);
-    const char *sql = "INSERT INTO favorites (article_id, user_id) VALUES ($1, $2) ON CONFLICT DO NOTHING";
-    api_query(request, sql, id, user);
-    article_reply(request, 200, user, id);
+    favorite_change(request,
+                    "INSERT INTO favorites (article_id, user_id) VALUES ($1, $2) ON CONFLICT DO NOTHING");
 }
 
 void article_unfavorite(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t id = es_sql_int(article_find(request, user), "id", 0);
-    api_query(request, "DELETE FROM favorites WHERE article_id = $1 AND user_id = $2", id, user);
-    article_reply(request, 200, user, id);
+    favorite_change(request, "DELETE FROM favorites WHERE article_id = $1 AND user_id = $2");
 }
 
 static json_t *tag_to_json(es_term row)
@@ -217,6 +258,7 @@ static json_t *tag_to_json(es_term row)
 void tags_list(es_http *request)
 {
     const char *sql = "SELECT name FROM tags GROUP BY name ORDER BY count(*) DESC, name LIMIT $1";
-    const es_term rows = api_query(request, sql, PAGE_MAX);
-    api_reply(request, 200, json_pack("{s:o}", "tags", api_array(rows, tag_to_json)));
+    es_term rows;
+    if (api_fetch(request, &rows, sql, PAGE_MAX))
+        api_reply(request, 200, json_pack("{s:o}", "tags", api_array(rows, tag_to_json)));
 }

@@ -21,41 +21,53 @@ static json_t *comment_to_json(es_term row)
     return comment;
 }
 
-static es_term comment_find(es_http *request, int64_t viewer, int64_t article, int64_t id)
+static ES_CHECKED bool comment_find(es_http *request, int64_t viewer, int64_t article, int64_t id,
+                                    es_term *row)
 {
-    const es_term rows = api_query(request, COMMENTS_SELECT " AND c.id = $3", viewer, article, id);
-    return api_row(request, rows, "comment");
+    return api_fetch_row(request, row, "comment", COMMENTS_SELECT " AND c.id = $3", viewer, article, id);
 }
 
 void comments_list(es_http *request)
 {
-    const int64_t viewer = auth_optional(request);
-    const int64_t article = es_sql_int(article_find(request, viewer), "id", 0);
-    const es_term rows = api_query(request, COMMENTS_SELECT " ORDER BY c.id", viewer, article);
-    api_reply(request, 200, json_pack("{s:o}", "comments", api_array(rows, comment_to_json)));
+    int64_t viewer, article;
+    if (!auth_optional(request, &viewer) || !article_find(request, &article))
+        return;
+    es_term rows;
+    if (api_fetch(request, &rows, COMMENTS_SELECT " ORDER BY c.id", viewer, article))
+        api_reply(request, 200, json_pack("{s:o}", "comments", api_array(rows, comment_to_json)));
 }
 
 void comment_create(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t article = es_sql_int(article_find(request, user), "id", 0);
-    const char *body = api_string(request, "comment.body", 1, BODY_MAX);
+    int64_t user, article;
+    if (!auth_require(request, &user) || !article_find(request, &article))
+        return;
+    const char *body;
+    if (!api_string(request, "comment.body", 1, BODY_MAX, &body))
+        return;
     const char *sql = "INSERT INTO comments (article_id, author_id, body, created_at)"
                       " VALUES ($1, $2, $3, $4) RETURNING id";
-    const es_term rows = api_query(request, sql, article, user, body, api_now());
-    const int64_t id = es_sql_int(api_row(request, rows, "comment"), "id", 0);
-    json_t *comment = comment_to_json(comment_find(request, user, article, id));
-    api_reply(request, 200, json_pack("{s:o}", "comment", comment));
+    es_term row;
+    if (!api_fetch_row(request, &row, "comment", sql, article, user, body, api_now()))
+        return;
+    if (comment_find(request, user, article, es_sql_int(row, "id", 0), &row))
+        api_reply(request, 200, json_pack("{s:o}", "comment", comment_to_json(row)));
 }
 
 void comment_delete(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t article = es_sql_int(article_find(request, user), "id", 0);
-    const int64_t id = api_integer(request, "the id", es_http_param(request, "id"), INT64_MAX);
-    const es_term row = comment_find(request, user, article, id);
-    if (es_sql_int(row, "author_id", 0) != user)
-        api_reject(request, 403, "only the author may delete a comment");
-    api_query(request, "DELETE FROM comments WHERE id = $1", id);
-    es_http_reply(request, 204, NULL, "");
+    int64_t user, article, id;
+    if (!auth_require(request, &user) || !article_find(request, &article))
+        return;
+    if (!api_integer(request, "the id", es_http_param(request, "id"), INT64_MAX, &id))
+        return;
+    es_term row;
+    if (!comment_find(request, user, article, id, &row))
+        return;
+    if (es_sql_int(row, "author_id", 0) != user) {
+        api_error(request, 403, "only the author may delete a comment");
+        return;
+    }
+    if (api_query(request, "DELETE FROM comments WHERE id = $1", id))
+        es_http_respond(request, 204, NULL, "");
 }

@@ -1,7 +1,7 @@
 /* conduit.h - what the files of Conduit share.
  *
- * Each request runs in its own process, which exits with the response. The exit frees the request's rows, strings
- * and JSON values, so a route frees nothing, and must keep none of them in a static variable. */
+ * Each request runs in its own process. Its rows, its body and what it has from es_alloc() end with that process,
+ * so a route must keep none of them in a static variable. Functions that return bool fail as those of api.h do. */
 #ifndef CONDUIT_H
 #define CONDUIT_H
 
@@ -12,19 +12,19 @@ extern const es_behaviour web;
 
 /* passwords.c */
 extern const es_behaviour hasher_pool;
-es_term password_hash(es_http *request, const char *password); /* a parameter for api_query() */
-bool password_matches(es_http *request, const char *password, const char *hash);
+ES_CHECKED bool password_hash(es_http *request, const char *password, es_term *out); /* for a statement */
+ES_CHECKED bool password_verify(es_http *request, const char *password, const char *hash, bool *matches);
 
 /* tokens.c */
 es_err tokens_setup(void);
 const char *token_create(es_term user); /* from a row of the table users */
 
-/* Return the row or the id of the user who sends the request, or respond with 401. */
-es_term auth_user(es_http *request);
-int64_t auth_require(es_http *request);
+/* Find the row or the id of the user who sends the request, or respond with 401. */
+ES_CHECKED bool auth_user(es_http *request, es_term *out);
+ES_CHECKED bool auth_require(es_http *request, int64_t *out);
 
-/* As auth_require(), but returns ANONYMOUS for a request without a token. */
-int64_t auth_optional(es_http *request);
+/* As auth_require(), but writes ANONYMOUS for a request without a token. */
+ES_CHECKED bool auth_optional(es_http *request, int64_t *out);
 enum { ANONYMOUS = 0 };
 
 /* users.c */
@@ -40,7 +40,7 @@ void profile_follow(es_http *request);
 void profile_unfollow(es_http *request);
 
 /* articles.c */
-es_term article_find(es_http *request, int64_t viewer); /* the row for the path's {slug} */
+ES_CHECKED bool article_find(es_http *request, int64_t *id); /* of the path's {slug} */
 void articles_list(es_http *request);
 void articles_feed(es_http *request);
 void article_get(es_http *request);

@@ -47,27 +47,30 @@ ES_POOL(hasher_pool, .worker = &hasher_server, .size = 2, .queue_limit = 32, .bl
 /* ---- for the routes ---- */
 
 /* A request waits for a worker for half of its time, so that no hash is computed for one that is about to time out. */
-static es_term hashers_call(es_http *request, es_term message)
+static ES_CHECKED bool hashers_call(es_http *request, es_term message, es_term *reply)
 {
     es_pid worker;
     if (es_pool_take(hashers, api_time_left_ms(request) / 2, &worker) != ES_OK)
-        api_reject(request, 503, "too many passwords are being checked: try again");
-    es_term reply;
-    es_must(es_try_call(worker, message, ES_INFINITY, &reply));
+        return api_reject(request, 503, "too many passwords are being checked: try again");
+    es_must(es_try_call(worker, message, ES_INFINITY, reply));
     es_must(es_pool_give(hashers, worker));
-    return reply;
+    return true;
 }
 
-es_term password_hash(es_http *request, const char *password)
+bool password_hash(es_http *request, const char *password, es_term *out)
 {
-    const es_term hash = hashers_call(request, es_lend(ES_TUPLE(create, password)));
-    if (es_match(hash, false))
-        api_reject(request, 503, "there is no memory to hash the password: try again");
-    return hash;
+    if (!hashers_call(request, es_lend(ES_TUPLE(create, password)), out))
+        return false;
+    if (es_match(*out, false))
+        return api_reject(request, 503, "there is no memory to hash the password: try again");
+    return true;
 }
 
-bool password_matches(es_http *request, const char *password, const char *hash)
+bool password_verify(es_http *request, const char *password, const char *hash, bool *matches)
 {
-    const es_term matches = hashers_call(request, es_lend(ES_TUPLE(verify, password, hash)));
-    return es_match(matches, true);
+    es_term reply;
+    if (!hashers_call(request, es_lend(ES_TUPLE(verify, password, hash)), &reply))
+        return false;
+    *matches = es_match(reply, true);
+    return true;
 }

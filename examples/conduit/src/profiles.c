@@ -11,41 +11,48 @@ json_t *profile_to_json(es_term row)
     return profile;
 }
 
-/* Returns the row for the path's {username}. */
-static es_term profile_find(es_http *request, int64_t viewer)
+/* Finds the row for the path's {username}. */
+static ES_CHECKED bool profile_find(es_http *request, int64_t viewer, es_term *row)
 {
     const char *sql =
         "SELECT id, username, bio, image,"
         " EXISTS (SELECT 1 FROM follows WHERE follower_id = $1 AND followed_id = id) AS following"
         " FROM users WHERE username = $2";
-    const es_term rows = api_query(request, sql, viewer, es_http_param(request, "username"));
-    return api_row(request, rows, "profile");
+    return api_fetch_row(request, row, "profile", sql, viewer, es_http_param(request, "username"));
 }
 
-static ES_NORETURN void profile_reply(es_http *request, int64_t viewer)
+static void profile_reply(es_http *request, int64_t viewer)
 {
-    json_t *profile = profile_to_json(profile_find(request, viewer));
-    api_reply(request, 200, json_pack("{s:o}", "profile", profile));
+    es_term row;
+    if (profile_find(request, viewer, &row))
+        api_reply(request, 200, json_pack("{s:o}", "profile", profile_to_json(row)));
 }
 
 void profile_get(es_http *request)
 {
-    profile_reply(request, auth_optional(request));
+    int64_t viewer;
+    if (auth_optional(request, &viewer))
+        profile_reply(request, viewer);
+}
+
+/* Runs `sql` with the ids of the user and of the path's profile. */
+static void following_change(es_http *request, const char *sql)
+{
+    int64_t user;
+    es_term followed;
+    if (!auth_require(request, &user) || !profile_find(request, user, &followed))
+        return;
+    if (api_query(request, sql, user, es_sql_int(followed, "id", 0)))
+        profile_reply(request, user);
 }
 
 void profile_follow(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t followed = es_sql_int(profile_find(request, user), "id", 0);
-    const char *sql = "INSERT INTO follows (follower_id, followed_id) VALUES ($1, $2) ON CONFLICT DO NOTHING";
-    api_query(request, sql, user, followed);
-    profile_reply(request, user);
+    following_change(request,
+                     "INSERT INTO follows (follower_id, followed_id) VALUES ($1, $2) ON CONFLICT DO NOTHING");
 }
 
 void profile_unfollow(es_http *request)
 {
-    const int64_t user = auth_require(request);
-    const int64_t followed = es_sql_int(profile_find(request, user), "id", 0);
-    api_query(request, "DELETE FROM follows WHERE follower_id = $1 AND followed_id = $2", user, followed);
-    profile_reply(request, user);
+    following_change(request, "DELETE FROM follows WHERE follower_id = $1 AND followed_id = $2");
 }

@@ -9,14 +9,14 @@ static void cors_allow(es_http *request)
         return;
     es_http_add_header(request, "Access-Control-Allow-Methods", "GET, POST, PUT, DELETE");
     es_http_add_header(request, "Access-Control-Allow-Headers", "Authorization, Content-Type");
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 /* For a load balancer. The query responds with 503 if the database is unavailable. */
 static void health_get(es_http *request)
 {
-    api_query(request, "SELECT 1");
-    es_http_reply(request, 204, NULL, "");
+    if (api_query(request, "SELECT 1"))
+        es_http_respond(request, 204, NULL, "");
 }
 
 /* The first route that matches runs, so /feed precedes /{slug}. */
@@ -45,5 +45,5 @@ static const es_http_route routes[] = {
 };
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen"}, .routes = routes,
-        .before = cors_allow, .after = api_after, .probe = api_probe, .owns_allocations = GUARDED,
-        .except_descriptors = true, .reads_settings = true, .has_json_errors = true);
+        .before = cors_allow, .after = api_after, .cleanup = api_cleanup, .probe = api_probe,
+        .grace_ms = 2000, .counts_malloc = GUARDED, .reads_settings = true, .has_json_errors = true);

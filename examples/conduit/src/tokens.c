@@ -28,7 +28,7 @@ static char *base64_encode(const void *bytes, size_t size)
     return sodium_bin2base64(es_alloc(capacity), capacity, bytes, size, BASE64URL);
 }
 
-/* Returns NULL if `text` is invalid. */
+/* Returns a new value, or NULL if `text` is invalid. */
 static json_t *base64_decode_json(const char *text, size_t length)
 {
     unsigned char *bytes = es_alloc(length);
@@ -38,9 +38,10 @@ static json_t *base64_decode_json(const char *text, size_t length)
     return json_loadb((const char *)bytes, size, 0, NULL);
 }
 
-static char *base64_encode_json(const json_t *value)
+/* Takes the reference to `value`. */
+static char *base64_encode_json(json_t *value)
 {
-    const char *text = json_dumps(value, JSON_COMPACT);
+    const char *text = api_dump(value);
     return base64_encode(text, strlen(text));
 }
 
@@ -67,13 +68,16 @@ static bool signature_is_valid(const char *signature, const char *text, size_t l
 
 static const char *text_join(const char *first, const char *second)
 {
-    return json_string_value(json_sprintf("%s.%s", first, second));
+    const size_t size = strlen(first) + strlen(second) + sizeof ".";
+    char *text = es_alloc(size);
+    snprintf(text, size, "%s.%s", first, second);
+    return text;
 }
 
 const char *token_create(es_term user)
 {
     const char *hash = es_sql_string(user, "password_hash");
-    const json_t *header = json_pack("{s:s, s:s}", "alg", "HS256", "typ", "JWT");
+    json_t *header = json_pack("{s:s, s:s}", "alg", "HS256", "typ", "JWT");
     json_t *claims = json_object();
     json_object_set_new(claims, "sub", api_text_column(user, "id"));
     json_object_set_new(claims, "exp", json_integer(es_wall_ms() / 1000 + LIFETIME_S));
@@ -82,7 +86,8 @@ const char *token_create(es_term user)
     return text_join(content, signature_create(content, strlen(content)));
 }
 
-/* Returns NULL unless the signature is valid. It ignores the header, so a client cannot choose the algorithm. */
+/* Returns a new value, or NULL unless the signature is valid. It ignores the header, so a client cannot choose
+ * the algorithm. */
 static json_t *token_read_claims(const char *token)
 {
     const char *first_dot = strchr(token, '.');
@@ -97,44 +102,59 @@ static json_t *token_read_claims(const char *token)
 
 /* ---- authentication ---- */
 
-static ES_NORETURN void auth_reject(es_http *request, const char *cause)
+/* Responds with 401, and returns false. */
+static bool auth_reject(es_http *request, const char *cause)
 {
     es_http_add_header(request, "WWW-Authenticate", "Token");
-    api_reject(request, 401, "%s", cause);
+    return api_reject(request, 401, "%s", cause);
 }
 
-es_term auth_user(es_http *request)
+static void claims_free(void *claims)
+{
+    json_decref(claims);
+}
+
+bool auth_user(es_http *request, es_term *out)
 {
     static const char scheme[] = "Token ";
     const char *header = es_http_header(request, "Authorization");
     if (!header || strncmp(header, scheme, strlen(scheme)) != 0)
-        auth_reject(request, "the request needs the header Authorization: Token ...");
+        return auth_reject(request, "the request needs the header Authorization: Token ...");
 
     json_t *claims = token_read_claims(header + strlen(scheme));
+    if (!claims)
+        return auth_reject(request, "the token is invalid");
+    es_must(es_own(claims, claims_free));
     const char *subject, *stamp;
     json_int_t expires_s;
     if (json_unpack(claims, "{s:s, s:I, s:s}", "sub", &subject, "exp", &expires_s, "stamp", &stamp) != 0)
-        auth_reject(request, "the token is invalid");
+        return auth_reject(request, "the token is invalid");
     if (expires_s <= es_wall_ms() / 1000)
-        auth_reject(request, "the token has expired");
+        return auth_reject(request, "the token has expired");
 
     const int64_t id = strtoll(subject, NULL, 10);
-    const es_term rows = api_query(request, "SELECT * FROM users WHERE id = $1", id);
-    es_term user;
-    if (!es_match(rows, ES_LIST(&user)))
-        auth_reject(request, "the user of this token does not exist");
-    const char *hash = es_sql_string(user, "password_hash");
+    es_term rows;
+    if (!api_fetch(request, &rows, "SELECT * FROM users WHERE id = $1", id))
+        return false;
+    if (!es_match(rows, ES_LIST(out)))
+        return auth_reject(request, "the user of this token does not exist");
+    const char *hash = es_sql_string(*out, "password_hash");
     if (!signature_is_valid(stamp, hash, strlen(hash)))
-        auth_reject(request, "the password has changed: log in again");
-    return user;
+        return auth_reject(request, "the password has changed: log in again");
+    return true;
 }
 
-int64_t auth_require(es_http *request)
+bool auth_require(es_http *request, int64_t *out)
 {
-    return es_sql_int(auth_user(request), "id", 0);
+    es_term user;
+    if (!auth_user(request, &user))
+        return false;
+    *out = es_sql_int(user, "id", 0);
+    return true;
 }
 
-int64_t auth_optional(es_http *request)
+bool auth_optional(es_http *request, int64_t *out)
 {
-    return es_http_header(request, "Authorization") ? auth_require(request) : ANONYMOUS;
+    *out = ANONYMOUS;
+    return !es_http_header(request, "Authorization") || auth_require(request, out);
 }
