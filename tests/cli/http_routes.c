@@ -2,7 +2,8 @@
 
 static void test_null(es_http *request)
 {
-    api_query(request, "SELECT 1");
+    if (!api_query(request, "SELECT 1"))
+        return;
     int *volatile nothing = NULL;
     api_reply(request, *nothing, 0);
 }
@@ -21,16 +22,20 @@ static void test_double_free(es_http *request)
     health_get(request);
 }
 
-/* The conflict ends the request inside api_query(). */
-static void test_leak(es_http *request)
+/* The code after the conflict runs. It tries a query, which must do nothing, and one that bypasses the helper. */
+static void test_conflict(es_http *request)
 {
     FILE *file = fopen("leaked", "w");
-    const int fd = open("leaked", O_RDONLY | O_CLOEXEC);
-    es_must(es_own_fd(fd));
-    api_query(request, "INSERT INTO items (name, price) VALUES ('tea', 1)");
-    es_close(fd);
+    es_must(es_sql_query(&database, 10000, NULL, "BEGIN"));
+    if (api_query(request, "INSERT INTO items (name, price) VALUES ('tea', 1)"))
+        es_exit("there is no conflict");
+    if (!api_query(request, "ROLLBACK"))
+        es_exit("ROLLBACK has failed");
+    if (api_query(request, "DELETE FROM items"))
+        es_exit("a query has run after an error");
+    es_must(es_sql_query(&database, 10000, NULL, "INSERT INTO items (name, price) VALUES ('noted', 0)"));
+    api_reply(request, 200, "ignored");
     fclose(file);
-    health_get(request);
 }
 
 static void test_loop(es_http *request)
@@ -51,18 +56,20 @@ static void test_hang(void)
 /* Runs the lines of the body as statements. `crash`, `refuse` and `hang` do what they say. */
 static void test_sql(es_http *request)
 {
-    const es_bin body = es_http_body(request);
+    es_bin body;
+    if (es_http_try_body(request, &body) != ES_OK)
+        return;
     char *lines = memcpy(es_alloc(body.size + 1), body.data, body.size);
     es_term rows = es_nil();
     for (const char *line; (line = strsep(&lines, "\n"));) {
         if (strcmp(line, "crash") == 0)
             abort();
         else if (strcmp(line, "refuse") == 0)
-            es_http_refuse(request, 403, "refused");
+            es_http_error(request, 403, "refused");
         else if (strcmp(line, "hang") == 0)
             test_hang();
-        else
-            rows = api_query(request, line);
+        else if (!api_fetch(request, &rows, line))
+            return;
     }
     api_reply(request, 200, rows);
 }
@@ -72,18 +79,20 @@ static void test_values(es_http *request)
     const char *sql =
         "SELECT CAST($5 AS TEXT) AS text, CAST($1 AS BIGINT) AS integer, CAST($4 AS TEXT) AS absent, "
         "CAST($2 AS DOUBLE PRECISION) AS real, CAST($3 AS BOOLEAN) AS truth";
-    api_reply(request, 200,
-              api_query(request, sql, INT64_MIN, 0.1, true, ES_SQL_NULL, es_http_query(request, "text")));
+    es_term rows;
+    if (api_fetch(request, &rows, sql, INT64_MIN, 0.1, true, ES_SQL_NULL, es_http_query(request, "text")))
+        api_reply(request, 200, rows);
 }
 
 static void test_fields(es_http *request)
 {
-    const double number = json_number_value(api_field(request, "number", JSON_REAL));
-    const bool truth = json_is_true(api_field(request, "truth", JSON_TRUE));
-    const json_t *first = api_field(request, "number", JSON_REAL);
-    if (api_field(request, "number", JSON_REAL) != first)
+    json_t *number, *truth, *again;
+    if (!api_field(request, "number", JSON_REAL, &number) || !api_field(request, "truth", JSON_TRUE, &truth))
+        return;
+    if (!api_field(request, "number", JSON_REAL, &again) || again != number)
         es_exit("the body was parsed again");
-    api_reply(request, 200, ES_LIST(number, truth));
+    const bool is_true = json_is_true(truth);
+    api_reply(request, 200, ES_LIST(json_number_value(number), is_true));
 }
 
 static void test_echo(es_http *request)
@@ -96,7 +105,7 @@ static void test_echo(es_http *request)
 
 static int64_t test_number(es_http *request)
 {
-    return api_integer(request, "the number", es_http_param(request, "number"));
+    return strtoll(es_http_param(request, "number"), NULL, 10);
 }
 
 static void test_text(es_http *request)

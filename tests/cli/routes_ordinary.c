@@ -1,4 +1,5 @@
-/* routes_ordinary.c - ordinary bugs and ordinary C, which test_routes.py puts into routes.c of the template http. */
+/* routes_ordinary.c - ordinary bugs and ordinary C, which test_routes.py puts into routes.c of the template http.
+ * It defines OWNS_ALLOCATIONS. */
 #include <assert.h>
 #include <pthread.h>
 #include <sqlite3.h>
@@ -44,11 +45,21 @@ static void bug_run(const char *name, char *block)
         hide(malloc(1 << 20));
 }
 
+static void file_close(void *file)
+{
+    fclose(file);
+}
+
 /* Holds memory, a stream and a descriptor when the bug strikes. */
 static void bug_get(es_http *request)
 {
-    memset(hide(malloc(30000)), 1, 30000);
-    (void)fputs("output", fopen("/dev/null", "we"));
+    char *memory = memset(hide(malloc(30000)), 1, 30000);
+    FILE *file = fopen("/dev/null", "we");
+    (void)fputs("output", file);
+    if (!OWNS_ALLOCATIONS) {
+        es_must(es_own(memory, free));
+        es_must(es_own(file, file_close));
+    }
     es_must(es_own_fd(open("/dev/null", O_RDONLY | O_CLOEXEC)));
     char *block = malloc(10);
     free(hide(block));

@@ -31,7 +31,7 @@ from waiting import soon
 
 setUpModule = test_new.setUpModule
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / 'docs/how-to/web-service.md'
-RELEASED = pathlib.Path(__file__).resolve().parents[1] / 'released/0.3/projects'
+RELEASED = pathlib.Path(__file__).resolve().parents[1] / 'released'
 LIBRARIES = ['jansson', 'sqlite3', 'libpq']
 if not os.path.exists('/usr/share/llhttp/llhttp.c'):  # the sources, which are compiled in place of the library
     LIBRARIES.append('libllhttp')
@@ -39,7 +39,7 @@ ROUTES = '''{"GET /test/null", test_null}, {"GET /test/jansson", test_jansson}, 
     {"POST /test/sql", test_sql}, {"GET /test/values", test_values}, {"PUT /test/limit/{number}", test_limit},
     {"GET /test/node", test_node}, {"POST /test/echo/{word}", test_echo}, {"GET /test/text/{number}", test_text},
     {"GET /test/status/{number}", test_status}, {"POST /test/fields", test_fields},
-    {"GET /test/double_free", test_double_free}, {"GET /test/leak", test_leak},'''
+    {"GET /test/double_free", test_double_free}, {"GET /test/conflict", test_conflict},'''
 WORKERS = 16
 SPARES_KEPT = 2  # threads that a node keeps once it has needed them
 OUTAGE_S = 10
@@ -161,6 +161,7 @@ class Service(test_new.Installed):
         """Each write would wait for ever for the lock of a transaction that was left open."""
         for end, status in ('refuse', 403), ('crash', 500), ("INSERT INTO items (name, price) VALUES ('tea', 1)", 409), ('SELECT 1', 500):
             self.sql(status, 'BEGIN', COUNT, end)
+        self.sql(403, 'BEGIN', COUNT, 'refuse', 'COMMIT')
         self.set_limit(SHORT_MS)
         self.sql(503, 'BEGIN', COUNT, 'hang')
         self.set_limit(LONG_MS)
@@ -226,7 +227,7 @@ class Sqlite(Service):
         self.assertNotIn('refused', self.log())
 
     def test_the_readme_holds(self):
-        self.assertLessEqual(test_new.lines_of_c(self.folder), 270)
+        self.assertLessEqual(test_new.lines_of_c(self.folder), 350)
         self.assertIn('a library is missing', self.shell('make test LIBRARIES=absent', 2))
         self.assertIn('all tests passed', self.shell('make test'))
         self.make_run(f'--set web_shop.listen={self.port} --set web_shop.request_ms={LONG_MS}', 'listener')
@@ -375,15 +376,27 @@ class Sqlite(Service):
         self.wait_until(lambda: self.expect('GET /test/node', 200), lambda node: node['hanging'] == 1)
         self.assertIn('too many', self.expect('GET /health', 503)['error'])
 
-    def check_a_request_owns_its_allocations(self):
+    def check_a_route_continues_after_an_error(self):
         self.expect('GET /test/double_free', 500)
-        for _ in range(20):
-            self.expect('GET /test/leak', 409)
+        for _ in range(2):
+            self.expect('GET /test/conflict', 409)
+            self.assertEqual(self.sql(200, 'SELECT name FROM items ORDER BY id'), [{'name': 'tea'}, {'name': 'noted'}])
+            self.sql(200, "DELETE FROM items WHERE name = 'noted'")
         self.assertNotIn('leaked', self.shell(f'ls -l /proc/{self.node.pid}/fd || true'))  # a socket may close meanwhile
+
+    def test_ignoring_a_failure_gives_a_warning(self):
+        calls = ['api_query(r, "")', 'api_fetch(r, &t, "")', 'api_field(r, "", 0, &j)', 'api_optional(r, "", 0, &j)',
+                 'api_integer(r, "", "", &n)', 'api_reject(r, 400, "no")', 'es_http_try_body(r, &b)', 'es_http_try_read(r, &n, 1)',
+                 'es_http_try_write(r, "")']
+        head = '#include "api.h"\nvoid ignores(es_http *r, es_term t, json_t *j, int64_t n, es_bin b) {\n'
+        (self.folder / 'src/ignores.c').write_text(head + ''.join(f'{call};\n' for call in calls) + '}\n')
+        output = self.shell('$CC -Wall -c src/ignores.c $(pkg-config --cflags engset jansson) 2>&1')
+        for line, call in enumerate(calls, 3):
+            self.assertIn(f'ignores.c:{line}:', output, call)
 
     def test_values_transactions_and_the_time_limit(self):
         self.serve(is_guarded=True)
-        self.check_a_request_owns_its_allocations()
+        self.check_a_route_continues_after_an_error()
         self.check_values()
         self.check_transactions()
         self.check_time_limit('WITH RECURSIVE ones(n) AS (SELECT 1 UNION ALL SELECT n FROM ones) SELECT count(*) FROM ones')
@@ -501,10 +514,14 @@ class Postgres(Service):
 
 
 class Released(Service):
-    """The projects that `engset new` of 0.3.0 has made."""
+    """The projects that `engset new` of earlier releases has made."""
 
-    def copy(self, name):
-        self.folder = pathlib.Path(shutil.copytree(RELEASED / name, self.home / name))
+    def copy(self, name, release='0.3'):
+        self.folder = pathlib.Path(shutil.copytree(RELEASED / release / 'projects' / name, self.home / name))
+
+    def test_a_project_of_http_whose_calls_exit_passes_its_test(self):
+        self.copy('old_http', '0.5')
+        self.assertIn('all tests passed', self.shell('make test CFLAGS='))
 
     def test_a_project_of_tcp_builds_and_passes_its_test(self):
         self.copy('old_tcp')

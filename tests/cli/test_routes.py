@@ -5,6 +5,9 @@ The first two arguments are those of test_new.py."""
 import collections
 import os
 import pathlib
+import re
+import socket
+import sqlite3
 import sys
 
 import test_http
@@ -18,14 +21,20 @@ CLIENTS = 4
 ROUNDS = max(1000 // int(os.environ.get('ES_ROUNDS_DIVISOR', 100)) // CLIENTS, 1)  # of each client
 BUGS = ['null', 'heap_overflow', 'local_overflow', 'bad_free', 'double_free', 'use_after_free', 'assertion', 'division',
         'recursion', 'endless_allocation']
-PACKAGES = {'Ordinary': ['sqlite3'], 'Libraries': ['libcrypto', 'glib-2.0', 'libpcre2-8', 'json-c', 'libarchive']}
+PACKAGES = {'Ordinary': ['sqlite3'], 'Owning': ['sqlite3'], 'Failing': [],
+            'Libraries': ['libcrypto', 'glib-2.0', 'libpcre2-8', 'json-c', 'libarchive']}
 
 
 class Routes(test_http.Service):
+    owns_allocations = False
+
     def serve_with(self, source, rows):
         """The project is unchanged except for its routes, and the libraries that they call."""
-        self.edit('ES_HTTP(', (HERE / source).read_text() + 'ES_HTTP(')
-        self.edit('ES_ROUTES(', 'ES_ROUTES(' + ''.join(f'{{"GET {path}", {function}}}, ' for path, function in rows.items()))
+        definition = f'#define OWNS_ALLOCATIONS {int(self.owns_allocations)}\n'
+        self.edit('ES_HTTP(', definition + (HERE / source).read_text() + 'ES_HTTP(')
+        if self.owns_allocations:
+            self.edit('.counts_malloc = GUARDED', '.owns_allocations = true, .except_descriptors = true')
+        self.edit('ES_ROUTES(', 'ES_ROUTES(' + ''.join(f'{{"{path}", {function}}}, ' for path, function in rows.items()))
         makefile = self.folder / 'Makefile'
         makefile.write_text(makefile.read_text().replace(' jansson\n', ' '.join([' jansson', *PACKAGES[type(self).__name__]]) + '\n'))
         self.serve(is_guarded=True)
@@ -52,10 +61,16 @@ class Routes(test_http.Service):
         return sorted(name for name in procfs.open_files(self.node.pid) if 'socket:' not in name and '.db' not in name)
 
 
-class Ordinary(Routes):
-    def check_bugs(self):
+class Bugs(Routes):
+    names = 'cache', 'unowned_cache', 'stream', 'descriptor', 'once', 'environment', 'library'
+
+    def serve_bugs(self):
+        (self.folder / 'kept').write_text('kept')
+        self.serve_with('routes_ordinary.c', {'/bug/{name}': 'bug_get', **{f'/{name}': f'{name}_get' for name in self.names}})
+
+    def check_bugs(self, bugs):
         def run_all():
-            for bug in BUGS:
+            for bug in bugs:
                 with self.subTest(bug):
                     if bug != 'division' or os.uname().machine == 'x86_64':
                         self.repeat(f'GET /bug/{bug}', 500)
@@ -68,11 +83,32 @@ class Ordinary(Routes):
         print(f'{growth_kib} KiB after each bug has struck {CLIENTS * ROUNDS} times')
 
     def check_what_is_kept(self):
+        for name in self.names:
+            self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
+
+
+class Ordinary(Bugs):
+    def test_a_bug_fails_only_its_request_and_what_is_kept_works(self):
+        """The bugs between the requests reuse all memory that is free. An endless allocation leaks up to its limit."""
+        self.serve_bugs()
+        self.check_what_is_kept()
+        self.check_bugs(set(BUGS) - {'endless_allocation'})
+        for _ in range(2):
+            self.expect('GET /bug/endless_allocation', 500)
+        self.check_what_is_kept()
+        self.expect('GET /library?replace', 200)
+        self.assertNotRegex(self.log(), 'es_contain|ES_UNOWNED|es_disown')
+
+
+class Owning(Bugs):
+    owns_allocations = True
+
+    def test_a_bug_fails_only_its_request_and_what_is_kept_works_or_names_es_unowned(self):
         """The bugs between the requests reuse all memory that is free."""
         works, fails = ['unowned_cache', 'descriptor', 'once', 'environment', 'library'], ['cache', 'stream']
-        for name in works + fails:
-            self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
-        self.check_bugs()
+        self.serve_bugs()
+        self.check_what_is_kept()
+        self.check_bugs(BUGS)
         for name in works:
             self.assertEqual(self.expect(f'GET /{name}', 200), 'kept')
         for name in fails:
@@ -80,13 +116,70 @@ class Ordinary(Routes):
             self.wait_until(lambda: self.expect(f'GET /{name}', 500) and self.log()[start:], lambda log: 'ES_UNOWNED' in log)
         self.expect('GET /library?replace', 200)
         self.wait_until(self.log, lambda log: 'pass it to es_disown()' in log)
-
-    def test_a_bug_fails_only_its_request_and_what_is_kept_works_or_names_es_unowned(self):
-        (self.folder / 'kept').write_text('kept')
-        names = 'cache', 'unowned_cache', 'stream', 'descriptor', 'once', 'environment', 'library'
-        self.serve_with('routes_ordinary.c', {'/bug/{name}': 'bug_get', **{f'/{name}': f'{name}_get' for name in names}})
-        self.check_what_is_kept()
         self.assertNotIn('es_contain', self.log())
+
+
+class Failing(Routes):
+    """A correct route that holds a block and a stream fails in each way. Only a crash leaks."""
+    count = 2000 // int(os.environ.get('ES_ROUNDS_DIVISOR', 100))
+    held_bytes = 100000
+    tea = '{"name": "tea", "price": 1}'
+
+    def often(self, action, clients=CLIENTS):
+        self.at_once(clients, lambda: [action() for _ in range(self.count // clients)])
+
+    def leave(self, how, request_rest):
+        """Leaves as soon as the handler has asked for the body, or has begun its response."""
+        with socket.create_connection(('127.0.0.1', self.port), test_http.LIMIT_S) as client:
+            client.sendall(f'POST /failing/{how} HTTP/1.1\r\nHost: a\r\n{request_rest}'.encode())
+            self.assertRegex(client.recv(100), rb'^HTTP/1.1 [12]00 ')
+
+    def time_out_queries(self):
+        database = sqlite3.connect(self.folder / self.database, test_http.LIMIT_S, isolation_level=None)
+        database.execute('BEGIN IMMEDIATE')
+        self.set_limit(100)
+        self.often(lambda: self.expect('POST /failing/create', 503, '{"name": "cake", "price": 1}'), clients=20)
+        self.wait_until(lambda: self.ask(f'PUT /test/limit/{test_http.LONG_MS}')[0], lambda status: status == 204)
+        self.wait_until(lambda: self.expect('GET /held', 200), lambda now: now['held'] == 0)
+        database.close()
+
+    def fail_without_crashes(self):
+        """Returns the size of the heap afterwards, in KiB."""
+        partial = f'Expect: 100-continue\r\nContent-Length: 900000\r\n\r\n{self.tea.replace("tea", "half")}'
+        self.often(lambda: self.expect('POST /failing/create', 409, self.tea))
+        self.often(lambda: self.expect('POST /failing/create', 400, self.tea[:-1]))
+        self.often(lambda: self.leave('create', partial))
+        self.often(lambda: self.leave('upload', partial))
+        self.often(lambda: self.leave('download', '\r\n'))
+        self.time_out_queries()
+        self.often(lambda: self.expect('POST /crash', 500, self.tea))
+        state = self.wait_until(lambda: self.expect('GET /held', 200), lambda now: now['held'] == 0)
+        self.assertEqual(state['stored'], 0)
+        self.assertEqual([item['name'] for item in self.expect('GET /items', 200)], ['tea'])
+        return state['heap_kib']
+
+    def leaks(self):
+        found = re.findall(r'^engset_leaked_bytes_total{source="(.*)"} ([1-9].*)', self.shell('engset metrics web_shop'), re.M)
+        return {source: float(value) for source, value in found}
+
+    def test_only_a_crash_leaks_and_the_node_names_its_route_and_bytes(self):
+        self.serve_with('routes_failing.c', {'/failing/{how}': 'failing_post', '/crash': 'crash_post', '/held': 'held_get'})
+        self.expect('POST /failing/crash', 400, '{}')
+        files = self.files()
+        before_kib = self.fail_without_crashes()
+        growth_kib = self.fail_without_crashes() - before_kib
+        print(f'{growth_kib} KiB after each failure has happened {self.count} times')
+        self.assertLess(growth_kib, 12 << 10)  # the quarantines vary by less
+        self.check_nothing_is_left(files)
+        self.assertEqual(self.leaks(), {})
+        self.assertNotRegex(self.log(), 'leaked|transaction')
+
+        self.often(lambda: self.expect('POST /failing/crash', 500, self.tea))
+        self.assertEqual(self.leaks(), {'/failing/{how}': self.count * self.held_bytes})
+        self.wait_until(lambda: self.expect('POST /failing/crash', 500, self.tea) and self.log(),
+                        lambda log: re.search(rf'\(/failing/{{how}}\) crashed.*\n( .*\n)* +leaked +{self.held_bytes} bytes.*es_own', log))
+        output = self.attempt('engset doctor web_shop --for 500ms').stdout
+        self.assertRegex(' '.join(output.split()), r'/failing/{how} has leaked \d+00000 bytes .*es_alloc\(\).*es_own\(\)')
 
 
 class Libraries(Routes):

@@ -43,7 +43,7 @@ EDITS = {
             ('connection', 'es_term args)\n{', f'if ({HAS % "init"}) return es_stop(1); if ({HAS % "info"}) es_send(es_self(), 1);'),
             ('connection', 'es_term message)\n{', 'es_sleep(ES_INFINITY);')],
     'http': [('routes', 'health_get(es_http *request)\n{', IN_ROUTE + FAULTS)],
-    'chat': [('routes', '"after", NEWEST_PAGE);', IN_ROUTE),
+    'chat': [('routes', '"after", &after))\n        return;', IN_ROUTE),
              ('socket', 'es_bin text)\n{', FAULTS + 'es_websocket_text(VERSION);')],
 }
 

@@ -25,4 +25,4 @@ extern const es_behaviour database, web, room_server, session_server, socket_ser
 /* Runs one statement, and writes its rows to `*rows` (may be NULL), which the caller owns until es_drop().
  * ES_ERANGE: a value cannot be stored. Any other error means that the database is unavailable, and is
  * logged. */
-es_err database_run(const char *sql, es_term parameters, es_term *rows);
+ES_CHECKED es_err database_run(const char *sql, es_term parameters, es_term *rows);

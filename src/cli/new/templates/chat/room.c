@@ -142,8 +142,8 @@ static int64_t room_insert(room_state *self, es_term token, es_term text)
     return number;
 
 roll_back:
-    if (es_sql_is_in_transaction(&database))
-        database_run("ROLLBACK", es_nil(), NULL);
+    if (es_sql_is_in_transaction(&database) && database_run("ROLLBACK", es_nil(), NULL) != ES_OK)
+        es_log(ES_LOG_WARNING, "a message was not stored, and ROLLBACK has failed");
     return 0;
 }
 

@@ -1,7 +1,8 @@
 /* routes.c - the page, the login, the rooms, health and metrics.
  *
- * Each request runs in its own process, which owns what it gets from malloc() and fopen(). Register a descriptor
- * with es_own_fd(), and allocate what must outlive the request in an ES_UNOWNED block. */
+ * A route is ordinary C, in a process of its own: it frees what it allocates, and returns after an error. A
+ * function here that returns false has responded with that error. A crash leaks what the route has from malloc()
+ * or fopen(), unless it has passed that to es_own(). */
 #include <sys/random.h>
 #include "chat.h"
 
@@ -13,25 +14,29 @@
     {                                                                                            \
         es_http_add_header(request, "Content-Security-Policy",                                   \
                            "default-src 'self'; frame-ancestors 'none'");                        \
-        es_http_reply(request, 200, type "; charset=utf-8", name##_text);                        \
+        es_http_respond(request, 200, type "; charset=utf-8", name##_text);                      \
     }
 
 FILE_ROUTE(page_get, "page/index.html", "text/html")
 FILE_ROUTE(style_get, "page/chat.css", "text/css")
 FILE_ROUTE(script_get, "page/chat.js", "text/javascript")
 
-/* Returns the rows of one statement. After an error it responds, and does not return. */
-#define query(request, sql, ...) query_run((request), (sql), es_lend(ES_LIST(__VA_ARGS__)))
+/* Responds with an error, and is false: for `return reject(...);`. */
+#define reject(request, ...) (es_http_error((request), __VA_ARGS__), false)
 
-static es_term query_run(es_http *request, const char *sql, es_term parameters)
+/* Runs one statement, and writes its rows unless `rows` is NULL. After an error response only ROLLBACK runs. */
+#define query(request, rows, sql, ...) query_run((request), (sql), es_lend(ES_LIST(__VA_ARGS__)), (rows))
+
+static ES_CHECKED bool query_run(es_http *request, const char *sql, es_term parameters, es_term *rows)
 {
-    es_term rows = es_nil();
-    const es_err error = database_run(sql, parameters, &rows);
+    if (es_http_status(request) >= 400 && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
+        return false;
+    const es_err error = database_run(sql, parameters, rows);
     if (error == ES_ERANGE)
-        es_http_refuse(request, 400, "a value does not fit into the database");
+        return reject(request, 400, "a value does not fit into the database");
     if (error != ES_OK)
-        es_http_refuse(request, 503, "the database is not available");
-    return rows;
+        return reject(request, 503, "the database is not available");
+    return true;
 }
 
 /* Counts the code points of UTF-8: all bytes but continuation bytes. The database rejects invalid UTF-8. */
@@ -44,113 +49,136 @@ static size_t character_count(const char *text)
     return count;
 }
 
-/* Returns the user's name, or responds with 401. */
-static es_term session_name(es_http *request)
+/* Checks that the user is logged in, and writes their name. */
+static ES_CHECKED bool session_find(es_http *request, es_term *name)
 {
     const char *token = es_http_cookie(request, "my_app");
     if (!token || token[strspn(token, "0123456789abcdef")])
-        es_http_refuse(request, 401, "log in first");
-    const es_term rows = query(request, "SELECT name FROM sessions WHERE token = $1", token);
-    es_term name;
-    if (!es_match(rows, ES_LIST(ES_MAP("name", &name))))
-        es_http_refuse(request, 401, "log in first");
-    return name;
+        return reject(request, 401, "log in first");
+    es_term rows;
+    if (!query(request, &rows, "SELECT name FROM sessions WHERE token = $1", token))
+        return false;
+    if (!es_match(rows, ES_LIST(ES_MAP("name", name))))
+        return reject(request, 401, "log in first");
+    return true;
 }
 
 /* It believes each name: check a password here. The cookie has a random token, which all nodes can look up. */
 static void login_post(es_http *request)
 {
-    const char *name = es_http_form(request, "name");
-    if (!name || !*name || character_count(name) > NAME_CHARACTERS_MAX)
-        es_http_refuse(request, 400, "a name has 1 to %d characters", NAME_CHARACTERS_MAX);
+    const char *name;
+    if (es_http_try_form(request, "name", &name) != ES_OK)
+        return;
+    if (!name || !*name || character_count(name) > NAME_CHARACTERS_MAX) {
+        es_http_error(request, 400, "a name has 1 to %d characters", NAME_CHARACTERS_MAX);
+        return;
+    }
     unsigned long long secret[2];
     char token[2 * sizeof secret + 1];
     if (getrandom(secret, sizeof secret, 0) != sizeof secret)
         es_exit("there are no random bytes");
     snprintf(token, sizeof token, "%016llx%016llx", secret[0], secret[1]);
-    query(request, "INSERT INTO sessions VALUES ($1, $2)", token, name);
+    if (!query(request, NULL, "INSERT INTO sessions VALUES ($1, $2)", token, name))
+        return;
     es_http_set_cookie(request, "my_app", token, ES_INFINITY);
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void logout_post(es_http *request)
 {
-    session_name(request);
+    es_term name;
+    if (!session_find(request, &name))
+        return;
     const char *token = es_http_cookie(request, "my_app");
-    query(request, "DELETE FROM sessions WHERE token = $1", token);
+    if (!query(request, NULL, "DELETE FROM sessions WHERE token = $1", token))
+        return;
     es_pg_send(es_am_pg, sessions, ES_TUPLE(logged_out, token), PUSH_MS);
     es_http_set_cookie(request, "my_app", "", 0);
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 static void rooms_get(es_http *request)
 {
-    const es_term name = session_name(request);
-    const es_term rows = query(request, "SELECT name, last FROM rooms ORDER BY last DESC, name LIMIT 100");
+    es_term name, rows;
+    if (!session_find(request, &name))
+        return;
+    if (!query(request, &rows, "SELECT name, last FROM rooms ORDER BY last DESC, name LIMIT 100"))
+        return;
     const char *json =
         es_sql_to_json(ES_MAP("name", name, "rooms", rows, "node", es_atom_text(es_node_name())));
-    es_http_reply(request, 200, "application/json", json);
+    es_http_respond(request, 200, "application/json", json);
 }
 
-static const char *room_name(es_http *request)
+/* Checks that the user is logged in, and writes the name of the room in the path. */
+static ES_CHECKED bool room_enter(es_http *request, const char **out)
 {
+    es_term name;
+    if (!session_find(request, &name))
+        return false;
     const char *room = es_http_param(request, "room");
     if (strlen(room) > NAME_CHARACTERS_MAX || room[strspn(room, "abcdefghijklmnopqrstuvwxyz0123456789-")])
-        es_http_refuse(request, 404, "the name of a room has up to %d of a-z, 0-9 and -",
-                       NAME_CHARACTERS_MAX);
-    return room;
+        return reject(request, 404, "the name of a room has up to %d of a-z, 0-9 and -", NAME_CHARACTERS_MAX);
+    *out = room;
+    return true;
 }
 
-static int64_t message_number(es_http *request, const char *parameter, int64_t if_missing)
+/* Reads a message number from the query. `*number` keeps its value if there is none. */
+static ES_CHECKED bool number_read(es_http *request, const char *parameter, int64_t *number)
 {
     const char *text = es_http_query(request, parameter);
     if (!text)
-        return if_missing;
+        return true;
     if (!*text || text[strspn(text, "0123456789")])
-        es_http_refuse(request, 400, "%s must be the number of a message", parameter);
-    return strtoll(text, NULL, 10);
+        return reject(request, 400, "%s must be the number of a message", parameter);
+    *number = strtoll(text, NULL, 10);
+    return true;
 }
 
 /* Responds with the page before the number ?before=, or with the newest page. Its newest message is first. */
 static void history_get(es_http *request)
 {
-    session_name(request);
-    const char *room = room_name(request);
-    const int64_t before = message_number(request, "before", INT64_MAX);
+    const char *room;
+    int64_t before = INT64_MAX;
+    if (!room_enter(request, &room) || !number_read(request, "before", &before))
+        return;
     const char *sql = "SELECT * FROM messages WHERE room = $1 AND number < $2 ORDER BY number DESC LIMIT $3";
-    const es_term rows = query(request, sql, room, before, PAGE_MESSAGES);
-    es_http_reply(request, 200, "application/json", es_sql_to_json(rows));
+    es_term rows;
+    if (query(request, &rows, sql, room, before, PAGE_MESSAGES))
+        es_http_respond(request, 200, "application/json", es_sql_to_json(rows));
 }
 
 /* The WebSocket sends the messages after the number ?after=, or the newest page, and then each new one. */
 static void room_get(es_http *request)
 {
-    session_name(request);
-    const char *room = room_name(request);
-    const int64_t after = message_number(request, "after", NEWEST_PAGE);
-    es_http_websocket(request, &socket_server, ES_TUPLE(room, es_http_cookie(request, "my_app"), after));
+    const char *room;
+    int64_t after = NEWEST_PAGE;
+    if (!room_enter(request, &room) || !number_read(request, "after", &after))
+        return;
+    const char *token = es_http_cookie(request, "my_app");
+    es_http_respond_websocket(request, &socket_server, ES_TUPLE(room, token, after));
 }
 
 /* For a probe that restarts the service. It needs no database, which a restart would not repair. */
 static void live_get(es_http *request)
 {
-    es_http_reply(request, 204, NULL, "");
+    es_http_respond(request, 204, NULL, "");
 }
 
 /* For a load balancer. The query responds with 503 if the database is unavailable. */
 static void health_get(es_http *request)
 {
-    query(request, "SELECT 1");
-    es_http_reply(request, 200, "application/json", es_sql_to_json(ES_MAP("status", "ok")));
+    if (query(request, NULL, "SELECT 1"))
+        es_http_respond(request, 200, "application/json", es_sql_to_json(ES_MAP("status", "ok")));
 }
 
 /* For Prometheus. Each client can read it, so let the proxy in front of the service reject this path. */
 static void metrics_get(es_http *request)
 {
     const char *text = es_metrics_text();
-    if (!text)
-        es_http_refuse(request, 503, "%s", es_last_detail());
-    es_http_reply(request, 200, "text/plain; version=0.0.4; charset=utf-8", text);
+    if (text)
+        es_http_respond(request, 200, "text/plain; version=0.0.4; charset=utf-8", text);
+    else
+        es_http_error(request, 503, "%s", es_last_detail());
 }
 
 /* A user has a WebSocket, and at times a few HTTP connections. Each needs a descriptor: see `ulimit -n`. */
@@ -159,8 +187,9 @@ ES_HTTP(web,
                      .setting = "listen",
                      .socket_name = "web",
                      .max_connections = 60000},
-        .keep_alive_ms = 75000, /* longer than the 60 s of common load balancers */
-        .owns_allocations = GUARDED, .except_descriptors = true, /* see the Makefile */
+        .keep_alive_ms = 75000,   /* longer than the 60 s of common load balancers */
+        .grace_ms = QUERY_MS,     /* after a timeout, for the last query and the route's cleanup */
+        .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */
         .request_ms = 2 * QUERY_MS, .body_bytes_max = TEXT_BYTES_MAX, .message_bytes_max = TEXT_BYTES_MAX,
         ES_ROUTES({"GET /", page_get}, {"GET /chat.css", style_get}, {"GET /chat.js", script_get},
                   {"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},

@@ -1,20 +1,30 @@
 /* api.c - reads JSON bodies, runs queries, and decides which error gets which status. */
 #include "api.h"
 
-/* The first call parses the body, and stores the result in the request's process. */
-static json_t *body_parse(es_http *request)
+static void body_free(void *body)
+{
+    json_decref(body);
+}
+
+/* The first call parses the body. The request's process owns the result, and frees it even after a crash. */
+static ES_CHECKED bool body_parse(es_http *request, json_t **out)
 {
     static const char key[] = "body";
-    json_t *body = es_get_specific(key);
-    if (body)
-        return body;
-    const es_bin text = es_http_body(request);
+    *out = es_get_specific(key);
+    if (*out)
+        return true;
+    es_bin text;
+    if (es_http_try_body(request, &text) != ES_OK)
+        return false;
+    const char *start = (const char *)text.data;
+    const size_t mark_bytes = strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
     json_error_t error;
-    body = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
-    if (!body)
-        es_http_refuse(request, 400, "the body is not JSON: %s", error.text);
-    es_must(es_set_specific(key, body));
-    return body;
+    *out = json_loadb(start + mark_bytes, text.size - mark_bytes, JSON_REJECT_DUPLICATES, &error);
+    if (!*out)
+        return api_reject(request, 400, "the body is not JSON: %s", error.text);
+    es_must(es_own(*out, body_free));
+    es_must(es_set_specific(key, *out));
+    return true;
 }
 
 static bool value_has_type(const json_t *value, json_type type)
@@ -26,28 +36,41 @@ static bool value_has_type(const json_t *value, json_type type)
     return json_typeof(value) == type;
 }
 
-json_t *api_optional(es_http *request, const char *path, json_type type)
+bool api_optional(es_http *request, const char *path, json_type type, json_t **out)
 {
+    json_t *value;
+    if (!body_parse(request, &value))
+        return false;
+    *out = NULL;
     char *names = memcpy(es_alloc(strlen(path) + 1), path, strlen(path) + 1);
-    json_t *value = body_parse(request);
     while (names) {
         if (!json_is_object(value))
-            es_http_refuse(request, 400, "%s must be a field of an object", path);
+            return api_reject(request, 400, "%s must be a field of an object", path);
         value = json_object_get(value, strsep(&names, "."));
         if (!value || json_is_null(value))
-            return NULL;
+            return true;
     }
     if (!value_has_type(value, type))
-        es_http_refuse(request, 400, "%s has the wrong type", path);
-    return value;
+        return api_reject(request, 400, "%s has the wrong type", path);
+    *out = value;
+    return true;
 }
 
-json_t *api_field(es_http *request, const char *path, json_type type)
+bool api_field(es_http *request, const char *path, json_type type, json_t **out)
 {
-    json_t *value = api_optional(request, path, type);
-    if (!value)
-        es_http_refuse(request, 400, "%s is missing", path);
-    return value;
+    if (!api_optional(request, path, type, out))
+        return false;
+    return *out ? true : api_reject(request, 400, "%s is missing", path);
+}
+
+bool api_integer(es_http *request, const char *what, const char *text, int64_t *out)
+{
+    char *end;
+    errno = 0;
+    *out = strtoll(text, &end, 10);
+    if (errno != 0 || end == text || *end)
+        return api_reject(request, 400, "%s must be an integer", what);
+    return true;
 }
 
 es_term api_nullable(const char *text)
@@ -55,40 +78,41 @@ es_term api_nullable(const char *text)
     return text ? es_keep(text) : es_keep(ES_SQL_NULL);
 }
 
-int64_t api_integer(es_http *request, const char *what, const char *text)
-{
-    const json_t *number = json_loads(text, JSON_DECODE_ANY, NULL);
-    if (!json_is_integer(number))
-        es_http_refuse(request, 400, "%s must be an integer", what);
-    return json_integer_value(number);
-}
-
-/* The request's time ends just before that of the query, so that it counts against a version on trial. The
- * database's own words may show data of others, so only the log gets them. */
-es_term api_run(es_http *request, const char *sql, es_term parameters)
+/* The request times out just before its query, so that the timeout counts against a version on trial. The route
+ * then has .grace_ms to return. The database's error may quote the data of others, so only the log gets it. */
+bool api_run(es_http *request, const char *sql, es_term parameters, es_term *rows)
 {
     const int64_t left_ms = (es_http_deadline_ns(request) - es_now_ns()) / 1000000;
-    es_term rows = es_nil();
-    const es_err error = es_sql_run(&database, (left_ms > 0 ? left_ms : 0) + 100, sql, parameters, &rows);
+    const bool has_failed = es_http_status(request) >= 400 || left_ms < 0;
+    if (has_failed && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
+        return api_reject(request, 503, "the request has exceeded its time limit");
+    const es_err error = es_sql_run(&database, (left_ms > 0 ? left_ms : 0) + 100, sql, parameters, rows);
     if (error == ES_ERANGE)
-        es_http_refuse(request, 400, "a value does not fit into the database");
+        return api_reject(request, 400, "a value does not fit into the database");
     if (error == ES_EEXIST)
-        es_http_refuse(request, 409, "this conflicts with the data that are stored");
+        return api_reject(request, 409, "this conflicts with the data that are stored");
     if (error == ES_EFULL)
-        es_http_refuse(request, 503, "too many requests wait for the database");
+        return api_reject(request, 503, "too many requests wait for the database");
     if (error == ES_EBUSY || error == ES_ETIMEOUT || error == ES_ECLOSED)
-        es_http_refuse(request, 503, "the database is not available");
+        return api_reject(request, 503, "the database is not available");
     es_must(error);
-    return rows;
+    return true;
 }
 
-/* A refusal rolls its transaction back. A success without COMMIT would lose data, so it becomes an error. */
+/* A success without COMMIT would lose data, so it becomes an error. */
 void api_after(es_http *request, int status)
 {
-    if (es_sql_is_in_transaction(&database) && status < 400)
+    if (status < 400 && es_sql_is_in_transaction(&database))
         es_exit("the route has not ended its transaction");
-    if (es_sql_is_in_transaction(&database))
-        api_query(request, "ROLLBACK");
+}
+
+/* Rolls back the transaction of a route that has returned after an error. */
+void api_cleanup(es_http *request)
+{
+    if (es_http_status(request) < 400 || !es_sql_is_in_transaction(&database))
+        return;
+    if (!api_query(request, "ROLLBACK"))
+        es_log(ES_LOG_WARNING, "ROLLBACK has failed, so the exit of the request ends its transaction");
 }
 
 bool api_probe(void)

@@ -8,10 +8,8 @@ ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
 
 static es_err application_setup(void) /* runs at the start, and before each change to this version */
 {
-    /* A JSON value belongs to its process, so only processes may call jansson. A fault in it ends only one. */
-    json_set_alloc_funcs(es_alloc, es_free);
     json_object_seed(0);
-    return es_contain("libjansson.so.4");
+    return es_contain("libjansson.so.4"); /* a fault in it fails only its request */
 }
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .setup = application_setup,

@@ -1,0 +1,20 @@
+/* application.c - the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
+#include "api.h"
+
+/* Over 5 restarts in 10 s stop the node; a crashed request does not count. A stop lets requests finish. */
+ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
+              ES_CHILDREN({.id = "database", ES_START(database)},
+                          {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
+
+static es_err application_setup(void) /* runs at the start, and before each change to this version */
+{
+    /* A JSON value belongs to its process, so only processes may call jansson. A fault in it ends only one. */
+    json_set_alloc_funcs(es_alloc, es_free);
+    json_object_seed(0);
+    return es_contain("libjansson.so.4");
+}
+
+ES_APPLICATION(old_http, .version = VERSION, .supervisor = &root, .setup = application_setup,
+               .reads_environment = true, .strict_upgrades = true,
+               .env = "#{database => \"old_http.db\", request_ms => 2000, client_ms => 30000,"
+                      " body_bytes_max => 1048576}");
