@@ -217,7 +217,7 @@ static bool stream_lock_for_flush(FILE *file)
     const bool has_locking = __fsetlocking(file, FSETLOCKING_QUERY) == FSETLOCKING_INTERNAL;
     if (has_locking && !is_buffer_gone && __fpending(file) > 0)
         return true;
-    funlockfile(file);
+    (void)funlockfile(file); /* it cannot fail */
     return false;
 }
 
@@ -234,7 +234,7 @@ void esi_owner_leave_streams(struct esi_allocations *owner, bool flushes)
         owner_unlock(owner, links_remove(file));
         if (is_locked) {
             (void)fflush_unlocked(file); /* the stream keeps the error */
-            funlockfile(file);
+            (void)funlockfile(file); /* it cannot fail */
         }
     }
 }

@@ -84,12 +84,6 @@ static void misuses_a_call(void)
     es_must(es_own(NULL, NULL));
 }
 
-REAL_STORY(blocks_that_a_destructor_or_another_process_frees_are_no_leak, 1, "")
-{
-    EXPECT_INT(leak_of(shares_and_crashes, ES_WITH(.label = "a")), 100);
-    EXPECT_INT(leak_of(misuses_a_call, ES_WITH(.label = "a")), 200);
-}
-
 /* ---- the metric ---- */
 
 static es_term leaving_reason;
@@ -103,13 +97,28 @@ static void leaves_a_block(void)
     es_exit(leaving_reason);
 }
 
-static long metric_after(es_atom reason)
+static long metric_of(const char *source)
 {
-    static const char series[] = "engset_leaked_bytes_total{source=\"leaves_a_block\"} ";
-    leaving_reason = es_from_atom(reason);
-    wait_for_end(es_spawn(leaves_a_block));
+    char series[100];
+    snprintf(series, sizeof series, "engset_leaked_bytes_total{source=\"%s\"} ", source);
     const char *line = strstr(es_metrics_text(), series);
     return line ? atol(line + strlen(series)) : 0;
+}
+
+static long metric_after(es_atom reason)
+{
+    leaving_reason = es_from_atom(reason);
+    wait_for_end(es_spawn(leaves_a_block));
+    return metric_of("leaves_a_block");
+}
+
+/* The report of a fault precedes the destructors, since one of them may terminate the node. */
+REAL_STORY(blocks_that_a_destructor_or_another_process_frees_are_no_leak, 1, "")
+{
+    EXPECT_INT(leak_of(shares_and_crashes, ES_WITH(.label = "a")), 2 * KIB + 100);
+    EXPECT_INT(metric_of("shares_and_crashes"), 100);
+    EXPECT_INT(leak_of(misuses_a_call, ES_WITH(.label = "a")), 200);
+    EXPECT_INT(metric_of("misuses_a_call"), 200);
 }
 
 REAL_STORY(the_metric_counts_errors_and_kills_but_no_orderly_exit, 1, "")

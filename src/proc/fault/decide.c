@@ -70,23 +70,19 @@ static bool put_aside(struct esi_report_text *r, uint64_t decider)
     }
     esi_assert(held_count() == count_slots());
     pthread_mutex_unlock(&held.lock);
-    esi_report_waker *waker = atomic_load_explicit(&the_waker, memory_order_acquire);
-    if (is_held && waker)
-        waker();
     return is_held;
 }
 
 void esi_report_publish_decided(struct esi_report_text *r, struct esi_process *p)
 {
     uint64_t decider = esi_report_text_may_wait(r) ? esi_report_decider(p) : 0;
-    if (!decider || !put_aside(r, decider))
+    if (!decider || !put_aside(r, decider)) {
         esi_report_text_publish(r);
-}
-
-/* Such a report has its own process as the decider. */
-bool esi_report_hold_for_exit(struct esi_report_text *r)
-{
-    return esi_report_text_may_wait(r) && put_aside(r, r->id);
+        return;
+    }
+    esi_report_waker *waker = atomic_load_explicit(&the_waker, memory_order_acquire);
+    if (waker)
+        waker();
 }
 
 /* The lock is held. */
@@ -108,19 +104,6 @@ static struct esi_report_text *decide_take_one(uint64_t now_ns, uint64_t decider
     for (int i = 0; i < HELD_MAX && !r; i++) {
         struct held *slot = &held.slots[i];
         if (slot->report && (slot->until_ns <= now_ns || (decider && slot->decider == decider)))
-            r = decide_take(slot);
-    }
-    pthread_mutex_unlock(&held.lock);
-    return r;
-}
-
-struct esi_report_text *esi_report_take_for_exit(uint64_t id)
-{
-    struct esi_report_text *r = NULL;
-    pthread_mutex_lock(&held.lock);
-    for (int i = 0; i < HELD_MAX && !r; i++) {
-        struct held *slot = &held.slots[i];
-        if (slot->report && slot->id == id && slot->decider == id)
             r = decide_take(slot);
     }
     pthread_mutex_unlock(&held.lock);

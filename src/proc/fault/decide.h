@@ -19,11 +19,6 @@ uint64_t esi_report_decider(struct esi_process *p);
  * before its links are told. */
 void esi_report_publish_decided(struct esi_report_text *report, struct esi_process *p);
 
-/* Holds a report until its own process takes it back, at most for one second. False: it cannot wait. In the
- * runtime. take_for_exit() returns such a report of the process `id`, or NULL. */
-bool esi_report_hold_for_exit(struct esi_report_text *report);
-struct esi_report_text *esi_report_take_for_exit(uint64_t id);
-
 /* Adds `decision`, made by the supervisor of the process `id`, which has ended. A later decision replaces an
  * earlier one. `is_done`: no other decision follows, and the report is written. False: no report of this
  * process is held; it was never made, or is already written. In the runtime. */

@@ -534,34 +534,19 @@ static void add_ended_owner_hint(struct esi_report_text *r, uint64_t owner)
     esi_report_text_finish(r, "hint");
 }
 
-static void add_leak(struct esi_report_text *r, const struct esi_process *p)
+/* `will_clean_up`: code of `p` has yet to run, and may free some of the bytes. */
+static void add_leak(struct esi_report_text *r, const struct esi_process *p, bool will_clean_up)
 {
     const int64_t bytes = esi_leaks_pending_bytes(p);
     if (bytes == 0)
         return;
     struct esi_text *text = esi_report_text_field(r);
     esi_text_i64(text, bytes);
-    esi_text_str(text, " bytes of malloc(), unless other code still uses them. " ESI_LEAK_ADVICE);
+    esi_text_str(text, " bytes of malloc(), ");
+    esi_text_str(text, will_clean_up ? "less what its cleanup code frees or other code still uses. "
+                                     : "unless other code still uses them. ");
+    esi_text_str(text, ESI_LEAK_ADVICE);
     esi_report_text_finish(r, "leaked");
-}
-
-/* Publishes the report of a fault. It waits for esi_report_complete() if cleanup code may still free blocks. */
-static void report_finish_fault(struct esi_report_text *r, struct esi_process *p)
-{
-    const bool has_cleanup = p->has_terminate_hook || (p->extra && !esi_list_is_empty(&p->extra->owned));
-    if (has_cleanup && esi_leaks_pending_bytes(p) > 0 && esi_report_hold_for_exit(r))
-        return;
-    if (!has_cleanup)
-        add_leak(r, p);
-    esi_report_publish_decided(r, p);
-}
-
-void esi_report_complete(struct esi_process *p)
-{
-    for (struct esi_report_text *r; (r = esi_report_take_for_exit(p->id));) {
-        add_leak(r, p);
-        esi_report_publish_decided(r, p);
-    }
 }
 
 void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_term reason)
@@ -603,7 +588,8 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     } else {
         add_fault_hint(r, p, fault);
     }
-    report_finish_fault(r, p);
+    add_leak(r, p, p->has_terminate_hook || (p->extra && !esi_list_is_empty(&p->extra->owned)));
+    esi_report_publish_decided(r, p);
 }
 
 /* Is there nothing to report? True for reasons that are no errors (normal, shutdown, {shutdown, _}, killed),
@@ -702,7 +688,7 @@ void esi_report_crash(struct esi_process *p, es_term reason)
         p->is_faulted ? report_hint_for(is_over ? es_from_atom(es_am_memory_limit) : reason) : NULL;
     if (hint)
         esi_report_text_say(r, "hint", hint);
-    add_leak(r, p);
+    add_leak(r, p, false);
     esi_report_publish_decided(r, p);
 }
 

@@ -20,10 +20,6 @@ bool esi_report_admits(uint64_t *suppressed);
  * report was admitted, and will end with `reason`. In the runtime, on behalf of `p`. */
 void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_term reason);
 
-/* Adds what `p` leaks to a report of esi_report_fault() that has waited for the destructors, and publishes it.
- * In the runtime, on behalf of `p`, before its links are told. */
-void esi_report_complete(struct esi_process *p);
-
 /* Reports E0101: `p` ends with `reason`. The report says "crashed" for an error that the runtime found
  * ({badarg, F}, {double_free, …}), and "exited" for es_exit() or a failed call. It shows the place that `p`
  * stored (error_trace.h).

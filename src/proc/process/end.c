@@ -480,13 +480,11 @@ static __attribute__((noinline)) void end_follow_parent(struct esi_process *self
 }
 
 /* The destructors have run, so a crash or a kill leaks the blocks that `p` still has. */
-static __attribute__((noinline)) void end_count_leak(struct esi_process *p)
+static __attribute__((noinline)) void end_count_leak(const struct esi_process *p)
 {
     const int64_t bytes = esi_ends_in_order(p) ? 0 : esi_leaks_pending_bytes(p);
     if (bytes > 0)
         esi_leaks_add(p, bytes);
-    if (esi_report_is_held())
-        esi_report_complete(p);
 }
 
 static void end_end(struct esi_process *self)
