@@ -17,9 +17,9 @@
  * also on an open connection. A crash, a kill and a timeout of a handler count against a version on trial.
  * A wait for the client never does.
  *
- * The first response counts, and later ones do nothing. The code after it has a new .request_ms, or 30 s if
- * that is infinite. At that limit the process is killed and logged. The response is sent even if that code
- * fails.
+ * The first response counts, and later ones do nothing. The time limit then restarts, so the handler has
+ * .request_ms to clean up, or 30 s if that is infinite. At that limit the process is killed and logged. The
+ * response is sent even if the code after it fails.
  *
  * A client can make the functions es_http_try_...() fail. The request then has its response, and the
  * handler should clean up and return. Their errors are:
@@ -203,12 +203,12 @@ ES_API es_address es_http_peer(es_http *request);
 ES_API const char *es_http_scheme(es_http *request);
 
 /* Returns the time of es_now_ns() at which the request exceeds .request_ms, unless it waits for its client
- * before, or a debugger stops it. Process only. */
+ * before, or a debugger stops it. ES_INFINITY: it has no limit. Process only. */
 ES_API int64_t es_http_deadline_ns(es_http *request);
 
 /* Writes the body, or what es_http_try_read() has left of it. A zero byte follows it. It waits at most
- * .client_ms. A further call writes the same. ES_ELIMIT: it exceeds .body_bytes_max. ES_ECLOSED.
- * Process only. */
+ * .client_ms. A further call writes the same. ES_ELIMIT: it exceeds .body_bytes_max. ES_ECLOSED: the
+ * client is lost, or the response is complete. Process only. */
 ES_API ES_CHECKED es_err es_http_try_body(es_http *request, es_bin *out);
 
 /* Reads at most `size` bytes of the body or the current upload. Returns their number, 0 at the end, or a
@@ -220,14 +220,15 @@ ES_API ES_CHECKED int64_t es_http_try_read(es_http *request, void *buffer, size_
 
 /* ------------------------ responding */
 
-/* Adds a header to the response. After es_http_try_begin() the process exits with {badarg, http_reply}.
+/* Adds a header to the response. `value` must not be NULL. After es_http_try_begin() the process exits with
+ * {badarg, http_reply}.
  * Content-Type is the type for es_http_respond_file(), and for a response whose `type` is NULL. Content-Length
  * is the length for es_http_try_begin(); other responses have their real length.
  *
  * ES_EINVAL: `name` is invalid, `value` has a control character, or the headers exceed 32 KiB; or `name` is
  * Connection, Date or Transfer-Encoding, which the library writes. The client gets 500, and the cause is
- * logged. If the invalid string is a constant, that counts as a failure of a version on trial. ES_ECLOSED.
- * Process only. */
+ * logged. If the invalid string is a constant, that counts as a failure of a version on trial.
+ * ES_ECLOSED: the response is complete. Process only. */
 ES_API ES_CHECKED es_err es_http_try_add_header(es_http *request, const char *name, const char *value);
 
 /* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with https Secure. It
@@ -287,7 +288,8 @@ ES_API ES_CHECKED es_err esi_http_try_write(es_http *request, const esi_piece *b
 #ifndef __cplusplus
 /* Sends `bytes`, which are as the body of es_http_respond(), and waits until the system has taken them, unless
  * .buffers_writes is set. ES_ELIMIT: they exceed the Content-Length, so none of them is sent, and the response
- * is aborted. ES_ECLOSED. Before any response the process exits with {badarg, http_write}. Process only. */
+ * is aborted. ES_ECLOSED: the client is lost, or the response has ended. Before any response the process exits
+ * with {badarg, http_write}. Process only. */
 #define es_http_try_write(request, bytes) esi_http_try_write((request), ESI_HTTP_BYTES(bytes))
 #endif
 
@@ -357,8 +359,8 @@ ES_API ES_NORETURN void esi_http_reply(es_http *request, int status, const char 
 ES_API ES_NORETURN void esi_http_websocket(es_http *request, const es_behaviour *server, es_term args);
 ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *server, es_term args);
 #ifndef __cplusplus
-/* As es_http_respond(), es_http_respond_websocket() and es_http_respond_events(), and then the process exits.
- * After a stream has begun, it exits with {badarg, http_reply}.
+/* As es_http_respond(), and then the process exits. After a stream has begun, it exits with
+ * {badarg, http_reply}.
  *
  * It exits as by es_exit(), so only .cleanup, es_defer() functions and es_own() destructors still run. They must
  * not read the body or respond. A receive or a call ends an es_defer() function, which is logged. Those
@@ -366,22 +368,35 @@ ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *se
  * rest of its time. At that limit the remaining ones never run. The destructors always run. Process only. */
 #define es_http_reply(request, status, type, body) \
     esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
+
+/* As es_http_respond_websocket(), and then the process exits as in es_http_reply(). Process only. */
 #define es_http_websocket(request, server, args) esi_http_websocket((request), (server), esi_lend(ES_T(args)))
-#define es_http_events(request, server, args)    esi_http_events((request), (server), esi_lend(ES_T(args)))
+
+/* As es_http_respond_events(), and then the process exits as in es_http_reply(). Process only. */
+#define es_http_events(request, server, args) esi_http_events((request), (server), esi_lend(ES_T(args)))
 #endif
 
-/* As es_http_error() and es_http_respond_file(), and then the process exits as in es_http_reply().
- * Process only. */
+/* As es_http_error(), and then the process exits as in es_http_reply(). Process only. */
 ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* As es_http_respond_file(), and then the process exits as in es_http_reply(). Process only. */
 ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
 
-/* As es_http_try_body() and the others, but they return their result, and exit where those fail. The exit
- * reason is `shutdown` if the client is lost, is too slow, or has sent invalid chunks. Process only. */
+/* Returns the result of es_http_try_body(), and exits where that fails. The exit reason is `shutdown` if the
+ * client is lost, is too slow, or has sent invalid chunks. Process only. */
 ES_API es_bin es_http_body(es_http *request);
+
+/* As es_http_body(), for es_http_try_read(). Process only. */
 ES_API size_t es_http_read(es_http *request, void *buffer, size_t size);
+
+/* As es_http_body(), for es_http_try_form(). Process only. */
 ES_API const char *es_http_form(es_http *request, const char *name);
+
+/* As es_http_body(), for es_http_try_form_values(). Process only. */
 ES_API const char *const *es_http_form_values(es_http *request, const char *name);
+
+/* As es_http_body(), for es_http_try_next_upload(). Process only. */
 ES_API const es_http_upload *es_http_next_upload(es_http *request);
 
 /* As es_http_try_begin(), but exits where that fails, also for HEAD, 204 and 304. Process only. */

@@ -745,18 +745,9 @@ static bool handler_is_late(const struct connection *c)
            c->now_ns >= connection_extended_deadline(c);
 }
 
-static __attribute__((noinline)) es_answer connection_on_exit(struct connection *c, es_term reason)
+/* Counts the exit of a handler that has not returned. */
+static void handler_count_failure(const struct connection *c, es_term reason)
 {
-    c->process = ES_NO_PID;
-    if (c->phase == PHASE_CLEANUP) {
-        if (!es_match(reason, ES_TUPLE(es_am_shutdown, responded))) {
-            esi_http_notify_doctor(request_site(c)->spec, &c->record, false);
-            esi_http_log_exit(&c->record, true, reason);
-        }
-        return response_release(c, c->response);
-    }
-    es_drop(c->caller);
-    c->caller = es_none();
     if (handler_is_late(c)) {
         handler_count_timeout(c);
     } else {
@@ -765,6 +756,28 @@ static __attribute__((noinline)) es_answer connection_on_exit(struct connection 
     }
     if (es_is(reason, es_am_killed) && c->start.version.w) /* as for its memory limit */
         es_release_count_failure(c->start.version, request_killed);
+}
+
+static bool reason_is_orderly(es_term reason)
+{
+    if (es_is(reason, es_am_normal) || es_is(reason, es_am_shutdown))
+        return true;
+    return es_match(reason, ES_TUPLE(es_am_shutdown, ES_ANY));
+}
+
+static __attribute__((noinline)) es_answer connection_on_exit(struct connection *c, es_term reason)
+{
+    c->process = ES_NO_PID;
+    if (c->phase == PHASE_CLEANUP) {
+        if (!reason_is_orderly(reason)) {
+            handler_count_failure(c, reason);
+            esi_http_log_exit(&c->record, true, reason);
+        }
+        return response_release(c, c->response);
+    }
+    es_drop(c->caller);
+    c->caller = es_none();
+    handler_count_failure(c, reason);
     esi_http_log_exit(&c->record, false, reason);
     return response_error(c, 500, "the request has failed: see the log of the service");
 }

@@ -12,8 +12,8 @@ static void failure_log(const struct esi_http_record *record, es_log_level level
                         const char *reason, const char *location)
 {
     es_log_with(level, ES_LOG_FIELDS({"method", record->method}, {"path", record->path}), "%s: %s%s",
-                is_cleanup ? "the cleanup of a request has not finished" : "a request has failed", reason,
-                location);
+                is_cleanup ? "a handler has not finished after its request ended" : "a request has failed",
+                reason, location);
 }
 
 void esi_http_log_exit(const struct esi_http_record *record, bool has_responded, es_term reason)

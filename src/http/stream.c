@@ -198,8 +198,13 @@ static void stream_ping(struct stream *s)
 
 static bool stream_info(struct esi_protocol *protocol, es_term message)
 {
+    es_term from;
     if (es_is(message, drain_over))
         esi_protocol_host()->stop(es_from_atom(es_am_shutdown));
+    if (es_match(message, ES_TUPLE(es_am_gen_call, &from, ES_TUPLE(http_tag, ES_ANY, ES_ANY)))) {
+        es_must(es_reply_to(from, es_am_shutdown)); /* an earlier handler is in its .grace_ms */
+        return true;
+    }
     if (!es_is(message, ping_due))
         return es_is(message, http_timer) || es_match(message, ES_TUPLE(http_tag, ES_ANY, ES_ANY));
     stream_ping(stream_of(protocol));

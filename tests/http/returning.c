@@ -308,7 +308,14 @@ static es_answer member_init(int *self, es_term args)
     (void)self, (void)args;
     return es_ok();
 }
-ES_SERVER(member_server, int, .init = member_init);
+
+static es_answer member_call(int *self, es_term request, es_from from)
+{
+    (void)self, (void)from;
+    EXPECT_EQUAL(request, "no call");
+    return es_noreply();
+}
+ES_SERVER(member_server, int, .init = member_init, .call = member_call);
 
 static int64_t accepts_socket(es_http *request)
 {
@@ -351,6 +358,24 @@ SIMULATED_STORY(after_its_503_a_handler_has_the_grace_period_to_return, "")
     expect_returned(0, 200);
     EXPECT_INT(hear_status(fd, 4 * SECOND), 503);
     EXPECT(!got_within(ES_TUPLE(returned, ES_ANY, ES_ANY), 10 * SECOND));
+}
+
+static int64_t streams_late(es_http *request)
+{
+    es_sleep(6 * SECOND);
+    return es_http_try_begin(request, 200, NULL);
+}
+
+SIMULATED_STORY(a_handler_in_its_grace_period_does_not_reach_a_later_websocket, "")
+{
+    site_start(&patient);
+    const int fd = ask_for(streams_late, GET("/"));
+    EXPECT_INT(hear_status(fd, 5100), 503);
+    action = accepts_socket;
+    say(fd, WEBSOCKET("a"));
+    expect_returned(0, 101);
+    expect_returned(ES_ECLOSED, 499);
+    EXPECT_INT(hear_status(fd, SECOND), 101);
 }
 
 SIMULATED_STORY(without_a_grace_period_a_handler_is_killed_at_its_limit, "")
