@@ -53,7 +53,7 @@ static void test_hang(void)
     es_sleep(ES_INFINITY);
 }
 
-/* Runs the lines of the body as statements. `crash`, `refuse` and `hang` do what they say. */
+/* Runs the lines of the body as statements. `crash`, `refuse`, `unlimited` and `hang` do what they say. */
 static void test_sql(es_http *request)
 {
     es_bin body;
@@ -66,6 +66,8 @@ static void test_sql(es_http *request)
             abort();
         else if (strcmp(line, "refuse") == 0)
             es_http_error(request, 403, "refused");
+        else if (strcmp(line, "unlimited") == 0)
+            es_http_configure(request, .request_ms = ES_INFINITY);
         else if (strcmp(line, "hang") == 0)
             test_hang();
         else if (!api_fetch(request, &rows, line))

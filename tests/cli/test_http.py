@@ -153,6 +153,7 @@ class Service(test_new.Installed):
         self.expect('POST /test/fields', 400, '{"number": null, "truth": true}')
         self.expect('POST /test/fields', 400, '[3, true]')
         self.assertEqual(self.sql(200, 'SELECT sum(price) AS total FROM items'), [{'total': 0}])
+        self.sql(200, 'unlimited', 'SELECT 1')
         for wrong in 'SELECT absent FROM items', 'SELECT 1; SELECT 2', 'SELECT id FROM items WHERE id = $1':
             self.assertNotIn('absent', self.sql(500, wrong)['error'])
         self.wait_until(self.log, lambda log: 'absent' in log)
@@ -162,6 +163,7 @@ class Service(test_new.Installed):
         for end, status in ('refuse', 403), ('crash', 500), ("INSERT INTO items (name, price) VALUES ('tea', 1)", 409), ('SELECT 1', 500):
             self.sql(status, 'BEGIN', COUNT, end)
         self.sql(403, 'BEGIN', COUNT, 'refuse', 'COMMIT')
+        self.wait_until(self.log, lambda log: '/test/sql has responded with 200 before its COMMIT' in log)
         self.set_limit(SHORT_MS)
         self.sql(503, 'BEGIN', COUNT, 'hang')
         self.set_limit(LONG_MS)

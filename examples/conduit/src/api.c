@@ -84,7 +84,10 @@ bool api_integer(es_http *request, const char *what, const char *text, int64_t m
 
 int64_t api_time_left_ms(es_http *request)
 {
-    const int64_t left_ms = (es_http_deadline_ns(request) - es_now_ns()) / 1000000;
+    const int64_t deadline_ns = es_http_deadline_ns(request);
+    if (deadline_ns == ES_INFINITY)
+        return 24 * 3600 * 1000;
+    const int64_t left_ms = (deadline_ns - es_now_ns()) / 1000000;
     return left_ms > 0 ? left_ms : 0;
 }
 
@@ -95,7 +98,7 @@ int64_t api_time_left_ms(es_http *request)
 bool api_run(es_http *request, const char *sql, es_term parameters, es_term *rows)
 {
     const int64_t left_ms = api_time_left_ms(request);
-    const bool has_failed = es_http_status(request) >= 400 || es_now_ns() > es_http_deadline_ns(request);
+    const bool has_failed = es_http_status(request) >= 400 || left_ms == 0;
     if (has_failed && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
         return api_reject(request, 503, "the request has exceeded its time limit");
     const es_err error = es_sql_run(&database, left_ms + 100, sql, parameters, rows);
@@ -130,9 +133,10 @@ es_term api_now(void)
 /* A success without COMMIT would lose data, so it becomes an error. */
 void api_after(es_http *request, int status)
 {
-    (void)request;
-    if (status < 400 && es_sql_is_in_transaction(&database))
-        es_exit("the route has not ended its transaction");
+    if (status >= 400 || !es_sql_is_in_transaction(&database))
+        return;
+    es_log(ES_LOG_ERROR, "%s has responded with %d before its COMMIT", es_http_path(request), status);
+    es_http_error(request, 500, "the request has failed: see the log of the service");
 }
 
 /* Rolls back the transaction of a route that has returned after an error. */

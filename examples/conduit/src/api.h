@@ -22,7 +22,7 @@ ES_CHECKED bool api_optional_string(es_http *request, const char *path, size_t m
 /* Converts `text` to a number from 0 to `max`. `what` names it in the error. */
 ES_CHECKED bool api_integer(es_http *request, const char *what, const char *text, int64_t max, int64_t *out);
 
-/* Returns the time until the request exceeds request_ms. */
+/* Returns the time until the request exceeds request_ms, or 0 afterwards. Without a limit it is a day. */
 int64_t api_time_left_ms(es_http *request);
 
 /* ---- the database ---- */

@@ -78,11 +78,18 @@ es_term api_nullable(const char *text)
     return text ? es_keep(text) : es_keep(ES_SQL_NULL);
 }
 
+/* Returns the time until the request times out, which is negative afterwards. Without a limit it is a day. */
+static int64_t time_left_ms(es_http *request)
+{
+    const int64_t deadline_ns = es_http_deadline_ns(request);
+    return deadline_ns == ES_INFINITY ? 24 * 3600 * 1000 : (deadline_ns - es_now_ns()) / 1000000;
+}
+
 /* The request times out just before its query, so that the timeout counts against a version on trial. The route
  * then has .grace_ms to return. The database's error may quote the data of others, so only the log gets it. */
 bool api_run(es_http *request, const char *sql, es_term parameters, es_term *rows)
 {
-    const int64_t left_ms = (es_http_deadline_ns(request) - es_now_ns()) / 1000000;
+    const int64_t left_ms = time_left_ms(request);
     const bool has_failed = es_http_status(request) >= 400 || left_ms < 0;
     if (has_failed && strncasecmp(sql, "ROLLBACK", strlen("ROLLBACK")) != 0)
         return api_reject(request, 503, "the request has exceeded its time limit");
@@ -102,8 +109,10 @@ bool api_run(es_http *request, const char *sql, es_term parameters, es_term *row
 /* A success without COMMIT would lose data, so it becomes an error. */
 void api_after(es_http *request, int status)
 {
-    if (status < 400 && es_sql_is_in_transaction(&database))
-        es_exit("the route has not ended its transaction");
+    if (status >= 400 || !es_sql_is_in_transaction(&database))
+        return;
+    es_log(ES_LOG_ERROR, "%s has responded with %d before its COMMIT", es_http_path(request), status);
+    es_http_error(request, 500, "the request has failed: see the log of the service");
 }
 
 /* Rolls back the transaction of a route that has returned after an error. */
