@@ -113,35 +113,6 @@ typedef struct es_http_spec {
     ESI_RESERVED(80);
 } es_http_spec;
 
-/* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */
-typedef struct es_http_options {
-    int64_t
-        request_ms; /* as in es_http_spec; the time begins again. A stop of the listener keeps its own limit */
-    size_t body_bytes_max; /* as in es_http_spec */
-    /* When the client has gone, the process gets the exit signal `shutdown`, so only es_own() cleans up. The
-     * end of the client's input counts as gone. By default a handler continues. */
-    bool stops_with_client;
-    /* Instead, the process gets the atom http_closed as a message. It then has as much time as the code after
-     * a response has, and should return after any response, which is dropped. */
-    bool watches_client;
-    /* es_http_try_write() collects up to 64 KiB. They are also sent by an empty write, before a wait for the
-     * body, and when the handler returns. Only a write that sends restarts .request_ms. */
-    bool buffers_writes;
-    ESI_RESERVED(45);
-} es_http_options;
-
-ES_API void esi_http_configure(es_http *request, const es_http_options *options);
-#ifndef __cplusplus
-#if ESI_HIDES_MACROS
-#pragma GCC system_header
-#endif
-
-/* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative time, or both
- * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. It does nothing
- * once the response is complete. Process only. */
-#define es_http_configure(request, ...) esi_http_configure((request), &(const es_http_options){__VA_ARGS__})
-#endif
-
 /* ------------------------ reading a request */
 
 /* Returns the method, such as "GET". Process only. */
@@ -291,6 +262,37 @@ ES_API ES_CHECKED es_err esi_http_try_write(es_http *request, const esi_piece *b
  * is aborted. ES_ECLOSED: the client is lost, or the response has ended. Before any response the process exits
  * with {badarg, http_write}. Process only. */
 #define es_http_try_write(request, bytes) esi_http_try_write((request), ESI_HTTP_BYTES(bytes))
+#endif
+
+/* ------------------------ the limits of one request */
+
+/* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */
+typedef struct es_http_options {
+    int64_t
+        request_ms; /* as in es_http_spec; the time begins again. A stop of the listener keeps its own limit */
+    size_t body_bytes_max; /* as in es_http_spec */
+    /* When the client has gone, the process gets the exit signal `shutdown`, so only es_own() cleans up. The
+     * end of the client's input counts as gone. By default a handler continues. */
+    bool stops_with_client;
+    /* Instead, the process gets the atom http_closed as a message. It then has as much time as the code after
+     * a response has, and should return after any response, which is dropped. */
+    bool watches_client;
+    /* es_http_try_write() collects up to 64 KiB. They are also sent by an empty write, before a wait for the
+     * body, and when the handler returns. Only a write that sends restarts .request_ms. */
+    bool buffers_writes;
+    ESI_RESERVED(45);
+} es_http_options;
+
+ES_API void esi_http_configure(es_http *request, const es_http_options *options);
+#ifndef __cplusplus
+#if ESI_HIDES_MACROS /* not earlier: it would hide the warning about an ignored result */
+#pragma GCC system_header
+#endif
+
+/* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative time, or both
+ * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. It does nothing
+ * once the response is complete. Process only. */
+#define es_http_configure(request, ...) esi_http_configure((request), &(const es_http_options){__VA_ARGS__})
 #endif
 
 /* ------------------------ WebSocket and server-sent events */

@@ -237,7 +237,7 @@ class Sqlite(Service):
         for setting in '\'database="mysql://host/shop"\'', '\'database=":memory:"\'', 'request_ms=0':
             output = self.shell(f'make release RELEASE=other VERSION=1 CFLAGS= >/dev/null 2>&1; engset run other --set web_shop.{setting}', 1)
             self.assertRegex(output, 'web_shop.(database must|request_ms is 0)')
-        self.edit('price < 0', 'false')
+        self.edit('out->price < 0', 'false')
         self.assertIn('expected 400 and negative', self.shell('make test CFLAGS=', 2))
 
     def talk(self, *parts):
@@ -392,7 +392,7 @@ class Sqlite(Service):
                  'es_http_try_write(r, "")']
         head = '#include "api.h"\nvoid ignores(es_http *r, es_term t, json_t *j, int64_t n, es_bin b) {\n'
         (self.folder / 'src/ignores.c').write_text(head + ''.join(f'{call};\n' for call in calls) + '}\n')
-        output = self.shell('$CC -Wall -c src/ignores.c $(pkg-config --cflags engset jansson) 2>&1')
+        output = self.attempt('$CC -Wall -c src/ignores.c $(pkg-config --cflags engset jansson)').stdout
         for line, call in enumerate(calls, 3):
             self.assertIn(f'ignores.c:{line}:', output, call)
 
