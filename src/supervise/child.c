@@ -16,6 +16,7 @@
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
+#include "supervise/predecessor.h"
 #include "supervise/spec.h"
 #include "supervise/transition.h"
 
@@ -257,6 +258,7 @@ es_err esi_sup_start(struct esi_supervisor *s, struct esi_child *child, enum esi
 {
     es_pid pid = ES_NO_PID;
     s->if_it_fails = if_it_fails;
+    s->start_was_early = esi_predecessor_is_pending(child->pid);
     /* Holds until the next start: the supervisor spawns nothing else */
     esi_reserve_use(urgency == ESI_START_URGENT);
     ESI_CHILD_PUBLISH(s->children.starting, child);

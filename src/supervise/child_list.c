@@ -10,6 +10,7 @@
 #include "proc/mailbox/message.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
+#include "supervise/predecessor.h"
 
 void esi_child_list_init(struct esi_child_list *f)
 {
@@ -208,6 +209,7 @@ void esi_child_go(struct esi_child_list *f, struct esi_child *child, enum esi_ch
     if (child->state == ESI_CHILD_UP) {
         esi_map_remove(&f->by_pid, &child->in_map);
         ESI_CHILD_PUBLISH(f->up, f->up - 1);
+        esi_predecessor_note(child->pid);
     } else if (child->state == ESI_CHILD_RESTARTING) {
         esi_map_remove(&f->by_ticket, &child->in_map);
         ESI_CHILD_PUBLISH(f->restarting, f->restarting - 1);

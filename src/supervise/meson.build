@@ -11,6 +11,7 @@ module_sources = files(
   'decision.c',
   'node_stop.c',
   'partition.c',
+  'predecessor.c',
   'program.c',
   'proxied.c',
   'request.c',

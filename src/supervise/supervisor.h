@@ -35,6 +35,7 @@ struct esi_supervisor {
     int64_t restart_ns;     /* when the last restart began */
     uint64_t failed_ticket; /* of the child whose restart has failed last */
     int leader_check_ms;    /* of the timer that leads to esi_sup_check_leader(); 0: none */
+    bool start_was_early; /* the last start began while the child's predecessor was pending: predecessor.h */
 };
 
 static inline struct esi_supervisor *esi_sup_of(struct esi_gen *gen)
