@@ -81,8 +81,28 @@ static void restart_failed_in_release(struct esi_gen *gen, struct esi_supervisor
         hooks->goes_back(gen->behaviour);
 }
 
+enum { PREDECESSOR_RETRY_MS = 500 };
+
+/* The start may have failed because the child's predecessor still holds a resource, so it does not count. */
+static void try_after_predecessor(struct esi_supervisor *s, struct esi_child *child, es_term why)
+{
+    if (es_now_ns() >= s->says_short_ns) {
+        s->says_short_ns = es_now_ns() + ROOM_SAID_NS;
+        esi_sup_say(s, child, "cannot start yet, and waits for the destructors of its predecessor", why);
+    }
+    es_drop(why);
+    esi_child_go(&s->children, child, ESI_CHILD_RESTARTING, ES_NO_PID);
+    child->waits_for_room = true;
+    if (backs_off(s, child) < 0)
+        tries_again_in(child, PREDECESSOR_RETRY_MS);
+}
+
 static void could_not(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child, es_term why)
 {
+    if (s->start_was_early) {
+        try_after_predecessor(s, child, why);
+        return;
+    }
     enum esi_lack lack = esi_sup_lack_of(why);
     if (!lack)
         esi_sup_say(s, child, "could not be started again", why);
