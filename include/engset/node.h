@@ -44,7 +44,11 @@ typedef struct es_options {
      * 10,000. Further such processes share threads. 0: the variable ES_DEDICATED_THREADS, or else a number that
      * leaves room under the limits of the OS. See docs/explanation/scheduling.md. */
     int dedicated_thread_limit;
-    ESI_RESERVED(252);
+    /* When the node stops, all processes get `shutdown` at the same time, those of supervision trees too.
+     * They get `kill` after 2 s, or after the timeout of es_node_stop(). The application of
+     * es_application_run() still stops first. A binary of 0.4.0 implies this. */
+    bool stops_together;
+    ESI_RESERVED(251);
 } es_options;
 
 /* The program's command line, as ES_MAIN receives it. */

@@ -29,6 +29,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/node/ends.h"
 #include "proc/node/hooks.h"
+#include "proc/node/stages.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
@@ -247,6 +248,8 @@ static void link_exit_arrives(struct esi_process *self, struct esi_message *sign
     case ESI_EXIT_ENDS:
         if (es_is(reason, es_am_shutdown) && !self->is_doomed)
             esi_ends_note_shutdown(self->id, esi_exit_from(signal));
+        if (es_is(reason, es_am_noproc) && !self->is_doomed && !(esi_exit_from(signal) & ESI_REMOTE_KEY))
+            reason = esi_stop_noproc_reason(self, esi_from_local_pid(esi_exit_from(signal)));
         link_note_zombie(self, esi_exit_from(signal));
         esi_process_doom(self, reason);
         break;

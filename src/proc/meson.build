@@ -17,8 +17,8 @@ module_sources = files(
   'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',
   # what an end leaves behind
   'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',
-  # binaries of an earlier release
-  'node/old_binary.c',
+  # binaries of an earlier release; a stop that takes long
+  'node/old_binary.c', 'node/slow_stop.c',
   # when no thread is left
   'schedule/no_thread.c', 'node/main_thread.c',
   # OS signals as messages

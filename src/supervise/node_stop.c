@@ -252,5 +252,6 @@ void esi_node_stop_is_wanted(void)
 
 __attribute__((constructor(150))) static void node_stop_register(void)
 {
-    esi_tree_hooks = (struct esi_tree_hooks){.exist = trees_exist, .stop = trees_stop};
+    esi_tree_hooks = (struct esi_tree_hooks){
+        .exist = trees_exist, .stop = trees_stop, .describe_wait = esi_sup_describe_stop};
 }

@@ -75,6 +75,7 @@ void esi_program_main(void *argument)
     if (es_pid_is_none(starter))
         esi_program_fail(program->application->name);
     int64_t status = application_wait_for_the_end(watch, start);
+    esi_stop_begin();
     end_starter(starter);
     if (es_application_stop_all(esi_application_stop_ms()) != ES_OK)
         esi_last_printf("engset: the applications did not stop in time; the rest is ended\n");

@@ -3,6 +3,7 @@
  * The order of locks: cursor_lock, table_lock, the lock of a list of children. */
 #include "supervise/snapshot.h"
 
+#include <stdio.h>
 #include "base/uninterrupted.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
@@ -130,6 +131,15 @@ es_pid esi_sup_find_unlimited(void)
     return entry_find(entry_is_unlimited);
 }
 
+static bool entry_is_innermost_stopping(const struct esi_sup_entry *entry)
+{
+    if (entry->stopping == ESI_STOPPING_NONE)
+        return false;
+    const struct esi_map_node *below =
+        esi_map_find(&supervisors, (struct esi_key){ADOPTED, entry->stopping_pid});
+    return !below || ESI_CONTAINER_OF(below, struct esi_sup_entry, in_table)->stopping == ESI_STOPPING_NONE;
+}
+
 /* Finds a supervisor, and locks the table and its children. NULL: there is none, and nothing is locked. */
 static struct esi_sup_entry *entry_lock(es_pid pid)
 {
@@ -150,6 +160,26 @@ static void entry_unlock(struct esi_sup_entry *entry)
 {
     esi_spin_unlock(&entry->children->lock);
     pthread_mutex_unlock(&table_lock);
+}
+
+bool esi_sup_describe_stop(char *text, size_t size)
+{
+    struct esi_sup_entry *entry = entry_lock(entry_find(entry_is_innermost_stopping));
+    if (!entry)
+        return false;
+    const struct esi_sup_flags flags = entry->flags;
+    const uint64_t child = entry->stopping_pid;
+    const es_atom id = {entry->stopping_id};
+    entry_unlock(entry);
+
+    char pid[48];
+    es_print(pid, sizeof pid, esi_from_local_pid(child));
+    if (child)
+        snprintf(text, size, "the child %.80s %s of the supervisor %s",
+                 id.w ? es_atom_text(id) : flags.child_name, pid, flags.name);
+    else
+        snprintf(text, size, "the children of the supervisor %s", flags.name);
+    return true;
 }
 
 static struct esi_child_summary summary_read(const struct esi_child_summary *summary)

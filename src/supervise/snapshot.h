@@ -30,6 +30,8 @@ struct esi_sup_entry {
     struct esi_child_list *children;
     struct esi_sup_flags flags;
     _Atomic(uint8_t) stopping; /* enum esi_stopping. relaxed: a hint that is read repeatedly */
+    /* While it is stopping a child: the child's pid id and its id, an atom. 0: all children. relaxed, likewise */
+    _Atomic(uint64_t) stopping_pid, stopping_id;
 };
 
 /* Adds the calling supervisor to the table as a root, or changes its flags. */
@@ -54,6 +56,9 @@ es_pid esi_sup_find_unresponsive(void);
 es_pid esi_sup_find_unlimited(void);
 
 /* ---- for threads outside the runtime ---- */
+
+/* Writes which child the innermost supervisor that is stopping one waits for. False: there is none. */
+bool esi_sup_describe_stop(char *text, size_t size);
 
 struct esi_restart_event {
     es_pid supervisor, pid; /* `pid` has ended */

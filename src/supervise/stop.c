@@ -6,6 +6,7 @@
 #include <engset/receive.h>
 #include <string.h>
 #include "behaviour/retry.h"
+#include "behaviour/say.h"
 #include "link/monitor.h"
 #include "proc/node/ends.h"
 #include "proc/node/node.h"
@@ -66,11 +67,29 @@ static es_ref stop_ask_to_end(es_pid pid, es_atom how)
     return monitor;
 }
 
-static void stop_publish(struct esi_supervisor *s, const es_child_spec *spec)
+/* `child` NULL: the supervisor stops all its children at the same time. */
+static void stop_publish(struct esi_supervisor *s, const es_child_spec *spec, const struct esi_child *child)
 {
+    atomic_store_explicit(&s->entry.stopping_pid, child ? child->pid.id : 0, memory_order_relaxed);
+    atomic_store_explicit(&s->entry.stopping_id, child && child->is_named ? esi_child_id(child).w : 0,
+                          memory_order_relaxed);
     const bool is_unlimited = spec->shutdown_ms == ES_INFINITY && spec->type != ES_CHILD_SUPERVISOR;
     atomic_store_explicit(&s->entry.stopping, is_unlimited ? ESI_STOPPING_UNLIMITED : ESI_STOPPING_CHILD,
                           memory_order_relaxed);
+}
+
+/* With 0.4.0, the processes outside the trees got their signal at the same time. */
+static void stop_log_overdue(const struct esi_supervisor *s, const struct esi_child *child)
+{
+    char name[ESI_CHILD_TEXT];
+    if (!esi_stopper_is_running())
+        return;
+    esi_child_print(child, name);
+    ESI_SAY(
+        ESI_LOG_WARNING,
+        "supervisor %s: child %s has not stopped in time. If it waits for a process outside the supervision "
+        "trees, which stops later, set .stops_together in es_options",
+        s->name, name);
 }
 
 void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
@@ -84,12 +103,13 @@ void esi_sup_stop(struct esi_supervisor *s, struct esi_child *child)
     es_term reason = es_none(), ignored = es_none();
     int64_t time_ms = esi_shutdown_ms_of(child->spec);
     bool is_brutal = time_ms == ES_BRUTAL_KILL;
-    stop_publish(s, child->spec);
+    stop_publish(s, child->spec, child);
     es_ref monitor = stop_ask_to_end(pid, is_brutal ? es_am_kill : es_am_shutdown);
     if (stop_has_ended(pid, &reason)) {
         wait_for_down(monitor, ES_INFINITY, &ignored);
         es_drop(ignored);
     } else if (!wait_for_down(monitor, is_brutal ? ES_INFINITY : time_ms, &reason)) {
+        stop_log_overdue(s, child);
         ESI_RETRY(es_send_exit(pid, es_am_kill));
         wait_for_down(monitor, ES_INFINITY, &reason);
     }
@@ -170,7 +190,7 @@ static void stop_crowd(struct esi_supervisor *s)
     const es_child_spec *spec = s->spec.children;
     int64_t time_ms = esi_shutdown_ms_of(spec);
     bool is_brutal = time_ms == ES_BRUTAL_KILL;
-    stop_publish(s, spec);
+    stop_publish(s, spec, NULL);
     int64_t count = ask_all(s, is_brutal ? es_am_kill : es_am_shutdown);
     await_all(s, count, is_brutal ? ES_INFINITY : time_ms);
 }

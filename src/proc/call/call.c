@@ -19,6 +19,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/node.h"
+#include "proc/node/stages.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
 #include "proc/process/signalled.h"
@@ -373,6 +374,8 @@ static ES_NORETURN __attribute__((noinline)) void end_caller(struct esi_process 
         esi_misuse_term(self, "call");
     say_failure(self, error, to, call);
     esi_explain_end(self);
+    if (error == ES_ECLOSED && es_is(call->answer, es_am_noproc) && !esi_is_remote(to))
+        esi_end_with(self, esi_stop_noproc_reason(self, to));
     esi_end_with(self, error == ES_ECLOSED    ? call->answer
                        : error == ES_ETIMEOUT ? es_from_atom(es_am_timeout)
                                               : es_from_atom(es_am_system_limit));

@@ -11,9 +11,11 @@
 struct esi_ends {
     _Atomic(uint64_t) first; /* pid id of the first process */
     _Atomic(bool) first_is_gone;
-    _Atomic(bool) all_are_told;    /* the node stops, and each process has its exit signal */
-    _Atomic(bool) has_stopper;     /* the process of stages.h has been spawned */
-    _Atomic(bool) stopper_is_done; /* it has exited, or the node does not wait for it */
+    _Atomic(bool) all_are_told;      /* the node stops, and each process has its exit signal */
+    _Atomic(bool) has_stopper;       /* the process of stages.h has been spawned */
+    _Atomic(bool) stopper_is_done;   /* it has exited, or the node does not wait for it */
+    _Atomic(uint64_t) stop_begun_ns; /* esi_stop_begin(); 0: not yet */
+    bool has_logged_slow_stop;       /* of the thread that stops the node */
     sem_t ended; /* posted when the first process has ended, and at each end while the node stops */
 };
 extern struct esi_ends esi_ends;

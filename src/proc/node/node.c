@@ -10,6 +10,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 #include "base/last_message.h"
@@ -37,6 +38,7 @@
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/default_stack.h"
 #include "proc/schedule/loop.h"
+#include "proc/node/old_binary.h"
 #include "proc/node/options.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/scheduler.h"
@@ -66,6 +68,7 @@ static struct {
     _Atomic(bool) has_first;       /* es_run() runs the node, and only es_run() stops it */
     _Atomic(bool) stops_itself;    /* SIGTERM or SIGINT is told to the first process, once */
     _Atomic(bool) may_stop;        /* es_node_start() has finished, and no es_node_stop() has begun */
+    bool stops_together;           /* es_options has that field, or the program implies it */
     void (*function)(void *);
     void *argument;
     /* While a node starts: the text for the resource that is exhausted if the error is ES_ELIMIT. */
@@ -325,26 +328,36 @@ static int64_t node_unparked_count(void)
     return count - esi_zombies_parked();
 }
 
+enum { STOP_CHECK_MS = 50 };
+
+/* Runs a driven node that is stopping, until `until_ns` at most. */
+static void node_drive_briefly(uint64_t until_ns)
+{
+    esi_slow_stop_check();
+    esi_loop_turn(MIN(until_ns, esi_clock_now_ns() + STOP_CHECK_MS * ESI_NS_PER_MS));
+}
+
 /* As wait_until_nobody(), for a node that this thread drives. */
 static bool drive_until_nobody(int64_t time_ms, int64_t stranded)
 {
     uint64_t until = esi_clock_now_ns() + (uint64_t)time_ms * ESI_NS_PER_MS;
     while (node_unparked_count() > stranded && esi_clock_now_ns() < until)
-        esi_loop_turn(until);
+        node_drive_briefly(until);
     return node_unparked_count() <= stranded;
 }
 
 /* Waits briefly for a post of `ended`. Returns the milliseconds that have passed if none came, or else 0. */
 static int64_t node_wait_for_post(void)
 {
-    enum { WAIT_MS = 50 };
+    if (!esi_node.is_sim)
+        esi_slow_stop_check();
     struct timespec until;
     clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += WAIT_MS * ESI_NS_PER_MS;
+    until.tv_nsec += STOP_CHECK_MS * ESI_NS_PER_MS;
     until.tv_sec += until.tv_nsec / 1000000000;
     until.tv_nsec %= 1000000000;
     const int result = sem_clockwait(&esi_ends.ended, CLOCK_MONOTONIC, &until);
-    return result != 0 && errno == ETIMEDOUT ? WAIT_MS : 0;
+    return result != 0 && errno == ETIMEDOUT ? STOP_CHECK_MS : 0;
 }
 
 /* Stops the supervision trees while the node is still up. The stopper keeps to `limit_ms`, which may be
@@ -360,7 +373,7 @@ static void node_stop_trees(int64_t limit_ms)
     if (esi_node.is_driven) {
         const uint64_t until_ns = esi_clock_now_ns() + (uint64_t)patience_ms * ESI_NS_PER_MS;
         while (esi_stopper_is_running() && esi_clock_now_ns() < until_ns)
-            esi_loop_turn(until_ns);
+            node_drive_briefly(until_ns);
         return;
     }
     for (int64_t waited_ms = 0; esi_stopper_is_running() && waited_ms < patience_ms;) {
@@ -562,6 +575,8 @@ static es_err bring_up(const es_options *options, uint64_t seed, bool has_first)
     atomic_store_explicit(&esi_ends.first, 0, memory_order_relaxed);
     esi_ends.has_stopper = false;
     esi_ends.stopper_is_done = false;
+    esi_ends.stop_begun_ns = 0;
+    esi_ends.has_logged_slow_stop = false;
     esi_node.exit_status = 0;
     esi_node.is_driven = options && options->is_driven;
     node_before_threads();
@@ -646,9 +661,18 @@ static void node_wait_for_the_end(void)
             return;
         if (atomic_load_explicit(&run.is_told_to_stop, memory_order_acquire) && !is_first_told())
             return;
-        (void)sem_wait(&esi_ends.ended); /* a signal may interrupt it */
+        if (esi_ends.stop_begun_ns)
+            node_wait_for_post();
+        else
+            (void)sem_wait(&esi_ends.ended); /* a signal may interrupt it */
         esi_main_thread_work();
     }
+}
+
+/* `code` is an address in the program that has started the node. */
+static void node_choose_stop_order(const es_options *options, uintptr_t code)
+{
+    run.stops_together = (options && options->stops_together) || esi_code_is_of_0_4(code);
 }
 
 /* `stops_itself`: SIGTERM or SIGINT is told to the first process, once. */
@@ -663,10 +687,12 @@ static int run_node(void (*first)(void *), void *argument, const es_options *opt
         esi_last_printf("engset: the node cannot start: %s\n", why_not_up(error));
         return MISUSED;
     }
+    node_choose_stop_order(options, (uintptr_t)first);
     esi_main_thread_open(node_needs_main_thread);
     node_wait_for_the_end();
     esi_main_thread_close();
-    if (!stops_itself && !node_is_aborted_world())
+    esi_stop_begin();
+    if (!stops_itself && !run.stops_together && !node_is_aborted_world())
         node_stop_trees(esi_stop_limit_ms());
     node_become(ESI_NODE_STOPPING);
     node_stop(STOP_POLITE_MS);
@@ -732,6 +758,7 @@ es_err es_node_start(const es_options *options)
         esi_await_name_hook();
         esi_loop_release(); /* the wait has made this thread the driver of a driven node */
     }
+    node_choose_stop_order(options, (uintptr_t)__builtin_return_address(0));
     run.may_stop = true;
     return ES_OK;
 }
@@ -757,8 +784,9 @@ static es_err claim_stop(void)
  * but no less than es_run() gives them, unless the whole timeout is shorter. */
 static int64_t node_stop_trees_within(int64_t timeout_ms)
 {
-    if (timeout_ms == 0)
-        return 0;
+    esi_stop_begin();
+    if (timeout_ms == 0 || run.stops_together)
+        return timeout_ms;
     const uint64_t begun_ns = esi_clock_now_ns();
     node_stop_trees(timeout_ms);
     const int64_t rest_ms = timeout_ms - (int64_t)((esi_clock_now_ns() - begun_ns) / ESI_NS_PER_MS);

@@ -1,13 +1,15 @@
-/* stages.c - runs the process that stops the supervision trees, and records which processes it has signalled. */
+/* stages.c - runs the process that stops the supervision trees, and records when the stop has begun and
+ * which processes it has signalled. */
 #include "proc/node/stages.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 #include "base/alloc.h"
 #include "base/log.h"
+#include "platform/clock.h"
 #include "proc/node/ends.h"
 #include "proc/node/outside.h"
-#include "proc/process/process.h"
+#include "proc/process/exited.h"
 
 void (*esi_await_name_hook)(void);
 struct esi_tree_hooks esi_tree_hooks;
@@ -16,6 +18,43 @@ static pthread_mutex_t lock =
     PTHREAD_MUTEX_INITIALIZER;   /* guards `signalled`; only the allocator's is taken under it */
 static struct esi_map signalled; /* bare nodes, under {id, 0} */
 static int64_t stopper_limit_ms;
+
+void esi_stop_begin(void)
+{
+    uint64_t unset = 0;
+    atomic_compare_exchange_strong(&esi_ends.stop_begun_ns, &unset, esi_clock_now_ns() | 1);
+    sem_post(&esi_ends.ended);
+}
+
+/* A tree that is linked to the first process stops before the node's thread has noticed that exit. */
+static bool stop_has_begun(void)
+{
+    const uint64_t first = esi_ends.first;
+    return esi_ends.stop_begun_ns || (first && esi_process_has_exited(first));
+}
+
+static bool process_is_supervised(const struct esi_process *self)
+{
+    struct esi_process *parent = esi_process_slot(self->parent);
+    return self->parent && parent && (parent->flags & ESI_FLAG_DECIDES) &&
+           esi_process_is(parent, self->parent);
+}
+
+/* The program has chosen the order within a tree. The reason of the first process is the program's exit status. */
+es_term esi_stop_noproc_reason(const struct esi_process *self, es_term peer)
+{
+    const bool is_outside_trees = !process_is_supervised(self) && !(self->origin & ESI_ORIGIN_MARKED);
+    if (!stop_has_begun() || !is_outside_trees || self->id == esi_ends.first)
+        return es_from_atom(es_am_noproc);
+    char pid[48], name[96];
+    es_print(pid, sizeof pid, esi_from_local_pid(self->id));
+    es_print(name, sizeof name, peer);
+    esi_log_limited(
+        1, ESI_LOG_NOTICE,
+        "process %s exits with shutdown: the node is stopping, and %s does not run any more%s", pid, name,
+        esi_stopper_is_running() ? ". To signal all processes at the same time, set .stops_together" : "");
+    return es_from_atom(es_am_shutdown);
+}
 
 int64_t esi_stop_limit_ms(void)
 {

@@ -9,6 +9,7 @@
 #define PROC_NODE_STAGES_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <engset/node.h>
 
@@ -16,12 +17,22 @@
  * before the node has threads. Any thread, outside the runtime. */
 extern void (*esi_await_name_hook)(void);
 
-/* Both are NULL in a program without supervisors. */
+/* All are NULL in a program without supervisors. */
 struct esi_tree_hooks {
     bool (*exist)(void);            /* called by the thread that stops the node */
     void (*stop)(int64_t limit_ms); /* runs in the stopper; the limit may be ES_INFINITY */
+    /* Writes which child a supervisor is waiting for. False: none is waiting. Called as `exist`. */
+    bool (*describe_wait)(char *text, size_t size);
 };
 extern struct esi_tree_hooks esi_tree_hooks;
+
+/* The node, or the application that it runs, begins to stop. Only the first call counts. Any thread. */
+void esi_stop_begin(void);
+
+/* Returns the exit reason of `self`, which has found that `peer` does not exist: `noproc`, or `shutdown` if the order
+ * of the stop may be the cause. An orderly exit writes the streams that the process owns. On behalf of `self`. */
+struct esi_process;
+es_term esi_stop_noproc_reason(const struct esi_process *self, es_term peer);
 
 /* Returns ES_STOP_MS, or ES_INFINITY if it is not set. */
 int64_t esi_stop_limit_ms(void);
@@ -38,6 +49,9 @@ int esi_run_to_the_end(void (*first)(void *), void *argument, const es_options *
 
 /* Begins the first stage, if there are trees. The exit of the stopper is reported in esi_ends. */
 void esi_stopper_start(int64_t limit_ms);
+
+/* Logs what the stop is waiting for, once, if it has taken long. */
+void esi_slow_stop_check(void);
 
 /* Forgets which processes got `shutdown` in the first stage. */
 void esi_stop_forget_signals(void);
