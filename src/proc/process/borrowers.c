@@ -135,6 +135,13 @@ bool esi_has_borrowers(struct esi_process *p)
     return has_any;
 }
 
+int32_t esi_borrowers_dying_count(struct esi_process *p)
+{
+    const int32_t count = borrowers_lock(p)->dying_count;
+    borrowers_unlock(p);
+    return count;
+}
+
 void esi_borrowers_park(struct esi_process *p)
 {
     struct esi_borrowers *b = borrowers_lock(p);

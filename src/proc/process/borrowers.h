@@ -39,6 +39,9 @@ void esi_borrower_add_zombie(struct esi_process *parent, uint64_t child);
 /* On behalf of `p`. */
 bool esi_has_borrowers(struct esi_process *p);
 
+/* On behalf of `p`, which has its extra part. */
+int32_t esi_borrowers_dying_count(struct esi_process *p);
+
 /* Serves ESI_REQUEST_BORROWERS. `p` runs again when no borrower is dying, or its timer has fired. A zombie runs
  * again when it has no borrowers at all. */
 void esi_borrowers_park(struct esi_process *p);

@@ -13,6 +13,9 @@
  * while the watchdog still interrupts the calls of a stuck child. Its next attempt fails. */
 enum { CLOSE_AFTER_MS = 900, WAIT_MS = 1000 };
 
+/* A child that has run for so long after its signal counts as stuck. */
+enum { STUCK_MS = 100 };
+
 void esi_lends_nothing(void)
 {
     esi_enter()->extra->borrowers.are_signalled = true;
@@ -58,6 +61,43 @@ static void lender_log(struct esi_process *self)
             pid);
 }
 
+static bool lender_has_cleanup(const struct esi_process *self)
+{
+    ESI_LIST_EACH(it, &self->extra->owned)
+    {
+        const struct esi_owned *owned = ESI_CONTAINER_OF(it, struct esi_owned, in_owned);
+        const bool is_memory = self->extra->owner && owned->resource == self->extra->owner;
+        if ((owned->may_be_lent || owned->is_held_lock) && !is_memory)
+            return true;
+    }
+    return false;
+}
+
+/* A child that waits for a core, or runs its destructors, is not stuck. */
+static bool lender_borrowers_are_stuck(struct esi_process *self)
+{
+    int32_t running_count = 0;
+    const struct esi_map_node *link =
+        esi_map_next_after(&self->attachments, (struct esi_key){ESI_ATTACHMENT_LINK, 0});
+    for (; link && link->key.a == ESI_ATTACHMENT_LINK;
+         link = esi_map_next_after(&self->attachments, link->key)) {
+        if (!esi_is_child(self, link->key.b))
+            continue;
+        const struct esi_process *child = esi_process_slot(link->key.b);
+        if (child->state == ES_STATE_RUNNING && !(child->flags & ESI_FLAG_TRAPS))
+            running_count++;
+    }
+    return running_count > 0 && running_count >= esi_borrowers_dying_count(self);
+}
+
+/* True: the rest of the wait would only delay a client. */
+static bool lender_gives_up_early(struct esi_process *self)
+{
+    if (!self->extra->borrowers.is_impatient || lender_has_cleanup(self))
+        return false;
+    return !lender_wait_until(self, esi_deadline_in_ms(STUCK_MS)) && lender_borrowers_are_stuck(self);
+}
+
 bool esi_lender_wait(struct esi_process *self)
 {
     esi_assert(self->is_ending);
@@ -65,7 +105,10 @@ bool esi_lender_wait(struct esi_process *self)
     if (!esi_has_borrowers(self))
         return true;
     const uint64_t deadline_ns = esi_deadline_in_ms(WAIT_MS);
-    if (lender_wait_until(self, esi_deadline_in_ms(CLOSE_AFTER_MS)))
+    const uint64_t close_ns = esi_deadline_in_ms(CLOSE_AFTER_MS);
+    if (lender_gives_up_early(self))
+        return false;
+    if (!esi_has_borrowers(self) || lender_wait_until(self, close_ns))
         return true;
     esi_owned_fds_revoke(self);
     if (lender_wait_until(self, deadline_ns))

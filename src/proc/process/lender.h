@@ -1,7 +1,10 @@
 /* proc/process/lender.h - an exiting process waits for its borrowers (borrowers.h) before it releases anything.
  *
  * It waits for one second at most. If a borrower can still run then, the process exits as a zombie: its names and
- * ports are released, and its stack, memory, destructors and descriptor numbers stay until the last one is gone. */
+ * ports are released, and its stack, memory, destructors and descriptor numbers stay until the last one is gone.
+ *
+ * An *impatient* process, that of an HTTP request, becomes a zombie as soon as all its borrowers are stuck. It does
+ * so only if it has nothing but memory to release, since a client must not see the response before the cleanup. */
 #ifndef PROC_PROCESS_LENDER_H
 #define PROC_PROCESS_LENDER_H
 

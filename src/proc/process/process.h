@@ -109,6 +109,7 @@ struct esi_borrowers {
     bool : 0; /* `lock` guards the fields above. The process itself owns the rest */
     bool are_signalled : 1;
     bool must_follow : 1, has_followed : 1; /* as a borrower */
+    bool is_impatient : 1;                  /* lender.h */
 };
 
 /* A message touches only the first four cache lines. When there are too many processes for the cache, each
@@ -444,7 +445,7 @@ es_pid esi_spawn_serving(struct esi_process *self, const es_spawn_options *optio
 
 /* As es_spawn_opt() in a program, with valid options. The new process owns the pieces, joined in one block as
  * of es_alloc(), and gets its address as an integer. A piece whose data is NULL consists of zeros. Process
- * only, outside the runtime. */
+ * only, outside the runtime. A client waits for the process's exit, so it is impatient: lender.h. */
 es_pid esi_spawn_with_memory(const es_spawn_options *options, void (*function)(es_term address),
                              const es_bin *pieces, size_t count);
 

@@ -488,6 +488,8 @@ static es_err spawn_give_memory(struct esi_process *child, void *context)
     }
     spawn_give_block(child, block);
     spawn_check_memory(child);
+    if (child->extra) /* it has a memory limit */
+        child->extra->borrowers.is_impatient = true;
     child->argument = esi_word_of_small((intptr_t)block->words);
     return ES_OK;
 }
