@@ -95,7 +95,10 @@ typedef struct es_http_spec {
      * "unix" for a Unix socket, as in "127.0.0.1 10.0.0.0/8 ::1". They must write both headers. NULL: none. */
     const char *trusted_proxies;
     bool except_descriptors; /* for .owns_allocations, as in es_spawn_options */
-    ESI_RESERVED(103);
+    /* A callback of a WebSocket or event server may take any time after its client has left. Otherwise the
+     * server is killed once that callback has run for .client_ms. A binary of 0.4.0 implies this. */
+    bool finishes_callbacks;
+    ESI_RESERVED(102);
 } es_http_spec;
 
 /* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */

@@ -49,7 +49,7 @@ void esi_hangup_check(es_pid connection, int64_t count)
     esi_location_print(connection, location);
     es_log(ES_LOG_WARNING,
            "a WebSocket or event server is killed: its client has left, and its callback has not returned "
-           "for %lld ms%s",
+           "for %lld ms%s. To let it finish, set .finishes_callbacks in ES_HTTP()",
            (long long)sample.limit_ms, location);
     ESI_RETRY(es_send_exit(connection, es_am_kill));
 }

@@ -5,6 +5,7 @@
 #include "listener/hangup.h"
 #include "listener/raw_access.h"
 #include "port/file_serve.h"
+#include "proc/node/old_binary.h"
 #include "proc/process/allocations.h"
 #include "proc/process/defer.h"
 #include "proc/process/label.h"
@@ -27,7 +28,8 @@ static void host_become(struct esi_protocol *protocol)
     esi_assert(!c->event);
     esi_connection_extra(c)->protocol = protocol;
     c->extra->split.is_request = false;
-    esi_hangup_watch(c, host_listener());
+    if (!protocol->finishes_callbacks && !esi_code_is_of_0_4((uintptr_t)protocol->server->main))
+        esi_hangup_watch(c, host_listener());
 }
 
 static struct esi_protocol *host_protocol(void)

@@ -25,6 +25,7 @@ struct esi_protocol {
     const struct esi_protocol_calls *calls;
     const es_behaviour *server; /* NULL: it has begun. Until then this pointer keeps its version loaded */
     es_term args;               /* of its init */
+    bool finishes_callbacks;    /* hangup.h does not apply */
 };
 
 struct esi_protocol_calls {

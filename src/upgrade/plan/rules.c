@@ -134,6 +134,7 @@ const struct esi_spec_field esi_http_fields[] = {
     FIELD(es_http_spec, keep_alive_ms,               NUMBER,    FOR_NEW),
     FIELD(es_http_spec, trusted_proxies,             STRING,    LIVE),
     FIELD(es_http_spec, except_descriptors,          NUMBER,    LIVE),
+    FIELD(es_http_spec, finishes_callbacks,          NUMBER,    FOR_NEW),
     {0},
 };
 
