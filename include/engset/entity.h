@@ -55,7 +55,10 @@ typedef struct es_entities_spec {
      * start waits for it, and it stops no entity that is busy, owes a reply, or was the last to become idle.
      * 0: no limit. */
     int64_t active_max;
-    ESI_RESERVED(112);
+    /* A posted message or an alarm for which the callback returns es_unknown() is discarded. Otherwise it is
+     * repeated until a version knows it, unless this version has posted it. A binary of 0.4.0 implies this. */
+    bool ignores_unknown;
+    ESI_RESERVED(111);
 } es_entities_spec;
 
 /* Returns the key of the calling entity, in any of its callbacks; es_none() if the caller is no entity. The key is
@@ -74,8 +77,8 @@ ES_API es_term es_entity_key(void);
 /* Sets the entity's one alarm to a time of es_wall_ms(); 0 clears it. When that time has come, its .info gets the atom
  * `alarm`, on whichever node holds it then, and before any request that waits. The commit of that callback clears
  * the alarm, unless the callback has set it again. After a crash or es_unknown() it is repeated, after 1 s at first
- * and at most once a minute later on; requests are served meanwhile. A negative time is ES_EINVAL. Source: the alarms
- * of Durable Objects. */
+ * and at most once a minute later on; requests are served meanwhile. If the server has no .info, the alarm
+ * only wakes the entity. A negative time is ES_EINVAL. Source: the alarms of Durable Objects. */
 ES_API ES_CHECKED es_err es_entity_set_alarm(int64_t wall_ms);
 
 /* Deletes the entity's row, with the fields that this version does not know, and its alarm. After the commit the

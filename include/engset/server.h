@@ -81,7 +81,8 @@ struct esi_server_calls {
     const void *terminate_field; /* the address of the program's .terminate; NULL: unknown */
     void (*configure)(void *self);
     const void *configure_field; /* as `terminate_field` */
-    ESI_RESERVED(40);
+    const void *info_field;      /* likewise */
+    ESI_RESERVED(32);
 };
 
 /* The function that a server's process runs. Process only. */
@@ -225,6 +226,7 @@ ES_END_DECLS
                                                            &server##_has.terminate,                        \
                                                            esi_configure_##server,                         \
                                                            &server##_has.configure,                        \
+                                                           &server##_has.info,                             \
                                                            {0}};                                           \
     const es_behaviour server = {                                                                          \
         #server, server##_main, sizeof(esi_state_of_##server), &server##_calls, {0}};                      \

@@ -258,15 +258,33 @@ es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive)
 
 /* ---- the alarm ---- */
 
-/* The same time again keeps the back-off. */
+/* The same time again keeps the back-off, but not the mark of another version. */
 void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms)
 {
-    if (wall_ms == extra->alarm_ms && !extra->is_ringing)
+    if (wall_ms == extra->alarm_ms && !extra->is_ringing && !esi_extra_is_wake_only(extra))
         return;
     extra->is_ringing = false;
     extra->alarm_ms = wall_ms;
     extra->alarm_retry = (struct esi_retry){0};
     extra->has_changed = true;
+}
+
+/* Before the first attempt the time of the retry is unused. Earlier releases ignore one in the past. */
+enum { WAKE_ONLY_MS = 1 };
+
+void esi_extra_set_wake_up(struct esi_extra *extra, int64_t wall_ms)
+{
+    esi_assert(wall_ms != 0);
+    if (wall_ms == extra->alarm_ms && esi_extra_is_wake_only(extra))
+        return;
+    esi_extra_set_alarm(extra, wall_ms);
+    extra->alarm_retry = (struct esi_retry){.at_ms = WAKE_ONLY_MS};
+    extra->has_changed = true;
+}
+
+bool esi_extra_is_wake_only(const struct esi_extra *extra)
+{
+    return extra->alarm_retry.attempts == 0 && extra->alarm_retry.at_ms == WAKE_ONLY_MS;
 }
 
 bool esi_extra_alarm_is_due(const struct esi_extra *extra, int64_t now_ms)

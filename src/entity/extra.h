@@ -66,6 +66,11 @@ es_term esi_extra_describe(const struct esi_extra *extra, bool is_sensitive);
 /* ---- the alarm ---- */
 
 void esi_extra_set_alarm(struct esi_extra *extra, int64_t wall_ms);
+
+/* The same for a version without .info: the alarm only has to wake the entity. That mark lasts until an attempt. */
+void esi_extra_set_wake_up(struct esi_extra *extra, int64_t wall_ms);
+bool esi_extra_is_wake_only(const struct esi_extra *extra);
+
 bool esi_extra_alarm_is_due(const struct esi_extra *extra, int64_t now_ms);
 
 /* Counts an attempt, and sets the time of the next one. */

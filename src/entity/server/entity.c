@@ -20,6 +20,7 @@
 #include <engset/queue.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/log.h"
 #include "behaviour/answer.h"
 #include "behaviour/blocks.h"
 #include "behaviour/move.h"
@@ -36,6 +37,7 @@
 #include "proc/call/deferred.h"
 #include "proc/fault/error_trace.h"
 #include "proc/mailbox/hand.h"
+#include "proc/node/old_binary.h"
 #include "proc/process/end.h"
 #include "proc/process/label.h"
 #include "proc/process/sensitive.h"
@@ -81,6 +83,8 @@ struct entity {
     bool has_failed_init;      /* so terminate does not run */
     bool has_served;           /* it has taken a request, so its start is over */
     bool is_ringing;           /* the next commit is that of the alarm's callback */
+    bool is_wake_only;         /* a version without .info has set that alarm */
+    bool ignores_unknown;      /* es_entities_spec has that field, or the program implies it */
     bool has_just_rung;        /* it has taken no request since */
     bool needs_init;           /* a request that it has seen during its start */
     bool is_unused;            /* it has had only internal calls */
@@ -189,8 +193,16 @@ static void entity_check_lease(struct esi_gen *gen)
 static void entity_leave_pending(struct esi_gen *gen)
 {
     static const char cause[] =
-        "this version of the entity does not know the message: upgrade it, or drop that";
+        "this version of the entity does not know the message: upgrade it, drop that, or set "
+        ".ignores_unknown in ES_ENTITIES()";
     struct entity *e = entity_of(gen);
+    esi_enter();
+    esi_log_limited(
+        1, ESI_LOG_WARNING,
+        "service %s: an entity does not know %s, so that is kept for a later version and repeated. To "
+        "discard it, set .ignores_unknown in ES_ENTITIES()",
+        es_atom_text(e->stored.service->name), e->is_ringing ? "its alarm" : "a posted message");
+    esi_leave();
     if (esi_stored_differs(&e->stored, esi_gen_state(gen))) {
         es_fail(ES_EINVAL, "%s", cause);
         entity_abandon(gen, false);
@@ -209,8 +221,10 @@ static void entity_leave_pending(struct esi_gen *gen)
  * alarm knows that, whatever it returns. */
 static bool entity_awaits_upgrade(const struct entity *e)
 {
+    if (e->ignores_unknown)
+        return false;
     if (e->is_ringing)
-        return e->stored.extra->is_ringing;
+        return e->stored.extra->is_ringing && !e->is_wake_only;
     return e->post.stamp && e->post.stamp != esi_entity_stamp();
 }
 
@@ -310,6 +324,12 @@ struct esi_stored *esi_entity_stored(bool *has_served)
     if (has_served)
         *has_served = e->has_served;
     return &e->stored;
+}
+
+bool esi_entity_lacks_info(void)
+{
+    const struct esi_server_calls *calls = esi_gen_self()->behaviour->calls;
+    return calls->info_field && !esi_has_callback(calls->info_field);
 }
 
 es_term es_entity_key(void)
@@ -470,7 +490,7 @@ static __attribute__((noinline)) void entity_note_repeated_alarm(const struct en
     es_print(key, sizeof key, e->entry->key->term);
     snprintf(text, sizeof text,
              "the alarm of the entity %s has failed %lld times, and is repeated: its .info crashes, or does "
-             "not know `alarm`",
+             "not know `alarm`. To discard an unknown alarm, set .ignores_unknown in ES_ENTITIES()",
              key, (long long)e->stored.extra->alarm_retry.attempts);
     esi_health_note_repeated(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored), text);
 }
@@ -482,12 +502,19 @@ static void entity_ring_alarm(struct esi_gen *gen)
     struct esi_extra *extra = e->stored.extra;
     if (extra->alarm_retry.attempts > 0)
         entity_note_repeated_alarm(e);
-    esi_extra_begin_alarm(extra, es_wall_ms());
+    e->is_wake_only = esi_extra_is_wake_only(extra);
+    const bool is_done = e->is_wake_only && esi_entity_lacks_info();
+    if (is_done)
+        esi_extra_set_alarm(extra, 0);
+    else
+        esi_extra_begin_alarm(extra, es_wall_ms());
     entity_settle(gen);
     esi_enter();
     esi_entry_note_served(e->shard, e->entry);
     esi_leave();
     e->has_served = true;
+    if (is_done)
+        return;
     e->is_ringing = true;
     extra->is_ringing = true;
     gen->has_met_unknown = false;
@@ -673,6 +700,11 @@ static const es_entities_spec *spec_for(const struct esi_entities *service, cons
     return part ? part_spec(part) : spec;
 }
 
+static bool spec_ignores_unknown(const es_entities_spec *spec, const es_behaviour *server)
+{
+    return spec->ignores_unknown || esi_code_is_of_0_4((uintptr_t)server->main);
+}
+
 /* A stored state gets to another version through its row alone. So an entity that runs and one that does not
  * arrive at the same state. */
 static es_err entity_prepare(struct esi_gen *gen, struct esi_move *move)
@@ -689,12 +721,13 @@ static void entity_commit(struct esi_gen *gen, struct esi_move *move)
 {
     struct esi_stored *stored = &entity_of(gen)->stored;
     const struct esi_part *to = move->route->to;
-    const bool is_same_version =
-        spec_for(stored->service, to->what)->stored_version == stored->stored_version;
+    const es_entities_spec *spec = spec_for(stored->service, to->what);
+    const bool is_same_version = spec->stored_version == stored->stored_version;
     if (stored->type && (!is_same_version || move->route->step_count > 0 ||
                          !esi_transient_is_same_type(stored->type, *to->layout)))
         entity_stop(gen, ES_T(es_am_upgrade));
     entity_of(gen)->stamp = 0;
+    entity_of(gen)->ignores_unknown = spec_ignores_unknown(spec, to->what);
     esi_server_kind.commit(gen, move);
     if (!is_same_version)
         entity_stop(gen, ES_T(es_am_upgrade));
@@ -820,6 +853,7 @@ static void entity_main(es_term start)
     stored.stored_version = spec->stored_version;
     struct entity *e = entity_new(gen);
     e->stored = stored;
+    e->ignores_unknown = spec_ignores_unknown(spec, gen->behaviour);
     e->idle_ms = spec->idle_ms ? spec->idle_ms : DEFAULT_IDLE_MS;
     entity_attach(e, id);
     struct esi_directory *directory = stored.service->directory;

@@ -24,9 +24,14 @@ es_err es_entity_set_alarm(int64_t wall_ms)
     if (wall_ms && stored->deletion != ESI_ROW_STAYS)
         return es_fail(ES_EINVAL, "%s follows es_entity_delete(), which deletes the alarm too", feature);
     const es_err error = wall_ms ? esi_migration_ensure(stored, feature) : ES_OK;
-    if (error == ES_OK)
-        esi_extra_set_alarm(esi_stored_extra(stored), wall_ms);
-    return error;
+    if (error != ES_OK)
+        return error;
+    struct esi_extra *extra = esi_stored_extra(stored);
+    if (wall_ms && esi_entity_lacks_info())
+        esi_extra_set_wake_up(extra, wall_ms);
+    else
+        esi_extra_set_alarm(extra, wall_ms);
+    return ES_OK;
 }
 
 es_err es_entity_delete(void)
