@@ -13,6 +13,9 @@
  * .intensity restarts within .period_s the supervisor stops all children and ends with `shutdown`; its own
  * supervisor then decides what follows. Requests to a supervisor have Erlang's message format.
  *
+ * A child's destructors run after its exit signal if it, or a linked child, is stuck in a library. A restart
+ * that fails meanwhile is repeated, and does not count, until they have run or 30 s have passed.
+ *
  * A restart can fail because there is no memory, or because the process limit is reached
  * (es_options.process_limit). The supervisor then tries again until there is room, and these attempts do not
  * count as restarts. Some places above the limit are reserved for restarts, and for the children with which a
@@ -136,7 +139,10 @@ typedef struct es_child_spec {
     size_t stack_size_bytes;
     bool counts_all_memory; /* as in es_spawn_options, for .memory_limit_bytes */
     bool owns_allocations;  /* as in es_spawn_options. It applies as .stack_size_bytes does */
-    ESI_RESERVED(134);
+    /* An upgrade that adds this child starts it only after all processes have switched to the new version. So
+     * its init is never repeated because it has looked up an older process. A binary of 0.4.0 implies this. */
+    bool starts_after_switch;
+    ESI_RESERVED(133);
 } es_child_spec;
 
 /* The flags of a supervisor, and its children. */

@@ -79,6 +79,7 @@ const struct esi_spec_field esi_child_fields[] = {
     FIELD(es_child_spec, stack_size_bytes,            NUMBER,    RESTART),
     FIELD(es_child_spec, counts_all_memory,           NUMBER,    RESTART),
     FIELD(es_child_spec, owns_allocations,            NUMBER,    RESTART),
+    FIELD(es_child_spec, starts_after_switch,         NUMBER,    LIVE),
     {0},
 };
 

@@ -2,6 +2,7 @@
 #include "upgrade/plan/steps.h"
 
 #include <engset/link.h>
+#include <engset/logger.h>
 #include <engset/request.h>
 #include <string.h>
 #include "behaviour/part.h"
@@ -11,6 +12,7 @@
 #include "platform/clock.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/send.h"
+#include "proc/node/old_binary.h"
 #include "proc/process/kin.h"
 #include "proc/process/limits.h"
 #include "proc/schedule/schedule.h"
@@ -46,6 +48,21 @@ static bool step_may_fail(const struct esi_upgrade_plan *plan, const struct esi_
     return step->child->change->specs[ESI_AFTER]->backoff.first_ms > 0;
 }
 
+/* Waits before another attempt to start a new child, which has failed `failures` times with `error`. False: the
+ * failure stands. A temporary child is a job that must not run twice. */
+static bool step_await_retry(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step,
+                             es_err error, int failures)
+{
+    enum { RETRIES = 3, FIRST_PAUSE_MS = 100 };
+    if (error != ES_EINVAL || failures > RETRIES || plan->is_strict || step_may_fail(plan, step))
+        return false;
+    if (step->child->fate != ESI_FATE_ADDED || step->child->is_temporary || esi_release_alarm_is_raised())
+        return false;
+    es_log(ES_LOG_WARNING, "release: %s: %s; trying again", step->subject, es_last_detail());
+    es_sleep(FIRST_PAUSE_MS << (failures - 1));
+    return true;
+}
+
 /* ---- what a start leads to ---- */
 
 typedef bool spec_visitor(const struct esi_upgrade_plan *plan, const es_child_spec *spec);
@@ -74,6 +91,13 @@ static bool spec_is_permanent(const struct esi_upgrade_plan *plan, const es_chil
 {
     (void)plan;
     return spec->restart == ES_PERMANENT;
+}
+
+static bool spec_allows_early_start(const struct esi_upgrade_plan *plan, const es_child_spec *spec)
+{
+    (void)plan;
+    const uintptr_t code = spec->behaviour ? (uintptr_t)spec->behaviour->main : (uintptr_t)spec->start;
+    return !spec->starts_after_switch && !esi_code_is_of_0_4(code);
 }
 
 static void name_await(const struct esi_upgrade_plan *plan, const char *name)
@@ -226,7 +250,10 @@ static es_err step_start_guest(const struct esi_upgrade_plan *plan, const struct
 
 static es_err step_add_guest(struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
 {
-    const es_err error = step_start_guest(plan, step);
+    es_err error = step_start_guest(plan, step);
+    for (int failures = 1; !esi_names_isolation_has_failed() && step_await_retry(plan, step, error, failures);
+         failures++)
+        error = step_start_guest(plan, step);
     if (error != ES_OK)
         return esi_fail_within(error, "%s", step->subject);
     struct esi_plan_guest *guest = esi_plan_alloc(plan, sizeof *guest);
@@ -240,7 +267,8 @@ static bool step_may_be_early(const struct esi_upgrade_plan *plan, const struct 
 {
     if (step->follows_kept && !plan->is_strict)
         return false;
-    return spec_visit(plan, step->child->change->specs[ESI_AFTER], spec_is_permanent, 0);
+    const es_child_spec *spec = step->child->change->specs[ESI_AFTER];
+    return spec_visit(plan, spec, spec_is_permanent, 0) && spec_visit(plan, spec, spec_allows_early_start, 0);
 }
 
 es_err esi_steps_start_early(struct esi_upgrade_plan *plan)
@@ -326,7 +354,8 @@ static bool step_replaces(const struct esi_upgrade_plan *plan, const struct esi_
 
 static es_err step_start_for_canary(struct esi_upgrade_plan *plan, const struct esi_plan_step *step)
 {
-    if (step->child->is_temporary || step->child->is_due || step_replaces(plan, step)) {
+    const bool must_wait = !spec_allows_early_start(plan, step->child->change->specs[ESI_AFTER]);
+    if (must_wait || step->child->is_temporary || step->child->is_due || step_replaces(plan, step)) {
         esi_plan_add(plan, ESI_PLAN_NOTE, step->subject, NULL, 1, "starts only after the canary");
         return ES_OK;
     }
@@ -465,6 +494,17 @@ static void step_drain(const struct esi_upgrade_plan *plan, es_pid pid)
         es_drop(reply);
 }
 
+/* After a failure the child stays due, and its supervisor counts nothing. */
+static es_err step_start(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step,
+                         int64_t timeout_ms)
+{
+    const es_term id = es_from_atom(step->child->id);
+    es_err error = step_ask_supervisor(step->supervisor, ESI_TRANSITION_START, id, timeout_ms);
+    for (int failures = 1; step_await_retry(plan, step, error, failures); failures++)
+        error = step_ask_supervisor(step->supervisor, ESI_TRANSITION_START, id, timeout_ms);
+    return error;
+}
+
 /* An overdue plan still asks for stops. The supervisors then start their due children by themselves. */
 static es_err step_run(const struct esi_upgrade_plan *plan, struct esi_plan_step *step)
 {
@@ -475,8 +515,7 @@ static es_err step_run(const struct esi_upgrade_plan *plan, struct esi_plan_step
     const es_term id = es_from_atom(step->child->id);
     esi_names_begin_step(step->pid);
     if (step->kind == ESI_PLAN_STEP_START)
-        return plan->is_overdue ? ES_ETIMEOUT
-                                : step_ask_supervisor(step->supervisor, ESI_TRANSITION_START, id, timeout_ms);
+        return plan->is_overdue ? ES_ETIMEOUT : step_start(plan, step, timeout_ms);
     if (plan->is_overdue)
         timeout_ms = 0;
     else
@@ -521,6 +560,10 @@ void esi_steps_report_losses(struct esi_upgrade_plan *plan)
 
 es_err esi_steps_run(struct esi_upgrade_plan *plan)
 {
+    if (plan->restarts_guests)
+        es_log(ES_LOG_WARNING,
+               "release: a new child has looked up a process of the old version, so its init runs "
+               "again. To run it once, set .starts_after_switch in the child's specification");
     esi_names_set_all_started(false);
     plan_await_names(plan);
     esi_release_set_lenient(!esi_list_is_empty(&plan->steps));
