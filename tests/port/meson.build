@@ -14,6 +14,8 @@ foreach name : ['cooperate', 'cooperate_calls', 'cooperate_errors', 'cooperate_k
   module_thread_tests += name in ['cooperate_errors', 'cooperate_program'] ? [] : name # ThreadSanitizer defines read() in the program
   module_needs += {name: declare_dependency(link_with: waiting_libraries)}
 endforeach
+module_tests += 'cooperate_frames'
+module_needs += {'cooperate_frames': declare_dependency(link_with: waiting_libraries)}
 cooperating_module = shared_library('loaded_cooperating', 'loaded_module.c', c_args: consumer_cflags + '-DCOOPERATES', dependencies: engset_dep)
 loaded_modules = [shared_module('loaded_marked', 'loaded_module.c', c_args: consumer_cflags, dependencies: engset_dep),
   shared_module('outer', 'outer_module.c', link_with: shared_library('dependent', 'dependent_module.c', link_with: cooperating_module))]

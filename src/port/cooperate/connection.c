@@ -24,7 +24,7 @@ static int connect_try(int fd, const struct sockaddr *address, socklen_t size)
 }
 
 /* A second call leaves the socket as the blocking one would. But after shutdown(2) it would connect anew. */
-static int connect_finish(int fd, const struct sockaddr *address, socklen_t size)
+static __attribute__((noinline)) int connect_finish(int fd, const struct sockaddr *address, socklen_t size)
 {
     const int events = esi_cooperate_events(fd, POLLOUT);
     if (!events)

@@ -96,7 +96,7 @@ static void pipe_shorten(struct msghdr *rest, struct iovec *part)
     }
 }
 
-static ssize_t pipe_try(struct esi_transfer *t, mode_t mode, int flags)
+static __attribute__((noinline)) ssize_t pipe_try(struct esi_transfer *t, mode_t mode, int flags)
 {
     struct iovec part;
     struct msghdr rest = esi_transfer_rest(t, &part);
@@ -130,7 +130,7 @@ static bool terminal_has_timer(int fd)
 }
 
 /* A call for the wrong end of a pipe fails at once. An eventfd and its like have no type. */
-static bool pipe_may_wait(const struct esi_transfer *t, mode_t *mode, int *flags)
+static __attribute__((noinline)) bool pipe_may_wait(const struct esi_transfer *t, mode_t *mode, int *flags)
 {
     const struct pollfd *one = &t->waiting.one;
     struct stat status;
@@ -152,7 +152,7 @@ int esi_pipe_transfer(struct esi_transfer *t)
         return ENOTSOCK;
     t->waiting.until_ns = ESI_NO_DEADLINE;
     for (enum esi_waited waited = ESI_WAITED_RETRY; waited != ESI_WAITED_KILLED;) {
-        struct iovec part;
+        struct iovec part = {0};
         const struct msghdr rest = esi_transfer_rest(t, &part);
         if (t->waiting.one.fd < 0)
             return EBADF;

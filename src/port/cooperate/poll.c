@@ -88,7 +88,7 @@ static int poll_reset(struct poll_call *call, int ready)
 
 static int poll_ppoll(struct pollfd *fds, nfds_t count, const struct timespec *limit, const sigset_t *mask)
 {
-    sigset_t own_mask;
+    sigset_t own_mask = {0};
     mask = esi_process_mask_for_wait(mask, &own_mask);
     const enum esi_library_mode mode = poll_begin(limit);
     if (mode == ESI_LIBRARY_BLOCKS)
@@ -206,7 +206,7 @@ static int select_readable_count(int count)
 static int select_pselect(int count, fd_set *in, fd_set *out, fd_set *urgent, const struct timespec *limit,
                           const sigset_t *mask)
 {
-    sigset_t own_mask;
+    sigset_t own_mask = {0};
     mask = esi_process_mask_for_wait(mask, &own_mask);
     const enum esi_library_mode mode = poll_begin(limit);
     if (mode == ESI_LIBRARY_BLOCKS || count < 0)
@@ -266,9 +266,9 @@ static int epoll_run(struct poll_call *call, const struct timespec *limit)
 static int epoll_epoll_pwait(int fd, struct epoll_event *events, int count, int limit_ms,
                              const sigset_t *mask)
 {
-    sigset_t own_mask;
+    sigset_t own_mask = {0};
     mask = esi_process_mask_for_wait(mask, &own_mask);
-    struct timespec duration;
+    struct timespec duration = {0};
     const struct timespec *limit = duration_of_ms(limit_ms, &duration);
     const enum esi_library_mode mode = poll_begin(limit);
     if (mode == ESI_LIBRARY_BLOCKS)

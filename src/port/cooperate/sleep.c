@@ -56,7 +56,7 @@ static int sleep_usleep(useconds_t time_us)
 
 static unsigned sleep_sleep(unsigned time_s)
 {
-    struct timespec left;
+    struct timespec left = {0};
     return sleep_nanosleep(&(struct timespec){time_s, 0}, &left) == 0 ? 0 : (unsigned)left.tv_sec;
 }
 

@@ -28,7 +28,7 @@ static bool socket_tries_one_part(const struct esi_transfer *t)
 }
 
 /* The address goes with the first bytes only. So do the control data of a write, and its SIGPIPE. */
-static ssize_t socket_try(const struct socket_transfer *s)
+static __attribute__((noinline)) ssize_t socket_try(const struct socket_transfer *s)
 {
     const struct esi_transfer *t = s->t;
     const int fd = t->waiting.one.fd;

@@ -45,14 +45,14 @@ static bool transfer(int fd, short events, struct msghdr *message, int flags, bo
 
 static ssize_t socket_sendmsg(int fd, struct msghdr *message, int flags)
 {
-    ssize_t result;
+    ssize_t result = 0;
     const bool is_done = transfer(fd, POLLOUT, message, flags, false, &result);
     return is_done ? result : esi_libc.sendmsg(fd, message, flags);
 }
 
 static ssize_t socket_recvmsg(int fd, struct msghdr *message, int flags)
 {
-    ssize_t result;
+    ssize_t result = 0;
     const bool is_done = message && transfer(fd, POLLIN, message, flags, false, &result);
     return is_done ? result : esi_libc.recvmsg(fd, message, flags);
 }
@@ -63,7 +63,7 @@ static ssize_t socket_sendto(int fd, void *buffer, size_t bytes, int flags, void
     struct iovec one = {buffer, MIN(bytes, INT_MAX)};
     struct msghdr message = {.msg_name = address, .msg_namelen = size, .msg_iov = &one, .msg_iovlen = 1};
     const bool is_valid = !address || (size > 0 && size <= sizeof(struct sockaddr_storage));
-    ssize_t result;
+    ssize_t result = 0;
     const bool is_done = is_valid && transfer(fd, POLLOUT, &message, flags, false, &result);
     return is_done ? result : esi_libc.sendto(fd, buffer, bytes, flags, (struct sockaddr *)address, size);
 }
@@ -74,7 +74,7 @@ static ssize_t socket_recvfrom(int fd, void *buffer, size_t bytes, int flags, vo
     struct msghdr message = {.msg_name = address, .msg_iov = &one, .msg_iovlen = 1};
     if (address)
         message.msg_namelen = size ? *size : UINT_MAX;
-    ssize_t result;
+    ssize_t result = 0;
     const bool is_done =
         message.msg_namelen <= INT_MAX && transfer(fd, POLLIN, &message, flags, false, &result);
     if (!is_done)
@@ -130,27 +130,27 @@ static bool descriptor_transfer(int fd, bool is_write, struct iovec *vector, int
 
 static ssize_t descriptor_readv(int fd, struct iovec *vector, int count)
 {
-    ssize_t result;
+    ssize_t result = 0;
     return descriptor_transfer(fd, false, vector, count, &result) ? result
                                                                   : esi_libc.readv(fd, vector, count);
 }
 
 static ssize_t descriptor_writev(int fd, struct iovec *vector, int count)
 {
-    ssize_t result;
+    ssize_t result = 0;
     return descriptor_transfer(fd, true, vector, count, &result) ? result
                                                                  : esi_libc.writev(fd, vector, count);
 }
 
 static ssize_t descriptor_read(int fd, void *buffer, size_t bytes)
 {
-    ssize_t result;
+    ssize_t result = 0;
     return descriptor_transfer(fd, false, &(struct iovec){buffer, bytes}, 1, &result)
                ? result
                : esi_libc.read(fd, buffer, bytes);
 }
 
-static bool descriptor_is_socket(int fd)
+static __attribute__((noinline)) bool descriptor_is_socket(int fd)
 {
     struct stat status;
     return fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode);
@@ -159,7 +159,7 @@ static bool descriptor_is_socket(int fd)
 /* An empty datagram may have to wait, too. */
 static ssize_t descriptor_write(int fd, void *buffer, size_t bytes)
 {
-    ssize_t result;
+    ssize_t result = 0;
     if (bytes == 0 && descriptor_is_socket(fd))
         return socket_send(fd, buffer, 0, 0);
     return descriptor_transfer(fd, true, &(struct iovec){buffer, bytes}, 1, &result)

@@ -4,7 +4,10 @@
  * outside the runtime, so the kernel checks the caller's buffers as it would without us.
  *
  * A call is rare if poll(2) does not tell when it can go on. It then blocks its thread in the real call. Where that
- * would stop other processes, in a foreign loop or on a shared thread, it is tried again after growing pauses. */
+ * would stop other processes, in a foreign loop or on a shared thread, it is tried again after growing pauses.
+ *
+ * A variable that is not initialized may hold an old copy of the address of errno. If its frame lasts through a wait,
+ * the process keeps its thread (proc/affinity/errno_search.h). So initialize it, or keep its function out of line. */
 #ifndef PORT_COOPERATE_WAIT_H
 #define PORT_COOPERATE_WAIT_H
 
