@@ -25,3 +25,17 @@ program = executable('released_teller', source, '0.1-so.1/generated/teller.c', d
   override_options: unoptimized)
 test('released/0.1-so.1/teller', example_check, args: [program, source], suite: 'released', env: test_env,
   timeout: 300)
+
+# Programs that run with a real release, with this build as the same binary, and recompiled: README.md.
+test('released/changed', find_program('test_changed.py'), depends: no_build, suite: 'released')
+if get_option('b_sanitize') == 'none'
+  released_needs = [libengset.get_shared_lib(), engset_command, engset_node, engset_observe, engset_types, store_libraries,
+    http_both, sql_libraries, has_guarded ? libengset_guarded : []]
+  test('released/three_ways', find_program('test_three_ways.py'),
+    args: [meson.project_build_root(), get_option('rounds') == 1 ? 'all' : 'last'], depends: released_needs,
+    suite: 'released', env: {'CC': cc.cmd_array()[-1]}, priority: priority_long, timeout: 3600)
+  test('released/stored', find_program('test_stored.py'), args: meson.project_build_root(), depends: released_needs,
+    suite: 'released', env: {'CC': cc.cmd_array()[-1]}, timeout: 5 * test_timeout)
+  test('released/public_tests', find_program('public_tests.py'), args: meson.project_build_root(), depends: no_build,
+    suite: ['released', 'long'], is_parallel: false, timeout: 4 * 3600)
+endif

@@ -1,0 +1,49 @@
+/* check.h - what the cases share. It uses only what 0.4.0 has. The runner limits the time of each wait. */
+#ifndef RELEASED_CHECK_H
+#define RELEASED_CHECK_H
+
+#include <engset.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include "foreign.h"
+
+/* A field that a program for 0.4.0 needs once it is recompiled. */
+#ifdef RECOMPILED
+#define IF_RECOMPILED(...) __VA_ARGS__
+#else
+#define IF_RECOMPILED(...)
+#endif
+
+#define CHECK(condition) ((condition) ? (void)0 : check_fail(__FILE__, __LINE__, #condition))
+
+#define AWAIT(condition) \
+    while (!(condition)) \
+    es_sleep(5)
+
+static inline ES_NORETURN void check_fail(const char *file, int line, const char *condition)
+{
+    dprintf(STDERR_FILENO, "%s:%d: not true: %s\n", file, line, condition);
+    _exit(1);
+}
+
+/* The exit status alone is no proof: it is also 0 if a supervisor gives up. */
+static inline void pass(void)
+{
+    FILE *file = fopen("passed", "w");
+    CHECK(file && fclose(file) == 0);
+}
+
+static inline bool log_has(const char *text)
+{
+    char line[1000];
+    bool is_found = false;
+    FILE *log = fopen("log", "r");
+    CHECK(log);
+    while (!is_found && fgets(line, sizeof line, log))
+        is_found = strstr(line, text);
+    CHECK(fclose(log) == 0);
+    return is_found;
+}
+
+#endif
