@@ -20,6 +20,7 @@ from releases import ROOT
 # These check the source tree, or a patched copy of it. `long` has what takes minutes.
 OTHER_SUITES = {'source', 'abi', 'models', 'explore', 'seeded', 'fuzz', 'bench', 'released', 'long'}
 HARMLESS_HEADERS = {'platform/sanitize.h'}  # it only names the sanitizer
+BUILD = 'build/public'  # as deep as other builds, so that ccache knows the library's objects
 
 
 def tree_make(version, tree):
@@ -38,7 +39,7 @@ def files_of(test, targets, tree):
     """The sources of the test's programs, and the files among its arguments."""
     programs = [target for target in targets if set(target['filename']) & set(test['cmd'])]
     names = test['cmd'] + [name for target in programs for part in target['target_sources'] for name in part.get('sources', [])]
-    paths = [(tree / 'build' / name).resolve() for name in names if len(name) < 256]
+    paths = [(tree / BUILD / name).resolve() for name in names if len(name) < 256]
     return {path for path in paths if path.is_relative_to(tree / 'tests') and path.is_file()}
 
 
@@ -62,7 +63,7 @@ def has_changed(file, tree):
 
 def tests_choose(tree, arguments):
     def introspect(what):
-        return json.loads((tree / f'build/meson-info/intro-{what}.json').read_text())
+        return json.loads((tree / BUILD / f'meson-info/intro-{what}.json').read_text())
 
     exceptions = re.findall(r'^([^#\s]\S*) +\S', (ROOT / 'tests/released/public_tests.txt').read_text(), re.M)
     targets = introspect('targets')
@@ -88,14 +89,14 @@ def main():
     tree = arguments.build.resolve() / 'releases/public_tests'
     tree_make(next(iter(releases.commits())), tree)
     env = {name: value for name, value in os.environ.items() if not name.startswith('MESON_TEST')}
-    again = ['--reconfigure'] if (tree / 'build/build.ninja').exists() else []
-    os_process.run('meson', 'setup', 'build', *again, '-Dtests=enabled', '-Dexamples=disabled', '-Dhouse=disabled', '-Doptimization=1',
+    again = ['--reconfigure'] if (tree / BUILD / 'build.ninja').exists() else []
+    os_process.run('meson', 'setup', BUILD, *again, '-Dtests=enabled', '-Dexamples=disabled', '-Dhouse=disabled', '-Doptimization=1',
                    '-Dc_args=-g1 -gno-column-info -fno-var-tracking', cwd=tree, env=env, timeout=releases.BUILD_S)
     names = list(tests_choose(tree, arguments))
     if arguments.list or not names:
         print('\n'.join(names) or 'no test matches')
         sys.exit(0 if names or arguments.changed else 1)
-    sys.exit(subprocess.run(['meson', 'test', '-C', 'build', '--print-errorlogs', '--timeout-multiplier', '4', *names], cwd=tree, env=env).returncode)
+    sys.exit(subprocess.run(['meson', 'test', '-C', BUILD, '--print-errorlogs', '--timeout-multiplier', '4', *names], cwd=tree, env=env).returncode)
 
 
 if __name__ == '__main__':
