@@ -28,13 +28,8 @@ ES_HTTP(web, .listener = {.address = ADDRESS}, .client_ms = CLIENT_MS, .request_
 
 ES_MAIN(args)
 {
-    static const char frame[] = "\x81\x81\0\0\0\0x";
     es_start_link(&web, 0);
-    const int fd = client_get("/",
-                              "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
-                              "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n",
-                              "\r\n\r\n");
-    CHECK(write(fd, frame, sizeof frame - 1) == sizeof frame - 1);
+    const int fd = client_send_message();
     AWAIT(worker_id);
     close(fd);
     AWAIT(!es_is_alive((es_pid){.id = worker_id}));

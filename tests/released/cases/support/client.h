@@ -25,4 +25,16 @@ static inline int client_get(const char *path, const char *headers, const char *
     return fd;
 }
 
+/* Opens a WebSocket, sends one message, and returns the socket. */
+static inline int client_send_message(void)
+{
+    static const char frame[] = "\x81\x81\0\0\0\0x";
+    const int fd = client_get("/",
+                              "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+                              "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n",
+                              "\r\n\r\n");
+    CHECK(write(fd, frame, sizeof frame - 1) == sizeof frame - 1);
+    return fd;
+}
+
 #endif
