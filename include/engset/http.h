@@ -104,6 +104,9 @@ typedef struct es_http_spec {
     bool except_descriptors; /* for .owns_allocations, as in es_spawn_options */
     bool owns_in_callbacks;  /* likewise */
     bool counts_malloc;      /* for .memory_limit_bytes, as in es_spawn_options */
+    /* A callback of a WebSocket or event server may take any time after its client has left. Otherwise the
+     * server is killed once that callback has run for .client_ms. A binary of 0.4.0 implies this. */
+    bool finishes_callbacks;
     /* How long a handler may continue after its client has got 503 for .request_ms, so that it can return
      * from a call that times out, and free what it has. Its response is then dropped. */
     int64_t grace_ms;

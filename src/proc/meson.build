@@ -19,6 +19,8 @@ module_sources = files(
   'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',
   # what a crash leaks
   'process/malloc_use.c', 'fault/leaks.c',
+  # binaries of an earlier release; a stop that takes long
+  'node/old_binary.c', 'node/slow_stop.c',
   # when no thread is left
   'schedule/no_thread.c', 'node/main_thread.c',
   # OS signals as messages

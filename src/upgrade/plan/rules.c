@@ -80,6 +80,7 @@ const struct esi_spec_field esi_child_fields[] = {
     FIELD(es_child_spec, counts_all_memory,           NUMBER,    RESTART),
     FIELD(es_child_spec, owns_allocations,            NUMBER,    RESTART),
     FIELD(es_child_spec, owns_in_callbacks,           NUMBER,    RESTART),
+    FIELD(es_child_spec, starts_after_switch,         NUMBER,    LIVE),
     {0},
 };
 
@@ -141,6 +142,7 @@ const struct esi_spec_field esi_http_fields[] = {
     FIELD(es_http_spec, counts_malloc,               NUMBER,    LIVE),
     FIELD(es_http_spec, grace_ms,                    NUMBER,    LIVE),
     FIELD(es_http_spec, cleanup,                     POINTER,   LIVE),
+    FIELD(es_http_spec, finishes_callbacks,          NUMBER,    FOR_NEW),
     {0},
 };
 
@@ -201,6 +203,7 @@ const struct esi_spec_field esi_entities_fields[] = {
     FIELD(es_entities_spec, stack_size_bytes,            NUMBER,    FOR_NEW),
     FIELD(es_entities_spec, shutdown_ms,                 NUMBER,    LIVE),
     FIELD(es_entities_spec, active_max,                  NUMBER,    FOR_NEW),
+    FIELD(es_entities_spec, ignores_unknown,             NUMBER,    LIVE),
     {0},
 };
 /* clang-format on */
