@@ -33,7 +33,7 @@ static es_answer line_timeout(line_state *self)
 }
 ES_SERVER(line_server, line_state, .init = line_init, .timeout = line_timeout);
 
-ES_SUPERVISOR(root, .intensity = 10, .period_s = 60,
+ES_SUPERVISOR(root, .intensity = 20, .period_s = 1,
               ES_CHILDREN({.id = "line",
                            ES_START(line_server),
                            .backoff = {.first_ms = 20, .max_ms = 100, .jitter = 0.1}}));

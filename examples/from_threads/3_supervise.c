@@ -56,7 +56,7 @@ static es_err accept_start(es_term args, es_started *out)
     return es_pid_is_none(out->pid) ? es_last_error() : ES_OK;
 }
 
-ES_SUPERVISOR(root, .intensity = 20, .period_s = 60,
+ES_SUPERVISOR(root, .intensity = 20, .period_s = 10,
               ES_CHILDREN({.id = "accept",
                            .start = accept_start,
                            .backoff = {.first_ms = 10, .max_ms = 1000, .reset_ms = 60000}}));

@@ -1,6 +1,6 @@
 /* backoff.c - carries out what restart.c decides when a child ends. To try a start again, the supervisor
  * casts a message to itself, so that other messages get their turn. */
-#include "supervise/supervisor.h"
+#include "supervise/backoff.h"
 #include "supervise/transition.h"
 
 #include <engset/link.h>
@@ -8,12 +8,34 @@
 #include <string.h>
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
+#include "behaviour/say.h"
 #include "proc/node/ends.h"
 #include "proc/process/memory.h"
 
 ES_ATOMS(try_again_restart, module_closed);
 
-enum { NS_PER_MS = 1000000 };
+enum { NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
+
+void esi_sup_check_backoff(const struct esi_supervisor *s, const es_child_spec *child)
+{
+    enum { WARNINGS_PER_S = 10 };
+    if (child->backoff.first_ms <= 0 || child->restart == ES_TEMPORARY)
+        return;
+    const int64_t needed = esi_backoff_intensity(&child->backoff, s->intensity.period_ns);
+    if (needed <= s->intensity.limit)
+        return;
+    const char *name = child->behaviour ? child->behaviour->name : "";
+    esi_enter();
+    esi_log_limited(
+        WARNINGS_PER_S, ESI_LOG_WARNING,
+        "supervisor %s: the .backoff of child %s does not fit the intensity: in an outage the supervisor "
+        "gives up after %lld restart%s within %lld s. Set .intensity to at least %lld for each child "
+        "that may fail, or lengthen the delays",
+        s->name, child->id ? child->id : name, (long long)s->intensity.limit,
+        s->intensity.limit == 1 ? "" : "s", (long long)(s->intensity.period_ns / NS_PER_S),
+        (long long)needed);
+    esi_leave();
+}
 
 static void try_again(struct esi_child *child)
 {
@@ -261,6 +283,33 @@ static int64_t significant_left(const struct esi_supervisor *s)
     return count;
 }
 
+/* The intensity is checked when the delay is over. Giving up earlier would shorten the pause that the
+ * supervisor's own parent gets between two of its exits. `child` is restarting. */
+static void backoff_announce(struct esi_supervisor *s, const struct esi_child *child,
+                             const struct esi_ended *ended, int64_t wait_ms)
+{
+    struct esi_intensity then = s->intensity;
+    const bool outlasts_period = wait_ms > then.period_ns / NS_PER_MS;
+    const int64_t wait_ns = outlasts_period ? then.period_ns + 1 : wait_ms * NS_PER_MS;
+    const bool is_admitted = esi_intensity_admits(&then, es_now_ns() + wait_ns);
+    const long long limit = then.limit, period_s = then.period_ns / NS_PER_S;
+    const char *plural = limit == 1 ? "" : "s";
+    if (!is_admitted)
+        esi_sup_decided(
+            s, child, ended,
+            "given up in %lld ms: it would be more than %lld restart%s within %lld s; the supervisor "
+            "then ends",
+            (long long)wait_ms, limit, plural, period_s);
+    else if (then.count + s->children.restarting > limit)
+        esi_sup_decided(s, child, ended,
+                        "waits %lld ms; the supervisor may give up, as %lld children wait and it allows %lld "
+                        "restart%s within %lld s",
+                        (long long)wait_ms, (long long)s->children.restarting, limit, plural, period_s);
+    else
+        esi_sup_decided(s, child, ended, "is restarted in %lld ms (try %lld in a row)", (long long)wait_ms,
+                        (long long)child->tries);
+}
+
 void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child,
                          es_term reason)
 {
@@ -293,8 +342,7 @@ void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct e
         }
         esi_child_go(&s->children, child, ESI_CHILD_RESTARTING, ES_NO_PID);
         if (ended)
-            esi_sup_decided(s, child, ended, "is restarted in %lld ms (try %lld in a row)",
-                            (long long)wait_ms, (long long)child->tries);
+            backoff_announce(s, child, ended, wait_ms);
         return;
     }
     if (ended)

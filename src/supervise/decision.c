@@ -108,6 +108,8 @@ void esi_sup_restarted(struct esi_supervisor *s, const struct esi_ended *ended, 
     if (is_up)
         snprintf(text, sizeof text, "restarted%s after %lld ms (%s)", with_whom(s),
                  (long long)((es_now_ns() - ended->at_ns) / NS_PER_MS), often);
+    else if (s->intensity.count >= s->intensity.limit) /* the next try may be one too many */
+        snprintf(text, sizeof text, "could not be restarted (%s)", often);
     else
         snprintf(text, sizeof text, "could not be restarted and is tried again (%s)", often);
     decide(s, ended->pid, text, true);

@@ -8,6 +8,7 @@
 #include "behaviour/retry.h"
 #include "proc/call/call.h"
 #include "proc/process/memory.h"
+#include "supervise/backoff.h"
 #include "supervise/spec.h"
 #include "term/build.h"
 
@@ -103,6 +104,7 @@ static void start_new_child(struct esi_gen *gen, struct esi_supervisor *s, es_ch
         return;
     }
     child->has_own_spec = true;
+    esi_sup_check_backoff(s, spec);
     es_err error = esi_sup_start(s, child, ESI_START_NEW, not_added, &why);
     if (error == ES_OK) {
         answer_started(gen, child, why);

@@ -6,6 +6,7 @@
 #include "behaviour/move.h"
 #include "behaviour/retry.h"
 #include "proc/process/memory.h"
+#include "supervise/backoff.h"
 #include "supervise/spec.h"
 #include "supervise/supervisor.h"
 #include "supervise/transition.h"
@@ -44,6 +45,10 @@ void esi_sup_take_flags(struct esi_supervisor *s)
     s->intensity.limit = esi_intensity_of(&s->spec);
     s->intensity.period_ns = esi_period_ns_of(&s->spec);
     respec_publish(s);
+    if (s->partition != ESI_NO_PARTITION) /* the supervisor on top has the same specification */
+        return;
+    for (int64_t i = 0; i < s->spec.child_count; i++)
+        esi_sup_check_backoff(s, &s->spec.children[i]);
 }
 
 static es_err respec_check(const struct esi_supervisor *s, const es_supervisor_spec *spec)

@@ -83,3 +83,20 @@ int64_t esi_backoff_ms(const es_backoff *b, int64_t tries, double chance)
         time = time > longest / 2 ? longest : time * 2;
     return time - (int64_t)((double)time * b->jitter * chance);
 }
+
+/* The first period has the shortest delays. It begins with the first restart, and allows as many restarts as
+ * it takes for the delays after them to outlast it. */
+int64_t esi_backoff_intensity(const es_backoff *b, int64_t period_ns)
+{
+    const double kept = b->jitter < 0.5 ? 1 - b->jitter : 0.5;
+    double left_ms = (double)period_ns / 1e6;
+    for (int64_t restarts = 1;; restarts++) {
+        const int64_t delay_ms = esi_backoff_ms(b, restarts + 1, 0);
+        const double short_ms = kept * (double)delay_ms;
+        if (short_ms > left_ms)
+            return restarts;
+        if (delay_ms >= b->max_ms)
+            return restarts + (int64_t)(left_ms / short_ms);
+        left_ms -= short_ms;
+    }
+}

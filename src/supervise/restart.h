@@ -72,4 +72,8 @@ void esi_intensity_note(struct esi_intensity *intensity, int64_t now_ns);
  * how much of it. 0: no wait. */
 int64_t esi_backoff_ms(const es_backoff *backoff, int64_t tries, double chance);
 
+/* Returns the least intensity with which a supervisor keeps restarting one child that fails immediately each
+ * time. It assumes the shortest delays, but a .jitter of at most 0.5. `backoff` has a .first_ms. */
+int64_t esi_backoff_intensity(const es_backoff *backoff, int64_t period_ns);
+
 #endif

@@ -223,6 +223,45 @@ LOGGED_STORY(the_log_tells_a_delay_and_why_a_child_is_not_restarted)
            times_logged("child b ended") == 0);
 }
 
+#define BACKOFF .backoff = {.first_ms = 100, .max_ms = 10000}
+ES_SUPERVISOR(hasty_sup,
+              ES_CHILDREN(CHILD(a, BACKOFF), CHILD(b, BACKOFF), CHILD(c, BACKOFF, .restart = ES_TEMPORARY)));
+ES_SUPERVISOR(patient_sup, .intensity = 5, ES_CHILDREN(CHILD(a, BACKOFF)));
+
+LOGGED_STORY(a_supervisor_warns_at_its_start_if_a_backoff_does_not_fit_its_intensity)
+{
+    begin();
+    up_with(&patient_sup);
+    up_with(&hasty_sup);
+    EXPECT(is_logged(
+        "hasty_sup: the .backoff of child a does not fit the intensity: in an outage the supervisor "
+        "gives up after 1 restart within 5 s. Set .intensity to at least 5"));
+    EXPECT(times_logged("does not fit") == 2);
+}
+
+LOGGED_STORY(the_log_announces_no_restart_that_the_intensity_forbids)
+{
+    begin();
+    es_pid sup = up_with(&hasty_sup);
+    kill_child(sup, a);
+    es_sleep(1000);
+    kill_child(sup, a);
+    EXPECT(is_logged("given up in 200 ms: it would be more than 1 restart within 5 s"));
+    wait_for_end(sup);
+    EXPECT(times_logged("is restarted") == 1);
+}
+
+LOGGED_STORY(the_log_announces_no_restart_that_a_waiting_sibling_may_prevent)
+{
+    begin();
+    es_pid sup = up_with(&hasty_sup);
+    kill_child(sup, a);
+    kill_child(sup, b);
+    EXPECT(is_logged("child b ended: killed; waits 100 ms; the supervisor may give up, as 2 children wait"));
+    wait_for_end(sup);
+    EXPECT(times_logged("is restarted") == 1);
+}
+
 LOGGED_STORY(the_log_tells_each_start_that_fails)
 {
     begin();

@@ -204,6 +204,40 @@ static void a_restart_is_admitted_if_fewer_than_the_limit_were_in_the_period(voi
     assert_true(refused > steps && admitted > steps); /* both answers occurred */
 }
 
+/* Plays an outage with the shortest delays. */
+static bool outage_is_survived(const es_backoff *backoff, int64_t limit, int64_t period_ns)
+{
+    enum { RESTARTS = 400 };
+    int64_t times_ns[RESTARTS], now_ns = 0;
+    struct esi_intensity intensity = {
+        .times_ns = times_ns, .room = RESTARTS, .limit = limit, .period_ns = period_ns};
+    for (int tries = 1; tries <= RESTARTS; tries++) {
+        now_ns += esi_backoff_ms(backoff, tries, 1) * 1000000;
+        if (!esi_intensity_admits(&intensity, now_ns))
+            return false;
+        esi_intensity_note(&intensity, now_ns);
+    }
+    return true;
+}
+
+static void the_intensity_for_a_backoff_is_the_least_that_survives_an_outage(void **state)
+{
+    struct esi_random random;
+    (void)state;
+    esi_random_seed(&random, 7);
+    for (long n = rounds(100000); n > 0; n--) {
+        const es_backoff backoff = {.first_ms = 100 * (1 + (int64_t)esi_random_below(&random, 30)),
+                                    .max_ms = 100 * (int64_t)esi_random_below(&random, 100),
+                                    .jitter = 0.25 * (double)esi_random_below(&random, 3)};
+        const int64_t period_ns = (1 + (int64_t)esi_random_below(&random, 10)) * 1000000000;
+        const int64_t needed = esi_backoff_intensity(&backoff, period_ns);
+        assert_true(outage_is_survived(&backoff, needed, period_ns));
+        assert_false(outage_is_survived(&backoff, needed - 1, period_ns));
+    }
+    const es_backoff of_manual = {.first_ms = 100, .max_ms = 10000, .jitter = 0.3};
+    assert_int_equal(esi_backoff_intensity(&of_manual, 5000000000), 6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -214,6 +248,7 @@ int main(void)
         cmocka_unit_test(each_wait_is_twice_as_long_up_to_the_longest),
         cmocka_unit_test(chance_takes_off_a_part_as_large_as_the_jitter),
         cmocka_unit_test(a_restart_is_admitted_if_fewer_than_the_limit_were_in_the_period),
+        cmocka_unit_test(the_intensity_for_a_backoff_is_the_least_that_survives_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
