@@ -205,9 +205,9 @@ struct saved {
 struct rules {
     uint64_t cfa_register;
     int64_t cfa_offset;
-    bool cfa_is_lost;
-    bool is_signed;        /* the return address */
-    struct saved fp, back; /* the frame pointer, the return address */
+    const uint8_t *cfa_expression; /* its length, and then its operations; NULL: the two fields above apply */
+    bool is_signed;                /* the return address */
+    struct saved fp, back;         /* the frame pointer, the return address */
 };
 
 struct machine {
@@ -300,7 +300,7 @@ static bool run_cfa(struct rules *rules, const struct function *f, struct esi_dw
     case 0x12: /* def_cfa_sf */
         rules->cfa_register = esi_dwarf_uleb(r);
         rules->cfa_offset = op == 0x0c ? (int64_t)esi_dwarf_uleb(r) : esi_dwarf_sleb(r) * f->data_align;
-        rules->cfa_is_lost = false;
+        rules->cfa_expression = NULL;
         return true;
     case 0x0d: /* def_cfa_register */
         rules->cfa_register = esi_dwarf_uleb(r);
@@ -312,7 +312,7 @@ static bool run_cfa(struct rules *rules, const struct function *f, struct esi_dw
         rules->cfa_offset = esi_dwarf_sleb(r) * f->data_align;
         return true;
     case 0x0f: /* def_cfa_expression */
-        rules->cfa_is_lost = true;
+        rules->cfa_expression = r->at;
         esi_dwarf_skip(r, esi_dwarf_uleb(r));
         return true;
     default:
@@ -389,7 +389,7 @@ static bool unwind_find_rules(const struct esi_frame *frame, struct function *f,
     if (!unwind_run(&m, f, f->common, UINTPTR_MAX))
         return false;
     m.initial = m.rules;
-    if (!unwind_run(&m, f, f->own, pc) || m.rules.cfa_is_lost)
+    if (!unwind_run(&m, f, f->own, pc))
         return false;
     *out = m.rules;
     return true;
@@ -398,6 +398,8 @@ static bool unwind_find_rules(const struct esi_frame *frame, struct function *f,
 /* Returns 0 if it depends on a register that a frame does not have. */
 static uintptr_t unwind_cfa(const struct esi_frame *frame, const struct rules *rules)
 {
+    if (rules->cfa_expression)
+        return 0;
     if (rules->cfa_register == REGISTER_SP)
         return frame->sp + (uintptr_t)rules->cfa_offset;
     return rules->cfa_register == REGISTER_FP ? frame->fp + (uintptr_t)rules->cfa_offset : 0;
@@ -420,7 +422,8 @@ bool esi_frame_layout_find(uintptr_t return_address, struct esi_frame_layout *ou
     const struct esi_frame frame = {.pc = return_address, .is_call = true};
     struct function f;
     struct rules rules;
-    if (!unwind_find_rules(&frame, &f, &rules) || rules.fp.is_lost || rules.back.is_lost)
+    if (!unwind_find_rules(&frame, &f, &rules) || rules.cfa_expression || rules.fp.is_lost ||
+        rules.back.is_lost)
         return false;
     out->is_from_fp = rules.cfa_register == REGISTER_FP;
     out->cfa_offset = (uintptr_t)rules.cfa_offset;
@@ -430,13 +433,93 @@ bool esi_frame_layout_find(uintptr_t return_address, struct esi_frame_layout *ou
            rules.back.offset < 0;
 }
 
+/* Reads the register with that number in DWARF. A frame whose CFA depends on a scratch register calls only
+ * functions that leave it alone. Any callee may have changed the other registers, and has saved them where
+ * nobody has looked. */
+static bool register_read(const struct esi_frame *frame, const ucontext_t *context, uint64_t number,
+                          uintptr_t *out)
+{
+    if (number == REGISTER_SP || number == REGISTER_FP) {
+        *out = number == REGISTER_SP ? frame->sp : frame->fp;
+        return true;
+    }
+#if defined(__x86_64__)
+    static const int slots[] = {REG_RAX, REG_RDX, REG_RCX, REG_RBX, REG_RSI, REG_RDI, REG_RBP, REG_RSP,
+                                REG_R8,  REG_R9,  REG_R10, REG_R11, REG_R12, REG_R13, REG_R14, REG_R15};
+    enum { REGISTER_R12 = 12 };
+    const bool is_scratch = number != REGISTER_BX && number < REGISTER_R12;
+    if (number < sizeof slots / sizeof *slots && (is_scratch || !frame->is_call)) {
+        *out = (uintptr_t)context->uc_mcontext.gregs[slots[number]];
+        return true;
+    }
+#else
+    (void)context;
+#endif
+    return false;
+}
+
+/* Evaluates the expressions that OpenSSL's assembly uses. Returns 0 for any other. */
+static uintptr_t expression_evaluate(struct esi_dwarf r, const struct esi_frame *frame,
+                                     const ucontext_t *context, struct esi_stack_span stack)
+{
+    enum { DEREF = 0x06, MUL = 0x1e, PLUS = 0x22, PLUS_UCONST = 0x23, LIT0 = 0x30, BREG0 = 0x70, RANGE = 32 };
+    enum { DEPTH_MAX = 4 };
+    uintptr_t values[DEPTH_MAX];
+    int depth = 0;
+    const uint64_t length = esi_dwarf_uleb(&r);
+    r.end = r.at + length; /* run_cfa() has skipped so many bytes */
+    while (!r.failed && r.at < r.end) {
+        const unsigned op = (unsigned)esi_dwarf_fixed(&r, 1);
+        if (op - LIT0 < RANGE && depth < DEPTH_MAX) {
+            values[depth++] = op - LIT0;
+        } else if (op - BREG0 < RANGE && depth < DEPTH_MAX) {
+            if (!register_read(frame, context, op - BREG0, &values[depth]))
+                return 0;
+            values[depth++] += (uintptr_t)esi_dwarf_sleb(&r);
+        } else if (op == DEREF && depth > 0) {
+            if (!esi_stack_read(stack, values[depth - 1], &values[depth - 1]))
+                return 0;
+        } else if (op == PLUS_UCONST && depth > 0) {
+            values[depth - 1] += esi_dwarf_uleb(&r);
+        } else if ((op == PLUS || op == MUL) && depth > 1) {
+            const uintptr_t left = values[depth - 2], right = values[depth - 1];
+            depth--;
+            values[depth - 1] = op == PLUS ? left + right : left * right;
+        } else {
+            return 0;
+        }
+    }
+    return !r.failed && depth == 1 ? values[0] : 0;
+}
+
+/* As unwind_cfa(), with all registers. */
+static uintptr_t unwind_cfa_by_context(const struct esi_frame *frame, const struct function *f,
+                                       const struct rules *rules, const ucontext_t *context,
+                                       struct esi_stack_span stack)
+{
+    if (rules->cfa_expression) {
+        const struct esi_dwarf expression = {.at = rules->cfa_expression, .end = f->own.end};
+        return expression_evaluate(expression, frame, context, stack);
+    }
+    uintptr_t base;
+    return register_read(frame, context, rules->cfa_register, &base) ? base + (uintptr_t)rules->cfa_offset
+                                                                     : 0;
+}
+
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack)
+{
+    return esi_unwind_step_by_context(frame, NULL, stack);
+}
+
+bool esi_unwind_step_by_context(struct esi_frame *frame, const void *context, struct esi_stack_span stack)
 {
     struct function f;
     struct rules rules;
     if (!unwind_find_rules(frame, &f, &rules))
         return false;
-    uintptr_t cfa = unwind_cfa(frame, &rules), back = unwind_link(frame, &f), fp = frame->fp;
+    const uintptr_t cfa =
+        context ? unwind_cfa_by_context(frame, &f, &rules, context, stack) : unwind_cfa(frame, &rules);
+    uintptr_t back = unwind_link(frame, &f), fp = frame->fp;
     if (!cfa || !find_saved(&rules.back, stack, cfa, &back) || !find_saved(&rules.fp, stack, cfa, &fp) ||
         back == 0)
         return false;
@@ -458,7 +541,8 @@ bool esi_return_find(const void *context, bool is_call, struct esi_stack_span st
         return false;
     uintptr_t cfa = unwind_cfa(&frame, &rules), back = is_call ? 0 : frame.link;
 #if defined(__x86_64__)
-    if (rules.cfa_register == REGISTER_BX) /* the loader, while it binds a function at its first call */
+    if (!rules.cfa_expression &&
+        rules.cfa_register == REGISTER_BX) /* the loader, while it binds a function at its first call */
         cfa = (uintptr_t)(((const ucontext_t *)context)->uc_mcontext.gregs[REG_RBX] + rules.cfa_offset);
 #endif
     if (!cfa || !find_saved(&rules.back, stack, cfa, &back) || back == 0)

@@ -71,6 +71,11 @@ struct esi_frame esi_frame_behind(struct esi_frame frame);
  * hold the address), and `*frame` is unchanged. */
 bool esi_unwind_step(struct esi_frame *frame, struct esi_stack_span stack);
 
+/* The same for the frame that a signal has interrupted, and for its callers. It also leaves hand-written
+ * assembly that aligns the stack, and keeps the old stack pointer in memory or in another register. `context`
+ * is the handler's third argument. */
+bool esi_unwind_step_by_context(struct esi_frame *frame, const void *context, struct esi_stack_span stack);
+
 /* The rule by which esi_unwind_step() leaves a frame, for a caller that remembers it. The CFA is the stack pointer
  * before the call. */
 struct esi_frame_layout {
