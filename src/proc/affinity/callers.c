@@ -196,7 +196,7 @@ bool esi_callers_reach_entry(const struct esi_frame *first, struct esi_stack_spa
 {
     const uint64_t salt = esi_frame_cache_salt();
     struct esi_frame frame = {.pc = first->pc, .sp = first->sp, .fp = first->fp};
-    if (frame.sp < stack.low)
+    if (frame.sp < stack.low || frame.sp > stack.high)
         return false;
     while (frame.pc != esi_context_outermost_pc) {
         const struct esi_frame_entry entry = esi_frame_entry_of(frame.pc, salt);
@@ -212,6 +212,17 @@ __attribute__((noinline)) bool esi_callers_are_known(const struct esi_process *s
 {
     const struct esi_frame frame = esi_frame_for_cache(__builtin_frame_address(0));
     return esi_callers_reach_entry(&frame, esi_span_of(self));
+}
+
+/* Some libraries of coroutines leave frames below the stack pointer by longjmp() or swapcontext(), and return
+ * to them later. */
+bool esi_callers_end_at_sp(const struct esi_process *p)
+{
+    if (p->extra && p->extra->jump_targets)
+        return false;
+    struct esi_frame frame = {.is_call = true};
+    return esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp) &&
+           esi_callers_reach_entry(&frame, esi_span_of(p));
 }
 
 /* Functions that return, and jumps, have cleared the shadow below this frame. But a coroutine may have been abandoned on

@@ -47,6 +47,10 @@ bool esi_callers_reach_entry(const struct esi_frame *frame, struct esi_stack_spa
 /* The same for the calling process. */
 bool esi_callers_are_known(const struct esi_process *self);
 
+/* Is the stack of `p` surely unused below the point at which `p` has left it? That stack is not
+ * hibernated. */
+bool esi_callers_end_at_sp(const struct esi_process *p);
+
 /* Clears the red zones of the frames that the calling process abandons. Only in a guarded build. */
 void esi_callers_abandon(const struct esi_process *self);
 

@@ -4,9 +4,11 @@
 #include <sched.h>
 #include "base/layout.h"
 #include "base/log.h"
+#include "platform/context.h"
 #include "platform/stack_protect.h"
 #include "platform/valgrind.h"
 #include "proc/affinity/affinity.h"
+#include "proc/affinity/callers.h"
 #include "proc/schedule/worker.h"
 #include "term/print.h"
 
@@ -188,9 +190,20 @@ void esi_hibernate_await_watchdog(const struct esi_stack *stack)
         sched_yield();
 }
 
+/* A runtime that switches by ucontext cannot unwind a waiting process. It finds only a coroutine on another
+ * stack, and a target of longjmp(). */
+static bool process_may_have_coroutine(const struct esi_process *p)
+{
+    if (esi_context_outermost_pc)
+        return !esi_callers_end_at_sp(p);
+    return !esi_stack_holds(p->fiber.stack, (uintptr_t)p->fiber.sp) || (p->extra && p->extra->jump_targets);
+}
+
 void esi_hibernate_stack(struct esi_process *p)
 {
     if (p->frame_refs || (p->affinity & ~ESI_AFFINITY_ERRNO) || how(p) != ESI_AWAKE)
+        return;
+    if (process_may_have_coroutine(p))
         return;
     struct esi_stack *stack = p->fiber.stack;
     const void *sp = p->fiber.sp;

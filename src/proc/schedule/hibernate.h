@@ -8,9 +8,10 @@
 #include "base/text.h"
 #include "proc/process/process.h"
 
-/* `p` has left its stack. Copies the used part of the stack into a block and gives all its pages back. An access
- * to that part then faults. Does nothing when branches use the stack, or the process is pinned. The used part
- * stays if its copy would be too large, if there is no memory, or if the kernel refuses to protect it. */
+/* `p` has left its stack. Copies the used part of the stack into a block and gives all its pages back. An
+ * access to that part then faults. Does nothing when branches use the stack, the process is pinned, or a
+ * coroutine may have frames below the stack pointer. The used part stays if its copy would be too large, if
+ * there is no memory, or if the kernel refuses to protect it. */
 void esi_hibernate_stack(struct esi_process *p);
 
 /* Restores the stack, if it was hibernated. Call it before any use of p->fiber or of the stack, also

@@ -5,9 +5,7 @@
 #include "proc/schedule/idle_stacks.h"
 
 #include "base/shadow.h"
-#include "platform/context.h"
 #include "proc/affinity/callers.h"
-#include "proc/fault/panic.h"
 #include "proc/schedule/hibernate_time.h"
 #include "proc/schedule/worker.h"
 
@@ -38,17 +36,12 @@ process_seems_to_have_stack(const volatile struct esi_process *p)
     return p->fiber.stack != NULL;
 }
 
-/* A fault leaves no stack pointer. Some libraries of coroutines leave frames below that pointer by longjmp() or
- * swapcontext(), and return to them later. */
+/* A fault leaves no stack pointer. */
 static bool process_may_be_trimmed(const struct esi_process *p)
 {
     if (!p->fiber.stack || !p->fiber.sp || p->is_hibernated || p->is_doomed || p->is_ending)
         return false;
-    if (esi_hibernate_time_of(p) == ES_INFINITY || (p->extra && p->extra->jump_targets))
-        return false;
-    struct esi_frame frame = {.is_call = true};
-    return esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp) &&
-           esi_callers_reach_entry(&frame, esi_span_of(p));
+    return esi_hibernate_time_of(p) != ES_INFINITY && esi_callers_end_at_sp(p);
 }
 
 /* While this thread holds `p`, no other can resume it. */

@@ -18,6 +18,7 @@
  *   uses a mutex on its own stack   the other users would fault, and no process could unlock it
  *   foreign code on the stack       a library may have given the stack's address to other threads
  *   it keeps its thread             as in es_hibernate()
+ *   it may have a coroutine         likewise
  *   at its end, or doomed           it goes on without a restore of the stack */
 
 #include <stdatomic.h>
