@@ -82,6 +82,7 @@ test-all|gdb|cmd gdb|optional|must find processes, and the symbols of each versi
 test-all|gdb-multiarch|cmd gdb-multiarch|optional|must find the processes of a node for aarch64
 test-all|linux-perf|cmd perf|optional|must find the symbols of each version in a profile
 test-all|zlib1g-dev|file /usr/include/zlib.h|optional|a library that must work in a confined child
+test-all|libxml2-dev|module libxml-2.0|optional|a library that must survive its callers' NULL pointers
 test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in a confined child
 test-all|haproxy|cmd /usr/sbin/haproxy|optional|sends PROXY headers to a listener
 test-all|liblua5.4-dev|module lua5.4|optional|a library whose callers crash and must leak nothing

@@ -26,5 +26,12 @@ ES_API __attribute__((format(printf, 6, 7))) void esi_doctor_notice(es_pid proce
                                                                     int64_t lasts_ms, const char *advice,
                                                                     const char *format, ...);
 
+/* The same for a notice about the exit of the process `exited`. If that has crashed, `doctor` adds the crash
+ * site. */
+ES_API __attribute__((format(printf, 7, 8))) void esi_doctor_notice_exit(es_pid exited, es_pid process,
+                                                                         const char *kind, int key,
+                                                                         int64_t lasts_ms, const char *advice,
+                                                                         const char *format, ...);
+
 ES_END_DECLS
 #endif

@@ -205,6 +205,11 @@ typedef struct es_node_info {
 /* Writes the counters of the node to `*out`. Any thread. */
 ES_API void es_node_info_get(es_node_info *out);
 
+/* Returns true once a process has crashed because it needed a dead lock: a pthread lock that another process has left
+ * locked at its exit. Only a restart of the program frees that lock, so a liveness probe should fail from then on.
+ * Any thread. See docs/explanation/containment.md. */
+ES_API bool es_node_needs_restart(void);
+
 ES_END_DECLS
 
 #ifndef __cplusplus

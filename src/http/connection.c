@@ -715,7 +715,7 @@ static __attribute__((cold)) void handler_count_timeout(const struct connection 
         esi_protocol_host()->report(ESI_SPLIT_REQUEST);
     esi_protocol_host()->report(ESI_SPLIT_TIMEOUT);
     esi_http_trial_timeout(connection_site(), c->start.version, c->record.start_ns);
-    esi_http_notify_doctor(request_site(c)->spec, &c->record, true);
+    esi_http_notify_doctor(request_site(c)->spec, &c->record, ES_NO_PID);
 }
 
 /* A stop in a debugger restarts the time limit of each phase. */
@@ -735,6 +735,7 @@ static bool handler_is_late(const struct connection *c)
 
 static __attribute__((noinline)) es_answer connection_on_exit(struct connection *c, es_term reason)
 {
+    const es_pid handler = c->process;
     c->process = ES_NO_PID;
     if (c->phase == PHASE_CLEANUP) {
         if (!es_match(reason, ES_TUPLE(es_am_shutdown, responded)))
@@ -747,7 +748,7 @@ static __attribute__((noinline)) es_answer connection_on_exit(struct connection 
         handler_count_timeout(c);
     } else {
         esi_protocol_host()->report(ESI_SPLIT_CRASH);
-        esi_http_notify_doctor(request_site(c)->spec, &c->record, false);
+        esi_http_notify_doctor(request_site(c)->spec, &c->record, handler);
     }
     if (es_is(reason, es_am_killed) && c->start.version.w) /* as for its memory limit */
         es_release_count_failure(c->start.version, request_killed);

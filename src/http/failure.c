@@ -33,16 +33,18 @@ void esi_http_log_timeout(const struct esi_http_record *record, bool has_respond
 }
 
 /* It names the pattern, since a path may hold a secret. */
-void esi_http_notify_doctor(const es_http_spec *spec, const struct esi_http_record *record, bool is_timeout)
+void esi_http_notify_doctor(const es_http_spec *spec, const struct esi_http_record *record, es_pid exited)
 {
+    const bool is_timeout = es_pid_is_none(exited);
     const es_http_route *route =
         esi_http_route_find(spec->routes, esi_http_text(record->method), esi_http_text(record->path));
     const char *advice = is_timeout
                              ? "The log says where it was. Fix what it waits for, or raise its .request_ms."
                              : "The log has its exit reason.";
-    esi_doctor_notice(esi_protocol_host()->listener(), "route", route ? (int)(route - spec->routes) : -1,
-                      NOTICE_MS, advice, "A request for %s has %s in the last minute.",
-                      route ? route->pattern : "a path without a route", is_timeout ? "timed out" : "failed");
+    esi_doctor_notice_exit(
+        exited, esi_protocol_host()->listener(), "route", route ? (int)(route - spec->routes) : -1, NOTICE_MS,
+        advice, "A request for %s has %s in the last minute.",
+        route ? route->pattern : "a path without a route", is_timeout ? "timed out" : "failed");
 }
 
 static void http_cleanup_timer(es_term args)

@@ -10,7 +10,8 @@ void esi_http_log_exit(const struct esi_http_record *record, bool has_responded,
 /* Logs where `handler` is. */
 void esi_http_log_timeout(const struct esi_http_record *record, bool has_responded, es_pid handler);
 
-void esi_http_notify_doctor(const es_http_spec *spec, const struct esi_http_record *record, bool is_timeout);
+/* `exited` is the handler, or ES_NO_PID after a timeout. */
+void esi_http_notify_doctor(const es_http_spec *spec, const struct esi_http_record *record, es_pid exited);
 
 /* Kills and logs `handler` unless it exits within `limit_ms`, even if the connection exits first. */
 void esi_http_limit_cleanup(const struct esi_http_record *record, es_pid handler, int64_t limit_ms);

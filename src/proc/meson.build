@@ -25,9 +25,9 @@ module_sources = files(
   'mailbox/batch.c', 'mailbox/binaries.c', 'mailbox/mailbox.c', 'mailbox/hand.c', 'mailbox/send_wait.c', 'mailbox/message.c', 'mailbox/quarantine.c', 'mailbox/receive.c', 'mailbox/references.c', 'mailbox/room.c', 'mailbox/send.c', 'mailbox/signal.c', 'mailbox/trap.c',
   'mailbox/typed.c',
   # locks that an ended process has left
-  'fault/abrupt_end.c', 'fault/library_frame.c', 'fault/lock_wait.c',
+  'fault/abrupt_end.c', 'fault/left_locks.c', 'fault/library_frame.c', 'fault/lock_wait.c', 'libc/contended_locks.c',
   # what happens when code of a process faults, and what is said of it
-  'fault/chain.c', 'fault/instruction.c',
+  'fault/audited.c', 'fault/chain.c', 'fault/instruction.c',
   'fault/decide.c', 'fault/report_text.c', 'fault/dump.c', 'fault/fault.c', 'fault/fault_rules.c', 'fault/leaf.c', 'fault/loader.c', 'fault/module_kind.c', 'fault/wrong_free.c',
   'fault/contain_hint.c', 'fault/crash_history.c', 'fault/fortify.c', 'fault/libc_code.c', 'fault/cxx_runtime.c', 'fault/uncaught.c',
   'fault/panic.c', 'fault/place.c', 'fault/sampler.c', 'fault/report.c', 'fault/error_trace.c', 'fault/where.c', 'fault/mark.c',

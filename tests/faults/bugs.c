@@ -330,6 +330,8 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 BUG(contained_library_faults, 0, contain() && library_read(null))
 BUG(contained_library_asserts, 0, contain() && (library_assert(zero), 0))
 BUG(contained_library_aborts, 0, contain() && (library_abort(), 0))
+BUG(audited_library_null, 0, stand_in_read(null))
+BUG(audited_library_wild, 0, stand_in_read(wild))
 BUG(library_faults, 0, library_read(null))
 BUG(library_asserts, 0, (library_assert(zero), 0))
 BUG(setenv_wild, 0, setenv("NAME", wild, 1))

@@ -41,6 +41,12 @@ void library_assert(int condition);
 void library_abort(void);
 void library_exit(int status);
 int library_recurse(int depth);
+void library_call_unlocked(void (*callback)(void));
 void library_call_locked(void (*callback)(void));
+
+/* stand_in.c: another one, which has the soname of an audited library. */
+int stand_in_read(const int *address);
+void stand_in_measure(const char *text);
+void stand_in_call(void (*callback)(void));
 
 #endif

@@ -21,6 +21,7 @@ import os_process
 
 PATIENCE_S = 500
 SOURCES = ('bugs.c', 'neighbour.c', 'unmarked.c')
+AUDITED = 'libjansson.so.4'
 
 # The beginning of a row of the table in containment.md -> the bugs of bugs.c that stand for it.
 ROWS = {
@@ -44,10 +45,11 @@ ROWS = {
     'recursion_by_large_qsort overflow_at_first_call',
     'a fault, `assert()` or `abort()` in a library that `es_contain()` names':
     'contained_library_faults contained_library_asserts contained_library_aborts',
+    'a NULL pointer passed to an [audited library]': 'audited_library_null',
     'a fault in a library callback': 'fault_in_callback overrun_in_callback',
     'a fault with a `pthread_mutex_t` locked': 'fault_with_mutex',
     'the result of `strtok`': 'static_results',
-    'a fault or `assert()` in another library': 'library_faults library_asserts',
+    'any other fault or `assert()` in a library': 'library_faults library_asserts audited_library_wild',
     'a bad pointer passed to another libc function': 'setenv_wild strptime_null',
     'recursion within a library': 'recursion_in_library',
     'a second `free()`': 'free_twice',
@@ -74,7 +76,7 @@ WORDS = {
     'fclose_twice': 'no open stream', 'fclose_null': 'NULL pointer', 'recursion_with_fprintf': 'E0203', 'recursion_by_qsort': 'E0203',
     'recursion_in_library': 'stack overflow', 'overrun_in_par': 'other processes use', 'overrun_to_the_guard_in_par': 'other processes use',
     'fault_in_callback': 'in libfaults.so', 'overrun_in_callback': 'in libfaults.so',
-    'library_faults': 'es_contain("libfaults.so")', 'library_asserts': 'es_contain("libfaults.so")',
+    'library_faults': 'isolated child', 'library_asserts': 'isolated child', 'audited_library_wild': 'only a NULL pointer',
     'exits': '(crasher) called exit(3)', 'library_exits': 'in libfaults.so', 'contained_library_asserts': "assertion `condition' failed",
 }
 
@@ -100,13 +102,17 @@ class Build:
     def program(self, source: str, *arguments: str) -> pathlib.Path:
         return self.compile(pathlib.Path(source).stem + ''.join(arguments), source, *arguments, *self.library)
 
+    def stand_in(self, soname: str) -> pathlib.Path:
+        return self.compile(soname, '-fPIC', '-shared', f'-Wl,-soname,{soname}', 'stand_in.c')
+
     def with_bugs(self, main: str) -> pathlib.Path:
         if not (self.folder / 'libfaults.so').exists():
             self.compile('libfaults.so', '-fPIC', '-shared', 'library.c')
+            self.stand_in(AUDITED)
             for source in SOURCES:
                 self.compile(source + '.o', '-c', source)
         return self.compile(pathlib.Path(main).stem, main, *(self.folder / (source + '.o') for source in SOURCES), *self.library,
-                            f'-L{self.folder}', '-lfaults', f'-Wl,-rpath,{self.folder}')
+                            f'-L{self.folder}', '-lfaults', self.folder / AUDITED, f'-Wl,-rpath,{self.folder}')
 
     def run(self, *command: object, before: Callable[[], None] | None = None, **variables: str) -> subprocess.CompletedProcess[str]:
         environment = {name: value for name, value in os.environ.items() if name != 'MALLOC_PERTURB_'}

@@ -48,6 +48,11 @@ static __attribute__((noinline)) void library_call(void (*callback)(void))
     sink = frame[0];
 }
 
+void library_call_unlocked(void (*callback)(void))
+{
+    library_call(callback);
+}
+
 void library_call_locked(void (*callback)(void))
 {
     pthread_mutex_lock(&lock);

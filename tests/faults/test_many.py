@@ -77,7 +77,7 @@ def fill(descriptor):
 
 
 def test_costs(build):
-    """In instructions, snprintf() takes at most half as many again, and malloc() with free() at most 15 more."""
+    """In instructions, snprintf() takes at most half as many again, malloc() with free() at most 15 more, and a lock with its unlock 77."""
     faults.source_tree.have('valgrind')
 
     def each(program, what):
@@ -89,7 +89,10 @@ def test_costs(build):
 
     programs = [build.program('costs.c', '-gdwarf-4', *flags) for flags in (['-DES_NO_MARK'], [])]
     (print_before, print_now), (free_before, free_now) = ([each(program, what) for program in programs] for what in ('snprintf', 'free'))
-    print(f'snprintf: {print_before} -> {print_now}; malloc and free: {free_before} -> {free_now}')
+    lock_before, lock_now = (each(program, 'lock') for program in programs)
+    print(f'snprintf: {print_before} -> {print_now}; malloc and free: {free_before} -> {free_now}; lock and unlock: {lock_before} -> {lock_now}')
+    if os.uname().machine == 'x86_64' and not lock_before < lock_now <= lock_before + 77:
+        return ['the lock costs too much']
     return [] if 0 < print_now <= 1.5 * print_before and free_before < free_now <= free_before + 15 else ['that is too much']
 
 

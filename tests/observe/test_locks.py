@@ -1,4 +1,4 @@
-"""test_locks.py LOCKED LIBRARY CLASS - the log and `doctor` name the waiters for a lock, and the process that has ended with it."""
+"""test_locks.py LOCKED LIBRARY CLASS - the log and `doctor` name the processes that need a lock, and the one that has ended with it."""
 import os
 import pathlib
 import re
@@ -14,7 +14,7 @@ LOCKED, LIBRARY = (os.path.abspath(path) for path in sys.argv[1:3])
 SOURCE = (pathlib.Path(__file__).parent / 'fixtures/locked.c').read_text()
 LINES = {mark[1]: SOURCE.count('\n', 0, mark.start()) + 1 for mark in re.finditer(r'/\* at: (\w+) \*/', SOURCE)}
 CRASHED = rf'\(culprit\) crashed \d+ s ago at .*locked\.c:{LINES["crash"]}\)'
-ENDED = r'\(culprit\) exited or was killed \d+ s ago'
+LEFT = r'\(culprit\) has exited with the lock, which it took at '
 CERTAIN = 'The thread on which it ended there has taken the lock'
 
 
@@ -39,33 +39,45 @@ class Case(unittest.TestCase):
         self.assertRegex(finding['text'], pattern)
         return finding
 
+    def expect_dead(self, node, site):
+        support.soon(lambda: len(re.findall(r'\(waiter\) crashed: \{lock_owner_died,', node.log())) == 3)
+        self.assertRegex(node.log(), rf'E0125\].*\(culprit\) has exited with a lock held\n +locked at +{site}')
+        self.assertRegex(node.log(), rf'detail +process <[\d.]+> {LEFT}{site}')
+        findings = {each['kind']: each for each in node.query('doctor', duration_ms=500)['findings']}
+        self.assertRegex(findings['lock']['text'], rf'The node needs a restart: 3 processes have crashed.*{LEFT}{site}')
+        self.assertEqual(node.query('overview')['needs_restart'], 1)
+        return findings
+
 
 class Locks(Case):
     def test_a_lock_of_a_library(self):
-        below = rf', below call_back_locked\+\w+ in libtest_foreign\.so\. {CERTAIN}'
-        crashes, exits, killed = self.start('library crashes', 'library exits', 'library killed')
-        finding = self.expect(crashes, CRASHED + below)
-        self.assertEqual(finding['processes'][0]['location']['line'], LINES['library'])
-        self.expect(exits, ENDED + below)
-        self.expect(killed, ENDED + below)
-
-    def test_other_locks_below_a_library(self):
         with tempfile.TemporaryDirectory() as folder:
-            stream, rwlock, late = self.start('stream crashes', 'rwlock crashes', shutil.copy(LIBRARY, f'{folder}/liblate.so') + ' crashes')
-        self.expect(stream, rf'{CRASHED}, below .*(libc|san[-\w]*)\.so.*\. {CERTAIN}')
-        self.expect(rwlock, rf'{CRASHED}, below call_back\+.*The holder of the lock is not known')
-        if os.confstr('CS_GNU_LIBC_VERSION') != 'glibc 2.34':  # it cannot find a module in a signal handler
-            self.expect(late, rf'{CRASHED}, below call_back_locked\+\w+ in liblate\.so\. {CERTAIN}')
+            late = shutil.copy(LIBRARY, f'{folder}/liblate.so')
+            *nodes, late = self.start('library crashes', 'library exits', 'library killed', 'library crashes hidden', late + ' crashes')
+        for node in nodes[:3]:
+            findings = self.expect_dead(node, r'call_back_locked\+\w+ in libtest_foreign\.so')
+            self.assertEqual(findings['crash_loop']['processes'][0]['location']['line'], LINES['library'])
+        support.soon(lambda: nodes[3].log().count('{lock_owner_died,') == 3)
+        self.expect_dead(late, r'(call_back_locked\+\w+ in )?liblate\.so')
 
     def test_a_mutex_of_the_program(self):
-        crashes, exits, killed, moves = self.start('mutex crashes', 'mutex exits', 'mutex killed', 'mutex moves')
-        self.expect(crashes, CRASHED + r'\. The thread on which it ended has taken the lock, for it or for another process')
-        for node in exits, killed, moves:
-            self.expect(node, ENDED)
+        crashes, *others = self.start('mutex crashes', 'mutex exits', 'mutex killed', 'mutex moves')
+        site = rf'.*locked\.c:{LINES["mutex"]}\)'
+        finding = self.expect_dead(crashes, site)['lock']
+        self.assertEqual(finding['processes'][0]['location']['line'], LINES['crash'])
+        for node in others:
+            self.expect_dead(node, site)
+
+    def test_a_lock_that_cannot_be_seen_to_be_dead(self):
+        stream, in_callback, read = self.start('stream crashes', 'rwlock crashes', 'read exits')
+        self.expect(stream, rf'{CRASHED}, below .*(libc|san[-\w]*)\.so.*\. {CERTAIN}')
+        for node in in_callback, read:
+            self.expect(node, rf'{LEFT}.*locked\.c:{LINES["read"]}\)')
+            self.assertEqual(node.query('overview')['needs_restart'], 0)
 
     def test_a_program_that_may_not_read_its_system_calls(self):
-        node, = self.start('library crashes hidden')
-        self.expect_in_log(node, CRASHED + ', below call_back_locked')
+        node, = self.start('stream crashes hidden')
+        self.expect_in_log(node, CRASHED + ', below ')
 
     def test_a_holder_that_lives_is_no_reason_to_name_a_crash(self):
         for node in self.start('mutex lives', 'mutex follows', 'mutex thread', 'stream thread'):
@@ -77,7 +89,7 @@ class Locks(Case):
 class SQLite(Case):
     def test_a_crash_in_the_callback_of_a_query(self):
         node, = self.start('sqlite crashes')
-        self.expect(node, rf'{CRASHED}, below sqlite3_exec\+\w+ in libsqlite3\.so\.0\. {CERTAIN}')
+        self.expect_dead(node, r'.*libsqlite3\.so\.0')
         self.assertRegex(node.log(), r'below +sqlite3_exec\+\w+ in libsqlite3\.so\.0, which may still hold a lock: the thread retires')
 
 

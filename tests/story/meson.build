@@ -30,7 +30,7 @@ retire_program = executable('test_story_retire', 'retire.c',
   link_with: foreign_library)
 test('story/retire', retire_program, suite: ['story', 'compiler'], env: test_env, timeout: test_timeout)
 compiler_test_programs += retire_program
-module_tests += ['hibernate_fault', 'hibernate_coroutine']
+module_tests += ['hibernate_fault', 'hibernate_coroutine', 'dead_locks']
 foreach name : ['stack_size', 'stack_hint']
   module_tests += name
   module_needs += {name: declare_dependency(link_with: foreign_library)}

@@ -504,6 +504,16 @@ SWEEP(esi_doctor_notice, TAKES_NOTHING)
     TRY_VOID(esi_doctor_notice(es_self(), "pool", 0, 1, "", "%d", 1));
 }
 
+SWEEP(esi_doctor_notice_exit, TAKES_NOTHING)
+{
+    TRY_VOID(esi_doctor_notice_exit(es_self(), es_self(), "route", 0, 1, "", "%d", 1));
+}
+
+SWEEP(es_node_needs_restart, TAKES_NOTHING)
+{
+    EXPECT(!TRY(es_node_needs_restart()));
+}
+
 SWEEP(esi_deadline_after_debugger, TAKES_NOTHING)
 {
     EXPECT(TRY(esi_deadline_after_debugger(1, 1000)) == 1);

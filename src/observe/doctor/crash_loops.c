@@ -34,6 +34,14 @@ static bool history_has_supervisor(const struct history *history, es_pid pid)
     return false;
 }
 
+const struct esi_culprit *esi_finding_add_crashed(struct esi_finding *finding, const struct esi_crash *crash)
+{
+    struct esi_identity process = {.id = crash->pid.id, .name = crash->name.w};
+    memcpy(process.label, crash->label, sizeof process.label);
+    struct esi_source_frame location = {.is_program = true};
+    return esi_finding_add(finding, &process, esi_crash_locate(crash, &location.symbol) ? &location : NULL);
+}
+
 /* Reports the crashes that equal `crash`, if that is the newest of them. */
 static void crash_report(struct esi_finding *finding, const struct history *history,
                          const struct esi_crash *crash)
@@ -52,13 +60,9 @@ static void crash_report(struct esi_finding *finding, const struct history *hist
     if (!count || history_has_supervisor(history, crash->pid) ||
         esi_doctor_is_expected(crash->pid.id, "crash_loop") || !esi_finding_begin(finding, "crash_loop"))
         return;
-    struct esi_identity process = {.id = crash->pid.id, .name = crash->name.w};
-    memcpy(process.label, crash->label, sizeof process.label);
-    struct esi_source_frame location = {.is_program = true};
-    const struct esi_culprit *culprit =
-        esi_finding_add(finding, &process, esi_crash_locate(crash, &location.symbol) ? &location : NULL);
+    const struct esi_culprit *culprit = esi_finding_add_crashed(finding, crash);
     esi_finding_print(finding, "%s%s crashed at least %zu times in %" PRId64 " s, last", culprit->title,
-                      process.name ? " has" : " and others with its function have", count,
+                      crash->name.w ? " has" : " and others with its function have", count,
                       ages_ms[count - 1] / 1000 + 1);
     esi_finding_print_location(finding, culprit);
     esi_finding_print(finding, " with %s.", crash->reason);

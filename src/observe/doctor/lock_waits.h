@@ -1,5 +1,5 @@
-/* observe/doctor/lock_waits.h - reports the processes that wait for a lock which an ended process may have
- * held. */
+/* observe/doctor/lock_waits.h - reports the dead locks, and the processes that wait for a lock which an ended
+ * process may have held. */
 #ifndef OBSERVE_DOCTOR_LOCK_WAITS_H
 #define OBSERVE_DOCTOR_LOCK_WAITS_H
 

@@ -18,6 +18,7 @@ static const struct figure {
     {"threads", "threads", 1, "Worker threads of the node."},
     {"run_queue_processes", "run_queue", 1, "Processes that wait for a scheduler."},
     {"stranded_processes", "stranded", 1, "Killed processes whose thread is still stuck in a call."},
+    {"needs_restart", "needs_restart", 1, "1 once a process has crashed for a dead lock, otherwise 0."},
     {"processes", "processes", 1, "Processes that exist."},
     {"processes_max", "processes_max", 1, "The limit of processes."},
     {"atoms", "atoms", 1, "Atoms that exist."},

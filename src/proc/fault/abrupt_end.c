@@ -1,5 +1,4 @@
-/* proc/fault/abrupt_end.c - remembers the last processes that have ended without returning from their
- * frames. */
+/* proc/fault/abrupt_end.c - remembers the last processes that have ended below a library's frame. */
 #include "proc/fault/abrupt_end.h"
 
 #include "platform/spin.h"
@@ -10,26 +9,18 @@
 #include "proc/schedule/library_wait.h"
 #include "proc/schedule/retire.h"
 
-enum { ENDS_KEPT = 256, THREAD_RINGS = 64, LIBRARY_RING = THREAD_RINGS, RINGS };
+enum { ENDS_KEPT = 256 };
 
-/* The worker threads have rings of their own, so that the ends of unrelated processes pass no common lock. The
- * ends below a library have one too, so that a flood of others does not displace them. No other lock is taken
- * under `lock`. */
-static struct ring {
-    _Alignas(64) struct esi_spin lock;
-    uint64_t count;
-} rings[RINGS];
+/* Guards the ring. No other lock is taken under it. */
+static struct esi_spin lock;
+static struct esi_abrupt_end ends[ENDS_KEPT];
+static uint64_t end_count;
 
-/* Apart from the rings, so that the pages of an unused one are never touched. */
-static _Alignas(64) struct esi_abrupt_end ends[RINGS][ENDS_KEPT];
-
-static inline void end_keep(const struct esi_process *p, const struct esi_worker *w, uintptr_t fault,
-                            uintptr_t library)
+static void end_keep(const struct esi_process *p, const struct esi_worker *w, uintptr_t fault,
+                     uintptr_t library)
 {
-    const size_t index = library ? LIBRARY_RING : (size_t)w->index % THREAD_RINGS;
-    struct ring *ring = &rings[index];
-    esi_spin_lock(&ring->lock);
-    ends[index][ring->count++ % ENDS_KEPT] = (struct esi_abrupt_end){
+    esi_spin_lock(&lock);
+    ends[end_count++ % ENDS_KEPT] = (struct esi_abrupt_end){
         .id = atomic_load_explicit(&p->id, memory_order_relaxed),
         .name = atomic_load_explicit(&p->name, memory_order_relaxed),
         .function = (uintptr_t)p->function,
@@ -39,7 +30,7 @@ static inline void end_keep(const struct esi_process *p, const struct esi_worker
         .tid = atomic_load_explicit(&w->tid, memory_order_relaxed),
         .since = esi_since_now(),
     };
-    esi_spin_unlock(&ring->lock);
+    esi_spin_unlock(&lock);
 }
 
 /* `reason` is none for a fault, which has its own report. */
@@ -59,15 +50,19 @@ static __attribute__((noinline)) void end_below_library(struct esi_process *p, s
 
 void esi_abrupt_end_by_signal(struct esi_process *p, uintptr_t fault, uintptr_t library)
 {
-    if (library) {
-        /* After an overrun the search takes stale return addresses of libc for callers. */
-        if (!fault || esi_module_kind_of(library) != ESI_MODULE_LIBC)
-            p->fiber.stack->is_abandoned = true;
-        end_below_library(p, esi_worker_here(), fault, library, fault ? es_none() : p->reason);
-        esi_retire_with(esi_worker_self(), p);
-    } else {
-        end_keep(p, esi_worker_here(), fault, 0);
-    }
+    if (!library)
+        return;
+    /* After an overrun the search takes stale return addresses of libc for callers. */
+    if (!fault || esi_module_kind_of(library) != ESI_MODULE_LIBC)
+        p->fiber.stack->is_abandoned = true;
+    end_below_library(p, esi_worker_here(), fault, library, fault ? es_none() : p->reason);
+    esi_retire_with(esi_worker_self(), p);
+}
+
+void esi_abrupt_end_in_audited(struct esi_process *p)
+{
+    p->fiber.stack->is_abandoned = true;
+    esi_retire_with(esi_worker_self(), p);
 }
 
 /* Marks the stack if a library has frames on it. Returns the library, if it may also hold a lock. */
@@ -87,8 +82,6 @@ void esi_abrupt_end_here(struct esi_process *self, const struct esi_frame *at, e
     if (library) {
         end_below_library(self, esi_worker_here(), 0, library, reason);
         esi_retire_with(esi_worker_self(), self);
-    } else if (!es_is(reason, es_am_normal)) {
-        end_keep(self, esi_worker_here(), 0, 0);
     }
 }
 
@@ -102,8 +95,6 @@ void esi_abrupt_end_stopped(struct esi_process *p, const struct esi_fiber *fiber
     esi_libc_wait_set(p, ESI_LIBC_WAIT_NONE);
     if (library)
         end_below_library(p, last, 0, library, p->reason);
-    else if (is_current && !p->ends_itself) /* else this end is noted already */
-        end_keep(p, last, 0, 0);
     if (library && !is_current)
         esi_retire_with(esi_worker_here(), p);
 }
@@ -115,51 +106,23 @@ void esi_abrupt_end_revoke(struct esi_process *self)
         self->extra->library_pc = 0;
 }
 
-static bool ring_find(size_t index, bool (*matches)(const struct esi_abrupt_end *, const void *),
-                      const void *context, struct esi_abrupt_end *out)
+bool esi_abrupt_end_find(bool (*matches)(const struct esi_abrupt_end *, const void *), const void *context,
+                         struct esi_abrupt_end *out)
 {
-    struct ring *ring = &rings[index];
     bool is_found = false;
-    esi_spin_lock(&ring->lock);
-    for (uint64_t age = 1; age <= ring->count && age <= ENDS_KEPT && !is_found; age++) {
-        const struct esi_abrupt_end *end = &ends[index][(ring->count - age) % ENDS_KEPT];
+    esi_spin_lock(&lock);
+    for (uint64_t age = 1; age <= end_count && age <= ENDS_KEPT && !is_found; age++) {
+        const struct esi_abrupt_end *end = &ends[(end_count - age) % ENDS_KEPT];
         is_found = !matches || matches(end, context);
         if (is_found)
             *out = *end;
     }
-    esi_spin_unlock(&ring->lock);
-    return is_found;
-}
-
-/* Within a millisecond the order is unknown. A fault then wins, since it more likely leaves a lock behind. */
-static bool end_is_later(const struct esi_abrupt_end *end, const struct esi_abrupt_end *other)
-{
-    if (end->since == other->since)
-        return end->fault != 0;
-    return (int32_t)(end->since - other->since) > 0;
-}
-
-bool esi_abrupt_end_find(bool is_below_library, bool (*matches)(const struct esi_abrupt_end *, const void *),
-                         const void *context, struct esi_abrupt_end *out)
-{
-    if (is_below_library)
-        return ring_find(LIBRARY_RING, matches, context, out);
-    bool is_found = false;
-    for (size_t i = 0; i < THREAD_RINGS; i++) {
-        struct esi_abrupt_end end;
-        if (!ring_find(i, matches, context, &end))
-            continue;
-        if (!is_found || end_is_later(&end, out))
-            *out = end;
-        is_found = true;
-    }
+    esi_spin_unlock(&lock);
     return is_found;
 }
 
 void esi_abrupt_ends_clear(void)
 {
-    for (size_t i = 0; i < RINGS; i++) {
-        esi_spin_init(&rings[i].lock);
-        rings[i].count = 0;
-    }
+    esi_spin_init(&lock);
+    end_count = 0;
 }

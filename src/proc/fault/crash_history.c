@@ -210,6 +210,27 @@ size_t esi_crash_history_read(struct esi_crash out[ESI_CRASHES_KEPT], int64_t *t
     return first + second;
 }
 
+static const struct esi_crash *crash_ring_find(const struct crash_ring *ring, es_pid pid)
+{
+    for (size_t i = 0; i < crash_ring_size(ring); i++) {
+        if (ring->slots[i].pid.id == pid.id)
+            return &ring->slots[i];
+    }
+    return NULL;
+}
+
+bool esi_crash_history_find(es_pid pid, struct esi_crash *out)
+{
+    const uint32_t before = esi_uninterrupted_lock(&history_lock);
+    const struct esi_crash *crash = crash_ring_find(&reported, pid);
+    if (!crash)
+        crash = crash_ring_find(&unreported, pid);
+    if (crash)
+        *out = *crash;
+    esi_uninterrupted_unlock(&history_lock, before);
+    return crash != NULL;
+}
+
 int64_t esi_crash_history_total(void)
 {
     const uint32_t before = esi_uninterrupted_lock(&history_lock);
@@ -229,18 +250,22 @@ bool esi_crash_history_report(int64_t id, char out[ESI_CRASH_REPORT_BYTES])
     return out[0] != '\0';
 }
 
+/* A place in a library counts only if no place in the program is known. */
 static uintptr_t crash_address(const struct esi_crash *crash)
 {
+    uintptr_t in_library = 0;
     const struct esi_error_trace *trace = &crash->trace;
     for (int i = crash->is_fault ? 0 : esi_error_trace_first_of_user(trace); i < trace->count; i++) {
         const uintptr_t pc = trace->frames[i] - (i > 0 || !crash->is_fault);
         const enum esi_module_kind kind = esi_module_kind_of(pc);
         if (esi_place_is_below_all(pc))
             break;
-        if (kind != ESI_MODULE_NONE && kind != ESI_MODULE_LIBC && kind != ESI_MODULE_RUNTIME)
+        if (kind == ESI_MODULE_MARKED || kind == ESI_MODULE_CONTAINED)
             return pc;
+        if (kind == ESI_MODULE_FOREIGN && !in_library)
+            in_library = pc;
     }
-    return crash->function;
+    return in_library ? in_library : crash->function;
 }
 
 bool esi_crash_locate(const struct esi_crash *crash, struct esi_symbol *out)

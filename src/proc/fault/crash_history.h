@@ -38,6 +38,9 @@ void esi_crash_history_add_report(uint64_t id, const struct esi_log_event *repor
 size_t esi_crash_history_read(struct esi_crash out[ESI_CRASHES_KEPT], int64_t *total);
 int64_t esi_crash_history_total(void);
 
+/* Copies a crash of `pid`, whose `reason` is undefined. False: none is kept. */
+bool esi_crash_history_find(es_pid pid, struct esi_crash *out);
+
 /* Copies the report of the crash `id`. False: there is none, or it waits for a supervisor's decision. */
 bool esi_crash_history_report(int64_t id, char out[ESI_CRASH_REPORT_BYTES]);
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include "backtrace/symbol.h"
 #include "proc/fault/module_kind.h"
+#include "proc/libc/check.h"
 
 __attribute__((noinline)) void esi_error_trace_note(struct esi_process *self)
 {
@@ -58,7 +59,7 @@ static enum whose whose(uintptr_t frame)
     struct esi_symbol symbol;
     if (esi_place_is_below_all(frame - 1))
         return USERS;
-    if (esi_module_kind_of(frame - 1) == ESI_MODULE_RUNTIME)
+    if (esi_module_kind_of(frame - 1) == ESI_MODULE_RUNTIME || esi_checks_hold(frame - 1))
         return PUBLIC;
     esi_symbol_find(frame - 1, false, &symbol);
     if (is_of_cxx_runtime(&symbol))
@@ -71,6 +72,12 @@ static enum whose whose(uintptr_t frame)
     return symbol.is_global ? PUBLIC : RUNTIMES;
 }
 
+/* With a static libc all code counts as foreign. */
+static bool frame_is_foreign(uintptr_t frame)
+{
+    return esi_module_kind_of(frame - 1) == ESI_MODULE_FOREIGN && !esi_libc_is_static();
+}
+
 int esi_error_trace_first_of_user(const struct esi_error_trace *trace)
 {
     int first = 0, count = trace->count;
@@ -79,6 +86,10 @@ int esi_error_trace_first_of_user(const struct esi_error_trace *trace)
     if (first == count) /* all were inlined into the user's function, or there are no names */
         first = 0;
     while (first < count && whose(trace->frames[first]) != USERS)
+        first++;
+    /* Of a library's frames only the outermost has a name, and the others would displace the program's. */
+    while (first + 1 < count && frame_is_foreign(trace->frames[first]) &&
+           frame_is_foreign(trace->frames[first + 1]))
         first++;
     return first;
 }

@@ -159,6 +159,18 @@ static bool frame_serves_library(struct esi_frame frame, struct esi_stack_span s
     return caller == ESI_MODULE_FOREIGN || caller == ESI_MODULE_LIBC;
 }
 
+/* A destructor runs without the count of the locks that the process's frames have taken. */
+static void facts_find_audited(struct esi_fault_found *found, const void *context, const struct esi_worker *w,
+                               const struct esi_process *p)
+{
+    struct esi_fault_facts *f = &found->facts;
+    f->at_audited =
+        esi_audited_call_find(f->at_leaf ? found->caller : found->at, context, p, &found->audited);
+    f->is_near_null = found->address < ESI_NEAR_NULL_BYTES;
+    f->holds_lock = w->use.lock_count > 0 || esi_held_locks_have(&w->fault->held, p->id);
+    f->shares_thread = esi_node_has_one_thread() || esi_worker_is_shared(w, p);
+}
+
 struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, struct esi_worker *w,
                                         bool is_nested)
 {
@@ -198,6 +210,8 @@ struct esi_fault_found esi_fault_gather(const siginfo_t *info, void *context, st
     f->caller = found.caller.pc ? esi_module_kind_of(frame_place(found.caller)) : ESI_MODULE_NONE;
     if (f->is_overflow && frame_serves_library(found.caller.pc ? found.caller : found.at, span))
         f->at = f->caller = ESI_MODULE_FOREIGN; /* the library must finish its call */
+    if (knows_address && !f->is_overflow)
+        facts_find_audited(&found, context, w, p);
     f->is_stack_shared = p->frame_refs != 0;
     f->is_for_loader = esi_loader_calls(found.caller.pc ? found.caller : found.at, span);
     return found;

@@ -6,6 +6,7 @@
 
 #include <signal.h>
 #include "backtrace/unwind.h"
+#include "proc/fault/audited.h"
 #include "proc/fault/fault_rules.h"
 #include "proc/schedule/worker.h"
 
@@ -16,7 +17,8 @@ struct esi_fault_found {
     struct esi_frame first;  /* where the report begins */
     uintptr_t callee;        /* in the function of libc, or the check, that the program has called; or 0 */
     uintptr_t culprit; /* in the code that has faulted, misused a function without a lock, or aborted; or 0 */
-    struct esi_stack *stack; /* on which the thread was; NULL: none of a process */
+    struct esi_stack *stack;         /* on which the thread was; NULL: none of a process */
+    struct esi_audited_call audited; /* if `facts.at_audited` */
     uintptr_t address;
     bool is_return; /* a function has returned into the trap of overflow.h */
 };

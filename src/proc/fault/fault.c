@@ -27,6 +27,7 @@
 #include "platform/fiber.h"
 #include "platform/signal_set.h"
 #include "proc/affinity/callers.h"
+#include "proc/fault/audited.h"
 #include "proc/fault/chain.h"
 #include "proc/fault/contain_hint.h"
 #include "proc/process/defer.h"
@@ -40,6 +41,7 @@
 #include "proc/fault/fault.h"
 #include "proc/fault/fortify.h"
 #include "proc/fault/leaf.h"
+#include "proc/fault/left_locks.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/loader.h"
 #include "proc/fault/lock_wait.h"
@@ -53,6 +55,7 @@
 #include "proc/fault/uncaught.h"
 #include "proc/fault/unlocked.h"
 #include "proc/fault/wrong_free.h"
+#include "proc/libc/contended_locks.h"
 #include "proc/process/memory.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/condition_wait.h"
@@ -116,6 +119,17 @@ static void note_frames(struct esi_fault *fault, const struct esi_fault_found *f
     }
     note_frame(fault, esi_tail_call_of(p, &from, found->callee));
     note_frames_from(fault, from, esi_span_of(p));
+}
+
+/* The library's own frames have no names, and would displace the program's. */
+static void note_audited_frames(struct esi_fault *fault, const struct esi_fault_found *found,
+                                const struct esi_process *p)
+{
+    const struct esi_audited_call *call = &found->audited;
+    fault->frame_count = 0;
+    note_frame(fault, found->first.pc + (found->first.is_call ? 0 : 1));
+    note_frame(fault, esi_tail_call_of(p, &call->caller, call->function));
+    note_frames_from(fault, call->caller, esi_span_of(p));
 }
 
 static const char *signal_name(int signo)
@@ -197,8 +211,14 @@ static ES_NORETURN void fault_contain(struct esi_worker *w, const struct esi_fau
     fault->address = found->address;
     fault->text[0] = '\0';
     const struct esi_process *p = esi_fault_process_of(w);
-    fault->library = esi_callers_at(found->caller.pc ? &found->caller : &found->at, esi_span_of(p)).library;
-    note_frames(fault, found, p);
+    if (verdict->rule == ESI_RULE_AUDITED) {
+        fault->library = found->audited.function;
+        note_audited_frames(fault, found, p);
+    } else {
+        fault->library =
+            esi_callers_at(found->caller.pc ? &found->caller : &found->at, esi_span_of(p)).library;
+        note_frames(fault, found, p);
+    }
     fault_leave(w);
 }
 
@@ -399,13 +419,17 @@ void esi_fault_landed(struct esi_worker *w, struct esi_process *p)
     esi_cxx_discard();
     esi_defers_drop_after(p, 0); /* or an es_exit() in its terminate hook would run them */
     w->use.has_lock_or_note = 0;
+    esi_left_locks_after_frames(p);
     p->was_interrupted = true;
     if (fault->signo == 0) {
         landed_from_kill(p);
         esi_abrupt_end_by_signal(p, 0, fault->library);
         return;
     }
-    esi_abrupt_end_by_signal(p, fault_place_of(fault), fault->library);
+    if (fault->rule == ESI_RULE_AUDITED)
+        esi_abrupt_end_in_audited(p);
+    else
+        esi_abrupt_end_by_signal(p, fault_place_of(fault), fault->library);
     if (fault->rule != ESI_RULE_ABORT) /* else note_callers() has asked */
         fault->is_admitted = esi_report_admits(&fault->suppressed);
     /* relaxed: statistics */
@@ -577,7 +601,10 @@ static void on_loss(void)
 
 es_err esi_fault_start(void)
 {
-    es_err err = esi_module_kinds_start();
+    es_err err = esi_audited_start();
+    if (err != ES_OK)
+        return err;
+    err = esi_module_kinds_start();
     if (err != ES_OK) {
         esi_module_kinds_stop();
         return err;
@@ -586,6 +613,8 @@ es_err esi_fault_start(void)
     esi_unlocked_start();
     esi_loader_start();
     esi_callers_start();
+    esi_left_locks_start();
+    esi_contended_locks_start();
     esi_lock_waits_start();
     esi_wrong_free_start();
     esi_fortify_start();

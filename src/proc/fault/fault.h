@@ -21,6 +21,7 @@
 #include "base/shadow.h"
 #include "proc/fault/fault_rules.h"
 #include "proc/fault/where.h"
+#include "proc/libc/held_locks.h"
 #include "proc/schedule/worker.h"
 
 enum { ESI_FAULT_FRAMES = 16, ESI_FAULT_TEXT = 160 };
@@ -37,18 +38,19 @@ struct esi_fault {
     int frame_count;
     uintptr_t frames[ESI_FAULT_FRAMES]; /* pc, then return addresses */
     char text[ESI_FAULT_TEXT];          /* of a failed assertion: the condition and its place; otherwise "" */
-    uintptr_t library;                  /* as in struct esi_callers */
-    struct esi_violation violation;     /* of ESI_FAULT_VIOLATION */
-    bool is_admitted;                   /* a report is made */
-    uint64_t suppressed;                /* how many reports were suppressed before this one */
+    uintptr_t library;              /* as in struct esi_callers; by ESI_RULE_AUDITED, the function called */
+    struct esi_violation violation; /* of ESI_FAULT_VIOLATION */
+    bool is_admitted;               /* a report is made */
+    uint64_t suppressed;            /* how many reports were suppressed before this one */
     volatile sig_atomic_t is_handling;
     /* the last places where processes of this worker thread crashed */
     struct esi_where known[ESI_WHERE_KNOWN];
+    struct esi_held_locks held; /* the thread writes this at each lock, and the handler reads it */
 };
 
 /* Installs the handlers and finds modules and leaf functions. On an error nothing is installed. ES_EINVAL:
- * ES_STRICT=1 is set and a module was compiled without the flags (stderr names it). ES_ENOMEM: no memory.
- * Before processes run. */
+ * ES_STRICT=1 is set and a module was compiled without the flags, or ES_CONTAIN_AUDITED is invalid (stderr
+ * says which). ES_ENOMEM: no memory. Before processes run. */
 ES_CHECKED es_err esi_fault_start(void);
 
 /* Restores the earlier handlers. If a stranded thread remains, the kill signal is ignored from then on

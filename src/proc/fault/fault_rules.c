@@ -41,6 +41,13 @@ static enum esi_fault_rule rule_of_place(const struct esi_fault_facts *f)
     return ESI_RULE_OTHER;
 }
 
+/* Any other address may follow an overflow that has damaged the heap. A lock guards half-written state that
+ * other processes use, and so does the thread. */
+static bool audited_fault_is_harmless(const struct esi_fault_facts *f)
+{
+    return f->signo == SIGSEGV && f->is_near_null && !f->holds_lock && !f->shares_thread;
+}
+
 static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
 {
     /* abort() and raise() give SI_TKILL, and the sender is this OS process. For SIGABRT, rule 3 decides. */
@@ -57,6 +64,8 @@ static enum esi_fault_rule rule_of(const struct esi_fault_facts *f)
     enum esi_fault_rule rule = rule_of_place(f);
     if (rule != ESI_RULE_OTHER)
         return rule;
+    if (f->at_audited && audited_fault_is_harmless(f))
+        return ESI_RULE_AUDITED;
     return f->is_static ? ESI_RULE_STATIC : f->is_overflow ? ESI_RULE_OVERFLOW : rule;
 }
 
@@ -65,7 +74,7 @@ struct esi_verdict esi_fault_decide(const struct esi_fault_facts *facts)
     struct esi_verdict verdict = {.rule = rule_of(facts), .kind = fault_rules_kind_of(facts)};
     verdict.contains = verdict.kind != ESI_FAULT_OTHER &&
                        (verdict.rule == ESI_RULE_OWN_CODE || verdict.rule == ESI_RULE_LEAF ||
-                        verdict.rule == ESI_RULE_PROMISED);
+                        verdict.rule == ESI_RULE_PROMISED || verdict.rule == ESI_RULE_AUDITED);
     verdict.may_finish = !verdict.contains && facts->is_overflow && !facts->is_static;
     return verdict;
 }
@@ -113,6 +122,8 @@ const char *esi_fault_rule_text(enum esi_fault_rule rule)
         return "rule 5: in a function of libc that holds no lock";
     case ESI_RULE_PROMISED:
         return "rule 6: in a library named by es_contain()";
+    case ESI_RULE_AUDITED:
+        return "rule 6: a NULL pointer in an audited library";
     case ESI_RULE_OTHER:
         return "rule 7: in code that may hold locks";
     case ESI_RULE_STATIC:

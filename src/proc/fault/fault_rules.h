@@ -9,6 +9,9 @@
 #include <stdbool.h>
 #include "proc/fault/module_kind.h"
 
+/* Linux usually maps nothing there. */
+enum { ESI_NEAR_NULL_BYTES = 64 << 10 };
+
 /* What is known about a signal when it is handled. */
 struct esi_fault_facts {
     int signo, code;      /* si_signo, si_code */
@@ -27,6 +30,10 @@ struct esi_fault_facts {
     enum esi_module_kind at;     /* the kind of the code that was interrupted */
     bool at_leaf;                /* ... in a function of libc that holds no lock: leaf.h, unlocked.h */
     enum esi_module_kind caller; /* the kind of its caller (such functions and jumps only) */
+    bool at_audited;    /* in an audited library, or in such a function that it has called: audited.h */
+    bool is_near_null;  /* the address accessed is below ESI_NEAR_NULL_BYTES */
+    bool holds_lock;    /* the process holds a counted lock */
+    bool shares_thread; /* other processes will run on this thread, even if it retires */
 };
 
 /* What a signal says about the memory that was accessed. */
@@ -48,6 +55,7 @@ enum esi_fault_rule {
     ESI_RULE_OWN_CODE, /* 4: marked code, or a jump from there to an address without code */
     ESI_RULE_LEAF,     /* 5: a function of libc that holds no lock, called by marked code */
     ESI_RULE_PROMISED, /* 6: a library named by es_contain() */
+    ESI_RULE_AUDITED,  /* 6: a NULL pointer in an audited library */
     ESI_RULE_OTHER,    /* 7: everything else */
     ESI_RULE_STATIC,   /* 7: any place may be in libc */
     ESI_RULE_OVERFLOW, /* 7: the stack was used up there */

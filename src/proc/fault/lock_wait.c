@@ -39,11 +39,28 @@ static int wait_count;
 
 /* ---- the lock that a thread waits for ---- */
 
-/* glibc waits so for a mutex, a stream and its own locks, and not for a condition or a semaphore. */
-static bool futex_is_for_lock(uintptr_t operation, uintptr_t value)
+/* Reads a field of another thread, as the next. An old value only delays a report until the next check. */
+static __attribute__((noinline, no_sanitize("thread"))) bool
+worker_awaits_lock(const volatile struct esi_worker *w)
+{
+    return w->use.awaited == ESI_AWAITED_LOCK;
+}
+
+static __attribute__((noinline, no_sanitize("thread"))) bool
+worker_holds_lock(const volatile struct esi_worker *w)
+{
+    return w->use.lock_count > 0;
+}
+
+/* glibc waits so for a mutex, a stream and its own locks. A timed wait looks like one for a condition or a
+ * semaphore. */
+static bool futex_is_for_lock(const struct esi_worker *w, uintptr_t operation, uintptr_t value)
 {
     enum { CONTENDED = 2 };
-    return ((int)operation & FUTEX_CMD_MASK) == FUTEX_WAIT && (uint32_t)value == CONTENDED;
+    const int command = (int)operation & FUTEX_CMD_MASK;
+    if ((uint32_t)value != CONTENDED)
+        return false;
+    return command == FUTEX_WAIT || (command == FUTEX_WAIT_BITSET && worker_awaits_lock(w));
 }
 
 static bool frame_is_in_lock_function(struct esi_frame frame, struct esi_stack_span stack)
@@ -58,9 +75,10 @@ static bool frame_is_in_lock_function(struct esi_frame frame, struct esi_stack_s
 }
 
 /* Returns the address of the lock for which the thread waits, or LOCK_UNKNOWN; 0: none. Where the arguments of
- * system calls are hidden, each wait in futex(2) may be one for a lock. */
-static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_span stack)
+ * system calls are hidden, each wait in futex(2) may be one for a lock. `*word` gets the futex word, or 0. */
+static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_span stack, uintptr_t *word)
 {
+    *word = 0;
     struct esi_frame frame;
     uintptr_t arguments[ESI_SYSTEM_CALL_ARGUMENTS];
     const long number = esi_system_call_read(w->tid, &frame, arguments);
@@ -68,9 +86,10 @@ static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_spa
         return esi_thread_waits_in_futex(w->tid) ? LOCK_UNKNOWN : 0;
     if (number != SYS_futex)
         return 0;
-    if (futex_is_for_lock(arguments[1], arguments[2]))
-        return arguments[0];
-    return frame_is_in_lock_function(frame, stack) ? LOCK_UNKNOWN : 0;
+    *word = arguments[0];
+    if (frame_is_in_lock_function(frame, stack))
+        return LOCK_UNKNOWN;
+    return futex_is_for_lock(w, arguments[1], arguments[2]) ? arguments[0] : 0;
 }
 
 /* ---- its holder ---- */
@@ -107,51 +126,30 @@ static bool holder_has_run(const struct esi_abrupt_end *end, const void *holder)
     return holder_is_thread(holder, end->tid, end->thread);
 }
 
-/* Reads a count of another thread. An old value only delays a report until the next check. */
-static __attribute__((noinline, no_sanitize("thread"))) bool
-worker_holds_lock(const volatile struct esi_worker *w)
-{
-    return w->use.lock_count > 0;
-}
-
-enum holder_state {
-    HOLDER_UNKNOWN,
-    HOLDER_ALIVE,  /* the thread runs a process that holds a lock */
-    HOLDER_BUSY,   /* a thread of the program, or one whose process has not come back since the wait began */
-    HOLDER_ABSENT, /* the thread has ended, has run other processes since, or waits for this lock itself */
-};
-
-static enum holder_state holder_state(const union holder *holder, uintptr_t address,
-                                      const struct esi_worker *waiter)
+/* Is the holder a thread of the program, or one whose process holds a lock or has not come back since the
+ * wait began? */
+static bool holder_may_be_alive(const union holder *holder, uintptr_t address,
+                                const struct esi_worker *waiter)
 {
     for (int i = 0; i < esi_worker_slots(); i++) {
         const struct esi_worker *w = atomic_load_explicit(&esi_node.workers[i], memory_order_acquire);
+        uintptr_t word;
         if (!w || !holder_is_thread(holder, w->tid, w->self))
             continue;
-        if (w == waiter || !w->current || lock_of_thread(w, (struct esi_stack_span){0, 0}) == address)
-            return HOLDER_ABSENT;
-        if (worker_holds_lock(w))
-            return HOLDER_ALIVE;
-        return w->seen_since_ns <= waiter->seen_since_ns ? HOLDER_BUSY : HOLDER_ABSENT;
+        if (w == waiter || !w->current || lock_of_thread(w, (struct esi_stack_span){0, 0}, &word) == address)
+            return false;
+        return worker_holds_lock(w) || w->seen_since_ns <= waiter->seen_since_ns;
     }
-    if (!holder_is_tid(holder))
-        return HOLDER_UNKNOWN;
-    return syscall(SYS_tgkill, getpid(), holder->mutex.tid, 0) == 0 ? HOLDER_BUSY : HOLDER_ABSENT;
+    return holder_is_tid(holder) && syscall(SYS_tgkill, getpid(), holder->mutex.tid, 0) == 0;
 }
 
 /* A process may take a lock on one thread and end on another. */
 static enum esi_lock_evidence holder_find_end(const union holder *holder, uintptr_t address,
                                               const struct esi_worker *waiter, struct esi_abrupt_end *out)
 {
-    if (esi_abrupt_end_find(true, holder_has_run, holder, out))
+    if (esi_abrupt_end_find(holder_has_run, holder, out))
         return ESI_EVIDENCE_LIBRARY;
-    const enum holder_state state = holder_state(holder, address, waiter);
-    if (state == HOLDER_ALIVE)
-        return ESI_EVIDENCE_NONE;
-    if (esi_abrupt_end_find(false, holder_has_run, holder, out))
-        return ESI_EVIDENCE_THREAD;
-    if ((state == HOLDER_ABSENT && esi_abrupt_end_find(false, NULL, NULL, out)) ||
-        (state != HOLDER_BUSY && esi_abrupt_end_find(true, NULL, NULL, out)))
+    if (esi_abrupt_end_find(NULL, NULL, out) && !holder_may_be_alive(holder, address, waiter))
         return ESI_EVIDENCE_EARLIER;
     return ESI_EVIDENCE_NONE;
 }
@@ -160,8 +158,9 @@ static enum esi_lock_evidence holder_find_end(const union holder *holder, uintpt
 
 void esi_lock_waits_start(void)
 {
-    static const char *const names[] = {"pthread_rwlock_rdlock", "pthread_rwlock_wrlock", "pthread_once",
-                                        NULL};
+    static const char *const names[] = {"pthread_rwlock_rdlock", "pthread_rwlock_clockrdlock",
+                                        "pthread_rwlock_wrlock", "pthread_rwlock_clockwrlock",
+                                        "pthread_once",          NULL};
     if (!lock_functions.count)
         esi_libc_set_add(&lock_functions, names, true);
     esi_abrupt_ends_clear();
@@ -187,14 +186,15 @@ static bool waits_grow_to(int count)
 bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
 {
     struct esi_lock_wait wait = {.id = runner->id, .name = runner->name};
-    const bool has_ends =
-        esi_abrupt_end_find(true, NULL, NULL, &wait.end) || esi_abrupt_end_find(false, NULL, NULL, &wait.end);
-    if (!has_ends)
+    if (!esi_abrupt_end_find(NULL, NULL, &wait.end) && !esi_left_locks_exist())
         return false;
-    const uintptr_t address = lock_of_thread(w, runner->span);
-    union holder holder = {0};
-    if (address) {
-        holder = holder_read(address);
+    uintptr_t word;
+    const uintptr_t address = lock_of_thread(w, runner->span, &word);
+    const union holder holder = address ? holder_read(address) : (union holder){0};
+    if (address && esi_left_lock_find(word, &wait.left)) {
+        wait.evidence = ESI_EVIDENCE_LEFT;
+        wait.end = (struct esi_abrupt_end){.id = wait.left.holder};
+    } else if (address) {
         wait.evidence = holder_find_end(&holder, address, w, &wait.end);
     }
     struct esi_text place;

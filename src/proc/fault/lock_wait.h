@@ -1,24 +1,27 @@
 /* proc/fault/lock_wait.h - finds the processes that wait for a lock which an ended process may have held.
  *
- * A lock of glibc tells which thread has taken it, but not for which process. So a living process may be the
- * holder in all cases, and the evidence has grades. */
+ * These are the waits that libc/contended_locks.h cannot end. left_locks.h knows who has left a counted lock.
+ * Of the others glibc tells only the thread, so a living process may be the holder, and the evidence has
+ * grades. */
 #ifndef PROC_FAULT_LOCK_WAIT_H
 #define PROC_FAULT_LOCK_WAIT_H
 
 #include "proc/fault/abrupt_end.h"
+#include "proc/fault/left_locks.h"
 
 enum esi_lock_evidence {
     ESI_EVIDENCE_NONE,
-    ESI_EVIDENCE_EARLIER, /* the process has ended, and no living holder is known */
-    ESI_EVIDENCE_THREAD,  /* it has ended on the thread that has taken the lock */
-    ESI_EVIDENCE_LIBRARY, /* and below a library's frame */
+    ESI_EVIDENCE_EARLIER, /* the process has ended below a library's frame, and no living holder is known */
+    ESI_EVIDENCE_LIBRARY, /* it has ended there on the thread that has taken the lock */
+    ESI_EVIDENCE_LEFT,    /* it has left a counted lock at that address */
 };
 
 struct esi_lock_wait {
     uint64_t id, name; /* of the waiter */
     enum esi_lock_evidence evidence;
-    struct esi_abrupt_end end;
-    char place[256]; /* by esi_place_of(), or "" */
+    struct esi_abrupt_end end; /* with ESI_EVIDENCE_LEFT, only its id */
+    struct esi_left_lock left; /* only with ESI_EVIDENCE_LEFT */
+    char place[256];           /* by esi_place_of(), or "" */
 };
 
 /* The process that a worker runs in its turn `seen_slice`. */

@@ -9,6 +9,8 @@
 #include <engset/mark.h>
 #include "base/log.h"
 #include "base/uninterrupted.h"
+#include "proc/fault/audited.h"
+#include "proc/fault/contain_hint.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/layers.h"
@@ -86,9 +88,11 @@ void esi_module_mark(const void *address, unsigned flags)
     if (!mark_checks_heap(&dso))
         scopes |= ESI_SCOPE_BIT(ESI_SCOPE_CONTAINED);
     esi_mark_redirect(address, scopes);
-    if (!esi_layers_apply())
-        esi_log(ESI_LOG_WARNING, "mprotect(2) was refused for a library: its locks are not counted, and "
-                                 "es_cooperate() does not hold for it");
+    if (esi_layers_apply())
+        return;
+    esi_audited_distrust();
+    esi_log(ESI_LOG_WARNING, "mprotect(2) was refused for a library: its locks are not counted, and "
+                             "es_cooperate() does not hold for it");
 }
 
 void esi_module_unmark(const void *address)
@@ -101,26 +105,9 @@ static bool mark_has_name(const struct esi_dso *dso, void *name)
     return strcmp(dso->name, *(const char **)name) == 0;
 }
 
-/* Returns the first import that suggests a lock or state which outlasts a call, or NULL. */
-static const char *mark_find_shared_state(const struct esi_dso *dso)
-{
-    static const char functions[] =
-        "pthread_mutex_lock pthread_mutex_trylock pthread_rwlock_rdlock pthread_rwlock_wrlock "
-        "pthread_spin_lock "
-        "mtx_lock sem_wait pthread_key_create __pthread_key_create tss_create uselocale __uselocale";
-    struct esi_import_slot slot;
-    struct esi_imports imports;
-    esi_imports_begin(dso, &imports);
-    while (esi_imports_next(&imports, &slot)) {
-        if (esi_libc_list_has(functions, slot.name))
-            return slot.name;
-    }
-    return NULL;
-}
-
 static void mark_warn_of_shared_state(const struct esi_dso *dso)
 {
-    const char *function = mark_find_shared_state(dso);
+    const char *function = esi_library_find_shared_state(dso);
     if (function)
         esi_log(
             ESI_LOG_WARNING,

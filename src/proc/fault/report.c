@@ -24,6 +24,8 @@
 #include "proc/schedule/no_thread.h"
 #include "term/print.h"
 
+ES_ATOMS(lock_owner_died);
+
 enum { ANCESTORS_SHOWN = 5, WAITING_SHOWN = 3, FRAMES_SHOWN = 4, TOLD_SHOWN = 3, COUNTED_MAX = 10000 };
 
 static void append_pid(struct esi_text *text, uint64_t id)
@@ -58,7 +60,7 @@ static void append_who(struct esi_text *text, uint64_t id, uint64_t name, const 
     }
 }
 
-static void append_process(struct esi_text *text, struct esi_process *p)
+void esi_report_append_process(struct esi_text *text, struct esi_process *p)
 {
     char label[ESI_LABEL_BYTES];
     esi_label_get(p->id, label);
@@ -66,14 +68,13 @@ static void append_process(struct esi_text *text, struct esi_process *p)
                (uintptr_t)p->function);
 }
 
-static bool report_append_place(struct esi_text *text, uintptr_t pc)
+void esi_report_append_place(struct esi_text *text, uintptr_t pc)
 {
     struct esi_symbol symbol;
     esi_symbol_find(pc, true, &symbol);
     if (esi_symbol_needs_outer_line(&symbol))
         esi_symbol_find_outer(pc, &symbol);
     esi_symbol_text_and_line(&symbol, pc, text);
-    return symbol.function[0] != '\0';
 }
 
 /* Is `pc` in the runtime? Its functions below every process, and at its end, do not help the reader. */
@@ -113,7 +114,7 @@ static void add_frames(struct esi_report_text *r, const struct esi_process *p, c
             pc = esi_place_for_people(pc, p->function);
         if (is_repeated || (i > 0 && is_of_the_runtime(pc)))
             continue;
-        report_append_place(esi_report_text_field(r), pc);
+        esi_report_append_place(esi_report_text_field(r), pc);
         esi_report_text_finish(r, shown++ == 0 ? "at" : "called by");
         if (is_main(pc))
             break;
@@ -301,6 +302,14 @@ static void add_library(struct esi_report_text *r, uintptr_t library)
     esi_report_text_finish(r, "below");
 }
 
+static void add_audited_library(struct esi_report_text *r, uintptr_t function)
+{
+    struct esi_text *text = esi_report_text_field(r);
+    esi_library_frame_text(function, text);
+    esi_text_str(text, ", which is audited: the thread retires");
+    esi_report_text_finish(r, "library");
+}
+
 /* ---- crashes ---- */
 
 /* Adds the process that started `p`, the one that started that process, and so on, as far as they are
@@ -331,7 +340,7 @@ static void add_ancestors(struct esi_report_text *r, const struct esi_process *p
 
 static void add_first_call(struct esi_report_text *r, const struct esi_process *p)
 {
-    report_append_place(esi_report_text_field(r), (uintptr_t)p->function);
+    esi_report_append_place(esi_report_text_field(r), (uintptr_t)p->function);
     esi_report_text_finish(r, "first call");
 }
 
@@ -377,7 +386,7 @@ static void add_relatives(struct esi_report_text *r, struct esi_process *p)
 
 static void add_overflow(struct esi_report_text *r, struct esi_process *p)
 {
-    append_process(&r->heading, p);
+    esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, " overflowed its ");
     esi_text_u64(&r->heading, esi_stack_bytes_of(p) / 1024);
     esi_text_str(&r->heading, " KiB stack");
@@ -426,7 +435,7 @@ static bool add_gift(struct esi_report_text *r, const struct esi_fault *fault)
         !esi_trap_find(fault->address, &place))
         return false;
     if (place) {
-        report_append_place(esi_report_text_field(r), place - 1);
+        esi_report_append_place(esi_report_text_field(r), place - 1);
         esi_report_text_finish(r, "given at");
     }
     esi_report_text_say(r, "hint",
@@ -453,7 +462,7 @@ static void add_event(struct esi_report_text *r, const struct esi_violation_even
         if (!pcs[i] || is_of_the_runtime(pcs[i] - 1))
             continue;
         esi_text_str(text, shown++ ? ", called by " : " at ");
-        report_append_place(text, pcs[i] - 1);
+        esi_report_append_place(text, pcs[i] - 1);
         if (is_main(pcs[i] - 1))
             break;
     }
@@ -547,7 +556,7 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     if (is_overflow) {
         add_overflow(r, p);
     } else {
-        append_process(&r->heading, p);
+        esi_report_append_process(&r->heading, p);
         esi_text_str(&r->heading, " crashed: ");
         esi_print_short(&r->heading, reason);
     }
@@ -558,7 +567,10 @@ void esi_report_fault(struct esi_process *p, const struct esi_fault *fault, es_t
     add_frames(r, p, fault->frames, fault->frame_count);
     if (fault->kind == ESI_FAULT_VIOLATION)
         add_violation(r, &fault->violation);
-    add_library(r, fault->library);
+    if (fault->rule == ESI_RULE_AUDITED)
+        add_audited_library(r, fault->library);
+    else
+        add_library(r, fault->library);
     if (!is_overflow)
         add_touched(r, fault);
     add_messages(r, p);
@@ -603,6 +615,9 @@ static const char *report_hint_for(es_term reason)
         return "the memory is lent, belongs to another process, or was given away with es_give()";
     if (es_is(head, es_am_protocol))
         return "a step that the contract does not allow; stale_state: each step makes the old state invalid";
+    if (es_is(head, lock_owner_died))
+        return "the lock stays held, since its data may be half written: restart the node, and see the "
+               "report E0125";
     if (es_is(head, es_am_message_limit))
         return "it got messages faster than it handles them: .message_limit_policy, es_send_wait() at the "
                "senders, "
@@ -654,7 +669,7 @@ void esi_report_crash(struct esi_process *p, es_term reason)
     struct esi_report_text *r = esi_report_text_begin(ESI_LOG_ERROR, "E0101", p->id);
     if (!r)
         return;
-    append_process(&r->heading, p);
+    esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, p->is_faulted ? " crashed: " : " exited: ");
     esi_print_short(&r->heading, reason);
     add_frames(r, p, frames, esi_error_trace_of_user(p, frames));
@@ -693,7 +708,7 @@ void esi_report_held(struct esi_process *p, int64_t count)
     struct esi_report_text *r = esi_report_text_begin(ESI_LOG_WARNING, "E0122", p->id);
     if (!r)
         return;
-    append_process(&r->heading, p);
+    esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, " holds ");
     esi_text_i64(&r->heading, count);
     esi_text_str(&r->heading, " answers that it did not drop");
@@ -705,12 +720,14 @@ void esi_report_held(struct esi_process *p, int64_t count)
 
 void esi_report_below_library(struct esi_process *p, uintptr_t library, es_term reason)
 {
+    if (es_is(es_tuple_get(reason, 0), lock_owner_died)) /* it is in no callback, and has a crash report */
+        return;
     if (!esi_report_text_is_admitted())
         return;
     struct esi_report_text *r = esi_report_text_begin(ESI_LOG_WARNING, "E0124", p->id);
     if (!r)
         return;
-    append_process(&r->heading, p);
+    esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, " ends in a callback of a library: ");
     esi_print_short(&r->heading, reason);
     add_library(r, library);
@@ -723,7 +740,7 @@ void esi_report_exit_call(struct esi_process *p, int status, const uintptr_t *fr
     struct esi_report_text *r = esi_report_text_begin(ESI_LOG_ERROR, "E0102", p->id);
     if (!r)
         return;
-    append_process(&r->heading, p);
+    esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, " called exit(");
     esi_text_i64(&r->heading, status);
     esi_text_str(&r->heading, "), which ends the program");
@@ -827,8 +844,20 @@ void esi_report_stranded(const struct esi_long_run *run)
     esi_report_text_publish(r);
 }
 
-void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *end)
+void esi_report_append_left_lock(struct esi_text *text, const struct esi_left_lock *left)
 {
+    esi_text_str(text, left->holder_text);
+    esi_text_str(text, " has exited with the lock, which it took at ");
+    esi_text_str(text, left->site_text);
+}
+
+void esi_report_append_end(struct esi_text *text, const struct esi_lock_wait *wait)
+{
+    if (wait->evidence == ESI_EVIDENCE_LEFT) {
+        esi_report_append_left_lock(text, &wait->left);
+        return;
+    }
+    const struct esi_abrupt_end *end = &wait->end;
     char label[ESI_LABEL_BYTES];
     esi_label_get(end->id, label);
     append_who(text, end->id, end->name, label, end->function);
@@ -837,7 +866,7 @@ void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *e
     esi_text_str(text, " s ago");
     if (end->fault) {
         esi_text_str(text, " at ");
-        report_append_place(text, end->fault);
+        esi_report_append_place(text, end->fault);
     }
     if (end->library) {
         esi_text_str(text, ", below ");
@@ -859,8 +888,8 @@ const char *esi_report_evidence_of(const struct esi_lock_wait *wait)
 {
     if (wait->evidence == ESI_EVIDENCE_LIBRARY)
         return "The thread on which it ended there has taken the lock, and has not released it.";
-    if (wait->evidence == ESI_EVIDENCE_THREAD)
-        return "The thread on which it ended has taken the lock, for it or for another process.";
+    if (wait->evidence == ESI_EVIDENCE_LEFT)
+        return "The lock is at the address of the one that it has left.";
     return "The holder of the lock is not known, and may be alive.";
 }
 
@@ -885,7 +914,7 @@ void esi_report_lock_waits(const struct esi_lock_wait *waits, size_t count)
     esi_report_text_finish(r, "waiters");
     if (waits->place[0])
         esi_report_text_say(r, "blocked", waits->place);
-    esi_report_append_end(esi_report_text_field(r), &waits->end);
+    esi_report_append_end(esi_report_text_field(r), waits);
     esi_report_text_finish(r, "ended");
     esi_report_text_say(r, "evidence", esi_report_evidence_of(waits));
     esi_report_text_say(r, "hint", ESI_LOCK_WAIT_ADVICE);

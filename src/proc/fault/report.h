@@ -85,9 +85,17 @@ void esi_report_lock_waits(const struct esi_lock_wait *waits, size_t count);
 /* Returns a sentence about what is known of the lock's holder. */
 const char *esi_report_evidence_of(const struct esi_lock_wait *wait);
 
-/* Appends "process kv <0.5.1> (store) crashed 2 s ago at PLACE, below PLACE". Reads files. */
-struct esi_abrupt_end;
-void esi_report_append_end(struct esi_text *text, const struct esi_abrupt_end *end);
+/* Appends "process kv <0.5.1> (store) crashed 2 s ago at PLACE, below PLACE", or the next sentence. Reads
+ * files. */
+void esi_report_append_end(struct esi_text *text, const struct esi_lock_wait *wait);
+
+/* Appends "process kv <0.5.1> (store) has exited with the lock, which it took at PLACE". */
+struct esi_left_lock;
+void esi_report_append_left_lock(struct esi_text *text, const struct esi_left_lock *left);
+
+/* Append "process kv <0.5.1> (store)" and "put+0x1c in kv (src/kv.c:41)". They read files. In the runtime. */
+void esi_report_append_process(struct esi_text *text, struct esi_process *p);
+void esi_report_append_place(struct esi_text *text, uintptr_t pc);
 
 /* Returns how many frames the fault has that the calling thread is reporting, and writes their addresses, the innermost
  * first. 0: there is no such fault. */

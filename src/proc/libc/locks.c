@@ -2,12 +2,14 @@
 #include "proc/libc/locks.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <threads.h>
 #include "proc/affinity/callers.h"
-#include "proc/fault/fault_rules.h"
+#include "proc/fault/fault.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/libc/contended_locks.h"
 #include "proc/node/fork.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
@@ -20,22 +22,50 @@ ESI_CHECK_INLINE struct esi_worker *lock_worker(void)
     return w && !atomic_load_explicit(&w->in_runtime, memory_order_relaxed) ? w : NULL;
 }
 
-ESI_CHECK_INLINE struct esi_worker *lock_take_begin(void)
+/* ---- the kinds of lock ---- */
+
+/* glibc's values of `__kind`. They are part of its ABI: static initializers and shared memory contain
+ * them. */
+enum { KIND_TYPE = 3, KIND_ROBUST = 16, KIND_NO_ELISION = 512 };
+
+ESI_CHECK_INLINE enum esi_lock_kind mutex_kind(const void *address)
 {
-    struct esi_worker *w = lock_worker();
-    if (w)
-        w->use.awaited = ESI_AWAITED_LOCK;
-    return w;
+    const int kind = ((const pthread_mutex_t *)address)->__data.__kind;
+    if (!(kind & ~(KIND_TYPE | KIND_NO_ELISION)))
+        return ESI_LOCK_MUTEX;
+    return kind & KIND_ROBUST ? ESI_LOCK_ROBUST : ESI_LOCK_OTHER_MUTEX;
 }
 
-ESI_CHECK_INLINE void lock_take_end(struct esi_worker *w, bool is_taken)
+ESI_CHECK_INLINE enum esi_lock_kind write_kind(const pthread_rwlock_t *rwlock)
 {
-    if (!w)
-        return;
-    w->use.awaited = ESI_AWAITED_NOTHING;
-    if (is_taken)
-        w->use.lock_count++;
+    return rwlock->__data.__shared ? ESI_LOCK_ANONYMOUS : ESI_LOCK_WRITE;
 }
+
+/* ---- taking a lock ---- */
+
+/* The count is the low bits of the word, and one instruction changes the word. */
+_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the first bit-field has the low bits");
+
+/* relaxed: this thread writes `current`, and the id of a running process is constant. */
+ESI_CHECK_INLINE void lock_add(struct esi_worker *w, const void *address, enum esi_lock_kind kind,
+                               const void *site)
+{
+    w->use.has_lock_or_note++;
+    struct esi_held_locks *held = &w->fault->held;
+    const size_t count = held->count;
+    if (count == ESI_HELD_LOCKS_MAX)
+        return;
+    const struct esi_process *self = atomic_load_explicit(&w->current, memory_order_relaxed);
+    held->entries[count] = (struct esi_held_lock){
+        .address = address,
+        .site = site,
+        .holder = atomic_load_explicit(&self->id, memory_order_relaxed),
+        .kind = kind,
+    };
+    held->count = count + 1;
+}
+
+/* ---- releasing a lock ---- */
 
 /* Once a deferred kill is overdue, a library's unlock is still a better place than an interrupt under its lock. */
 static __attribute__((noinline)) bool unlock_is_safe_point(uintptr_t caller)
@@ -79,64 +109,212 @@ __attribute__((noinline)) void esi_kill_if_due(void)
         unlock_deliver_kill();
 }
 
-/* The lock may have been taken before its module was redirected. */
-ESI_CHECK_INLINE void lock_count_release(const void *caller)
+/* Processes that share a thread may hold the same read lock. Otherwise an entry of another process means that
+ * this one unlocks on its behalf. */
+ESI_CHECK_INLINE void lock_remove_entry(struct esi_worker *w, const void *address)
+{
+    struct esi_held_locks *held = &w->fault->held;
+    size_t found = held->count;
+    for (size_t i = held->count; i > 0; i--) {
+        if (held->entries[i - 1].address != address)
+            continue;
+        found = i - 1;
+        if (held->entries[found].holder == w->current->id)
+            break;
+    }
+    if (found < held->count)
+        esi_held_locks_remove(held, found);
+}
+
+/* The lock may have been taken before its module was redirected, or by frames that the process has lost. */
+static ESI_CHECK_CODE __attribute__((noinline)) void lock_remove(const void *address, const void *caller)
 {
     struct esi_worker *w = lock_worker();
-    if (!w || w->use.lock_count == 0)
+    if (!w)
         return;
-    w->use.lock_count--;
+    lock_remove_entry(w, address);
+    if (w->use.lock_count == 0)
+        return;
+    w->use.has_lock_or_note--;
     if (w->use.is_kill_due && w->use.lock_count == 0 && unlock_is_safe_point((uintptr_t)caller))
         unlock_deliver_kill();
 }
 
-/* Each has at most three arguments, which are passed in registers, and returns 0 on success. */
-typedef int lock_function(uintptr_t, uintptr_t, uintptr_t);
+/* Usually a process releases the lock that it has taken last, and no kill is due. That unlock cannot fail, so
+ * the lock is removed before it. A kill interrupts neither a check nor libc. False: nothing is removed. */
+ESI_CHECK_INLINE bool lock_remove_newest(struct esi_worker *w, const void *address)
+{
+    struct esi_held_locks *held = &w->fault->held;
+    const size_t count = held->count;
+    if (count == 0 || held->entries[count - 1].address != address)
+        return false;
+    if (w->use.is_kill_due || w->use.lock_count == 0)
+        return false;
+    held->count = count - 1;
+    w->use.has_lock_or_note--;
+    return true;
+}
+
+/* ---- the replacements ---- */
+
+/* Each has at most three arguments, which are passed in registers. The first is the lock. */
+typedef int lock_function(void *, uintptr_t, uintptr_t);
 _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthreads");
 
+#define IS_TAKEN (result == 0 || result == EOWNERDEAD)
+
+/* A thread waits for this word, and not for the FILE. */
+#define STREAM_LOCK ((const void *)((FILE *)lock)->_lock)
+
 /* clang-format off */
+/* The function, whether it has taken the lock, and the lock's address and kind. */
 #define TAKING(X) \
-    X(pthread_mutex_lock) X(pthread_mutex_trylock) X(pthread_mutex_timedlock) X(pthread_mutex_clocklock) \
-    X(pthread_rwlock_rdlock) X(pthread_rwlock_tryrdlock) X(pthread_rwlock_timedrdlock) X(pthread_rwlock_clockrdlock) \
-    X(pthread_rwlock_wrlock) X(pthread_rwlock_trywrlock) X(pthread_rwlock_timedwrlock) X(pthread_rwlock_clockwrlock) \
-    X(pthread_spin_lock) X(pthread_spin_trylock) X(mtx_lock) X(mtx_trylock) X(mtx_timedlock) X(ftrylockfile)
-#define RELEASING(X) X(pthread_mutex_unlock) X(pthread_rwlock_unlock) X(pthread_spin_unlock) X(mtx_unlock)
-/* These have no result. */
-#define BEGINNING(X) X(flockfile)
-#define ENDING(X) X(funlockfile) X(__cxa_guard_release) X(__cxa_guard_abort)
+    X(pthread_mutex_trylock, IS_TAKEN, lock, mutex_kind(lock)) \
+    X(pthread_mutex_timedlock, IS_TAKEN, lock, mutex_kind(lock)) \
+    X(pthread_mutex_clocklock, IS_TAKEN, lock, mutex_kind(lock)) \
+    X(mtx_trylock, IS_TAKEN, lock, mutex_kind(lock)) \
+    X(mtx_timedlock, IS_TAKEN, lock, mutex_kind(lock)) \
+    X(pthread_rwlock_trywrlock, IS_TAKEN, lock, write_kind(lock)) \
+    X(pthread_rwlock_timedwrlock, IS_TAKEN, lock, write_kind(lock)) \
+    X(pthread_rwlock_clockwrlock, IS_TAKEN, lock, write_kind(lock)) \
+    X(pthread_rwlock_tryrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
+    X(pthread_rwlock_timedrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
+    X(pthread_rwlock_clockrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
+    X(pthread_spin_lock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
+    X(pthread_spin_trylock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
+    X(ftrylockfile, IS_TAKEN, STREAM_LOCK, ESI_LOCK_ANONYMOUS) \
+    X(flockfile, true, STREAM_LOCK, ESI_LOCK_ANONYMOUS) \
+    X(__cxa_guard_acquire, result != 0, lock, ESI_LOCK_ANONYMOUS)
+
+/* The function, whether it has released the lock, the lock's address, and whether it has only one holder. */
+#define RELEASING(X) \
+    X(pthread_mutex_unlock, result == 0, lock, true) \
+    X(mtx_unlock, result == 0, lock, true) \
+    X(pthread_rwlock_unlock, result == 0, lock, false) \
+    X(pthread_spin_unlock, result == 0, lock, true) \
+    X(funlockfile, true, STREAM_LOCK, true) \
+    X(__cxa_guard_release, true, lock, true) \
+    X(__cxa_guard_abort, true, lock, true)
+
+/* These could wait for a dead lock. */
+#define BLOCKING(X) X(pthread_mutex_lock) X(mtx_lock) X(pthread_rwlock_rdlock) X(pthread_rwlock_wrlock)
 /* clang-format on */
 
-#define DEFINE(name, before, after)                                                 \
-    static esi_function *original_##name;                                           \
-    static ESI_CHECK_CODE int counted_##name(uintptr_t a, uintptr_t b, uintptr_t c) \
-    {                                                                               \
-        before;                                                                     \
-        const int result = ((lock_function *)original_##name)(a, b, c);             \
-        after;                                                                      \
-        return result;                                                              \
-    }
+#define DECLARE(name, ...) static esi_function *original_##name;
+TAKING(DECLARE)
+RELEASING(DECLARE) BLOCKING(DECLARE)
+
 /* A kill could interrupt a call between the lock and its count, so the worker is found first. */
-#define DEFINE_TAKE_IF(name, condition) \
-    DEFINE(name, struct esi_worker *w = lock_take_begin(), lock_take_end(w, condition))
-#define DEFINE_RELEASE_IF(name, condition) \
-    DEFINE(name, , if (condition) lock_count_release(__builtin_return_address(0)))
-#define DEFINE_TAKING(name)    DEFINE_TAKE_IF(name, result == 0 || result == EOWNERDEAD)
-#define DEFINE_RELEASING(name) DEFINE_RELEASE_IF(name, result == 0)
-#define DEFINE_BEGINNING(name) DEFINE_TAKE_IF(name, true)
-#define DEFINE_ENDING(name)    DEFINE_RELEASE_IF(name, true)
-#define ROW(function) \
+#define DEFINE_TAKING(name, is_taken, address, kind)                               \
+    static ESI_CHECK_CODE int counted_##name(void *lock, uintptr_t b, uintptr_t c) \
+    {                                                                              \
+        struct esi_worker *w = lock_worker();                                      \
+        if (!w)                                                                    \
+            return ((lock_function *)original_##name)(lock, b, c);                 \
+        w->use.awaited = ESI_AWAITED_LOCK;                                         \
+        const int result = ((lock_function *)original_##name)(lock, b, c);         \
+        w->use.awaited = ESI_AWAITED_NOTHING;                                      \
+        if (is_taken)                                                              \
+            lock_add(w, address, kind, __builtin_return_address(0));               \
+        return result;                                                             \
+    }
+    TAKING(DEFINE_TAKING)
+
+/* Once it is unlocked, another thread may free the lock. */
+#define DEFINE_RELEASING(name, is_released, address, is_exclusive)                                    \
+    static ESI_CHECK_CODE __attribute__((noinline)) int slowly_##name(void *lock, const void *caller) \
+    {                                                                                                 \
+        const void *const released = (address);                                                       \
+        const int result = ((int (*)(void *))original_##name)(lock);                                  \
+        if (is_released)                                                                              \
+            lock_remove(released, caller);                                                            \
+        return result;                                                                                \
+    }                                                                                                 \
+    static ESI_CHECK_CODE int counted_##name(void *lock)                                              \
+    {                                                                                                 \
+        struct esi_worker *w = lock_worker();                                                         \
+        if (!w || ((is_exclusive) && lock_remove_newest(w, address)))                                 \
+            return ((int (*)(void *))original_##name)(lock);                                          \
+        return slowly_##name(lock, __builtin_return_address(0));                                      \
+    }
+        RELEASING(DEFINE_RELEASING)
+
+    /* The mutex is busy, or cannot be tried: glibc's try leaves an unrecoverable robust mutex locked. */
+    static ESI_CHECK_CODE
+    __attribute__((noinline)) int mutex_lock_slowly(struct esi_worker *w, pthread_mutex_t *mutex,
+                                                    esi_function *original, const void *site)
+{
+    const enum esi_lock_kind kind = mutex_kind(mutex);
+    int result = ETIMEDOUT;
+    w->use.awaited = ESI_AWAITED_LOCK;
+    if (kind == ESI_LOCK_MUTEX && esi_lock_tries.mutex)
+        result = esi_contended_mutex_wait(mutex);
+    if (result != 0 && original == original_mtx_lock) /* it has other codes for errors */
+        result = ETIMEDOUT;
+    if (result == ETIMEDOUT)
+        result = ((int (*)(pthread_mutex_t *))original)(mutex);
+    w->use.awaited = ESI_AWAITED_NOTHING;
+    if (IS_TAKEN)
+        lock_add(w, mutex, kind, site);
+    return result;
+}
+
+ESI_CHECK_INLINE int mutex_lock(pthread_mutex_t *mutex, esi_function *const *original, const void *site)
+{
+    struct esi_worker *w = lock_worker();
+    if (!w)
+        return ((int (*)(pthread_mutex_t *)) * original)(mutex);
+    if (!esi_lock_tries.mutex || mutex_kind(mutex) != ESI_LOCK_MUTEX || esi_lock_tries.mutex(mutex) != 0)
+        return mutex_lock_slowly(w, mutex, *original, site);
+    lock_add(w, mutex, ESI_LOCK_MUTEX, site);
+    return 0;
+}
+
+ESI_CHECK_INLINE int rwlock_lock(pthread_rwlock_t *rwlock, bool writes, esi_function *original,
+                                 const void *site)
+{
+    struct esi_worker *w = lock_worker();
+    if (!w)
+        return ((int (*)(pthread_rwlock_t *))original)(rwlock);
+    int (*const try)(pthread_rwlock_t *) = writes ? esi_lock_tries.write : esi_lock_tries.read;
+    int result = try ? try(rwlock) : ETIMEDOUT;
+    if (result != 0) {
+        w->use.awaited = ESI_AWAITED_LOCK;
+        if (result == EBUSY)
+            result = esi_contended_rwlock_wait(rwlock, writes);
+        if (result == ETIMEDOUT)
+            result = ((int (*)(pthread_rwlock_t *))original)(rwlock);
+        w->use.awaited = ESI_AWAITED_NOTHING;
+    }
+    if (result == 0)
+        lock_add(w, rwlock, writes ? write_kind(rwlock) : ESI_LOCK_ANONYMOUS, site);
+    return result;
+}
+
+static ESI_CHECK_CODE int counted_pthread_mutex_lock(pthread_mutex_t *mutex)
+{
+    return mutex_lock(mutex, &original_pthread_mutex_lock, __builtin_return_address(0));
+}
+
+/* glibc's mtx_t is a pthread_mutex_t. */
+static ESI_CHECK_CODE int counted_mtx_lock(pthread_mutex_t *mutex)
+{
+    return mutex_lock(mutex, &original_mtx_lock, __builtin_return_address(0));
+}
+
+static ESI_CHECK_CODE int counted_pthread_rwlock_rdlock(pthread_rwlock_t *rwlock)
+{
+    return rwlock_lock(rwlock, false, original_pthread_rwlock_rdlock, __builtin_return_address(0));
+}
+
+static ESI_CHECK_CODE int counted_pthread_rwlock_wrlock(pthread_rwlock_t *rwlock)
+{
+    return rwlock_lock(rwlock, true, original_pthread_rwlock_wrlock, __builtin_return_address(0));
+}
+
+#define ROW(function, ...) \
     {.name = #function, .replacement = (esi_function *)counted_##function, .original = &original_##function},
-
-TAKING(DEFINE_TAKING)
-RELEASING(DEFINE_RELEASING)
-BEGINNING(DEFINE_BEGINNING)
-ENDING(DEFINE_ENDING)
-
-/* C++ initialises a static variable. Not 0: the caller does so, and others wait for it. */
-DEFINE_TAKE_IF(__cxa_guard_acquire, result)
-
-static const struct esi_import lock_rows[] = {TAKING(ROW) RELEASING(ROW) BEGINNING(ROW) ENDING(ROW)
-                                                  ROW(__cxa_guard_acquire){.name = NULL}};
+static const struct esi_import lock_rows[] = {TAKING(ROW) RELEASING(ROW) BLOCKING(ROW){.name = NULL}};
 
 const struct esi_layer esi_lock_layer = {
     .purpose = "counts the locks that a process holds",

@@ -1,7 +1,9 @@
 /* proc/libc/locks.h - counts the locks of pthreads, C11, stdio and C++ that a process holds.
  *
  * Such a lock belongs to a thread. So its holder keeps that thread: its turn does not end, and its redirected calls
- * block. affinity/callers.h finds the locks that libc takes itself, as in pthread_once(). */
+ * block. affinity/callers.h finds the locks that libc takes itself, as in pthread_once().
+ *
+ * held_locks.h records their addresses, and contended_locks.h keeps a process from waiting for a dead one. */
 #ifndef PROC_LIBC_LOCKS_H
 #define PROC_LIBC_LOCKS_H
 

@@ -2,7 +2,7 @@
  *
  *   0  the linked children that die with it stop, and run their destructors: lender.h
  *   1  es_own()'s destructors run, newest first, in user mode: a fault in one does not keep the others
- *      from running
+ *      from running. The locks that it still holds are reported: left_locks.h
  *   2  its memory is freed
  *   3  the inbox closes, and the process has exited (exited.h): a push fails, and its names count as free
  *   4  its tables end or go to their heirs; the crash report is written; its names and groups are removed
@@ -42,6 +42,7 @@
 #include "proc/node/node.h"
 #include "proc/fault/abrupt_end.h"
 #include "proc/fault/cxx_runtime.h"
+#include "proc/fault/left_locks.h"
 #include "proc/fault/panic.h"
 #include "proc/fault/report.h"
 #include "proc/fault/error_trace.h"
@@ -77,6 +78,7 @@ static ES_NORETURN void end_leave_frames(struct esi_process *self)
         esi_leave_for_good(self, ESI_REQUEST_ENDED);
     }
     esi_worker_now()->use.has_lock_or_note = 0; /* they were those of its frames */
+    esi_left_locks_after_frames(self);
     if (esi_stack_is_private(self)) {
         if (esi_shadow_is_on())
             esi_callers_abandon(self);
@@ -109,6 +111,7 @@ static void end_go_on(struct esi_process *self)
     self->has_terminate_hook = true;
     self->is_faulted = false;
     self->was_interrupted = false;
+    esi_left_locks_forget(self);
     esi_abrupt_end_revoke(self);
     if (self->extra && self->extra->owner)
         self->extra->owner->is_suspended = false;
@@ -488,11 +491,11 @@ static void end_end(struct esi_process *self)
         esi_wait_left_hook(self);
     if (__builtin_expect(self->has_spawned, 0))
         end_await_borrowers(self);
-    if (self->extra) {
+    if (self->extra)
         esi_owned_run(self);
-        if (self->extra->borrowers.must_follow)
-            end_follow_parent(self);
-    }
+    esi_left_locks_after_destructors(self);
+    if (self->extra && self->extra->borrowers.must_follow)
+        end_follow_parent(self);
     esi_check(esi_memory_is_counted(self));
     esi_check(esi_answers_are_counted(self));
     free_memory(self, true);

@@ -1,0 +1,77 @@
+/* proc/fault/left_locks.h - reports the counted locks that a process leaves locked when it exits, and decides
+ * which of them are dead.
+ *
+ * Nothing here writes to a lock: its data may be half written, and its memory may have been freed or reused.
+ * A lock shows the thread of its holder, and not the process. So the thread retires, and a left lock is
+ * *dead* while
+ *
+ *   - it shows that thread, and
+ *   - the thread has exited, and so has not locked another lock at the same address; or the thread itself is about
+ *     to wait for it, and none of its processes holds it.
+ *
+ * In every other case a process waits, as a thread would. */
+#ifndef PROC_FAULT_LEFT_LOCKS_H
+#define PROC_FAULT_LEFT_LOCKS_H
+
+#include "proc/fault/fault.h"
+#include "proc/libc/held_locks.h"
+
+struct esi_left_lock {
+    const void *address;
+    enum esi_lock_kind kind;
+    pid_t tid;
+    uint64_t holder;     /* the id of the process */
+    int64_t crash_count; /* of the processes that would have waited for it */
+    /* Strings, since the holder's code may be unloaded. */
+    char holder_text[112]; /* "process kv <0.5.1> (store)" */
+    char site_text[192];   /* "put+0x1c in kv (src/kv.c:41)" */
+};
+
+/* Forgets all locks. Call it while no process runs. */
+void esi_left_locks_start(void);
+
+/* The slow paths of the next two. */
+void esi_left_locks_keep_thread(struct esi_process *self);
+void esi_left_locks_collect(struct esi_process *self);
+
+/* `self` loses its frames, and the count of its locks with them. If it holds one, it stays on its thread
+ * until it has exited, since a destructor may unlock it. On that thread, in the runtime, as the next two. */
+static inline void esi_left_locks_after_frames(struct esi_process *self)
+{
+    if (__builtin_expect(self->last_worker->fault->held.count, 0))
+        esi_left_locks_keep_thread(self);
+}
+
+/* The last code of `self` has run. Records and reports the locks that it still holds. */
+static inline void esi_left_locks_after_destructors(struct esi_process *self)
+{
+    if (__builtin_expect(self->last_worker->fault->held.count, 0))
+        esi_left_locks_collect(self);
+}
+
+/* `self` continues after an error, on any thread. It may yet unlock its locks, so they never become dead. */
+void esi_left_locks_forget(struct esi_process *self);
+
+enum esi_lock_state {
+    ESI_LOCK_ALIVE,
+    ESI_LOCK_DYING, /* it shows the thread on which it was left, but that has not exited yet */
+    ESI_LOCK_DEAD,
+};
+
+/* Checks a lock that the calling process has failed to take. If that is dead, it counts a crash and copies
+ * the lock. Call from: a process, outside the runtime. */
+enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind kind,
+                                        struct esi_left_lock *out);
+
+/* Has any process left a lock? Any thread. */
+bool esi_left_locks_exist(void);
+
+/* Finds the left lock that contains the futex word at `word`, unless it shows that it has another holder now.
+ * Call from: a thread outside the runtime, as the next. */
+bool esi_left_lock_find(uintptr_t word, struct esi_left_lock *out);
+
+/* Copies the next lock from `*cursor` on, for which a process has crashed. False: there is none. Start with
+ * 0. */
+bool esi_dead_lock_next(size_t *cursor, struct esi_left_lock *out);
+
+#endif

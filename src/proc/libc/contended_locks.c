@@ -1,0 +1,121 @@
+/* proc/libc/contended_locks.c - waits for a lock with libc's timed functions, and crashes the waiter for a
+ * dead one. */
+#include "proc/libc/contended_locks.h"
+
+#include <errno.h>
+#include <gnu/lib-names.h>
+#include <sys/param.h>
+#include <time.h>
+#include "platform/clock.h"
+#include "platform/imports.h"
+#include "platform/sanitize.h"
+#include "proc/fault/left_locks.h"
+#include "proc/fault/report.h"
+#include "proc/libc/check.h"
+#include "proc/node/fork.h"
+#include "proc/process/misuse.h"
+#include "proc/schedule/enter.h"
+#include "proc/schedule/schedule.h"
+
+ES_ATOMS(lock_owner_died);
+
+/* Between two checks of a lock that is dying. */
+enum { PAUSE_FIRST_NS = ESI_NS_PER_MS, PAUSE_MAX_NS = 500 * ESI_NS_PER_MS };
+
+/* On the monotonic clock: 250 years, which the kernel can still convert to nanoseconds. */
+#define NEVER_S INT64_C(8000000000)
+
+typedef int timed_function(void *lock, clockid_t clock, const struct timespec *end);
+
+struct esi_lock_tries esi_lock_tries;
+static timed_function *timed_mutex, *timed_read, *timed_write;
+
+static esi_function *libc_function(const char *name)
+{
+    return esi_import_definition_below(LIBC_SO, name);
+}
+
+/* AddressSanitizer only checks the arguments of these. */
+static bool locks_are_replaced(void)
+{
+    static const char *const names[] = {"pthread_mutex_lock", "pthread_rwlock_rdlock",
+                                        "pthread_rwlock_wrlock"};
+    for (size_t i = 0; i < sizeof names / sizeof *names && !ESI_ASAN; i++) {
+        if (esi_import_definition(names[i]) != libc_function(names[i]))
+            return true;
+    }
+    return false;
+}
+
+/* A stranded process of an earlier node may be reading the pointers, so they are written once. */
+void esi_contended_locks_start(void)
+{
+    if (esi_lock_tries.mutex || locks_are_replaced())
+        return;
+    timed_mutex = (timed_function *)libc_function("pthread_mutex_clocklock");
+    timed_read = (timed_function *)libc_function("pthread_rwlock_clockrdlock");
+    timed_write = (timed_function *)libc_function("pthread_rwlock_clockwrlock");
+    esi_lock_tries = (struct esi_lock_tries){
+        .mutex = (int (*)(pthread_mutex_t *))libc_function("pthread_mutex_trylock"),
+        .read = (int (*)(pthread_rwlock_t *))libc_function("pthread_rwlock_tryrdlock"),
+        .write = (int (*)(pthread_rwlock_t *))libc_function("pthread_rwlock_trywrlock"),
+    };
+}
+
+/* Returns whether the lock is dying. The caller does not expect its call to fail, so its data may be half
+ * written, as after a fault. */
+static __attribute__((noinline)) bool waiter_crash_if_dead(const void *lock, enum esi_lock_kind kind)
+{
+    struct esi_left_lock left;
+    const enum esi_lock_state state = esi_left_lock_check(lock, kind, &left);
+    if (state != ESI_LOCK_DEAD)
+        return state == ESI_LOCK_DYING;
+    esi_worker_self()->use.awaited = ESI_AWAITED_NOTHING;
+    struct esi_process *self = esi_enter();
+    char cause[ESI_DETAIL_BYTES];
+    struct esi_text text;
+    esi_text_init(&text, cause, sizeof cause);
+    esi_report_append_left_lock(&text, &left);
+    self->was_interrupted = true;
+    esi_misuse_with(self, es_lend(ES_TUPLE(lock_owner_died, esi_from_local_pid(left.holder))), cause);
+}
+
+ESI_CHECK_INLINE struct timespec time_after(long pause_ns)
+{
+    struct timespec end;
+    clock_gettime(CLOCK_MONOTONIC, &end);
+    end.tv_nsec += pause_ns;
+    end.tv_sec += end.tv_nsec / (long)ESI_NS_PER_S;
+    end.tv_nsec %= (long)ESI_NS_PER_S;
+    return end;
+}
+
+/* It is a check, so no kill interrupts it between the lock and its count. In a child of fork() all other
+ * threads are gone, and no process can crash. */
+static ESI_CHECK_CODE int lock_wait(void *lock, enum esi_lock_kind kind, timed_function *timed)
+{
+    struct timespec *never = &esi_worker_now()->fault->held.wait_end;
+    long pause_ns = PAUSE_FIRST_NS;
+    int result = ETIMEDOUT;
+    while (result == ETIMEDOUT && !esi_fork_is_copy()) {
+        __atomic_store_n(&never->tv_sec, NEVER_S, __ATOMIC_SEQ_CST);
+        if (waiter_crash_if_dead(lock, kind)) {
+            const struct timespec soon = time_after(pause_ns);
+            pause_ns = MIN(2 * pause_ns, PAUSE_MAX_NS);
+            result = timed(lock, CLOCK_MONOTONIC, &soon);
+        } else {
+            result = timed(lock, CLOCK_MONOTONIC, never);
+        }
+    }
+    return result;
+}
+
+ESI_CHECK_CODE int esi_contended_mutex_wait(pthread_mutex_t *mutex)
+{
+    return lock_wait(mutex, ESI_LOCK_MUTEX, timed_mutex);
+}
+
+ESI_CHECK_CODE int esi_contended_rwlock_wait(pthread_rwlock_t *rwlock, bool writes)
+{
+    return lock_wait(rwlock, ESI_LOCK_WRITE, writes ? timed_write : timed_read);
+}

@@ -1,0 +1,41 @@
+/* proc/libc/contended_locks.h - lets a process wait for a mutex or a pthread_rwlock_t, unless that is dead
+ * (fault/left_locks.h).
+ *
+ * A lock may die while processes wait for it, and nothing may unlock it to wake them. So a process tries the
+ * lock, and then waits in libc's timed function, until a deadline in the far future. Periodic timeouts would
+ * cost it its place in the kernel's queue. A process that leaves a lock moves the deadlines of all threads
+ * into the past, and wakes the lock's waiters. glibc then repeats the system call, which reads the deadline
+ * again.
+ *
+ *   waiter:   deadline = never; is the lock left?; wait
+ *   holder:   the lock is left; deadline = 0; wake
+ *
+ * All four accesses are seq_cst, so at least one side sees the other. A waiter whose deadline the kernel has
+ * just copied may miss the wake-up, so each process that crashes for the lock repeats it. */
+#ifndef PROC_LIBC_CONTENDED_LOCKS_H
+#define PROC_LIBC_CONTENDED_LOCKS_H
+
+#include <pthread.h>
+#include "proc/libc/held_locks.h"
+
+/* The functions of libc itself, which count nothing. All are NULL if another library replaces one of libc's
+ * functions for locks, as a profiler or ThreadSanitizer does. That library then gets each call as the program
+ * has made it. */
+struct esi_lock_tries {
+    int (*mutex)(pthread_mutex_t *);
+    int (*read)(pthread_rwlock_t *);
+    int (*write)(pthread_rwlock_t *);
+};
+extern struct esi_lock_tries esi_lock_tries __attribute__((visibility("hidden")));
+
+/* Finds the functions. Call it while no process runs. */
+void esi_contended_locks_start(void);
+
+/* Each waits for a lock after its function in esi_lock_tries has failed, and returns what libc's blocking
+ * function would. ETIMEDOUT, in a child of fork(): the caller must call that function. If the lock is dead,
+ * the calling process crashes with {lock_owner_died, Holder}. Call from: a process, outside the runtime.
+ * `mutex` is of the kind ESI_LOCK_MUTEX. */
+int esi_contended_mutex_wait(pthread_mutex_t *mutex);
+int esi_contended_rwlock_wait(pthread_rwlock_t *rwlock, bool writes);
+
+#endif
