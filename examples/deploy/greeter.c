@@ -4,8 +4,9 @@
  *   greeter --set greeter.port=9000     another port; 0: any free one, which the log names
  *   greeter --probe PORT PATH           asks the service on this machine, and exits with 0 if it responds with 200
  *
- * GET /live responds as long as the node runs processes. GET /ready calls the process that does the work, and
- * responds with 503 unless that replies within a second. Any other request is counted. */
+ * GET /live succeeds as long as the node runs processes and needs no restart. GET /ready calls the process
+ * that does the work, and responds with 503 unless that replies within a second. Any other request is
+ * counted. */
 #include <engset.h>
 #include <engset/http.h>
 #include <stdio.h>
@@ -42,7 +43,10 @@ static void reply_with_count(es_http *request, es_atom question)
 
 static void live_get(es_http *request)
 {
-    es_http_reply(request, 200, "text/plain", "ok\n");
+    if (es_node_needs_restart())
+        es_http_reply(request, 503, "text/plain", "a lock is dead\n");
+    else
+        es_http_reply(request, 200, "text/plain", "ok\n");
 }
 
 static void ready_get(es_http *request)

@@ -3,6 +3,7 @@
 
 The first two arguments are those of test_new.py."""
 import collections
+import json
 import os
 import pathlib
 import sys
@@ -87,6 +88,22 @@ class Ordinary(Routes):
         self.serve_with('routes_ordinary.c', {'/bug/{name}': 'bug_get', **{f'/{name}': f'{name}_get' for name in names}})
         self.check_what_is_kept()
         self.assertNotIn('es_contain', self.log())
+
+    def test_doctor_names_the_line_of_a_crash_and_a_dead_lock_fails_the_liveness_probe(self):
+        self.serve_with('routes_contained.c', {'/library': 'library_get', '/locked': 'locked_get'})
+        line, = (number for number, text in enumerate((self.folder / 'src/routes.c').read_text().splitlines(), 1) if '/* bug */' in text)
+        self.expect('GET /library', 500)
+        finding, = json.loads(self.attempt('engset doctor web_shop --json --for 500ms').stdout)['findings']
+        self.assertIn(f'routes.c:{line} (library_get)', finding['text'])
+        self.assertEqual([each['location'] and each['location']['line'] for each in finding['processes']], [line, None])
+
+        self.expect('GET /locked', 500)
+        self.expect('GET /live', 204)
+        self.assertIn('\nengset_needs_restart 0\n', self.shell('engset metrics web_shop'))
+        self.expect('GET /locked?name=tea', 500)
+        self.expect('GET /live', 503)
+        self.assertIn('\nengset_needs_restart 1\n', self.shell('engset metrics web_shop'))
+        self.expect('GET /health', 200)
 
 
 class Libraries(Routes):

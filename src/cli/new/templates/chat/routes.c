@@ -131,10 +131,11 @@ static void room_get(es_http *request)
     es_http_websocket(request, &socket_server, ES_TUPLE(room, es_http_cookie(request, "my_app"), after));
 }
 
-/* For a probe that restarts the service. It needs no database, which a restart would not repair. */
+/* For a probe that restarts the service, as a dead lock requires. It needs no database, which a restart
+ * would not repair. */
 static void live_get(es_http *request)
 {
-    es_http_reply(request, 204, NULL, "");
+    es_http_reply(request, es_node_needs_restart() ? 503 : 204, NULL, "");
 }
 
 /* For a load balancer. The query responds with 503 if the database is unavailable. */

@@ -82,10 +82,11 @@ static void item_delete(es_http *request)
                api_query(request, "DELETE FROM items WHERE id = $1 RETURNING id, name, price", id));
 }
 
-/* For a probe that restarts the service. It needs no database, which a restart would not repair. */
+/* For a probe that restarts the service, as a dead lock requires. It needs no database, which a restart
+ * would not repair. */
 static void live_get(es_http *request)
 {
-    es_http_reply(request, 204, NULL, "");
+    es_http_reply(request, es_node_needs_restart() ? 503 : 204, NULL, "");
 }
 
 /* For a load balancer. The query answers with 503 if the database does not. */
