@@ -237,6 +237,32 @@ CASE(the_processes_that_wait_already_crash_too_even_if_they_have_all_spare_threa
     play_with(waiters_crash_with_holder, &(es_options){.schedulers = 1, .spare_thread_limit = 1});
 }
 
+static _Atomic(bool) may_return;
+
+static void blocks_thread(void)
+{
+    while (!may_return)
+        usleep(1000);
+}
+
+/* On the holder's thread, the next process would acquire the recursive mutex. */
+static void holder_exits_at_thread_limit(void)
+{
+    es_ref ref;
+    begin();
+    mutex_init(pthread_mutexattr_settype, PTHREAD_MUTEX_RECURSIVE);
+    may_return = false;
+    const es_pid blocker = waiter_block(&ref, blocks_thread);
+    expect_crash(locks_mutex, lock_leave(locks_mutex, returns));
+    may_return = true;
+    EXPECT(got_down(ref, blocker, es_am_normal));
+}
+
+CASE(the_thread_of_the_holder_retires_even_if_no_spare_thread_is_left, 1, "")
+{
+    play_with(holder_exits_at_thread_limit, &(es_options){.schedulers = 1, .spare_thread_limit = 1});
+}
+
 static void locks_many_and_one_more(void)
 {
     static pthread_mutex_t many[3 * ESI_HELD_LOCKS_MAX];

@@ -6,8 +6,8 @@
  * *dead* while
  *
  *   - it shows that thread, and
- *   - the thread has exited, and so has not locked another lock at the same address; or the thread itself is about
- *     to wait for it, and none of its processes holds it.
+ *   - the thread has exited, and so has not locked another lock at the same address; or the thread itself is
+ *     about to wait for it, and none of its processes holds it.
  *
  * In every other case a process waits, as a thread would. */
 #ifndef PROC_FAULT_LEFT_LOCKS_H

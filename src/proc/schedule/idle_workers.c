@@ -200,13 +200,22 @@ static struct esi_worker *successor_find_shared(void)
     return NULL;
 }
 
+/* A retiring thread that runs no process and has no resident exits as soon as it has a successor. relaxed: as
+ * in scheduler_move(). */
+static bool worker_would_use_spare(const struct esi_worker *w)
+{
+    const bool is_done =
+        !atomic_load_explicit(&w->current, memory_order_relaxed) && !esi_worker_has_residents(w);
+    return !esi_worker_is_dedicated(w) && !(w->is_retiring && is_done);
+}
+
 static enum esi_pass successor_find(const struct esi_worker *w, struct esi_successor wanted,
                                     struct esi_worker **out)
 {
     *out = wanted.must_be_free ? NULL : successor_find_shared();
     if (*out)
         return ESI_PASS_DONE;
-    if (!esi_worker_is_dedicated(w) && esi_spares_are_at_limit())
+    if (worker_would_use_spare(w) && esi_spares_are_at_limit())
         return ESI_PASS_AT_LIMIT;
     if (!esi_list_is_empty(&esi_node.spares)) {
         *out = WORKER_OF(esi_list_first(&esi_node.spares));
