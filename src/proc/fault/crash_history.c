@@ -250,7 +250,15 @@ bool esi_crash_history_report(int64_t id, char out[ESI_CRASH_REPORT_BYTES])
     return out[0] != '\0';
 }
 
-/* A place in a library counts only if no place in the program is known. */
+static bool place_has_line(uintptr_t pc)
+{
+    struct esi_symbol symbol;
+    esi_symbol_find(pc, true, &symbol);
+    return symbol.line != 0;
+}
+
+/* A place in a library counts only if the library is contained and has lines, or if no place in the program
+ * is known. */
 static uintptr_t crash_address(const struct esi_crash *crash)
 {
     uintptr_t in_library = 0;
@@ -260,9 +268,9 @@ static uintptr_t crash_address(const struct esi_crash *crash)
         const enum esi_module_kind kind = esi_module_kind_of(pc);
         if (esi_place_is_below_all(pc))
             break;
-        if (kind == ESI_MODULE_MARKED || kind == ESI_MODULE_CONTAINED)
+        if (kind == ESI_MODULE_MARKED || (kind == ESI_MODULE_CONTAINED && place_has_line(pc)))
             return pc;
-        if (kind == ESI_MODULE_FOREIGN && !in_library)
+        if ((kind == ESI_MODULE_FOREIGN || kind == ESI_MODULE_CONTAINED) && !in_library)
             in_library = pc;
     }
     return in_library ? in_library : crash->function;

@@ -67,7 +67,7 @@ static void lock_wake_waiters(const struct esi_left_lock *left)
 {
     const int *words = left->address;
     for (int i = 0; i < (left->kind == ESI_LOCK_WRITE ? FUTEX_WORDS : 1); i++)
-        syscall(SYS_futex, &words[i], FUTEX_WAKE_PRIVATE, INT_MAX, NULL, NULL, 0);
+        (void)syscall(SYS_futex, &words[i], FUTEX_WAKE_PRIVATE, INT_MAX); /* the address is aligned */
 }
 
 static bool thread_has_exited(pid_t tid)

@@ -90,7 +90,9 @@ void esi_module_mark(const void *address, unsigned flags)
     esi_mark_redirect(address, scopes);
     if (esi_layers_apply())
         return;
+    const uint32_t before = esi_uninterrupted_begin();
     esi_audited_distrust();
+    esi_uninterrupted_end(before);
     esi_log(ESI_LOG_WARNING, "mprotect(2) was refused for a library: its locks are not counted, and "
                              "es_cooperate() does not hold for it");
 }
