@@ -727,7 +727,7 @@ static __attribute__((cold)) void handler_count_timeout(const struct connection 
         esi_protocol_host()->report(ESI_SPLIT_REQUEST);
     esi_protocol_host()->report(ESI_SPLIT_TIMEOUT);
     esi_http_trial_timeout(connection_site(), c->start.version, c->record.start_ns);
-    esi_http_notify_doctor(request_site(c)->spec, &c->record, true);
+    esi_http_notify_doctor(request_site(c)->spec, &c->record, ES_NO_PID);
 }
 
 /* A stop in a debugger restarts the time limit of each phase. */
@@ -746,13 +746,13 @@ static bool handler_is_late(const struct connection *c)
 }
 
 /* Counts the exit of a handler that has not returned. */
-static void handler_count_failure(const struct connection *c, es_term reason)
+static void handler_count_failure(const struct connection *c, es_pid handler, es_term reason)
 {
     if (handler_is_late(c)) {
         handler_count_timeout(c);
     } else {
         esi_protocol_host()->report(ESI_SPLIT_CRASH);
-        esi_http_notify_doctor(request_site(c)->spec, &c->record, false);
+        esi_http_notify_doctor(request_site(c)->spec, &c->record, handler);
     }
     if (es_is(reason, es_am_killed) && c->start.version.w) /* as for its memory limit */
         es_release_count_failure(c->start.version, request_killed);
@@ -767,17 +767,18 @@ static bool reason_is_orderly(es_term reason)
 
 static __attribute__((noinline)) es_answer connection_on_exit(struct connection *c, es_term reason)
 {
+    const es_pid handler = c->process;
     c->process = ES_NO_PID;
     if (c->phase == PHASE_CLEANUP) {
         if (!reason_is_orderly(reason)) {
-            handler_count_failure(c, reason);
+            handler_count_failure(c, handler, reason);
             esi_http_log_exit(&c->record, true, reason);
         }
         return response_release(c, c->response);
     }
     es_drop(c->caller);
     c->caller = es_none();
-    handler_count_failure(c, reason);
+    handler_count_failure(c, handler, reason);
     esi_http_log_exit(&c->record, false, reason);
     return response_error(c, 500, "the request has failed: see the log of the service");
 }

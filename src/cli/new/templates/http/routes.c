@@ -117,10 +117,11 @@ static void item_delete(es_http *request)
         item_reply(request, 200, rows);
 }
 
-/* For a probe that restarts the service. It needs no database, which a restart would not repair. */
+/* For a probe that restarts the service, as a dead lock requires. It needs no database, which a restart
+ * would not repair. */
 static void live_get(es_http *request)
 {
-    es_http_respond(request, 204, NULL, "");
+    es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
 }
 
 /* For a load balancer. The query responds with 503 if the database is unavailable. */
