@@ -20,7 +20,7 @@ endif
 
 # The audit of the libraries in src/proc/fault/audited.c.
 foreach name, package : {'openssl': 'openssl', 'zlib': 'zlib', 'libpq': 'libpq', 'libsodium': 'libsodium', 'libcurl': 'libcurl',
-                         'jansson': 'jansson', 'libxml2': 'libxml-2.0', 'sqlite': 'sqlite3'}
+                         'jansson': 'jansson', 'libxml2': 'libxml-2.0'}
   audited = dependency(package, required: false, include_type: 'system')
   if audited.found()
     test('faults/audit_' + name,

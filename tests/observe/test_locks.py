@@ -75,6 +75,11 @@ class Locks(Case):
             self.expect(node, rf'{LEFT}.*locked\.c:{LINES["read"]}\)')
             self.assertEqual(node.query('overview')['needs_restart'], 0)
 
+    def test_an_event_manager_may_yet_unlock_what_its_handler_has_left(self):
+        node, = self.start('mutex handles')
+        self.expect(node, rf'has crashed in a handler with the lock, which it took at .*locked\.c:{LINES["mutex"]}\)')
+        self.assertEqual(node.query('overview')['needs_restart'], 0)
+
     def test_a_program_that_may_not_read_its_system_calls(self):
         node, = self.start('stream crashes hidden')
         self.expect_in_log(node, CRASHED + ', below ')

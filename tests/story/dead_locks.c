@@ -280,6 +280,26 @@ REAL_STORY(locks_may_be_many_and_may_be_released_in_any_order, 1, "")
     EXPECT_INT(times_reported("E0125]"), 1);
 }
 
+static void mutex_use_later(void *unused)
+{
+    (void)unused;
+    uses_mutex();
+}
+
+static void locks_with_needy_destructor(void)
+{
+    EXPECT_INT(es_own(&mutex, mutex_use_later), ES_OK);
+    locks_mutex();
+}
+
+REAL_STORY(a_destructor_that_needs_the_mutex_of_its_process_does_not_delay_the_exit, 1, "")
+{
+    for (size_t i = 0; i < ENDINGS; i++) {
+        begin();
+        expect_crash(locks_mutex, lock_leave(locks_with_needy_destructor, endings[i]));
+    }
+}
+
 /* ---- the report of the exit ---- */
 
 static void locks_stream(void)

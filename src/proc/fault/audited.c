@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "backtrace/import_call.h"
+#include "backtrace/symbol.h"
 #include "base/log.h"
 #include "platform/context.h"
 #include "proc/affinity/callers.h"
@@ -12,8 +13,8 @@
 
 /* Another soname is another library, until the audit has passed with it. */
 static const char *const sonames[] = {
-    "libcrypto.so.3", "libssl.so.3",     "libz.so.1",    "libpq.so.5",      "libsodium.so.23",
-    "libcurl.so.4",   "libjansson.so.4", "libxml2.so.2", "libsqlite3.so.0",
+    "libcrypto.so.3",  "libssl.so.3",  "libz.so.1",       "libpq.so.5",
+    "libsodium.so.23", "libcurl.so.4", "libjansson.so.4", "libxml2.so.2",
 };
 
 /* relaxed: single flags. */
@@ -50,6 +51,17 @@ static bool place_is_audited(uintptr_t place)
 {
     const struct esi_module *module = esi_module_of(place);
     return module && esi_module_is_audited(module);
+}
+
+/* The functions curl_global_*() hold a spin lock that is not counted. */
+static bool function_may_hide_lock(uintptr_t function)
+{
+    static const char library[] = "libcurl.", prefix[] = "curl_global_";
+    if (strncmp(esi_module_of(function)->name, library, strlen(library)) != 0)
+        return false;
+    struct esi_symbol symbol;
+    esi_symbol_find_mapped(function, &symbol);
+    return !symbol.function[0] || strncmp(symbol.function, prefix, strlen(prefix)) == 0;
 }
 
 static uintptr_t frame_place(const struct esi_frame *frame)
@@ -103,6 +115,8 @@ bool esi_audited_call_find(struct esi_frame frame, const void *context, const st
     const uintptr_t imported = esi_import_called(out->caller.pc);
     if (place_is_audited(imported))
         out->function = imported;
+    if (function_may_hide_lock(out->function))
+        return false;
 
     /* esi_callers_at() would skip frames of libc at the caller itself, such as those of pthread_once(). */
     if (!esi_module_is_ours(esi_module_kind_of(frame_place(&out->caller))))

@@ -613,8 +613,8 @@ es_err esi_fault_start(void)
     esi_unlocked_start();
     esi_loader_start();
     esi_callers_start();
-    esi_left_locks_start();
     esi_contended_locks_start();
+    esi_left_locks_start(esi_lock_tries.mutex != NULL);
     esi_lock_waits_start();
     esi_wrong_free_start();
     esi_fortify_start();

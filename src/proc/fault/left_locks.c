@@ -28,6 +28,7 @@ static _Atomic(const void *) addresses[LOCKS_MAX]; /* of `locks` */
 static _Atomic(size_t) lock_count;
 static size_t evict_cursor;
 static _Atomic(bool) needs_restart;
+static _Atomic(bool) are_waiters_checked;
 
 /* The calls that have taken those locks. A name costs a search in the module's file. */
 static struct site {
@@ -150,9 +151,10 @@ static bool sites_add(const struct site *site)
     return is_new && (!is_full || esi_report_text_is_admitted());
 }
 
-void esi_left_locks_start(void)
+void esi_left_locks_start(bool checks_waiters)
 {
     pthread_mutex_lock(&table_lock);
+    are_waiters_checked = checks_waiters;
     lock_count = 0;
     site_count = 0;
     needs_restart = false;
@@ -163,11 +165,11 @@ void esi_left_locks_start(void)
 
 static const char *lock_consequence(enum esi_lock_kind kind)
 {
-    if (lock_can_die(kind))
+    if (lock_can_die(kind) && are_waiters_checked)
         return "a process that needs the lock now crashes, and the node must then be restarted";
     if (kind == ESI_LOCK_ROBUST && !esi_node_has_one_thread())
         return "the mutex is robust, so its next owner gets EOWNERDEAD";
-    return "a process that needs the lock now waits forever";
+    return "a process that needs the lock now waits forever, unless it inherits a recursive one";
 }
 
 static void left_lock_report(const struct esi_left_lock *left)
@@ -198,17 +200,28 @@ static void waiters_interrupt(const struct esi_left_lock *left)
     lock_wake_waiters(left);
 }
 
-static void lock_leave(struct esi_process *self, const struct esi_held_lock *held, pid_t tid)
+/* Returns a kind that shows its holder in the same way, or not at all, and cannot die. */
+static enum esi_lock_kind kind_without_death(enum esi_lock_kind kind)
 {
-    struct esi_left_lock left = {
-        .address = held->address, .kind = held->kind, .tid = tid, .holder = held->holder};
+    if (kind == ESI_LOCK_MUTEX)
+        return ESI_LOCK_OTHER_MUTEX;
+    return kind == ESI_LOCK_WRITE ? ESI_LOCK_ANONYMOUS : kind;
+}
+
+static void lock_leave(struct esi_process *self, const struct esi_held_lock *held, bool continues)
+{
+    struct esi_left_lock left = {.address = held->address,
+                                 .kind = continues ? kind_without_death(held->kind) : held->kind,
+                                 .tid = self->last_worker->tid,
+                                 .holder = held->holder,
+                                 .holder_continues = continues};
     struct site site = {.return_address = held->site};
     struct esi_text text;
     bool must_report = false;
     if (!sites_find(held->site, &site)) {
         esi_text_init(&text, site.text, sizeof site.text);
         esi_report_append_place(&text, (uintptr_t)held->site - 1);
-        must_report = sites_add(&site);
+        must_report = !continues && sites_add(&site);
     }
     memcpy(left.site_text, site.text, sizeof site.text);
     esi_text_init(&text, left.holder_text, sizeof left.holder_text);
@@ -245,18 +258,21 @@ void esi_left_locks_collect(struct esi_process *self)
             esi_held_locks_remove(held, i - 1);
         if (!is_own || !lock_may_be_held_by(lock.address, lock.kind, w->tid))
             continue;
-        lock_leave(self, &lock, w->tid);
+        lock_leave(self, &lock, false);
         if (lock_retires_thread(lock.kind))
             esi_retire_with(w, self);
     }
 }
 
-void esi_left_locks_forget(struct esi_process *self)
+void esi_left_locks_continue(struct esi_process *self)
 {
     struct esi_held_locks *held = &self->last_worker->fault->held;
     for (size_t i = held->count; i > 0; i--) {
-        if (held->entries[i - 1].holder == self->id)
-            esi_held_locks_remove(held, i - 1);
+        const struct esi_held_lock lock = held->entries[i - 1];
+        if (lock.holder != self->id)
+            continue;
+        esi_held_locks_remove(held, i - 1);
+        lock_leave(self, &lock, true);
     }
 }
 
@@ -306,6 +322,20 @@ enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind 
     errno = saved_errno;
     esi_uninterrupted_unlock(&table_lock, before);
     return state;
+}
+
+bool esi_exiting_process_holds(const pthread_mutex_t *mutex)
+{
+    const struct esi_worker *w = esi_worker_self();
+    const struct esi_process *self = w->current;
+    if (!self->is_ending && !self->is_doomed && !self->is_faulted)
+        return false;
+    const struct esi_held_locks *held = &w->fault->held;
+    for (size_t i = 0; i < held->count; i++) {
+        if (held->entries[i].address == mutex && held->entries[i].holder == self->id)
+            return lock_may_be_held_by(mutex, ESI_LOCK_MUTEX, w->tid);
+    }
+    return false;
 }
 
 bool esi_left_locks_exist(void)

@@ -20,15 +20,16 @@ struct esi_left_lock {
     const void *address;
     enum esi_lock_kind kind;
     pid_t tid;
-    uint64_t holder;     /* the id of the process */
-    int64_t crash_count; /* of the processes that would have waited for it */
+    uint64_t holder;       /* the id of the process */
+    int64_t crash_count;   /* of the processes that would have waited for it */
+    bool holder_continues; /* it has only lost the frames that took the lock */
     /* Strings, since the holder's code may be unloaded. */
     char holder_text[112]; /* "process kv <0.5.1> (store)" */
     char site_text[192];   /* "put+0x1c in kv (src/kv.c:41)" */
 };
 
-/* Forgets all locks. Call it while no process runs. */
-void esi_left_locks_start(void);
+/* Forgets all locks. `checks_waiters`: they will call esi_left_lock_check(). Call it while no process runs. */
+void esi_left_locks_start(bool checks_waiters);
 
 /* The slow paths of the next two. */
 void esi_left_locks_keep_thread(struct esi_process *self);
@@ -49,8 +50,9 @@ static inline void esi_left_locks_after_destructors(struct esi_process *self)
         esi_left_locks_collect(self);
 }
 
-/* `self` continues after an error, on any thread. It may yet unlock its locks, so they never become dead. */
-void esi_left_locks_forget(struct esi_process *self);
+/* `self` continues after an error, on any thread. It may yet unlock its locks, so they are recorded, but never
+ * become dead. */
+void esi_left_locks_continue(struct esi_process *self);
 
 enum esi_lock_state {
     ESI_LOCK_ALIVE,
@@ -62,6 +64,10 @@ enum esi_lock_state {
  * the lock. Call from: a process, outside the runtime. */
 enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind kind,
                                         struct esi_left_lock *out);
+
+/* Has the calling process begun to exit while it holds this mutex? Then it would wait for itself. Call from: a
+ * process, outside the runtime. */
+bool esi_exiting_process_holds(const pthread_mutex_t *mutex);
 
 /* Has any process left a lock? Any thread. */
 bool esi_left_locks_exist(void);

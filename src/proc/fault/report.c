@@ -865,7 +865,8 @@ void esi_report_stranded(const struct esi_long_run *run)
 void esi_report_append_left_lock(struct esi_text *text, const struct esi_left_lock *left)
 {
     esi_text_str(text, left->holder_text);
-    esi_text_str(text, " has exited with the lock, which it took at ");
+    esi_text_str(text, left->holder_continues ? " has crashed in a handler" : " has exited");
+    esi_text_str(text, " with the lock, which it took at ");
     esi_text_str(text, left->site_text);
 }
 

@@ -62,22 +62,35 @@ void esi_contended_locks_start(void)
     };
 }
 
-/* Returns whether the lock is dying. The caller does not expect its call to fail, so its data may be half
- * written, as after a fault. */
+/* The caller does not expect its call to fail, so its data may be half written, as after a fault. */
+static ES_NORETURN void waiter_crash(uint64_t holder, const char *cause)
+{
+    esi_worker_self()->use.awaited = ESI_AWAITED_NOTHING;
+    struct esi_process *self = esi_enter();
+    self->was_interrupted = true;
+    esi_misuse_with(self, es_lend(ES_TUPLE(lock_owner_died, esi_from_local_pid(holder))), cause);
+}
+
+/* The exit then continues, and leaves the mutex. One that checks for errors returns EDEADLK instead. */
+static __attribute__((noinline)) void waiter_crash_if_holder(const pthread_mutex_t *mutex)
+{
+    enum { KIND_TYPE = 3 };
+    if ((mutex->__data.__kind & KIND_TYPE) != PTHREAD_MUTEX_ERRORCHECK && esi_exiting_process_holds(mutex))
+        waiter_crash(esi_worker_self()->current->id, "the process began to exit while it held this mutex");
+}
+
+/* Returns whether the lock is dying. */
 static __attribute__((noinline)) bool waiter_crash_if_dead(const void *lock, enum esi_lock_kind kind)
 {
     struct esi_left_lock left;
     const enum esi_lock_state state = esi_left_lock_check(lock, kind, &left);
     if (state != ESI_LOCK_DEAD)
         return state == ESI_LOCK_DYING;
-    esi_worker_self()->use.awaited = ESI_AWAITED_NOTHING;
-    struct esi_process *self = esi_enter();
     char cause[ESI_DETAIL_BYTES];
     struct esi_text text;
     esi_text_init(&text, cause, sizeof cause);
     esi_report_append_left_lock(&text, &left);
-    self->was_interrupted = true;
-    esi_misuse_with(self, es_lend(ES_TUPLE(lock_owner_died, esi_from_local_pid(left.holder))), cause);
+    waiter_crash(left.holder, cause);
 }
 
 ESI_CHECK_INLINE struct timespec time_after(long pause_ns)
@@ -112,6 +125,8 @@ static ESI_CHECK_CODE int lock_wait(void *lock, enum esi_lock_kind kind, timed_f
 
 ESI_CHECK_CODE int esi_contended_mutex_wait(pthread_mutex_t *mutex)
 {
+    if (!esi_fork_is_copy())
+        waiter_crash_if_holder(mutex);
     return lock_wait(mutex, ESI_LOCK_MUTEX, timed_mutex);
 }
 

@@ -112,7 +112,7 @@ static void end_go_on(struct esi_process *self)
     self->has_terminate_hook = true;
     self->is_faulted = false;
     self->was_interrupted = false;
-    esi_left_locks_forget(self);
+    esi_left_locks_continue(self);
     esi_abrupt_end_revoke(self);
     if (self->extra && self->extra->owner)
         self->extra->owner->is_suspended = false;

@@ -71,6 +71,7 @@ void audit_call(struct bad_call *call)
     BAD(curl_easy_setopt(easy_new(), CURLOPT_URL, (char *)FIELD));
     BAD(curl_easy_setopt(easy_new(), CURLOPT_COPYPOSTFIELDS, (char *)FIELD));
     LOCKED(curl_easy_setopt(easy_new(), CURLOPT_COOKIELIST, (char *)FIELD));
+    LOCKED(curl_global_sslset(CURLSSLBACKEND_NONE, FIELD, NULL));
     BAD(curl_easy_setopt(FIELD, CURLOPT_TIMEOUT, 1L));
     BAD(curl_easy_getinfo(easy_new(), CURLINFO_RESPONSE_CODE, (long *)FIELD));
     BAD(curl_easy_escape(NULL, FIELD, 9));
