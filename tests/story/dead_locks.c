@@ -282,9 +282,12 @@ REAL_STORY(locks_may_be_many_and_may_be_released_in_any_order, 1, "")
 
 /* ---- the report of the exit ---- */
 
+static FILE *stream;
+
 static void locks_stream(void)
 {
-    EXPECT_INT(ftrylockfile(fopen("/dev/null", "w")), 0);
+    stream = fopen("/dev/null", "w");
+    EXPECT_INT(ftrylockfile(stream), 0);
 }
 
 REAL_STORY(an_exit_with_a_lock_is_reported_before_its_down_and_once_for_each_line, 1, "")
@@ -300,6 +303,8 @@ REAL_STORY(an_exit_with_a_lock_is_reported_before_its_down_and_once_for_each_lin
     lock_leave(locks_stream, returns);
     EXPECT_INT(times_reported("E0125]"), 3);
     EXPECT_INT(times_reported("waits forever"), 2);
+    funlockfile(stream); /* glibc lets any thread do this. Otherwise exit() may wait for the stream */
+    fclose(stream);
 }
 
 /* ---- locks that are not dead ---- */
@@ -376,6 +381,7 @@ STORY_WITH(a_stranded_holder_may_yet_unlock, 1, "", play_on_one_scheduler)
     const es_pid waiter = waiter_block(&ref, uses_mutex);
     pthread_mutex_unlock(&gate);
     EXPECT(got_down(ref, waiter, es_am_normal));
+    REPEAT_UNTIL(node_info().stranded == 0, es_sleep(1));
     EXPECT_INT(times_reported("E0125]"), 0);
 }
 

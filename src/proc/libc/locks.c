@@ -202,7 +202,8 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
 
 #define DECLARE(name, ...) static esi_function *original_##name;
 TAKING(DECLARE)
-RELEASING(DECLARE) BLOCKING(DECLARE)
+RELEASING(DECLARE)
+BLOCKING(DECLARE)
 
 /* A kill could interrupt a call between the lock and its count, so the worker is found first. */
 #define DEFINE_TAKING(name, is_taken, address, kind)                               \
