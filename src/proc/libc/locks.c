@@ -198,12 +198,12 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
 
 /* These could wait for a dead lock. */
 #define BLOCKING(X) X(pthread_mutex_lock) X(mtx_lock) X(pthread_rwlock_rdlock) X(pthread_rwlock_wrlock)
-/* clang-format on */
 
 #define DECLARE(name, ...) static esi_function *original_##name;
 TAKING(DECLARE)
 RELEASING(DECLARE)
 BLOCKING(DECLARE)
+/* clang-format on */
 
 /* A kill could interrupt a call between the lock and its count, so the worker is found first. */
 #define DEFINE_TAKING(name, is_taken, address, kind)                               \
@@ -219,7 +219,7 @@ BLOCKING(DECLARE)
             lock_add(w, address, kind, __builtin_return_address(0));               \
         return result;                                                             \
     }
-    TAKING(DEFINE_TAKING)
+TAKING(DEFINE_TAKING)
 
 /* Once it is unlocked, another thread may free the lock. */
 #define DEFINE_RELEASING(name, is_released, address, is_exclusive)                                    \
@@ -238,12 +238,11 @@ BLOCKING(DECLARE)
             return ((int (*)(void *))original_##name)(lock);                                          \
         return slowly_##name(lock, __builtin_return_address(0));                                      \
     }
-        RELEASING(DEFINE_RELEASING)
+RELEASING(DEFINE_RELEASING)
 
-    /* The mutex is busy, or cannot be tried: glibc's try leaves an unrecoverable robust mutex locked. */
-    static ESI_CHECK_CODE
-    __attribute__((noinline)) int mutex_lock_slowly(struct esi_worker *w, pthread_mutex_t *mutex,
-                                                    esi_function *original, const void *site)
+/* The mutex is busy, or cannot be tried: glibc's try leaves an unrecoverable robust mutex locked. */
+static ESI_CHECK_CODE __attribute__((noinline)) int
+mutex_lock_slowly(struct esi_worker *w, pthread_mutex_t *mutex, esi_function *original, const void *site)
 {
     const enum esi_lock_kind kind = mutex_kind(mutex);
     int result = ETIMEDOUT;
