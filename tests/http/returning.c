@@ -281,7 +281,7 @@ static int64_t fails_in_stream(es_http *request)
     EXPECT_INT(es_http_try_begin(request, 200, NULL), ES_OK);
     es_http_respond(request, 201, NULL, "ignored");
     EXPECT_INT(es_http_try_write(request, "half"), ES_OK);
-    es_http_error(request, 503, "no database");
+    es_http_error(request, atoi(es_http_query(request, "status")), "no data");
     return es_http_try_write(request, "rest");
 }
 
@@ -295,8 +295,11 @@ static int64_t writes_too_much(es_http *request)
 SIMULATED_STORY(an_error_in_a_stream_leaves_its_body_incomplete, "")
 {
     site_start(&web);
-    int fd = ask_for(fails_in_stream, GET("/"));
+    int fd = ask_for(fails_in_stream, GET("/?status=503"));
     expect_returned(ES_ECLOSED, 503);
+    EXPECT_TEXT(strstr(hear(fd, SECOND), "\r\n\r\n"), "\r\n\r\n4\r\nhalf\r\n" END);
+    fd = ask(GET("/?status=400"));
+    expect_returned(ES_ECLOSED, 400);
     EXPECT_TEXT(strstr(hear(fd, SECOND), "\r\n\r\n"), "\r\n\r\n4\r\nhalf\r\n" END);
     fd = ask_for(writes_too_much, GET("/"));
     expect_returned(ES_ELIMIT, 500);
