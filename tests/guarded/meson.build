@@ -31,7 +31,11 @@ if has_guarded and cmocka.found()
     'owning_libc_unchecked': ['owning_libc.c', unchecked_dep],
     'leaks': ['leaks.c', engset_guarded_dep],
     'owning_races': ['owning_races.c', unchecked_dep],
+    'owning_services': ['owning_services.c', engset_guarded_dep],
   }
+  if has_http
+    owning_programs += {'requests': ['requests.c', [engset_guarded_dep, engset_http_dep]]}
+  endif
   foreach name, program : owning_programs
     test('guarded/' + name, executable('test_guarded_' + name, program[0], include_directories: test_support_include,
         link_with: owning_libraries, dependencies: [program[1], cmocka, threads], override_options: unoptimized),
