@@ -129,7 +129,7 @@ stores = {
     files('stores/sqlite.c', 'stores/sqlite_database.c', 'stores/sqlite_file.c')],
   'postgres': [dependency('libpq', version: '>=12', required: get_option('postgres')),
     files('stores/postgres.c', 'stores/postgres_hosts.c', 'stores/postgres_open.c', 'stores/postgres_read.c',
-      'stores/postgres_session.c')],
+      'stores/postgres_session.c', 'stores/postgres_uri.c')],
 }
 store_version_script = meson.current_source_dir() / 'stores/store.map'
 store_libraries = []

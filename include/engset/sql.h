@@ -44,7 +44,7 @@ typedef struct es_sql_migration {
 } es_sql_migration;
 
 /* Describes a database. A field that is 0 has its default. The fields are read at the start; an upgrade reads only
- * the last three. */
+ * `migration_ms` and the migrations. */
 typedef struct es_sql_spec {
     const char *address; /* a URI that begins with postgresql://, or the path of an SQLite file */
     const char *setting; /* a setting of the application that replaces `address`, if it is set */
@@ -56,7 +56,8 @@ typedef struct es_sql_spec {
     int64_t migration_ms;    /* the time limit of all migrations that are due; 0: 600,000 */
     const es_sql_migration *migrations;
     int64_t migration_count;
-    ESI_RESERVED(128);
+    bool no_statement_cache; /* frequent statements are not prepared */
+    ESI_RESERVED(127);
 } es_sql_spec;
 
 /* The function that the process of ES_SQL() runs, and the one that an upgrade calls. Process only. */

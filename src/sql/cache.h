@@ -3,12 +3,14 @@
 #ifndef SQL_CACHE_H
 #define SQL_CACHE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum { ESI_SQL_CACHE_SLOTS = 256, ESI_SQL_NO_SLOT = -1 };
 
 /* All zero at first. */
 struct esi_sql_cache {
+    bool is_off; /* no statement gets a slot */
     struct esi_sql_cache_slot {
         char *sql; /* of malloc() */
         uint64_t hash;

@@ -34,6 +34,7 @@ es_err esi_sql_open(const char *address, struct esi_sql_options options, int64_t
     if (connection) {
         connection->driver = driver;
         connection->options = options;
+        connection->cache.is_off = options.has_no_cache;
     }
     if (!connection || es_own(connection, connection_free) != ES_OK) {
         free(connection);
@@ -151,6 +152,14 @@ bool esi_sql_is_lost(struct esi_sql_connection *connection)
     if (connection->driver->is_closed && connection->driver->is_closed(connection))
         esi_sql_set_state(connection, ESI_SQL_LOST);
     return connection->state == ESI_SQL_LOST;
+}
+
+void esi_sql_verify_role(struct esi_sql_connection *connection, int64_t deadline_ns)
+{
+    const struct esi_sql_driver *driver = connection->driver;
+    if (connection->state == ESI_SQL_IDLE && driver->still_suits &&
+        !driver->still_suits(connection, deadline_ns))
+        esi_sql_set_state(connection, ESI_SQL_LOST);
 }
 
 es_err esi_sql_lift_time_limit(struct esi_sql_connection *connection, int64_t deadline_ns)

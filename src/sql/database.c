@@ -23,7 +23,7 @@ typedef struct {
     size_t result_bytes_max;
     int64_t idle_ms, migration_ms;
     es_term migrations; /* as for esi_sql_migrate(), of the newest version that has run */
-    bool is_migrated;
+    bool is_migrated, has_no_cache;
 } database;
 
 /* ---- jobs: work with a connection of its own ---- */
@@ -35,8 +35,9 @@ static es_err job_work(struct location *location, es_term work, int64_t timeout_
     const bool is_ping = es_is(work, ping), is_server = esi_sql_driver_of(address) == &esi_sql_postgres;
     const int64_t deadline_ns = esi_sql_deadline_in_ms(is_ping ? timeout_ms : OPEN_MS);
     struct esi_sql_connection *connection;
-    es_err error = esi_sql_open(address, (struct esi_sql_options){RESULT_BYTES_MAX, location->file_id},
-                                deadline_ns, &connection);
+    const struct esi_sql_options options = {.result_bytes_max = RESULT_BYTES_MAX,
+                                            .file_id = location->file_id};
+    es_err error = esi_sql_open(address, options, deadline_ns, &connection);
     if (error != ES_OK)
         return error == ES_EBUSY && is_server ? ES_ENOTFOUND : error;
     location->file_id = connection->options.file_id;
@@ -218,6 +219,7 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
     self->result_bytes_max = spec->result_bytes_max ? spec->result_bytes_max : RESULT_BYTES_MAX;
     self->idle_ms = spec->transaction_idle_ms ? spec->transaction_idle_ms : IDLE_MS;
     self->migration_ms = spec_migration_ms(spec);
+    self->has_no_cache = spec->no_statement_cache;
     es_err error = database_read_address(self, spec);
     if (error == ES_OK)
         error = spec_list_migrations(spec, self->location.address, &self->migrations);
@@ -250,8 +252,8 @@ static es_answer database_on_connect(database *self, int64_t deadline_ns)
         return es_reply("the time is over"); /* such requests pile up behind a server that does not answer */
     const es_err error = database_migrate(self);
     if (error == ES_OK)
-        return es_reply(
-            ES_TUPLE(self->location.address, self->result_bytes_max, self->location.file_id, self->idle_ms));
+        return es_reply(ES_TUPLE(self->location.address, self->result_bytes_max, self->location.file_id,
+                                 self->idle_ms, self->has_no_cache));
     if (error == ES_ENOTFOUND)
         return es_reply(es_last_detail());
     return es_stop_reply(ES_TUPLE(sql, es_last_detail()), es_last_detail());

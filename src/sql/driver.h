@@ -31,6 +31,8 @@ struct esi_sql_options {
     size_t result_bytes_max;
     uint64_t
         file_id; /* of the SQLite file that the address must name. 0: any, also a new one; an open sets it */
+    bool has_no_cache;
+    int64_t needed_ns; /* the deadline of the query for which it is opened; 0: that of the open */
 };
 
 /* Each driver's own struct begins with it. */
@@ -62,6 +64,8 @@ struct esi_sql_driver {
     es_err (*lift_time_limit)(void *connection, int64_t deadline_ns); /* that of the server; may be NULL */
     bool (*is_in_transaction)(void *connection);
     bool (*is_closed)(void *connection); /* by its server; may be NULL */
+    /* Asks the server whether it still has the role that the address demands. May be NULL. */
+    bool (*still_suits)(void *connection, int64_t deadline_ns);
 
     /* For migrations. Each query has a row if it finds something. */
     const char *find_table, *find_starts; /* engset_migrations; a readable engset_migration_starts */

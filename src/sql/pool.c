@@ -29,6 +29,7 @@ struct request {
     es_pid caller;
     int64_t arrived_ns, timeout_ns, started_ns;
     bool may_write;
+    bool is_overdue; /* the caller has its reply, and the worker is still logging in */
 };
 
 struct slot {
@@ -36,6 +37,7 @@ struct slot {
     es_pid worker;           /* ES_NO_PID: it has exited, or could not start */
     int64_t turn;
     struct request *request; /* NULL: it is idle */
+    bool must_verify_role;   /* before its next query */
 };
 
 typedef struct {
@@ -43,7 +45,7 @@ typedef struct {
     int64_t size, queue_limit, writers_max;
     struct slot *slots;
     struct esi_list idle, queues[2]; /* by `may_write` */
-    int64_t busy_count, writer_count, waiting_count;
+    int64_t busy_count, writer_count, waiting_count, overdue_count;
     struct esi_sql_shedder shedder;
     int64_t now_ns, queued_ns, next_notice_ns; /* of this event; when a query last waited */
     int64_t relax_ns, widen_ns; /* when the shedder may relax; when a window without progress grows */
@@ -124,9 +126,20 @@ static bool request_is_abandoned(const struct request *request)
 }
 
 /* With the last error. Without memory the caller waits for its timeout. */
+static void caller_fail(es_term from, es_err error)
+{
+    es_reply_to(from, ES_TUPLE((int)error, es_last_detail(), es_nil(), ""));
+}
+
 static void request_fail(const struct request *request, es_err error)
 {
-    es_reply_to(es_tuple_get(request->kept, 0), ES_TUPLE((int)error, es_last_detail(), es_nil(), ""));
+    caller_fail(es_tuple_get(request->kept, 0), error);
+}
+
+static es_err pool_fail_logging_in(const pool *self)
+{
+    return es_fail(ES_EBUSY, "the connection to %s is not open yet: its server is slow, or does not respond",
+                   es_atom_text(self->database));
 }
 
 static void request_free(struct request *request)
@@ -168,7 +181,10 @@ static bool pool_expire(pool *self, struct request *request, bool checks_caller)
     if (!esi_sql_is_due(self->now_ns, self->now_ns)) /* a debugger has just stopped the node */
         return false;
     pool_dequeue(self, request);
-    if (waited_ns < request->timeout_ns) {
+    if (self->overdue_count > 0 && self->overdue_count == self->busy_count) {
+        request_fail(request, pool_fail_logging_in(self));
+        request_free(request);
+    } else if (waited_ns < request->timeout_ns) {
         pool_reject(self, request,
                     es_fail(ES_EFULL, "%s is overloaded: the query would not finish in time", name));
     } else {
@@ -213,10 +229,12 @@ static es_err pool_spawn_worker(const pool *self, struct slot *slot)
                         ES_TUPLE(self->database, es_self(), slot - self->slots), &slot->worker, NULL);
 }
 
-static void slot_send(const struct slot *slot)
+static void slot_send(struct slot *slot)
 {
     const es_term kept = slot->request->kept;
-    es_must(es_cast(slot->worker, ES_TUPLE(query, es_tuple_get(kept, 0), es_tuple_get(kept, 1), slot->turn)));
+    es_must(es_cast(slot->worker, ES_TUPLE(query, es_tuple_get(kept, 0), es_tuple_get(kept, 1), slot->turn,
+                                           slot->must_verify_role)));
+    slot->must_verify_role = false;
 }
 
 static void pool_start(pool *self, struct request *request)
@@ -254,6 +272,7 @@ static void pool_release(pool *self, struct slot *slot)
 {
     self->busy_count--;
     self->writer_count -= slot->request->may_write;
+    self->overdue_count -= slot->request->is_overdue;
     request_free(slot->request);
     slot->request = NULL;
     esi_list_push_front(&self->idle, &slot->in_idle);
@@ -293,6 +312,23 @@ static void pool_on_idle(pool *self, struct slot *slot, int64_t turn, bool has_t
     }
 }
 
+/* The worker does not reply, even if it has finished meanwhile. The caller's later messages concern other workers. */
+static void pool_on_overdue(pool *self, const struct slot *slot, int64_t turn, es_term from)
+{
+    caller_fail(from, pool_fail_logging_in(self));
+    if (!slot->request || turn != slot->turn)
+        return;
+    slot->request->caller = ES_NO_PID;
+    slot->request->is_overdue = true;
+    self->overdue_count++;
+}
+
+static void pool_on_read_only(const pool *self)
+{
+    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++)
+        slot->must_verify_role = true;
+}
+
 /* A rollback can release a worker that is just exiting at its idle limit. */
 static bool slot_has_missed_request(const struct slot *slot, es_term reason)
 {
@@ -311,7 +347,8 @@ static void pool_on_exit(pool *self, es_pid worker, es_term reason)
         if (slot_has_missed_request(slot, reason) && pool_spawn_worker(self, slot) == ES_OK) {
             slot_send(slot);
         } else if (slot->request) {
-            request_fail(slot->request, es_fail(ES_ECLOSED, "the connection to the database has ended"));
+            if (!slot->request->is_overdue)
+                request_fail(slot->request, es_fail(ES_ECLOSED, "the connection to the database has ended"));
             pool_release(self, slot);
         }
     }
@@ -388,7 +425,7 @@ static es_answer pool_handle(pool *self, es_term message)
     uint32_t index;
     int64_t number;
     bool has_timed_out;
-    es_term failure;
+    es_term failure, from;
     es_bin sql;
     es_pid pid;
     self->now_ns = es_now_ns();
@@ -404,6 +441,10 @@ static es_answer pool_handle(pool *self, es_term message)
         pool_on_connected(self, failure);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, &failure)))
         pool_on_exit(self, pid, failure);
+    else if (es_match(message, ES_TUPLE(overdue, &index, &number, &from)) && index < self->size)
+        pool_on_overdue(self, &self->slots[index], number, from);
+    else if (es_is(message, read_only))
+        pool_on_read_only(self);
     else if (es_is(message, es_am_tick))
         pool_on_tick(self);
     pool_dispatch(self);

@@ -1,13 +1,18 @@
 /* worker.c - runs the statements of one caller at a time. It connects at its first query, and again after a loss.
  *
  * I1  It has a `caller` exactly if its connection is in a transaction, and then monitors that process.
- * I2  A query from the pool never joins a transaction, although it may overtake the last caller's `rollback`. */
+ * I2  A query from the pool never joins a transaction, although it may overtake the last caller's `rollback`.
+ * I3  A login may outlast the query that has begun it. A timer then makes the pool reply. The worker runs the query and
+ *     replies only if it has cancelled that timer. */
 #include "sql/worker.h"
 
 #include <assert.h>
 #include "sql/metrics.h"
 
 enum { ROLLBACK_MS = 1000, SLOW_MS = 250 };
+enum { LOGIN_MS = 30000 }; /* after the deadline of the query */
+
+#define SQLSTATE_READ_ONLY "25006"
 
 typedef struct {
     es_atom database;
@@ -19,10 +24,13 @@ typedef struct {
     es_ref monitor;
     bool has_failed;      /* the last statement */
     bool was_unreachable; /* the log has the cause already */
+    bool must_verify_role;
     struct esi_sql_metrics metrics;
 } worker;
 
 struct statement {
+    es_term from;
+    bool is_overdue; /* I3: the pool replies */
     char *sql;
     es_term parameters;
     int64_t deadline_ns;
@@ -40,28 +48,44 @@ static void worker_disconnect(worker *self)
     self->connection = NULL;
 }
 
-static es_err worker_open(worker *self, es_term answer, int64_t deadline_ns)
+/* I3. If a login ended with its query, queries that are shorter than a login would never get a connection. */
+static es_err worker_log_in(worker *self, struct statement *s, const char *address,
+                            struct esi_sql_options options)
 {
-    struct esi_sql_options options;
+    const es_ref timer = es_send_after(esi_sql_ms_until(options.needed_ns), self->pool,
+                                       ES_TUPLE(overdue, self->slot, self->turn, s->from));
+    const int64_t end_ns = options.needed_ns + (int64_t)LOGIN_MS * ESI_SQL_NS_PER_MS;
+    const es_err error = esi_sql_open(address, options, end_ns, &self->connection);
+    s->is_overdue = es_cancel_timer(timer) < 0;
+    return error;
+}
+
+static es_err worker_open(worker *self, struct statement *s, es_term answer, int64_t deadline_ns)
+{
+    struct esi_sql_options options = {.needed_ns = deadline_ns};
     es_bin text;
     if (es_get_bin(answer, &text))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
-    if (!es_match(answer, ES_TUPLE(&text, &options.result_bytes_max, &options.file_id, &self->idle_ms)))
+    if (!es_match(answer, ES_TUPLE(&text, &options.result_bytes_max, &options.file_id, &self->idle_ms,
+                                   &options.has_no_cache)))
         es_exit(es_am_badmatch);
     char *address = esi_sql_string(text);
-    const es_err error = esi_sql_open(address, options, deadline_ns, &self->connection);
+    const es_err error = esi_sql_driver_of(address) == &esi_sql_postgres
+                             ? worker_log_in(self, s, address, options)
+                             : esi_sql_open(address, options, deadline_ns, &self->connection);
     es_free(address);
     return error;
 }
 
-static es_err worker_connect(worker *self, int64_t deadline_ns)
+static es_err worker_connect(worker *self, struct statement *s)
 {
+    const int64_t deadline_ns = esi_sql_extended(s->deadline_ns);
     es_term answer = es_none();
     es_counter_add(self->metrics.connects, 1);
     es_err error = es_try_call(self->database, ES_TUPLE(es_am_connect, deadline_ns),
                                esi_sql_ms_until(deadline_ns), &answer);
     if (error == ES_OK)
-        error = worker_open(self, answer, deadline_ns);
+        error = worker_open(self, s, answer, deadline_ns);
     else if (error == ES_ETIMEOUT)
         error = es_fail(ES_EBUSY, "the process of the database has not answered: it may run migrations");
     es_drop(answer);
@@ -128,16 +152,26 @@ static void worker_measure(const worker *self, const struct statement *s, es_err
         es_must(es_cast(self->pool, ES_TUPLE(slow, time_ns / ESI_SQL_NS_PER_MS, s->sql)));
 }
 
+/* Behind a pooler, a connection stays open when its server becomes a standby. */
+static void worker_check_connection(worker *self, int64_t deadline_ns)
+{
+    if (self->connection && self->must_verify_role)
+        esi_sql_verify_role(self->connection, deadline_ns);
+    self->must_verify_role = false;
+    if (self->connection && esi_sql_is_lost(self->connection))
+        worker_disconnect(self);
+}
+
 static es_err worker_run(worker *self, struct statement *s)
 {
-    if (self->connection && !worker_has_transaction(self) && esi_sql_is_lost(self->connection))
-        worker_disconnect(self);
+    if (!worker_has_transaction(self))
+        worker_check_connection(self, s->deadline_ns);
     const bool connects = !self->connection && !esi_sql_is_due(s->deadline_ns, es_now_ns());
-    es_err error = connects ? worker_connect(self, esi_sql_extended(s->deadline_ns)) : ES_OK;
+    es_err error = connects ? worker_connect(self, s) : ES_OK;
     if (error != ES_OK)
         return error;
     const int64_t begin_ns = es_now_ns();
-    if (esi_sql_is_due(s->deadline_ns, begin_ns) || !self->connection)
+    if (s->is_overdue || esi_sql_is_due(s->deadline_ns, begin_ns) || !self->connection)
         return es_fail(ES_ETIMEOUT, "the time was over before the statement began");
     if (worker_has_transaction(self) && esi_sql_verb_of(s->sql) != ESI_SQL_COMMIT)
         self->connection->watched = self->caller;
@@ -145,6 +179,8 @@ static es_err worker_run(worker *self, struct statement *s)
     self->connection->watched = ES_NO_PID;
     s->status = self->connection->status;
     worker_measure(self, s, error, es_now_ns() - begin_ns);
+    if (error == ES_EBUSY && strcmp(s->status.sqlstate, SQLSTATE_READ_ONLY) == 0)
+        es_must(es_cast(self->pool, read_only));
     if (error != ES_OK && esi_sql_is_lost(self->connection))
         worker_disconnect(self);
     return error;
@@ -153,7 +189,7 @@ static es_err worker_run(worker *self, struct statement *s)
 /* The pool learns first that the worker is idle, so the caller's next query finds it. */
 static void worker_serve(worker *self, es_term from, es_term request)
 {
-    struct statement s = {0};
+    struct statement s = {.from = from};
     es_bin text;
     es_pid caller;
     if (!es_match(request, ES_TUPLE(query, &text, &s.parameters, &s.deadline_ns, &caller, ES_ANY)))
@@ -167,7 +203,9 @@ static void worker_serve(worker *self, es_term from, es_term request)
     worker_set_caller(self, is_open ? caller : ES_NO_PID);
     if (!is_open)
         worker_report_idle(self, es_now_ns() >= s.deadline_ns);
-    if (error != ES_OK) {
+    if (s.is_overdue) {
+        es_counter_add(self->metrics.errors, 1);
+    } else if (error != ES_OK) {
         es_counter_add(self->metrics.errors, 1);
         es_must(es_reply_to(
             from, ES_TUPLE((int)error, es_last_detail(), holder, es_bytes(&s.status, sizeof s.status))));
@@ -200,7 +238,7 @@ static es_answer worker_call(worker *self, es_term request, es_from from)
 static es_answer worker_cast(worker *self, es_term message)
 {
     es_term from, request;
-    if (es_match(message, ES_TUPLE(query, &from, &request, &self->turn))) {
+    if (es_match(message, ES_TUPLE(query, &from, &request, &self->turn, &self->must_verify_role))) {
         if (worker_has_transaction(self)) /* I2 */
             worker_roll_back(self);
         worker_serve(self, from, request);

@@ -1,197 +1,205 @@
-/* postgres_hosts.c - checks a URI, and tries its hosts one after the other.
+/* postgres_hosts.c - tries the hosts of a URI, and the addresses of each host, one after the other.
  *
- * libpq would do that itself. But its asynchronous calls ignore connect_timeout, so they never get past a host that
- * accepts the connection and is then silent. */
+ * libpq would do that itself. But its asynchronous calls ignore connect_timeout, so they never get past an address
+ * that accepts the connection and is then silent. It also takes a server's role from the login, for which a pooler
+ * supplies remembered values.
+ *
+ * A *pass* tries each host once. While a query waits, the first pass is *hurried*: each host but the last gets only its
+ * share of that query's time. A further pass gives them their full time. */
 #include "stores/postgres_hosts.h"
 
+#include <netdb.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <engset/memory.h>
+#include <engset/node.h>
+#include <engset/resolve.h>
 #include <engset/stream.h>
+#include "stores/postgres_uri.h"
 
-enum { OPTIONS_MAX = 128, ERRORS_BYTES = 224, MS_PER_S = 1000 };
+enum { ADDRESSES_MAX = 32, ADDRESS_BYTES = 64, ERRORS_BYTES = 224 };
 
-/* The options that have an element for each host. */
-enum list { HOST, HOSTADDR, PORT, LIST_COUNT };
-static const char *const list_keywords[LIST_COUNT] = {"host", "hostaddr", "port"};
+#define NEVER_NS (INT64_MAX / 2)
 
-/* The arguments of libpq for one host. The first LIST_COUNT of them are its elements. */
-struct attempt {
-    const char *keywords[OPTIONS_MAX], *values[OPTIONS_MAX];
-    int count;
-    char *rest[LIST_COUNT]; /* the elements of the hosts that follow; NULL: none */
-    int host_count;
-    int64_t timeout_ms;
+struct search {
+    const struct esi_pq_login *login;
+    struct esi_pq_session *session;
+    struct esi_pq_uri *uri;
+    int64_t timeout_ms, deadline_ns;
+    bool is_hurried;
+    bool must_repeat; /* a host that has failed may succeed in a further pass */
+
+    /* Of the current pass. */
+    enum esi_pq_target target;
+    int address_count; /* so far; a host that is not resolved yet counts as one */
+    bool has_rejected_server;
+    char errors[ERRORS_BYTES];
 };
 
-/* ---- the URI ---- */
+/* ---- an address ---- */
 
-/* libpq and the server quote a host, a port, a user and a database. After a slip in a URI one of these is a
- * part of the password. */
-static bool option_may_hold_password(const PQconninfoOption *option)
+/* Appends the last error. The addresses share the space, so the words around each cause are left out. */
+static void search_note_error(struct search *s, es_err error)
 {
-    if (!option->val || option->dispchar[0] == '*')
-        return false;
-    if (strcmp(option->keyword, "port") == 0)
-        return option->val[strspn(option->val, "0123456789,")] != '\0';
-    return strcasestr(option->val, "password=") || strstr(option->val, "://");
+    const char *const *values = s->uri->values;
+    const char *cause = es_last_detail(), *failed = strstr(cause, " failed: ");
+    if (error == ES_ETIMEOUT)
+        cause = "no answer in time";
+    else if (failed)
+        cause = failed + strlen(" failed: ");
+    else if (strncmp(cause, ESI_PQ_PREFIX, strlen(ESI_PQ_PREFIX)) == 0)
+        cause += strlen(ESI_PQ_PREFIX);
+    const size_t length = strlen(s->errors);
+    const size_t share = MIN(ERRORS_BYTES - length, (size_t)(2 * ERRORS_BYTES / (s->address_count + 1)));
+    snprintf(s->errors + length, share, "%s%s:%s: %s", length ? "; " : "",
+             values[ESI_PQ_HOST] ?: values[ESI_PQ_HOSTADDR] ?: "", values[ESI_PQ_PORT], cause);
 }
 
-/* Returns options for PQconninfoFree(); NULL: the URI is invalid. */
-static PQconninfoOption *uri_parse(const char *uri)
+/* A pooler accepts a login itself, and queues the first query while it is paused or has no free server. If there is no
+ * other address, that wait may take all of the query's time. */
+static es_err search_check_server(struct search *s, int64_t end_ns)
 {
-    const char *scheme_end = strstr(uri, "://");
-    if (!scheme_end)
-        return NULL;
-    const char *authority = scheme_end + strlen("://");
-    const char *last_at = strrchr(authority, '@');
-    if (last_at && last_at != authority + strcspn(authority, "@/?"))
-        return NULL;
-    PQconninfoOption *options = PQconninfoParse(uri, NULL);
-    for (const PQconninfoOption *option = options; option && option->keyword; option++) {
-        if (option_may_hold_password(option)) {
-            PQconninfoFree(options);
-            return NULL;
-        }
+    const int64_t needed_ns = s->login->needed_ns;
+    s->session->target = s->target;
+    const es_err error =
+        esi_pq_check_server(s->session, s->address_count > 1 ? end_ns : MAX(end_ns, needed_ns));
+    if (error == ES_ETIMEOUT && es_now_ns() < needed_ns)
+        s->must_repeat = true;
+    if (error == ES_EAUTH)
+        s->has_rejected_server = true;
+    return error == ES_OK || error == ES_ETIMEOUT ? error : es_fail(ES_ECLOSED, "%s", es_last_detail());
+}
+
+/* `*is_final` is set if the server has rejected the password. Other addresses do not get it then, as in libpq. */
+static es_err search_try_address(struct search *s, int64_t host_end_ns, bool *is_final)
+{
+    const int64_t own_end_ns = es_deadline_in_ms(s->timeout_ms), end_ns = MIN(own_end_ns, host_end_ns);
+    es_err error = esi_pq_open(s->session, s->uri->keywords, s->uri->values, end_ns);
+    *is_final = error == ES_ECLOSED && PQconnectionUsedPassword(s->session->connection);
+    if (error == ES_OK)
+        error = search_check_server(s, end_ns);
+    if (error == ES_OK)
+        return ES_OK;
+    search_note_error(s, error);
+    esi_pq_fini(s->session);
+    return error;
+}
+
+/* ---- a host ---- */
+
+static bool uri_host_is_name(const struct esi_pq_uri *uri)
+{
+    const char *host = uri->values[ESI_PQ_HOST];
+    const bool is_socket = !host || host[0] == '/' || host[0] == '@';
+    return !is_socket && !uri->values[ESI_PQ_HOSTADDR];
+}
+
+/* Returns the index at which a loop over `count` hosts or addresses begins. */
+static int search_choose_first(const struct search *s, int count)
+{
+    return s->uri->is_balanced ? (int)(es_random() % (uint64_t)count) : 0;
+}
+
+/* libpq still gets the name, for the certificate and the password file. If the name has no address, libpq reports
+ * that. */
+static es_err search_try_host(struct search *s, int64_t end_ns)
+{
+    es_address addresses[ADDRESSES_MAX];
+    char text[ADDRESS_BYTES];
+    const char **values = s->uri->values;
+    bool is_final = false;
+    const int64_t found = uri_host_is_name(s->uri)
+                              ? es_resolve(values[ESI_PQ_HOST], NULL, addresses, ADDRESSES_MAX, end_ns)
+                              : 0;
+    if (found == ES_ETIMEOUT) {
+        search_note_error(s, es_fail(ES_ECLOSED, "the name server does not respond"));
+        return ES_ECLOSED;
     }
-    return options;
-}
-
-static int list_length(const char *list)
-{
-    int length = list != NULL;
-    for (; list && *list; list++)
-        length += *list == ',';
-    return length;
-}
-
-/* ---- attempts ---- */
-
-/* libpq takes the last value of a keyword. */
-static void attempt_add(struct attempt *a, const char *keyword, const char *value)
-{
-    if (a->count == OPTIONS_MAX - 1)
-        es_exit(es_am_system_limit); /* libpq 18 has 50 options */
-    a->keywords[a->count] = keyword;
-    a->values[a->count] = value;
-    a->count++;
-}
-
-static void attempt_add_option(struct attempt *a, PQconninfoOption *option)
-{
-    for (int list = 0; list < LIST_COUNT; list++) {
-        if (strcmp(option->keyword, list_keywords[list]) == 0) {
-            a->values[list] = a->rest[list] = option->val;
-            return;
-        }
+    if (found <= 0)
+        return search_try_address(s, end_ns, &is_final);
+    const int count = (int)MIN(found, ADDRESSES_MAX), first = search_choose_first(s, count);
+    s->address_count += count - 1;
+    es_err error = ES_ECLOSED;
+    for (int i = 0; i < count && error != ES_OK && !is_final; i++) {
+        const es_address *address = &addresses[(first + i) % count];
+        const int failure = getnameinfo((const struct sockaddr *)&address->storage, address->length, text,
+                                        sizeof text, NULL, 0, NI_NUMERICHOST);
+        values[ESI_PQ_HOSTADDR] = failure ? NULL : text;
+        error = search_try_address(s, end_ns, &is_final);
+        values[ESI_PQ_HOSTADDR] = NULL;
+        if (es_now_ns() >= end_ns)
+            break;
     }
-    const bool is_timeout = strcmp(option->keyword, "connect_timeout") == 0;
-    const int64_t timeout_s = is_timeout ? strtol(option->val, NULL, 10) : 0;
-    if (timeout_s > 0)
-        a->timeout_ms = MIN(timeout_s, INT32_MAX) * MS_PER_S;
-    attempt_add(a, option->keyword, option->val);
+    return error;
 }
 
-/* Lists that do not fit each other go to libpq whole. It refuses them, or completes them from the environment. */
-static int attempt_count_hosts(const struct attempt *a)
+/* ---- all hosts ---- */
+
+/* Returns the end of the first of `count` equal shares of the time until `end_ns`. */
+static int64_t time_share(int64_t end_ns, int count)
 {
-    const int count = MAX(list_length(a->rest[HOST]), list_length(a->rest[HOSTADDR]));
-    for (int list = 0; list < LIST_COUNT; list++) {
-        const int length = list_length(a->rest[list]);
-        const bool is_common_port = list == PORT && length == 1;
-        if (length != 0 && length != count && !is_common_port)
-            return 1;
+    const int64_t now_ns = es_now_ns();
+    return now_ns + (end_ns - now_ns) / count;
+}
+
+static es_err search_pass(struct search *s, enum esi_pq_target target)
+{
+    const int count = s->uri->host_count, first = search_choose_first(s, count);
+    es_err error = ES_ECLOSED;
+    s->target = target;
+    s->address_count = count;
+    s->has_rejected_server = false;
+    s->errors[0] = '\0';
+    for (int i = 0; i < count && error != ES_OK; i++) {
+        const bool is_hurried = s->is_hurried && i < count - 1;
+        const int64_t end_ns = time_share(is_hurried ? s->login->needed_ns : s->deadline_ns, count - i);
+        esi_pq_uri_select_host(s->uri, (first + i) % count);
+        error = search_try_host(s, end_ns);
+        if (error != ES_OK && is_hurried && es_now_ns() >= end_ns)
+            s->must_repeat = true;
     }
-    return MAX(count, 1);
+    return error;
 }
 
-static void attempt_init(struct attempt *a, PQconninfoOption *options, int64_t timeout_ms)
+/* As in libpq, prefer-standby accepts any server in a second pass. */
+static es_err search_find_target(struct search *s)
 {
-    *a = (struct attempt){.timeout_ms = timeout_ms};
-    for (int list = 0; list < LIST_COUNT; list++)
-        attempt_add(a, list_keywords[list], NULL);
-    attempt_add(a, "fallback_application_name", "engset");
-    attempt_add(a, "tcp_user_timeout", "3000"); /* it also gets past an address of a name that is gone */
-    attempt_add(a, "target_session_attrs", "read-write");
-    for (PQconninfoOption *option = options; option->keyword; option++)
-        if (option->val)
-            attempt_add_option(a, option);
-    attempt_add(a, "client_encoding", "UTF8");
-    a->host_count = attempt_count_hosts(a);
+    if (s->uri->target != ESI_PQ_PREFER_STANDBY)
+        return search_pass(s, s->uri->target);
+    const es_err error = search_pass(s, ESI_PQ_STANDBY);
+    return error != ES_OK && s->has_rejected_server ? search_pass(s, ESI_PQ_ANY) : error;
 }
 
-/* A single port stays for all hosts. An empty one in a list is the default, whatever PGPORT says. */
-static void attempt_take_host(struct attempt *a)
+static es_err search_run(struct search *s)
 {
-    for (int list = 0; list < LIST_COUNT; list++)
-        if (a->rest[list])
-            a->values[list] = strsep(&a->rest[list], ",");
-    if (a->values[PORT] && !a->values[PORT][0])
-        a->values[PORT] = "5432";
+    es_err error;
+    do {
+        s->must_repeat = false;
+        error = search_find_target(s);
+        s->is_hurried = false;
+    } while (error != ES_OK && s->must_repeat && es_now_ns() < s->deadline_ns);
+    if (error == ES_OK)
+        return ES_OK;
+    if (s->has_rejected_server && s->target == ESI_PQ_DEFAULT && s->login->can_use_replica)
+        return es_fail(ES_ECLOSED,
+                       ESI_PQ_PREFIX
+                       "%.170s. To read from a replica, add target_session_attrs=any to the URI",
+                       s->errors);
+    if (s->address_count == 1 && (error != ES_ECLOSED || !uri_host_is_name(s->uri)))
+        return error; /* its detail names the host, or the path of the socket */
+    return es_fail(ES_ECLOSED, ESI_PQ_PREFIX "%s", s->errors);
 }
 
-/* Appends the last error. The hosts share the space, so the words around each cause are left out. */
-static void attempt_note_error(const struct attempt *a, es_err error, char errors[ERRORS_BYTES])
+es_err esi_pq_connect(struct esi_pq_session *session, const struct esi_pq_login *login)
 {
-    const char *failed = strstr(es_last_detail(), " failed: ");
-    const char *cause = failed ? failed + strlen(" failed: ") : es_last_detail();
-    const char *host = a->values[HOST] ? a->values[HOST] : a->values[HOSTADDR];
-    const size_t length = strlen(errors);
-    const size_t share = MIN(ERRORS_BYTES - length, (size_t)(2 * ERRORS_BYTES / (a->host_count + 1)));
-    snprintf(errors + length, share, "%s%s%s%s: %s", length ? "; " : "", host, a->values[PORT] ? ":" : "",
-             a->values[PORT] ? a->values[PORT] : "", error == ES_ETIMEOUT ? "no answer in time" : cause);
-}
-
-/* `hosts_left` includes this one. */
-static es_err attempt_open(const struct attempt *a, struct esi_pq_session *session, int hosts_left,
-                           int64_t deadline_ns)
-{
-    int64_t end_ns = es_deadline_in_ms(a->timeout_ms);
-    if (deadline_ns != ES_INFINITY) {
-        const int64_t now_ns = es_now_ns();
-        end_ns = MIN(end_ns, now_ns + (deadline_ns - now_ns) / hosts_left);
-    }
-    return esi_pq_open(session, a->keywords, a->values, end_ns);
-}
-
-static es_err attempt_all(struct attempt *a, struct esi_pq_session *session, int64_t deadline_ns)
-{
-    char errors[ERRORS_BYTES] = "";
-    if (a->host_count == 1)
-        return attempt_open(a, session, 1, deadline_ns);
-    for (int host = 0; host < a->host_count; host++) {
-        attempt_take_host(a);
-        const es_err error = attempt_open(a, session, a->host_count - host, deadline_ns);
-        if (error == ES_OK)
-            return ES_OK;
-        attempt_note_error(a, error, errors);
-        esi_pq_fini(session);
-    }
-    return es_fail(ES_ECLOSED, "PostgreSQL: %s", errors);
-}
-
-static void options_free(void *options)
-{
-    PQconninfoFree(options);
-}
-
-es_err esi_pq_connect(struct esi_pq_session *session, const char *uri, int64_t timeout_ms,
-                      int64_t deadline_ns)
-{
-    struct attempt attempt;
-    PQconninfoOption *options = uri_parse(uri);
-    if (!options)
-        return es_fail(ES_EINVAL, "`database` is no valid URI of libpq: write "
-                                  "postgresql://USER:PASSWORD@HOST:PORT/NAME?OPTION=VALUE, "
-                                  "with %%40 for @, %%2F for /, %%3F for ? and %%25 for %% inside a part");
-    es_err error = es_own(options, options_free);
-    if (error == ES_OK) {
-        attempt_init(&attempt, options, timeout_ms);
-        error = attempt_all(&attempt, session, deadline_ns);
-        es_disown(options);
-    }
-    options_free(options);
+    struct search s = {.login = login, .session = session};
+    es_err error = esi_pq_uri_new(login->uri, &s.uri);
+    if (error != ES_OK)
+        return error;
+    s.timeout_ms = s.uri->timeout_ms ?: login->timeout_ms;
+    s.deadline_ns = login->deadline_ns == ES_INFINITY ? NEVER_NS : login->deadline_ns;
+    s.is_hurried = login->needed_ns && login->needed_ns < s.deadline_ns;
+    error = search_run(&s);
+    esi_pq_uri_free(s.uri);
     return error;
 }

@@ -100,7 +100,6 @@ static bool column_is_true(const struct esi_pq_connection *c, int column)
 
 /* ---- the steps of an open ---- */
 
-/* A pooler gives its clients keys for cancelling, and so pids, of its own. */
 static es_err open_session(struct esi_pq_connection *c, int64_t deadline_ns, bool *has_tables)
 {
     const PGconn *connection = c->session.connection;
@@ -116,8 +115,8 @@ static es_err open_session(struct esi_pq_connection *c, int64_t deadline_ns, boo
     const char *schema = column_text(c, HELLO_SCHEMA);
     const uint64_t hash = esi_fnv_add(esi_fnv(c->server, strlen(c->server) + 1), schema, strlen(schema));
     c->timeline = (int64_t)(hash % INT64_MAX) + 1;
-    const bool is_pooled = column_number(c, HELLO_PID) != PQbackendPID(connection);
-    return esi_pq_run(&c->session, is_pooled ? sql_cancel_abandoned : sql_own_session, NULL, 0, deadline_ns);
+    const char *sql = c->session.is_direct ? sql_own_session : sql_cancel_abandoned;
+    return esi_pq_run(&c->session, sql, NULL, 0, deadline_ns);
 }
 
 static es_err open_create_tables(struct esi_pq_connection *c, int64_t deadline_ns)
@@ -178,7 +177,8 @@ static es_err open_create_id(struct esi_pq_connection *c, int64_t deadline_ns)
 static es_err open_set_up(struct esi_pq_connection *c, const char *uri, int32_t shards, int64_t timeout_ms)
 {
     bool has_tables = false;
-    es_err error = esi_pq_connect(&c->session, uri, timeout_ms, ES_INFINITY);
+    const struct esi_pq_login login = {.uri = uri, .timeout_ms = timeout_ms, .deadline_ns = ES_INFINITY};
+    es_err error = esi_pq_connect(&c->session, &login);
     const int64_t deadline_ns = es_deadline_in_ms(timeout_ms);
     if (error == ES_OK)
         error = open_session(c, deadline_ns, &has_tables);

@@ -118,9 +118,9 @@ static const char sql_schema[] = SQL_BEGIN
 /* ---- at each open ---- */
 
 /* The schema is that of the tables, or the one in which they would be created. */
-enum { HELLO_PID, HELLO_SERVER, HELLO_DATABASE, HELLO_HAS_TABLES, HELLO_SCHEMA, HELLO_IS_ENGLISH };
+enum { HELLO_SERVER, HELLO_DATABASE, HELLO_HAS_TABLES, HELLO_SCHEMA, HELLO_IS_ENGLISH };
 static const char sql_hello[] =
-    "SELECT pg_backend_pid(), " SQL_SERVER ", current_database(), to_regclass('engset_format') IS NOT NULL,"
+    "SELECT " SQL_SERVER ", current_database(), to_regclass('engset_format') IS NOT NULL,"
     " coalesce((SELECT n.nspname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace"
     "  WHERE c.oid = to_regclass('engset_format')), current_schema(), ''),"
     " current_setting('lc_messages') ~ '^(C|POSIX|en)([._]|$)'";

@@ -1,19 +1,38 @@
 /* postgres_session.c - drives the asynchronous calls of libpq, and says what an error means for a commit. */
 #include "stores/postgres_session.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 #include <engset/blocking.h>
 #include <engset/stream.h>
 
+enum { SILENCE_CHECK_MS = 250, NS_PER_MS = 1000000 };
+
+/* Of the OpenSSL that libpq has loaded. NULL: libpq has none. */
+extern int SSL_pending(const void *ssl) __attribute__((weak));
+
 /* libpq's later lines are hints, or quote a row. */
 static es_err session_fail(es_err error, const char *text)
 {
-    return es_fail(error, "PostgreSQL: %.*s", (int)strcspn(text, "\n"), text);
+    return es_fail(error, ESI_PQ_PREFIX "%.*s", (int)strcspn(text, "\n"), text);
+}
+
+/* ---- waiting ---- */
+
+/* Some versions of libpq leave the rest of a TLS record in OpenSSL, where poll(2) does not see it. */
+static bool session_has_decrypted_input(const struct esi_pq_session *session)
+{
+    const void *ssl = SSL_pending ? PQsslStruct(session->connection, "OpenSSL") : NULL;
+    return ssl && SSL_pending(ssl) > 0;
 }
 
 static es_err session_wait(const struct esi_pq_session *session, int events, int64_t deadline_ns)
 {
+    if ((events & POLLIN) && session_has_decrypted_input(session))
+        return ES_OK;
     const int fd = PQsocket(session->connection);
     /* PQconnectPoll() needs a socket that is ready. */
     const int64_t ready = PQstatus(session->connection) == CONNECTION_OK
@@ -22,8 +41,58 @@ static es_err session_wait(const struct esi_pq_session *session, int events, int
     if (ready >= 0)
         return ES_OK;
     return es_fail(ready == ES_ETIMEOUT ? ES_ETIMEOUT : ES_ECLOSED,
-                   "PostgreSQL: no answer from %.100s, port %s: %s", PQhost(session->connection),
+                   ESI_PQ_PREFIX "no answer from %.100s, port %s: %s", PQhost(session->connection),
                    PQport(session->connection), es_strerror((es_err)ready));
+}
+
+/* With TCP_USER_TIMEOUT the kernel also closes the connection after one lost keepalive probe, and when the server's
+ * window stays closed because a statement with large parameters waits for a lock. So we apply that limit ourselves. */
+static void session_take_over_tcp_timeout(struct esi_pq_session *session)
+{
+    const int fd = PQsocket(session->connection);
+    unsigned timeout_ms = 0;
+    if (getsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, &(socklen_t){sizeof timeout_ms}) != 0)
+        return; /* a local socket */
+    if (setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){0}, sizeof(unsigned)) == 0)
+        session->silence_ms = timeout_ms;
+}
+
+/* A host that is alive acknowledges data, and the probes of its closed window. Only those probes have a backoff. The
+ * kernel judges the keepalive probes. */
+static bool session_host_is_gone(struct esi_pq_session *session)
+{
+    struct tcp_info info;
+    if (getsockopt(PQsocket(session->connection), IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}) !=
+        0)
+        return false;
+    const bool ignores_window_probes = info.tcpi_backoff > 0 && info.tcpi_probes > 1;
+    if (info.tcpi_retransmits == 0 && !ignores_window_probes) {
+        session->silent_since_ns = 0;
+        return false;
+    }
+    if (!session->silent_since_ns)
+        session->silent_since_ns = es_now_ns();
+    const int64_t silent_ms = (es_now_ns() - session->silent_since_ns) / NS_PER_MS;
+    return silent_ms >= session->silence_ms && info.tcpi_last_ack_recv >= session->silence_ms;
+}
+
+static es_err session_wait_while_alive(struct esi_pq_session *session, int events, int64_t deadline_ns)
+{
+    if (!session->silence_ms)
+        return session_wait(session, events, deadline_ns);
+    for (;;) {
+        const int64_t check_ns = es_deadline_in_ms(SILENCE_CHECK_MS);
+        const bool is_last = deadline_ns != ES_INFINITY && deadline_ns <= check_ns;
+        const es_err error = session_wait(session, events, is_last ? deadline_ns : check_ns);
+        if (error != ES_ETIMEOUT) {
+            session->silent_since_ns = 0;
+            return error;
+        }
+        if (session_host_is_gone(session))
+            return session_fail(ES_ECLOSED, "its host does not respond");
+        if (is_last)
+            return error;
+    }
 }
 
 /* ---- connecting ---- */
@@ -64,6 +133,7 @@ es_err esi_pq_open(struct esi_pq_session *session, const char *const *keywords, 
     }
     if (step == PGRES_POLLING_FAILED || PQsetnonblocking(session->connection, true) != 0)
         return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+    session_take_over_tcp_timeout(session);
     return ES_OK;
 }
 
@@ -101,7 +171,7 @@ static bool session_send(const struct esi_pq_session *session, const char *sql, 
     return PQsendQueryParams(session->connection, sql, count, NULL, values, sizes, formats, BINARY);
 }
 
-es_err esi_pq_await_result(const struct esi_pq_session *session, int64_t deadline_ns)
+es_err esi_pq_await_result(struct esi_pq_session *session, int64_t deadline_ns)
 {
     for (;;) {
         const int unsent = PQflush(session->connection);
@@ -109,7 +179,8 @@ es_err esi_pq_await_result(const struct esi_pq_session *session, int64_t deadlin
             break;
         if (!unsent && !PQisBusy(session->connection))
             return ES_OK;
-        const es_err error = session_wait(session, unsent ? POLLIN | POLLOUT : POLLIN, deadline_ns);
+        const es_err error =
+            session_wait_while_alive(session, unsent ? POLLIN | POLLOUT : POLLIN, deadline_ns);
         if (error != ES_OK)
             return error;
         if (!PQconsumeInput(session->connection))
@@ -165,4 +236,44 @@ es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin 
         if (PQresultStatus(result) != PGRES_COMMAND_OK && PQresultStatus(result) != PGRES_TUPLES_OK)
             return result_fail(result);
     }
+}
+
+/* ---- the server's role ---- */
+
+/* Returns libpq's words for the mismatch, or NULL. */
+static const char *target_find_mismatch(enum esi_pq_target target, bool is_read_only, bool is_standby)
+{
+    switch (target) {
+    case ESI_PQ_DEFAULT:
+    case ESI_PQ_READ_WRITE:
+        return is_read_only ? "session is read-only" : NULL;
+    case ESI_PQ_READ_ONLY:
+        return is_read_only ? NULL : "session is not read-only";
+    case ESI_PQ_PRIMARY:
+        return is_standby ? "server is in hot standby mode" : NULL;
+    case ESI_PQ_STANDBY:
+        return is_standby ? NULL : "server is not in hot standby mode";
+    default:
+        return NULL;
+    }
+}
+
+/* A pooler gives its clients keys for cancelling, and so pids, of its own. Without the comment, Pgpool-II could
+ * send the query to a replica. */
+es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns)
+{
+    enum { IS_READ_ONLY, IS_STANDBY, PID, COLUMNS };
+    static const char sql[] =
+        "/*NO LOAD BALANCE*/ SELECT pg_catalog.current_setting('transaction_read_only') = 'on',"
+        " pg_catalog.pg_is_in_recovery(), pg_catalog.pg_backend_pid()";
+    const es_err error = esi_pq_run(session, sql, NULL, 0, deadline_ns);
+    if (error != ES_OK)
+        return error;
+    const PGresult *row = session->result;
+    if (PQntuples(row) != 1 || PQnfields(row) != COLUMNS)
+        return session_fail(ES_ECLOSED, "the server has not reported its role");
+    session->is_direct = strtol(PQgetvalue(row, 0, PID), NULL, 10) == PQbackendPID(session->connection);
+    const char *mismatch = target_find_mismatch(session->target, *PQgetvalue(row, 0, IS_READ_ONLY) == 't',
+                                                *PQgetvalue(row, 0, IS_STANDBY) == 't');
+    return mismatch ? session_fail(ES_EAUTH, mismatch) : ES_OK;
 }

@@ -8,6 +8,20 @@
 
 enum { ESI_PQ_PARAMETERS_MAX = 10 };
 
+/* It begins each detail. */
+#define ESI_PQ_PREFIX "PostgreSQL: "
+
+/* The values of libpq's target_session_attrs. */
+enum esi_pq_target {
+    ESI_PQ_DEFAULT, /* as read-write */
+    ESI_PQ_ANY,
+    ESI_PQ_READ_WRITE,
+    ESI_PQ_READ_ONLY,
+    ESI_PQ_PRIMARY,
+    ESI_PQ_STANDBY,
+    ESI_PQ_PREFER_STANDBY, /* only in a URI */
+};
+
 /* All zero at first. */
 struct esi_pq_session {
     PGconn *connection;
@@ -15,6 +29,10 @@ struct esi_pq_session {
     PGresult *held;   /* an earlier result, or NULL. It is here so that esi_pq_fini() frees it after a kill */
     bool has_missed_standby; /* that statement has committed, but has not waited for its standby */
     bool has_notice;         /* of any kind; the user clears it */
+    bool is_direct;          /* there is no pooler; esi_pq_check_server() sets it */
+    enum esi_pq_target target;
+    unsigned silence_ms;     /* how long the host may leave data unacknowledged; 0: no limit */
+    int64_t silent_since_ns; /* 0: it was not seen to do so */
 };
 
 /* Makes one attempt to connect with these options of libpq. Call esi_pq_fini() also after an error. */
@@ -26,7 +44,7 @@ void esi_pq_fini(struct esi_pq_session *session);
 bool esi_pq_is_closed(const struct esi_pq_session *session);
 
 /* Sends what libpq holds, and waits until PQgetResult() would not wait. ES_ETIMEOUT, ES_ECLOSED. */
-ES_CHECKED es_err esi_pq_await_result(const struct esi_pq_session *session, int64_t deadline_ns);
+ES_CHECKED es_err esi_pq_await_result(struct esi_pq_session *session, int64_t deadline_ns);
 
 /* Runs `sql` in one round trip. With parameters, they and the result are binary; without, `sql` may be several
  * statements, which are one transaction. After ES_OK a commit is as durable as the server's settings ask.
@@ -35,5 +53,8 @@ ES_CHECKED es_err esi_pq_await_result(const struct esi_pq_session *session, int6
  * After other errors that is unknown. */
 ES_CHECKED es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters,
                              int count, int64_t deadline_ns);
+
+/* Asks the server for its role. ES_EAUTH: that does not suit the session's `target`. Other errors as esi_pq_run(). */
+ES_CHECKED es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns);
 
 #endif

@@ -77,7 +77,7 @@ static void input_check(void)
     static const enum esi_sql_type types[] = {ESI_SQL_INTEGER, ESI_SQL_FLOAT, ESI_SQL_TEXT,
                                               ESI_SQL_DECIMAL, ESI_SQL_TIME,  ESI_SQL_JSON};
     json_check(input);
-    esi_pq_text_is_stable(esi_sql_string(input), &(uint32_t){0});
+    esi_pq_text_is_stable(esi_sql_string(input), ESI_PQ_PREPARED_PARAMETERS_MAX, &(uint32_t){0});
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         column_check(types[i], input);
     is_done = true;

@@ -3,6 +3,12 @@ foreach name : ['Sqlite', 'Postgres']
   test('sql/' + name.to_lower(), import('python').find_installation(), args: [files('test_sql.py'), sql_driver, name],
     suite: 'sql', env: test_env, timeout: 600)
 endforeach
+foreach name : ['cache', 'connections']
+  test('sql/' + name, import('python').find_installation(), args: [files('test_' + name + '.py'), sql_driver],
+    suite: 'sql', env: test_env, timeout: 1200)
+endforeach
+test('sql/failover', import('python').find_installation(), args: [files('test_failover.py'), sql_driver, store_counter],
+  depends: store_libraries, suite: ['sql', 'all'], env: test_env, timeout: 600)
 if jansson.found()
   sql_storm = executable('sql_storm', 'storm.c', dependencies: engset_sql_dep, override_options: unoptimized)
   foreach name : ['Sqlite', 'Direct', 'Pooled']

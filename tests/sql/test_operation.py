@@ -245,6 +245,9 @@ class Direct(Server, unittest.TestCase):
                   ('SELECT "abs" /**/ (1)',), ('SELECT abs /*/**/ */ (1)',), ('SELECT count(1)',),
                   ('SELECT NULL::items',), ('SELECT CAST(NULL AS items)',), ('SELECT (items).id FROM items',)]
         unsafe += [(f'SELECT 1 FROM items WHERE {term} > 0', 1) for term in ('id * ($1)', '($1) / id', 'id >> $1')]
+        safe += [('SELECT COALESCE($1::int, price) FROM items WHERE id = $2', 'null', 1)]
+        unsafe += [(f'SELECT {term} FROM items', 1) for term in ('COALESCE($1, id)', 'CASE WHEN id > 0 THEN $1 ELSE id END', 'ARRAY[id, $1]')]
+        unsafe += [('SELECT 2 FROM items WHERE id = $1', 'null'), ('SELECT 3 FROM items WHERE id = $1', 2**15)]
         for query in safe + unsafe:
             self.repeat(node, *query)
         self.assertCountEqual(self.prepared(node), [query[0] for query in safe])

@@ -35,9 +35,9 @@ def binary(text):
 class Node:
     """A running driver.c. Parameters are terms as text."""
 
-    def __init__(self, test):
+    def __init__(self, test, prefix=()):
         self.test, self.answers = test, collections.defaultdict(collections.deque)
-        self.child = test.enterContext(Child(DRIVER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, log=True))
+        self.child = test.enterContext(Child(*prefix, DRIVER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, log=True))
         test.addCleanup(self.close)
 
     def close(self):
@@ -56,9 +56,9 @@ class Node:
             self.answers[name].append(Answer(*answer))
         return self.answers[who].popleft()
 
-    def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0, verb='start'):
+    def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0, no_cache=False, verb='start'):
         steps = ','.join(f'{{{number},{binary(sql)}}}' for number, sql in migrations)
-        self.send(f'{{{verb},{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},[{steps}]}}')
+        self.send(f'{{{verb},{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},{str(no_cache).lower()},[{steps}]}}')
 
     def post(self, sql, *parameters, who='a', timeout_ms=LIMIT_MS):
         self.send(f'{{{who},{{{timeout_ms},{binary(sql)},[{",".join(map(str, parameters))}]}}}}')
@@ -89,8 +89,8 @@ class Node:
 
 
 class Both:
-    def start(self, migrations=((1, ITEMS),), address=None, refusal=None, **options):
-        node = Node(self)
+    def start(self, migrations=((1, ITEMS),), address=None, refusal=None, prefix=(), **options):
+        node = Node(self, prefix)
         node.begin_start(address or self.address, migrations, **options)
         answer = node.receive('start')
         self.assertEqual(answer.error, 'ES_ECLOSED' if refusal else 'ES_OK', answer.term)

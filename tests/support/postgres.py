@@ -101,6 +101,20 @@ class Server:
         with self.process:
             self.process.stop(how, LIMIT_S)
 
+    def demote(self, primary):
+        """Restarts it as a standby of `primary`."""
+        self.ask(f"ALTER SYSTEM SET primary_conninfo = '{primary.uri}'")
+        self.stop()
+        marker = self.folder / 'data/standby.signal'
+        marker.touch()
+        shutil.chown(marker, marker.parent.stat().st_uid)
+        self.start()
+
+    def promote(self):
+        """Returns when it accepts writes. A copy that was made after require_standby() waits for a standby of its own."""
+        os_process.run(self.programs / 'pg_ctl', 'promote', '--no-wait', '--pgdata=data', **self.how)
+        self.await_answer('SELECT pg_is_in_recovery()', 'f')
+
     def freeze(self):
         """Stops the server and its children, each of which has a process group of its own."""
         self.frozen = [self.process.pid]
@@ -140,11 +154,6 @@ class Standby(Server):
     def create(self):
         os_process.run(self.programs / 'pg_basebackup', '--no-sync', '--checkpoint=fast', '--write-recovery-conf', '--no-manifest',
                        '--pgdata=data', '--dbname', self.primary.uri, **self.how)
-
-    def promote(self):
-        """Returns when it accepts writes. A copy that was made after require_standby() waits for a standby of its own."""
-        os_process.run(self.programs / 'pg_ctl', 'promote', '--no-wait', '--pgdata=data', **self.how)
-        self.await_answer('SELECT pg_is_in_recovery()', 'f')
 
 
 class Pooler(Server):

@@ -11,14 +11,15 @@
 
 struct esi_pq_prepared {
     bool is_on_server; /* under the name of its slot */
-    bool is_usable;    /* that one is the slot's present statement */
+    bool is_stable;    /* the text of the slot's present statement may be prepared */
+    int runs_left;     /* until it is prepared again; 0: the server may have another statement */
     int count;
     uint32_t casts, blobs; /* sets of parameters */
     Oid types[ESI_PQ_PREPARED_PARAMETERS_MAX];
 };
 
-/* Fills all but the types. Returns whether preparing `sql` can be of use. */
-bool esi_pq_prepared_plan(struct esi_pq_prepared *prepared, const char *sql,
+/* Describes a statement that is not prepared yet. It assumes the most favourable types. */
+void esi_pq_prepared_plan(struct esi_pq_prepared *prepared, const char *sql,
                           const struct esi_pq_parameters *parameters);
 
 bool esi_pq_prepared_accepts(const struct esi_pq_prepared *prepared,

@@ -3,7 +3,8 @@
  *   a string literal   'today' becomes a date, and the label of an enum an OID that survives a rename
  *   a function call    a new overload does not invalidate the statement
  *   a type, a field    neither does the change of a type
- *   a parameter        keeps its inferred type, which matters in arithmetic and at a second occurrence */
+ *   a parameter        keeps its inferred type, which matters in arithmetic, at a second occurrence, and where
+ *                      several values get a common type */
 #include "sql/postgres/text.h"
 
 #include <stdlib.h>
@@ -104,8 +105,32 @@ static bool parameter_is_operand(const char *before, const char *after)
     return token_computes(before) || token_computes(after);
 }
 
-bool esi_pq_text_is_stable(const char *sql, uint32_t *casts)
+/* The VALUES of an INSERT are not in parentheses, and each gets the type of its column. */
+static bool text_has_common_type(const char *sql)
 {
+    static const char *const keywords[] = {"ARRAY", "CASE", "COALESCE", "EXCEPT", "INTERSECT", "UNION", NULL};
+    int depth = 0;
+    for (const char *token = esi_sql_skip_blanks(sql); *token; token = token_next(token)) {
+        if (token_is_any(token, keywords) || (depth > 0 && token_is(token, "VALUES")))
+            return true;
+        if (*token == '(')
+            depth++;
+        else if (*token == ')')
+            depth--;
+    }
+    return false;
+}
+
+static bool parameter_is_compared(const char *before)
+{
+    return strspn(before, "<>=!") > 0;
+}
+
+bool esi_pq_text_is_stable(const char *sql, int parameter_count, uint32_t *casts)
+{
+    if (parameter_count > ESI_PQ_PREPARED_PARAMETERS_MAX)
+        return false;
+    const bool has_common_type = text_has_common_type(sql);
     uint32_t seen = 0, need_casts = 0;
     const char *before = ""; /* the last token other than `(`; of an operator, its start */
     *casts = UINT32_MAX;
@@ -117,12 +142,14 @@ bool esi_pq_text_is_stable(const char *sql, uint32_t *casts)
             return false;
         if (*token == '$') {
             const long number = strtol(token + 1, NULL, 10);
-            if (number < 1 || number > ESI_PQ_PREPARED_PARAMETERS_MAX) /* as in a dollar quote */
+            if (number < 1 || number > parameter_count) /* as in a dollar quote */
                 return false;
             const uint32_t bit = UINT32_C(1) << (number - 1);
             if (!parameter_is_cast(before, next))
                 *casts &= ~bit;
             if ((seen & bit) || parameter_is_operand(before, next))
+                need_casts |= bit;
+            if (has_common_type && !parameter_is_compared(before))
                 need_casts |= bit;
             seen |= bit;
         }

@@ -126,7 +126,6 @@ void esi_pq_parameters_init(struct esi_pq_parameters *p, es_term list)
         struct esi_sql_value *value = &p->values[i];
         es_must(esi_sql_value_read(term, value));
         p->texts[i] = parameter_text(term, value);
-        p->size_bytes += ESI_SQL_NUMBER_BYTES + value->bytes.size;
         if (value->type == ESI_SQL_BLOB) {
             p->types[i] = BYTEA_OID;
             p->sizes[i] = value->bytes.size < INT32_MAX ? (int)value->bytes.size : -1; /* libpq rejects -1 */

@@ -11,7 +11,6 @@ enum { ESI_PQ_BOOL = 16, ESI_PQ_INT8 = 20, ESI_PQ_INT2 = 21, ESI_PQ_INT4 = 23 };
 
 struct esi_pq_parameters {
     int count;
-    size_t size_bytes;
     struct esi_sql_value *values; /* one block of es_alloc() has all five arrays */
     char **texts;
     Oid *types;

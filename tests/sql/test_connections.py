@@ -1,0 +1,191 @@
+"""test_connections.py DRIVER - connections to replicas, through gateways, and to servers that are slow or silent."""
+import os
+import pathlib
+import shutil
+import socket
+import ssl
+import tempfile
+import unittest
+
+import test_sql
+from relay import Relay
+from test_sql import ITEMS, PATIENT, RAISE, SHORT_MS
+import os_process
+import postgres
+import runner
+from waiting import soon
+
+KEEPALIVE_TIMER = 2
+NO_TLS = '&sslmode=disable'  # libpq may otherwise connect twice
+
+
+def tcp_state(port):
+    """Returns the timer, its seconds and the unanswered probes of the one connection to `port`, or None."""
+    for line in pathlib.Path('/proc/net/tcp').read_text().splitlines()[1:]:
+        fields = line.split()
+        if fields[2] == f'0100007F:{port:04X}' and fields[3] == '01':
+            timer, ticks = (int(number, 16) for number in fields[5].split(':'))
+            return timer, ticks / os.sysconf('SC_CLK_TCK'), int(fields[8])
+    return None
+
+
+class Connections(unittest.TestCase):
+    start, setUp, script = test_sql.Both.start, test_sql.Postgres.setUp, test_sql.Postgres.script
+
+    @classmethod
+    def setUpClass(cls):
+        cls.server = cls.enterClassContext(postgres.Server())
+        cls.standby = cls.enterClassContext(postgres.Standby(cls.server))
+        cls.address = cls.server.uri + PATIENT
+
+    def relay(self, **options):
+        return self.enterContext(Relay(self.server, **options))
+
+    def port_of(self, address, **options):
+        """Returns the port of the server that the address leads to, or the error."""
+        node = self.start([], address, size=1, **options)
+        answer = node.ask('SELECT inet_server_port() AS port')
+        node.close()
+        return int(answer.json.strip('[{"port:}]')) if answer.error == 'ES_OK' else answer.term
+
+    # ---- the server's role ----
+
+    def test_each_target_has_the_meaning_of_libpq(self):
+        primary, standby = self.server.port, self.standby.port
+        read_only = '&options=-cdefault_transaction_read_only%3Don'
+        for target, ports, expected in (
+                ('', [standby, primary], primary), ('any', [standby, primary], standby), ('read-write', [standby, primary], primary),
+                ('read-only', [primary, standby], standby), ('read-only' + read_only, [primary, standby], primary),
+                ('primary' + read_only, [standby, primary], primary), ('standby' + read_only, [primary, standby], standby),
+                ('prefer-standby', [primary, standby], standby), ('prefer-standby', [primary], primary),
+                ('read-write' + read_only, [primary], 'session is read-only'), ('read-only', [primary], 'session is not read-only'),
+                ('primary', [standby], 'server is in hot standby mode'), ('standby', [primary], 'server is not in hot standby mode')):
+            with self.subTest(target=target, ports=ports):
+                found = self.port_of(f'{self.server.uri_of(ports=ports)}{PATIENT}&target_session_attrs={target}')
+                self.assertRegex(str(found), f'{expected}$')
+        self.start([(1, ITEMS)], self.address + '&target_session_attrs=replica', refusal='must be any, read-write')
+
+    def test_a_replica_needs_a_target_and_the_error_names_it(self):
+        self.assertRegex(self.port_of(self.standby.uri + PATIENT), 'session is read-only.*target_session_attrs=any')
+        node = self.start([], self.standby.uri + PATIENT + '&target_session_attrs=any', size=1)
+        node.fails('ES_EBUSY', 'CREATE TABLE t ()')
+        node.rows('SELECT 1')
+
+    def test_the_hosts_of_the_environment_and_of_a_service_file_are_tried_too(self):
+        address = f'postgresql://shop:{self.server.password}@/postgres' + PATIENT
+        hosts, ports = '127.0.0.1,127.0.0.1', f'{self.standby.port},{self.server.port}'
+        self.assertEqual(self.port_of(address, prefix=['env', f'PGHOST={hosts}', f'PGPORT={ports}']), self.server.port)
+        file = self.enterContext(tempfile.NamedTemporaryFile('w'))
+        print(f'[shop]\nhost={hosts}\nport={ports}', file=file, flush=True)
+        self.assertEqual(self.port_of(address + '&service=shop', prefix=['env', f'PGSERVICEFILE={file.name}']), self.server.port)
+
+    def test_after_a_read_only_error_each_connection_asks_its_server_again(self):
+        node = self.start([], self.address, size=3)
+        for sql in 'BEGIN', 'SET default_transaction_read_only = on', 'COMMIT':  # as if a pooler's server had changed its role
+            for who in 'abc':
+                node.rows(sql, who=who)
+        node.fails('ES_EBUSY', 'CREATE TABLE t ()')
+        for who in 'abc':
+            node.rows('BEGIN', who=who)
+            node.rows(f'CREATE TABLE {who} ()', who=who)
+
+    # ---- logins ----
+
+    def test_a_login_outlasts_its_query_and_serves_the_next(self):
+        self.script(ITEMS)
+        relay = self.relay()
+        relay.is_open.clear()
+        node = self.start([], relay.uri + PATIENT + NO_TLS, size=1)
+        soon(lambda: node.ask(RAISE, timeout_ms=SHORT_MS) and relay.clients)
+        for sql in RAISE, 'BEGIN':
+            self.assertIn('is not open yet', node.fails('ES_EBUSY', sql, timeout_ms=SHORT_MS))
+        relay.is_open.set()
+        self.assertEqual(node.price(), 0)
+        self.assertEqual(len(relay.clients), 1)
+
+    def test_a_slow_first_host_is_used_if_no_other_suits(self):
+        relay = self.relay()
+        relay.is_open.clear()
+        node = self.start([], self.server.uri_of(ports=[relay.port, self.standby.port]) + PATIENT + NO_TLS, size=1)
+        soon(lambda: node.ask('SELECT 1', timeout_ms=SHORT_MS) and relay.clients)
+        soon(lambda: len(relay.clients) >= 2)
+        relay.is_open.set()
+        node.rows('SELECT 1')
+
+    def test_each_address_of_a_name_has_its_own_time(self):
+        unshare = ['unshare', '--user', '--map-root-user', '--mount']
+        if not shutil.which('unshare') or os_process.run(*unshare, 'true', status=None).returncode:
+            self.skipTest('this system rejects a mount namespace')
+        hosts = self.enterContext(tempfile.NamedTemporaryFile('w'))
+        print('127.0.0.2 db.test\n127.0.0.3 db.test', file=hosts, flush=True)
+        prefix = [*unshare, 'sh', '-ec', f'mount --bind {hosts.name} /etc/hosts; exec "$0"']
+        first, second = dict.fromkeys(line.split()[0] for line in os_process.run(*prefix[:-1], prefix[-1] + ' ahosts db.test', 'getent').stdout.splitlines())
+        relay = self.relay(address=(second, 0))
+        self.enterContext(socket.create_server((first, relay.port)))
+        node = self.start([], relay.uri.replace('127.0.0.1', 'db.test') + '?connect_timeout=1', size=1, prefix=prefix)
+        soon(lambda: node.ask('SELECT 1').error == 'ES_OK', node.child.log)
+
+    # ---- the network ----
+
+    def test_an_idle_connection_sends_a_keepalive_within_30_s(self):
+        relay = self.relay()
+        self.start([], relay.uri + PATIENT, size=1).rows('SELECT 1')
+        _, seconds, _ = soon(lambda: tcp_state(relay.port), holds=lambda state: state[0] == KEEPALIVE_TIMER)
+        self.assertLessEqual(seconds, 30)
+
+    def test_a_lost_keepalive_breaks_no_statement(self):
+        relay, holder = self.relay(), self.start()
+        node = self.start([], relay.uri + PATIENT + '&keepalives_idle=1&keepalives_interval=1&keepalives_count=100&tcp_user_timeout=1000')
+        for sql in 'BEGIN', 'LOCK items':
+            holder.rows(sql)
+        node.post(RAISE)
+        self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation'", '1')
+        with relay.dropping_packets():
+            soon(lambda: tcp_state(relay.port), holds=lambda state: not state or state[2] >= 2)
+        holder.rows('COMMIT')
+        self.assertEqual(node.receive('a').error, 'ES_OK')
+
+    def test_a_host_that_acknowledges_nothing_ends_a_query_without_a_timeout(self):
+        relay = self.relay()
+        node = self.start([], relay.uri + PATIENT + '&tcp_user_timeout=500', size=1)
+        node.rows('SELECT 1')
+        with relay.dropping_packets():
+            self.assertIn('its host does not respond', node.fails('ES_ECLOSED', 'SELECT 2', timeout_ms=-1))
+
+    def test_results_in_full_tls_records_arrive(self):
+        if not shutil.which('openssl'):
+            self.skipTest('openssl is not installed')
+        file = self.enterContext(tempfile.NamedTemporaryFile('w'))
+        file.write(os_process.run('openssl', 'req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=db',
+                                  '-keyout', '-').stdout)
+        file.flush()
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(file.name)
+        node = self.start([], self.relay(tls=tls).uri + PATIENT + '&sslmode=require', size=1)
+        for size in range(3000, 8000, 100):
+            self.assertEqual(len(node.rows("SELECT repeat('x', $1) FROM generate_series(1, 5)", size)), 5)
+
+    def test_the_cache_adds_no_round_trip(self):
+        relay = self.relay()
+        node, sql = self.start(address=relay.uri + PATIENT, size=1), 'SELECT price FROM items WHERE id = $1'
+        node.price()
+        before = relay.round_trips
+        for _ in range(30):
+            node.rows(sql, 1)
+        self.assertEqual(relay.round_trips - before, 30)
+        self.assertIn({'statement': sql}, node.rows('SELECT statement FROM pg_prepared_statements'))
+
+    def test_migrations_lift_the_transaction_timeout_of_their_role(self):
+        if int(self.server.ask('SHOW server_version_num')) < 170000:
+            self.skipTest('transaction_timeout needs PostgreSQL 17')
+        record = "CREATE TABLE {} AS SELECT current_setting('transaction_timeout') AS v"
+        node = self.start([(1, record.format('a')), (2, '/* no transaction */ ' + record.format('b'))],
+                          self.address + '&options=-ctransaction_timeout%3D1h')
+        self.assertEqual(node.rows("SELECT a.v AS a, b.v AS b, current_setting('transaction_timeout') AS c FROM a, b"),
+                         [{'a': '0', 'b': '0', 'c': '1h'}])
+
+
+if __name__ == '__main__':
+    if not postgres.INITDB:
+        runner.skip('PostgreSQL is not installed')
+    runner.main()
