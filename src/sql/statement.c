@@ -79,6 +79,8 @@ bool esi_sql_may_write(const char *sql)
         return !esi_sql_skip_word(&sql, "DEFERRED");
     if (esi_sql_skip_word(&sql, "PRAGMA"))
         return strchr(sql, '=');
+    if (esi_sql_skip_word(&sql, "VACUUM"))
+        return !text_has_word(sql, "INTO");
     if (!esi_sql_skip_word(&sql, "WITH"))
         return true;
     return text_has_word(sql, "INTO") || text_has_word(sql, "UPDATE") || text_has_word(sql, "DELETE");

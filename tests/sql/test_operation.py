@@ -121,6 +121,11 @@ class Sqlite(Both, unittest.TestCase):
         node.rows('COMMIT')
         self.assertEqual({node.receive(f'w{number}').error for number in range(8)}, {'ES_OK'})
 
+    def test_vacuum_into_does_not_wait_for_a_writer(self):
+        node = self.start(size=2)
+        node.rows('BEGIN')
+        node.rows('VACUUM INTO $1', binary(self.address + '.copy'), who='b')
+
     def test_a_removed_or_replaced_file_is_noticed_and_may_come_back(self):
         node = self.start(size=1)
         node.rows(RAISE)
