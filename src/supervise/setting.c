@@ -195,10 +195,10 @@ es_err esi_setting_find(const char *reader, const char *name, const char *key, e
     return is_set ? ES_OK : ES_ENOTFOUND;
 }
 
-/* These words mean that there is no database, and a term or a malformed one names no file either. */
+/* Tools write these words for a missing value, and a term or a malformed one names no file either. */
 static bool database_is_no_name(const struct esi_setting *setting, const char *address)
 {
-    static const char *const words[] = {"undefined", "nil", "null", "none", "false", "true"};
+    static const char *const words[] = {"undefined", "nil", "null", "false", "true"};
     for (size_t i = 0; es_is_atom(setting->value) && i < sizeof words / sizeof *words; i++) {
         if (strcmp(address, words[i]) == 0)
             return true;
@@ -246,6 +246,9 @@ es_err esi_setting_find_database(const char *reader, const char *name, const cha
     const bool is_undefined = es_is(setting.value, es_am_undefined);
     char *address = database_new_address(&setting);
     char *misnamed = database_find_misnamed(&setting, address);
+    if (es_is(setting.value, es_am_none))
+        es_log(ES_LOG_WARNING, "%s.%s: using an SQLite file named \"none\". If that is meant, write ./none",
+               name, key);
     es_drop(setting.owner);
     if (misnamed) {
         const int length = (int)esi_setting_line_length(misnamed);

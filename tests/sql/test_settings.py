@@ -36,9 +36,15 @@ class Settings(unittest.TestCase):
         self.assertEqual(self.written('--set', 'shop.database=undefined'), ['default.db'])
 
     def test_a_database_that_has_such_a_name_is_still_used(self):
-        for name in 'data.db\r', 'undefined', 'none':
+        for name in 'data.db\r', 'undefined', 'nil':
             self.assertEqual(self.written(existing=['data.db', name], SHOP_DATABASE=name), [name])
             self.assertIn(f'using the existing database "{name.strip()}"', self.log)
+
+    def test_none_names_a_file_with_a_warning(self):
+        self.assertEqual(self.written('--set', 'shop.database=none'), ['none'])
+        self.assertIn('write ./none', self.log)
+        self.assertEqual(self.written('--set', 'shop.database=./none'), ['none'])
+        self.assertNotIn('shop.database', self.log)
 
     def test_a_misspelt_key_gets_a_warning(self):
         self.assertEqual(self.written('--set', 'shop.databse=sesame.db'), ['default.db'])
@@ -46,7 +52,7 @@ class Settings(unittest.TestCase):
         self.assertNotIn('sesame', self.log)
 
     def test_no_file_is_named_after_a_mistake(self):
-        for text in 'none', 'nil', 'false', '[]', '{sqlite, "a.db"}', '"a.db', ' ':
+        for text in 'null', 'nil', 'false', '[]', '{sqlite, "a.db"}', '"a.db', ' ':
             self.assertEqual(self.written(status=1, SHOP_DATABASE=text), [])
         self.assertEqual(self.written(SHOP_DATABASE='"[a]"'), ['[a]'])
 
