@@ -273,6 +273,19 @@ static es_err file_read(const char *path, size_t *length, char **out)
     return error;
 }
 
+/* The blank stays, since it may be part of the secret. Some editors write a no-break space. */
+static void secret_warn_of_blank(const struct reader *r, const struct assignment *a, es_bin secret)
+{
+    esi_assert(secret.size > 0);
+    const uint8_t *last = secret.data + secret.size - 1;
+    const bool is_no_break_space = secret.size > 1 && last[-1] == 0xc2 && *last == 0xa0;
+    if (*last == ' ' || *last == '\t' || is_no_break_space)
+        reader_warn(r,
+                    "%s.%s: %s has a blank after the secret, which counts as part of it: remove it if it is "
+                    "a mistake",
+                    a->application, es_atom_text(a->key), a->text);
+}
+
 /* a->text is the path. */
 static void secret_set(struct reader *r, const struct assignment *a)
 {
@@ -284,6 +297,8 @@ static void secret_set(struct reader *r, const struct assignment *a)
     const char *reason = esi_setting_find_secret(es_bytes(bytes, length), &secret);
     const es_err error = reason ? es_fail(ES_EINVAL, "%s %s", a->text, reason)
                                 : esi_application_set_secret(a->application, a->key, secret);
+    if (error == ES_OK)
+        secret_warn_of_blank(r, a, secret);
     explicit_bzero(bytes, length);
     es_free(bytes);
     if (error != ES_OK)

@@ -144,6 +144,12 @@ class Settings(unittest.TestCase):
             self.assertEqual(self.read('--set-secret', 'shop.name=' + saved(text)), secret.encode())
             self.assertEqual(self.read(SHOP_NAME_FILE=saved(text)), secret.encode())
 
+    def test_a_blank_after_a_secret_stays_and_gets_a_warning(self) -> None:
+        for secret, warnings in ('sesame ', 1), ('sesame\t', 1), ('sesame\u00a0', 1), ('ses ame', 0), ('sesameà', 0):
+            self.assertEqual(self.read(SHOP_NAME_FILE=saved(secret + '\r\n')), secret.encode())
+            self.assertEqual(self.stderr.count(b'has a blank after the secret'), warnings, secret)
+            self.assertNotIn(b'sesame', self.stderr)
+
     def test_a_wrong_secret_is_refused(self) -> None:
         for text, encoding, cause in (('sesame', 'utf-16', b'UTF-16'), ('sesame', 'utf-16-be', b'UTF-16'), ('東京', 'utf-16', b'UTF-16'),
                                       ('ses\0ame', 'utf-8', b'no text'), ('\r\n', 'utf-8', b'is empty')):
