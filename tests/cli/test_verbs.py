@@ -322,7 +322,8 @@ class Certificates(InFolder):
             line = next(line for line in node.stderr or () if 'takes commands' in line or 'OpenSSL' in line)
             if 'OpenSSL' in line:
                 self.skipTest('this build has no OpenSSL')
-            self.assertIn('"a?b?" is no version', self.engset(1, 'load', 'app', 'a\x1bb\x7f', '--name', 'me', '--certs', 'certs')[1])
+            self.assertIn(r'"a\u001bb\u007f\u202e\u009bü" is no version',
+                          self.engset(1, 'load', 'app', 'a\x1bb\x7f\u202e\x9bü', '--name', 'me', '--certs', 'certs')[1])
             self.assertIn('certs/other@127.0.0.1.pem: No such file',
                           self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
             self.assertIn('runs version 1', self.engset(0, 'status', 'app', '--certs', 'certs')[0])

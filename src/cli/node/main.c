@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
-#include "base/utf8.h"
+#include "base/text.h"
 #include "cli/node/join.h"
 #include "cli/node/options.h"
 #include "cli/node/rollout.h"
@@ -13,7 +13,7 @@
 
 ES_ATOMS(engset, admit_node, not_refused);
 
-enum { LEAVE_MS = 1000, ADMIT_MS = 20000 };
+enum { LEAVE_MS = 1000, ADMIT_MS = 20000, ESCAPED_BYTES = 6 * 1024 };
 
 static struct esi_command_line given;
 static int status = ESI_FAILED;
@@ -33,12 +33,12 @@ static es_err node_join(const char *name, const es_join_options *options)
 /* The text comes from another node: no character of it may steer the terminal. */
 static void print_line(FILE *to, const char *start, const char *text)
 {
-    char line[1024];
-    snprintf(line, sizeof line, "%s%s", start, text);
-    for (char *c = line; *c; c++)
-        if ((unsigned char)*c < ' ' || *c == 0x7f)
-            *c = '?';
-    fprintf(to, "%s\n", line);
+    char bytes[ESCAPED_BYTES];
+    struct esi_text line;
+    esi_text_init(&line, bytes, sizeof bytes);
+    esi_text_printable(&line, start, strlen(start));
+    esi_text_printable(&line, text, strlen(text));
+    fprintf(to, "%s\n", bytes);
     (void)fflush(to); /* main() looks at the errors */
 }
 
@@ -60,16 +60,11 @@ static void say(const char *line, void *node)
 
 static void json_print_string(const char *string)
 {
-    const bool is_utf8 =
-        esi_utf8_is_valid(string, strlen(string)); /* a long line may be truncated anywhere */
-    putchar('"');
-    for (const unsigned char *c = (const unsigned char *)string; *c; c++) {
-        if (*c < ' ' || *c == '"' || *c == '\\' || *c == 0x7f || (*c > 0x7f && !is_utf8))
-            printf("\\u%04x", *c);
-        else
-            putchar(*c);
-    }
-    putchar('"');
+    char bytes[ESCAPED_BYTES];
+    struct esi_text text;
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_text_escaped(&text, string, strlen(string));
+    printf("\"%s\"", bytes);
 }
 
 /* The node sends an entry of the plan as an object. Any other line becomes an entry `message`. */
