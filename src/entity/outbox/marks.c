@@ -152,15 +152,21 @@ static void service_clear_report(const struct esi_entities *service, const struc
         esi_health_note_done(esi_writers_health(service), service_report_hash(peer));
 }
 
-static void keeper_await_requests(es_queue *callers)
+/* Waits for work. The marks were last seen to match with both stores on `common_timeline`; 0: they were not. One
+ * database loses its commits in their order, so the chain need not advance again for that timeline. */
+static void keeper_await_requests(es_queue *callers, int64_t common_timeline)
 {
     es_term from;
-    for (int64_t timeout_ms = ES_INFINITY;; timeout_ms = 0) {
+    for (int64_t timeout_ms = ES_INFINITY;;) {
         es_receive {
-            es_case_call(from, advance)
+            es_case_call(from, ES_TUPLE(advance, common_timeline, common_timeline))
+                es_must(es_reply_to(from, ES_TUPLE((int)ES_OK, "", common_timeline, common_timeline)));
+            es_case_call(from, ES_TUPLE(advance, ES_ANY, ES_ANY)) {
                 es_queue_push(callers, from);
+                timeout_ms = 0;
+            }
             es_case(ES_ANY)
-                break;
+                timeout_ms = 0;
             es_after(timeout_ms)
                 return;
         }
@@ -174,11 +180,16 @@ static void keeper_main(es_term start)
     esi_assert(is_valid);
     struct esi_entities *service = esi_entities_find(own_name), *peer = esi_entities_find(peer_name);
     es_queue callers = {0};
+    int64_t common_timeline = 0;
     for (bool is_logged = false;;) {
         struct side sides[SIDES] = {{.service = service}, {.service = peer}};
         char cause[ESI_DETAIL_BYTES] = "";
-        keeper_await_requests(&callers);
+        keeper_await_requests(&callers, common_timeline);
         const es_err error = chain_run(sides, es_queue_length(&callers) > 0 ? STEPS : 0);
+        if (error == ES_EPROTO)
+            common_timeline = 0;
+        else if (error == ES_OK && sides[OWN].timeline == sides[PEER].timeline)
+            common_timeline = sides[OWN].timeline;
         if (error == ES_OK) {
             service_clear_report(service, peer);
             is_logged = false;
@@ -252,10 +263,9 @@ es_err esi_marks_advance(es_pid keeper, int64_t own_timeline, int64_t peer_timel
     es_term reply = es_none();
     es_bin cause;
     int code;
-    esi_assert(own_timeline != peer_timeline);
     if (es_pid_is_none(keeper))
-        return chain_fail_on_timeline();
-    es_err error = es_try_call(keeper, advance, ES_INFINITY, &reply);
+        return own_timeline == peer_timeline ? ES_OK : chain_fail_on_timeline();
+    es_err error = es_try_call(keeper, ES_TUPLE(advance, own_timeline, peer_timeline), ES_INFINITY, &reply);
     if (error != ES_OK || !es_match(reply, ES_TUPLE(&code, &cause, ES_ANY, ES_ANY)))
         error = es_fail(ES_EBUSY, "the process that compares the two stores has exited");
     else if (code == ES_OK && !es_match(reply, ES_TUPLE(ES_ANY, ES_ANY, own_timeline, peer_timeline)))

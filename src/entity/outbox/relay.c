@@ -159,7 +159,7 @@ static void relay_open(struct relay *r)
 static bool relay_check_timelines(struct relay *r)
 {
     const int64_t sender = r->sender.timeline, receiver = r->receiver.timeline;
-    if (sender == receiver || sender <= 0 || receiver <= 0)
+    if (sender <= 0 || receiver <= 0)
         return true;
     const es_err error = esi_marks_advance(r->task.keeper, sender, receiver);
     if (error == ES_OK)

@@ -11,6 +11,7 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'auctions': ['auctions', 'Auctions', []],
     'bank': ['bank', 'OneDatabase', []],
     'two_databases': ['bank', 'TwoDatabases', []],
+    'two_addresses': ['bank', 'TwoAddresses', []],
     'health': ['health', 'Health', []],
     'released': ['released', ['Released', 'Features'], ['long']],
     'released_bank': ['released', 'ReleasedBank', ['long']],

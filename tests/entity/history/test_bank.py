@@ -5,6 +5,7 @@ Each fault happens once. With ES_ROUNDS_DIVISOR=1 they continue for five minutes
 import contextlib
 import os
 import random
+import re
 import signal
 import time
 
@@ -14,6 +15,7 @@ from ports import reserve_port
 
 DURATION_S = 300 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 0
 AS_OPERATOR = '--name', 'operator@127.0.0.1'
+SPOIL_MARK = "UPDATE engset_fences SET fence = 4611686018427387903 WHERE service = 'left' AND abs(shard) > 1000000"
 
 
 class Bank(Cluster):
@@ -126,6 +128,24 @@ class OneDatabase(Bank):
         self.soon(lambda: self.call('a', '{call, large, {pay, right, 1, 1}, 30000}', 'service/left/host') == '{ok,ok}')
         self.assertEqual(self.final_sum(), 0)
         self.assertLess(log_bytes() - before, 5 * len(ballast))  # it would be written eight times
+
+
+class TwoAddresses(Bank):
+    def launch(self, name, *arguments):
+        self.env['RIGHT_DATABASE'] = self.addresses[name] + '?application_name=right'
+        Cluster.launch(self, name, '--operator', 'operator@127.0.0.1', *arguments)
+
+    def test_marks_that_do_not_match_stop_delivery_within_one_database(self):
+        """They come apart if the two services use different servers for a while."""
+        self.start_bank()
+        self.assertEqual(self.final_sum(), 0)
+        self.database.stop()
+        self.database.start()
+        self.assertEqual(self.database.ask(SPOIL_MARK), 'UPDATE 1')
+        self.start_payments()
+        self.soon(lambda: re.search('is repeated.*from different times', self.log()))
+        self.engset('entities', 'a@127.0.0.1', 'left', '--resume', 'right', '--timeout', '60s', *AS_OPERATOR)
+        self.assertEqual(self.final_sum(), 0)
 
 
 class TwoDatabases(Bank):
