@@ -37,6 +37,7 @@ enum phase {
     PHASE_WRITE,    /* The handler waits until its output is sent. */
     PHASE_CLEANUP,  /* The handler has responded, and has not exited yet. */
     PHASE_RESPONSE, /* The client reads the response. */
+    PHASE_DISCARD, /* The connection discards the rest of the body, since the response has promised to keep it open. */
     PHASES
 };
 
@@ -140,7 +141,7 @@ static void timer_update(struct connection *c)
 
 static bool phase_reads(enum phase phase)
 {
-    return phase == PHASE_IDLE || phase == PHASE_HEAD || phase == PHASE_READ;
+    return phase == PHASE_IDLE || phase == PHASE_HEAD || phase == PHASE_READ || phase == PHASE_DISCARD;
 }
 
 /* The only function that changes `phase`. The listener limits the phases in which the client takes output. */
@@ -154,7 +155,8 @@ static void phase_enter(struct connection *c, enum phase phase, int64_t deadline
         [PHASE_READ] = {[PHASE_HANDLER] = true, [PHASE_RESPONSE] = true},
         [PHASE_WRITE] = {[PHASE_HANDLER] = true, [PHASE_RESPONSE] = true},
         [PHASE_CLEANUP] = {[PHASE_RESPONSE] = true},
-        [PHASE_RESPONSE] = {[PHASE_IDLE] = true},
+        [PHASE_RESPONSE] = {[PHASE_IDLE] = true, [PHASE_DISCARD] = true},
+        [PHASE_DISCARD] = {[PHASE_IDLE] = true},
     };
     assert(is_allowed[c->phase][phase]);
     const bool did_read = phase_reads(c->phase);
@@ -329,6 +331,17 @@ static void response_begin(struct connection *c, const struct esi_http_response 
     response_print_head(c, response, framing, head);
 }
 
+static es_answer request_await_next(struct connection *c)
+{
+    if (c->reader.body_bytes == 0) {
+        c->reader = (struct esi_http_reader){0};
+        phase_enter(c, PHASE_IDLE, connection_deadline_in(c, c->keep_alive_ms));
+    } else if (c->phase != PHASE_DISCARD) {
+        phase_enter(c, PHASE_DISCARD, connection_deadline_in(c, c->start.limits.client_ms));
+    }
+    return es_ok();
+}
+
 /* The response is sent. The connection takes the next request, or closes. */
 static es_answer response_finish(struct connection *c)
 {
@@ -341,11 +354,9 @@ static es_answer response_finish(struct connection *c)
     c->response = es_none();
     if (c->is_close_delimited)
         esi_protocol_host()->set_reset(false);
-    if (c->is_last || c->reader.body_bytes != 0 || connection_is_draining(c))
+    if (c->is_last || connection_is_draining(c))
         return es_stop(es_am_normal);
-    c->reader = (struct esi_http_reader){0};
-    phase_enter(c, PHASE_IDLE, connection_deadline_in(c, c->keep_alive_ms));
-    return es_ok();
+    return request_await_next(c);
 }
 
 /* Writes the next piece of the response. */
@@ -487,7 +498,7 @@ static int64_t input_find_request(struct connection *c, es_bin input)
 
 static int64_t connection_frame(struct connection *c, es_bin input)
 {
-    if (c->phase == PHASE_READ) {
+    if (c->phase == PHASE_READ || c->phase == PHASE_DISCARD) {
         const size_t size = input.size < ESI_HTTP_PIECE_BYTES ? input.size : ESI_HTTP_PIECE_BYTES;
         return (int64_t)esi_http_reader_body(&c->reader, (uint8_t *)(uintptr_t)input.data, size,
                                              &c->content_bytes);
@@ -563,6 +574,8 @@ static es_answer connection_packet(struct connection *c, es_bin bytes)
 {
     if (c->phase == PHASE_IDLE) /* RFC 9112, section 2.2 allows empty lines before a request */
         return es_ok();
+    if (c->phase == PHASE_DISCARD)
+        return c->reader.status ? es_stop(es_am_normal) : request_await_next(c);
     if (c->phase == PHASE_HEAD)
         esi_http_record_begin(&c->record, &c->reader, bytes, c->now_ns);
     if (c->reader.status)
@@ -812,7 +825,8 @@ static __attribute__((cold)) es_answer connection_on_timer(struct connection *c)
         timer_update(c);
         return es_ok();
     }
-    if (c->phase == PHASE_IDLE || c->phase == PHASE_WRITE || c->phase == PHASE_RESPONSE)
+    if (c->phase == PHASE_IDLE || c->phase == PHASE_WRITE || c->phase == PHASE_RESPONSE ||
+        c->phase == PHASE_DISCARD)
         return es_stop(es_am_normal);
     if (c->phase == PHASE_CLEANUP)
         return connection_on_slow_cleanup(c, now_ns >= c->deadline_ns);
@@ -916,7 +930,8 @@ static es_answer server_drain(void *state)
 {
     struct connection *c = connection_of(state);
     c->end_ns = es_deadline_in_ms(connection_drain_ms(c) + DRAIN_MS);
-    if (c->phase == PHASE_IDLE && c->deadline_ns > es_deadline_in_ms(IDLE_DRAIN_MS))
+    if ((c->phase == PHASE_IDLE || c->phase == PHASE_DISCARD) &&
+        c->deadline_ns > es_deadline_in_ms(IDLE_DRAIN_MS))
         c->deadline_ns = es_deadline_in_ms(IDLE_DRAIN_MS);
     timer_update(c);
     return es_ok();
@@ -955,7 +970,8 @@ static es_err server_code_change(void *state, es_term old, es_term extra)
 /* {Phase, Method, Path}, of the last request. */
 static es_term server_format_status(void *state, es_atom why)
 {
-    static const char *const names[PHASES] = {"idle", "head", "route", "read", "write", "cleanup", "answer"};
+    static const char *const names[PHASES] = {"idle",  "head",    "route",  "read",
+                                              "write", "cleanup", "answer", "discard"};
     const struct connection *c = connection_unchecked(state);
     (void)why;
     return es_keep(ES_TUPLE(names[c->phase], c->record.method, c->record.path));

@@ -1,7 +1,10 @@
 /* multipart.c - a state machine for the grammar of RFC 2046, section 5.1.1.
  *
- * A delimiter has a CR only as its first byte. So a partial match that fails contains no start of another one, and
- * its bytes are returned from the delimiter itself: no input is kept or read twice. */
+ * The first byte of a delimiter occurs in it only once. So a partial match that fails contains no start of another one,
+ * and its bytes are returned from the delimiter itself: no input is kept or read twice.
+ *
+ * The end of the first delimiter's line decides whether all lines end with CRLF or with LF. A file that the parser
+ * cannot read is an error, and never a field or a preamble. */
 #include "http/multipart.h"
 
 #include <assert.h>
@@ -14,9 +17,13 @@ enum state {
     STATE_DELIMITED, /* after a delimiter */
     STATE_DASH,      /* after the first dash of the last one */
     STATE_PADDING,
-    STATE_HEAD, /* from the CR that ends the delimiter's line */
+    STATE_HEAD, /* from the end of the delimiter's line */
     STATE_END,
 };
+
+enum line_end { LINE_END_UNKNOWN, LINE_END_CRLF, LINE_END_LF };
+
+static const char mixed_line_ends[] = "the form mixes LF and CRLF: end its lines with CRLF (RFC 2046, 5.1.1)";
 
 static es_bin bytes_take(es_bin *bytes, size_t count)
 {
@@ -24,6 +31,11 @@ static es_bin bytes_take(es_bin *bytes, size_t count)
     const es_bin taken = es_bytes(bytes->data, count);
     *bytes = es_bytes(bytes->data + count, bytes->size - count);
     return taken;
+}
+
+static bool bytes_begin_with(es_bin bytes, const char *word)
+{
+    return bytes.size >= strlen(word) && esi_http_is(es_bytes(bytes.data, strlen(word)), word);
 }
 
 /* ---- parameters ---- */
@@ -50,6 +62,16 @@ static es_bin quoted_take(es_bin *rest)
     return es_bytes(start, size);
 }
 
+/* Old browsers do not escape a quote, so anything may follow a quoted value. A file name counts even without its
+ * semicolon. */
+static void parameter_skip_rest(es_bin *rest)
+{
+    while (rest->size > 0 && !bytes_begin_with(*rest, "filename=") && !bytes_begin_with(*rest, "filename*")) {
+        if (bytes_take(rest, 1).data[0] == ';')
+            return;
+    }
+}
+
 /* Takes `name=value;` from `*rest`, which lies in the parser's head, and returns the value. */
 static es_bin parameter_take(es_bin *rest, es_bin *name)
 {
@@ -63,14 +85,14 @@ static es_bin parameter_take(es_bin *rest, es_bin *name)
     if (rest->size == 0 || rest->data[0] != '"')
         return esi_http_trim(esi_http_split(rest, ';'));
     const es_bin value = quoted_take(rest);
-    esi_http_split(rest, ';');
+    parameter_skip_rest(rest);
     return value;
 }
 
 void esi_http_multipart_init(struct esi_multipart *p, es_bin parameters)
 {
     /* The first delimiter needs no line end before it. */
-    *p = (struct esi_multipart){.delimiter = "\r\n--", .matched_bytes = strlen("\r\n")};
+    *p = (struct esi_multipart){.delimiter = "\n--", .matched_bytes = strlen("\n")};
     es_bin rest = es_bytes(p->head, MIN(parameters.size, sizeof p->head)), boundary = {0}, name;
     memcpy(p->head, parameters.data, rest.size);
     while (rest.size > 0 && !boundary.data) {
@@ -83,8 +105,67 @@ void esi_http_multipart_init(struct esi_multipart *p, es_bin parameters)
         p->error = "Content-Type must have a boundary of 1 to 70 characters (RFC 2046, 5.1.1)";
         return;
     }
-    memcpy(p->delimiter + strlen("\r\n--"), boundary.data, boundary.size);
-    p->delimiter_bytes = strlen("\r\n--") + boundary.size;
+    memcpy(p->delimiter + strlen("\n--"), boundary.data, boundary.size);
+    p->delimiter_bytes = strlen("\n--") + boundary.size;
+}
+
+/* ---- encoded names. Each is decoded in place, which shortens it ---- */
+
+enum { ENCODED_BYTES_MAX = 2048 }; /* a name of 255 characters needs less */
+
+/* Replaces `*value` by `decoded`, unless that is not UTF-8, or has what no header of a part can have. */
+static bool name_replace(es_bin *value, es_bin decoded)
+{
+    assert(decoded.size <= value->size);
+    for (size_t i = 0; i < decoded.size; i++)
+        if (decoded.data[i] < ' ')
+            return false;
+    if (decoded.size == 0 || !esi_http_is_utf8(decoded))
+        return false;
+    *value = es_bytes(memcpy((void *)(uintptr_t)value->data, decoded.data, decoded.size), decoded.size);
+    return true;
+}
+
+/* Decodes UTF-8'language'text (RFC 8187). False: the value has another form, and is unchanged. */
+static bool name_decode_extended(es_bin *value)
+{
+    uint8_t decoded[ENCODED_BYTES_MAX];
+    size_t size = 0;
+    es_bin rest = *value;
+    const es_bin charset = esi_http_split(&rest, '\'');
+    if (!esi_http_is(charset, "UTF-8") && !esi_http_is(charset, "US-ASCII"))
+        return false;
+    esi_http_split(&rest, '\'');
+    while (rest.size > 0 && size < sizeof decoded)
+        decoded[size++] = (uint8_t)esi_http_decode_next(&rest);
+    return rest.size == 0 && name_replace(value, es_bytes(decoded, size));
+}
+
+/* Decodes =?utf-8?B?base64?= (RFC 2047), as .NET sends it. Returns any other value unchanged. */
+static es_bin name_decode_word(es_bin value)
+{
+    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    static const char prefix[] = "=?utf-8?B?";
+    uint8_t decoded[ENCODED_BYTES_MAX];
+    size_t size = 0;
+    if (!bytes_begin_with(value, prefix) || value.size > sizeof decoded)
+        return value;
+    es_bin rest = value;
+    bytes_take(&rest, strlen(prefix));
+    for (unsigned bits = 0, bit_count = 0; rest.size > 0; bytes_take(&rest, 1)) {
+        const char *digit = memchr(digits, rest.data[0], strlen(digits));
+        if (!digit)
+            break;
+        bits = (bits & UINT8_MAX) << 6 | (unsigned)(digit - digits);
+        bit_count += 6;
+        if (bit_count >= 8) {
+            bit_count -= 8;
+            decoded[size++] = (uint8_t)(bits >> bit_count);
+        }
+    }
+    if (esi_http_equals(rest, "?=") || esi_http_equals(rest, "=?=") || esi_http_equals(rest, "==?="))
+        name_replace(&value, es_bytes(decoded, size));
+    return value;
 }
 
 /* ---- the head of a part ---- */
@@ -101,17 +182,28 @@ static es_bin filename_base(es_bin path)
     return is_directory ? esi_http_text("_") : base;
 }
 
+/* `filename*` takes precedence (RFC 6266, 4.3). Without its value, an empty file input is no file either. */
 static void head_parse_disposition(struct esi_multipart *p, es_bin rest)
 {
+    es_bin plain = esi_http_text(""), extended = {0};
+    bool has_unreadable_name = false;
     if (!esi_http_is(esi_http_trim(esi_http_split(&rest, ';')), "form-data"))
         return;
     for (es_bin name; rest.size > 0;) {
-        const es_bin value = parameter_take(&rest, &name);
+        es_bin value = parameter_take(&rest, &name);
         if (esi_http_is(name, "name"))
-            p->name = value;
+            p->name = name_decode_word(value);
         else if (esi_http_is(name, "filename"))
-            p->filename = filename_base(value);
+            plain = name_decode_word(value);
+        else if (esi_http_is(name, "filename*") && name_decode_extended(&value))
+            extended = value;
+        else if (bytes_begin_with(name, "filename*") && !esi_http_is(value, "UTF-8''"))
+            has_unreadable_name = true;
     }
+    if (extended.data || plain.size > 0)
+        p->filename = filename_base(extended.data ? extended : plain);
+    else if (has_unreadable_name)
+        p->error = "filename* must be one parameter, with a name in UTF-8 (RFC 8187, 3.2)";
 }
 
 static bool encoding_is_identity(es_bin name)
@@ -119,8 +211,17 @@ static bool encoding_is_identity(es_bin name)
     return esi_http_is(name, "binary") || esi_http_is(name, "8bit") || esi_http_is(name, "7bit");
 }
 
+/* A line that begins with whitespace continues the one before it (RFC 5322, 2.2.3). */
+static void head_unfold(struct esi_multipart *p)
+{
+    for (size_t i = strlen("\r\n"); i + 1 < p->head_bytes; i++)
+        if (p->head[i] == '\n' && (p->head[i + 1] == ' ' || p->head[i + 1] == '\t'))
+            p->head[i - 1] = p->head[i] = ' ';
+}
+
 static void head_parse(struct esi_multipart *p)
 {
+    head_unfold(p);
     es_bin lines = es_bytes(p->head + strlen("\r\n"), p->head_bytes - strlen("\r\n")), name, value;
     p->name = (es_bin){0};
     p->filename = esi_http_text("");
@@ -135,10 +236,13 @@ static void head_parse(struct esi_multipart *p)
     }
     if (!p->name.data)
         p->error = "a part must have Content-Disposition: form-data, with a name (RFC 7578, 4.2)";
+    else if (p->filename.size == 0 && bytes_begin_with(p->type, "multipart/"))
+        p->error =
+            "a part must not be a nested multipart: send each file as a part of its own (RFC 7578, 4.3)";
 }
 
 /* True: the head is complete. */
-static bool head_add(struct esi_multipart *p, uint8_t byte)
+static bool head_append(struct esi_multipart *p, uint8_t byte)
 {
     const size_t end_bytes = strlen("\r\n\r\n");
     assert(p->head_bytes > 0);
@@ -156,6 +260,18 @@ static bool head_add(struct esi_multipart *p, uint8_t byte)
            memcmp(p->head + p->head_bytes - end_bytes, "\r\n\r\n", end_bytes) == 0;
 }
 
+/* As head_append(). The head always has CRLF. */
+static bool head_add(struct esi_multipart *p, uint8_t byte)
+{
+    if (p->line_end == LINE_END_LF && byte == '\r') {
+        p->error = mixed_line_ends;
+        return false;
+    }
+    if (p->line_end == LINE_END_LF && byte == '\n')
+        head_append(p, '\r');
+    return !p->error && head_append(p, byte);
+}
+
 /* ---- the body ---- */
 
 /* Returns the bytes that have turned out to be content. There may be none. */
@@ -166,7 +282,7 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
         const uint8_t *found = memmem(input->data, input->size, p->delimiter, p->delimiter_bytes);
         const size_t tail_bytes = MIN(input->size, p->delimiter_bytes);
         if (!found)
-            found = memrchr(input->data + input->size - tail_bytes, '\r', tail_bytes);
+            found = memrchr(input->data + input->size - tail_bytes, p->delimiter[0], tail_bytes);
         if (found != input->data)
             return bytes_take(input, found ? (size_t)(found - input->data) : input->size);
     }
@@ -186,16 +302,54 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
     return (es_bin){0};
 }
 
+/* If the first boundary is wrong, the first part looks like a preamble. The word has its first letter only once. */
+static void preamble_check(struct esi_multipart *p, es_bin bytes)
+{
+    static const char word[] = "content-disposition:";
+    while (bytes.size > 0 && !p->error) {
+        const es_bin byte = bytes_take(&bytes, 1);
+        if (esi_http_begins(word + p->word_bytes, byte))
+            p->word_bytes++;
+        else
+            p->word_bytes = esi_http_begins(word, byte) ? 1 : 0;
+        if (p->word_bytes == strlen(word))
+            p->error =
+                "a part precedes the first boundary, which must be that of Content-Type (RFC 2046, 5.1.1)";
+    }
+}
+
+/* With LF, a CR before a delimiter could belong to the content or to the line end. */
+static void content_check_end(struct esi_multipart *p, es_bin data)
+{
+    if (data.size > 0)
+        p->ends_with_cr = data.data[data.size - 1] == '\r';
+    if (p->state == STATE_DELIMITED && p->line_end == LINE_END_LF && p->ends_with_cr)
+        p->error = mixed_line_ends;
+}
+
+static void delimiter_end_line(struct esi_multipart *p, enum line_end line_end)
+{
+    if (p->line_end == LINE_END_UNKNOWN && line_end == LINE_END_CRLF) {
+        memmove(p->delimiter + 1, p->delimiter, p->delimiter_bytes);
+        p->delimiter[0] = '\r';
+        p->delimiter_bytes++;
+    } else if (p->line_end != LINE_END_UNKNOWN && p->line_end != (int)line_end) {
+        p->error = mixed_line_ends;
+    }
+    p->line_end = line_end;
+    p->state = STATE_HEAD;
+    p->head_bytes = line_end == LINE_END_CRLF ? strlen("\r") : strlen("\r\n");
+    memcpy(p->head, "\r\n", p->head_bytes);
+}
+
 static void delimiter_continue(struct esi_multipart *p, uint8_t byte)
 {
     if (byte == '-' && p->state != STATE_PADDING) {
         p->state = p->state == STATE_DASH ? STATE_END : STATE_DASH;
     } else if ((byte == ' ' || byte == '\t') && p->state != STATE_DASH) {
         p->state = STATE_PADDING;
-    } else if (byte == '\r' && p->state != STATE_DASH) {
-        p->state = STATE_HEAD;
-        p->head[0] = byte;
-        p->head_bytes = 1;
+    } else if ((byte == '\r' || byte == '\n') && p->state != STATE_DASH) {
+        delimiter_end_line(p, byte == '\r' ? LINE_END_CRLF : LINE_END_LF);
     } else {
         p->error = "a boundary must be followed by a line end or two dashes (RFC 2046, 5.1.1)";
     }
@@ -205,9 +359,10 @@ enum esi_multipart_event esi_http_multipart_next(struct esi_multipart *p, es_bin
 {
     while (input->size > 0 && !p->error && p->state != STATE_END) {
         if (p->state == STATE_PREAMBLE) {
-            content_take(p, input);
+            preamble_check(p, content_take(p, input));
         } else if (p->state == STATE_CONTENT) {
             *data = content_take(p, input);
+            content_check_end(p, *data);
             if (data->size > 0)
                 return ESI_MULTIPART_DATA;
         } else if (p->state != STATE_HEAD) {

@@ -19,8 +19,9 @@ struct esi_multipart {
     /* After PART, until the next call. They have no zero byte. `filename` has no directory, and is empty for a field. */
     es_bin name, filename, type;
     const char *error; /* after ERROR */
-    int state;
-    size_t delimiter_bytes, matched_bytes, head_bytes;
+    int state, line_end;
+    bool ends_with_cr; /* the content so far */
+    size_t delimiter_bytes, matched_bytes, head_bytes, word_bytes;
     uint8_t delimiter[sizeof "\r\n--" + ESI_MULTIPART_BOUNDARY_MAX];
     uint8_t head[ESI_MULTIPART_HEAD_BYTES_MAX];
 };

@@ -118,7 +118,10 @@ static void hops_read(const char *proxies, es_bin list, es_address *client)
 {
     while (list.size > 0) {
         struct in6_addr ip;
-        if (!hop_parse(esi_http_trim(esi_http_split(&list, ',')), &ip))
+        const es_bin hop = esi_http_trim(esi_http_split(&list, ','));
+        if (hop.size == 0) /* RFC 9110, 5.6.1 */
+            continue;
+        if (!hop_parse(hop, &ip))
             client->length = 0;
         else if (client->length == 0 || !proxies_have(proxies, &ip))
             *client = address_of(&ip);
@@ -137,7 +140,8 @@ void esi_http_proxy_resolve(const char *proxies, es_bin lines, es_address *peer,
             continue;
         while (value.size > 0) {
             const es_bin scheme = esi_http_trim(esi_http_split(&value, ','));
-            *is_encrypted = esi_http_is(scheme, "https") || esi_http_is(scheme, "wss");
+            if (scheme.size > 0)
+                *is_encrypted = esi_http_is(scheme, "https") || esi_http_is(scheme, "wss");
         }
     }
     if (client.length > 0)

@@ -168,19 +168,28 @@ static void reader_check_coding(struct esi_http_reader *r, es_bin value, int cou
         reader_reject(r, 501, "Transfer-Encoding must be chunked");
 }
 
+/* A list may have empty elements (RFC 9110, 5.6.1). */
+static void reader_check_expectations(struct esi_http_reader *r, es_bin list)
+{
+    while (list.size > 0) {
+        const es_bin element = esi_http_trim(esi_http_split(&list, ','));
+        if (esi_http_is(element, "100-continue"))
+            r->expects_continue = !r->is_http_1_0 && r->body_bytes != 0;
+        else if (element.size > 0)
+            reader_reject(r, 417, "Expect must be 100-continue");
+    }
+}
+
 /* The headers Transfer-Encoding and Expect can be checked only when llhttp has found the length of the
  * body. */
 static void reader_check_body_headers(struct esi_http_reader *r, es_bin lines)
 {
     int codings = 0;
     for (es_bin name, value; esi_http_next_header(&lines, &name, &value);) {
-        if (esi_http_is(name, "Transfer-Encoding")) {
+        if (esi_http_is(name, "Transfer-Encoding"))
             reader_check_coding(r, value, ++codings);
-        } else if (esi_http_is(name, "Expect")) {
-            if (!esi_http_is(value, "100-continue"))
-                reader_reject(r, 417, "Expect must be 100-continue");
-            r->expects_continue = !r->is_http_1_0 && r->body_bytes != 0;
-        }
+        else if (esi_http_is(name, "Expect"))
+            reader_check_expectations(r, value);
     }
 }
 

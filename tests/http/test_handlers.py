@@ -53,6 +53,34 @@ class Forms(Case):
                 self.assertFalse(response.will_close)
                 self.assertEqual((self.home / 'o;n"e').read_bytes(), content)
 
+    def test_each_form_of_a_file_name_is_read(self):
+        for disposition, name in {
+            "filename*=UTF-8'de'%C3%9C%20a": 'Ü a', "filename*=utf-8''..%2F%C3%9C; filename=U": 'Ü', 'filename="=?utf-8?B?w5w/Pz4=?="': 'Ü??>',
+            'filename="=?utf-8?B?YS9i?="': 'b', 'filename="=?utf-8?B?AA==?="': '=?utf-8?B?AA==?=', "filename=U; filename*=UTF-8''a%0D%0Ab": 'U',
+            "filename=U; filename*=ISO-8859-1''%DC": 'U', '\r\n\tfilename=folded': 'folded', 'x="y" filename="z"': 'z',
+        }.items():
+            response = self.ask('/upload', part(f'name="=?utf-8?B?w6Q=?="; {disposition}', b'x') + LAST, MULTIPART)
+            self.assertEqual(response.data.decode(), f'ä {name} text/plain -\nend -')
+
+    def test_a_form_may_have_bare_line_feeds(self):
+        content = b'\r\n\n--a;\r\n'
+        body = b'preamble\n--a;b\nContent-Disposition: form-data; name=f; filename=f\n\n' + content + b'\n' + (part('name=a', b'1') + LAST).replace(b'\r', b'')
+        for sent in body, (body[i:i + 1] for i in range(len(body))):
+            self.assertEqual(self.ask('/upload', sent, MULTIPART).data, b'f f text/plain -\nend 1')
+            self.assertEqual((self.home / 'f').read_bytes(), content)
+
+    def test_a_file_that_cannot_be_read_does_not_vanish(self):
+        file = part('name=f; filename=f', b'x')
+        for body, rule in (
+                (part('name=f', b'--c--', 'Content-Type: multipart/mixed; boundary=c\r\n'), 'nested multipart'),
+                (part("name=f; filename*=UTF-8''%00", b'x'), 'RFC 8187'), (part("name=f; filename*=UTF-8''%FF", b'x'), 'RFC 8187'),
+                (part('name=f; filename*0=a; filename*1=b', b'x'), 'RFC 8187'), (b'\xef\xbb\xbf' + file, 'precedes the first boundary'),
+                (file.replace(b'\r', b'', 1), 'mixes LF and CRLF'), (file.replace(b'\r', b'', 3), 'mixes LF and CRLF'),
+                (file.replace(b'\r', b'') + file, 'mixes LF and CRLF')):
+            response = self.ask('/upload', body + LAST, MULTIPART)
+            self.assertEqual(response.status, 400, body)
+            self.assertIn(rule, response.data.decode())
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
@@ -77,8 +105,8 @@ class Requests(Case):
     def test_only_a_trusted_proxy_names_the_client(self):
         connection = self.keep_alive()
         for hops, client in {'1.1.1.1, 2.2.2.2:9, 10.127.0.1': '2.2.2.2', '1.1.1.1,10.128.0.1': '10.128.0.1', '10.0.0.2, 10.0.0.1': '10.0.0.2',
-                             '[2001:db8::1]:5, fd00::1': '[2001:db8::1]', '1.1.1.1, unknown, 10.0.0.1': '10.0.0.1'}.items():
-            response = self.ask('/client', headers={'X-Forwarded-For': hops, 'X-Forwarded-Proto': 'http, https'}, on=connection)
+                             '[2001:db8::1]:5, fd00::1': '[2001:db8::1]', '1.1.1.1, unknown, 10.0.0.1': '10.0.0.1', '1.1.1.1, ,10.0.0.1,': '1.1.1.1'}.items():
+            response = self.ask('/client', headers={'X-Forwarded-For': hops, 'X-Forwarded-Proto': 'http, https, ,'}, on=connection)
             self.assertEqual(response.data.decode(), f'https {client}:0')
             self.assertIn('Secure', response.getheader('Set-Cookie'))
         self.assertIn(b'http 127.0.0.1:', self.ask('/client', headers={'X-Forwarded-For': '1.1.1.1, x'}, on=connection).data)

@@ -191,6 +191,19 @@ class Streams(SiteCase):
         self.assertEqual(statuses(client.until_empty_line()), [100])
         self.assertEqual(statuses(client.send('ab' + LAST).rest()), [200, 200])
 
+    def test_expect_may_have_empty_elements(self):
+        self.start()
+        for expect, expected in ('', [200, 200]), (', 100-continue,', [100, 200, 200]):
+            client = self.connect().send(f'{POST}Host: a\r\nExpect: {expect}\r\nContent-Length: 2\r\n\r\nab' + LAST)
+            self.assertEqual(statuses(client.rest()), expected)
+
+    def test_a_streamed_response_keeps_the_connection_although_the_body_is_unread(self):
+        self.start(client_ms=2000)
+        head, chunked = 'GET /download/1 HTTP/1.1\r\nHost: a\r\n', 'Transfer-Encoding: chunked\r\n\r\n'
+        for rest, expected in ((f'{chunked}{len(GET):x}\r\n{GET}\r\n0\r\n\r\n{LAST}', [200, 200]), (f'{chunked}x\r\n{LAST}', [200]),
+                               (f'Content-Length: 100000\r\n\r\n{"x" * 100000}{LAST}', [200, 200]), (chunked, [200])):
+            self.assertEqual(statuses(self.connect().send(head + rest).rest()), expected)
+
     def test_a_client_waits_for_a_route_that_does_not_read_and_a_route_for_a_client(self):
         self.start()
         client = self.connect().send('GET /wait HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000000\r\n\r\n')
