@@ -159,6 +159,7 @@ const struct esi_spec_field esi_sql_fields[] = {
     FIELD(es_sql_spec, migration_ms,                NUMBER,    LIVE),
     FIELD(es_sql_spec, migrations,                  POINTER,   ELSEWHERE),
     FIELD(es_sql_spec, migration_count,             NUMBER,    ELSEWHERE),
+    FIELD(es_sql_spec, no_statement_cache,          NUMBER,    RESTART),
     {0},
 };
 
