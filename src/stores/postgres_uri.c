@@ -176,8 +176,10 @@ static void uri_split_hosts(struct esi_pq_uri *uri)
     uri->host_count = uri_count_hosts(uri);
     for (int list = 0; list < ESI_PQ_LISTS; list++) {
         uri->is_split[list] = list_length(uri->lists[list]) == uri->host_count;
-        for (char *rest = uri->lists[list]; rest && uri->is_split[list];)
-            strsep(&rest, ",");
+        if (!uri->is_split[list])
+            continue;
+        for (char *comma = strchr(uri->lists[list], ','); comma; comma = strchr(comma + 1, ','))
+            *comma = '\0';
     }
 }
 

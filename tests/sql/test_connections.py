@@ -103,6 +103,9 @@ class Connections(unittest.TestCase):
         self.assertEqual(node.price(), 0)
         self.assertEqual(len(relay.clients), 1)
 
+    def test_a_query_without_a_timeout_connects_to_a_name(self):
+        self.start([], self.address.replace('127.0.0.1', 'localhost')).rows('SELECT 1', timeout_ms=-1)
+
     def test_a_slow_first_host_is_used_if_no_other_suits(self):
         relay = self.relay()
         relay.is_open.clear()
