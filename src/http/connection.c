@@ -37,7 +37,7 @@ enum phase {
     PHASE_WRITE,    /* The handler waits until its output is sent. */
     PHASE_CLEANUP,  /* The handler has responded, and has not exited yet. */
     PHASE_RESPONSE, /* The client reads the response. */
-    PHASE_DISCARD, /* The connection discards the rest of the body, since the response has promised to keep it open. */
+    PHASE_DISCARD,  /* The connection discards the rest of the body, as it has promised to stay open. */
     PHASES
 };
 

@@ -1,10 +1,10 @@
 /* multipart.c - a state machine for the grammar of RFC 2046, section 5.1.1.
  *
- * The first byte of a delimiter occurs in it only once. So a partial match that fails contains no start of another one,
- * and its bytes are returned from the delimiter itself: no input is kept or read twice.
+ * The first byte of a delimiter occurs in it only once. So a partial match that fails contains no start of
+ * another one, and its bytes are returned from the delimiter itself: no input is kept or read twice.
  *
- * The end of the first delimiter's line decides whether all lines end with CRLF or with LF. A file that the parser
- * cannot read is an error, and never a field or a preamble. */
+ * The end of the first delimiter's line decides whether all lines end with CRLF or with LF. A file that the
+ * parser cannot read is an error, and never a field or a preamble. */
 #include "http/multipart.h"
 
 #include <assert.h>
@@ -62,8 +62,8 @@ static es_bin quoted_take(es_bin *rest)
     return es_bytes(start, size);
 }
 
-/* Old browsers do not escape a quote, so anything may follow a quoted value. A file name counts even without its
- * semicolon. */
+/* Old browsers do not escape a quote, so anything may follow a quoted value. A file name counts even without
+ * its semicolon. */
 static void parameter_skip_rest(es_bin *rest)
 {
     while (rest->size > 0 && !bytes_begin_with(*rest, "filename=") && !bytes_begin_with(*rest, "filename*")) {
@@ -302,7 +302,8 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
     return (es_bin){0};
 }
 
-/* If the first boundary is wrong, the first part looks like a preamble. The word has its first letter only once. */
+/* If the first boundary is wrong, the first part looks like a preamble. The word has its first letter only
+ * once. */
 static void preamble_check(struct esi_multipart *p, es_bin bytes)
 {
     static const char word[] = "content-disposition:";

@@ -24,7 +24,8 @@ ES_CHECKED es_err esi_sql_run_migration(struct esi_sql_connection *connection, c
 /* Returns whether it is of no further use. */
 bool esi_sql_is_lost(struct esi_sql_connection *connection);
 
-/* An idle connection is lost afterwards unless its server confirms that it has the role that the address demands. */
+/* An idle connection is lost afterwards unless its server confirms that it has the role that the address
+ * demands. */
 void esi_sql_verify_role(struct esi_sql_connection *connection, int64_t deadline_ns);
 
 /* Turns off the server's own limits for a statement, where that reaches no other client. */

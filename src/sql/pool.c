@@ -312,7 +312,8 @@ static void pool_on_idle(pool *self, struct slot *slot, int64_t turn, bool has_t
     }
 }
 
-/* The worker does not reply, even if it has finished meanwhile. The caller's later messages concern other workers. */
+/* The worker does not reply, even if it has finished meanwhile. The caller's later messages concern other
+ * workers. */
 static void pool_on_overdue(pool *self, const struct slot *slot, int64_t turn, es_term from)
 {
     caller_fail(from, pool_fail_logging_in(self));

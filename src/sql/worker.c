@@ -1,9 +1,10 @@
-/* worker.c - runs the statements of one caller at a time. It connects at its first query, and again after a loss.
+/* worker.c - runs the statements of one caller at a time. It connects at its first query, and again after a
+ * loss.
  *
  * I1  It has a `caller` exactly if its connection is in a transaction, and then monitors that process.
  * I2  A query from the pool never joins a transaction, although it may overtake the last caller's `rollback`.
- * I3  A login may outlast the query that has begun it. A timer then makes the pool reply. The worker runs the query and
- *     replies only if it has cancelled that timer. */
+ * I3  A login may outlast the query that has begun it. A timer then makes the pool reply. The worker
+ *     runs the query and replies only if it has cancelled that timer. */
 #include "sql/worker.h"
 
 #include <assert.h>

@@ -7,16 +7,17 @@
  *     cast  {rollback, Caller}        its worker is free
  *     cast  {abandon, Caller}         it has got no reply, so its worker hangs
  *     cast  {idle, Slot, Turn, HasTimedOut}, {slow, Ms, Sql}, {connected, Detail | []}   from a worker
- *     cast  read_only                 from a worker whose write was rejected: the servers may have changed their roles
+ *     cast  read_only                 from a worker: the servers may have changed their roles
  *     timer {overdue, Slot, Turn, From}   of a worker that is still logging in at its caller's deadline
  *     exit  {shutdown, Turn}          of a worker whose transaction was idle: it has not run any later query
  *   to a worker
  *     cast  {query, From, Query, Turn, MustVerifyRole}   from the pool. Turn counts the slot's queries
  *     cast  {rollback, Caller}
- *   to the database's process
- *     call  {connect, Deadline}       {Address, ResultBytesMax, FileId, IdleMs, HasNoCache}, or Detail. From a worker
+ *   to the database's process, from a worker
+ *     call  {connect, Deadline}       {Address, ResultBytesMax, FileId, IdleMs, HasNoCache}, or Detail
  *
- * Error is an es_err. Worker has the caller's open transaction. Status is a prefix of the bytes of an es_sql_status. */
+ * Error is an es_err. Worker has the caller's open transaction. Status is a prefix of the bytes of an
+ * es_sql_status. */
 #ifndef SQL_WORKER_H
 #define SQL_WORKER_H
 

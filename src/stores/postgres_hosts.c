@@ -1,11 +1,11 @@
 /* postgres_hosts.c - tries the hosts of a URI, and the addresses of each host, one after the other.
  *
- * libpq would do that itself. But its asynchronous calls ignore connect_timeout, so they never get past an address
- * that accepts the connection and is then silent. It also takes a server's role from the login, for which a pooler
- * supplies remembered values.
+ * libpq would do that itself. But its asynchronous calls ignore connect_timeout, so they never get past an
+ * address that accepts the connection and is then silent. It also takes a server's role from the login, for
+ * which a pooler supplies remembered values.
  *
- * A *pass* tries each host once. While a query waits, the first pass is *hurried*: each host but the last gets only its
- * share of that query's time. A further pass gives them their full time. */
+ * A *pass* tries each host once. While a query waits, the first pass is *hurried*: each host but the last
+ * gets only its share of that query's time. A further pass gives them their full time. */
 #include "stores/postgres_hosts.h"
 
 #include <netdb.h>
@@ -55,8 +55,8 @@ static void search_note_error(struct search *s, es_err error)
              values[ESI_PQ_HOST] ?: values[ESI_PQ_HOSTADDR] ?: "", values[ESI_PQ_PORT], cause);
 }
 
-/* A pooler accepts a login itself, and queues the first query while it is paused or has no free server. If there is no
- * other address, that wait may take all of the query's time. */
+/* A pooler accepts a login itself, and queues the first query while it is paused or has no free server. If
+ * there is no other address, that wait may take all of the query's time. */
 static es_err search_check_server(struct search *s, int64_t end_ns)
 {
     const int64_t needed_ns = s->login->needed_ns;
@@ -70,7 +70,8 @@ static es_err search_check_server(struct search *s, int64_t end_ns)
     return error == ES_OK || error == ES_ETIMEOUT ? error : es_fail(ES_ECLOSED, "%s", es_last_detail());
 }
 
-/* `*is_final` is set if the server has rejected the password. Other addresses do not get it then, as in libpq. */
+/* `*is_final` is set if the server has rejected the password. Other addresses do not get it then, as in
+ * libpq. */
 static es_err search_try_address(struct search *s, int64_t host_end_ns, bool *is_final)
 {
     const int64_t own_end_ns = es_deadline_in_ms(s->timeout_ms), end_ns = MIN(own_end_ns, host_end_ns);
@@ -100,8 +101,8 @@ static int search_choose_first(const struct search *s, int count)
     return s->uri->is_balanced ? (int)(es_random() % (uint64_t)count) : 0;
 }
 
-/* libpq still gets the name, for the certificate and the password file. If the name has no address, libpq reports
- * that. */
+/* libpq still gets the name, for the certificate and the password file. If the name has no address, libpq
+ * reports that. */
 static es_err search_try_host(struct search *s, int64_t end_ns)
 {
     es_address addresses[ADDRESSES_MAX];

@@ -1,4 +1,5 @@
-/* stores/postgres_hosts.h - connects to the first server of a URI that suits its target_session_attrs. Process only. */
+/* stores/postgres_hosts.h - connects to the first server of a URI that suits its target_session_attrs.
+ * Process only. */
 #ifndef STORES_POSTGRES_HOSTS_H
 #define STORES_POSTGRES_HOSTS_H
 
@@ -13,8 +14,8 @@ struct esi_pq_login {
     bool can_use_replica; /* the error for a read-only server says how to permit it */
 };
 
-/* The detail has the error of each address, without the password. ES_EINVAL: the URI is invalid. Call esi_pq_fini()
- * also after an error. */
+/* The detail has the error of each address, without the password. ES_EINVAL: the URI is invalid. Call
+ * esi_pq_fini() also after an error. */
 ES_CHECKED es_err esi_pq_connect(struct esi_pq_session *session, const struct esi_pq_login *login);
 
 #endif

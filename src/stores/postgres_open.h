@@ -17,7 +17,8 @@ struct esi_pq_connection {
     char service[];
 };
 
-/* `open` and `close` of es_store. The open may take the time to `deadline_ns` for each address of each host. */
+/* `open` and `close` of es_store. The open may take the time to `deadline_ns` for each address of each
+ * host. */
 es_err esi_pq_connection_open(const char *address, const char *service, int32_t shards, int64_t deadline_ns,
                               void **connection);
 void esi_pq_connection_close(void *connection);

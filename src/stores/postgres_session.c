@@ -45,8 +45,9 @@ static es_err session_wait(const struct esi_pq_session *session, int events, int
                    PQport(session->connection), es_strerror((es_err)ready));
 }
 
-/* With TCP_USER_TIMEOUT the kernel also closes the connection after one lost keepalive probe, and when the server's
- * window stays closed because a statement with large parameters waits for a lock. So we apply that limit ourselves. */
+/* With TCP_USER_TIMEOUT the kernel also closes the connection after one lost keepalive probe, and when the
+ * server's window stays closed because a statement with large parameters waits for a lock. So we apply that
+ * limit ourselves. */
 static void session_take_over_tcp_timeout(struct esi_pq_session *session)
 {
     const int fd = PQsocket(session->connection);
@@ -57,8 +58,8 @@ static void session_take_over_tcp_timeout(struct esi_pq_session *session)
         session->silence_ms = timeout_ms;
 }
 
-/* A host that is alive acknowledges data, and the probes of its closed window. Only those probes have a backoff. The
- * kernel judges the keepalive probes. */
+/* A host that is alive acknowledges data, and the probes of its closed window. Only those probes have a
+ * backoff. The kernel judges the keepalive probes. */
 static bool session_host_is_gone(struct esi_pq_session *session)
 {
     struct tcp_info info;
@@ -258,8 +259,8 @@ static const char *target_find_mismatch(enum esi_pq_target target, bool is_read_
     }
 }
 
-/* A pooler gives its clients keys for cancelling, and so pids, of its own. Without the comment, Pgpool-II could
- * send the query to a replica. */
+/* A pooler gives its clients keys for cancelling, and so pids, of its own. Without the comment, Pgpool-II
+ * could send the query to a replica. */
 es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns)
 {
     enum { IS_READ_ONLY, IS_STANDBY, PID, COLUMNS };

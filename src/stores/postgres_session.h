@@ -54,7 +54,8 @@ ES_CHECKED es_err esi_pq_await_result(struct esi_pq_session *session, int64_t de
 ES_CHECKED es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters,
                              int count, int64_t deadline_ns);
 
-/* Asks the server for its role. ES_EAUTH: that does not suit the session's `target`. Other errors as esi_pq_run(). */
+/* Asks the server for its role. ES_EAUTH: that does not suit the session's `target`. Other errors as
+ * esi_pq_run(). */
 ES_CHECKED es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns);
 
 #endif

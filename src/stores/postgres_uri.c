@@ -1,4 +1,5 @@
-/* postgres_uri.c - checks a URI, completes it as libpq does, adds our defaults, and splits its lists of hosts. */
+/* postgres_uri.c - checks a URI, completes it as libpq does, adds our defaults, and splits its lists of
+ * hosts. */
 #include "stores/postgres_uri.h"
 
 #include <assert.h>
@@ -83,8 +84,8 @@ static void uri_add_given(struct esi_pq_uri *uri)
     uri_add(uri, "client_encoding", "UTF8");
 }
 
-/* The hosts may also come from PGHOST or a service file. libpq reads those only when it starts to connect, and an
- * invalid option stops it directly afterwards. The password keeps it from reading ~/.pgpass. */
+/* The hosts may also come from PGHOST or a service file. libpq reads those only when it starts to connect,
+ * and an invalid option stops it directly afterwards. The password keeps it from reading ~/.pgpass. */
 static void uri_read_effective(struct esi_pq_uri *uri)
 {
     const int count = uri->count;

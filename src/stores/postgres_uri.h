@@ -10,7 +10,8 @@ enum { ESI_PQ_OPTIONS_MAX = 128 };
 enum { ESI_PQ_HOST, ESI_PQ_HOSTADDR, ESI_PQ_PORT, ESI_PQ_LISTS };
 
 struct esi_pq_uri {
-    /* The arguments of esi_pq_open(). The first ESI_PQ_LISTS values describe the selected host, and may be NULL. */
+    /* The arguments of esi_pq_open(). The first ESI_PQ_LISTS values describe the selected host, and may be
+     * NULL. */
     const char *keywords[ESI_PQ_OPTIONS_MAX], *values[ESI_PQ_OPTIONS_MAX];
     int host_count;
     int64_t timeout_ms; /* connect_timeout; 0: there is none */
@@ -25,8 +26,8 @@ struct esi_pq_uri {
     struct esi_pq_session lookup;
 };
 
-/* The caller owns `*out` until esi_pq_uri_free(), or until it exits. ES_EINVAL: the URI is invalid. ES_ENOMEM. No
- * detail quotes the URI. */
+/* The caller owns `*out` until esi_pq_uri_free(), or until it exits. ES_EINVAL: the URI is invalid.
+ * ES_ENOMEM. No detail quotes the URI. */
 ES_CHECKED es_err esi_pq_uri_new(const char *text, struct esi_pq_uri **out);
 void esi_pq_uri_free(struct esi_pq_uri *uri);
 

@@ -152,8 +152,8 @@ static void service_clear_report(const struct esi_entities *service, const struc
         esi_health_note_done(esi_writers_health(service), service_report_hash(peer));
 }
 
-/* Waits for work. The marks were last seen to match with both stores on `common_timeline`; 0: they were not. One
- * database loses its commits in their order, so the chain need not advance again for that timeline. */
+/* Waits for work. The marks were last seen to match with both stores on `common_timeline`; 0: they were not.
+ * One database loses its commits in their order, so the chain need not advance again for that timeline. */
 static void keeper_await_requests(es_queue *callers, int64_t common_timeline)
 {
     es_term from;

@@ -29,9 +29,9 @@ void esi_marks_on_exit(struct esi_marks *marks, es_pid pid);
 /* Lets the keepers compare the marks with those of all other services of this node. Does not wait. */
 void esi_marks_audit(struct esi_marks *marks);
 
-/* Waits until the chain has advanced on these two timelines. They are equal for one database with two addresses, whose
- * marks stop matching if the services have used different servers. The chain then advances only once for each timeline.
- * Errors have a detail.
+/* Waits until the chain has advanced on these two timelines. They are equal for one database with two
+ * addresses, whose marks stop matching if the services have used different servers. The chain then advances
+ * only once for each timeline. Errors have a detail.
  *   ES_EEXIST  a store is on another timeline
  *   ES_EPROTO  the marks do not match
  *   ES_EBUSY   a store has failed */

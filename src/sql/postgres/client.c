@@ -1,5 +1,5 @@
-/* client.c - waits for the results of a statement, and gives each error its meaning. Rows arrive one by one, so that
- * their limit holds. */
+/* client.c - waits for the results of a statement, and gives each error its meaning. Rows arrive one by one,
+ * so that their limit holds. */
 #include "sql/postgres/client.h"
 
 #include <assert.h>
@@ -63,8 +63,8 @@ static es_err client_lose(struct esi_pq_client *c, es_err error, const char *tex
     return esi_sql_fail(&c->common, error, "", text);
 }
 
-/* Whatever the server then reports, the outcome counts as unknown: it reports success for a commit whose wait for a
- * standby was cancelled. */
+/* Whatever the server then reports, the outcome counts as unknown: it reports success for a commit whose wait
+ * for a standby was cancelled. */
 static es_err client_cancel(struct esi_pq_client *c)
 {
     esi_sql_set_state(&c->common, ESI_SQL_CANCELLING);

@@ -1,5 +1,5 @@
-/* sql/postgres/client.h - a connection of the driver for PostgreSQL, and the reading of its results. It waits without a
- * thread, and cancels a statement at its deadline. Errors and callers as in sql/driver.h. */
+/* sql/postgres/client.h - a connection of the driver for PostgreSQL, and the reading of its results. It waits
+ * without a thread, and cancels a statement at its deadline. Errors and callers as in sql/driver.h. */
 #ifndef SQL_POSTGRES_CLIENT_H
 #define SQL_POSTGRES_CLIENT_H
 
@@ -20,12 +20,13 @@ struct esi_pq_client {
     struct esi_pq_prepared prepared[ESI_SQL_CACHE_SLOTS];
 };
 
-/* Reads all results of a statement. `is_sent` is what libpq has returned for it. `rows` may be NULL. The session then
- * holds the last result that has succeeded. */
+/* Reads all results of a statement. `is_sent` is what libpq has returned for it. `rows` may be NULL. The
+ * session then holds the last result that has succeeded. */
 ES_CHECKED es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t deadline_ns,
                                         struct esi_sql_rows *rows);
 
-/* Reads the rest of a pipeline. The commit comes at its end, and may fail. `error` is that of the statements so far. */
+/* Reads the rest of a pipeline. The commit comes at its end, and may fail. `error` is that of the statements
+ * so far. */
 ES_CHECKED es_err esi_pq_client_end_pipeline(struct esi_pq_client *c, es_err error, int64_t deadline_ns);
 
 #endif

@@ -1,21 +1,25 @@
-/* execute.c - runs a statement in one round trip, and prepares it if it is frequent. A prepared statement must behave as
- * its text does. prepared.h has the rules for its text and its parameters. These are the others:
+/* execute.c - runs a statement in one round trip, and prepares it if it is frequent. A prepared statement
+ * must behave as its text does. prepared.h has the rules for its text and its parameters. These are the
+ * others:
  *
- * Transactions. Nothing is prepared inside one, where the error of a stale statement would abort the transaction.
- * Outside, its text can run instead. Behind a pooler each statement may get another session, so nothing is prepared.
+ * Transactions. Nothing is prepared inside one, where the error of a stale statement would abort the
+ * transaction. Outside, its text can run instead. Behind a pooler each statement may get another session, so
+ * nothing is prepared.
  *
- * Time. All that the cache needs shares the round trip and the transaction of a statement, and takes no further lock.
+ * Time. All that the cache needs shares the round trip and the transaction of a statement, and takes no
+ * further lock.
  *
- * Plans. The server plans the first five executions for their parameters, as it does for a text. After that it may
- * choose a generic plan, which is slow for a rare value, locks all partitions, and raises other errors. So a statement is
- * prepared again after five executions. Setting plan_cache_mode instead would also replan each trigger and each check
- * of a foreign key. A statement without parameters would keep its first plan while its table grows, so it gets an
- * unused parameter.
+ * Plans. The server plans the first five executions for their parameters, as it does for a text. After that
+ * it may choose a generic plan, which is slow for a rare value, locks all partitions, and raises other
+ * errors. So a statement is prepared again after five executions. Setting plan_cache_mode instead would also
+ * replan each trigger and each check of a foreign key. A statement without parameters would keep its first
+ * plan while its table grows, so it gets an unused parameter.
  *
- * Schemas. The server does not notice a new table that shadows the table of a prepared statement. So a prepared statement
- * runs only if the session searched one schema after the server last analysed it. Others can appear at any time: that of
- * "$user", or that of temporary tables. The server then analyses all statements again. The *path check* is a statement
- * whose analysis sends a notice: it is described, and never run, after each prepared statement. */
+ * Schemas. The server does not notice a new table that shadows the table of a prepared statement. So a
+ * prepared statement runs only if the session searched one schema after the server last analysed it. Others
+ * can appear at any time: that of "$user", or that of temporary tables. The server then analyses all
+ * statements again. The *path check* is a statement whose analysis sends a notice: it is described, and never
+ * run, after each prepared statement. */
 #include "sql/postgres/execute.h"
 
 #include <assert.h>
@@ -108,7 +112,8 @@ static es_err execution_abandon(const struct execution *e, es_err error)
 
 /* ---- the three ways to run a frequent statement. ES_ENOTFOUND: it has not run ---- */
 
-/* `names` are those of the server's prepared statements. A cancel or a DEALLOCATE can make our notes wrong. */
+/* `names` are those of the server's prepared statements. A cancel or a DEALLOCATE can make our notes
+ * wrong. */
 static void client_note_names(struct esi_pq_client *c, const char *names)
 {
     c->has_path_check = strstr(names, PATH_CHECK);
@@ -123,7 +128,8 @@ static void client_note_names(struct esi_pq_client *c, const char *names)
     }
 }
 
-/* Runs the text, after a query of the path. That query also tests that notices arrive. The check must exist before it. */
+/* Runs the text, after a query of the path. That query also tests that notices arrive. The check must exist
+ * before it. */
 static es_err execution_run_reading_path(const struct execution *e)
 {
     struct esi_pq_client *c = e->client;
@@ -168,8 +174,8 @@ static void execution_note_types(const struct execution *e)
     prepared->runs_left = e->client->has_own_plan_mode ? INT_MAX : CUSTOM_PLANS - 1;
 }
 
-/* Prepares the statement and runs it, which is what the server does with a text. The first command fails if a function
- * has dropped all statements. */
+/* Prepares the statement and runs it, which is what the server does with a text. The first command fails if a
+ * function has dropped all statements. */
 static es_err execution_run_preparing(const struct execution *e)
 {
     struct esi_pq_client *c = e->client;

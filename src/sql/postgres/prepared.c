@@ -5,8 +5,8 @@ enum { FIRST_USER_OID = 16384 }; /* such a type can be dropped, or lose its name
 
 #define PARAMETER_CONTEXT "unnamed portal parameter $"
 
-/* Each numeric type holds a small integer exactly. NULL is unsafe: it keeps its old type, to which the server may then
- * convert the values beside it. */
+/* Each numeric type holds a small integer exactly. NULL is unsafe: it keeps its old type, to which the server
+ * may then convert the values beside it. */
 static bool value_is_safe_as(const struct esi_sql_value *value, Oid type)
 {
     switch (value->type) {
@@ -55,8 +55,9 @@ void esi_pq_prepared_plan(struct esi_pq_prepared *prepared, const char *sql,
     }
 }
 
-/* An error inside a function or a trigger has a context. Only the analysis of our own statement gives a position. The
- * server reads the parameters before it analyses a statement again, so their error may hide that of the text. */
+/* An error inside a function or a trigger has a context. Only the analysis of our own statement gives a
+ * position. The server reads the parameters before it analyses a statement again, so their error may hide
+ * that of the text. */
 bool esi_pq_prepared_is_stale(const PGresult *error)
 {
     const char *state = PQresultErrorField(error, PG_DIAG_SQLSTATE);

@@ -3,8 +3,8 @@
  *   a string literal   'today' becomes a date, and the label of an enum an OID that survives a rename
  *   a function call    a new overload does not invalidate the statement
  *   a type, a field    neither does the change of a type
- *   a parameter        keeps its inferred type, which matters in arithmetic, at a second occurrence, and where
- *                      several values get a common type */
+ *   a parameter        keeps its inferred type, which matters in arithmetic, at a second occurrence, and
+ *                      where several values get a common type */
 #include "sql/postgres/text.h"
 
 #include <stdlib.h>

@@ -7,8 +7,8 @@
 
 enum { ESI_PQ_PREPARED_PARAMETERS_MAX = 32 };
 
-/* In doubt it returns false, and also for more than ESI_PQ_PREPARED_PARAMETERS_MAX parameters. After true, `*casts` is
- * the set of parameters that have a cast wherever they occur. */
+/* In doubt it returns false, and also for more than ESI_PQ_PREPARED_PARAMETERS_MAX parameters. After true,
+ * `*casts` is the set of parameters that have a cast wherever they occur. */
 bool esi_pq_text_is_stable(const char *sql, int parameter_count, uint32_t *casts);
 
 #endif
