@@ -1,14 +1,14 @@
 """test_cache.py DRIVER - PostgreSQL gives the same results, errors, rows and plans with and without the statement cache.
 
 The differential test runs 100 seeds, and 5,000 with ES_ROUNDS_DIVISOR=1. ES_TEST_SEED runs one."""
-import json
+import itertools
 import os
 import random
 import re
 import unittest
 
 import test_sql
-from test_sql import PATIENT, binary
+from test_sql import LIMIT_MS, PATIENT, binary
 import postgres
 import runner
 
@@ -179,16 +179,16 @@ class Cache(unittest.TestCase):
                 self.assertEqual(node.rows('SELECT $1::text AS t', binary(str(number))), [{'t': str(number)}])
             node.rows('SELECT forget()')
 
-    def run_story(self, seed, node, admin):
-        """Returns what a caller sees of each query, and the number of plans that prepared statements have now."""
+    def run_story(self, steps, node, admin):
+        """Returns the answer and the status of each query, and the number of plans that prepared statements have now."""
         seen = []
-        for step in Story(seed).steps():
-            if isinstance(step, str):
-                admin.rows(f'DO $$BEGIN {step}; END$$')
+        for is_script, group in itertools.groupby(steps, lambda step: isinstance(step, str)):
+            group = list(group)
+            if is_script:
+                admin.rows(f'DO $$BEGIN {"; ".join(group)}; END$$')
                 continue
-            node.post(*step)
-            node.send('{a,status}')
-            seen.append((step, node.receive('a'), json.loads(node.receive('a').json)))
+            node.send('\n'.join(f'{{a,{{{LIMIT_MS},<<"{sql}">>,[{",".join(map(str, values))}]}}}}\n{{a,status}}' for sql, *values in group))
+            seen += [(query, node.receive('a'), node.receive('a').json) for query in group]
         return seen, node.rows(PLANS)[0]['custom'] or 0
 
     def test_seeded_statements_and_schema_changes_have_the_same_effects_without_the_cache(self):
@@ -196,12 +196,14 @@ class Cache(unittest.TestCase):
         for name in 'cached', 'plain':
             self.script(f'CREATE SCHEMA {name}')
             address = f'{self.address}&options=-csearch_path%3D{name}'
-            sides.append([self.start([], address, size=1, no_cache=name == 'plain') for _ in range(2)])
+            sides.append([self.start([], address, size=1, no_cache=name == 'plain', prefix=['env', 'ES_SCHEDULERS=1']) for _ in range(2)])
         prepared_seeds = errors = queries = 0
         for seed in SEEDS:
-            (cached, plans), (plain, _) = (self.run_story(seed, *side) for side in sides)
+            steps = list(Story(seed).steps())
+            (cached, plans), (plain, _) = (self.run_story(steps, *side) for side in sides)
+            context = f'ES_TEST_SEED={seed}: {[step for step in steps if isinstance(step, str)]}'
             for ours, theirs in zip(cached, plain):
-                self.assertEqual(ours, theirs, f'ES_TEST_SEED={seed}: {[step for step in Story(seed).steps() if isinstance(step, str)]}')
+                self.assertEqual(ours, theirs, context)
             prepared_seeds += plans > 0
             queries += len(cached)
             errors += sum(answer.error != 'ES_OK' for _, answer, _ in cached)

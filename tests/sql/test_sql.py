@@ -51,7 +51,8 @@ class Node:
     def receive(self, who):
         while not self.answers[who]:
             line = self.child.stdout.readline()
-            self.test.assertTrue(line, self.child.log())
+            if not line:
+                self.test.fail(self.child.log())
             name, *answer = line.rstrip('\n').split('\t', 3)
             self.answers[name].append(Answer(*answer))
         return self.answers[who].popleft()
