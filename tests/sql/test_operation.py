@@ -121,6 +121,11 @@ class Sqlite(Both, unittest.TestCase):
         node.rows('COMMIT')
         self.assertEqual({node.receive(f'w{number}').error for number in range(8)}, {'ES_OK'})
 
+    def test_vacuum_into_does_not_wait_for_a_writer(self):
+        node = self.start(size=2)
+        node.rows('BEGIN')
+        node.rows('VACUUM INTO $1', binary(self.address + '.copy'), who='b')
+
     def test_a_removed_or_replaced_file_is_noticed_and_may_come_back(self):
         node = self.start(size=1)
         node.rows(RAISE)
@@ -245,6 +250,9 @@ class Direct(Server, unittest.TestCase):
                   ('SELECT "abs" /**/ (1)',), ('SELECT abs /*/**/ */ (1)',), ('SELECT count(1)',),
                   ('SELECT NULL::items',), ('SELECT CAST(NULL AS items)',), ('SELECT (items).id FROM items',)]
         unsafe += [(f'SELECT 1 FROM items WHERE {term} > 0', 1) for term in ('id * ($1)', '($1) / id', 'id >> $1')]
+        safe += [('SELECT COALESCE($1::int, price) FROM items WHERE id = $2', 'null', 1)]
+        unsafe += [(f'SELECT {term} FROM items', 1) for term in ('COALESCE($1, id)', 'CASE WHEN id > 0 THEN $1 ELSE id END', 'ARRAY[id, $1]')]
+        unsafe += [('SELECT 2 FROM items WHERE id = $1', 'null'), ('SELECT 3 FROM items WHERE id = $1', 2**15)]
         for query in safe + unsafe:
             self.repeat(node, *query)
         self.assertCountEqual(self.prepared(node), [query[0] for query in safe])
