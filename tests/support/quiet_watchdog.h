@@ -36,7 +36,8 @@ int open(const char *path, int flags, ...)
     return openat(AT_FDCWD, path, flags, mode);
 }
 
-static long (*libc_syscall)(long number, ...);
+/* Not in .bss, which the server of child programs unmaps before it calls syscall() again. */
+static __attribute__((section(".data"))) long (*libc_syscall)(long number, ...);
 
 /* Before any other constructor, since those may call syscall(). */
 static __attribute__((constructor(101))) void libc_syscall_find(void)
