@@ -10,8 +10,8 @@ export DESTDIR
 help:
 	@echo 'make demo        see a telephone exchange survive its own crashes; KEEP=1 keeps it running'
 	@echo 'make check       the tests of the modules, after a change of a line'
-	@echo 'make test        the same, the examples, real Erlang nodes and telephones; the last line counts them'
-	@echo 'make test-all    also clang, the sanitizers, aarch64, the models and the checks of the source'
+	@echo 'make test        every module, the examples, and each feature end to end; the last line counts them'
+	@echo 'make test-all    also the stress tests, clang, the sanitizers, aarch64, the models and the checks of the source'
 	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
 	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
 	@echo 'make coverage    the lines that no test runs; SUITES="entity table" and FOLDERS=src/entity limit it'

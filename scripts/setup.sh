@@ -10,6 +10,7 @@ set -u
 needs() {
     cat <<'END'
 ci|make|cmd make|required|starts the tests, as a user does
+ci|lld|cmd ld.lld|optional|links the tests; if it came with test-all, they would all be linked twice
 build|gcc|cmd gcc|required|compiles the library
 build|libc6-dev|file /usr/include/stdio.h|required|the headers of the C library
 build|meson|cmd meson|required|describes the build
@@ -36,7 +37,7 @@ test|python3-redis|file /usr/lib/python3/dist-packages/redis|optional|a client o
 test|redis-server|cmd redis-server|optional|gives the answers that examples/kv must give
 test|postgresql|postgres|optional|the database in the tests of entities, of libengset-sql, and of the templates http and chat
 test|sip-tester|cmd sipp|optional|plays the telephones of the exchange
-test|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange
+test-all|baresip-core|cmd baresip|optional|plays the telephones of an office in the tests of the exchange
 test|erlang-base|cmd erl|optional|the real Erlang that the semantic cases are compared with
 test|erlang-ssl|file /var/lib/dpkg/info/erlang-ssl.list|optional|Erlang's side of encrypted connections between nodes
 test|curl|cmd curl|optional|the client in the tests of libengset-http, and of the templates http and chat

@@ -1,11 +1,11 @@
 #!/bin/bash
 # scripts/test.sh [--rest | PART...] - builds, runs the tests of each PART, and counts them in one line at the end.
 #
-#   gcc      `make test`: every module, the examples, real
-#            Erlang nodes and telephones                       build/gcc
-#   tree     the other tests of that build: the source tree,
-#            models, other releases of OTP, valgrind,
-#            tests/surroundings/run                            build/gcc
+#   gcc      `make test`: every module, the examples, and one
+#            end-to-end test of each feature                   build/gcc
+#   tree     the other tests of that build: stress tests, the
+#            source tree, models, other releases of OTP,
+#            valgrind, tests/surroundings/run                  build/gcc
 #   guarded  the tests of the examples and of the exchange,
 #            which are compiled again as guarded builds        build/gcc
 #   clang    the other compiler; tests of what it makes
@@ -20,7 +20,8 @@
 #
 # Without a PART: all but `check`, whose tests the others run too. --rest follows `make test`: it runs the other parts,
 # and counts the tests of both. The later builds are compiled with what the first one and the tests leave of the processor.
-# ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100). 1 is the long run, which has the suite `long`.
+# ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100). 1 is the long run, which has the suite `long`,
+#                   and also runs the checks whose inputs equal those of the last release (tests/selection.toml).
 # build/cases.tsv   tells afterwards which semantic case was proved by which test in which build; a case that no
 #                   test proved counts as a failure (tests/support/cases-missing).
 # Ends with the line `N passed, N failed` (and `, N skipped`). Not 0 when something failed or nothing ran.
@@ -56,8 +57,6 @@ mkdir -p build/bin
 ln -sfn "$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')" build/bin/python3
 PATH=$PWD/build/bin:$PATH
 
-# The part `tree` runs the tests of these suites, and the part `gcc` all others.
-tree_suites=(all long source models explore seeded released bench fuzz)
 read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}" src/meson.build) tls http sql cli story"
 
 cores=$(nproc)
@@ -112,29 +111,25 @@ asan_library() {
 # How a BUILD is made and tested: sets the variables below.
 describe() { # BUILD
     build=$1 compiler=gcc source_folder=() options=(-Drounds="$rounds" -Dhouse=disabled) select=() wrap=()
-    targets=(all meson-test-prereq) # from Meson 1.7 on, `all` lacks what only tests need
-    folder=$1 log=testlog build_rest=(--no-rebuild)
+    folder=$1 test_wrapper=
+    targets=() # besides those that choose-tests finds
     case $build in
         gcc | tree)
             folder=gcc
             options+=("${gcc_options[@]}" -Dguard_examples=false)
-            for suite in "${tree_suites[@]}"; do select+=(--no-suite "$suite"); done
+            select=(--share users)
             if [ "$build" = tree ]; then
-                log=tree select=("${select[@]/--no-suite/--suite}") options=("${options[@]/-Dhouse=disabled/-Dhouse=enabled}")
+                select=(--share rest) options=("${options[@]/-Dhouse=disabled/-Dhouse=enabled}")
             fi ;;
         guarded)
-            # The library is not compiled again. `meson test` itself compiles what these tests need.
+            # The library is not compiled again.
             folder=gcc options=(-Drounds="$rounds" -Dhouse=auto "${gcc_options[@]}" -Dguard_examples=true)
-            targets=(commands) build_rest=()
-            log=guarded select=(--setup guard --suite examples --suite exchange) ;;
+            targets=(commands) select=(--only-needed --suite examples --suite exchange)
+            printf -v test_wrapper '%q ' "$PWD/tests/support/guard/no-reports" "$PWD/build/gcc/tests/support/guard/recorder.so" ;;
         clang)
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled "-Dc_args=$lines")
-            targets=(compiler_tests)
-            for suite in compiler source; do select+=(--suite "$suite"); done
-            if [ "$rounds" = 1 ]; then
-                targets=(all meson-test-prereq) select=()
-            fi ;;
+            [ "$rounds" = 1 ] || targets=(compiler_tests) select=(--only-needed --suite compiler --suite source) ;;
         asan)
             # clang compiles this in a third of gcc's time. More optimization takes longer, and the tests run no faster.
             compiler=clang
@@ -147,22 +142,20 @@ describe() { # BUILD
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false -Doptimization=1 "-Dc_args=$lines"
                 "-Dc_link_args=$lld_args")
-            select=(--suite threads) targets=(thread_tests) wrap=("${plain_addresses[@]}") ;;
+            select=(--only-needed --suite threads) targets=(thread_tests) wrap=("${plain_addresses[@]}") ;;
         minimal)
             write_program
             source_folder=(build/program) options=(--wrap-mode=forcefallback -Dauto_features=disabled -Dc_args=-g0) ;;
         check)
-            # Compiling takes most of the time: what these tests need, by `meson test` itself.
             options+=(-Dtests=enabled -Dexamples=disabled -Doptimization=1 -Dc_args=-fno-var-tracking)
-            targets=(src/libengset.a) build_rest=()
-            select=(--no-suite all --no-suite seeds --no-suite erlang)
+            targets=(src/libengset.a)
+            select=(--only-needed --no-suite all --no-suite seeds --no-suite erlang)
             for suite in "${module_suites[@]}"; do select+=(--suite "$suite"); done ;;
     esac
     [ "$build" = tree ] && [ "$rounds" = 1 ] || select+=(--no-suite long)
-    # Many long tests mostly wait: for time, an Erlang node, telephones. In `make test` only other tests can fill the cores
-    # meanwhile; later the compiler does.
-    at_once=$((cores * 3 / 2 + 1))
-    [ "$build" != gcc ] || at_once=$((at_once + 3))
+    [ "$rounds" != 1 ] || select+=(--unchanged-too)
+    # Many long tests mostly wait: for time, an Erlang node, telephones. Other tests fill the cores meanwhile.
+    at_once=$((cores * 3 / 2 + 4))
     tests_a_core=$((at_once / cores)) # a test's time limit is for a core of its own
     label=$compiler-$($compiler -dumpversion | cut -d. -f1)
     case $build in
@@ -176,9 +169,6 @@ describe() { # BUILD
 # Compiles a BUILD; build/log/BUILD.broken says what failed.
 make_build() { # BUILD
     describe "$1"
-    mkdir -p build/log
-    rm -rf "build/log/$build.broken" "build/log/$build.cases" "build/$folder/meson-logs/$log.json"
-    [ "$build" != guarded ] || rm -f "build/$folder/meson-logs/$log-guard.json" # Meson adds the name of the setup
     [ "$build" != tree ] || rm -f "build/$folder/meson-logs/"*-surroundings.json
     printf '%s\n' "$label" >"build/log/$build.label"
     if [ $compiler = clang ] && [ -n "$lld_args" ]; then
@@ -188,13 +178,47 @@ make_build() { # BUILD
     fi
     # Large pages for malloc(): clang takes a seventh less time, a linker an eighth. gcc has most of its memory from elsewhere.
     export GLIBC_TUNABLES=glibc.malloc.hugetlb=1
-    if ! CC=$compiler configure "$folder" "${options[@]}" >"build/log/$build.txt" 2>&1; then
+    export CC=$compiler
+    if ! { configure "$folder" "${options[@]}" && ninja -C "build/$folder" build.ninja; } >"build/log/$build.txt" 2>&1; then
         echo 'meson setup' >"build/log/$build.broken"
         return
     fi
-    if ! ninja -C "build/$folder" "${targets[@]}" >>"build/log/$build.txt" 2>&1; then
-        echo "ninja -C build/$folder ${targets[*]}" >"build/log/$build.broken"
+    if ! tests/support/choose-tests "build/$folder" "build/log/$build" --time-factor "$tests_a_core" "${select[@]}" >>"build/log/$build.txt" 2>&1; then
+        echo tests/support/choose-tests >"build/log/$build.broken"
+        return
     fi
+    mapfile -t -O "${#targets[@]}" targets <"build/log/$build.targets"
+    if ! ninja -C "build/$folder" "${targets[@]}" >>"build/log/$build.txt" 2>&1; then
+        echo "ninja -C build/$folder" >"build/log/$build.broken"
+    fi
+}
+
+# Runs the tests that build/log/NAME.tests lists, and leaves their results in build/log/NAME.json.
+run_tests() { # NAME AT_ONCE
+    local names
+    mapfile -t names <"build/log/$1.tests"
+    [ "${#names[@]}" -gt 0 ] || return
+    # run-test enforces the time limits. Meson's own leave it the time to print the stacks.
+    PYTHONUNBUFFERED=1 ES_CASES_DIR="$PWD/build/log/$build.cases" MESON_TESTTHREADS=$2 "${wrap[@]}" \
+        meson test -C "build/$folder" --no-rebuild --logbase "$1" --timeout-multiplier $((tests_a_core + 2)) \
+        --wrapper "$run_test $test_wrapper" "${names[@]}" 2>&1 </dev/null |
+        tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
+    mv "build/$folder/meson-logs/$1-run-test.json" "build/log/$1.json"
+}
+
+# Signals the builds in the background, unless they have finished.
+signal_compiler() { # SIGNAL
+    [ ! -p build/.made ] || kill "-$1" -- "-$compiling" 2>/dev/null
+}
+
+# Repeats each test that has failed only by a measurement. Nothing else of this run uses the processor meanwhile.
+repeat_missed() {
+    tests/support/test-results --missed "$build" >"build/log/$build.repeated.tests"
+    [ -s "build/log/$build.repeated.tests" ] || return
+    printf '== %s: the missed measurements again, alone\n' "$build"
+    signal_compiler STOP
+    run_tests "$build.repeated" 1
+    signal_compiler CONT
 }
 
 test_build() { # BUILD
@@ -202,21 +226,30 @@ test_build() { # BUILD
     [ ! -f "build/log/$build.broken" ] || return
     printf '== %s: test\n' "$build"
     mkdir -p "build/log/$build.cases"
-    PYTHONUNBUFFERED=1 ES_CASES_DIR="$PWD/build/log/$build.cases" MESON_TESTTHREADS=$at_once "${wrap[@]}" \
-        meson test -C "build/$folder" --logbase "$log" --timeout-multiplier "$tests_a_core" "${build_rest[@]}" "${select[@]}" 2>&1 </dev/null |
-        tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
+    printf -v run_test '%q %q' "$PWD/tests/support/run-test" "$PWD/build/log/$build.limits"
+    run_tests "$build" "$at_once"
+    repeat_missed
     # So that `meson test -C build/gcc` repeats a test of `gcc` or `tree` as it ran.
     [ "$build" != guarded ] || meson configure "build/$folder" -Dguard_examples=false >/dev/null
     [ "$build" = tree ] || return
     printf '== %s: the tests of processes, files and sockets again, as users run programs\n' "$build"
-    MESON_TESTTHREADS=$at_once tests/surroundings/run --few "build/$folder" >>"build/log/$build.txt" 2>&1
+    ES_TEST_WRAPPER=$run_test tests/surroundings/run --few "build/$folder" >>"build/log/$build.txt" 2>&1
     [ $? -le 1 ] || echo "tests/surroundings/run --few build/$folder" >"build/log/$build.broken"
 }
+
+# Runs make_build or test_build in a shell of its own, and records its elapsed, user and system seconds.
+timed() ( # make|test BUILD
+    TIMEFORMAT='%R %U %S'
+    { time "$1_build" "$2" 2>&3 3>&-; } 3>&2 2>"build/log/$2.$1-time"
+)
 
 # `gcc`, `tree` and `guarded` share a folder, so each is compiled when its turn has come.
 is_compiled_ahead() { # BUILD
     [ "$1" != "${builds[0]}" ] && [ "$1" != gcc ] && [ "$1" != tree ] && [ "$1" != guarded ]
 }
+
+mkdir -p build/log
+for name in "${builds[@]}"; do rm -rf "build/log/$name".*; done
 
 # The other builds are compiled in the background, one after the other. Each writes a line to the pipe when it is made.
 rm -f build/.made
@@ -226,24 +259,24 @@ set -m # a process group of its own, so that it can be ended as a whole
     renice -n 19 "$BASHPID" >/dev/null
     for name in "${builds[@]}"; do
         is_compiled_ahead "$name" || continue
-        (make_build "$name")
+        timed make "$name"
         echo "$name"
     done
+    rm build/.made
 ) >build/.made &
 set +m
 compiling=$!
-trap '[ -z "$compiling" ] || kill -- "-$compiling" 2>/dev/null' EXIT
+trap 'signal_compiler TERM; signal_compiler CONT' EXIT
 trap 'exit 130' INT TERM
 exec 8<build/.made
 for ((i = 0; i < ${#builds[@]}; i++)); do
     printf '== %s: build\n' "${builds[i]}"
     if ! is_compiled_ahead "${builds[i]}"; then
-        (make_build "${builds[i]}") # its environment is not that of the tests
+        timed make "${builds[i]}"
     elif ! read -r -u 8; then
         echo "scripts/test.sh ${builds[i]}" >"build/log/${builds[i]}.broken"
     fi
-    test_build "${builds[i]}"
+    timed test "${builds[i]}"
 done
 wait "$compiling"
-compiling=
 tests/support/test-results "${counted[@]}"

@@ -33,6 +33,7 @@ test('smoke', smoke, suite: ['smoke', 'compiler'], env: test_env)
 # Suites: the module or folder a test stands in; `threads` marks what also runs under ThreadSanitizer, and `compiler` what
 # depends on the code that a compiler makes: stacks that are switched, and the macros for terms. `all` marks what `make test`
 # leaves to `make test-all`, and `long` what only `make test-long` runs. `make check` also leaves out `erlang` and `seeds`.
+# selection.toml leaves further tests to `make test-all`.
 #
 # tests/<module>/meson.build sets
 #   module_tests         = ['name', ...]     name.c beside it, one cmocka executable each
@@ -176,6 +177,7 @@ if not get_option('tests').disabled() and get_option('b_sanitize') == 'none'
 endif
 
 if not get_option('house').disabled()
+  test('support/parts', find_program('support/test_parts.py'), depends: no_build, suite: 'source', timeout: 600)
   subdir('source')
   subdir('abi')
 endif

@@ -7,6 +7,7 @@
 #include <lualib.h>
 #include <malloc.h>
 #include <unistd.h>
+#include "bounds.h"
 #include "descriptors.h"
 #include "expect.h"
 #include "real_node.h"
@@ -179,7 +180,7 @@ static void ends_leak_nothing(void)
     print_message("%ld ends: resident KiB %ld -> %ld, descriptors %d -> %d\n", count * PARTS, first_kib,
                   last_kib, descriptors, last_descriptors);
     EXPECT(last_descriptors <= descriptors);
-    EXPECT(last_kib - first_kib <= (rounds(ENDS) == ENDS ? GROWTH_KIB_MAX : SHORT_GROWTH_KIB_MAX));
+    EXPECT_MEASURED(last_kib - first_kib, rounds(ENDS) == ENDS ? GROWTH_KIB_MAX : SHORT_GROWTH_KIB_MAX);
     for (int i = 0; (size_t)i < json_array_size(items); i++)
         item_renew(items, i);
     json_decref(items);

@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include "descriptors.h"
+#include "leftovers.h"
 #include "base/fail.h"
 #include "platform/os.h"
 #include "quiet_watchdog.h"
@@ -292,7 +292,7 @@ static es_err start_and_wait(void)
 REAL_STORY(without_memory_a_start_fails_whole, 1, "RES-01")
 {
     EXPECT(start_and_wait() == ES_OK);
-    int before = descriptors_open();
+    const struct leftovers before = leftovers_baseline();
     for (uint64_t n = 1;; n++) {
         esi_fail_after(n);
         es_err error = start_and_wait();
@@ -300,9 +300,9 @@ REAL_STORY(without_memory_a_start_fails_whole, 1, "RES-01")
             break;
         /* ES_OK: the call can do without the memory that it did not get. */
         EXPECT(error == ES_ENOMEM || error == ES_OK);
-        EXPECT(descriptors_open() == before);
+        EXPECT_NO_LEFTOVERS(before);
     }
-    EXPECT(descriptors_open() == before);
+    EXPECT_NO_LEFTOVERS(before);
     EXPECT(waiters_now() == 0);
 }
 
@@ -417,7 +417,8 @@ static void owner_of_many(es_term argument)
 /* The owner is killed during the start. The new child must not stay. */
 REAL_STORY(owners_are_killed_while_they_start_children_and_nothing_is_left, 100, "")
 {
-    int before = descriptors_open();
+    EXPECT(start_and_wait() == ES_OK); /* the server of children keeps a socket */
+    const struct leftovers before = leftovers_baseline();
     for (long round = 0; round < rounds(1000); round++) {
         int64_t os_pid = 0;
         int pidfds[8], count = 0;
@@ -443,7 +444,7 @@ REAL_STORY(owners_are_killed_while_they_start_children_and_nothing_is_left, 100,
         while (there_is(ES_ANY))
             ;
     }
-    EXPECT(descriptors_open() == before);
+    EXPECT_NO_LEFTOVERS(before);
 }
 
 /* ---------------------------------------------------------------- many children */
@@ -490,13 +491,14 @@ static int count_zombies(void)
 /* A thousand children; a run with few rounds has fewer. */
 REAL_STORY(a_thousand_children_leave_no_zombie_and_no_descriptor, 1, "RES-08")
 {
-    int before = descriptors_open();
+    EXPECT(start_and_wait() == ES_OK); /* the server of children keeps a socket */
+    const struct leftovers before = leftovers_baseline();
     int64_t each = rounds(10000) < 100 ? rounds(10000) : 100;
     for (int i = 0; i < 10; i++)
         es_spawn(starts_some, ES_TUPLE(es_self(), each));
     for (int i = 0; i < 10; i++)
         EXPECT(got_within(ended_, 100000));
-    EXPECT(descriptors_open() == before);
+    EXPECT_NO_LEFTOVERS(before);
     EXPECT(count_zombies() == 0);
     EXPECT(waiters_now() == 0);
 }
@@ -564,14 +566,15 @@ REAL_STORY(a_failed_start_leaves_no_descriptor_open_here_or_in_the_server, 1, ""
     write_file(path, "#!/no/such/interpreter\n", 0700);
     EXPECT(es_child_start(OPTIONS("sleep", .arguments = ARGUMENTS("1000")), &sleeper) == ES_OK);
     pid_t server = parent_of(sleeper.os_pid);
-    int before = descriptors_open(), before_there = descriptors_of(server);
+    const struct leftovers before = leftovers_baseline();
+    int before_there = descriptors_of(server);
     for (int i = 0; i < STARTS; i++) {
         EXPECT(fails(OPTIONS(path, .input = ES_CHILD_PIPE, .output = ES_CHILD_PIPE, .error = ES_CHILD_PIPE),
                      ES_ENOTFOUND, "interpreter"));
         EXPECT(
             fails(OPTIONS(path, .input = ES_CHILD_PIPE, .output = ES_CHILD_PIPE, .error = ES_CHILD_FD(12345)),
                   ES_EINVAL, "standard error"));
-        EXPECT(descriptors_open() == before);
+        EXPECT_NO_LEFTOVERS(before);
     }
     EXPECT(descriptors_of(server) <= before_there + CLOSED_LATER);
     unlink(path);
@@ -742,7 +745,8 @@ REAL_STORY(a_start_without_descriptors_says_what_lacks, 1, "")
     enum { TAKEN_HERE = 7 }; /* directory, three streams, a pair of sockets, the request */
     struct rlimit limit, low;
     EXPECT(getrlimit(RLIMIT_NOFILE, &limit) == 0);
-    int before = descriptors_open(), next = dup(0);
+    const struct leftovers before = leftovers_baseline();
+    int next = dup(0);
     close(next);
     low = limit;
     for (int room = 0; room < TAKEN_HERE; room++) {
@@ -754,7 +758,7 @@ REAL_STORY(a_start_without_descriptors_says_what_lacks, 1, "")
         EXPECT(setrlimit(RLIMIT_NOFILE, &limit) == 0);
         EXPECT(said);
     }
-    EXPECT(descriptors_open() == before);
+    EXPECT_NO_LEFTOVERS(before);
     EXPECT(says(SHELL("echo again"), "again\n", 0));
 }
 

@@ -12,6 +12,8 @@
 #include "platform/sanitize.h"
 #include "port/pause.h"
 #include "proc/schedule/schedule.h"
+#include "bounds.h"
+#include "leftovers.h"
 #include "quiet_watchdog.h"
 #include "streams.h"
 #include "test_clock.h"
@@ -320,12 +322,12 @@ static void use_all_stacks(void)
  * use more in every round. */
 static void the_crowd_story(void)
 {
-    int before = descriptors_open();
+    const struct leftovers before = leftovers_baseline();
     int64_t first = 0, least = INT64_MAX;
     use_all_stacks();
     for (int i = 0; i < ROUNDS && (i < 3 || least > first + first / 100); i++) {
         one_crowd();
-        EXPECT(descriptors_open() == before);
+        EXPECT_NO_LEFTOVERS(before);
         malloc_trim(0);
         int64_t kb = resident_kb();
         print_message("%d connections: %ld kB after round %d\n", crowd, (long)kb, i + 1);
@@ -335,7 +337,7 @@ static void the_crowd_story(void)
             least = kb;
     }
     if (!ESI_ASAN && !ESI_TSAN)
-        EXPECT(least <= first + first / 100);
+        EXPECT_MEASURED(least, first + first / 100);
 }
 
 CASE(after_a_crowd_that_left_at_once_everything_is_as_before, 1, "RES-12")

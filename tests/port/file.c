@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include "descriptors.h"
+#include "leftovers.h"
 #include "base/fail.h"
 #include "platform/injection.h"
 #include "platform/os.h"
@@ -242,7 +242,7 @@ static void tries(es_term argument)
 STORY(without_memory_calls_fail_whole, "RES-01")
 {
     until_the_node_is_up();
-    int before = descriptors_open();
+    const struct leftovers before = leftovers_baseline();
     was_short = true;
     for (int64_t n = 1; was_short && n < 200; n++) {
         was_good = false;
@@ -257,7 +257,7 @@ STORY(without_memory_calls_fail_whole, "RES-01")
     }
     EXPECT(was_good);
     EXPECT(!was_short);
-    EXPECT(descriptors_open() == before);
+    EXPECT_NO_LEFTOVERS(before);
     es_file_remove(in_folder("sweep"));
 }
 
@@ -280,7 +280,7 @@ STORY_WITH(a_process_that_is_killed_in_a_call_leaves_nothing, 100, "", play)
 {
     int64_t fd = es_file_open(in_folder("busy"), O_RDWR | O_CREAT, 0600);
     EXPECT(es_file_write((int)fd, "busy", 4) == 4);
-    int before = descriptors_open();
+    const struct leftovers before = leftovers_baseline();
     for (long round = 0; round < rounds(2000); round++) {
         es_pid pids[4];
         for (int i = 0; i < 4; i++)
@@ -292,8 +292,7 @@ STORY_WITH(a_process_that_is_killed_in_a_call_leaves_nothing, 100, "", play)
         for (int i = 0; i < 4; i++)
             wait_for_end(pids[i]);
     }
-    while (descriptors_open() > before) /* a call whose caller was killed ends by itself */
-        es_sleep(1);
+    EXPECT_NO_LEFTOVERS(before); /* a call whose caller was killed ends by itself */
     EXPECT(es_file_remove(in_folder("busy")) == ES_OK);
 }
 

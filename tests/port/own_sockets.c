@@ -3,6 +3,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 #include "expect.h"
+#include "leftovers.h"
 #include "quiet_watchdog.h"
 #include "streams.h"
 
@@ -200,11 +201,11 @@ STORY(a_local_address_that_cannot_be_used_is_named, "")
     es_address at;
     const es_address six = parsed("[::1]:0"), name = parsed("unix:@engset");
     listen_any(&at);
-    const int before = descriptors_open();
+    const struct leftovers before = leftovers_baseline();
     EXPECT_INT(es_connect_from(&at, &at, soon()), ES_EOS);
     EXPECT_INT(*es_errno(), EADDRINUSE);
     EXPECT(detail_says(text_of(&at)));
     EXPECT_INT(es_connect_from(&six, &at, soon()), ES_EINVAL);
     EXPECT_INT(es_connect_from(&name, &name, soon()), ES_EINVAL);
-    EXPECT_INT(descriptors_open(), before);
+    EXPECT_NO_LEFTOVERS(before);
 }

@@ -23,9 +23,9 @@ if __name__ == '__main__':
         (build / 'minimal' / 'meson-logs').mkdir(parents=True)
         (build / 'log').mkdir()
         (build / 'log' / 'minimal.label').write_text('gcc minimal\n')
-        for file, tests in (('testlog', TESTS), ('nohup-surroundings', AGAIN)):
+        for file, tests in (('log/minimal', TESTS), ('minimal/meson-logs/nohup-surroundings', AGAIN)):
             lines = [json.dumps({'name': name, 'stdout': said, 'result': result}) for name, said, result in tests]
-            (build / 'minimal' / 'meson-logs' / f'{file}.json').write_text('\n'.join(lines) + '\n')
+            (build / f'{file}.json').write_text('\n'.join(lines) + '\n')
         (build / 'log' / 'check.txt').write_text('FAILED: tests/a.c.o\n')  # it did not compile: no test ran
         status, said = source_tree.run(root / 'tests/support/test-results', 'minimal', 'check', cwd=folder)
     faults = []

@@ -102,6 +102,32 @@ SHORT_STORY(each_kind_is_noticed_and_a_cache_is_not)
     close(fd);
 }
 
+static const char *leftovers_since(struct leftovers before)
+{
+    static char text[80];
+    return leftovers_go(before, 5, text, sizeof text) ? "nothing" : text;
+}
+
+SHORT_STORY(a_leak_is_noticed_although_something_older_has_gone)
+{
+    peer = es_spawn(waits);
+    fd = open("/dev/null", O_RDONLY);
+    struct leftovers before = leftovers_baseline();
+    EXPECT_NO_LEFTOVERS(before);
+
+    es_send_exit(peer, es_am_kill);
+    wait_for_end(peer);
+    EXPECT_NO_LEFTOVERS(before);
+    es_spawn(waits);
+    EXPECT_IN(leftovers_since(before), "the process with the id");
+
+    before = leftovers_baseline();
+    close(fd);
+    fd = open("/dev/zero", O_RDONLY);
+    EXPECT_IN(leftovers_since(before), "/dev/zero");
+    close(fd);
+}
+
 static size_t array_bytes, array_bytes_max;
 
 /* Most calls allocate nothing. */

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include <engset.h>
+#include "bounds.h"
 #include "foreign_library.h"
 #include "proc/fault/report.h"
 #include "proc/schedule/worker.h"
@@ -552,7 +553,8 @@ REAL_STORY(many_such_ends_leave_threads_and_memory_level, rounds(100000), "")
     for (int i = 0; i < STORY_PATIENCE_MS && status_figure("Threads:") > threads + THREADS_MORE; i++)
         es_sleep(1);
     EXPECT(status_figure("Threads:") <= threads + THREADS_MORE);
-    EXPECT(status_figure("RssAnon:") <= kib + KIB_MORE || ESI_ASAN || ESI_TSAN);
+    if (!ESI_ASAN && !ESI_TSAN)
+        EXPECT_MEASURED(status_figure("RssAnon:"), kib + KIB_MORE);
     printf("threads %ld -> %ld, KiB %ld -> %ld\n", threads, status_figure("Threads:"), kib,
            status_figure("RssAnon:"));
 }

@@ -32,6 +32,21 @@ static inline bool expect_compared(bool holds, const char *what, long long left,
     return story_expect(false, text, file, line);
 }
 
+/* Checks a number that the load of the machine can disturb, such as resident memory or processor time. A miss
+ * fails the program with a status of its own. Any thread of the test's OS process, but not a forked child. */
+#define EXPECT_MEASURED(value, bound) expect_measured((value), (bound), #value, __FILE__, __LINE__)
+
+static inline void expect_measured(long long value, long long bound, const char *what, const char *file,
+                                   int line)
+{
+    if (value <= bound)
+        return;
+    char text[300];
+    snprintf(text, sizeof text, "%s:%d: %.100s is %lld, expected at most %lld", file, line, what, value,
+             bound);
+    case_miss(text);
+}
+
 /* Runs the statement `step` until `condition` holds. The story fails if that takes too long. Any thread. */
 #define REPEAT_UNTIL(condition, step)                                                           \
     do {                                                                                        \

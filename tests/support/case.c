@@ -7,6 +7,13 @@
 
 static struct case_entry *entries; /* in the order of the source */
 static size_t entry_count;
+static _Atomic(bool) has_missed;
+
+void case_miss(const char *text)
+{
+    has_missed = true;
+    printf("\nmissed measurement: %s\n", text);
+}
 
 /* The order of constructors is not defined, so this sorts. */
 void case_register(struct case_entry *entry)
@@ -53,7 +60,7 @@ int case_run_list(const char *group, const struct CMUnitTest *list, size_t count
         for (size_t i = 0; i < count; i++)
             print_error("  %s\n", list[i].name);
     }
-    return failures;
+    return failures == 0 && has_missed ? CASE_MISSED_STATUS : failures;
 }
 
 int run_all_tests(CMFixtureFunction setup, CMFixtureFunction teardown)

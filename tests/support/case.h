@@ -26,6 +26,13 @@
  * the last; each may be NULL. Returns 0 if all have passed. */
 int run_all_tests(CMFixtureFunction setup, CMFixtureFunction teardown);
 
+/* The exit status of a program whose tests have all passed, except for a measurement. scripts/test.sh then
+ * repeats the program once, alone. */
+enum { CASE_MISSED_STATUS = 75 };
+
+/* Prints a measurement that has missed its bound: see EXPECT_MEASURED() of bounds.h. Any thread. */
+void case_miss(const char *text);
+
 #define TEST(function)                                        \
     static void function(void **state);                       \
     CASE_REGISTER(.name = #function, .test_func = (function)) \

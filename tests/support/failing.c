@@ -1,4 +1,5 @@
 /* failing.c - stories that fail on purpose, for test_support.py. */
+#include "bounds.h"
 #include "expect.h"
 
 STORY(number, "")
@@ -14,4 +15,10 @@ STORY(text, "")
 STORY(term, "")
 {
     EXPECT_EQUAL(go, go), EXPECT_EQUAL(ES_TUPLE(go, 1), ES_LIST(2));
+}
+
+TEST(measurement)
+{
+    EXPECT_MEASURED(3, 3);
+    EXPECT_MEASURED(2 + 2, 3);
 }

@@ -6,12 +6,13 @@
  * descriptors, a change of a descriptor's flags, and memory that keeps growing, also that of malloc(). The
  * first call may start what later ones use. Small leaks of the pool show best with one scheduler.
  *
- *     const struct leftovers before = leftovers_now();
+ *     const struct leftovers before = leftovers_baseline();
  *     ... start things, use them, stop them ...
  *     EXPECT_NO_LEFTOVERS(before);
  *
- * is the part of that check that needs no repetition: the node is idle, and its processes, timers,
- * descriptors and most of its pool are back. Of the caller's own memory only tables count here. */
+ * is the part of that check that needs no repetition. Both lines wait until the node is quiet. Then it must have
+ * no process and no descriptor that it did not have before, and its timers and most of its pool must be back.
+ * Of the caller's own memory only tables count here. */
 #ifndef TESTS_SUPPORT_LEFTOVERS_H
 #define TESTS_SUPPORT_LEFTOVERS_H
 
@@ -31,6 +32,15 @@ struct leftovers_signals {
     int64_t messages, links, monitors;
 };
 
+enum { LEFTOVERS_IDS_MAX = 32 };
+
+/* The identities of processes or of descriptors. If there are too many, only their number is compared. */
+struct leftovers_ids {
+    bool is_complete;
+    int count;
+    uint64_t ids[LEFTOVERS_IDS_MAX];
+};
+
 struct leftovers {
     int64_t processes, timers, descriptors;
     int64_t busy, reductions;     /* of the processes other than the caller */
@@ -38,6 +48,8 @@ struct leftovers {
     int64_t own_bytes;            /* of the caller; bytes_min lacks them */
     struct leftovers_signals own, others;
     bool checks_signals; /* later readings must not exceed `own` and `others` */
+    /* Of leftovers_baseline(), else NULL. They belong to its caller. */
+    const struct leftovers_ids *process_ids, *descriptor_ids;
 };
 
 /* Takes the free blocks of a scheduler from the figures. Reads counts of another thread, and follows no pointer. */
@@ -89,6 +101,74 @@ static inline struct leftovers leftovers_now(void)
     return now;
 }
 
+/* ---- identities ---- */
+
+static inline void leftovers_ids_add(struct leftovers_ids *set, uint64_t id)
+{
+    if (set->count < LEFTOVERS_IDS_MAX)
+        set->ids[set->count++] = id;
+    else
+        set->is_complete = false;
+}
+
+static inline bool leftovers_ids_lack(const struct leftovers_ids *set, uint64_t id)
+{
+    for (int i = 0; i < set->count; i++)
+        if (set->ids[i] == id)
+            return false;
+    return set->is_complete;
+}
+
+/* Returns the processes that `known` lacks, and describes the last one. */
+static inline struct leftovers_ids leftovers_new_processes(const struct leftovers_ids *known, char *text,
+                                                           size_t size)
+{
+    struct leftovers_ids found = {.is_complete = true};
+    es_pid pids[LEFTOVERS_IDS_MAX + 1];
+    const int64_t count = es_processes(pids, LEFTOVERS_IDS_MAX + 1);
+    for (int64_t i = 0; i < count && i <= LEFTOVERS_IDS_MAX; i++) {
+        if (!leftovers_ids_lack(known, pids[i].id))
+            continue;
+        leftovers_ids_add(&found, pids[i].id);
+        snprintf(text, size, "left over: the process with the id %#llx", (unsigned long long)pids[i].id);
+    }
+    return found;
+}
+
+/* The same for descriptors. The identity is the number together with the inode. */
+static inline struct leftovers_ids leftovers_new_descriptors(const struct leftovers_ids *known, char *text,
+                                                             size_t size)
+{
+    struct leftovers_ids found = {.is_complete = true};
+    char target[48];
+    DIR *folder = opendir("/proc/self/fd");
+    for (int fd; (fd = descriptors_next(folder, target, sizeof target)) >= 0;) {
+        struct stat status;
+        if (fstat(fd, &status) != 0)
+            continue;
+        const uint64_t id = (uint64_t)fd << 44 ^ status.st_ino;
+        if (!leftovers_ids_lack(known, id))
+            continue;
+        leftovers_ids_add(&found, id);
+        snprintf(text, size, "left over: descriptor %d, %s", fd, target);
+    }
+    if (folder)
+        closedir(folder);
+    return found;
+}
+
+/* Describes a process or a descriptor that has taken the place of another one, which no count shows. */
+static inline bool leftovers_describe_new(const struct leftovers *before, char *text, size_t size)
+{
+    if (!before->process_ids)
+        return false;
+    if (leftovers_new_processes(before->process_ids, text, size).count > 0)
+        return true;
+    return leftovers_new_descriptors(before->descriptor_ids, text, size).count > 0;
+}
+
+/* ---- the check ---- */
+
 /* Describes the first thing that is left. False: nothing is. `last` is the reading before `now`. */
 static inline bool leftovers_describe(const struct leftovers *before, const struct leftovers *last,
                                       const struct leftovers *now, char *text, size_t size)
@@ -115,7 +195,7 @@ static inline bool leftovers_describe(const struct leftovers *before, const stru
             return true;
         }
     }
-    return false;
+    return leftovers_describe_new(before, text, size);
 }
 
 /* Waits until nothing is left. False: something still is after `timeout_ms`, and `text` says what. */
@@ -131,6 +211,30 @@ static inline bool leftovers_go(struct leftovers before, int64_t timeout_ms, cha
             return true;
     } while (es_now_ns() < deadline_ns);
     return false;
+}
+
+/* Waits until no other process runs. False: one still does after `timeout_ms`, and `text` says so. */
+static inline bool leftovers_await_quiet(int64_t timeout_ms, char *text, size_t size)
+{
+    static const struct leftovers any = {
+        .processes = INT32_MAX, .timers = INT32_MAX, .descriptors = INT32_MAX, .bytes_max = INT32_MAX};
+    return leftovers_go(any, timeout_ms, text, size);
+}
+
+/* Returns what the node has when it is quiet, for EXPECT_NO_LEFTOVERS(). */
+static inline struct leftovers leftovers_baseline(void)
+{
+    static const struct leftovers_ids none = {.is_complete = true};
+    char text[80] = "";
+    const bool is_quiet = leftovers_await_quiet(STORY_PATIENCE_MS, text, sizeof text);
+    story_expect(is_quiet, text, __FILE__, __LINE__);
+    struct leftovers_ids *ids = es_alloc(2 * sizeof *ids);
+    ids[0] = leftovers_new_processes(&none, text, sizeof text);
+    ids[1] = leftovers_new_descriptors(&none, text, sizeof text);
+    struct leftovers baseline = leftovers_now();
+    baseline.process_ids = &ids[0];
+    baseline.descriptor_ids = &ids[1];
+    return baseline;
 }
 
 static inline bool leftovers_expect_none(struct leftovers before, const char *file, int line)
@@ -214,22 +318,20 @@ static inline struct leftovers leftovers_of_memory(void)
 /* False: `call` leaves something for more than `timeout_ms`, and `text` says what. */
 static inline bool leftovers_of_call_go(void (*call)(void), int64_t timeout_ms, char *text, size_t size)
 {
-    const struct leftovers any = {
-        .processes = INT32_MAX, .timers = INT32_MAX, .descriptors = INT32_MAX, .bytes_max = INT32_MAX};
     struct leftovers_file files[LEFTOVERS_FDS];
-    if (!leftovers_go(any, timeout_ms, text, size))
+    if (!leftovers_await_quiet(timeout_ms, text, size))
         return false;
     for (int fd = 0; fd < LEFTOVERS_FDS; fd++)
         files[fd] = leftovers_file_of(fd);
     const struct leftovers_signals own = leftovers_now().own;
 
     call();
-    if (!leftovers_go(any, timeout_ms, text, size))
+    if (!leftovers_await_quiet(timeout_ms, text, size))
         return false;
     struct leftovers limit = leftovers_now();
     limit.own = own;
     limit.checks_signals = true;
-    limit.bytes_max = any.bytes_max;
+    limit.bytes_max = INT32_MAX;
 
     int64_t growth_bytes = 0;
     for (int series = 0; series < LEFTOVERS_SERIES_MAX; series++) {

@@ -6,6 +6,8 @@ import sys
 import unittest
 
 SKIPPED = 77
+MISSED = 75  # only a measurement has failed: scripts/test.sh repeats the script once, alone
+misses = []
 
 
 def chosen(tests, name_of=str):
@@ -35,7 +37,19 @@ class Program(unittest.TestProgram):
         super().runTests()
         for case, reason in self.result.skipped:  # test-results lists these lines
             print(f'left out: {case.id().removeprefix("__main__.")}: {reason}')
-        sys.exit(0 if self.result.wasSuccessful() else 1)
+        sys.exit(final_status() if self.result.wasSuccessful() else 1)
+
+
+def measured(what, value, bound):
+    """Checks a number that the load of the machine can disturb. After a miss the script continues, and fails at its end."""
+    if value > bound:
+        misses.append(what)
+        print(f'\nmissed measurement: {what} is {value:g}, expected at most {bound:g}', flush=True)
+
+
+def final_status():
+    """The exit status of a script whose other checks have passed."""
+    return MISSED if misses else 0
 
 
 def main(arguments=None):

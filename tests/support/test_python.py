@@ -53,6 +53,12 @@ class Support(unittest.TestCase):
             self.assertEqual(sample(pattern).stdout, expected, pattern)
         self.assertEqual(sample('one', 'B').stdout, '3')
 
+    def test_a_missed_measurement_has_a_status_of_its_own_unless_a_check_fails(self):
+        for check, status in ('pass', runner.MISSED), ('self.fail()', 1):
+            script = SAMPLE.replace("print(1, end='')", f"runner.measured('size', 4, 3); {check}")
+            done = os_process.run(sys.executable, '-c', script, status=status, cwd=sys.path[0], env={**os.environ, 'ES_TEST_ONLY': ''})
+            self.assertIn('\nmissed measurement: size is 4, expected at most 3\n', done.stdout)
+
     def test_a_pattern_that_matches_nothing_fails(self):
         self.assertRegex(sample('on', status=1).stderr, r'ES_TEST_ONLY=on matches no test.*\n  A.test_one\n')
 

@@ -33,6 +33,11 @@ class Support(unittest.TestCase):
     def test_only_the_named_tests_run(self):
         self.assertEqual([run(ES_TEST_ONLY=pattern).returncode for pattern in ('*', 'te*', 'number')], [3, 2, 1])
 
+    def test_a_missed_measurement_has_a_status_of_its_own(self):
+        result = run(ES_TEST_ONLY='measurement')
+        self.assertEqual(result.returncode, 75)
+        self.assertEqual(re.findall(r'(?m)^missed measurement: \S+ (.*)', result.stdout), ['2 + 2 is 4, expected at most 3'])
+
     def test_only_the_named_seed_is_played(self):
         self.assertEqual(run(ES_TEST_SEED='4711').stdout.count('simulated (seed 4711)'), 3)
 

@@ -1,6 +1,8 @@
 """waiting.py - waits for a condition that no event reports."""
 import time
 
+import stacks
+
 PATIENCE_S = 60  # only ends a test that hangs
 PAUSE_MIN_S, PAUSE_MAX_S = 0.005, 0.05
 
@@ -12,6 +14,8 @@ def soon(probe, context='', holds=bool, patience_s=PATIENCE_S):
     began = time.monotonic()
     while not holds(result := probe()):
         waited_s = time.monotonic() - began
+        if waited_s >= patience_s >= PATIENCE_S:  # a shorter wait may be meant to fail
+            stacks.print_children()
         assert waited_s < patience_s, f'still {result} after {patience_s} s\n{context() if callable(context) else context}'
         time.sleep(min(max(waited_s / 20, PAUSE_MIN_S), PAUSE_MAX_S))
     return result

@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include "bounds.h"
 #include "exchange.h"
 #include "platform/sanitize.h"
 #include "story.h"
@@ -282,7 +283,8 @@ REAL_STORY(a_call_that_is_up_takes_at_most_6_kilobytes, 1, "")
            (long long)kept / calls, (long long)grown / calls, calls);
     /* A sanitizer adds to what each process has. */
     EXPECT(ESI_ASAN || ESI_TSAN || kept / calls <= BYTES_OF_PROCESSES);
-    EXPECT(ESI_ASAN || ESI_TSAN || grown <= (int64_t)calls * BYTES_A_CALL + POOLS);
+    if (!ESI_ASAN && !ESI_TSAN)
+        EXPECT_MEASURED(grown, (int64_t)calls * BYTES_A_CALL + POOLS);
     EXPECT(es_application_stop("exchange", ES_INFINITY) == ES_OK);
     es_send_exit(caller_pid, es_am_kill);
     es_send_exit(callee_pid, es_am_kill);

@@ -13,6 +13,9 @@ import shutil
 import subprocess
 import sys
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / 'support'))
+import runner
+
 MS_MOST = 50
 MEMCHECK = ['valgrind', '--quiet', '--error-exitcode=9']
 FEW_PROCESSES = '10000'  # memcheck writes a shadow of the whole table
@@ -43,5 +46,6 @@ if __name__ == '__main__':
         sys.exit('a seed failed')
     ms = 1000 * float(found[2]) / seeds
     print(f'{pathlib.Path(given.program).name}: {seeds} seeds, {ms:.1f} ms of processor time each')
-    if ms > MS_MOST and not given.sanitized and not given.valgrind:
-        sys.exit(f'more than {MS_MOST} ms')
+    if not given.sanitized and not given.valgrind:
+        runner.measured('the processor time of a seed in ms', ms, MS_MOST)
+    sys.exit(runner.final_status())

@@ -1,0 +1,97 @@
+#!/usr/bin/env python3
+"""test_parts.py - scripts/test.sh builds, runs, skips and repeats the right tests, here those of a small project."""
+import os
+import pathlib
+import tempfile
+import unittest
+
+import os_process
+import runner
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+COPIED = ['meson_options.txt', 'scripts/test.sh', *(f'tests/support/{name}' for name in ('choose-tests', 'run-test', 'stacks.py', 'test-results'))]
+STUBS = ['scripts/setup.sh', 'tests/surroundings/run', 'tests/support/cases-missing']
+SELECTION = r'''
+release = 'release'
+only_in_test_all = ['lat.r']
+[[inputs]]
+tests = 'check/(.*)'
+files = ['\1.patch']
+'''
+PROGRAM = '''#include <unistd.h>
+__attribute__((noinline)) void waits_for_ever(void) { for (;;) pause(); }
+int main(int count, char **words) { if (count > 1) waits_for_ever(); return 0; }
+'''
+MISS = 'echo missed measurement: too large; '
+
+
+def shell_test(name, script):
+    """The script can count its runs in the file of its name."""
+    return f"test('{name}', find_program('sh'), args: ['-c', 'echo >>{name}; {script}'])"
+
+
+class Parts(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix='a project ')))
+        for name in COPIED + STUBS:
+            self.write(name, (ROOT / name).read_text() if name in COPIED else '#!/bin/sh\n')
+            (self.root / name).chmod(0o755)
+        self.write('src/meson.build', '')
+        self.write('tests/selection.toml', SELECTION)
+        self.write('tests/program.c', PROGRAM)
+        self.write('meson.build', "project('small', 'c')\nsubdir('tests')\n")
+
+    def write(self, name, text):
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / name).write_text(text)
+
+    def run_parts(self, *parts, status=0, rounds=100):
+        return os_process.output(self.root / 'scripts/test.sh', *parts, status=status, timeout=None,
+                                 env={**os.environ, 'ES_TEST_ROUNDS': str(rounds), 'ES_TEST_ONLY': ''})
+
+    def test_make_test_builds_only_what_it_needs_and_the_rest_follows(self):
+        self.write('tests/meson.build', '\n'.join([
+            "test('new one', executable('new', 'program.c'), suite: 'module')",
+            "test('later', executable('later', 'program.c'), suite: 'module')",
+            "test('more', executable('more', 'program.c'), suite: ['module', 'all'])",
+            "executable('unnamed', 'program.c')"]))
+        output = self.run_parts('gcc')
+        self.assertEqual({path.name for path in self.root.glob('build/gcc/tests/*') if path.is_file()}, {'new', 'unnamed'})
+        self.assertRegex(output, r'\ngcc( +\d+){4}\n(?s:.*)\n +\d+\.\d +\d+\.\d  new one  in gcc\n\n1 passed, 0 failed\n$')
+        self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
+
+    def test_only_a_missed_measurement_is_repeated_and_a_hang_shows_its_stacks(self):
+        self.write('tests/meson.build', '\n'.join([
+            shell_test('once', f'[ $(wc -l <once) = 2 ] && exit; {MISS} exit 75'),
+            shell_test('twice', MISS + 'exit 75'),
+            shell_test('wrong', MISS + 'exit 1'),
+            shell_test('crash', MISS + 'kill -KILL $$'),
+            "test('hang', executable('hang', 'program.c'), args: 'hang', timeout: 1)"]))
+        output = self.run_parts('gcc', status=1)
+        runs = {name: (self.root / 'build/gcc' / name).read_text().count('\n') for name in ('once', 'twice', 'wrong', 'crash')}
+        self.assertEqual(runs, {'once': 2, 'twice': 2, 'wrong': 1, 'crash': 1})
+        self.assertIn('\nrepeated  once  in gcc: too large\n', output)
+        self.assertRegex(output, r'FAILED  hang  in gcc: timeout(?s:.*)-- OS process \d+: .*/hang(?s:.*)(waits_for_ever|state S)')
+        self.assertRegex(output, r'\n1 passed, 4 failed\n$')
+
+    def test_a_check_is_skipped_only_while_its_inputs_equal_those_of_the_release(self):
+        names = ['same', 'own_change', 'patched_change', 'new', 'absent']
+        self.write('tests/meson.build', '\n'.join(f"test('check/{name}', find_program('true'))" for name in names))
+        for name in names[:3]:
+            self.write(f'{name}.patch', f'+++ b/{name}.c\n')
+            self.write(f'{name}.c', '')
+        self.write('.gitignore', 'build\n')
+        self.assertRegex(self.run_parts('gcc'), r'\n5 passed, 0 failed\n$')  # without a history
+        git = 'git', '-C', self.root, '-c', 'user.name=test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgsign=false'
+        for arguments in (['init'], ['add', '.'], ['commit', '-m', 'release'], ['branch', 'release']):
+            os_process.run(*git, *arguments)
+        for name in ('own_change.patch', 'patched_change.c', 'new.patch'):
+            self.write(name, 'changed\n')
+        self.assertRegex(self.run_parts('gcc'), r'\n4 passed, 0 failed, 1 skipped\n$')
+        self.assertEqual((self.root / 'build/log/gcc.unchanged').read_text(), 'check/same\n')
+        self.assertRegex(self.run_parts('gcc', rounds=1), r'\n5 passed, 0 failed\n$')
+
+
+if __name__ == '__main__':
+    runner.need('git', 'meson')
+    runner.main()
