@@ -79,6 +79,47 @@ PTHREAD_STORY(a_lock_that_is_held_between_two_handlers_excludes_other_processes)
     pthread_mutex_unlock(&recursive);
 }
 
+/* Takes the lock at {lock, From}, releases it at {unlock, From}, and keeps it at any other message. */
+static es_next obeys(void *state __attribute__((unused)), es_term order)
+{
+    es_pid from;
+    if (es_match(order, ES_TUPLE("lock", &from)))
+        EXPECT_INT(pthread_mutex_lock(&recursive), 0);
+    else if (es_match(order, ES_TUPLE("unlock", &from)))
+        EXPECT_INT(pthread_mutex_unlock(&recursive), 0);
+    else
+        EXPECT(es_match(order, ES_TUPLE(ES_ANY, &from)));
+    es_send(from, es_am_ok);
+    return ES_CONTINUE;
+}
+
+static void reacts_to_orders(void)
+{
+    es_react(obeys, NULL);
+}
+
+static void order_and_wait(es_pid pid, const char *order)
+{
+    es_send(pid, ES_TUPLE(order, es_self()));
+    EXPECT(got(es_am_ok));
+    REPEAT_UNTIL(is_waiting(pid), es_sleep(1));
+}
+
+PTHREAD_STORY(the_holder_of_a_lock_keeps_its_thread_at_each_further_wait)
+{
+    const es_pid pid = start_waiting(reacts_to_orders);
+    for (int round = 0; round < 2; round++) {
+        order_and_wait(pid, "lock");
+        for (int wait = 0; wait < 3; wait++) {
+            order_and_wait(pid, "keep");
+            EXPECT_DEDICATED(1);
+            EXPECT_INT(pthread_mutex_trylock(&recursive), EBUSY);
+        }
+        order_and_wait(pid, "unlock");
+        EXPECT_DEDICATED(0);
+    }
+}
+
 static void waits_with_errno(void)
 {
     EXPECT(plain_errno_pointer_is_right(waits_with_own_thread));

@@ -1,1 +1,2 @@
-module_tests = ['restart']
+module_tests = ['near_deadline', 'restart']
+module_top_layer = 'simulate'

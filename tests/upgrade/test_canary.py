@@ -193,6 +193,22 @@ class Tcp(Template, Node):
             self.engset('call', 'app', 'listener', 'resume')
             self.assertEqual(collections.Counter(map(self.use, clients)), {'1': 50, '2': 50})
 
+    def test_a_connection_of_an_earlier_canary_does_not_count_in_the_next(self):
+        def calls():
+            return sum(map(float, re.findall(r'(?m)^canary_calls_total\S* (\S+)', self.engset('metrics', 'app'))))
+
+        self.launch()
+        with self.step(100):
+            survivor = self.kept()
+            self.assertEqual(self.use(survivor), '2')
+            self.soon(lambda: calls() > 0)
+        with self.step(100):
+            before = calls()
+            self.assertEqual({self.use(survivor) for _ in range(20)}, {'1'})
+            self.assertEqual(calls(), before)
+            self.assertEqual(self.use(self.kept()), '2')
+            self.soon(lambda: calls() > before)
+
     def test_the_canary_ends_instead_of_a_supervisor(self):
         self.launch()
         command = self.begin(10, *FOR_EVER)

@@ -108,6 +108,33 @@ class Plan(Node):
         self.call('c', 'hang')
         self.soon(lambda: 'child c hangs and is killed' in self.log())
 
+    def test_a_message_limit_below_the_length_of_a_mailbox_needs_a_restart(self):
+        self.version(1, 'CHILD(full)', 'CHILD(at_limit)', 'CHILD(sender)')
+        self.version(2, 'CHILD(full, .message_limit = 3)', 'CHILD(at_limit, .message_limit = 4)', 'CHILD(sender)')
+        self.start()
+        for name in 'full', 'at_limit':
+            self.background(self.ENGSET, 'call', 'app', name, 'stall')
+            self.soon(lambda: self.log().count('the server stalls') == 1 + (name == 'at_limit'))
+            for _ in range(4):
+                self.assertEqual(self.call('sender', f'{{tell, {name}}}'), 'true')
+        plan = self.plan(2, '--dry-run', '--skip-busy', '--timeout', '0.5')
+        self.assertEqual([entry[1:] for entry in plan if entry[0] == 'pending_restart'], [('root/full', 'message_limit')])
+
+    def test_a_restart_follows_the_strategy_of_the_supervisor_in_each_upgrade(self):
+        rest = '{.id = "inner", ES_START(inner)}'
+        for strategy, restarted in ('ONE_FOR_ONE', 'b'), ('REST_FOR_ONE', 'bc'), ('ONE_FOR_ALL', 'abc'):
+            self.doCleanups()
+            self.setUp()
+            for number in 1, 2, 3:
+                children = f'CHILD(a), CHILD(b, .args = "{number}"), CHILD(c)'
+                self.version(number, rest, above=f'ES_SUPERVISOR(inner, .strategy = ES_{strategy}, ES_CHILDREN({children}));')
+            self.start()
+            for number in 2, 3:
+                for name in 'abc':
+                    self.call(name)
+                self.plan(number, '--restart-children')
+                self.assertEqual(''.join(name for name in 'abc' if self.call(name).split(',')[1] == '1'), restarted, strategy)
+
     def test_finished_and_deleted_children_stay_away_and_dynamic_ones_stay(self):
         above = '''ES_SUPERVISOR(inner, ES_CHILDREN(CHILD(deleted), CHILD(stopped) %s));
             ES_SUPERVISOR(many, .strategy = ES_SIMPLE_ONE_FOR_ONE, ES_CHILDREN({ES_START(echo, .name = "one_of_many", %s)}));'''
