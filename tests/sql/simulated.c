@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include "expect.h"
 #include "ending.h"
+#include "near_deadline.h"
 #include "remove_all.h"
 #include "sql/cache.h"
 #include "sql/shed.h"
@@ -95,6 +96,32 @@ SHORT_STORY(an_overloaded_pool_keeps_its_capacity_and_recovers)
 static void slow_caller_main(void)
 {
     EXPECT_INT(es_sql_query(&database, TIMEOUT_MS, NULL, "SELECT nap(5000)"), ES_ETIMEOUT);
+}
+
+static void hanging_caller_main(es_term args)
+{
+    int64_t work_ms = 0;
+    EXPECT(es_match(args, ES_TUPLE(&work_ms)));
+    const es_err error = es_sql_query(&single, TIMEOUT_MS, NULL, "SELECT nap($1)", work_ms);
+    EXPECT(error == ES_OK || error == ES_ETIMEOUT);
+}
+
+static void expect_next_query_served(int64_t work_ms)
+{
+    const es_pid caller = es_spawn(hanging_caller_main, ES_TUPLE(work_ms));
+    es_sleep(1);
+    EXPECT_INT(es_sql_query(&single, RUN_MS, NULL, "SELECT 1"), ES_OK);
+    wait_for_end(caller);
+}
+
+SIMULATED_STORY(a_statement_that_finishes_as_its_caller_gives_up_does_not_fail_the_next, "")
+{
+    enum { GRACE_MS = 1000 }; /* of query.c */
+    es_start(&single, 0);
+    FOR_EACH_NEAR(work_ms, TIMEOUT_MS)
+    expect_next_query_served(work_ms);
+    FOR_EACH_NEAR(work_ms, TIMEOUT_MS + GRACE_MS)
+    expect_next_query_served(work_ms);
 }
 
 SHORT_STORY(shedding_ends_under_a_light_load_that_always_has_a_queue)
