@@ -38,3 +38,4 @@ module_sources = files(
   'libc/locks.c', 'libc/lookups.c', 'libc/results.c', 'libc/texts.c', 'libc/times.c', 'libc/tokens.c',
   'libc/mask_users.c', 'libc/process_mask.c',
 )
+subdir('schedule/watchdog')

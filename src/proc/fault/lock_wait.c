@@ -11,6 +11,7 @@
 #include "proc/fault/libc_code.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
+#include "proc/schedule/watchdog/states.h"
 
 enum { LOCK_UNKNOWN = 1 }; /* in place of an address */
 
@@ -132,7 +133,7 @@ static enum holder_state holder_state(const union holder *holder, uintptr_t addr
             return HOLDER_ABSENT;
         if (worker_holds_lock(w))
             return HOLDER_ALIVE;
-        return w->seen_since_ns <= waiter->seen_since_ns ? HOLDER_BUSY : HOLDER_ABSENT;
+        return esi_watch_seen_since_ns(w) <= esi_watch_seen_since_ns(waiter) ? HOLDER_BUSY : HOLDER_ABSENT;
     }
     if (!holder_is_tid(holder))
         return HOLDER_UNKNOWN;
@@ -208,11 +209,11 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
         return false;
     }
     const struct esi_lock_wait *before = &waits[w->index].wait;
-    const bool goes_on = before->id == wait.id && waits[w->index].slice == w->seen_slice;
+    const bool goes_on = before->id == wait.id && waits[w->index].slice == esi_watch_seen_slice(w);
     /* A later end with no better evidence does not replace the one that was reported. */
     if (!wait.evidence || !goes_on || wait.evidence > before->evidence) {
         waits[w->index].wait = wait;
-        waits[w->index].slice = w->seen_slice;
+        waits[w->index].slice = esi_watch_seen_slice(w);
         waits[w->index].is_new = true;
     }
     waits[w->index].address = address;
