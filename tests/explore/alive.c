@@ -8,6 +8,7 @@
 #include "proc/schedule/enter.h"
 
 static struct esi_process *p, *asker;
+static uint32_t seen_slice; /* by the watchdog */
 
 /* Worker 0 runs `p`, worker 1 the asker. */
 static void set_up(void)
@@ -17,7 +18,7 @@ static void set_up(void)
     p = stage_process();
     asker = stage_process();
     stage_become(0, p);
-    stage_worker(0)->seen_slice = stage_worker(0)->slice;
+    seen_slice = stage_worker(0)->slice;
     stage_become(1, asker);
     stage_worker(0)->in_runtime = stage_worker(1)->in_runtime = 0;
     esi_worker_become(NULL);
@@ -63,7 +64,7 @@ static void compute(void)
 static void watch(void)
 {
     if (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_ASKED)
-        esi_worker_answer_for(stage_worker(0));
+        esi_worker_answer_for(stage_worker(0), seen_slice);
 }
 
 static int answers(void)

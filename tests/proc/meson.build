@@ -30,6 +30,8 @@ module_tests = [
   'search',
   'sharing_trial',
   'suspend',
+  'watchdog_controls',
+  'watchdog_decide',
 ]
 module_compiler_tests = ['hibernate', 'own']
-module_thread_tests = ['batch', 'hibernate', 'info', 'mutex', 'own', 'suspend']
+module_thread_tests = ['batch', 'hibernate', 'info', 'mutex', 'own', 'suspend', 'watchdog_controls']

@@ -69,8 +69,8 @@ bool esi_worker_hand_over(struct esi_worker *worker);
 bool esi_worker_look_at(struct esi_worker *worker, void (*look)(struct esi_worker *, void *), void *argument);
 
 /* Does a signal wait that ends the process of `worker`? Clears ESI_FLAG_EXIT_SENT if none does. False also if
- * `worker` is in the runtime. The watchdog. */
-bool esi_worker_must_end(struct esi_worker *worker);
+ * `worker` is in the runtime, or has left its turn number `slice`. The watchdog. */
+bool esi_worker_must_end(struct esi_worker *worker, uint32_t slice);
 
 /* Calls send_signal(worker) and returns true if `worker` is still in its turn number `slice`. That turn cannot end
  * meanwhile, so the signal reaches no other process. The watchdog. */

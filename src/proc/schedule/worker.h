@@ -218,24 +218,6 @@ struct esi_worker {
     _Atomic(bool) wants_successor;
     bool successor_must_be_free;
     struct esi_process *for_successor;
-    /* only the watchdog uses these */
-    uint32_t seen_slice;
-    uint64_t seen_since_ns, kill_since_ns, place_since_ns; /* in the watchdog's own time: watchdog.c */
-    /* processor time; 0: no process asked in this slice whether the running one is alive */
-    uint64_t used_when_asked_ns;
-    uint64_t used_at_kill_ns;    /* processor time at the first check for a kill; if stranded, the last */
-    uint64_t used_at_tick_ns;    /* processor time at the last tick that counted for a turn */
-    uint64_t used_when_seen_ns;  /* and when this slice was first seen */
-    uint64_t check_slices_at_ns; /* counted from then */
-    uint64_t check_lock_at_ns;   /* counted from then */
-    uint64_t used_at_place_ns;   /* processor time when the report of a long run became due */
-    /* without /proc: the processor time at the check of that time, and whether it had grown */
-    uint64_t used_at_check_ns, checked_at_ns;
-    uint64_t used_when_stranded_ns;
-    bool has_computed;
-    bool must_end; /* the signal that waits since `kill_since_ns` ends the process */
-    bool is_asked_for_place;
-    bool is_reported;
     /* The following fields keep their values when the memory is used for another thread. A process that ran
      * on the earlier worker, or a thread that wakes such a process, may have a pointer to it and may use one
      * of these fields at that moment. */
@@ -340,8 +322,8 @@ void esi_park_again(struct esi_process *p);
 void esi_worker_end_turn(struct esi_worker *worker);
 
 /* Answers the processes that ask whether the process of `worker` is alive. Does nothing if that process is in
- * the runtime, or is not the one that the watchdog has seen. Call from: the watchdog. */
-void esi_worker_answer_for(struct esi_worker *worker);
+ * the runtime, or if the turn number `slice` is over. Call from: the watchdog. */
+void esi_worker_answer_for(struct esi_worker *worker, uint32_t slice);
 
 /* The functions of a process's life that the scheduler starts. They stand above it and are set when the
  * program is loaded. */

@@ -163,7 +163,7 @@ bool esi_worker_interrupt(struct esi_worker *w, uint32_t slice, void (*send_sign
     return sends;
 }
 
-void esi_worker_answer_for(struct esi_worker *w)
+void esi_worker_answer_for(struct esi_worker *w, uint32_t slice)
 {
     pthread_mutex_lock(&w->handover);
     uint32_t before = atomic_load_explicit(&w->lost, memory_order_relaxed);
@@ -171,7 +171,7 @@ void esi_worker_answer_for(struct esi_worker *w)
      * then does nothing. */
     if (before != ESI_LOST_STRANDED && catch_outside(w, ESI_LOST_STRANDED)) {
         struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
-        if (p && atomic_load_explicit(&w->slice, memory_order_relaxed) == w->seen_slice)
+        if (p && atomic_load_explicit(&w->slice, memory_order_relaxed) == slice)
             esi_alive_answer_for(p);
         atomic_store_explicit(&w->lost, before, memory_order_release); /* as in esi_worker_look_at() */
     }
@@ -191,21 +191,27 @@ static void worker_end_for_others(struct esi_process *p)
     esi_end_for_others(p);
 }
 
-static void see_must_end(struct esi_worker *w, void *answer)
+struct end_question {
+    uint32_t slice;
+    bool must_end;
+};
+
+static void see_must_end(struct esi_worker *w, void *argument)
 {
+    struct end_question *question = argument;
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
-    if (!p || atomic_load_explicit(&w->slice, memory_order_relaxed) != w->seen_slice ||
+    if (!p || atomic_load_explicit(&w->slice, memory_order_relaxed) != question->slice ||
         !esi_kill_is_pending(p))
         return;
     atomic_fetch_or_explicit(&p->flags, ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
-    *(bool *)answer = true;
+    question->must_end = true;
 }
 
-bool esi_worker_must_end(struct esi_worker *w)
+bool esi_worker_must_end(struct esi_worker *w, uint32_t slice)
 {
-    bool answer = false;
-    esi_worker_look_at(w, see_must_end, &answer);
-    return answer;
+    struct end_question question = {.slice = slice};
+    esi_worker_look_at(w, see_must_end, &question);
+    return question.must_end;
 }
 
 bool esi_worker_strand(struct esi_worker *w, uint32_t slice)

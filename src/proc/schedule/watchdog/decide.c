@@ -25,7 +25,6 @@
 
 enum {
     SLOW_AFTER_NS = 50000000,
-    EAGER_CHECKS = 16, /* the first quick checks, which need to see a blocked thread only once */
     HALF_TURN_NS = ESI_TURN_NS / 2,
     HANDOVER_NS = 10000000,
     HANDOVER_FROM_A_QUEUE_NS = 4000000,
@@ -235,10 +234,9 @@ static void quick_rules(struct decision *d)
 {
     turn_track(d);
     const bool was_seen = decision_ran_ns(d) > 0;
-    const bool is_eager = d->round->quick_checks > ESI_WATCH_QUICK_CHECKS - EAGER_CHECKS;
     if (!was_seen)
         d->state.used_when_seen_ns = decision_used_ns(d);
-    if (!was_seen && !is_eager)
+    if (!was_seen && !d->round->is_eager)
         return;
     if (!handover_is_possible(d) || !process_is_blocked(d))
         return;

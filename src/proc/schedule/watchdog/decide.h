@@ -43,6 +43,7 @@ struct esi_watch_round {
     uint64_t now_ns, lived_ns;
     bool is_tick;     /* this check counts for turns */
     bool is_driven;   /* the node stays in its driver's thread, even if other processes wait */
+    bool is_eager;    /* this quick check needs to see a blocked thread only once */
     int quick_checks; /* that are left */
     enum esi_watch_control handovers;
 };

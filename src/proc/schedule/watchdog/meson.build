@@ -1,1 +1,1 @@
-module_sources += files('decide.c')
+module_sources += files('act.c', 'check.c', 'decide.c', 'housekeeping.c', 'sample.c', 'states.c')

@@ -3,18 +3,25 @@
 #ifndef PROC_SCHEDULE_WATCHDOG_STATES_H
 #define PROC_SCHEDULE_WATCHDOG_STATES_H
 
+#include "proc/schedule/watchdog/decide.h"
 #include "proc/schedule/worker.h"
+
+/* Forgets the workers of an earlier node. Call it before the watchdog's thread starts. */
+void esi_watch_states_reset(void);
+
+/* Returns the state for the present thread of `worker`. */
+struct esi_watch_state *esi_watch_state_of(const struct esi_worker *worker);
 
 /* Returns the last turn of `worker` that the watchdog has seen. */
 static inline uint32_t esi_watch_seen_slice(const struct esi_worker *worker)
 {
-    return worker->seen_slice;
+    return esi_watch_state_of(worker)->slice;
 }
 
 /* Returns when the watchdog first saw that turn, by a clock of its own. */
 static inline uint64_t esi_watch_seen_since_ns(const struct esi_worker *worker)
 {
-    return worker->seen_since_ns;
+    return esi_watch_state_of(worker)->slice_since_ns;
 }
 
 #endif

@@ -1,0 +1,80 @@
+/* watchdog_controls.c - a test can force or forbid handovers and housekeeping. */
+#include "watchdog_controls.h"
+#include <engset/node.h>
+#include <engset/receive.h>
+#include "case.h"
+#include "platform/clock.h"
+#include "proc/process/cycle.h"
+#include "proc/schedule/schedule.h"
+
+enum { LONG_RUN_MS = 50 }; /* five times what a holder may keep its scheduler */
+
+static int64_t handovers[ESI_WATCH_FORCED + 1];
+
+static bool worker_has_scheduler(void)
+{
+    esi_enter();
+    const bool has_scheduler = esi_worker_self()->scheduler != NULL;
+    esi_leave();
+    return has_scheduler;
+}
+
+static void blocks_under_each_control(void *unused)
+{
+    (void)unused;
+    for (int control = ESI_WATCH_NORMAL; control <= ESI_WATCH_FORCED; control++) {
+        watchdog_control(ESI_WATCH_FORBIDDEN, ESI_WATCH_NORMAL);
+        while (!worker_has_scheduler())
+            es_sleep(1);
+        const int64_t before = esi_node.handovers;
+        watchdog_control((enum esi_watch_control)control, ESI_WATCH_NORMAL);
+        for (int i = 0; i < LONG_RUN_MS; i++) {
+            usleep(1000);
+            watchdog_await_checks(1);
+        }
+        handovers[control] = esi_node.handovers - before;
+    }
+    watchdog_control(ESI_WATCH_NORMAL, ESI_WATCH_NORMAL);
+}
+
+TEST(a_blocked_process_keeps_its_scheduler_only_while_handovers_are_forbidden)
+{
+    assert_int_equal(es_run(blocks_under_each_control, NULL, &(es_options){.schedulers = 1}), 0);
+    assert_int_not_equal(handovers[ESI_WATCH_NORMAL], 0);
+    assert_int_equal(handovers[ESI_WATCH_FORBIDDEN], 0);
+    assert_int_not_equal(handovers[ESI_WATCH_FORCED], 0);
+}
+
+static _Atomic(uint64_t) job_count, job_now_ns;
+
+static uint64_t job_run(uint64_t now_ns, bool has_run)
+{
+    (void)has_run;
+    job_now_ns = now_ns;
+    job_count++;
+    return ESI_NO_DEADLINE;
+}
+
+/* Returns how often the job runs in three checks. */
+static uint64_t job_runs_under(enum esi_watch_control control)
+{
+    watchdog_control(ESI_WATCH_NORMAL, control);
+    const uint64_t before = job_count;
+    watchdog_await_checks(3);
+    return job_count - before;
+}
+
+TEST(a_forbidden_job_does_not_run_and_a_forced_one_is_due)
+{
+    esi_cycle_hooks.tick = job_run;
+    assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
+    assert_int_equal(job_runs_under(ESI_WATCH_FORBIDDEN), 0);
+    assert_int_not_equal(job_runs_under(ESI_WATCH_NORMAL), 0);
+    const uint64_t normal_ns = job_now_ns;
+    assert_in_range(normal_ns, 1, esi_clock_now_ns());
+    assert_int_not_equal(job_runs_under(ESI_WATCH_FORCED), 0);
+    assert_in_range(job_now_ns, esi_clock_now_ns() + 60 * ESI_NS_PER_S, UINT64_MAX);
+    watchdog_control(ESI_WATCH_NORMAL, ESI_WATCH_NORMAL);
+    assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
+    esi_cycle_hooks.tick = NULL;
+}
