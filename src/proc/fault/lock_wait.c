@@ -11,6 +11,7 @@
 #include "proc/fault/libc_code.h"
 #include "proc/fault/module_kind.h"
 #include "proc/fault/place.h"
+#include "proc/schedule/watchdog/states.h"
 
 enum { LOCK_UNKNOWN = 1 }; /* in place of an address */
 
@@ -138,7 +139,7 @@ static bool holder_may_be_alive(const union holder *holder, uintptr_t address,
             continue;
         if (w == waiter || !w->current || lock_of_thread(w, (struct esi_stack_span){0, 0}, &word) == address)
             return false;
-        return worker_holds_lock(w) || w->seen_since_ns <= waiter->seen_since_ns;
+        return worker_holds_lock(w) || esi_watch_seen_since_ns(w) <= esi_watch_seen_since_ns(waiter);
     }
     return holder_is_tid(holder) && syscall(SYS_tgkill, getpid(), holder->mutex.tid, 0) == 0;
 }
@@ -208,11 +209,11 @@ bool esi_lock_wait_check(struct esi_worker *w, const struct esi_runner *runner)
         return false;
     }
     const struct esi_lock_wait *before = &waits[w->index].wait;
-    const bool goes_on = before->id == wait.id && waits[w->index].slice == w->seen_slice;
+    const bool goes_on = before->id == wait.id && waits[w->index].slice == esi_watch_seen_slice(w);
     /* A later end with no better evidence does not replace the one that was reported. */
     if (!wait.evidence || !goes_on || wait.evidence > before->evidence) {
         waits[w->index].wait = wait;
-        waits[w->index].slice = w->seen_slice;
+        waits[w->index].slice = esi_watch_seen_slice(w);
         waits[w->index].is_new = true;
     }
     waits[w->index].address = address;
