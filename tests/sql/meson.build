@@ -7,8 +7,6 @@ foreach name : ['cache', 'connections']
   test('sql/' + name, import('python').find_installation(), args: [files('test_' + name + '.py'), sql_driver],
     suite: 'sql', env: test_env, timeout: 1200)
 endforeach
-test('sql/failover', import('python').find_installation(), args: [files('test_failover.py'), sql_driver, store_counter],
-  depends: store_libraries, suite: ['sql', 'all'], env: test_env, timeout: 600)
 if jansson.found()
   sql_storm = executable('sql_storm', 'storm.c', dependencies: engset_sql_dep, override_options: unoptimized)
   foreach name : ['Sqlite', 'Direct', 'Pooled']
@@ -21,6 +19,8 @@ test('sql/settings', import('python').find_installation(),
   args: [files('test_settings.py'), executable('sql_settings', 'settings.c', dependencies: engset_sql_dep, override_options: unoptimized)],
   suite: 'sql', env: test_env, timeout: test_timeout)
 if cmocka.found()
+  test('sql/failover', import('python').find_installation(), args: [files('test_failover.py'), sql_driver, store_counter],
+    depends: store_libraries, suite: ['sql', 'all'], env: test_env, timeout: 600)
   # mallinfo2() counts the free blocks in each thread's cache as used, and SQLite runs on many threads.
   sql_env = test_env
   sql_env.set('GLIBC_TUNABLES', 'glibc.malloc.tcache_count=0')
