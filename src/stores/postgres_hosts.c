@@ -26,6 +26,7 @@ struct search {
     struct esi_pq_session *session;
     struct esi_pq_uri *uri;
     int64_t timeout_ms, deadline_ns;
+    int64_t queue_ms; /* how long a pooler may queue the first query; 0 in the first pass */
     bool is_hurried;
     bool must_repeat; /* a host that has failed may succeed in a further pass */
 
@@ -56,13 +57,14 @@ static void search_note_error(struct search *s, es_err error)
 }
 
 /* A pooler accepts a login itself, and queues the first query while it is paused or has no free server. If
- * there is no other address, that wait may take all of the query's time. */
+ * there is no other address, that wait may take all of the query's time. Otherwise it doubles with each pass,
+ * since a new connection begins at the end of the queue. */
 static es_err search_check_server(struct search *s, int64_t end_ns)
 {
     const int64_t needed_ns = s->login->needed_ns;
     s->session->target = s->target;
-    const es_err error =
-        esi_pq_check_server(s->session, s->address_count > 1 ? end_ns : MAX(end_ns, needed_ns));
+    const int64_t wait_ns = s->address_count > 1 ? MIN(es_deadline_in_ms(s->queue_ms), needed_ns) : needed_ns;
+    const es_err error = esi_pq_check_server(s->session, MAX(end_ns, wait_ns));
     if (error == ES_ETIMEOUT && es_now_ns() < needed_ns)
         s->must_repeat = true;
     if (error == ES_EAUTH)
@@ -178,6 +180,7 @@ static es_err search_run(struct search *s)
         s->must_repeat = false;
         error = search_find_target(s);
         s->is_hurried = false;
+        s->queue_ms = MIN(2 * MAX(s->queue_ms, s->timeout_ms), INT32_MAX);
     } while (error != ES_OK && s->must_repeat && es_now_ns() < s->deadline_ns);
     if (error == ES_OK)
         return ES_OK;

@@ -5,16 +5,19 @@ import select
 import socket
 import struct
 import threading
+import time
 
 SO_ATTACH_FILTER, SO_DETACH_FILTER, BPF_RETURN = 26, 27, 6
 SSL_REQUEST, READY = struct.pack('>II', 8, 80877103), b'Z\0\0\0\5'
 
 
 class Relay:
-    """With an SSLContext it ends TLS itself, and sends each response in records of the largest size."""
+    """With an SSLContext it ends TLS itself, and sends each response in records of the largest size.
 
-    def __init__(self, server, address=('127.0.0.1', 0), tls=None):
-        self.server, self.tls = server, tls
+    The query for the server's role waits for `queue_s`, as in the queue of a busy pooler."""
+
+    def __init__(self, server, address=('127.0.0.1', 0), tls=None, queue_s=0):
+        self.server, self.tls, self.queue_s = server, tls, queue_s
         self.listener = socket.create_server(address)
         self.port = self.listener.getsockname()[1]
         self.uri = server.uri_of(ports=[self.port])
@@ -51,6 +54,8 @@ class Relay:
         response = b''
         while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
             if source is client:
+                if b'pg_is_in_recovery' in data:
+                    time.sleep(self.queue_s)
                 server.sendall(data)
                 continue
             response += data

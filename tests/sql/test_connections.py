@@ -115,6 +115,11 @@ class Connections(unittest.TestCase):
         relay.is_open.set()
         node.rows('SELECT 1')
 
+    def test_a_queue_that_is_longer_than_the_connect_timeout_gives_a_connection(self):
+        ports = [self.relay(queue_s=1.2).port, self.standby.port]
+        node = self.start([], self.server.uri_of(ports=ports) + '?connect_timeout=1' + NO_TLS, size=1)
+        soon(lambda: node.ask('SELECT 1', timeout_ms=20000).error == 'ES_OK', node.child.log)
+
     def test_each_address_of_a_name_has_its_own_time(self):
         unshare = ['unshare', '--user', '--map-root-user', '--mount']
         if not shutil.which('unshare') or os_process.run(*unshare, 'true', status=None).returncode:
