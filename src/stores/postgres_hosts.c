@@ -200,6 +200,8 @@ es_err esi_pq_connect(struct esi_pq_session *session, const struct esi_pq_login 
     es_err error = esi_pq_uri_new(login->uri, &s.uri);
     if (error != ES_OK)
         return error;
+    if (s.uri->target == ESI_PQ_PREFER_STANDBY && !login->can_use_replica)
+        s.uri->target = ESI_PQ_DEFAULT; /* a store writes */
     s.timeout_ms = s.uri->timeout_ms ?: login->timeout_ms;
     s.deadline_ns = login->deadline_ns == ES_INFINITY ? NEVER_NS : login->deadline_ns;
     s.is_hurried = login->needed_ns && login->needed_ns < s.deadline_ns;

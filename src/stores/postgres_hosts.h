@@ -11,7 +11,7 @@ struct esi_pq_login {
     int64_t
         deadline_ns; /* each host gets at most an equal share of the time until then; ES_INFINITY: no limit */
     int64_t needed_ns;    /* a query waits until then, so slow hosts are skipped at first; 0: none waits */
-    bool can_use_replica; /* the error for a read-only server says how to permit it */
+    bool can_use_replica; /* prefer-standby applies, and errors say how to permit a replica */
 };
 
 /* The detail has the error of each address, without the password. ES_EINVAL: the URI is invalid. Call
