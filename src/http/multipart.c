@@ -293,8 +293,11 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
     bytes_take(input, equal);
     const size_t matched = p->matched_bytes + equal;
     p->matched_bytes = 0;
-    if (equal < count)
-        return es_bytes(p->delimiter, matched);
+    if (equal < count) {
+        const es_bin content = es_bytes(p->delimiter + p->borrowed_bytes, matched - p->borrowed_bytes);
+        p->borrowed_bytes = 0;
+        return content;
+    }
     if (matched == p->delimiter_bytes)
         p->state = STATE_DELIMITED;
     else
@@ -371,6 +374,8 @@ enum esi_multipart_event esi_http_multipart_next(struct esi_multipart *p, es_bin
         } else if (head_add(p, bytes_take(input, 1).data[0])) {
             head_parse(p);
             p->state = STATE_CONTENT;
+            /* In a part without a body, the empty line begins the delimiter. */
+            p->matched_bytes = p->borrowed_bytes = p->line_end == LINE_END_LF ? strlen("\n") : strlen("\r\n");
             return p->error ? ESI_MULTIPART_ERROR : ESI_MULTIPART_PART;
         }
     }

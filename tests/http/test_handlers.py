@@ -81,6 +81,15 @@ class Forms(Case):
             self.assertEqual(response.status, 400, body)
             self.assertIn(rule, response.data.decode())
 
+    def test_a_part_may_have_no_body(self):
+        empty = part('name=a', b'').removesuffix(b'\r\n')
+        for content in b'', b'-', b'--a;', b'--a;c', b'\n--a;':
+            crlf = empty + part('name=f; filename=f', content) + empty + LAST
+            for body in crlf, crlf.replace(b'\r', b''):
+                for sent in body, (body[i:i + 1] for i in range(len(body))):
+                    self.assertEqual(self.ask('/upload', sent, MULTIPART).data, b'f f text/plain \nend ')
+                    self.assertEqual((self.home / 'f').read_bytes(), content)
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
