@@ -88,8 +88,9 @@ static bool pass_find_file(es_http *r, struct pass *pass)
     }
     while (esi_http_fill(r, deadline_ns) > 0) {
         pass->used_bytes += r->unread.size;
-        r->unread.size = 0;
         esi_http_check_size(r, pass->used_bytes - pass->read_bytes);
+        if (esi_http_multipart_next(&pass->parser, &r->unread, &pass->data) == ESI_MULTIPART_ERROR)
+            esi_http_reject(r, 400, pass->parser.error);
     }
     return false;
 }

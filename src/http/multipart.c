@@ -4,7 +4,7 @@
  * another one, and its bytes are returned from the delimiter itself: no input is kept or read twice.
  *
  * The end of the first delimiter's line decides whether all lines end with CRLF or with LF. A file that the
- * parser cannot read is an error, and never a field or a preamble. */
+ * parser cannot read is an error, and never a field, a preamble or an epilogue. */
 #include "http/multipart.h"
 
 #include <assert.h>
@@ -305,21 +305,32 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
     return (es_bin){0};
 }
 
-/* If the first boundary is wrong, the first part looks like a preamble. The word has its first letter only
- * once. */
-static void preamble_check(struct esi_multipart *p, es_bin bytes)
+/* True: the bytes that it has seen since the last delimiter have the header of a part. The word has its first
+ * letter only once. */
+static bool disposition_find(struct esi_multipart *p, es_bin bytes)
 {
     static const char word[] = "content-disposition:";
-    while (bytes.size > 0 && !p->error) {
+    while (bytes.size > 0 && p->word_bytes < strlen(word)) {
         const es_bin byte = bytes_take(&bytes, 1);
         if (esi_http_begins(word + p->word_bytes, byte))
             p->word_bytes++;
         else
             p->word_bytes = esi_http_begins(word, byte) ? 1 : 0;
-        if (p->word_bytes == strlen(word))
-            p->error =
-                "a part precedes the first boundary, which must be that of Content-Type (RFC 2046, 5.1.1)";
     }
+    return p->word_bytes == strlen(word);
+}
+
+/* If the first boundary is wrong, the first part looks like a preamble. */
+static void preamble_check(struct esi_multipart *p, es_bin bytes)
+{
+    if (disposition_find(p, bytes))
+        p->error = "a part precedes the first boundary, which must be that of Content-Type (RFC 2046, 5.1.1)";
+}
+
+static void epilogue_check(struct esi_multipart *p, es_bin bytes)
+{
+    if (disposition_find(p, bytes))
+        p->error = "a part follows the last boundary: only that one may end with -- (RFC 2046, 5.1.1)";
 }
 
 /* With LF, a CR before a delimiter could belong to the content or to the line end. */
@@ -348,6 +359,7 @@ static void delimiter_end_line(struct esi_multipart *p, enum line_end line_end)
 
 static void delimiter_continue(struct esi_multipart *p, uint8_t byte)
 {
+    p->word_bytes = 0;
     if (byte == '-' && p->state != STATE_PADDING) {
         p->state = p->state == STATE_DASH ? STATE_END : STATE_DASH;
     } else if ((byte == ' ' || byte == '\t') && p->state != STATE_DASH) {
@@ -361,9 +373,11 @@ static void delimiter_continue(struct esi_multipart *p, uint8_t byte)
 
 enum esi_multipart_event esi_http_multipart_next(struct esi_multipart *p, es_bin *input, es_bin *data)
 {
-    while (input->size > 0 && !p->error && p->state != STATE_END) {
+    while (input->size > 0 && !p->error) {
         if (p->state == STATE_PREAMBLE) {
             preamble_check(p, content_take(p, input));
+        } else if (p->state == STATE_END) {
+            epilogue_check(p, bytes_take(input, input->size));
         } else if (p->state == STATE_CONTENT) {
             *data = content_take(p, input);
             content_check_end(p, *data);

@@ -11,8 +11,8 @@ enum esi_multipart_event {
     ESI_MULTIPART_MORE, /* all input is used */
     ESI_MULTIPART_PART, /* a part begins, so the one before it is complete */
     ESI_MULTIPART_DATA,
-    ESI_MULTIPART_END, /* this and ERROR are repeated */
-    ESI_MULTIPART_ERROR,
+    ESI_MULTIPART_END,   /* all input is used; further input gives END or ERROR */
+    ESI_MULTIPART_ERROR, /* it is repeated */
 };
 
 struct esi_multipart {

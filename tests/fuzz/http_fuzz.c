@@ -163,7 +163,7 @@ static uint64_t form_read(es_bin input, size_t step)
             require(!memchr(parser.filename.data, '/', parser.filename.size));
             require(!memchr(parser.name.data, 0, parser.name.size));
             hash = hash_add(hash_add(hash_add(~hash, parser.name), parser.filename), parser.type);
-        } else if (event == ESI_MULTIPART_MORE && left > 0) {
+        } else if (event != ESI_MULTIPART_ERROR && left > 0) {
             require(piece.size == 0);
             piece.size = left < step ? left : step;
         } else {

@@ -90,6 +90,20 @@ class Forms(Case):
                     self.assertEqual(self.ask('/upload', sent, MULTIPART).data, b'f f text/plain \nend ')
                     self.assertEqual((self.home / 'f').read_bytes(), content)
 
+    def assert_rejected(self, body, rule):
+        for query in '', '?whole':
+            for sent in body, (body[i:i + 1] for i in range(len(body))):
+                response = self.ask('/upload' + query, sent, MULTIPART)
+                self.assertEqual(response.status, 400, body)
+                self.assertIn(rule, response.data.decode())
+
+    def test_a_part_after_the_last_boundary_is_rejected(self):
+        field = part('name=a', b'1')
+        self.assert_rejected(field + LAST + part('name=f; filename=f', b'x') + LAST, 'follows the last boundary')
+        self.assertEqual(self.ask('/upload', field + LAST + LAST, MULTIPART).data, b'end 1')
+        far = field + LAST + b'x' * 500_000 + part('name=f; filename=f', b'x') + LAST
+        self.assertIn(b'follows the last boundary', self.ask('/upload', far, MULTIPART).data)
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
