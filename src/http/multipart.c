@@ -333,6 +333,35 @@ static void epilogue_check(struct esi_multipart *p, es_bin bytes)
         p->error = "a part follows the last boundary: only that one may end with -- (RFC 2046, 5.1.1)";
 }
 
+/* In a form with CRLF, finds a line that follows a bare LF and is a boundary. Returns the content after it. */
+static es_bin content_find_stray(struct esi_multipart *p, es_bin data)
+{
+    const es_bin stray = es_bytes(p->delimiter + strlen("\r"), p->delimiter_bytes - strlen("\r"));
+    while (data.size > 0 && p->stray_bytes <= stray.size) {
+        if (p->stray_bytes == 0) {
+            const uint8_t *found = memchr(data.data, '\n', data.size);
+            if (!found)
+                return (es_bin){0};
+            bytes_take(&data, (size_t)(found - data.data));
+        }
+        const uint8_t byte = bytes_take(&data, 1).data[0];
+        if (p->stray_bytes < stray.size ? byte == stray.data[p->stray_bytes] : byte <= ' ')
+            p->stray_bytes++;
+        else
+            p->stray_bytes = byte == '\n' ? 1 : 0;
+    }
+    return data;
+}
+
+/* Rejects content that has swallowed a part. A boundary after a bare LF is content unless the header of a
+ * part follows. The error waits for the end of the content, so that it does not depend on the chunks. */
+static void content_check_stray(struct esi_multipart *p, es_bin data)
+{
+    const bool has_part = p->line_end == LINE_END_CRLF && disposition_find(p, content_find_stray(p, data));
+    if (has_part && p->state == STATE_DELIMITED)
+        p->error = mixed_line_ends;
+}
+
 /* With LF, a CR before a delimiter could belong to the content or to the line end. */
 static void content_check_end(struct esi_multipart *p, es_bin data)
 {
@@ -359,7 +388,7 @@ static void delimiter_end_line(struct esi_multipart *p, enum line_end line_end)
 
 static void delimiter_continue(struct esi_multipart *p, uint8_t byte)
 {
-    p->word_bytes = 0;
+    p->word_bytes = p->stray_bytes = 0;
     if (byte == '-' && p->state != STATE_PADDING) {
         p->state = p->state == STATE_DASH ? STATE_END : STATE_DASH;
     } else if ((byte == ' ' || byte == '\t') && p->state != STATE_DASH) {
@@ -380,6 +409,7 @@ enum esi_multipart_event esi_http_multipart_next(struct esi_multipart *p, es_bin
             epilogue_check(p, bytes_take(input, input->size));
         } else if (p->state == STATE_CONTENT) {
             *data = content_take(p, input);
+            content_check_stray(p, *data);
             content_check_end(p, *data);
             if (data->size > 0)
                 return ESI_MULTIPART_DATA;

@@ -22,6 +22,7 @@ struct esi_multipart {
     int state, line_end;
     bool ends_with_cr; /* the content so far */
     size_t delimiter_bytes, matched_bytes, head_bytes, word_bytes;
+    size_t stray_bytes;    /* matched of a delimiter that lacks its CR, and of the byte after it */
     size_t borrowed_bytes; /* the first matched bytes, which belong to the head */
     uint8_t delimiter[sizeof "\r\n--" + ESI_MULTIPART_BOUNDARY_MAX];
     uint8_t head[ESI_MULTIPART_HEAD_BYTES_MAX];

@@ -104,6 +104,15 @@ class Forms(Case):
         far = field + LAST + b'x' * 500_000 + part('name=f; filename=f', b'x') + LAST
         self.assertIn(b'follows the last boundary', self.ask('/upload', far, MULTIPART).data)
 
+    def test_a_bare_line_feed_before_a_boundary_hides_no_part(self):
+        file = part('name=f; filename=f', b'x')
+        for disposition in 'name=a', 'name=g; filename=g':
+            for hidden in file, file.replace(b'\r', b'', 3):
+                self.assert_rejected(part(disposition, b'x\n' + hidden[:-2]) + LAST, 'mixes LF and CRLF')
+        for content in b'x\n--a;b\ny', b'x\n--a;bc\nContent-Disposition: y', b'Content-Disposition: y\n--a;b\n':
+            self.assertEqual(self.ask('/upload', 2 * part('name=f; filename=f', content) + LAST, MULTIPART).status, 200)
+            self.assertEqual((self.home / 'f').read_bytes(), content)
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
