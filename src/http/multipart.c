@@ -197,7 +197,7 @@ static void head_parse_disposition(struct esi_multipart *p, es_bin rest)
             plain = name_decode_word(value);
         else if (esi_http_is(name, "filename*") && name_decode_extended(&value))
             extended = value;
-        else if (bytes_begin_with(name, "filename*") && !esi_http_is(value, "UTF-8''"))
+        else if (bytes_begin_with(name, "filename*") && value.size > 0 && !esi_http_is(value, "UTF-8''"))
             has_unreadable_name = true;
     }
     if (extended.data || plain.size > 0)

@@ -113,6 +113,11 @@ class Forms(Case):
             self.assertEqual(self.ask('/upload', 2 * part('name=f; filename=f', content) + LAST, MULTIPART).status, 200)
             self.assertEqual((self.home / 'f').read_bytes(), content)
 
+    def test_an_empty_file_input_is_an_empty_field(self):
+        for value in '""', '', "utf-8''":
+            body = part(f'name=a; filename=""; filename*={value}', b'') + LAST
+            self.assertEqual(self.ask('/upload', body, MULTIPART).data, b'end ')
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
