@@ -211,11 +211,21 @@ static bool encoding_is_identity(es_bin name)
     return esi_http_is(name, "binary") || esi_http_is(name, "8bit") || esi_http_is(name, "7bit");
 }
 
-/* A line that begins with whitespace continues the one before it (RFC 5322, 2.2.3). */
+/* A line that begins with whitespace continues the one before it (RFC 5322, 2.2.3), unless it is an indented
+ * header. */
+static bool line_is_continuation(es_bin lines)
+{
+    es_bin line = esi_http_split(&lines, '\n');
+    if (line.size == 0 || (line.data[0] != ' ' && line.data[0] != '\t'))
+        return false;
+    const es_bin name = esi_http_trim(esi_http_split(&line, ':'));
+    return line.size == 0 || !esi_http_is_token(name);
+}
+
 static void head_unfold(struct esi_multipart *p)
 {
     for (size_t i = strlen("\r\n"); i + 1 < p->head_bytes; i++)
-        if (p->head[i] == '\n' && (p->head[i + 1] == ' ' || p->head[i + 1] == '\t'))
+        if (p->head[i] == '\n' && line_is_continuation(es_bytes(p->head + i + 1, p->head_bytes - i - 1)))
             p->head[i - 1] = p->head[i] = ' ';
 }
 

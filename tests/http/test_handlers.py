@@ -118,6 +118,12 @@ class Forms(Case):
             body = part(f'name=a; filename=""; filename*={value}', b'') + LAST
             self.assertEqual(self.ask('/upload', body, MULTIPART).data, b'end ')
 
+    def test_an_indented_header_does_not_continue_a_name(self):
+        for body in part('name=a', b'1', ' Content-Type: text/plain\r\n'), part('name=\r\n a', b'1', 'Content-Type: text/plain\r\n'):
+            self.assertEqual(self.ask('/upload', body + LAST, MULTIPART).data, b'end 1')
+        body = part('name=f;\r\n filename="C:/f"', b'x') + LAST
+        self.assertEqual(self.ask('/upload', body, MULTIPART).data, b'f f text/plain -\nend -')
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
