@@ -156,9 +156,10 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
             node.call('open', 'counters', 4, address + '?connect_timeout=2')
 
     def test_a_store_uses_the_primary_although_its_uri_prefers_a_standby(self):
-        standby = self.enterContext(postgres.Standby(self.server))
-        for ports in [self.server.port, standby.port], [standby.port, self.server.port]:
-            self.open(address=self.server.uri_of(ports=ports) + '?target_session_attrs=prefer-standby').call('raise', 0)
+        primary = self.enterContext(postgres.Server())
+        standby = self.enterContext(postgres.Standby(primary))
+        for ports in [primary.port, standby.port], [standby.port, primary.port]:
+            self.open(address=primary.uri_of(ports=ports) + '?target_session_attrs=prefer-standby').call('raise', 0)
 
     def test_a_load_that_gets_no_lock_says_so(self):
         store = self.holder()
