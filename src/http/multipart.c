@@ -343,7 +343,7 @@ static void epilogue_check(struct esi_multipart *p, es_bin bytes)
         p->error = "a part follows the last boundary: only that one may end with -- (RFC 2046, 5.1.1)";
 }
 
-/* In a form with CRLF, finds a line that follows a bare LF and is a boundary. Returns the content after it. */
+/* In a form with CRLF, finds a boundary that follows a bare LF. Returns the content after it. */
 static es_bin content_find_stray(struct esi_multipart *p, es_bin data)
 {
     const es_bin stray = es_bytes(p->delimiter + strlen("\r"), p->delimiter_bytes - strlen("\r"));
