@@ -94,10 +94,11 @@ static es_err pass_skip_epilogue(es_http *r, struct pass *pass, int64_t deadline
     int64_t count;
     while ((count = esi_http_fill(r, deadline_ns)) > 0) {
         pass->used_bytes += r->unread.size;
-        r->unread.size = 0;
         const es_err error = esi_http_check_size(r, pass->used_bytes - pass->read_bytes);
         if (error != ES_OK)
             return error;
+        if (esi_http_multipart_next(&pass->parser, &r->unread, &pass->data) == ESI_MULTIPART_ERROR)
+            return esi_http_reject(r, 400, pass->parser.error);
     }
     return (es_err)count;
 }

@@ -4,7 +4,7 @@
  * another one, and its bytes are returned from the delimiter itself: no input is kept or read twice.
  *
  * The end of the first delimiter's line decides whether all lines end with CRLF or with LF. A file that the
- * parser cannot read is an error, and never a field or a preamble. */
+ * parser cannot read is an error, and never a field, a preamble or an epilogue. */
 #include "http/multipart.h"
 
 #include <assert.h>
@@ -197,7 +197,7 @@ static void head_parse_disposition(struct esi_multipart *p, es_bin rest)
             plain = name_decode_word(value);
         else if (esi_http_is(name, "filename*") && name_decode_extended(&value))
             extended = value;
-        else if (bytes_begin_with(name, "filename*") && !esi_http_is(value, "UTF-8''"))
+        else if (bytes_begin_with(name, "filename*") && value.size > 0 && !esi_http_is(value, "UTF-8''"))
             has_unreadable_name = true;
     }
     if (extended.data || plain.size > 0)
@@ -211,11 +211,21 @@ static bool encoding_is_identity(es_bin name)
     return esi_http_is(name, "binary") || esi_http_is(name, "8bit") || esi_http_is(name, "7bit");
 }
 
-/* A line that begins with whitespace continues the one before it (RFC 5322, 2.2.3). */
+/* A line that begins with whitespace continues the one before it (RFC 5322, 2.2.3), unless it is an indented
+ * header. */
+static bool line_is_continuation(es_bin lines)
+{
+    es_bin line = esi_http_split(&lines, '\n');
+    if (line.size == 0 || (line.data[0] != ' ' && line.data[0] != '\t'))
+        return false;
+    const es_bin name = esi_http_trim(esi_http_split(&line, ':'));
+    return line.size == 0 || !esi_http_is_token(name);
+}
+
 static void head_unfold(struct esi_multipart *p)
 {
     for (size_t i = strlen("\r\n"); i + 1 < p->head_bytes; i++)
-        if (p->head[i] == '\n' && (p->head[i + 1] == ' ' || p->head[i + 1] == '\t'))
+        if (p->head[i] == '\n' && line_is_continuation(es_bytes(p->head + i + 1, p->head_bytes - i - 1)))
             p->head[i - 1] = p->head[i] = ' ';
 }
 
@@ -293,8 +303,11 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
     bytes_take(input, equal);
     const size_t matched = p->matched_bytes + equal;
     p->matched_bytes = 0;
-    if (equal < count)
-        return es_bytes(p->delimiter, matched);
+    if (equal < count) {
+        const es_bin content = es_bytes(p->delimiter + p->borrowed_bytes, matched - p->borrowed_bytes);
+        p->borrowed_bytes = 0;
+        return content;
+    }
     if (matched == p->delimiter_bytes)
         p->state = STATE_DELIMITED;
     else
@@ -302,21 +315,61 @@ static es_bin content_take(struct esi_multipart *p, es_bin *input)
     return (es_bin){0};
 }
 
-/* If the first boundary is wrong, the first part looks like a preamble. The word has its first letter only
- * once. */
-static void preamble_check(struct esi_multipart *p, es_bin bytes)
+/* True: the bytes that it has seen since the last delimiter have the header of a part. The word has its first
+ * letter only once. */
+static bool disposition_find(struct esi_multipart *p, es_bin bytes)
 {
     static const char word[] = "content-disposition:";
-    while (bytes.size > 0 && !p->error) {
+    while (bytes.size > 0 && p->word_bytes < strlen(word)) {
         const es_bin byte = bytes_take(&bytes, 1);
         if (esi_http_begins(word + p->word_bytes, byte))
             p->word_bytes++;
         else
             p->word_bytes = esi_http_begins(word, byte) ? 1 : 0;
-        if (p->word_bytes == strlen(word))
-            p->error =
-                "a part precedes the first boundary, which must be that of Content-Type (RFC 2046, 5.1.1)";
     }
+    return p->word_bytes == strlen(word);
+}
+
+/* If the first boundary is wrong, the first part looks like a preamble. */
+static void preamble_check(struct esi_multipart *p, es_bin bytes)
+{
+    if (disposition_find(p, bytes))
+        p->error = "a part precedes the first boundary, which must be that of Content-Type (RFC 2046, 5.1.1)";
+}
+
+static void epilogue_check(struct esi_multipart *p, es_bin bytes)
+{
+    if (disposition_find(p, bytes))
+        p->error = "a part follows the last boundary: only that one may end with -- (RFC 2046, 5.1.1)";
+}
+
+/* In a form with CRLF, finds a boundary that follows a bare LF. Returns the content after it. */
+static es_bin content_find_stray(struct esi_multipart *p, es_bin data)
+{
+    const es_bin stray = es_bytes(p->delimiter + strlen("\r"), p->delimiter_bytes - strlen("\r"));
+    while (data.size > 0 && p->stray_bytes <= stray.size) {
+        if (p->stray_bytes == 0) {
+            const uint8_t *found = memchr(data.data, '\n', data.size);
+            if (!found)
+                return (es_bin){0};
+            bytes_take(&data, (size_t)(found - data.data));
+        }
+        const uint8_t byte = bytes_take(&data, 1).data[0];
+        if (p->stray_bytes < stray.size ? byte == stray.data[p->stray_bytes] : byte <= ' ')
+            p->stray_bytes++;
+        else
+            p->stray_bytes = byte == '\n' ? 1 : 0;
+    }
+    return data;
+}
+
+/* Rejects content that has swallowed a part. A boundary after a bare LF is content unless the header of a
+ * part follows. The error waits for the end of the content, so that it does not depend on the chunks. */
+static void content_check_stray(struct esi_multipart *p, es_bin data)
+{
+    const bool has_part = p->line_end == LINE_END_CRLF && disposition_find(p, content_find_stray(p, data));
+    if (has_part && p->state == STATE_DELIMITED)
+        p->error = mixed_line_ends;
 }
 
 /* With LF, a CR before a delimiter could belong to the content or to the line end. */
@@ -345,6 +398,7 @@ static void delimiter_end_line(struct esi_multipart *p, enum line_end line_end)
 
 static void delimiter_continue(struct esi_multipart *p, uint8_t byte)
 {
+    p->word_bytes = p->stray_bytes = 0;
     if (byte == '-' && p->state != STATE_PADDING) {
         p->state = p->state == STATE_DASH ? STATE_END : STATE_DASH;
     } else if ((byte == ' ' || byte == '\t') && p->state != STATE_DASH) {
@@ -358,11 +412,14 @@ static void delimiter_continue(struct esi_multipart *p, uint8_t byte)
 
 enum esi_multipart_event esi_http_multipart_next(struct esi_multipart *p, es_bin *input, es_bin *data)
 {
-    while (input->size > 0 && !p->error && p->state != STATE_END) {
+    while (input->size > 0 && !p->error) {
         if (p->state == STATE_PREAMBLE) {
             preamble_check(p, content_take(p, input));
+        } else if (p->state == STATE_END) {
+            epilogue_check(p, bytes_take(input, input->size));
         } else if (p->state == STATE_CONTENT) {
             *data = content_take(p, input);
+            content_check_stray(p, *data);
             content_check_end(p, *data);
             if (data->size > 0)
                 return ESI_MULTIPART_DATA;
@@ -371,6 +428,8 @@ enum esi_multipart_event esi_http_multipart_next(struct esi_multipart *p, es_bin
         } else if (head_add(p, bytes_take(input, 1).data[0])) {
             head_parse(p);
             p->state = STATE_CONTENT;
+            /* In a part without a body, the empty line begins the delimiter. */
+            p->matched_bytes = p->borrowed_bytes = p->line_end == LINE_END_LF ? strlen("\n") : strlen("\r\n");
             return p->error ? ESI_MULTIPART_ERROR : ESI_MULTIPART_PART;
         }
     }

@@ -11,8 +11,8 @@ enum esi_multipart_event {
     ESI_MULTIPART_MORE, /* all input is used */
     ESI_MULTIPART_PART, /* a part begins, so the one before it is complete */
     ESI_MULTIPART_DATA,
-    ESI_MULTIPART_END, /* this and ERROR are repeated */
-    ESI_MULTIPART_ERROR,
+    ESI_MULTIPART_END,   /* all input is used; further input gives END or ERROR */
+    ESI_MULTIPART_ERROR, /* it is repeated */
 };
 
 struct esi_multipart {
@@ -22,6 +22,8 @@ struct esi_multipart {
     int state, line_end;
     bool ends_with_cr; /* the content so far */
     size_t delimiter_bytes, matched_bytes, head_bytes, word_bytes;
+    size_t stray_bytes;    /* matched of a delimiter that lacks its CR, and of the byte after it */
+    size_t borrowed_bytes; /* the first matched bytes, which belong to the head */
     uint8_t delimiter[sizeof "\r\n--" + ESI_MULTIPART_BOUNDARY_MAX];
     uint8_t head[ESI_MULTIPART_HEAD_BYTES_MAX];
 };

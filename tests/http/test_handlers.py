@@ -81,6 +81,49 @@ class Forms(Case):
             self.assertEqual(response.status, 400, body)
             self.assertIn(rule, response.data.decode())
 
+    def test_a_part_may_have_no_body(self):
+        empty = part('name=a', b'').removesuffix(b'\r\n')
+        for content in b'', b'-', b'--a;', b'--a;c', b'\n--a;':
+            crlf = empty + part('name=f; filename=f', content) + empty + LAST
+            for body in crlf, crlf.replace(b'\r', b''):
+                for sent in body, (body[i:i + 1] for i in range(len(body))):
+                    self.assertEqual(self.ask('/upload', sent, MULTIPART).data, b'f f text/plain \nend ')
+                    self.assertEqual((self.home / 'f').read_bytes(), content)
+
+    def assert_rejected(self, body, rule):
+        for query in '', '?whole':
+            for sent in body, (body[i:i + 1] for i in range(len(body))):
+                response = self.ask('/upload' + query, sent, MULTIPART)
+                self.assertEqual(response.status, 400, body)
+                self.assertIn(rule, response.data.decode())
+
+    def test_a_part_after_the_last_boundary_is_rejected(self):
+        field = part('name=a', b'1')
+        self.assert_rejected(field + LAST + part('name=f; filename=f', b'x') + LAST, 'follows the last boundary')
+        self.assertEqual(self.ask('/upload', field + LAST + LAST, MULTIPART).data, b'end 1')
+        far = field + LAST + b'x' * 500_000 + part('name=f; filename=f', b'x') + LAST
+        self.assertIn(b'follows the last boundary', self.ask('/upload', far, MULTIPART).data)
+
+    def test_a_bare_line_feed_before_a_boundary_hides_no_part(self):
+        file = part('name=f; filename=f', b'x')
+        for disposition in 'name=a', 'name=g; filename=g':
+            for hidden in file, file.replace(b'\r', b'', 3):
+                self.assert_rejected(part(disposition, b'x\n' + hidden[:-2]) + LAST, 'mixes LF and CRLF')
+        for content in b'x\n--a;b\ny', b'x\n--a;bc\nContent-Disposition: y', b'Content-Disposition: y\n--a;b\n':
+            self.assertEqual(self.ask('/upload', 2 * part('name=f; filename=f', content) + LAST, MULTIPART).status, 200)
+            self.assertEqual((self.home / 'f').read_bytes(), content)
+
+    def test_an_empty_file_input_is_an_empty_field(self):
+        for value in '""', '', "utf-8''":
+            body = part(f'name=a; filename=""; filename*={value}', b'') + LAST
+            self.assertEqual(self.ask('/upload', body, MULTIPART).data, b'end ')
+
+    def test_an_indented_header_does_not_continue_a_name(self):
+        for body in part('name=a', b'1', ' Content-Type: text/plain\r\n'), part('name=\r\n a', b'1', 'Content-Type: text/plain\r\n'):
+            self.assertEqual(self.ask('/upload', body + LAST, MULTIPART).data, b'end 1')
+        body = part('name=f;\r\n filename="C:/f"', b'x') + LAST
+        self.assertEqual(self.ask('/upload', body, MULTIPART).data, b'f f text/plain -\nend -')
+
     def test_an_invalid_form_is_rejected_with_its_rule(self):
         large = b'x' * (1 << 20)
         for body, status, rule in (
