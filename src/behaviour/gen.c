@@ -95,6 +95,13 @@ static bool gen_has_terminate(struct esi_gen *gen)
     return esi_has_callback(field);
 }
 
+/* A kind without the field may have callbacks elsewhere, as an event manager has in its handlers. */
+static bool gen_may_call_terminate(struct esi_process *self)
+{
+    struct esi_gen *gen = self->react_state;
+    return !gen->kind->terminate_field_offset || gen_has_terminate(gen);
+}
+
 static void gen_terminate_skipped(struct esi_process *self)
 {
     if (!es_is(self->reason, es_am_shutdown) || has_logged_skip)
@@ -300,6 +307,7 @@ __attribute__((constructor(150))) static void gen_register(void)
     static struct esi_node_hooks hooks = {.without_processes = gen_node_stopped};
     esi_node_hooks_add(&hooks);
     esi_behaviour_hooks.terminate_skipped = gen_terminate_skipped;
+    esi_behaviour_hooks.may_call_terminate = gen_may_call_terminate;
     esi_behaviour_hooks.terminate = gen_terminate_hook;
     esi_behaviour_hooks.ended = esi_gen_forget;
 }

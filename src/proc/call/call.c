@@ -374,7 +374,9 @@ static ES_NORETURN __attribute__((noinline)) void end_caller(struct esi_process 
         esi_misuse_term(self, "call");
     say_failure(self, error, to, call);
     esi_explain_end(self);
-    if (error == ES_ECLOSED && es_is(call->answer, es_am_noproc) && !esi_is_remote(to))
+    /* `shutdown` would tell a `terminate` callback that its state is whole. */
+    const bool runs_terminate = self->has_terminate_hook && esi_behaviour_hooks.may_call_terminate(self);
+    if (error == ES_ECLOSED && es_is(call->answer, es_am_noproc) && !esi_is_remote(to) && !runs_terminate)
         esi_end_with(self, esi_stop_noproc_reason(self, to));
     esi_end_with(self, error == ES_ECLOSED    ? call->answer
                        : error == ES_ETIMEOUT ? es_from_atom(es_am_timeout)

@@ -149,6 +149,8 @@ struct esi_behaviour_hooks {
     /* ESI_FLAG_SAFE_POINT was set. Runs as `terminate` does, between two messages. False: it is called again
      * after the next message. */
     bool (*safe_point)(struct esi_process *self);
+    /* May `terminate` run a callback of the program? `self` has a terminate hook. On behalf of `self`. */
+    bool (*may_call_terminate)(struct esi_process *self);
 };
 extern struct esi_behaviour_hooks esi_behaviour_hooks;
 
