@@ -48,21 +48,6 @@ static bool step_may_fail(const struct esi_upgrade_plan *plan, const struct esi_
     return step->child->change->specs[ESI_AFTER]->backoff.first_ms > 0;
 }
 
-/* Waits before another attempt to start a new child, which has failed `failures` times with `error`. False: the
- * failure stands. A temporary child is a job that must not run twice. */
-static bool step_await_retry(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step,
-                             es_err error, int failures)
-{
-    enum { RETRIES = 3, FIRST_PAUSE_MS = 100 };
-    if (error != ES_EINVAL || failures > RETRIES || plan->is_strict || step_may_fail(plan, step))
-        return false;
-    if (step->child->fate != ESI_FATE_ADDED || step->child->is_temporary || esi_release_alarm_is_raised())
-        return false;
-    es_log(ES_LOG_WARNING, "release: %s: %s; trying again", step->subject, es_last_detail());
-    es_sleep(FIRST_PAUSE_MS << (failures - 1));
-    return true;
-}
-
 /* ---- what a start leads to ---- */
 
 typedef bool spec_visitor(const struct esi_upgrade_plan *plan, const es_child_spec *spec);
@@ -91,6 +76,29 @@ static bool spec_is_permanent(const struct esi_upgrade_plan *plan, const es_chil
 {
     (void)plan;
     return spec->restart == ES_PERMANENT;
+}
+
+static bool spec_is_repeatable(const struct esi_upgrade_plan *plan, const es_child_spec *spec)
+{
+    (void)plan;
+    return spec->restart != ES_TEMPORARY;
+}
+
+/* Waits before another attempt to start a new child, which has failed `failures` times with `error`. False: the
+ * failure stands. A temporary child is a job that must not run twice, also below a new supervisor. */
+static bool step_await_retry(const struct esi_upgrade_plan *plan, const struct esi_plan_step *step,
+                             es_err error, int failures)
+{
+    enum { RETRIES = 3, FIRST_PAUSE_MS = 100 };
+    if (error != ES_EINVAL || failures > RETRIES || plan->is_strict || step_may_fail(plan, step))
+        return false;
+    if (step->child->fate != ESI_FATE_ADDED || esi_release_alarm_is_raised())
+        return false;
+    if (!spec_visit(plan, step->child->change->specs[ESI_AFTER], spec_is_repeatable, 0))
+        return false;
+    es_log(ES_LOG_WARNING, "release: %s: %s; trying again", step->subject, es_last_detail());
+    es_sleep(FIRST_PAUSE_MS << (failures - 1));
+    return true;
 }
 
 static bool spec_allows_early_start(const struct esi_upgrade_plan *plan, const es_child_spec *spec)
