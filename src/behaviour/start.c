@@ -251,10 +251,9 @@ static es_err start_behaviour(es_term via, const es_spawn_options *options, cons
         else
             es_drop(answer);
     }
-    if (error == ES_OK || error == ES_EDEADLK)
-        *out = pid;
+    *out = pid;
     /* The process never came up, so no DOWN is delivered. */
-    else if (!es_pid_is_none(pid) && options && options->monitor)
+    if (error != ES_OK && error != ES_EDEADLK && !es_pid_is_none(pid) && options && options->monitor)
         es_demonitor(*options->monitor, ES_DEMONITOR_FLUSH);
     return error;
 }

@@ -277,6 +277,8 @@ es_err esi_sup_start(struct esi_supervisor *s, struct esi_child *child, enum esi
         return error;
     }
     esi_sup_undecided();
+    if (!child->spec->start && esi_predecessor_note_failed(pid, child->pid))
+        s->start_was_early = false; /* it counts, or a child that is always stuck would be tried for ever */
     if (error == ES_EIGNORE || (error == ES_EEXIST && child->has_via)) {
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
     } else if (error == ES_ENOMEM) {

@@ -84,6 +84,21 @@ void esi_predecessor_note(es_pid child)
     esi_uninterrupted_unlock(&lock, before);
 }
 
+bool esi_predecessor_note_failed(es_pid failed, es_pid child)
+{
+    if (es_pid_is_none(failed))
+        return false;
+    esi_predecessor_note(failed);
+    if (!records_exist())
+        return false;
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    const bool has_zombie = records_next_zombie(failed.id, 0) != 0;
+    for (uint64_t zombie = 0; child.id && (zombie = records_next_zombie(failed.id, zombie));)
+        record_add(child.id, zombie, esi_clock_now_ns());
+    esi_uninterrupted_unlock(&lock, before);
+    return has_zombie;
+}
+
 bool esi_predecessor_is_pending(es_pid child)
 {
     if (!records_exist())
