@@ -28,11 +28,11 @@ def tree_make(version, tree):
     for old in tree.glob('*'):
         if old.name != 'build':
             shutil.rmtree(old) if old.is_dir() else old.unlink()
+    releases.extract(version, tree, 'tests')  # first, since it skips the test without the history
     for name in os_process.run('git', '-C', ROOT, 'ls-files', '-z').stdout.split('\0'):
         if name and not name.startswith('tests/') and (ROOT / name).exists():
             (tree / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy2(ROOT / name, tree / name, follow_symlinks=False)
-    releases.extract(version, tree, 'tests')
 
 
 def files_of(test, targets, tree):
