@@ -73,21 +73,37 @@ static bool lender_has_cleanup(const struct esi_process *self)
     return false;
 }
 
+/* Without ThreadSanitizer: the child may be writing other bits of the byte. These two are never cleared. */
+static __attribute__((noinline, no_sanitize("thread"))) bool
+slot_may_have_cleanup(const volatile struct esi_process *p)
+{
+    const bool may_have = p->has_had_cleanup || p->has_spawned;
+    atomic_thread_fence(memory_order_acquire); /* before the caller reads the id */
+    return may_have;
+}
+
 /* A child that waits for a core, or runs its destructors, is not stuck. */
+static bool child_is_stuck(uint64_t id)
+{
+    struct esi_process *child = esi_process_slot(id);
+    if (child->state != ES_STATE_RUNNING || (child->flags & ESI_FLAG_TRAPS))
+        return false;
+    return !slot_may_have_cleanup(child) && esi_process_is(child, id);
+}
+
 static bool lender_borrowers_are_stuck(struct esi_process *self)
 {
-    int32_t running_count = 0;
+    /* First, or a child that exits after it was counted would stand in for one that is not stuck. */
+    const int32_t dying_count = esi_borrowers_dying_count(self);
+    int32_t stuck_count = 0;
     const struct esi_map_node *link =
         esi_map_next_after(&self->attachments, (struct esi_key){ESI_ATTACHMENT_LINK, 0});
     for (; link && link->key.a == ESI_ATTACHMENT_LINK;
          link = esi_map_next_after(&self->attachments, link->key)) {
-        if (!esi_is_child(self, link->key.b))
-            continue;
-        const struct esi_process *child = esi_process_slot(link->key.b);
-        if (child->state == ES_STATE_RUNNING && !(child->flags & ESI_FLAG_TRAPS))
-            running_count++;
+        if (esi_is_child(self, link->key.b) && child_is_stuck(link->key.b))
+            stuck_count++;
     }
-    return running_count > 0 && running_count >= esi_borrowers_dying_count(self);
+    return stuck_count > 0 && stuck_count >= dying_count;
 }
 
 /* True: the rest of the wait would only delay a client. */

@@ -4,7 +4,9 @@
  * ports are released, and its stack, memory, destructors and descriptor numbers stay until the last one is gone.
  *
  * An *impatient* process, that of an HTTP request, becomes a zombie as soon as all its borrowers are stuck. It does
- * so only if it has nothing but memory to release, since a client must not see the response before the cleanup. */
+ * so only if it has nothing but memory to release, since a client must not see the response before the cleanup.
+ * For the same reason a child is never stuck if it has spawned, or `has_had_cleanup`: a destructor or a descriptor.
+ * That bit is in the control block, because the child may free its extra part at any time. */
 #ifndef PROC_PROCESS_LENDER_H
 #define PROC_PROCESS_LENDER_H
 

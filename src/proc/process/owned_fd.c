@@ -74,6 +74,7 @@ es_err esi_own_claim(struct esi_process *self, esi_claim claim)
         esi_disown_fd(self, fd); /* or a process that calls close(2) in a loop would collect them */
     const bool owns_allocations = self->extra && self->extra->owner;
     esi_claim_set_owner(claim, self->id, owns_allocations);
+    self->has_had_cleanup = true;
     if (owns_allocations) /* a destructor or a stream may still need it: allocations.h */
         return esi_own_last(self, (void *)(uintptr_t)claim, close_owned);
     const es_err error = esi_own(self, (void *)(uintptr_t)claim, close_owned);

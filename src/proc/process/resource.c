@@ -32,6 +32,7 @@ static es_err resource_own(void *resource, void (*destructor)(void *resource), b
         esi_fail(self, error, "own: %s", es_strerror(error));
     else if (may_be_lent)
         esi_own_mark_lendable(self);
+    self->has_had_cleanup |= may_be_lent;
     esi_leave_unscheduled();
     if (esi_counts_all_memory(self)) {
         esi_memory_enforce(esi_enter());
