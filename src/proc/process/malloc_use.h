@@ -12,7 +12,7 @@
 enum esi_malloc_verdict esi_malloc_use_charge(size_t bytes);
 
 /* Ends the calling process after ESI_MALLOC_FATAL. */
-ES_NORETURN void esi_malloc_use_exit(void);
+__attribute__((noreturn)) void esi_malloc_use_exit(void);
 
 /* Takes back a charge, also after the process has exited. Any thread. */
 void esi_malloc_use_credit(uint64_t process, size_t bytes);
