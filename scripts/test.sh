@@ -154,8 +154,10 @@ describe() { # BUILD
     esac
     [ "$build" = tree ] && [ "$rounds" = 1 ] || select+=(--no-suite long)
     [ "$rounds" != 1 ] || select+=(--unchanged-too)
-    # Many long tests mostly wait: for time, an Erlang node, telephones. Other tests fill the cores meanwhile.
-    at_once=$((cores * 3 / 2 + 4))
+    # Many long tests mostly wait: for time, an Erlang node, telephones. In `make test` only other tests can fill the cores
+    # meanwhile; later the compiler does.
+    at_once=$((cores * 3 / 2 + 1))
+    [ "$build" != gcc ] || at_once=$((at_once + 3))
     tests_a_core=$((at_once / cores)) # a test's time limit is for a core of its own
     label=$compiler-$($compiler -dumpversion | cut -d. -f1)
     case $build in
