@@ -500,11 +500,14 @@ static void end_end(struct esi_process *self)
         esi_wait_left_hook(self);
     if (__builtin_expect(self->has_spawned, 0))
         end_await_borrowers(self);
-    if (self->extra)
+    if (self->extra) {
         esi_owned_run(self);
-    esi_left_locks_after_destructors(self);
-    if (self->extra && self->extra->borrowers.must_follow)
-        end_follow_parent(self);
+        esi_left_locks_after_destructors(self);
+        if (self->extra->borrowers.must_follow)
+            end_follow_parent(self);
+    } else {
+        esi_left_locks_after_destructors(self);
+    }
     if (esi_shadow_is_on())
         end_count_leak(self);
     esi_check(esi_memory_is_counted(self));
