@@ -153,7 +153,7 @@ static es_bin name_decode_word(es_bin value)
     es_bin rest = value;
     bytes_take(&rest, strlen(prefix));
     for (unsigned bits = 0, bit_count = 0; rest.size > 0; bytes_take(&rest, 1)) {
-        const char *digit = memchr(digits, rest.data[0], strlen(digits));
+        const char *digit = memchr(digits, rest.data[0], sizeof digits - 1);
         if (!digit)
             break;
         bits = (bits & UINT8_MAX) << 6 | (unsigned)(digit - digits);

@@ -194,7 +194,7 @@ class Failing(Routes):
         self.often(lambda: self.expect('POST /failing/crash', 500, self.tea))
         self.assertEqual(self.leaks(), {'/failing/{how}': self.count * self.held_bytes})
         self.wait_until(lambda: self.expect('POST /failing/crash', 500, self.tea) and self.log(),
-                        lambda log: re.search(rf'\(/failing/{{how}}\) crashed.*\n( .*\n)* +leaked +100\d\d\d bytes.*es_own', log))
+                        lambda log: re.search(r'\(/failing/{how}\) crashed.*\n( .*\n)* +leaked +100\d\d\d bytes.*es_own', log))
         output = self.attempt('engset doctor web_shop --for 500ms').stdout
         self.assertRegex(' '.join(output.split()), r'/failing/{how} has leaked \d+00000 bytes .*es_alloc\(\).*es_own\(\)')
 
