@@ -40,7 +40,7 @@ struct esi_header {
     uint64_t size : ESI_HEAP_SIZE_BITS;
     uint64_t has_links : 1;
     uint64_t is_counted : 1; /* for `allocated.process`: counting.h */
-    uint64_t left_log2 : 6; /* the distance from glibc's block to ours */
+    uint64_t left_log2 : 6;  /* the distance from glibc's block to ours */
     uint64_t kind : 2;
     _Atomic(uint8_t) state;
 };

@@ -234,7 +234,7 @@ void esi_owner_leave_streams(struct esi_allocations *owner, bool flushes)
         owner_unlock(owner, links_remove(file));
         if (is_locked) {
             (void)fflush_unlocked(file); /* the stream keeps the error */
-            (void)funlockfile(file); /* it cannot fail */
+            (void)funlockfile(file);     /* it cannot fail */
         }
     }
 }

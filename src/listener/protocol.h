@@ -83,9 +83,9 @@ struct esi_protocol_host {
      * address as an integer. A piece whose data is NULL consists of zeros. */
     es_pid (*spawn)(const es_spawn_options *options, void (*function)(es_term address), const es_bin *pieces,
                     size_t count);
-    es_err (*check_allocations)(const es_spawn_options *options); /* by esi_allocations_check() */
-    bool (*is_constant)(const void *address);         /* does it lie in a read-only segment? */
-    bool (*has_raw_access)(void);                     /* raw_access.h */
+    es_err (*check_allocations)(const es_spawn_options *options);    /* by esi_allocations_check() */
+    bool (*is_constant)(const void *address);                        /* does it lie in a read-only segment? */
+    bool (*has_raw_access)(void);                                    /* raw_access.h */
     void (*locate)(es_pid pid, char out[static ESI_LOCATION_BYTES]); /* location.h */
     int (*open_file)(const char *path, size_t directory_bytes);      /* as esi_file_open_within() */
     int (*share_file)(int fd, es_pid pid);                           /* as esi_file_share() */
