@@ -47,21 +47,6 @@ static bool locks_are_replaced(void)
     return false;
 }
 
-/* A stranded process of an earlier node may be reading the pointers, so they are written once. */
-void esi_contended_locks_start(void)
-{
-    if (esi_lock_tries.mutex || locks_are_replaced())
-        return;
-    timed_mutex = (timed_function *)libc_function("pthread_mutex_clocklock");
-    timed_read = (timed_function *)libc_function("pthread_rwlock_clockrdlock");
-    timed_write = (timed_function *)libc_function("pthread_rwlock_clockwrlock");
-    esi_lock_tries = (struct esi_lock_tries){
-        .mutex = (int (*)(pthread_mutex_t *))libc_function("pthread_mutex_trylock"),
-        .read = (int (*)(pthread_rwlock_t *))libc_function("pthread_rwlock_tryrdlock"),
-        .write = (int (*)(pthread_rwlock_t *))libc_function("pthread_rwlock_trywrlock"),
-    };
-}
-
 /* The caller does not expect its call to fail, so its data may be half written, as after a fault. */
 static ES_NORETURN void waiter_crash(uint64_t holder, const char *cause)
 {
@@ -123,14 +108,31 @@ static ESI_CHECK_CODE int lock_wait(void *lock, enum esi_lock_kind kind, timed_f
     return result;
 }
 
-ESI_CHECK_CODE int esi_contended_mutex_wait(pthread_mutex_t *mutex)
+static ESI_CHECK_CODE int mutex_wait(pthread_mutex_t *mutex)
 {
     if (!esi_fork_is_copy())
         waiter_crash_if_holder(mutex);
     return lock_wait(mutex, ESI_LOCK_MUTEX, timed_mutex);
 }
 
-ESI_CHECK_CODE int esi_contended_rwlock_wait(pthread_rwlock_t *rwlock, bool writes)
+static ESI_CHECK_CODE int rwlock_wait(pthread_rwlock_t *rwlock, bool writes)
 {
     return lock_wait(rwlock, ESI_LOCK_WRITE, writes ? timed_write : timed_read);
+}
+
+/* A stranded process of an earlier node may be reading the pointers, so they are written once. */
+void esi_contended_locks_start(void)
+{
+    if (esi_lock_tries.mutex || locks_are_replaced())
+        return;
+    timed_mutex = (timed_function *)libc_function("pthread_mutex_clocklock");
+    timed_read = (timed_function *)libc_function("pthread_rwlock_clockrdlock");
+    timed_write = (timed_function *)libc_function("pthread_rwlock_clockwrlock");
+    esi_lock_tries = (struct esi_lock_tries){
+        .mutex = (int (*)(pthread_mutex_t *))libc_function("pthread_mutex_trylock"),
+        .read = (int (*)(pthread_rwlock_t *))libc_function("pthread_rwlock_tryrdlock"),
+        .write = (int (*)(pthread_rwlock_t *))libc_function("pthread_rwlock_trywrlock"),
+        .wait_mutex = mutex_wait,
+        .wait_rwlock = rwlock_wait,
+    };
 }

@@ -25,17 +25,20 @@ struct esi_lock_tries {
     int (*mutex)(pthread_mutex_t *);
     int (*read)(pthread_rwlock_t *);
     int (*write)(pthread_rwlock_t *);
+
+    /* Each waits for a lock after its function above has failed, and returns what libc's blocking function
+     * would, on the same thread. ETIMEDOUT, in a child of fork(): the caller must call that function. If the
+     * lock is dead, the calling process crashes with {lock_owner_died, Holder}. Call from: a process, outside
+     * the runtime. `mutex` is of the kind ESI_LOCK_MUTEX.
+     *
+     * They switch stacks only to crash. As pointers they show tests/source/test_thread_pointer.py that the
+     * caller may keep its worker. */
+    int (*wait_mutex)(pthread_mutex_t *mutex);
+    int (*wait_rwlock)(pthread_rwlock_t *rwlock, bool writes);
 };
 extern struct esi_lock_tries esi_lock_tries __attribute__((visibility("hidden")));
 
 /* Finds the functions. Call it while no process runs. */
 void esi_contended_locks_start(void);
-
-/* Each waits for a lock after its function in esi_lock_tries has failed, and returns what libc's blocking
- * function would. ETIMEDOUT, in a child of fork(): the caller must call that function. If the lock is dead,
- * the calling process crashes with {lock_owner_died, Holder}. Call from: a process, outside the runtime.
- * `mutex` is of the kind ESI_LOCK_MUTEX. */
-int esi_contended_mutex_wait(pthread_mutex_t *mutex);
-int esi_contended_rwlock_wait(pthread_rwlock_t *rwlock, bool writes);
 
 #endif

@@ -248,7 +248,7 @@ mutex_lock_slowly(struct esi_worker *w, pthread_mutex_t *mutex, esi_function *or
     int result = ETIMEDOUT;
     w->use.awaited = ESI_AWAITED_LOCK;
     if (kind == ESI_LOCK_MUTEX && esi_lock_tries.mutex)
-        result = esi_contended_mutex_wait(mutex);
+        result = esi_lock_tries.wait_mutex(mutex);
     if (result != 0 && original == original_mtx_lock) /* it has other codes for errors */
         result = ETIMEDOUT;
     if (result == ETIMEDOUT)
@@ -281,7 +281,7 @@ ESI_CHECK_INLINE int rwlock_lock(pthread_rwlock_t *rwlock, bool writes, esi_func
     if (result != 0) {
         w->use.awaited = ESI_AWAITED_LOCK;
         if (result == EBUSY)
-            result = esi_contended_rwlock_wait(rwlock, writes);
+            result = esi_lock_tries.wait_rwlock(rwlock, writes);
         if (result == ETIMEDOUT)
             result = ((int (*)(pthread_rwlock_t *))original)(rwlock);
         w->use.awaited = ESI_AWAITED_NOTHING;
