@@ -202,7 +202,7 @@ run_tests() { # NAME AT_ONCE
     [ "${#names[@]}" -gt 0 ] || return
     # run-test enforces the time limits. Meson's own leave it the time to print the stacks.
     PYTHONUNBUFFERED=1 ES_CASES_DIR="$PWD/build/log/$build.cases" MESON_TESTTHREADS=$2 "${wrap[@]}" \
-        meson test -C "build/$folder" --no-rebuild --logbase "$1" --timeout-multiplier $((tests_a_core + 2)) \
+        meson test -C "build/$folder" --no-rebuild --logbase "$1" --timeout-multiplier $((tests_a_core + 30)) \
         --wrapper "$run_test $test_wrapper" "${names[@]}" 2>&1 </dev/null |
         tee -a "build/log/$build.txt" | sed -un "s|^ *\([0-9]*/[0-9]* .*\)|$build \1|p"
     mv "build/$folder/meson-logs/$1-run-test.json" "build/log/$1.json"
