@@ -95,6 +95,7 @@ static void descriptors_open(void)
 
 LIBRARY_STORY(no_wait_leaves_a_large_part_of_its_frames_unwritten)
 {
+    (void)library_plain();    /* a linker drops a library that nothing uses */
     if (ESI_ASAN || ESI_TSAN) /* red zones are never written */
         return;
     descriptors_open();
