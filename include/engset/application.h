@@ -87,7 +87,13 @@ typedef struct es_application {
      * es_setting_text(), lasts until the version is purged or the application stops. An error or a crash fails
      * the start, the upgrade or the rollback. NULL: there is none. */
     es_err (*setup)(void);
-    ESI_RESERVED(112);
+    /* .setup also runs when this version stays, after the .setup of another version has run for an upgrade or a
+     * canary that then failed. That restores what the versions share, such as the hooks of a library. */
+    bool repeats_setup;
+    /* An upgrade to this version is checked as with `lossless` of es_release_command, which includes `strict`. While
+     * it runs, a rollback that follows a fallback or another rollback must name the version to leave. */
+    bool lossless_upgrades;
+    ESI_RESERVED(110);
 } es_application;
 
 /* ------------------------ running */

@@ -87,7 +87,8 @@ typedef enum es_release_verb {
     ES_RELEASE_PROMOTE,
     /* Changes over to the known good version, or from that to the one before it. Refuses the version that it
      * leaves. Ends the trial of a proxy. With `version` it leaves only that one: if another one runs, the
-     * result is ES_OK, and that one stays. */
+     * result is ES_OK, and that one stays. Without `version` it warns if the node has just gone back, or is
+     * rejected with ES_EINVAL if the application has .lossless_upgrades. */
     ES_RELEASE_ROLLBACK,
     /* Unloads `version`, or all that are neither current nor known good; or lists what uses them. The caller
      * promises that no thread, signal handler, library or memory of malloc() still refers to them. */
@@ -113,7 +114,10 @@ typedef struct es_release_proxy {
     /* For ES_HTTP(): requests with the same value of this cookie, or of this header, get the same version on all
      * nodes. They move only from the old one to the new one. At most one of the two may be set. */
     const char *sticky_cookie, *sticky_header;
-    ESI_RESERVED(16);
+    /* The canary continues until its calls exclude this error rate with 95 % confidence, or until `timeout_ms`.
+     * From 0.0001 to below 100; 0: it does not wait for that. */
+    float max_error_percent;
+    ESI_RESERVED(12);
 } es_release_proxy;
 
 /* A field that is 0 has its default. All pointers are lent for the call. */
@@ -155,7 +159,15 @@ typedef struct es_release_command {
      * is never rejected. */
     bool strict;
     bool json; /* upgrade, rollback: `say` gets each entry of the plan as a JSON object, on one line */
-    ESI_RESERVED(125);
+    /* upgrade, rollback: `say` gets no lines on unchanged states, and no routine notes. JSON always has them. */
+    bool brief;
+    /* upgrade: as `strict`, and is also rejected if a conversion drops a field, or if a supervised process that is no
+     * behaviour would keep its old code. `restart_children` then restarts such a process. */
+    bool lossless;
+    /* upgrade: the names of such losses that it accepts, as the plan prints them, with spaces between them. At most
+     * 64. NULL: none. */
+    const char *accepted_losses;
+    ESI_RESERVED(112);
 } es_release_command;
 
 /* Sends a command, and waits until it has finished. The command continues if the caller ends. After an error

@@ -67,7 +67,7 @@ es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
 
 struct esi_split_hooks esi_split_hooks;
 
-static __attribute__((noinline, cold)) void split_report_callback(const struct esi_split_client *client,
+static __attribute__((noinline, cold)) void split_report_callback(struct esi_split_client *client,
                                                                   enum esi_split_event event)
 {
     if (!client->is_request && (esi_split_hooks.by_connection || esi_split_hooks.by_request))

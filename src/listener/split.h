@@ -5,13 +5,17 @@
 
 #include <engset/listener.h>
 
+enum { ESI_SPLIT_ALL = 100 }; /* the highest share */
+
 /* A connection or an HTTP request that was assigned to a version. All zero: it was not. */
 struct esi_split_client {
     uint32_t id;    /* requests with the same sticky key have the same one */
     uint8_t serial; /* of the split; never 0 */
     uint8_t share;  /* of the new version at that time, in per cent */
     bool is_new;
-    bool is_request; /* libengset-http reports for it, and not the connection */
+    bool is_request : 1; /* libengset-http reports for it, and not the connection */
+    bool is_sticky : 1;
+    bool is_watched : 1; /* the canary is over, and the trial counts the next response; `serial` is 0 */
 };
 
 /* A connection has at most one piece of work at a time. Without one, an outcome other than a crash is ignored. */
@@ -32,7 +36,7 @@ typedef es_bin esi_split_key_finder(es_bin head, const char *name, bool is_cooki
 
 /* The functions run in any process, outside the runtime, also after the split has ended. They never wait. */
 extern struct esi_split_hooks {
-    /* The listener whose connections, or whose HTTP requests, are divided. NULL: none. */
+    /* The listener whose connections, or whose HTTP requests, are divided or watched. NULL: none. */
     const es_listener_spec *_Atomic by_connection, *_Atomic by_request;
 
     /* Returns the listener of the new version, or NULL for the old one. `find_key` is NULL for a connection. */
@@ -40,7 +44,7 @@ extern struct esi_split_hooks {
                                       struct esi_split_client *out);
     /* Returns that listener's arguments, which the caller owns. es_none(): they are the same, or there is no memory. */
     es_term (*new_args)(void);
-    void (*report)(const struct esi_split_client *client, enum esi_split_event event);
+    void (*report)(struct esi_split_client *client, enum esi_split_event event);
 } esi_split_hooks;
 
 #endif

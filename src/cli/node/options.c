@@ -45,6 +45,15 @@ static void seconds_read(const struct esi_option *option, const char *text, void
     *(int64_t *)field = is_never ? ES_INFINITY : scaled(option, text, 1000);
 }
 
+static void percent_read(const struct esi_option *option, const char *text, void *field)
+{
+    char *end;
+    const double value = strtod(text, &end);
+    if (*end || !(value >= 0.0001 && value <= 99.999))
+        esi_syntax_refuse("%s needs a number from 0.0001 to 99.999, not '%s'", option->name, text);
+    *(float *)field = (float)value;
+}
+
 static void steps_read(const struct esi_option *option, const char *text, void *command_line)
 {
     struct esi_command_line *w = command_line;
@@ -178,6 +187,8 @@ static const struct esi_option options[] = {
      .help = "the minimum time of a step (10)", .is_dependent = true},
     {"--step-calls", "N", UPGRADE, count_read, AT(command.proxy.step_calls),
      .help = "the minimum number of calls to the new version in a step (20)", .is_dependent = true},
+    {"--max-error-percent", "N", UPGRADE, percent_read, AT(command.proxy.max_error_percent),
+     .help = "continues the canary until its calls exclude this error rate", .is_dependent = true},
     {"--key", "N", UPGRADE, int_read, AT(command.proxy.key),
      .help = "identifies a session by element N of a request (by its caller)", .is_dependent = true},
     {"--random", NULL, UPGRADE, esi_read_flag, AT(command.proxy.at_random),

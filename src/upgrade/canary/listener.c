@@ -1,34 +1,31 @@
-/* listener.c - tries a version on a share of a listener's connections or HTTP requests.
- *
- * Both versions serve random samples of the same clients at the same time. So an outage or a bad client affects both,
- * and only a difference that chance does not explain counts. */
+/* listener.c - tries a version on a share of a listener's connections or HTTP requests. comparison.h decides. */
 #include <engset/link.h>
 #include <engset/logger.h>
-#include <stdio.h>
-#include <sys/param.h>
 #include "listener/listener.h"
 #include "platform/clock.h"
 #include "proc/process/kin.h"
 #include "proc/schedule/active_time.h"
+#include "upgrade/canary/comparison.h"
 #include "upgrade/canary/split.h"
 #include "upgrade/canary/subject.h"
+#include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 #include "upgrade/switch/changeover.h"
+#include "upgrade/trial/responses.h"
 
-enum { ALL = 100, GO_BACK_MS = 5000 };
+enum { GO_BACK_MS = 5000 };
 
-enum { PRINT_MS = 5250 }; /* a step of whole seconds ends first, and so prints its figures only once */
+/* A step of whole seconds ends first, and so prints its figures only once. */
+enum { PRINT_MS = 5250, BRIEF_PRINT_MS = 60250 };
 
 static struct {
-    struct esi_version *version; /* NULL: no client has got it */
-    int share, lower_share;      /* the latter: of the step before */
-    struct esi_figures earlier;  /* of the new version, before the step was last repeated */
-    int64_t step_ns, printed_ns;
-    int64_t ending_ns;              /* since then the step only waits for earlier work; 0: it does not */
-    struct esi_crashes old_crashes; /* of the finished steps; the time is scaled to all clients */
-    struct esi_split_figures kinds[ESI_SPLIT_KINDS];
+    struct esi_version *version;     /* NULL: no client has got it */
+    const es_listener_spec *of_http; /* in that version; NULL: it is no ES_HTTP() */
+    int64_t printed_ns;
+    int64_t ending_ns; /* since then the step only waits for earlier work; 0: it does not */
+    struct esi_comparison comparison;
 } trial;
 
 /* ---- the beginning ---- */
@@ -64,7 +61,7 @@ static es_err listener_check(es_pid pid, const struct esi_release_request *reque
     if (proxy->key || proxy->idle_ms != ESI_PROXY_IDLE_MS)
         esi_plan_add(plan, ESI_PLAN_WARNING, request->service, NULL, 0,
                      "--key and --idle-seconds have no effect on a listener");
-    if (request->steps[0] == ALL)
+    if (request->steps[0] == ESI_SPLIT_ALL)
         esi_plan_add(plan, ESI_PLAN_WARNING, request->service, NULL, 0,
                      "without a step below 100, only crashes are compared");
     return ES_OK;
@@ -74,8 +71,7 @@ static es_err listener_open(es_pid pid, const struct esi_release_request *reques
 {
     struct esi_split_options options = {0};
     trial.version = NULL;
-    trial.share = -1;
-    trial.old_crashes = (struct esi_crashes){0};
+    esi_comparison_init(&trial.comparison, esi_active_now_ns());
     es_err error = listener_describe(pid, esi_version_candidate, &options);
     if (error != ES_OK)
         return error;
@@ -83,6 +79,7 @@ static es_err listener_open(es_pid pid, const struct esi_release_request *reques
         options.args = spec->args ?: "[]";
     options.sticky_cookie = request->command.proxy.sticky_cookie;
     options.sticky_header = request->command.proxy.sticky_header;
+    trial.of_http = options.is_http ? options.specs[ESI_NEW] : NULL;
     error = esi_split_open(&options);
     if (error == ES_OK)
         trial.version = esi_version_candidate;
@@ -96,7 +93,7 @@ static void listener_print(void)
     static const char *const nouns[ESI_SPLIT_KINDS] = {"connections", "packets", "messages", "requests"};
     const char *const versions[ESI_SIDES] = {esi_version_current->name, trial.version->name};
     for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++) {
-        const struct esi_figures *sides = trial.kinds[kind].sides;
+        const struct esi_figures *sides = trial.comparison.kinds[kind].step;
         if (sides[ESI_OLD].calls + sides[ESI_NEW].calls + sides[ESI_NEW].timeouts == 0)
             continue;
         for (enum esi_side side = 0; side < ESI_SIDES; side++) {
@@ -110,91 +107,46 @@ static void listener_print(void)
     trial.printed_ns = esi_active_now_ns();
 }
 
-static struct esi_figures listener_sum(enum esi_side side)
-{
-    struct esi_figures sum = {.crashes.time_ns = esi_active_now_ns() - trial.step_ns};
-    for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++) {
-        const struct esi_figures *f = &trial.kinds[kind].sides[side];
-        if (kind != ESI_SPLIT_MESSAGE)
-            sum.calls = MAX(sum.calls, f->calls);
-        sum.errors += f->errors + f->timeouts;
-        sum.crashes.count += f->crashes.count;
-        sum.timeouts += f->timeouts;
-    }
-    return sum;
-}
-
-/* A step that is repeated keeps its figures. */
 static void listener_begin_step(int share)
 {
-    if (share != trial.share) {
+    if (share != trial.comparison.share)
         esi_split_begin_step(share);
-        trial.lower_share = trial.share;
-        trial.share = share;
-        trial.step_ns = esi_active_now_ns();
-    }
-    esi_split_read(trial.kinds);
-    trial.earlier = listener_sum(ESI_NEW);
+    esi_split_read(trial.comparison.kinds);
+    esi_comparison_begin_step(&trial.comparison, share, esi_active_now_ns());
     trial.printed_ns = esi_active_now_ns();
     trial.ending_ns = 0;
     esi_release_log("proxy: %d %% of the new %s go to version %s", share,
-                    esi_split_hooks.by_request ? "requests" : "connections", trial.version->name);
+                    trial.of_http ? "requests" : "connections", trial.version->name);
 }
 
 static bool listener_is_worse(char reason[static ESI_REFUSAL_BYTES])
 {
-    struct esi_figures new = {.violations = trial.version->violations};
-    const struct esi_figures old = {.violations = esi_version_current->violations,
-                                    .crashes = trial.old_crashes};
-    if (trial.share == ALL)
-        new.crashes = listener_sum(ESI_NEW).crashes;
+    const struct esi_figures new = {.violations = trial.version->violations};
+    const struct esi_figures old = {.violations = esi_version_current->violations};
     if (esi_verdict_is_worse(&new, &old, reason, ESI_REFUSAL_BYTES))
         return true;
-    for (int kind = 0; kind < ESI_SPLIT_KINDS && trial.share < ALL; kind++) {
-        const struct esi_split_figures *f = &trial.kinds[kind];
-        if (f->evidence >= ESI_EVIDENCE_MIN &&
-            esi_verdict_sample_is_worse(f->sides[ESI_NEW], f->sides[ESI_OLD], reason, ESI_REFUSAL_BYTES))
-            return true;
-    }
-    return false;
+    return esi_comparison_update(&trial.comparison, esi_active_now_ns(), reason);
 }
 
-/* More clients would not explain failures that have ceased. */
-static bool listener_is_suspect(char reason[static ESI_REFUSAL_BYTES])
-{
-    const bool still_fails = listener_sum(ESI_NEW).errors > trial.earlier.errors;
-    for (int kind = 0; kind < ESI_SPLIT_KINDS && trial.share < ALL; kind++) {
-        const struct esi_split_figures *f = &trial.kinds[kind];
-        struct esi_figures new = f->sides[ESI_NEW];
-        if (!still_fails)
-            new = (struct esi_figures){.calls = new.calls, .latency_ns = new.latency_ns};
-        if (esi_verdict_sample_is_suspect(new, f->sides[ESI_OLD], f->evidence, reason, ESI_REFUSAL_BYTES))
-            return true;
-    }
-    return false;
-}
-
-/* At 100 % there is no second sample, so crashes lead back to a share that has one. */
 static es_err listener_poll(void)
 {
     char reason[ESI_REFUSAL_BYTES];
-    esi_split_read(trial.kinds);
+    const int64_t print_ms = esi_release_client().is_brief ? BRIEF_PRINT_MS : PRINT_MS;
+    esi_split_read(trial.comparison.kinds);
     const bool is_worse = listener_is_worse(reason);
-    if (is_worse || (esi_active_now_ns() - trial.printed_ns) / ESI_NS_PER_MS > PRINT_MS)
+    if (is_worse || (esi_active_now_ns() - trial.printed_ns) / ESI_NS_PER_MS > print_ms)
         listener_print();
-    if (!is_worse)
-        return ES_OK;
-    if (trial.share < ALL || trial.lower_share == 0)
-        return es_fail(ES_EPROTO, "%s", reason);
-    listener_begin_step(trial.lower_share);
-    return ES_OK;
+    return is_worse ? es_fail(ES_EPROTO, "%s", reason) : ES_OK;
 }
 
 static struct esi_canary_progress listener_progress(void)
 {
-    const struct esi_figures new = listener_sum(ESI_NEW);
-    const bool is_alone = trial.share < ALL && listener_sum(ESI_OLD).timeouts == 0;
-    return (struct esi_canary_progress){new.calls - trial.earlier.calls, is_alone ? new.timeouts : 0};
+    const struct esi_comparison *c = &trial.comparison;
+    const struct esi_figures new = esi_comparison_step_of(c, ESI_NEW);
+    const bool is_alone = c->share < ESI_SPLIT_ALL && esi_comparison_step_of(c, ESI_OLD).timeouts == 0;
+    return (struct esi_canary_progress){.calls = new.calls - c->earlier.calls,
+                                        .unanswered = is_alone ? new.timeouts : 0,
+                                        .total = esi_comparison_errors(c)};
 }
 
 /* Work that hangs shows only when it is overdue. */
@@ -203,14 +155,11 @@ static es_err listener_end_step(void)
     char reason[ESI_REFUSAL_BYTES];
     if (!trial.ending_ns)
         trial.ending_ns = esi_active_now_ns();
-    if (trial.share < ALL && esi_split_has_work_from(trial.ending_ns))
+    if (trial.comparison.share < ESI_SPLIT_ALL && esi_split_has_work_from(trial.ending_ns))
         return ES_EBUSY;
     listener_print();
-    if (listener_is_suspect(reason))
+    if (!esi_comparison_end_step(&trial.comparison, esi_active_now_ns(), reason))
         return es_fail(ES_ETIMEOUT, "too few clients confirm that %s", reason);
-    const struct esi_crashes crashes = listener_sum(ESI_OLD).crashes;
-    trial.old_crashes.count += crashes.count;
-    trial.old_crashes.time_ns += crashes.time_ns / ALL * (ALL - trial.share);
     return ES_OK;
 }
 
@@ -249,20 +198,37 @@ static void listener_stop_rest(const struct esi_version *version)
     }
 }
 
+/* Waits for the canary's work, which still needs the settings and siblings of its version. */
+static void listener_drain(void)
+{
+    esi_split_begin_step(0);
+    const int64_t stopped_ns = esi_active_now_ns();
+    while (esi_split_has_work_from(stopped_ns)) {
+        es_sleep(1);
+        esi_split_read(trial.comparison.kinds); /* it ends overdue work */
+    }
+}
+
+/* Hands the evidence to the trial. That counts crashes and timeouts by itself, but no responses. */
+static void listener_hand_over(void)
+{
+    const struct esi_comparison *c = &trial.comparison;
+    const struct esi_errors old = esi_verdict_errors_of(&c->kinds[ESI_SPLIT_REQUEST].total[ESI_OLD]);
+    if (trial.of_http && esi_release_is_on_trial())
+        esi_responses_watch(trial.of_http, &c->excesses[ESI_SPLIT_REQUEST], old);
+}
+
 static void listener_close(bool takes_new)
 {
-    const bool is_open = esi_split_hooks.by_connection || esi_split_hooks.by_request;
-    if (is_open && !takes_new) { /* its requests still need their version's settings and siblings */
-        esi_split_begin_step(0);
-        const int64_t stopped_ns = esi_active_now_ns();
-        while (esi_split_has_work_from(stopped_ns)) {
-            es_sleep(1);
-            esi_split_read(trial.kinds); /* it ends overdue work */
-        }
-    }
+    if (esi_split_is_open() && !takes_new)
+        listener_drain();
     esi_split_close();
-    if (takes_new || !trial.version)
+    if (!trial.version)
         return;
+    if (takes_new) {
+        listener_hand_over();
+        return;
+    }
     esi_version_set_candidate(NULL); /* a connection that is still in its handshake starts the old server */
     if (listener_take_back(trial.version) != ES_OK)
         es_log(ES_LOG_ERROR, "release: the connections of version %s cannot go back: %s", trial.version->name,

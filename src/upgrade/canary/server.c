@@ -2,6 +2,7 @@
 #include <engset/link.h>
 #include <engset/table.h>
 #include <string.h>
+#include <sys/param.h>
 #include "behaviour/retry.h"
 #include "link/name.h"
 #include "platform/clock.h"
@@ -25,6 +26,11 @@ static struct {
     struct esi_proxied child;
     const es_child_spec *spec; /* of the canary, during esi_canary_run() */
     es_pid proxy, pids[ESI_SIDES];
+    int share;
+    struct {
+        struct esi_side_counts counts;
+        struct esi_crashes crashes;
+    } ignored[ESI_SIDES]; /* all before the last return from 100 %, where the versions were not comparable */
 } trial;
 
 static struct esi_side_counts counts_of(enum esi_side side)
@@ -34,16 +40,25 @@ static struct esi_side_counts counts_of(enum esi_side side)
     return counts;
 }
 
+static const struct esi_version *version_of(enum esi_side side)
+{
+    return side == ESI_OLD ? esi_version_current : esi_version_candidate;
+}
+
 static struct esi_figures figures_of(enum esi_side side)
 {
-    const struct esi_side_counts counts = counts_of(side);
-    const struct esi_version *version = side == ESI_OLD ? esi_version_current : esi_version_candidate;
-    return (struct esi_figures){counts.calls,
-                                counts.errors,
-                                esi_verdict_latency_of(counts.times),
-                                version->violations,
-                                esi_release_crashes_of(version),
-                                counts.timeouts};
+    struct esi_side_counts counts = counts_of(side);
+    const struct esi_side_counts *ignored = &trial.ignored[side].counts;
+    const struct esi_crashes crashes = esi_release_crashes_of(version_of(side));
+    for (int i = 0; i < ESI_TIME_CLASSES; i++)
+        counts.times[i] = MAX(counts.times[i] - ignored->times[i], 0);
+    return (struct esi_figures){.calls = counts.calls - ignored->calls,
+                                .errors = counts.errors - ignored->errors,
+                                .latency_ns = esi_verdict_latency_of(counts.times),
+                                .violations = version_of(side)->violations,
+                                .crashes = {crashes.count - trial.ignored[side].crashes.count,
+                                            crashes.time_ns - trial.ignored[side].crashes.time_ns},
+                                .timeouts = counts.timeouts - ignored->timeouts};
 }
 
 /* ---- the beginning ---- */
@@ -102,6 +117,8 @@ static es_err trial_open(es_pid old, const struct esi_release_request *request, 
     trial.spec = spec;
     trial.via = trial_keep_via(spec);
     trial.runs = true;
+    trial.share = 0;
+    memset(trial.ignored, 0, sizeof trial.ignored);
     trial.pids[ESI_OLD] = old;
     trial.pids[ESI_NEW] = trial.proxy = ES_NO_PID;
     error = esi_proxied_canary(trial.child, trial.spec, &trial.pids[ESI_NEW]);
@@ -163,6 +180,11 @@ static bool trial_seems_to_hang(void)
 
 static void trial_begin_step(int share)
 {
+    for (enum esi_side side = 0; side < ESI_SIDES && share < trial.share; side++) {
+        trial.ignored[side].counts = counts_of(side);
+        trial.ignored[side].crashes = esi_release_crashes_of(version_of(side));
+    }
+    trial.share = share;
     trial.earlier_calls = counts_of(ESI_NEW).calls;
     esi_routing_table_set_share(share);
     esi_release_log("proxy: %d %% of the new conversations go to version %s", share,
@@ -173,8 +195,10 @@ static struct esi_canary_progress trial_progress(void)
 {
     const struct esi_side_counts counts = counts_of(ESI_NEW);
     const bool hangs_alone = trial_seems_to_hang() && counts_of(ESI_OLD).timeouts == 0;
-    return (struct esi_canary_progress){counts.calls - trial.earlier_calls,
-                                        hangs_alone ? counts.unanswered : 0};
+    const int64_t errors = MIN(counts.errors, counts.calls); /* callers are counting meanwhile */
+    return (struct esi_canary_progress){.calls = counts.calls - trial.earlier_calls,
+                                        .unanswered = hangs_alone ? counts.unanswered : 0,
+                                        .total = {counts.calls + counts.timeouts, errors + counts.timeouts}};
 }
 
 static es_err trial_end_step(void)

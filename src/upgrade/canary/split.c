@@ -1,4 +1,4 @@
-/* split.c - chooses the version for each client of a listener, and counts the outcomes.
+/* split.c - chooses the version for each client of a listener, and tracks the work of each.
  *
  * One lock guards all of the state; only the locks of memory are taken under it. A connection may be killed at any
  * point, so the record of its work is not in its own memory. */
@@ -7,7 +7,6 @@
 #include <engset/metrics.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/param.h>
 #include "base/alloc.h"
 #include "base/fnv.h"
 #include "base/map.h"
@@ -23,14 +22,9 @@
 #include "proc/schedule/schedule.h"
 #include "term/copy.h"
 #include "upgrade/command/request.h"
+#include "upgrade/trial/responses.h"
 
-enum {
-    PERCENT = 100,
-    OUTCOMES = ESI_SPLIT_CANCEL - ESI_SPLIT_OK,
-    SEEN_SETS = 256,
-    SEEN_WAYS = 16,
-    SWEEP_MAX = 1024
-};
+enum { SWEEP_MAX = 1024 };
 
 struct split_work {
     struct esi_map_node by_pid;
@@ -42,20 +36,6 @@ struct split_work {
 
 #define WORK_OF(node) ESI_CONTAINER_OF((node), struct split_work, in_order)
 
-/* One client may fail again and again in whichever version it has got, so it counts as evidence only once. */
-struct symptom {
-    double evidence;
-    uint32_t seen[SEEN_SETS][SEEN_WAYS]; /* a cache of the latest ones */
-};
-
-struct split_counts {
-    struct {
-        int64_t outcomes[OUTCOMES], times[ESI_TIME_CLASSES];
-    } sides[ESI_SIDES];
-    struct symptom failure, delay;
-    int64_t delay_ns; /* a longer time is a delay */
-};
-
 struct split {
     const es_listener_spec *next;
     es_term args;
@@ -66,13 +46,14 @@ struct split {
     int share, left, left_new; /* the last two: of the current 100 clients */
     struct esi_map work;
     struct esi_list order; /* the oldest work comes first */
-    struct split_counts kinds[ESI_SPLIT_KINDS];
-    es_counter *calls[ESI_SIDES][OUTCOMES];
+    struct esi_tally kinds[ESI_SPLIT_KINDS];
+    es_counter *calls[ESI_SIDES][ESI_TALLY_OUTCOMES];
     es_histogram *seconds[ESI_SIDES];
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct split *split; /* NULL: none is open */
+static struct split *split;   /* NULL: none is open */
+static _Atomic(bool) is_open; /* seq_cst; it spares the requests of a trial the lock */
 static uint8_t serial;
 
 /* ---- the choice ---- */
@@ -81,7 +62,7 @@ static uint8_t serial;
 static bool split_draw(void)
 {
     if (split->left == 0) {
-        split->left = PERCENT;
+        split->left = ESI_SPLIT_ALL;
         split->left_new = split->share;
     }
     const bool is_new = (int)esi_random_below(&split->random, (uint64_t)split->left) < split->left_new;
@@ -96,7 +77,8 @@ static struct esi_split_client split_assign(es_bin key)
     if (key.size > 0) {
         const uint64_t hash = esi_random_splitmix(&(uint64_t){esi_fnv_add(split->salt, key.data, key.size)});
         client.id = (uint32_t)(hash >> 32);
-        client.is_new = hash % PERCENT < client.share;
+        client.is_sticky = true;
+        client.is_new = hash % ESI_SPLIT_ALL < client.share;
     } else {
         client.id = (uint32_t)esi_random_next(&split->random);
         client.is_new = split_draw();
@@ -108,6 +90,11 @@ static const es_listener_spec *split_choose(es_bin head, esi_split_key_finder *f
                                             struct esi_split_client *out)
 {
     *out = (struct esi_split_client){0};
+    if (!is_open) {
+        out->is_request = find_key != NULL;
+        out->is_watched = out->is_request;
+        return NULL;
+    }
     const uint32_t before = esi_uninterrupted_lock(&lock);
     const bool is_sticky = split && find_key && *split->sticky;
     const es_listener_spec *next = split ? split->next : NULL;
@@ -135,34 +122,14 @@ static es_term split_new_args(void)
 
 /* ---- the outcomes; under the lock ---- */
 
-static void symptom_add(struct symptom *symptom, const struct esi_split_client *client)
-{
-    uint32_t *seen = symptom->seen[client->id % SEEN_SETS];
-    const uint32_t mark = client->id ^ client->is_new;
-    for (int i = 0; i < SEEN_WAYS; i++) {
-        if (seen[i] == mark)
-            return;
-    }
-    memmove(seen + 1, seen, (SEEN_WAYS - 1) * sizeof *seen);
-    seen[0] = mark;
-    symptom->evidence = esi_verdict_add_evidence(symptom->evidence, client->share, client->is_new);
-}
-
 /* `time_ns` -1: it is not known. */
 static void split_count(const struct split_work *work, enum esi_split_event outcome, int64_t time_ns)
 {
-    struct split_counts *counts = &split->kinds[work->kind];
     const enum esi_side side = work->client.is_new ? ESI_NEW : ESI_OLD;
-    counts->sides[side].outcomes[outcome - ESI_SPLIT_OK]++;
+    esi_tally_add(&split->kinds[work->kind], &work->client, outcome, time_ns);
     es_counter_add(split->calls[side][outcome - ESI_SPLIT_OK], 1);
-    if (outcome != ESI_SPLIT_OK)
-        symptom_add(&counts->failure, &work->client);
-    if (time_ns < 0)
-        return;
-    counts->sides[side].times[esi_verdict_class_of(time_ns)]++;
-    es_histogram_observe(split->seconds[side], (double)time_ns / ESI_NS_PER_S);
-    if (time_ns > counts->delay_ns)
-        symptom_add(&counts->delay, &work->client);
+    if (time_ns >= 0)
+        es_histogram_observe(split->seconds[side], (double)time_ns / ESI_NS_PER_S);
 }
 
 static void work_end(struct split_work *work, enum esi_split_event outcome, int64_t time_ns)
@@ -203,8 +170,15 @@ static void split_take_report(es_pid connection, const struct esi_split_client *
         split_count(&(struct split_work){.client = *client, .kind = kind}, event, -1);
 }
 
-static void split_report(const struct esi_split_client *client, enum esi_split_event event)
+/* After a crash or a timeout, a request gets a response with an error. */
+static void split_report(struct esi_split_client *client, enum esi_split_event event)
 {
+    if (client->is_watched && (event == ESI_SPLIT_OK || event == ESI_SPLIT_ERROR)) {
+        client->is_watched = false;
+        esi_responses_count(event == ESI_SPLIT_ERROR);
+    }
+    if (!is_open)
+        return;
     const es_pid connection = es_self();
     const uint32_t before = esi_uninterrupted_lock(&lock);
     if (split)
@@ -229,35 +203,14 @@ static void split_sweep(void)
     }
 }
 
-static int64_t counts_get(const struct split_counts *counts, enum esi_side side, enum esi_split_event outcome)
-{
-    return counts->sides[side].outcomes[outcome - ESI_SPLIT_OK];
-}
-
-static struct esi_figures counts_summarize(const struct split_counts *counts, enum esi_side side)
-{
-    const int64_t crashes = counts_get(counts, side, ESI_SPLIT_CRASH);
-    const int64_t errors = counts_get(counts, side, ESI_SPLIT_ERROR) + crashes;
-    return (struct esi_figures){.calls = counts_get(counts, side, ESI_SPLIT_OK) + errors,
-                                .errors = errors,
-                                .latency_ns = esi_verdict_latency_of(counts->sides[side].times),
-                                .crashes.count = crashes,
-                                .timeouts = counts_get(counts, side, ESI_SPLIT_TIMEOUT)};
-}
-
 /* ---- for the handler ---- */
 
-void esi_split_read(struct esi_split_figures out[static ESI_SPLIT_KINDS])
+void esi_split_read(struct esi_tally_figures out[static ESI_SPLIT_KINDS])
 {
     const uint32_t before = esi_uninterrupted_lock(&lock);
     split_sweep();
-    for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++) {
-        struct split_counts *counts = &split->kinds[kind];
-        out[kind] =
-            (struct esi_split_figures){{counts_summarize(counts, ESI_OLD), counts_summarize(counts, ESI_NEW)},
-                                       MAX(counts->failure.evidence, counts->delay.evidence)};
-        counts->delay_ns = esi_verdict_delay_ns(&out[kind].sides[ESI_NEW], &out[kind].sides[ESI_OLD]);
-    }
+    for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++)
+        out[kind] = esi_tally_read(&split->kinds[kind]);
     esi_uninterrupted_unlock(&lock, before);
 }
 
@@ -278,14 +231,14 @@ void esi_split_begin_step(int share)
     split->share = share;
     split->left = 0;
     for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++)
-        memset(split->kinds[kind].sides, 0, sizeof split->kinds[kind].sides);
+        esi_tally_begin_step(&split->kinds[kind]);
     esi_uninterrupted_unlock(&lock, before);
 }
 
 /* These are declared at their first use, so a node without a canary has neither. */
 static void split_find_series(struct split *s, enum esi_side side, const char *version)
 {
-    static const char *const outcomes[OUTCOMES] = {"ok", "error", "timeout", "crash"};
+    static const char *const outcomes[ESI_TALLY_OUTCOMES] = {"ok", "error", "timeout", "crash"};
     static const double bounds[] = {0.001, 0.005, 0.025, 0.1, 0.25, 1, 2.5};
     static struct esi_metric calls = {
         .name = "canary_calls_total",
@@ -297,7 +250,7 @@ static void split_find_series(struct split *s, enum esi_side side, const char *v
         .bounds = bounds,
         .bound_count = sizeof bounds / sizeof *bounds,
         .texts = {"Latency of a listener during a canary release.", "version"}};
-    for (int i = 0; i < OUTCOMES; i++)
+    for (int i = 0; i < ESI_TALLY_OUTCOMES; i++)
         s->calls[side][i] = esi_metric_series(&calls, (const char *const[]){version, outcomes[i]});
     s->seconds[side] = esi_metric_series(&seconds, &version);
 }
@@ -310,11 +263,8 @@ static void split_init(struct split *s, const struct esi_split_options *options)
     snprintf(s->sticky, sizeof s->sticky, "%s", options->sticky_cookie ?: options->sticky_header ?: "");
     s->salt = esi_fnv(options->versions[ESI_NEW], strlen(options->versions[ESI_NEW]));
     esi_random_seed(&s->random, esi_random_u64());
-    for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++) {
-        s->kinds[kind].failure.evidence = 1;
-        s->kinds[kind].delay.evidence = 1;
-        s->kinds[kind].delay_ns = INT64_MAX;
-    }
+    for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++)
+        esi_tally_init(&s->kinds[kind]);
     for (enum esi_side side = 0; side < ESI_SIDES; side++)
         split_find_series(s, side, options->versions[side]);
 }
@@ -354,6 +304,8 @@ es_err esi_split_open(const struct esi_split_options *options)
     es_free(model);
     if (error != ES_OK)
         return es_fail(error, "there is no memory");
+    esi_split_hooks.by_request = NULL; /* the watch of an earlier canary's trial pauses */
+    is_open = true;
     if (options->is_http)
         esi_split_hooks.by_request = options->specs[ESI_OLD];
     else
@@ -361,10 +313,16 @@ es_err esi_split_open(const struct esi_split_options *options)
     return ES_OK;
 }
 
+bool esi_split_is_open(void)
+{
+    return is_open;
+}
+
 void esi_split_close(void)
 {
     esi_split_hooks.by_connection = NULL;
-    esi_split_hooks.by_request = NULL;
+    is_open = false;
+    esi_split_hooks.by_request = esi_responses_listener();
     const uint32_t before = esi_uninterrupted_lock(&lock);
     while (split && !esi_list_is_empty(&split->order))
         work_end(WORK_OF(split->order.next), ESI_SPLIT_CANCEL, -1);

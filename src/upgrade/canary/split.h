@@ -3,10 +3,7 @@
 #ifndef UPGRADE_CANARY_SPLIT_H
 #define UPGRADE_CANARY_SPLIT_H
 
-#include "listener/split.h"
-#include "upgrade/canary/routing_table.h"
-
-enum { ESI_SPLIT_KINDS = ESI_SPLIT_REQUEST + 1 }; /* each is compared by itself */
+#include "upgrade/canary/tally.h"
 
 struct esi_split_options {
     const es_listener_spec *specs[ESI_SIDES];
@@ -16,22 +13,17 @@ struct esi_split_options {
     bool is_http;
 };
 
-/* Of one kind of work. The figures count from the last esi_split_begin_step(), without times for the crashes. */
-struct esi_split_figures {
-    struct esi_figures sides[ESI_SIDES];
-    double evidence; /* verdict.h; of the whole split */
-};
-
 /* Copies the strings. The share is 0 at first. ES_ENOMEM. */
 es_err esi_split_open(const struct esi_split_options *options);
 
 /* All new clients go to the listener's own version again. Reports are ignored from now on. */
 void esi_split_close(void);
+bool esi_split_is_open(void);
 
 void esi_split_begin_step(int share);
 
 /* Counts the work that is overdue or whose process has exited, and returns the figures. */
-void esi_split_read(struct esi_split_figures out[static ESI_SPLIT_KINDS]);
+void esi_split_read(struct esi_tally_figures out[static ESI_SPLIT_KINDS]);
 
 /* Does the new version still have work that began before `time_ns` of the active time? */
 bool esi_split_has_work_from(int64_t time_ns);

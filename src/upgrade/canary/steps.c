@@ -11,7 +11,7 @@
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 
-enum { POLL_MS = 5, GUEST_POLLS = 20, DRAIN_MS = 600000 };
+enum { POLL_MS = 5, GUEST_POLLS = 20, DRAIN_MS = 600000, PERCENT = 100 };
 
 static const struct esi_canary_subject *subject; /* NULL: no trial runs */
 
@@ -19,6 +19,9 @@ struct trial {
     const es_release_proxy *options;
     struct esi_upgrade_plan *plan;
     int64_t limit_ms, polls;
+    int share;
+    int lower_share;    /* the highest one below 100 %; 0: there is no other */
+    bool needs_control; /* the version seems worse at 100 %, where it may only be the victim of an outage */
 };
 
 /* ---- the subject ---- */
@@ -76,7 +79,11 @@ static es_err trial_poll(struct trial *t)
                        "a supervisor would have given up, perhaps because of the canary: see the log");
     t->polls++;
     const es_err error = t->polls % GUEST_POLLS == 0 ? esi_steps_renew_guests(t->plan) : ES_OK;
-    return error == ES_OK ? subject->poll() : error;
+    if (error != ES_OK)
+        return error;
+    const es_err verdict = subject->poll();
+    t->needs_control = verdict == ES_EPROTO && t->share == PERCENT && t->lower_share > 0;
+    return verdict;
 }
 
 static int64_t time_since_ms(int64_t time_ns)
@@ -84,21 +91,44 @@ static int64_t time_since_ms(int64_t time_ns)
     return (esi_active_now_ns() - time_ns) / ESI_NS_PER_MS;
 }
 
+/* Does the step wait until the requested error rate is excluded? The last step with a control is the first that does. */
+static bool trial_awaits_rate(const struct trial *t, struct esi_errors sample)
+{
+    const double rate = (double)t->options->max_error_percent / PERCENT;
+    if (rate == 0 || t->share == 0 || t->share < t->lower_share)
+        return false;
+    return !esi_verdict_excludes_rate(sample, rate);
+}
+
+static es_err trial_fail_overdue(const struct trial *t, struct esi_canary_progress progress)
+{
+    if (progress.unanswered > 0)
+        return es_fail(ES_EPROTO, "it has not answered %lld calls", (long long)progress.unanswered);
+    if (progress.calls < t->options->step_calls)
+        return es_fail(ES_ETIMEOUT,
+                       "the new version has had too few calls for a comparison: lower --step-calls");
+    return es_fail(ES_ETIMEOUT,
+                   "%lld errors in %lld calls do not exclude an error rate of %g %%: raise --timeout or "
+                   "--max-error-percent",
+                   (long long)progress.total.errors, (long long)progress.total.calls,
+                   (double)t->options->max_error_percent);
+}
+
+/* Runs a step until it has had its time and its calls. */
 static es_err trial_collect(struct trial *t, int share)
 {
     const int64_t begun_ns = esi_active_now_ns(), calls = share > 0 ? t->options->step_calls : 0;
     es_err error = ES_OK;
+    t->share = share;
     subject->begin_step(share);
     while (error == ES_OK) {
         const struct esi_canary_progress progress = subject->progress();
         const int64_t overtime_ms = time_since_ms(begun_ns) - t->options->step_ms;
-        if (overtime_ms >= 0 && progress.calls >= calls)
+        const bool has_enough = progress.calls >= calls && !trial_awaits_rate(t, progress.total);
+        if (overtime_ms >= 0 && has_enough)
             break;
-        if (overtime_ms >= t->limit_ms && progress.unanswered > 0)
-            return es_fail(ES_EPROTO, "it has not answered %lld calls", (long long)progress.unanswered);
         if (overtime_ms >= t->limit_ms)
-            return es_fail(ES_ETIMEOUT,
-                           "the new version has had too few calls for a comparison: lower --step-calls");
+            return trial_fail_overdue(t, progress);
         error = trial_poll(t);
     }
     return error;
@@ -136,6 +166,40 @@ static es_err trial_drain(struct trial *t)
     return error;
 }
 
+/* Runs the step of 100 %, and lets the old conversations finish. */
+static es_err trial_finish(struct trial *t)
+{
+    const es_err error = trial_step(t, PERCENT);
+    return error == ES_OK && subject->old_conversations ? trial_drain(t) : error;
+}
+
+/* As trial_finish(), but alternates with the step before it while the version seems worse. */
+static es_err trial_finish_with_control(struct trial *t)
+{
+    es_err error = trial_finish(t);
+    const int64_t begun_ns = esi_active_now_ns();
+    while (t->needs_control) {
+        if (time_since_ms(begun_ns) >= t->limit_ms)
+            return esi_fail_within(ES_ETIMEOUT, "too few clients confirm at %d %% what shows at 100 %%",
+                                   t->lower_share);
+        esi_release_log("proxy: the versions are compared again, because %s", es_last_detail());
+        t->needs_control = false;
+        error = trial_step(t, t->lower_share);
+        if (error == ES_OK)
+            error = trial_finish(t);
+    }
+    return error;
+}
+
+static void trial_report_rate(void)
+{
+    const struct esi_errors sample = subject->progress().total;
+    esi_release_log("proxy: version %s has had %lld errors in %lld calls, which excludes an error rate above "
+                    "%.3g %% with 95 %% confidence",
+                    esi_version_candidate->name, (long long)sample.errors, (long long)sample.calls,
+                    PERCENT * esi_verdict_excluded_rate(sample));
+}
+
 es_err esi_canary_run(const struct esi_release_request *request, struct esi_upgrade_plan *plan)
 {
     struct trial t = {.options = &request->command.proxy,
@@ -148,10 +212,16 @@ es_err esi_canary_run(const struct esi_release_request *request, struct esi_upgr
     es_err error = subject->open(pid, request, subject_find_spec(pid));
     if (error != ES_OK)
         return esi_fail_within(error, "no proxy for %s", request->service);
+    for (const int *share = request->steps; *share < PERCENT; share++)
+        t.lower_share = *share;
     error = trial_step(&t, 0); /* a proxy learns which conversations exist */
-    for (const int *share = request->steps; error == ES_OK && *share; share++)
+    for (const int *share = request->steps; error == ES_OK && *share < PERCENT; share++)
         error = trial_step(&t, *share);
-    return error == ES_OK && subject->old_conversations ? trial_drain(&t) : error;
+    if (error == ES_OK)
+        error = trial_finish_with_control(&t);
+    if (error == ES_OK)
+        trial_report_rate();
+    return error;
 }
 
 void esi_canary_end(bool takes_new)

@@ -6,11 +6,13 @@
 
 #include "upgrade/command/request.h"
 #include "upgrade/plan/plan.h"
+#include "upgrade/trial/verdict.h"
 
 /* Of the new version. */
 struct esi_canary_progress {
-    int64_t calls;      /* in this step */
-    int64_t unanswered; /* 0, unless only the new version has had timeouts */
+    int64_t calls;           /* in this step */
+    int64_t unanswered;      /* 0, unless only the new version has had timeouts */
+    struct esi_errors total; /* of all steps */
 };
 
 /* In all functions, ES_EPROTO means that the new version is worse. */
@@ -20,6 +22,7 @@ struct esi_canary_subject {
     /* `spec` describes the child in the candidate. NULL: that does not declare it. */
     es_err (*open)(es_pid pid, const struct esi_release_request *request, const es_child_spec *spec);
     void (*begin_step)(int share);
+    /* At 100 %, a version that is worse returns to the previous share, if that is above 0. */
     es_err (*poll)(void);
     struct esi_canary_progress (*progress)(void);
     /* Prints both versions. ES_EBUSY: not yet, so call it again. ES_ETIMEOUT: the step has to be repeated. */

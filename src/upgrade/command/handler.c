@@ -46,6 +46,7 @@ static es_err handler_execute(es_term map)
     es_err error = esi_release_request_read(map, &request);
     if (error != ES_OK)
         return error;
+    esi_release_set_format(request.command.json, request.command.brief);
     if (request.command.verb != ES_RELEASE_STATUS && esi_restart_drains())
         return es_fail(ES_EBUSY, "this OS process only drains: give the command to %s",
                        esi_release_options.node);

@@ -9,6 +9,7 @@
 #include "upgrade/release/state.h"
 #include "upgrade/trial/peers.h"
 #include "upgrade/trial/promotion.h"
+#include "upgrade/trial/responses.h"
 
 enum { RETRY_MS = 10000 };
 
@@ -30,6 +31,7 @@ es_err esi_command_promote(const struct esi_release_request *request)
     esi_release_set_on_trial(false);
     esi_release_end_alarm(ESI_ALARM_NONE);
     esi_promotion_reset();
+    esi_responses_unwatch();
     esi_release_log("version %s is known good", current->name);
     return ES_OK;
 }

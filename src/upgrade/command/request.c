@@ -4,12 +4,13 @@
 #include <engset/build.h>
 #include <string.h>
 #include "upgrade/command/commands.h"
+#include "upgrade/convert/losses.h"
 #include "upgrade/load/version.h"
 #include "upgrade/trial/peers.h"
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
          step_calls, key, at_random, idle_ms, skip_busy, unchecked, peers, restart_children, strict, json,
-         planned, sticky_cookie, sticky_header);
+         planned, sticky_cookie, sticky_header, checked, brief, lossless, accepted_losses, max_error_percent);
 
 enum { STEP_MS = 10000, STEP_CALLS = 20, PERCENT_MAX = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
@@ -18,6 +19,16 @@ enum { STEP_MS = 10000, STEP_CALLS = 20, PERCENT_MAX = 100 };
 static es_err request_bad_steps(void)
 {
     return es_fail(ES_EINVAL, "the steps are at most %d rising numbers from 1 to 100", ESI_STEPS_MAX);
+}
+
+static bool error_percent_is_valid(double percent)
+{
+    return percent == 0 || (percent >= 0.0001F && percent < 99.9999F);
+}
+
+static es_err request_bad_error_percent(void)
+{
+    return es_fail(ES_EINVAL, "the maximum error rate is a percentage from 0.0001 to below 100");
 }
 
 /* Adds the keys and values in the tuple `pairs`. The map has too many for one literal. */
@@ -41,13 +52,17 @@ es_err esi_release_request_write(const es_release_command *c, es_term *out)
             return request_bad_steps();
         shares[count++] = (uint8_t)*step;
     }
+    if (!error_percent_is_valid(c->proxy.max_error_percent))
+        return request_bad_error_percent();
     es_err error = c->extra ? es_parse_term(c->extra, &more) : ES_OK;
     if (error != ES_OK)
         return esi_fail_within(error, "extra");
-    /* A node of 0.4.0 would ignore these options, but it rejects this form of the verb. */
-    const bool needs_plan =
-        c->restart_children || c->strict || c->json || c->proxy.sticky_cookie || c->proxy.sticky_header;
-    const es_term full_verb = needs_plan ? es_lend(ES_TUPLE(planned, name)) : es_from_atom(name);
+    /* A node of 0.4.0 or 0.5.0 would ignore these options, but it rejects these forms of the verb. */
+    const bool needs_checks = c->lossless || c->accepted_losses || c->proxy.max_error_percent > 0;
+    const bool needs_plan = needs_checks || c->restart_children || c->strict || c->json ||
+                            c->proxy.sticky_cookie || c->proxy.sticky_header;
+    const es_atom form = needs_checks ? checked : planned;
+    const es_term full_verb = needs_plan ? es_lend(ES_TUPLE(form, name)) : es_from_atom(name);
     es_builder *map = es_builder_new();
     es_build_map(map);
     request_add_pairs(
@@ -65,6 +80,12 @@ es_err esi_release_request_write(const es_release_command *c, es_term *out)
         request_add_pairs(map, es_lend(ES_TUPLE(sticky_cookie, c->proxy.sticky_cookie)));
     if (c->proxy.sticky_header)
         request_add_pairs(map, es_lend(ES_TUPLE(sticky_header, c->proxy.sticky_header)));
+    if (c->brief)
+        request_add_pairs(map, es_lend(ES_TUPLE(brief, es_am_true)));
+    if (needs_checks)
+        request_add_pairs(map,
+                          es_lend(ES_TUPLE(lossless, c->lossless, accepted_losses, c->accepted_losses ?: "",
+                                           max_error_percent, (double)c->proxy.max_error_percent)));
     if (c->peers)
         request_add_pairs(map, es_lend(ES_TUPLE(peers, c->peers)));
     es_build_end(map);
@@ -140,11 +161,31 @@ static bool read_peers(es_term map, es_bin *out)
            (out->size == 0 || !memchr(out->data, 0, out->size));
 }
 
+static bool read_losses(es_term map, es_bin *out)
+{
+    es_term value = es_map_get(map, es_from_atom(accepted_losses));
+    return es_is_none(value) || (es_get_bin(value, out) && esi_losses_can_be_accepted(*out));
+}
+
+static bool read_error_percent(es_term map, float *out)
+{
+    es_term value = es_map_get(map, es_from_atom(max_error_percent));
+    double percent = 0;
+    if (!es_is_none(value) && !es_get_double(value, &percent))
+        return false;
+    if (!error_percent_is_valid(percent))
+        return false;
+    *out = (float)percent;
+    return true;
+}
+
 static bool read_verb(es_term map, es_release_verb *out)
 {
     es_atom name;
     const es_term value = es_map_get(map, es_from_atom(verb));
-    if (!es_get_atom(value, &name) && !es_match(value, ES_TUPLE(planned, &name)))
+    const bool has_form =
+        es_match(value, ES_TUPLE(planned, &name)) || es_match(value, ES_TUPLE(checked, &name));
+    if (!has_form && !es_get_atom(value, &name))
         return false;
     return esi_command_find(es_atom_text(name), out);
 }
@@ -175,6 +216,10 @@ es_err esi_release_request_read(es_term map, struct esi_release_request *out)
         return es_fail(ES_EINVAL, "give only one of --sticky-cookie, --sticky-header and --random");
     if (!read_peers(map, &out->peers))
         return es_fail(ES_EINVAL, "the list of peers is too long, or is not a string");
+    if (!read_losses(map, &out->accepted_losses))
+        return es_fail(ES_EINVAL, "the accepted losses are a string with at most %d names", ESI_ACCEPTED_MAX);
+    if (!read_error_percent(map, &c->proxy.max_error_percent))
+        return request_bad_error_percent();
     if (!read_steps(map, out->steps))
         return request_bad_steps();
     if (!es_is_none(es_map_get(map, es_from_atom(extra))))
@@ -190,6 +235,8 @@ es_err esi_release_request_read(es_term map, struct esi_release_request *out)
     c->restart_children = is_on(map, restart_children);
     c->strict = is_on(map, strict);
     c->json = is_on(map, json);
+    c->brief = is_on(map, brief);
+    c->lossless = is_on(map, lossless);
     c->skip_busy = is_on(map, skip_busy);
     return ES_OK;
 }

@@ -11,8 +11,9 @@ enum { ESI_STEPS_MAX = 16, ESI_STICKY_BYTES = 128, ESI_PROXY_IDLE_MS = 30000 };
 /* A decoded command. Its strings and its steps are stored in the struct itself. */
 struct esi_release_request {
     es_release_command command;
-    es_term extra; /* borrowed from the map */
-    es_bin peers;  /* likewise; `command.peers` is NULL */
+    es_term extra;          /* borrowed from the map */
+    es_bin peers;           /* likewise; `command.peers` is NULL */
+    es_bin accepted_losses; /* likewise */
     char version[2 * ESI_VERSION_BYTES], service[256];
     char sticky_cookie[ESI_STICKY_BYTES], sticky_header[ESI_STICKY_BYTES];
     int steps[ESI_STEPS_MAX + 2];

@@ -6,6 +6,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/plan/started.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/notes.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 
@@ -87,6 +88,15 @@ static void status_list_pending_restarts(void)
         esi_release_reply("  pending restart: %lld more fields", (long long)omitted);
 }
 
+static void status_list_notes(void)
+{
+    char text[ESI_NOTE_BYTES];
+    for (enum esi_release_note note = 0; note < ESI_NOTES; note++) {
+        if (esi_release_note_read(note, text))
+            esi_release_reply("  %s: %s", note == ESI_NOTE_TRIAL_ERRORS ? "warning" : "note", text);
+    }
+}
+
 es_err esi_command_status(const struct esi_release_request *request)
 {
     const struct esi_version *current = esi_version_current;
@@ -102,6 +112,7 @@ es_err esi_command_status(const struct esi_release_request *request)
     status_list_retired();
     status_list_pending_restarts();
     status_list_proxies();
+    status_list_notes();
     if (es_release_predecessor().w)
         esi_release_reply("  the OS process before this one drains as %s",
                           es_atom_text(es_release_predecessor()));

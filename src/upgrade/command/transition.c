@@ -16,6 +16,7 @@
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 #include "upgrade/trial/promotion.h"
+#include "upgrade/trial/responses.h"
 
 /* These are static because the handler may exit at any point. A changeover takes the routes. */
 static struct esi_routes routes, survey_routes;
@@ -122,6 +123,7 @@ static es_err transition_change_over(struct esi_changeover *change)
         esi_release_end_alarm(ESI_ALARM_NONE);
     from->may_retire = change->to->may_retire = true;
     esi_promotion_reset();
+    esi_responses_unwatch();
     esi_applications_renew();
     esi_promotion_count_work(is_good ? NULL : change->to);
     return ES_OK;

@@ -27,7 +27,13 @@ struct esi_release_client esi_release_client(void)
 
 void esi_release_set_client(es_pid pid, es_ref tag)
 {
-    current = (struct esi_release_client){pid, tag};
+    current = (struct esi_release_client){.pid = pid, .tag = tag};
+}
+
+void esi_release_set_format(bool is_json, bool is_brief)
+{
+    current.is_json = is_json;
+    current.is_brief = is_brief;
 }
 
 void esi_release_forget_client(void)

@@ -8,10 +8,12 @@
 struct esi_release_client {
     es_pid pid; /* none: no command runs */
     es_ref tag;
+    bool is_json, is_brief; /* as in es_release_command */
 };
 
 struct esi_release_client esi_release_client(void);
 void esi_release_set_client(es_pid pid, es_ref tag);
+void esi_release_set_format(bool is_json, bool is_brief);
 void esi_release_forget_client(void);
 
 /* Sends a line to the client. esi_release_log() also logs it. */

@@ -1,8 +1,8 @@
 /* promotion.c - decides when a trial is passed.
  *
- * The version needs its trial time and its reductions, a health check that passes, and no recent timeout
- * or failure beyond the rate of the known good version. Only finished work counts: the callbacks that run at
- * that moment must return. */
+ * The version needs its trial time and its reductions, a health check that passes, no recent timeout or
+ * failure beyond the rate of the known good version, and no excess errors after a canary. Only finished work
+ * counts: the callbacks that run at that moment must return. */
 #include "upgrade/trial/promotion.h"
 #include "platform/clock.h"
 
@@ -12,6 +12,7 @@
 #include "upgrade/switch/process_name.h"
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
+#include "upgrade/trial/responses.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
@@ -95,7 +96,9 @@ static bool promotion_is_due(const struct esi_version *version)
         promotion.quiet_ns = now_ns + hang_ns;
     promotion.timeouts = timeouts.count;
     promotion.failures = failures.count;
-    if (now_ns < promotion.quiet_ns || !esi_health_is_good() || !promotion_has_time_and_work(version)) {
+    const bool has_excess_errors = esi_responses_check();
+    const bool has_faults = has_excess_errors || now_ns < promotion.quiet_ns || !esi_health_is_good();
+    if (has_faults || !promotion_has_time_and_work(version)) {
         promotion.ready_ns = 0;
         return false;
     }

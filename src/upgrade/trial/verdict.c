@@ -1,5 +1,6 @@
 /* verdict.c - compares the crashes, timeouts, errors and latency of two versions. */
 #include "upgrade/trial/verdict.h"
+#include "base/assert.h"
 #include "platform/clock.h"
 
 #include <stdio.h>
@@ -161,4 +162,66 @@ double esi_verdict_add_evidence(double evidence, int share, bool is_new)
     if (is_new)
         evidence *= worse / similar;
     return MAX(lowest, MIN(evidence, highest));
+}
+
+/* ---- the error rate of one version ---- */
+
+struct esi_errors esi_verdict_errors_of(const struct esi_figures *figures)
+{
+    return (struct esi_errors){figures->calls + figures->timeouts, figures->errors + figures->timeouts};
+}
+
+/* The runtime does not link libm. log(x) is 2 * (z + z^3 / 3 + z^5 / 5 + ...) for z = (x - 1) / (x + 1). */
+static double logarithm(double x)
+{
+    enum { POWER_MAX = 25 }; /* z is below 1/3, so the rest is below 1e-13 */
+    const double log_of_2 = 0.6931471805599453;
+    esi_assert(x >= 1);
+    int halvings = 0;
+    for (; x >= 2; halvings++)
+        x /= 2;
+    const double z = (x - 1) / (x + 1);
+    double sum = 0, term = z;
+    for (int power = 1; power <= POWER_MAX; power += 2) {
+        sum += term / power;
+        term *= z * z;
+    }
+    return halvings * log_of_2 + 2 * sum;
+}
+
+/* Returns the logarithm of the likelihood ratio of the rate `lower` to `rate`. */
+static double sample_log_ratio(struct esi_errors sample, double lower, double rate)
+{
+    const double of_success = logarithm((1 - lower) / (1 - rate));
+    const double of_error = logarithm(rate / lower);
+    return (double)(sample.calls - sample.errors) * of_success - (double)sample.errors * of_error;
+}
+
+/* Wald's test again, against each of four lower rates. They share the 5 %, so one must be 80 times as likely. */
+bool esi_verdict_excludes_rate(struct esi_errors sample, double rate)
+{
+    static const double fractions[] = {0.01, 0.4, 0.7, 0.9};
+    enum { RATIO_MIN = 80 };
+    esi_assert(sample.errors <= sample.calls);
+    esi_assert(rate > 0);
+    esi_assert(rate < 1);
+    for (size_t i = 0; i < sizeof fractions / sizeof *fractions; i++) {
+        if (sample_log_ratio(sample, fractions[i] * rate, rate) >= logarithm(RATIO_MIN))
+            return true;
+    }
+    return false;
+}
+
+double esi_verdict_excluded_rate(struct esi_errors sample)
+{
+    enum { BISECTIONS = 40 };
+    double possible = 0, excluded = 1;
+    for (int i = 0; i < BISECTIONS; i++) {
+        const double middle = (possible + excluded) / 2;
+        if (esi_verdict_excludes_rate(sample, middle))
+            excluded = middle;
+        else
+            possible = middle;
+    }
+    return excluded;
 }

@@ -64,4 +64,20 @@ int64_t esi_verdict_delay_ns(const struct esi_figures *new, const struct esi_fig
 enum { ESI_EVIDENCE_MIN = 100000 };
 double esi_verdict_add_evidence(double evidence, int share, bool is_new);
 
+/* ---- the error rate of one version ---- */
+
+/* Crashes and timeouts count in both. */
+struct esi_errors {
+    int64_t calls, errors;
+};
+
+struct esi_errors esi_verdict_errors_of(const struct esi_figures *figures);
+
+/* Does the sample exclude an error rate of `rate` or more, with a confidence of 95 %? That confidence holds however
+ * often the test is repeated on a growing sample. */
+bool esi_verdict_excludes_rate(struct esi_errors sample, double rate);
+
+/* Returns the lowest such rate; 1: there is none. */
+double esi_verdict_excluded_rate(struct esi_errors sample);
+
 #endif

@@ -1,0 +1,64 @@
+/* notes.c - keeps the text of each note under a lock. */
+#include "upgrade/release/notes.h"
+
+#include <engset/logger.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include "base/assert.h"
+#include "base/uninterrupted.h"
+#include "proc/node/hooks.h"
+
+/* Guards the texts. No other lock is taken while it is held. */
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+static char texts[ESI_NOTES][ESI_NOTE_BYTES];
+
+/* Returns true if the note was clear. */
+static bool note_replace(enum esi_release_note note, const char text[static ESI_NOTE_BYTES])
+{
+    esi_assert(note < ESI_NOTES);
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    const bool was_clear = !*texts[note];
+    memcpy(texts[note], text, ESI_NOTE_BYTES);
+    esi_uninterrupted_unlock(&lock, before);
+    return was_clear;
+}
+
+void esi_release_note_set(enum esi_release_note note, const char *format, ...)
+{
+    char text[ESI_NOTE_BYTES] = "";
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    const bool is_new = note_replace(note, text);
+    if (is_new)
+        es_log(ES_LOG_WARNING, "release: %s", text);
+}
+
+void esi_release_note_clear(enum esi_release_note note)
+{
+    static const char empty[ESI_NOTE_BYTES];
+    note_replace(note, empty);
+}
+
+bool esi_release_note_read(enum esi_release_note note, char out[static ESI_NOTE_BYTES])
+{
+    esi_assert(note < ESI_NOTES);
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    memcpy(out, texts[note], ESI_NOTE_BYTES);
+    esi_uninterrupted_unlock(&lock, before);
+    return *out;
+}
+
+static void notes_clear(void)
+{
+    for (enum esi_release_note note = 0; note < ESI_NOTES; note++)
+        esi_release_note_clear(note);
+}
+
+__attribute__((constructor(150))) static void notes_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = notes_clear};
+    esi_node_hooks_add(&hooks);
+}

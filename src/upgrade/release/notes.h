@@ -1,0 +1,25 @@
+/* upgrade/release/notes.h - conditions of a release that last, and that `engset status` and `engset doctor` report.
+ * The release handler sets them, and before it the process that opens the release. */
+#ifndef UPGRADE_RELEASE_NOTES_H
+#define UPGRADE_RELEASE_NOTES_H
+
+#include <stdbool.h>
+
+enum { ESI_NOTED_DATABASES_MAX = 16, ESI_NOTE_BYTES = 320 };
+
+enum esi_release_note {
+    ESI_NOTE_TRIAL_ERRORS,
+    ESI_NOTE_TRIAL_LEFT,
+    ESI_NOTE_DATABASE_AHEAD, /* the first of one for each database */
+    ESI_NOTES = ESI_NOTE_DATABASE_AHEAD + ESI_NOTED_DATABASES_MAX
+};
+
+/* Replaces the text. A note that was clear is also logged, as a warning. */
+void esi_release_note_set(enum esi_release_note note, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+void esi_release_note_clear(enum esi_release_note note);
+
+/* Copies the text. False: the note is clear. Any thread. */
+bool esi_release_note_read(enum esi_release_note note, char out[static ESI_NOTE_BYTES]);
+
+#endif
