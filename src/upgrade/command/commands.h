@@ -40,6 +40,16 @@ int64_t esi_upgrade_check_trial(void);
 /* Retires or unloads the versions that have `may_retire` and that nothing holds. False: one is left. */
 bool esi_purge_unused(void);
 
+/* Sets whether that spares the versions that have never run. Repeated dry runs then share one copy. */
+void esi_purge_keep_dry_runs(bool keeps);
+
+/* Retires that version if it has never run, so that another build can have its name. */
+void esi_purge_dry_run(const char *name);
+
+/* If more than half of the slots are taken, does as esi_purge_unused(), and also retires the versions that are only
+ * pointed to. The version `wanted` is about to be loaded. */
+void esi_purge_free_slots(const char *wanted);
+
 /* ---- restart/restart.c ---- */
 
 /* Replaces .node of the options by the name in ENGSET_NODE. Call it after the options are set. */

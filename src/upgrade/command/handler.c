@@ -31,13 +31,13 @@ enum { SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MAX_MS = 60000, IDLE_MS = 10000
 /* ---- commands ---- */
 
 /* Commands in quick succession leave the handler no idle time in which it retires versions. */
-static void handler_free_slots(void)
+static void handler_prepare_slots(const struct esi_release_request *request)
 {
-    int loaded = 0;
-    for (int i = 0; i < ESI_VERSIONS; i++)
-        loaded += esi_versions[i].end != 0;
-    if (loaded > ESI_VERSIONS / 2)
-        (void)esi_purge_unused();
+    const es_release_verb verb = request->command.verb;
+    if (verb == ES_RELEASE_UPGRADE || verb == ES_RELEASE_ROLLBACK)
+        esi_purge_keep_dry_runs(request->command.dry_run);
+    if (verb == ES_RELEASE_LOAD || verb == ES_RELEASE_UPGRADE)
+        esi_purge_free_slots(request->version);
 }
 
 static es_err handler_execute(es_term map)
@@ -50,8 +50,7 @@ static es_err handler_execute(es_term map)
     if (request.command.verb != ES_RELEASE_STATUS && esi_restart_drains())
         return es_fail(ES_EBUSY, "this OS process only drains: give the command to %s",
                        esi_release_options.node);
-    if (request.command.verb == ES_RELEASE_LOAD || request.command.verb == ES_RELEASE_UPGRADE)
-        handler_free_slots();
+    handler_prepare_slots(&request);
     if (request.command.verb != ES_RELEASE_STATUS)
         esi_release_follow_link();
     esi_release_publish_command(esi_command_name(request.command.verb), request.command.version);

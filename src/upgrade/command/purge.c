@@ -41,7 +41,7 @@ static es_err purge_unload(struct esi_version *version, bool may_unmap)
     const char *obstacle;
     version->may_unmap = may_unmap;
     if (may_unmap)
-        esi_setup_release(esi_version_span(version));
+        esi_setup_release(esi_version_span(version), version->setup);
     es_err error = esi_version_unload(version, &obstacle);
     if (error == ES_OK && may_unmap)
         purge_log_unloaded(version->name, obstacle);
@@ -51,11 +51,16 @@ static es_err purge_unload(struct esi_version *version, bool may_unmap)
     return error;
 }
 
+static enum esi_holders_scope purge_scope(struct esi_span span, struct esi_setup_runs setup)
+{
+    return esi_setup_has_survivor(span, setup) ? ESI_HOLDERS_WITH_SETUP : ESI_HOLDERS_ALL;
+}
+
 /* ---- by command ---- */
 
 struct purge {
     bool kills, lists;
-    int64_t count, unknown;
+    int64_t count, unknown, pointing;
 };
 
 static bool is_supervisor(es_pid pid)
@@ -82,6 +87,7 @@ static bool purge_found(es_pid pid, enum esi_hold hold, void *context)
     if (kills)
         esi_release_kill(pid);
     p->unknown += hold == ESI_HOLD_UNKNOWN;
+    p->pointing += hold == ESI_HOLD_POINTS;
     return true;
 }
 
@@ -97,16 +103,27 @@ static es_err purge_check_stranded(const char *name, struct esi_span span)
                    name);
 }
 
+static const char *purge_advice(const struct purge *p, int64_t holders)
+{
+    if (p->kills)
+        return " that were not ended";
+    if (p->pointing == holders)
+        return ", which only point to it. That costs its memory, but prevents no upgrade";
+    return "; --kill ends the processes among them";
+}
+
 /* A process that is starting or ending needs a moment, so there are several rounds. The last round lists the
  * holders. */
-static es_err purge_check_holders(const char *name, struct esi_span span, bool kills)
+static es_err purge_check_holders(const char *name, struct esi_span span, struct esi_setup_runs setup,
+                                  bool kills)
 {
     struct purge p = {.kills = kills};
     int64_t holders = 0;
     for (int round = 1; !p.lists; round++) {
         p.lists = round == ROUNDS || (!kills && holders > p.unknown);
         p.unknown = 0;
-        holders = esi_holders_find(span, ANSWER_MS, purge_found, &p);
+        p.pointing = 0;
+        holders = esi_holders_find(span, purge_scope(span, setup), ANSWER_MS, purge_found, &p);
         if (holders == 0)
             break;
         if (!p.lists && (kills || holders == p.unknown))
@@ -117,13 +134,25 @@ static es_err purge_check_holders(const char *name, struct esi_span span, bool k
     if (holders == 0)
         return purge_check_stranded(name, span);
     return es_fail(ES_EBUSY, "version %s stays loaded: it has %lld holders%s", name, (long long)holders,
-                   kills ? " that were not ended" : "; --kill ends the processes among them");
+                   purge_advice(&p, holders));
+}
+
+static void purge_warn_of_setup(const char *name, struct esi_setup_runs setup)
+{
+    if (esi_setup_is_in_effect(setup))
+        esi_release_log("warning: the .setup of version %s has run after that of version %s. A hook that it "
+                        "has given to a library now points to unloaded code: restart the node if it has. "
+                        "With .repeats_setup, the current version restores its own hooks",
+                        name, esi_version_current->name);
 }
 
 static es_err purge_loaded(struct esi_version *version, bool kills)
 {
-    const es_err error = purge_check_holders(version->name, esi_version_span(version), kills);
-    return error == ES_OK ? purge_unload(version, true) : error;
+    const es_err error = purge_check_holders(version->name, esi_version_span(version), version->setup, kills);
+    if (error != ES_OK)
+        return error;
+    purge_warn_of_setup(version->name, version->setup);
+    return purge_unload(version, true);
 }
 
 /* A thread or a callback may have brought processes into the code of a retired version again. */
@@ -132,10 +161,11 @@ static es_err purge_retired(struct esi_retired *retired, bool kills)
     char name[ESI_VERSION_BYTES];
     const char *obstacle;
     memcpy(name, retired->name, sizeof name);
-    es_err error = purge_check_holders(name, retired->objects.span, kills);
+    es_err error = purge_check_holders(name, retired->objects.span, retired->setup, kills);
     if (error != ES_OK)
         return error;
-    esi_setup_release(retired->objects.span);
+    purge_warn_of_setup(name, retired->setup);
+    esi_setup_release(retired->objects.span, retired->setup);
     error = esi_version_unload_retired(retired, &obstacle);
     if (error == ES_OK)
         purge_log_unloaded(name, obstacle);
@@ -199,10 +229,43 @@ static bool purge_is_needed_for_rollback(const struct esi_version *version)
     return version->is_on_a_route && esi_release_is_on_trial();
 }
 
+static bool purge_finds_holder(const struct esi_version *version, enum esi_holders_scope scope)
+{
+    return esi_holders_find(esi_version_span(version), scope, AUTOMATIC_ANSWER_MS, purge_stop_at_first,
+                            NULL) > 0;
+}
+
+/* The version has no ordinary holder. */
 static bool purge_may_unmap(const struct esi_version *version)
 {
-    return esi_release_options.auto_purge &&
-           es_pid_is_none(esi_holders_find_stranded(esi_version_span(version)));
+    const struct esi_span span = esi_version_span(version);
+    if (!esi_release_options.auto_purge || esi_setup_is_in_effect(version->setup))
+        return false;
+    if (esi_setup_has_survivor(span, version->setup) && purge_finds_holder(version, ESI_HOLDERS_WITH_SETUP))
+        return false;
+    return es_pid_is_none(esi_holders_find_stranded(span));
+}
+
+static bool purge_is_old(const struct esi_version *version)
+{
+    if (!version->end || !version->may_retire || version->is_builtin)
+        return false;
+    return !purge_is_in_use(version) && !purge_is_needed_for_rollback(version);
+}
+
+/* Retires or unloads an old version. False: it has a holder. */
+static bool purge_try(struct esi_version *version)
+{
+    if (purge_finds_holder(version, ESI_HOLDERS_ALL))
+        return false;
+    return purge_unload(version, purge_may_unmap(version)) == ES_OK;
+}
+
+static bool keeps_dry_runs;
+
+void esi_purge_keep_dry_runs(bool keeps)
+{
+    keeps_dry_runs = keeps && !esi_release_options.auto_purge;
 }
 
 bool esi_purge_unused(void)
@@ -210,11 +273,40 @@ bool esi_purge_unused(void)
     bool is_done = true;
     if (esi_changeover_settle(0) != ES_OK)
         return false;
-    for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++)
-        if (v->end && v->may_retire && !v->is_builtin && !purge_is_in_use(v) &&
-            !purge_is_needed_for_rollback(v))
-            is_done &=
-                esi_holders_find(esi_version_span(v), AUTOMATIC_ANSWER_MS, purge_stop_at_first, NULL) == 0 &&
-                purge_unload(v, purge_may_unmap(v)) == ES_OK;
+    for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
+        const bool is_kept = keeps_dry_runs && !v->has_run;
+        if (purge_is_old(v) && !is_kept)
+            is_done &= purge_try(v);
+    }
     return is_done;
+}
+
+void esi_purge_dry_run(const char *name)
+{
+    struct esi_version *version = esi_version_named(name);
+    if (version && !version->has_run && purge_is_old(version) && esi_changeover_settle(0) == ES_OK)
+        purge_try(version);
+}
+
+static bool purge_slots_are_scarce(void)
+{
+    int loaded = 0;
+    for (int i = 0; i < ESI_VERSIONS; i++)
+        loaded += esi_versions[i].end != 0;
+    return loaded > ESI_VERSIONS / 2;
+}
+
+/* While slots are plentiful, a version that is only pointed to stays loaded: it can be unloaded automatically when the
+ * pointers are gone, and crashes in its code count against it. */
+void esi_purge_free_slots(const char *wanted)
+{
+    if (!purge_slots_are_scarce() || esi_changeover_settle(0) != ES_OK)
+        return;
+    for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
+        const bool is_reused = !v->has_run && strcmp(v->name, wanted) == 0;
+        if (!purge_is_old(v) || is_reused || purge_try(v))
+            continue;
+        if (!purge_finds_holder(v, ESI_HOLDERS_OF_CODE))
+            purge_unload(v, false); /* after a failure the load reports that no slot is free */
+    }
 }

@@ -21,6 +21,7 @@
 /* These are static because the handler may exit at any point. A changeover takes the routes. */
 static struct esi_routes routes, survey_routes;
 static struct esi_upgrade_plan unfinished; /* the options of a plan whose steps may be due; `to` NULL: none */
+static const struct esi_version *set_up;   /* its .setup has begun in the open transition; NULL: none */
 static _Atomic(bool) is_open;
 
 static bool transition_has_leader(void)
@@ -95,7 +96,8 @@ es_err esi_transition_set_up(struct esi_transition *t)
     esi_default_stack_raise(to->application->stack_size_bytes);
     transition_begin_count(to);
     esi_version_set_candidate(to);
-    return esi_setup_run(to, t->change.timeout_ms);
+    set_up = to;
+    return esi_setup_run(to, t->plan.is_way_back, t->change.timeout_ms);
 }
 
 /* The trial begins before the commit: the first crashes may come immediately. */
@@ -190,6 +192,14 @@ static void transition_end(void)
     is_open = false;
 }
 
+/* The transition has ended. */
+static void transition_restore_setup(int64_t timeout_ms)
+{
+    if (set_up && set_up != esi_version_current)
+        esi_setup_restore(set_up, timeout_ms);
+    set_up = NULL;
+}
+
 void esi_transition_close(struct esi_transition *t)
 {
     char detail[ESI_DETAIL_BYTES];
@@ -199,6 +209,7 @@ void esi_transition_close(struct esi_transition *t)
     esi_plan_print(&t->plan);
     esi_upgrade_plan_fini(&t->plan);
     transition_end();
+    transition_restore_setup(t->change.timeout_ms);
     es_fail(error, "%s", detail);
 }
 
@@ -251,11 +262,13 @@ void esi_transition_recover(void)
         esi_transition_close(&t);
     }
     transition_end();
+    transition_restore_setup(ESI_CHANGE_VERSION_MS);
 }
 
 void esi_transition_clear(void)
 {
     esi_version_candidate = NULL;
+    set_up = NULL;
     transition_end();
     esi_names_clear();
 }

@@ -160,6 +160,7 @@ static const struct esi_signal_kind survey_kind = {"holds", survey_arrive, surve
 
 struct search {
     struct esi_span span;
+    enum esi_holders_scope scope;
     int64_t wait_ms;
     esi_holder_found *found;
     void *context;
@@ -171,8 +172,17 @@ static void search_note(struct search *s, uint64_t id, enum esi_hold hold)
 {
     if (s->is_over || hold == ESI_HOLD_NONE)
         return;
+    if (hold == ESI_HOLD_POINTS && s->scope == ESI_HOLDERS_OF_CODE)
+        return;
     s->count++;
     s->is_over = !s->found((es_pid){.id = id}, hold, s->context);
+}
+
+static bool search_skips(const struct search *s, const es_info *process)
+{
+    if (!esi_setup_is_process(process))
+        return es_pid_equal(process->pid, es_self());
+    return s->scope != ESI_HOLDERS_WITH_SETUP || !esi_setup_keeps_name(process->pid);
 }
 
 /* Lists the processes to ask. Those that were started with a function of the version need no signal. */
@@ -188,8 +198,7 @@ static struct survey *survey_new(struct search *s)
     survey->users = 1;
     for (struct esi_process *p; !s->is_over && (p = esi_table_next(&index));) {
         es_info info;
-        if (!es_process_info(esi_process_pid(p), &info) || es_pid_equal(info.pid, es_self()) ||
-            esi_setup_is_process(&info))
+        if (!es_process_info(esi_process_pid(p), &info) || search_skips(s, &info))
             continue;
         if (esi_span_has(s->span, (uintptr_t)info.function)) {
             search_note(s, info.pid.id, ESI_HOLD_RUNS);
@@ -275,9 +284,10 @@ static void search_others(struct search *s)
 
 /* A holder may pass its hold to a process that was asked before, and end. The second round finds that one.
  * The count of spawns finds processes that do so all the time. */
-int64_t esi_holders_find(struct esi_span span, int64_t wait_ms, esi_holder_found *found, void *context)
+int64_t esi_holders_find(struct esi_span span, enum esi_holders_scope scope, int64_t wait_ms,
+                         esi_holder_found *found, void *context)
 {
-    struct search s = {span, wait_ms, found, context, 0, false};
+    struct search s = {span, scope, wait_ms, found, context, 0, false};
     esi_watched_code.start = span.start;
     esi_watched_code.size = span.end - span.start;
     const uint32_t spawns = esi_watched_code.spawns;

@@ -7,6 +7,11 @@
 #include <engset/behaviour.h>
 #include "upgrade/load/module.h"
 
+/* When the .setup of a version has run. The runs of all versions are numbered from 1; 0: never, or only at the start. */
+struct esi_setup_runs {
+    int64_t first, last;
+};
+
 /* Several may have the same name. */
 struct esi_retired {
     struct esi_retired *older;
@@ -14,6 +19,7 @@ struct esi_retired {
     struct esi_objects objects;
     struct esi_part **parts;
     size_t part_count;
+    struct esi_setup_runs setup;
 };
 
 /* NULL: no version is retired. */

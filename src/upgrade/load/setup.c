@@ -2,16 +2,24 @@
 #include "upgrade/load/setup.h"
 
 #include <engset/link.h>
+#include <engset/logger.h>
 #include <engset/receive.h>
+#include <engset/table.h>
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "link/monitor.h"
+#include "proc/process/kin.h"
+#include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
 
 ES_ATOMS(setup_done);
+
+static int64_t run_count;
+
+/* ---- running it ---- */
 
 /* The processes of one module are a group. */
 static es_atom setup_group(struct esi_span span)
@@ -91,30 +99,133 @@ bool esi_version_has_setup(const struct esi_version *version)
 }
 
 /* An application that does not run is set up when it starts. */
-es_err esi_setup_run(const struct esi_version *version, int64_t timeout_ms)
+static es_err setup_run_if_started(const es_application *application, int64_t timeout_ms)
 {
+    es_atom name;
+    if (!application->setup || es_atom_find(application->name, strlen(application->name), &name) != ES_OK)
+        return ES_OK;
+    const es_pid master = esi_application_master_of(name);
+    return es_pid_is_none(master) ? ES_OK : setup_run_one(application, master, timeout_ms);
+}
+
+static void runs_add(struct esi_setup_runs *runs)
+{
+    runs->last = ++run_count;
+    if (!runs->first)
+        runs->first = runs->last;
+}
+
+/* A version to which the node returns has worked without what later versions have created. */
+es_err esi_setup_run(struct esi_version *version, bool is_way_back, int64_t timeout_ms)
+{
+    if (!is_way_back || !version->has_run)
+        version->inherited_setup = run_count;
+    version->has_run = true;
+    if (esi_version_has_setup(version))
+        runs_add(&version->setup);
     es_err error = ES_OK;
     for (const es_application *application = NULL;
-         error == ES_OK && (application = esi_version_next_application(version, application));) {
-        es_atom name;
-        if (!application->setup || es_atom_find(application->name, strlen(application->name), &name) != ES_OK)
-            continue;
-        const es_pid master = esi_application_master_of(name);
-        if (!es_pid_is_none(master))
-            error = setup_run_one(application, master, timeout_ms);
-    }
+         error == ES_OK && (application = esi_version_next_application(version, application));)
+        error = setup_run_if_started(application, timeout_ms);
     return error;
 }
 
-void esi_setup_release(struct esi_span span)
+void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms)
+{
+    struct esi_version *current = esi_version_current;
+    bool is_restored = esi_version_has_setup(current);
+    if (!esi_setup_is_in_effect(rejected->setup))
+        return;
+    for (const es_application *application = NULL;
+         (application = esi_version_next_application(current, application));) {
+        if (!application->setup)
+            continue;
+        if (!application->repeats_setup) {
+            is_restored = false;
+        } else if (setup_run_if_started(application, timeout_ms) != ES_OK) {
+            es_log(ES_LOG_ERROR, "release: version %s: %s", current->name, es_last_detail());
+            is_restored = false;
+        }
+    }
+    if (is_restored)
+        runs_add(&current->setup);
+}
+
+bool esi_setup_is_in_effect(struct esi_setup_runs runs)
+{
+    return runs.last > esi_version_current->setup.last;
+}
+
+/* ---- the end of its processes ---- */
+
+/* Without memory it assumes so. */
+static bool process_has_named_table(es_pid pid)
+{
+    const int64_t capacity = es_tables(NULL, 0) + 1;
+    es_table_info *tables = esi_alloc_try((size_t)capacity * sizeof *tables);
+    if (!tables)
+        return true;
+    const int64_t count = es_tables(tables, capacity);
+    bool has_table = count > capacity;
+    for (int64_t i = 0; i < count && !has_table; i++)
+        has_table = es_pid_equal(tables[i].owner, pid) && es_is_atom(tables[i].table);
+    es_free(tables);
+    return has_table;
+}
+
+static bool process_has_named_child(es_pid pid)
+{
+    struct esi_kin process;
+    es_info info;
+    for (uint64_t index = 0; esi_kin_next(&index, &process);) {
+        if (process.parent == pid.id && es_process_info(process.pid, &info) && info.name.w)
+            return true;
+    }
+    return false;
+}
+
+bool esi_setup_keeps_name(es_pid process)
+{
+    es_info info;
+    if (!es_process_info(process, &info))
+        return false;
+    return process_has_named_table(process) || (info.links > 0 && process_has_named_child(process));
+}
+
+static bool runs_are_inherited(struct esi_setup_runs runs)
+{
+    return runs.first > 0 && runs.first <= esi_version_current->inherited_setup;
+}
+
+bool esi_setup_has_survivor(struct esi_span span, struct esi_setup_runs runs)
+{
+    enum { CHECKED_MAX = 64 };
+    es_pid members[CHECKED_MAX];
+    const int64_t count = runs_are_inherited(runs) ? es_members(setup_group(span), members, CHECKED_MAX) : 0;
+    bool has_survivor = count > CHECKED_MAX; /* that only costs a search */
+    for (int64_t i = 0; i < count && !has_survivor; i++)
+        has_survivor = esi_setup_keeps_name(members[i]);
+    return has_survivor;
+}
+
+static void setup_terminate(es_pid pid)
 {
     es_ref monitor;
+    ESI_RETRY(esi_monitor_try(pid, &monitor));
+    ESI_RETRY(es_send_exit(pid, es_am_kill));
+    es_receive
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
+        }
+}
+
+/* A survivor leaves the group, since another module may get the same address. It exits with its application. */
+void esi_setup_release(struct esi_span span, struct esi_setup_runs runs)
+{
     for (es_pid pid; es_members(setup_group(span), &pid, 1) > 0;) {
-        ESI_RETRY(esi_monitor_try(pid, &monitor));
-        ESI_RETRY(es_send_exit(pid, es_am_kill));
-        es_receive
-            es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY)) {
-            }
+        if (runs_are_inherited(runs) && esi_setup_keeps_name(pid))
+            ESI_RETRY(es_leave(setup_group(span), pid));
+        else
+            setup_terminate(pid);
     }
 }
 

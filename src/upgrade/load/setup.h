@@ -8,12 +8,24 @@
 bool esi_version_has_setup(const struct esi_version *version);
 
 /* `version` is the candidate. ES_EINVAL: a function has failed or crashed. ES_ETIMEOUT, ES_ENOMEM, ES_ELIMIT. */
-es_err esi_setup_run(const struct esi_version *version, int64_t timeout_ms);
+es_err esi_setup_run(struct esi_version *version, bool is_way_back, int64_t timeout_ms);
 
-/* Terminates those processes before the module at `span` is unloaded, and waits for their destructors. */
-void esi_setup_release(struct esi_span span);
+/* The current version stays, although the .setup of `rejected` may have run. Runs the current version's again for each
+ * application with .repeats_setup. A failure is logged. */
+void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms);
 
-/* Such a process does not keep its version loaded. */
+/* Has that .setup run after the current version's? A library may then still call its code. */
+bool esi_setup_is_in_effect(struct esi_setup_runs runs);
+
+/* Does a process of that .setup have to outlive the module at `span`? It does if the current version may have found a
+ * name that the process keeps alive: that of a table, or of a linked child. */
+bool esi_setup_has_survivor(struct esi_span span, struct esi_setup_runs runs);
+
+/* Terminates the other processes before that module is unloaded, and waits for their destructors. */
+void esi_setup_release(struct esi_span span, struct esi_setup_runs runs);
+
+/* Such a process does not keep its version loaded, unless it keeps a name alive. */
 bool esi_setup_is_process(const es_info *process);
+bool esi_setup_keeps_name(es_pid process);
 
 #endif

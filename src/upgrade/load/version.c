@@ -144,6 +144,7 @@ void esi_version_make_current(struct esi_version *version)
         if (esi_versions[i].end)
             version_point_at(&esi_versions[i], version);
     esi_default_stack_raise(version->application->stack_size_bytes);
+    version->has_run = true;
     esi_version_current = version;
 }
 
@@ -288,8 +289,10 @@ static void version_retire(struct esi_version *version)
     struct esi_retired *retired = version->retired;
     esi_assert(retired); /* job_load() has allocated it */
     esi_module_retire(&version->loaded);
-    *retired = (struct esi_retired){
-        .objects = version->loaded.objects, .parts = version->parts, .part_count = version->part_count};
+    *retired = (struct esi_retired){.objects = version->loaded.objects,
+                                    .parts = version->parts,
+                                    .part_count = version->part_count,
+                                    .setup = version->setup};
     memcpy(retired->name, version->name, sizeof retired->name);
     esi_retired_add(retired);
 }
@@ -364,6 +367,9 @@ static es_err version_take_slot(const char *name, struct esi_version **out)
     snprintf(version->name, sizeof version->name, "%s", name);
     version->is_builtin = version->may_retire = false;
     version->is_on_a_route = version->has_way_back = version->is_unchecked = false;
+    version->has_run = false;
+    version->setup = (struct esi_setup_runs){0};
+    version->inherited_setup = 0;
     version->crashes = 0;
     version->violations = 0;
     version->starts = 0;

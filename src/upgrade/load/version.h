@@ -21,6 +21,9 @@ struct esi_version {
     bool is_on_a_route; /* a route has used its conversions: it stays during a trial */
     bool has_way_back;  /* the versions between it and the known good one were loaded with it */
     bool is_unchecked;  /* the operator has vouched for the layouts on the way back from it */
+    bool has_run;       /* it was current or a candidate, so its static variables may have changed */
+    struct esi_setup_runs setup;
+    int64_t inherited_setup; /* it may use what the runs of .setup up to this number have created */
     const es_application *application;
     struct esi_part **parts;
     size_t part_count;
