@@ -113,6 +113,23 @@ static void operator_read(const struct esi_option *option, const char *name, voi
     w->release.operators = w->operators;
 }
 
+/* The node gets the names with spaces between them. */
+static void loss_read(const struct esi_option *option, const char *name, void *field)
+{
+    static char names[ESI_LIST_MAX * ESI_NODE_TEXT];
+    static int count;
+    if (!*name || strlen(name) >= ESI_NODE_TEXT - 1)
+        esi_syntax_refuse("%s needs the name of a loss, as the plan prints it", option->name);
+    if (count == ESI_LIST_MAX)
+        esi_syntax_refuse("there are more than %d accepted losses", ESI_LIST_MAX);
+    count++;
+    char *end = names + strlen(names);
+    for (; *name; name++)
+        *end++ = *name == ' ' ? '_' : *name;
+    *end = ' ';
+    *(const char **)field = names;
+}
+
 /* ---- the command line ---- */
 
 /* The dependent options need --proxy. The application reads the options of settings. */
@@ -164,6 +181,12 @@ static const struct esi_option options[] = {
      .help = "restarts the children whose changes cannot be applied in place"},
     {"--strict", NULL, UPGRADE, esi_read_flag, AT(command.strict),
      .help = "rejects the upgrade if a child would still need a restart"},
+    {"--lossless", NULL, UPGRADE, esi_read_flag, AT(command.lossless),
+     .help = "as --strict; also rejects a dropped field, and a child that keeps old code"},
+    {"--accept-loss", "NAME", UPGRADE, loss_read, AT(command.accepted_losses),
+     .help = "accepts such a loss, as the plan names it; may be repeated"},
+    {"--verbose", NULL, CHANGES, esi_read_flag, AT(is_verbose),
+     .help = "also prints the unchanged states and routine notes of the plan"},
     {"--json", NULL, CHANGES, esi_read_flag, AT(command.json),
      .help = "prints the plan and the result as JSON"},
     {"--extra", "TERM", CHANGES, esi_read_text, AT(command.extra),
@@ -253,6 +276,7 @@ void esi_command_line_read(int argc, char **argv, struct esi_command_line *w)
         esi_syntax_refuse("give --no-cluster or peers, not both");
     w->is_run = subcommand == IS_run;
     w->release.folder = operands[0];
+    w->command.brief = !w->is_verbose;
     w->command.verb = commands[subcommand];
     w->command.node = w->is_run ? NULL : whole_name(operands[0], w->node);
     w->command.version = operands[1];

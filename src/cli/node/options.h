@@ -8,7 +8,7 @@ enum { ESI_NODE_TEXT = 256, ESI_LIST_MAX = 64 };
 
 struct esi_command_line {
     bool is_run;
-    bool is_for_all;
+    bool is_for_all, is_verbose;
     const char *admitted;       /* of admit: the refused node */
     es_release_options release; /* of run */
     es_args settings;           /* of run: the options of settings, behind the program's name */

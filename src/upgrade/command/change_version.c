@@ -11,6 +11,7 @@
 #include "upgrade/command/commands.h"
 #include "upgrade/convert/warnings.h"
 #include "upgrade/load/setup.h"
+#include "upgrade/plan/print.h"
 #include "upgrade/plan/steps.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
@@ -50,13 +51,51 @@ void esi_change_version_refuse(const char *version, const char *reason)
 
 /* ---- the change ---- */
 
-static es_err change_check_strictly(const struct esi_upgrade_plan *plan, const es_release_command *command)
+bool esi_change_version_is_strict(const struct esi_version *to, const es_release_command *command)
 {
-    if (plan->pending_count == 0 || plan->is_way_back || !plan->is_strict)
+    const es_application *application = to->application;
+    return command->strict || command->lossless || application->strict_upgrades ||
+           application->lossless_upgrades;
+}
+
+static es_err change_check_losses(const struct esi_upgrade_plan *plan, const es_release_command *command)
+{
+    char names[ESI_LOSS_NAMES_BYTES + 32];
+    if (plan->dropped_fields.unaccepted.count > 0)
+        return es_fail(ES_EINVAL, "the upgrade would drop %s: convert each field, or give --accept-loss NAME",
+                       esi_loss_names_print(&plan->dropped_fields.unaccepted, names, sizeof names));
+    if (plan->old_children.unaccepted.count > 0)
+        return es_fail(ES_EINVAL, "the upgrade would leave old code in %s: give %s--accept-loss NAME",
+                       esi_loss_names_print(&plan->old_children.unaccepted, names, sizeof names),
+                       command->restart_children ? "" : "--restart-children or ");
+    return ES_OK;
+}
+
+/* Rejects a plan that the level of strictness does not allow. */
+static es_err change_check_strictly(struct esi_upgrade_plan *plan, const es_release_command *command)
+{
+    if (plan->is_way_back || !plan->is_strict)
         return ES_OK;
+    const bool has_losses = plan->dropped_fields.unaccepted.count + plan->old_children.unaccepted.count > 0;
+    if (plan->pending_count == 0 && !(plan->is_lossless && has_losses))
+        return ES_OK;
+    esi_plan_print_summary(plan);
+    if (plan->pending_count == 0)
+        return change_check_losses(plan, command);
     return es_fail(ES_EINVAL, "the upgrade is strict, and the changes marked with ! need a restart: use %s",
                    command->restart_children ? "--restart"
                                              : "--restart-children, which drops those states, or --restart");
+}
+
+static void change_warn_of_unused_losses(struct esi_upgrade_plan *plan)
+{
+    char names[ESI_LOSS_NAMES_BYTES + 32];
+    const struct esi_loss_names unused = esi_losses_find_unused(
+        plan->dropped_fields.accepted, plan->dropped_fields.used | plan->old_children.used);
+    if (unused.count > 0)
+        esi_plan_add(plan, ESI_PLAN_WARNING, plan->to->application->name, "accept_loss", 0,
+                     "--accept-loss has no effect for %s: the plan has no such loss",
+                     esi_loss_names_print(&unused, names, sizeof names));
 }
 
 /* A rejected upgrade runs no setup. But the init of a supervisor may need the setup, so the plan is then made again. */
@@ -104,7 +143,7 @@ static es_err change_go_back(struct esi_transition *t, es_err failure)
     const uint64_t deadline_ns = esi_deadline_in_ms(2 * (int64_t)ESI_CHANGE_VERSION_MS);
     es_err error;
     for (;; es_sleep(10)) {
-        error = esi_transition_go_back(t->plan.from, ESI_RESTART_STARTED_IN_FROM, t->plan.is_json);
+        error = esi_transition_go_back(t->plan.from, ESI_RESTART_STARTED_IN_FROM);
         if ((error != ES_EBUSY && error != ES_ENOMEM) || esi_clock_now_ns() >= deadline_ns)
             break;
     }
@@ -122,6 +161,7 @@ static es_err change_run(struct esi_transition *t, const struct esi_release_requ
         error = esi_canary_check(request, &t->plan);
     if (error != ES_OK)
         return error;
+    change_warn_of_unused_losses(&t->plan);
     esi_plan_print(&t->plan);
     if (request->command.dry_run)
         return esi_transition_commit(t);
@@ -135,11 +175,18 @@ static es_err change_run(struct esi_transition *t, const struct esi_release_requ
     return error == ES_OK ? ES_OK : change_go_back(t, error);
 }
 
+/* Completes the plan of a change that has succeeded. */
+static void change_sum_up(struct esi_upgrade_plan *plan)
+{
+    esi_plan_print(plan);
+    esi_warnings_on_processes(plan->from, plan->to);
+    esi_plan_print_summary(plan);
+}
+
 static void change_report(const struct esi_transition *t, es_release_verb verb)
 {
     const struct esi_version *from = t->plan.from, *to = t->plan.to;
     const struct esi_changeover *change = &t->change;
-    esi_warnings_on_processes(from, to);
     if (t->plan.is_dry) {
         esi_release_reply("dry run: %lld processes can change from %s to %s; nothing has changed",
                           (long long)change->processes, from->name, to->name);
@@ -171,7 +218,8 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
         .plan = {.policy = command->restart_children ? ESI_RESTART_ALL : ESI_RESTART_NONE,
                  .is_way_back = is_rollback || strcmp(to->name, esi_release_good()) == 0,
                  .is_strict = command->strict,
-                 .is_json = command->json},
+                 .is_lossless = command->lossless,
+                 .dropped_fields.accepted = request->accepted_losses},
         .change = {.mode = command->dry_run ? ESI_CHANGEOVER_DRY : ESI_CHANGEOVER_WHOLE,
                    .to = to,
                    .timeout_ms = command->timeout_ms && !command->proxy.service ? command->timeout_ms
@@ -184,12 +232,15 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
     const struct esi_route_options options = {.extra = request->extra,
                                               .is_unchecked =
                                                   command->unchecked || (is_rollback && from->is_unchecked),
-                                              .shows_warnings = true};
+                                              .shows_warnings = true,
+                                              .dropped = &t.plan.dropped_fields};
     esi_warnings_on_guard(&esi_release_options, to->name);
     es_err error = esi_transition_find_routes(from, to, options);
     if (error == ES_OK) {
         esi_transition_open(&t);
         error = change_run(&t, request, prepare);
+        if (error == ES_OK)
+            change_sum_up(&t.plan);
         esi_transition_close(&t);
     }
     if (error == ES_OK)

@@ -76,7 +76,7 @@ void esi_upgrade_fall_back(void)
     if (!es_pid_is_none(failing))
         esi_release_delay_giving_up();
     if (error == ES_OK)
-        error = esi_transition_go_back(good, ESI_RESTART_STARTED_ON_TRIAL, false);
+        error = esi_transition_go_back(good, ESI_RESTART_STARTED_ON_TRIAL);
     if (error == ES_EBUSY || error == ES_ENOMEM) { /* the handler tries again */
         if (es_pid_is_none(failing) && !esi_record_refusal(&esi_release_record, bad->name))
             esi_change_version_refuse(bad->name, reason);

@@ -20,6 +20,7 @@
 #include "upgrade/release/snapshot.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/release/state.h"
+#include "upgrade/release/trial_file.h"
 #include "upgrade/restart/successor.h"
 #include "proc/process/process.h"
 #include "supervise/application.h"
@@ -62,6 +63,7 @@ static void handler_reply(es_term from, es_term map)
     char reason[ESI_DETAIL_BYTES];
     const es_err error = handler_execute(map);
     snprintf(reason, sizeof reason, "%s", error == ES_OK ? "" : es_last_detail());
+    esi_trial_file_update();
     esi_release_forget_client();
     esi_release_publish_command("", NULL);
     ESI_RETRY(es_reply_to(from, ES_TUPLE((int)error, reason)));
@@ -149,6 +151,7 @@ static int64_t handler_run_due_work(struct times *t)
 static int64_t handler_idle(struct times *t)
 {
     const int64_t wait_ms = handler_run_due_work(t);
+    esi_trial_file_update();
     esi_release_publish_command("", NULL);
     return wait_ms;
 }

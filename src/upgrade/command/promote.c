@@ -7,6 +7,7 @@
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
+#include "upgrade/release/trial_file.h"
 #include "upgrade/trial/peers.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"
@@ -22,6 +23,8 @@ es_err esi_command_promote(const struct esi_release_request *request)
         return esi_fail_within(
             ES_EBUSY, "version %s stays on trial until all nodes run it (--unchecked overrides that)",
             current->name);
+    if (request && esi_responses_check())
+        esi_release_warn(current->name, "errors", "warning: version %s has excess errors", current->name);
     esi_change_version_back_up_record();
     esi_record_promote(&esi_release_record, current->name);
     es_err error = esi_change_version_save_record();
@@ -32,6 +35,8 @@ es_err esi_command_promote(const struct esi_release_request *request)
     esi_release_end_alarm(ESI_ALARM_NONE);
     esi_promotion_reset();
     esi_responses_unwatch();
+    esi_release_set_left(NULL);
+    esi_trial_file_forget();
     esi_release_log("version %s is known good", current->name);
     return ES_OK;
 }

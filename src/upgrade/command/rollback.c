@@ -42,6 +42,25 @@ static es_err rollback_good(struct esi_version *to, const struct esi_release_req
     return es_fail(error, "%s", cause);
 }
 
+/* An operator who names no version may mean the one that the node has left meanwhile. */
+static es_err rollback_check_intent(const struct esi_release_request *request, const char *to)
+{
+    const struct esi_version *from = esi_version_current;
+    const char *left = esi_release_left();
+    if (request->command.version || !left || esi_release_is_on_trial())
+        return ES_OK;
+    if (from->application->lossless_upgrades)
+        return es_fail(ES_EINVAL,
+                       "the node has already left version %s. To go back further, from %s to %s, name the "
+                       "version to leave: engset rollback NODE %s",
+                       left, from->name, to, from->name);
+    esi_release_warn(from->name, "",
+                     "warning: the node has already left version %s, so this goes back further, from %s to "
+                     "%s. To undo that: engset upgrade NODE %s --again",
+                     left, from->name, to, from->name);
+    return ES_OK;
+}
+
 es_err esi_command_rollback(const struct esi_release_request *request)
 {
     const struct esi_version *from = esi_version_current;
@@ -55,7 +74,9 @@ es_err esi_command_rollback(const struct esi_release_request *request)
     if (!name)
         return es_fail(ES_ENOTFOUND, "no version was good before %s: name another one by upgrade",
                        from->name);
-    es_err error = esi_version_load(&esi_release_options, name, false, &to);
+    es_err error = rollback_check_intent(request, name);
+    if (error == ES_OK)
+        error = esi_version_load(&esi_release_options, name, false, &to);
     if (error != ES_OK)
         return error;
     to->may_retire = true;

@@ -9,12 +9,17 @@
 #include "supervise/application.h"
 #include "supervise/transition.h"
 #include "upgrade/load/setup.h"
+#include "upgrade/plan/compare.h"
 #include "upgrade/plan/names.h"
+#include "upgrade/plan/notes.h"
+#include "upgrade/plan/print.h"
+#include "upgrade/plan/self_reports.h"
 #include "upgrade/plan/settings.h"
 #include "upgrade/plan/steps.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
+#include "upgrade/release/trial_file.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"
 
@@ -45,7 +50,9 @@ void esi_transition_open(struct esi_transition *t)
 {
     t->plan.from = esi_version_current;
     t->plan.to = t->change.to;
-    t->plan.is_strict |= t->plan.to->application->strict_upgrades;
+    t->plan.is_lossless |= t->plan.to->application->lossless_upgrades;
+    t->plan.is_lossless |= t->plan.is_way_back && t->plan.from->application->lossless_upgrades;
+    t->plan.is_strict |= t->plan.is_lossless || t->plan.to->application->strict_upgrades;
     t->plan.is_dry = t->change.mode == ESI_CHANGEOVER_DRY;
     t->change.on_route = t->change.mode == ESI_CHANGEOVER_FORCED ? NULL : transition_add_states;
     t->change.context = &t->plan;
@@ -63,7 +70,7 @@ es_err esi_transition_plan(struct esi_transition *t)
     esi_upgrade_plan_fini(&t->plan);
     esi_upgrade_plan_init(&t->plan);
     esi_routes_close(&survey_routes);
-    es_err error = esi_survey_open(t->plan.from, t->plan.to);
+    es_err error = esi_survey_open(t->plan.from, t->plan.to, t->plan.is_lossless);
     if (error == ES_OK)
         error = esi_routes_of_supervisors(&routes, &survey_routes);
     if (error == ES_OK)
@@ -138,12 +145,15 @@ es_err esi_transition_commit(struct esi_transition *t)
     const int64_t begun_ns = es_now_ns();
     esi_steps_announce(&t->plan);
     esi_list_init(&t->plan.steps); /* they point into the last survey */
-    es_err error = esi_survey_open(t->plan.from, t->plan.to);
+    es_err error = esi_survey_open(t->plan.from, t->plan.to, t->plan.is_lossless);
     unfinished = t->plan;
     if (error == ES_OK)
         error = transition_change_over(&t->change);
-    if (error == ES_OK)
+    if (error == ES_OK) {
         t->plan.guests = NULL;
+        esi_release_set_left(t->plan.is_way_back ? t->plan.from->name : NULL);
+        esi_trial_file_forget();
+    }
     t->time_ns += es_now_ns() - begun_ns;
     return error;
 }
@@ -214,7 +224,7 @@ void esi_transition_close(struct esi_transition *t)
 }
 
 /* The version has run before, so it may well work without its setup. */
-es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy policy, bool is_json)
+es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy policy)
 {
     const struct esi_version *from = esi_version_current;
     const bool is_fallback = policy == ESI_RESTART_STARTED_ON_TRIAL;
@@ -223,7 +233,7 @@ es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy po
                                               .is_fall_back = true,
                                               .is_loaded = is_fallback && from->has_way_back};
     struct esi_transition t = {
-        .plan = {.policy = policy, .is_way_back = true, .is_json = is_json},
+        .plan = {.policy = policy, .is_way_back = true},
         .change = {.mode = ESI_CHANGEOVER_FORCED,
                    .to = to,
                    .timeout_ms = ESI_CHANGE_VERSION_MS,
@@ -254,6 +264,7 @@ void esi_transition_recover(void)
         .plan = unfinished, .change = {.mode = ESI_CHANGEOVER_FORCED, .timeout_ms = ESI_CHANGE_VERSION_MS}};
     if (t.plan.to == esi_version_current) {
         t.plan.guests = NULL;
+        t.plan.dropped_fields = (struct esi_losses){0}; /* it points into the memory of the old handler */
         t.plan.resumes_restarts = t.plan.policy != ESI_RESTART_NONE;
         esi_upgrade_plan_init(&t.plan);
         /* After an error the supervisor tries again, and a version on trial falls back. */
@@ -276,6 +287,6 @@ void esi_transition_clear(void)
 __attribute__((constructor(150))) static void transition_register(void)
 {
     esi_transition_hooks.has_leader = transition_has_leader;
-    esi_survey_register();
+    esi_self_reports_register();
     esi_settings_register();
 }

@@ -44,7 +44,7 @@ es_err esi_transition_finish(struct esi_transition *t);
 void esi_transition_close(struct esi_transition *t);
 
 /* Goes back to `to` by all of the above. Only the commit can fail: it waits for no process. */
-es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy policy, bool is_json);
+es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy policy);
 
 /* Completes or abandons the transition of a handler that has exited. */
 void esi_transition_recover(void);

@@ -56,8 +56,8 @@ static es_err upgrade_check_startable(const struct esi_version *to, bool is_stri
         if (is_strict)
             return es_fail(ES_EINVAL, "a restart could not start %s in version %s: %s", application->name,
                            to->name, omission);
-        esi_release_reply("  warning: a restart could not start %s in version %s: %s", application->name,
-                          to->name, omission);
+        esi_release_warn(application->name, "", "warning: a restart could not start %s in version %s: %s",
+                         application->name, to->name, omission);
     }
     return ES_OK;
 }
@@ -120,6 +120,7 @@ static es_err upgrade_refuse(const struct esi_version *to)
     char reason[ESI_DETAIL_BYTES];
     snprintf(reason, sizeof reason, "%s", es_last_detail());
     esi_change_version_refuse(to->name, reason);
+    esi_release_set_left(to->name);
     return es_fail(ES_EPROTO, "version %s is refused, and %s stays: %.150s", to->name,
                    esi_version_current->name, reason);
 }
@@ -136,6 +137,8 @@ static es_err upgrade_execute(const struct esi_release_request *request)
     if (command->restart && (command->restart_children || command->strict))
         return es_fail(ES_EINVAL,
                        "a restart starts all children again: leave out --restart-children and --strict");
+    if (command->restart && (command->lossless || request->accepted_losses.size > 0))
+        return es_fail(ES_EINVAL, "a restart drops all states: leave out --lossless and --accept-loss");
     if (command->restart) {
         esi_warnings_on_guard(&esi_release_options, request->version);
         error = upgrade_prepare_record(request->version);
@@ -148,7 +151,7 @@ static es_err upgrade_execute(const struct esi_release_request *request)
     to->may_retire |= !was_loaded;
     error = upgrade_check(to, command->unchecked);
     if (error == ES_OK)
-        error = upgrade_check_startable(to, command->strict || to->application->strict_upgrades);
+        error = upgrade_check_startable(to, esi_change_version_is_strict(to, command));
     if (error == ES_OK)
         error = esi_change_version_by_request(to, request, upgrade_prepare);
     return error == ES_EPROTO ? upgrade_refuse(to) : error;

@@ -146,7 +146,7 @@ static es_err route_find(const struct search *s, struct esi_route *route)
         const struct esi_chain_link *link = &chain.links[route->is_down ? i : chain.count - 1 - i];
         error = route_add_link(s, route, link);
         if (error == ES_OK && s->options.shows_warnings)
-            esi_warnings_on_state(route->from->name, link);
+            esi_warnings_on_state(route->from->name, link, route->is_down ? NULL : s->options.dropped);
     }
     return error;
 }
@@ -241,7 +241,7 @@ es_err esi_routes_open(const es_release_options *release, const struct esi_versi
     if (error == ES_OK)
         error = routes_check_persistent(&s, from);
     if (error == ES_OK && options.shows_warnings)
-        esi_warnings_on_data(s.older, s.newer);
+        esi_warnings_on_data(s.older, s.newer, to);
     if (error != ES_OK)
         esi_routes_close(out);
     return error == ES_ENOMEM ? es_fail(error, "there is no memory") : error;

@@ -1,4 +1,4 @@
-/* warnings.c - the lines "warning", "not checked", "stays old" and "begins anew" of a command. */
+/* warnings.c - the lines "warning", "not checked", "stays old", "begins anew" and "resumes" of a command. */
 #include "upgrade/convert/warnings.h"
 
 #include <stdio.h>
@@ -14,19 +14,40 @@ enum { LINES_MAX = 20, NAMES_BYTES = 400 };
 
 /* ---- data ---- */
 
+/* Writes the member with which a line of the report begins. Returns `out`. */
+static const char *text_member(const char *text, char out[static ESI_LAYOUT_TEXT_BYTES])
+{
+    snprintf(out, ESI_LAYOUT_TEXT_BYTES, "%.*s", (int)strcspn(text, " "), text);
+    return out;
+}
+
 static void notes_print_key(const char *report, const char *key, const char *what, const char *name)
 {
     /* After `differs` the change goes on only by --unchecked. */
     static const char *const kinds[][2] = {
         {"differs", "warning"}, {"warning", "warning"}, {"unchecked", "not checked"}, {"old", "stays old"}};
-    char text[ESI_LAYOUT_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES], member[ESI_LAYOUT_TEXT_BYTES];
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         int count = 0;
         for (const char *rest = report; esi_layout_next(&rest, key, kinds[i][0], text);)
             if (++count <= LINES_MAX)
-                esi_release_reply("  %s: %s %s: %s", kinds[i][1], what, name, text);
+                esi_release_warn(name, text_member(text, member), "%s: %s %s: %s", kinds[i][1], what, name,
+                                 text);
         if (count > LINES_MAX)
-            esi_release_reply("  %s: %s %s: %d more members", kinds[i][1], what, name, count - LINES_MAX);
+            esi_release_warn(name, "", "%s: %s %s: %d more members", kinds[i][1], what, name,
+                             count - LINES_MAX);
+    }
+}
+
+static void losses_add_dropped(struct esi_losses *dropped, const char *report, const char *key,
+                               const char *name)
+{
+    char text[ESI_LAYOUT_TEXT_BYTES], member[ESI_LAYOUT_TEXT_BYTES], loss[2 * ESI_LAYOUT_TEXT_BYTES];
+    while (esi_layout_next(&report, key, "warning", text)) {
+        if (!strstr(text, " is dropped,"))
+            continue;
+        snprintf(loss, sizeof loss, "%s.%s", name, text_member(text, member));
+        esi_losses_add(dropped, loss);
     }
 }
 
@@ -40,17 +61,18 @@ static bool report_has_verdict(const char *report, const char *key)
  * cannot follow is usually the handle of one. */
 static void notes_on_move(const char *report, const char *key, const char *name)
 {
-    char text[ESI_LAYOUT_TEXT_BYTES];
+    char text[ESI_LAYOUT_TEXT_BYTES], member[ESI_LAYOUT_TEXT_BYTES];
     if (!esi_layout_find(report, key, "unchecked", text))
         return;
-    const char *member = text + strspn(text, "*");
-    esi_release_reply("  warning: the state of %s moves to a new address, and %.*s may belong to a library. "
-                      "If a library has the old address as the argument of a callback, it will use freed "
-                      "memory: give it a block of es_alloc() instead",
-                      name, (int)strcspn(member, " "), member);
+    text_member(text + strspn(text, "*"), member);
+    esi_release_warn(name, member,
+                     "warning: the state of %s moves to a new address, and %s may belong to a library. "
+                     "If a library has the old address as the argument of a callback, it will use freed "
+                     "memory: give it a block of es_alloc() instead",
+                     name, member);
 }
 
-void esi_warnings_on_state(const char *name, const struct esi_chain_link *link)
+void esi_warnings_on_state(const char *name, const struct esi_chain_link *link, struct esi_losses *dropped)
 {
     char state[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     const char *report, *key = link->conversion ? link->conversion->state_name : state;
@@ -59,11 +81,14 @@ void esi_warnings_on_state(const char *name, const struct esi_chain_link *link)
         esi_layout_find(report, "both", "absent", text))
         return; /* esi_warnings_on_data() has one line for all */
     notes_print_key(report, key, "the state of", name);
+    if (dropped)
+        losses_add_dropped(dropped, report, key, name);
     if (link->conversion)
         notes_on_move(report, key, name);
     if (!report_has_verdict(report, key))
-        esi_release_reply(
-            "  not checked: the state of %s: it has no debug information in version %s: compile it with -g, "
+        esi_release_warn(
+            name, "",
+            "not checked: the state of %s: it has no debug information in version %s: compile it with -g, "
             "and do not strip it",
             name, esi_layout_find(report, state, "described", text) ? link->older->name : link->newer->name);
 }
@@ -75,32 +100,46 @@ static void notes_on_persistent(const char *name, uint64_t *type_hash, void *rep
     if (!strchr(name, '*') && report_has_verdict(report, key))
         notes_print_key(report, key, "the persistent memory", name);
     else if (!*type_hash || !esi_layout_find(report, key, "newer", text)) /* else the hash was compared */
-        esi_release_reply(
-            "  not checked: the persistent memory %s: that needs es_persistent_typed() and -g in "
-            "both versions",
-            name);
+        esi_release_warn(name, "",
+                         "not checked: the persistent memory %s: that needs es_persistent_typed() and -g in "
+                         "both versions",
+                         name);
 }
 
-void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer)
+static void notes_on_statics(const char *report, const struct esi_version *to)
 {
-    char text[ESI_LAYOUT_TEXT_BYTES], names[NAMES_BYTES] = "";
-    const char *report;
+    char text[ESI_LAYOUT_TEXT_BYTES], names[NAMES_BYTES] = "", more[32] = "";
     int omitted = 0;
-    if (esi_layout_report(older, newer, &report) != ES_OK)
-        esi_release_reply("  not checked: %s", es_last_detail());
-    if (esi_layout_find(report, "both", "absent", text))
-        esi_release_reply("  not checked: the members of the states: %s", text);
-    esi_persistent_each(notes_on_persistent, (void *)(uintptr_t)report);
     for (size_t length = 0; esi_layout_next(&report, "both", "static", text);)
         if (length + strlen(text) + 2 < sizeof names)
             length +=
                 (size_t)snprintf(names + length, sizeof names - length, "%s%s", length ? ", " : "", text);
         else
             omitted++;
-    snprintf(text, sizeof text, " and %d more", omitted);
-    if (*names)
-        esi_release_reply("  begins anew: each version has its own static variables: %s%s", names,
-                          omitted ? text : "");
+    if (!*names)
+        return;
+    if (omitted > 0)
+        snprintf(more, sizeof more, " and %d more", omitted);
+    if (to->has_run)
+        esi_release_warn(to->application->name, "static",
+                         "resumes: the static variables of version %s have the values that it left: %s%s",
+                         to->name, names, more);
+    else
+        esi_release_warn(to->application->name, "static",
+                         "begins anew: each version has its own static variables: %s%s", names, more);
+}
+
+void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer,
+                          const struct esi_version *to)
+{
+    char text[ESI_LAYOUT_TEXT_BYTES];
+    const char *report;
+    if (esi_layout_report(older, newer, &report) != ES_OK)
+        esi_release_warn(to->application->name, "", "not checked: %s", es_last_detail());
+    if (esi_layout_find(report, "both", "absent", text))
+        esi_release_warn(to->application->name, "", "not checked: the members of the states: %s", text);
+    esi_persistent_each(notes_on_persistent, (void *)(uintptr_t)report);
+    notes_on_statics(report, to);
 }
 
 /* ---- the build ---- */
@@ -110,8 +149,9 @@ void esi_warnings_on_guard(const es_release_options *release, const char *to)
     const char *from = esi_version_current->name;
     if (!esi_shadow_is_on() || esi_version_is_plain(release, from) || !esi_version_is_plain(release, to))
         return;
-    esi_release_reply(
-        "  warning: version %s is a guarded build, and %s is not: a heap overflow or a use after "
+    esi_release_warn(
+        esi_version_current->application->name, "guarded",
+        "warning: version %s is a guarded build, and %s is not: a heap overflow or a use after "
         "free can then corrupt other processes, and an exit no longer calls free() or fclose(). "
         "To keep the checks, build it with engset-guarded (GUARDED=1 in a project of engset new)",
         from, to);
@@ -147,7 +187,8 @@ static void notes_on_group(const struct group *group, const struct esi_version *
         snprintf(cause, sizeof cause, "an earlier change has left it there");
     else if (part)
         snprintf(cause, sizeof cause, "version %s has no behaviour with the C name %s", to->name, part->name);
-    esi_release_reply("  stays old: %s%s still runs version %s: %s", process, more, version->name, cause);
+    esi_release_warn(part ? part->name : process, "code", "stays old: %s%s still runs version %s: %s",
+                     process, more, version->name, cause);
 }
 
 void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to)
@@ -171,10 +212,12 @@ void esi_warnings_on_processes(const struct esi_version *from, const struct esi_
     for (int i = 0; i < LINES_MAX && groups[i].count > 0; i++)
         notes_on_group(&groups[i], to);
     if (groups[LINES_MAX].count > 0)
-        esi_release_reply("  stays old: %lld more processes", (long long)groups[LINES_MAX].count);
+        esi_release_warn(to->application->name, "code", "stays old: %lld more processes",
+                         (long long)groups[LINES_MAX].count);
     for (size_t i = 0; i < from->part_count; i++)
         if (from->parts[i]->kind == ESI_PART_HANDLER &&
             !esi_version_part(to, ESI_PART_HANDLER, from->parts[i]->name))
-            esi_release_reply("  stays old: each event handler %s: version %s has none with that C name",
-                              from->parts[i]->name, to->name);
+            esi_release_warn(from->parts[i]->name, "code",
+                             "stays old: each event handler %s: version %s has none with that C name",
+                             from->parts[i]->name, to->name);
 }

@@ -4,12 +4,15 @@
 #define UPGRADE_CONVERT_WARNINGS_H
 
 #include "upgrade/convert/find_chain.h"
+#include "upgrade/convert/losses.h"
 
-/* Prints the notes on the state of the behaviour `name` on one link of its chain. */
-void esi_warnings_on_state(const char *name, const struct esi_chain_link *link);
+/* Prints the notes on the state of the behaviour `name` on one link of its chain. Adds the fields that the newer version
+ * lacks to `dropped`, unless that is NULL. */
+void esi_warnings_on_state(const char *name, const struct esi_chain_link *link, struct esi_losses *dropped);
 
-/* Prints the notes on debug information, persistent memory and static variables. */
-void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer);
+/* Prints the notes on debug information, persistent memory and static variables. `to` is one of the two versions. */
+void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer,
+                          const struct esi_version *to);
 
 /* Prints the notes on the processes and event handlers that do not change over. */
 void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to);

@@ -1,8 +1,11 @@
 /* notes.c - adds to a plan what no step can change: settings, states, code that runs only at a start, metrics and
  * contracts. */
+#include "upgrade/plan/notes.h"
+
 #include <engset/contract.h>
 #include <engset/sql.h>
 #include <string.h>
+#include "base/assert.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "contract/runtime/compatible.h"
@@ -10,11 +13,11 @@
 #include "supervise/application.h"
 #include "upgrade/convert/plan_steps.h"
 #include "upgrade/load/objects.h"
-#include "upgrade/plan/plan.h"
 
 /* ---- applications ---- */
 
-/* A value may be a secret, so only its key is shown. */
+/* Adds an entry if the two versions read different values of a setting. A value may be a secret,
+ * so only its key is shown. */
 static void notes_on_setting(struct esi_upgrade_plan *plan, const es_application *const applications[2],
                              es_atom key)
 {
@@ -36,6 +39,7 @@ static void notes_on_setting(struct esi_upgrade_plan *plan, const es_application
     es_drop(after.owner);
 }
 
+/* Compares the settings whose defaults differ. */
 static void notes_on_settings(struct esi_upgrade_plan *plan, const es_application *const applications[2])
 {
     es_term defaults[] = {es_none(), es_none()}, key, value;
@@ -63,9 +67,9 @@ static void notes_on_application(struct esi_upgrade_plan *plan, const es_applica
                      "its .start does not run again: set up static variables, es_contain() and allocator "
                      "hooks in .setup");
     else if (after->start)
-        esi_plan_add(plan, ESI_PLAN_NOTE, after->name, "start", 0, "its .start does not run again");
+        esi_plan_add(plan, ESI_PLAN_ROUTINE_NOTE, after->name, "start", 0, "its .start does not run again");
     for (int64_t i = 0; i < after->phase_count; i++)
-        esi_plan_add(plan, ESI_PLAN_NOTE, after->name, "phases", 0, "its start phase %s does not run",
+        esi_plan_add(plan, ESI_PLAN_ROUTINE_NOTE, after->name, "phases", 0, "its start phase %s does not run",
                      after->phases[i].name);
 }
 
@@ -122,16 +126,20 @@ void esi_plan_add_notes(struct esi_upgrade_plan *plan)
 
 /* ---- states ---- */
 
-static const char *route_describe(const struct esi_route *route)
+static void notes_on_kept_states(struct esi_upgrade_plan *plan, const struct esi_route *route, int64_t count)
 {
+    const char *name = route->from->name;
     if (route->from->kind == ESI_PART_SUPERVISOR)
-        return "new specification";
-    if (route->step_count > 0)
-        return "state converted";
-    return esi_route_may_fail(route) ? "state checked" : "state as it is";
+        esi_plan_add(plan, ESI_PLAN_STATE_KEPT, name, NULL, count, "new specification");
+    else if (route->step_count > 0)
+        esi_plan_add(plan, ESI_PLAN_STATE_CONVERTED, name, NULL, count, "state converted");
+    else if (esi_route_may_fail(route))
+        esi_plan_add(plan, ESI_PLAN_STATE_KEPT, name, NULL, count, "state checked");
+    else
+        esi_plan_add(plan, ESI_PLAN_STATE_KEPT, name, NULL, count, "state as it is");
 }
 
-/* Compiled code does not show whether a function, or one that it calls, is unchanged. So only a missing init is. */
+/* Might the behaviour have an init? Compiled code does not show whether one has changed, so each gets a note. */
 static bool part_may_have_init(const struct esi_part *part)
 {
     return part->state_name && (!part->init || esi_has_callback(part->init));
@@ -141,25 +149,41 @@ static void notes_on_init(struct esi_upgrade_plan *plan, const struct esi_part *
                           const struct esi_part *after, int64_t count)
 {
     if (after && (part_may_have_init(before) || part_may_have_init(after)))
-        esi_plan_add(plan, ESI_PLAN_NOTE, before->name, "init", count, "init does not run again");
+        esi_plan_add(plan, ESI_PLAN_ROUTINE_NOTE, before->name, "init", count, "init does not run again");
+}
+
+static void notes_on_event_handlers(struct esi_upgrade_plan *plan, int64_t manager_count)
+{
+    esi_plan_add(plan, ESI_PLAN_STATE_KEPT, "event managers", NULL, manager_count,
+                 "their handlers change over");
+    for (size_t i = 0; i < plan->from->part_count; i++) {
+        const struct esi_part *part = plan->from->parts[i];
+        if (part->kind == ESI_PART_HANDLER)
+            notes_on_init(plan, part, esi_version_part(plan->to, part->kind, part->name), 0);
+    }
+}
+
+/* Returns how many processes of a behaviour lose their states. */
+static int64_t plan_dropped_count(const struct esi_upgrade_plan *plan, const struct esi_part *part)
+{
+    size_t index = 0;
+    while (index < plan->from->part_count && plan->from->parts[index] != part)
+        index++;
+    esi_assert(index < plan->from->part_count);
+    return plan->dropped_counts[index];
 }
 
 void esi_plan_add_states(struct esi_upgrade_plan *plan, const struct esi_route *route, int64_t count)
 {
-    if (!route)
-        esi_plan_add(plan, ESI_PLAN_STATE, "event managers", NULL, count, "their handlers change over");
-    for (size_t i = 0; i < plan->from->part_count; i++) {
-        const struct esi_part *part = plan->from->parts[i];
-        if (!route && part->kind == ESI_PART_HANDLER)
-            notes_on_init(plan, part, esi_version_part(plan->to, part->kind, part->name), 0);
-        if (!route || route->from != part)
-            continue;
-        const int64_t dropped = plan->dropped_counts[i];
-        if (dropped > 0)
-            esi_plan_add(plan, ESI_PLAN_STATE, part->name, NULL, dropped, "state dropped");
-        if (count <= dropped)
-            continue;
-        esi_plan_add(plan, ESI_PLAN_STATE, part->name, NULL, count - dropped, "%s", route_describe(route));
-        notes_on_init(plan, part, route->to, count - dropped);
+    if (!route) {
+        notes_on_event_handlers(plan, count);
+        return;
     }
+    const int64_t dropped = plan_dropped_count(plan, route->from);
+    if (dropped > 0)
+        esi_plan_add(plan, ESI_PLAN_STATE_DROPPED, route->from->name, NULL, dropped, "state dropped");
+    if (count <= dropped)
+        return;
+    notes_on_kept_states(plan, route, count - dropped);
+    notes_on_init(plan, route->from, route->to, count - dropped);
 }

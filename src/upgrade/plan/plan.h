@@ -1,14 +1,15 @@
 /* upgrade/plan/plan.h - the plan of a change of version, as plain data: entries for the operator, and steps for the node.
  *
- * compare.c and notes.c fill it, and steps.c executes it. Call from: the release handler. The functions wait for memory,
+ * compare.h and notes.h fill it, print.h prints it, and steps.h executes it. Call from: the release handler. The functions wait for memory,
  * because a plan is also made after the commit. */
 #ifndef UPGRADE_PLAN_PLAN_H
 #define UPGRADE_PLAN_PLAN_H
 
 #include "base/list.h"
+#include "upgrade/convert/losses.h"
 #include "upgrade/plan/survey.h"
 
-/* docs/reference/release-folder.md has their names in JSON. */
+/* The table in print.c has the name, the sign and the treatment of each. */
 enum esi_plan_action {
     ESI_PLAN_START,
     ESI_PLAN_STOP,
@@ -17,9 +18,26 @@ enum esi_plan_action {
     ESI_PLAN_UPDATE_NEW,
     ESI_PLAN_PENDING,
     ESI_PLAN_NOT_UNDONE,
-    ESI_PLAN_STATE,
+    ESI_PLAN_STATE_KEPT,
+    ESI_PLAN_STATE_CONVERTED,
+    ESI_PLAN_STATE_DROPPED,
+    ESI_PLAN_ROUTINE_NOTE, /* each change of version has it */
     ESI_PLAN_NOTE,
     ESI_PLAN_WARNING,
+    ESI_PLAN_ACTIONS
+};
+
+enum { ESI_PLAN_FIELD_BYTES = 48, ESI_PLAN_DETAIL_BYTES = 232 };
+
+struct esi_plan_entry {
+    struct esi_map_node by_hash;
+    struct esi_list in_plan;
+    int64_t count; /* of processes */
+    bool is_printed;
+    struct esi_plan_text { /* zeroed, so that its bytes can be hashed */
+        enum esi_plan_action action;
+        char subject[ESI_SUBJECT_BYTES], field[ESI_PLAN_FIELD_BYTES], detail[ESI_PLAN_DETAIL_BYTES];
+    } text;
 };
 
 enum esi_plan_step_kind {
@@ -66,8 +84,10 @@ struct esi_upgrade_plan {
     enum esi_restart_policy policy;
     bool is_way_back; /* old code does not prevent a rename, and a failed step is only reported */
     bool is_strict;
-    bool is_json, is_dry;
-    es_pid replaced;       /* the child that a canary replaces, or none */
+    bool is_lossless; /* a supervised process that keeps its old code is a loss, and may be restarted */
+    bool is_dry;
+    struct esi_losses dropped_fields; /* the search for conversions adds them */
+    es_pid replaced;                  /* the child that a canary replaces, or none */
     bool resumes_restarts; /* a handler has exited during the steps, so a child that has exited is due */
     bool restarts_guests;  /* the early start has been cut short: names.h */
 
@@ -75,10 +95,15 @@ struct esi_upgrade_plan {
     /* Updates, then stops in the reverse of the old order, then starts in the new order. */
     struct esi_list steps;
     int64_t pending_count;
+    struct esi_losses old_children; /* that are no behaviours, and keep running an earlier version */
     int64_t *dropped_counts; /* of processes that lose their state, by the index of their part in `from` */
     bool has_old_code;       /* a process will keep running an earlier version */
 
-    /* Of steps.c. */
+    /* Of print.c: what it has printed. */
+    int64_t printed_counts[ESI_PLAN_ACTIONS];
+    int64_t lost_states; /* of children that stop or restart */
+
+    /* Of the steps. */
     struct esi_plan_guest *guests; /* the newest */
     bool has_started_all;          /* before the commit */
     bool is_overdue;               /* the remaining steps are not awaited */
@@ -101,22 +126,12 @@ void esi_plan_add(struct esi_upgrade_plan *plan, enum esi_plan_action action, co
 /* Counts a process with that function, which loses its state. */
 void esi_plan_count_dropped(struct esi_upgrade_plan *plan, const void *function);
 
-/* Sends the entries that are new since the last call to the client. Changes are logged, unless the run is dry. */
+/* Appends a copy of `model`. */
+void esi_plan_add_step(struct esi_upgrade_plan *plan, const struct esi_plan_step *model);
+
+#define ESI_PLAN_STEP_OF(node) ESI_CONTAINER_OF((node), struct esi_plan_step, in_plan)
+
+/* print.h has the rest. */
 void esi_plan_print(struct esi_upgrade_plan *plan);
-
-/* ---- compare.c ---- */
-
-/* Replaces the steps by those that the closed survey asks for, and adds their entries. If `to` is current, the
- * differences are also recorded in started.h, until a step or a restart removes them. */
-void esi_plan_compare(struct esi_upgrade_plan *plan);
-
-/* ---- notes.c ---- */
-
-/* Adds what no step can change: defaults of settings, code that runs only at a start, metrics and contracts. */
-void esi_plan_add_notes(struct esi_upgrade_plan *plan);
-
-/* Adds what happens to the states of the `count` processes of a route. `route` NULL: of the event managers. */
-struct esi_route;
-void esi_plan_add_states(struct esi_upgrade_plan *plan, const struct esi_route *route, int64_t count);
 
 #endif

@@ -48,8 +48,13 @@ struct esi_spec_report {
     struct esi_reported_child children[];
 };
 
-/* Forgets all reports, adds those of the handler, and accepts others. ES_ENOMEM. */
-es_err esi_survey_open(const struct esi_version *from, const struct esi_version *to);
+#define ESI_REPORT_EACH_CHILD(child, report)                          \
+    for (const struct esi_reported_child *child = (report)->children; \
+         child < (report)->children + (report)->child_count; child++)
+
+/* Forgets all reports, adds those of the handler, and accepts others. Children without an id are listed only if their
+ * specification may differ, or with `lists_plain` if they may be plain processes. ES_ENOMEM. */
+es_err esi_survey_open(const struct esi_version *from, const struct esi_version *to, bool lists_plain);
 void esi_survey_close(void);
 void esi_survey_clear(void);
 
@@ -58,8 +63,5 @@ struct esi_spec_report *esi_survey_next(const struct esi_spec_report *after);
 
 /* NULL: `pid` is no supervisor that has reported. */
 struct esi_spec_report *esi_survey_find_supervisor(es_pid pid);
-
-/* Sets the hooks by which supervisors and listeners report. */
-void esi_survey_register(void);
 
 #endif

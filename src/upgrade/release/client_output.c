@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/text.h"
 #include "base/uninterrupted.h"
 #include "term/atom.h"
 #include "upgrade/release/snapshot.h"
@@ -70,6 +71,43 @@ void esi_release_log(const char *format, ...)
     memcpy(last_line, text, sizeof text);
     esi_uninterrupted_unlock(&last_lock, before);
     output_send(text);
+}
+
+/* Truncates between two characters, so that a line is always valid JSON. */
+static const char *json_escape(const char *string, char *out, size_t size)
+{
+    struct esi_text text;
+    esi_text_init(&text, out, size);
+    esi_text_escaped(&text, string, strlen(string));
+    return out;
+}
+
+void esi_release_reply_json(const struct esi_release_entry *entry)
+{
+    enum { JSON_BYTES = 592, SUBJECT_BYTES = 96, FIELD_BYTES = 48 }; /* a client takes lines of 600 bytes */
+    static const char end[] = "\"}";
+    char text[JSON_BYTES], subject[SUBJECT_BYTES], field[FIELD_BYTES];
+    const size_t length = (size_t)snprintf(
+        text, sizeof text,
+        "{\"action\":\"%s\",\"subject\":\"%s\",\"field\":\"%s\",\"processes\":%lld,\"detail\":\"",
+        entry->action, json_escape(entry->subject, subject, sizeof subject),
+        json_escape(entry->field, field, sizeof field), (long long)entry->processes);
+    json_escape(entry->detail, text + length, sizeof text - length - strlen(end));
+    memcpy(text + strlen(text), end, sizeof end);
+    output_send(text);
+}
+
+void esi_release_warn(const char *subject, const char *field, const char *format, ...)
+{
+    char text[LINE_BYTES];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    if (current.is_json)
+        esi_release_reply_json(&(struct esi_release_entry){"warning", subject, field, 0, text});
+    else
+        esi_release_reply("  %s", text);
 }
 
 /* No process has the name, so the other node answers the monitor at once. */

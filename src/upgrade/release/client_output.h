@@ -20,6 +20,20 @@ void esi_release_forget_client(void);
 void esi_release_reply(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void esi_release_log(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* An entry of the plan: docs/reference/release-folder.md has the keys. */
+struct esi_release_entry {
+    const char *action, *subject, *field;
+    int64_t processes;
+    const char *detail;
+};
+
+/* Sends an entry as a JSON object. Long strings are truncated. */
+void esi_release_reply_json(const struct esi_release_entry *entry);
+
+/* Sends an indented line, or an entry `warning` whose detail is that line. */
+void esi_release_warn(const char *subject, const char *field, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
 /* Returns true when the node of `client` has received all that the caller has sent there since it was last
  * connected. False: no connection can be made, or it has ended. Any process. */
 bool esi_release_reaches(es_pid client);

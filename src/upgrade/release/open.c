@@ -24,6 +24,7 @@
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/starts.h"
 #include "upgrade/release/state.h"
+#include "upgrade/release/trial_file.h"
 #include "upgrade/restart/successor.h"
 #include "upgrade/trial/promotion.h"
 #include "proc/call/timeout.h"
@@ -183,6 +184,7 @@ static es_err open_load_first(void)
     esi_release_set_on_trial(strcmp(version->name, esi_release_good()) != 0);
     esi_version_make_current(version);
     es_log(ES_LOG_NOTICE, "release: %s starts in version %s", version->application->name, version->name);
+    esi_trial_file_read();
     return ES_OK;
 }
 

@@ -16,6 +16,7 @@ _Atomic(uint64_t) esi_release_handler;
 
 static char given_folder[2 * PATH_MAX]; /* absolute, with its symbolic links */
 static char folder[PATH_MAX];
+static char left[ESI_VERSION_BYTES];
 
 es_err esi_release_set_options(const es_release_options *o)
 {
@@ -55,4 +56,14 @@ bool esi_release_resolve_folder(void)
 const char *esi_release_good(void)
 {
     return esi_record_good(&esi_release_record, 0);
+}
+
+const char *esi_release_left(void)
+{
+    return *left ? left : NULL;
+}
+
+void esi_release_set_left(const char *version)
+{
+    snprintf(left, sizeof left, "%s", version ?: "");
 }

@@ -23,6 +23,11 @@ extern struct esi_record esi_release_record;
 /* Returns the name of the known good version. */
 const char *esi_release_good(void);
 
+/* The version from which the node has gone back, or whose canary it has rejected, since its last upgrade or promotion.
+ * NULL: there is none. The release handler. */
+const char *esi_release_left(void);
+void esi_release_set_left(const char *version);
+
 /* The pid id of the release handler (seq_cst). Only command/server.c sets it. */
 extern _Atomic(uint64_t) esi_release_handler;
 

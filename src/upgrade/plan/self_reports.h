@@ -1,0 +1,13 @@
+/* upgrade/plan/self_reports.h - lets supervisors and listeners add themselves to the survey. */
+#ifndef UPGRADE_PLAN_SELF_REPORTS_H
+#define UPGRADE_PLAN_SELF_REPORTS_H
+
+#include <stdbool.h>
+
+/* Sets the hooks by which they report. */
+void esi_self_reports_register(void);
+
+/* Sets `lists_plain` of esi_survey_open(). */
+void esi_self_reports_list_plain(bool lists);
+
+#endif
