@@ -78,6 +78,10 @@ if get_option('b_sanitize') == 'none'
     test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
       depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
+  foreach part : ['Setup', 'Operator'] + (libdw.found() ? ['Losses'] : [])
+    test('upgrade/way_back/' + part.to_lower(), find_program('test_way_back.py'), args: [meson.project_build_root(), part],
+      depends: [engset_command, engset_node, engset_observe, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+  endforeach
   foreach name, part : {'retire': ['Retiring', []], 'retire_tools': ['Tools', ['all']]}
     test('upgrade/' + name, find_program('test_retire.py'), args: [meson.project_build_root(), part[0]],
       depends: [engset_command, engset_node, engset_types], suite: ['upgrade'] + part[1], env: test_env, timeout: 5 * test_timeout)

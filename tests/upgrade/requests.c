@@ -45,12 +45,28 @@ static bool has_all_values(void)
 ONE_STORY(each_value_of_a_command_arrives_under_its_documented_key)
 {
     EXPECT(TRAVELS(.verb = ES_RELEASE_UPGRADE, .version = "v", .extra = "7", .timeout_ms = 1,
-                   .proxy = {"s", (const int[]){1, 0}, 2, 3, 4, false, 5, NULL, NULL, {0}}) == ES_OK &&
+                   .proxy = {"s", (const int[]){1, 0}, 2, 3, 4, false, 5, NULL, NULL, 0, {0}}) == ES_OK &&
            has_all_values());
     EXPECT(reads("#{verb => upgrade, version => <<\"v\">>, extra => 7, timeout_ms => 1, service => "
                  "<<\"s\">>, steps => <<1>>, "
                  "step_ms => 2, step_calls => 3, key => 4, idle_ms => 5, later => 6}") == ES_OK &&
            has_all_values());
+}
+
+ONE_STORY(the_options_for_losses_and_error_rates_arrive_and_are_checked)
+{
+    char names[2 * 65 + 1] = "";
+    EXPECT(TRAVELS(.lossless = true, .brief = true, .accepted_losses = "a.b c",
+                   .proxy.max_error_percent = 0.5F) == ES_OK);
+    EXPECT(arrived->lossless && arrived->brief && arrived->proxy.max_error_percent == 0.5F);
+    EXPECT(es_match(es_lend(request.accepted_losses), "a.b c"));
+    EXPECT(TRAVELS(.proxy.max_error_percent = 100) == ES_EINVAL);
+    EXPECT(reads("#{verb => {checked, upgrade}, max_error_percent => -1.0}") == ES_EINVAL);
+    EXPECT(reads("#{verb => {checked, upgrade}, accepted_losses => 1}") == ES_EINVAL);
+    for (size_t i = 0; i + 1 < sizeof names; i++)
+        names[i] = i % 2 ? ' ' : 'a';
+    EXPECT(TRAVELS(.accepted_losses = names + 2) == ES_OK);
+    EXPECT(TRAVELS(.accepted_losses = names) == ES_EINVAL);
 }
 
 static int switches(void)

@@ -75,6 +75,45 @@ RETIRING_STORY(a_purge_finds_the_holders_that_a_retired_version_has_got_since)
     EXPECT(DO(PURGE, .kill = true) == ES_OK && !es_is_alive(holder) && !is_mapped("1"));
 }
 
+static int retired_count(void)
+{
+    int count = 0;
+    for (const struct esi_retired *retired = esi_retired_newest(); retired; retired = retired->older)
+        count++;
+    return count;
+}
+
+RETIRING_STORY(versions_that_are_only_pointed_to_block_no_upgrade_and_stay_readable)
+{
+    static const char *const versions[] = {"2", "3", "10"};
+    const char *name = till_part()->name;
+    es_spawn(keeps_pointer, (uint64_t)(uintptr_t)name);
+    put("10", "shop.so", "shop_10.so");
+    for (size_t i = 0; i < sizeof versions / sizeof *versions; i++) {
+        changes_to(versions[i]);
+        es_spawn(keeps_pointer, (uint64_t)(uintptr_t)till_part());
+    }
+    put("9", "shop.so", "odd_constructor.so");
+    EXPECT(DO(LOAD, .version = "9") == ES_OK && retired_count() == 0);
+    EXPECT(DO(LOAD, .version = "9") == ES_OK && retired_count() == 3); /* five were loaded */
+    EXPECT(DO(PURGE, .version = "1") == ES_EBUSY && PRINTS("prevents no upgrade"));
+    EXPECT(strcmp(name, "till_server") == 0);
+}
+
+RETIRING_STORY(dry_runs_of_unchanged_files_share_one_copy)
+{
+    for (int i = 0; i < 3; i++) {
+        EXPECT(UPGRADE("2", .dry_run = true) == ES_OK);
+        es_sleep(RETIRED_AFTER_MS);
+    }
+    EXPECT(retired_count() == 0);
+    remove_all(path_in("2", ""));
+    put_longer("2", "shop.so", "shop_2.so", 1);
+    EXPECT(UPGRADE("2", .dry_run = true) == ES_OK && retired_count() == 1);
+    changes_to("3");
+    EXPECT(!esi_version_named("2"));
+}
+
 RETIRING_STORY(a_refused_module_is_retired_if_its_constructors_have_run)
 {
     put("8", "shop.so", "odd_symbol.so");

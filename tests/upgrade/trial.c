@@ -309,6 +309,42 @@ static void is_refused_by_the_proxy(_Atomic int *fault, const char *reason)
     EXPECT(UPGRADE("2") == ES_EINVAL && PRINTS(reason) && is_unmapped_soon("2"));
 }
 
+static void visit_until_all_go_to_the_new_version(void)
+{
+    while (!PRINTS("proxy: 100 %"))
+        (void)visit();
+}
+
+SIMULATED_RELEASE_STORY(errors_that_begin_at_the_last_step_are_confirmed_at_the_step_before_it, "")
+{
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 100});
+    visit_until_all_go_to_the_new_version();
+    shop_switches()->errs_in = 2;
+    EXPECT(visit_until_it_ends() == ES_EPROTO);
+    EXPECT(PRINTS("the versions are compared again"));
+}
+
+SIMULATED_RELEASE_STORY(errors_that_cease_after_the_last_step_reject_nothing, "")
+{
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 100});
+    visit_until_all_go_to_the_new_version();
+    shop_switches()->errs_in = 2;
+    while (!PRINTS("the versions are compared again"))
+        (void)visit();
+    shop_switches()->errs_in = 0;
+    EXPECT(visit_until_it_ends() == ES_OK);
+}
+
+SIMULATED_RELEASE_STORY(a_canary_waits_until_its_calls_exclude_the_given_error_rate, "")
+{
+    double percent = 100;
+    begin_proxy((es_release_proxy){.steps = half, .max_error_percent = 0.5F});
+    EXPECT(visit_until_it_ends() == ES_OK);
+    const char *line = strstr(command_output, "error rate above");
+    EXPECT(line && sscanf(line, "error rate above %lf", &percent) == 1);
+    EXPECT(percent <= 0.5);
+}
+
 RELEASE_STORY(the_proxy_goes_back_for_crashes, "")
 {
     is_refused_by_the_proxy(&shop_switches()->crashes_in, "has crashed");

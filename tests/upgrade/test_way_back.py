@@ -1,0 +1,200 @@
+#!/usr/bin/env python3
+"""test_way_back.py BUILD [CLASS] - losses, .setup, old versions and operators' actions, as an operator sees them."""
+import json
+import re
+import shutil
+
+from release_node import BUILD, FIXTURES, Node, flags_of, main
+
+LOSSLESS = '.lossless_upgrades = true'
+TILL = '''typedef struct {{ {fields} }} till_state;
+    static es_answer till_call(till_state *self, es_term request, es_from from) {{ {code} }}
+    ES_SERVER(till, till_state, .call = till_call);'''
+CHILD = '{.id = "till", ES_START(till, .name = "till")}'
+
+
+def till(fields='int64_t total;', code='return es_reply(VERSION);'):
+    return TILL.format(fields=fields, code=code)
+
+
+class Case(Node):
+    def version(self, number, code=till(), children=CHILD, application='', package=None):
+        if package and not (BUILD / f'meson-uninstalled/{package}-uninstalled.pc').exists():
+            self.skipTest(f'{package} is not built')
+        source = self.home / f'{number}.{len(list(self.home.glob("*.c")))}.c'
+        source.write_text(f'''#include <engset.h>
+            #include <string.h>
+            #include <unistd.h>
+            {code}
+            ES_SUPERVISOR(root, .intensity = 100, ES_CHILDREN({children}));
+            ES_APPLICATION(app, .version = VERSION, .supervisor = &root, {application});''')
+        flags = flags_of(package) if package else []
+        shutil.rmtree(self.home / f'app/{number}', ignore_errors=True)
+        self.build(number, str(source), *flags, *(f'-Wl,-rpath,{flag[2:]}' for flag in flags if flag.startswith('-L')))
+
+    def do(self, verb, *arguments, status=0):
+        return self.engset(verb, 'app', *arguments, status=status)
+
+    def call(self, name='till'):
+        return self.do('call', name, 'get', status=None).strip()
+
+    def current(self):
+        return int(re.search(r'runs version (\d+)|$', self.do('status'))[1] or 0)
+
+    def restart(self):
+        self.node.terminate()
+        self.node.wait()
+        self.start()
+
+    def fall_back(self):
+        """The current version crashes at each call."""
+        bad = self.current()
+        self.soon(lambda: self.call() and self.current() not in (0, bad))
+
+
+class Losses(Case):
+    RENAMED = till('int64_t sum, calls;') + 'ES_CONVERT_FIELDS(till, "1");'
+    CLOCK = '''static void clock_main(void) { es_term from; for (;;) es_receive { es_case_call(from, ES_ANY) es_reply_to(from, VERSION); } }
+        static es_err clock_start(es_term args, es_started *out)
+        { out->pid = es_spawn_opt(ES_WITH(.name = "clock", .link = true), clock_main); return ES_OK; }'''
+
+    def test_the_plan_has_changes_and_a_summary_and_verbose_adds_the_rest(self):
+        self.version(1)
+        self.version(2, till('int64_t total, calls;') + 'ES_CONVERT_FIELDS(till, "1");')
+        self.start()
+        self.assertEqual(self.do('upgrade', 2, '--dry-run').splitlines()[:-1], ['  ~ till: state converted', 'plan: drops no state; 1 to convert'])
+        self.assertRegex(self.do('upgrade', 2, '--dry-run', '--verbose'), r'root +1 process +new specification')
+
+    def test_a_dropped_field_must_be_accepted_but_never_on_the_way_back(self):
+        self.version(1, application=LOSSLESS)
+        self.version(2, self.RENAMED, application=LOSSLESS)
+        self.version(3, self.RENAMED, application='.strict_upgrades = true')
+        self.start()
+        self.assertRegex(self.do('upgrade', 2, status=1), r'(?s)plan: drops till\.total;.*would drop till\.total: .*--accept-loss')
+        self.assertIn('would drop', self.do('upgrade', 2, '--accept-loss', 'till.totals', status=1))
+        self.assertIn('would drop', self.do('upgrade', 3, '--lossless', '--dry-run', status=1))
+        self.assertIn('plan: drops till.total;', self.do('upgrade', 3, '--strict', '--dry-run'))
+        self.assertIn('no effect for other:', self.do('upgrade', 2, '--accept-loss', 'other', '--accept-loss', 'till.total'))
+        self.assertIn('plan: drops no state', self.do('rollback'))
+
+    def test_a_plain_child_is_rejected_accepted_or_restarted(self):
+        children = CHILD + ', {.id = "clock", .start = clock_start}'
+        self.version(1, till() + self.CLOCK, children)
+        self.version(2, till(code='es_exit(1);') + self.CLOCK, children, LOSSLESS)
+        self.version(3, till() + self.CLOCK, children)
+        self.start()
+        self.assertIn('leaves old code in root/clock', self.do('upgrade', 3, '--strict', '--restart-children', '--dry-run'))
+        self.assertIn('would leave old code in root/clock', self.do('upgrade', 2, status=1))
+        self.do('upgrade', 2, '--accept-loss', 'root/clock', '--dry-run')
+        self.assertIn('plan: drops the state of 1 child; 1 to restart', self.do('upgrade', 2, '--restart-children'))
+        self.assertEqual(self.call('clock'), '<<"2">>')
+        self.fall_back()
+        self.assertEqual(self.call('clock'), '<<"1">>')
+
+    def test_each_warning_has_a_subject_and_old_static_variables_resume(self):
+        counted = 'static int hits; static void helper(void) { es_sleep(ES_INFINITY); }'
+        self.version(1, counted + till(code='es_spawn(helper); return es_reply(++hits);'))
+        self.version(2, counted + till('int64_t sum, calls;', 'return es_reply(++hits);') + 'ES_CONVERT_FIELDS(till, "1");')
+        self.start()
+        self.call()
+        plan = json.loads(self.do('upgrade', 2, '--json'))['plan']
+        warnings = {entry['detail'].partition(':')[0]: (entry['subject'], entry['field']) for entry in plan if entry['action'] == 'warning'}
+        self.assertEqual(warnings.pop('warning'), ('till', 'total'))
+        self.assertEqual(warnings.pop('begins anew'), ('app', 'static'))
+        self.assertIn('helper', warnings.pop('stays old')[0])
+        self.assertRegex(self.do('rollback'), 'resumes: the static variables of version 1 .*hits')
+        self.assertEqual(self.call(), '2')
+
+
+class Setup(Case):
+    HOOK = '''static int own(void) { return VERSION[0] - '0'; }
+        static int (**hook(void))(void) { return es_persistent("hook", sizeof(int (*)(void))); }
+        static es_err setup(void) { *hook() = own; return VERSION[0] == '2' ? es_fail(ES_EINVAL, "bad") : ES_OK; }
+        ''' + till(code='return es_reply((*hook())());')
+    CACHE = '''ES_ATOMS(cache, events);
+        static es_err setup(void)
+        {
+            (void)!es_table_new(&(es_table_options){.name = cache, .access = ES_TABLE_PUBLIC}, NULL);
+            return ES_OK;
+        }''' + till(code='return es_reply(es_table_size(cache));')
+
+    def test_the_current_setup_runs_again_after_a_rejection_or_else_the_purge_warns(self):
+        for repeats in 'true', 'false':
+            self.doCleanups()
+            self.setUp()
+            for number in 1, 2:
+                self.version(number, self.HOOK, application=f'.setup = setup, .repeats_setup = {repeats}')
+            self.start()
+            self.do('upgrade', 2, status=1)
+            self.assertEqual(self.call(), '1' if repeats == 'true' else '2')
+            self.assertEqual('warning: the .setup of version 2' in self.do('purge'), repeats == 'false')
+
+    def test_a_table_outlives_its_version_only_if_the_current_one_may_use_it(self):
+        self.version(1, 'ES_ATOMS(cache);' + till(code='return es_reply(es_table_size(cache));'))
+        for number in 2, 3:
+            self.version(number, self.CACHE, application='.setup = setup')
+        self.start()
+        absent = self.call()
+        self.do('upgrade', 2)
+        self.do('rollback')
+        self.assertIn('version 2 is unloaded', self.do('purge'))
+        self.assertEqual(self.call(), absent)
+        for number in 2, 3:
+            self.do('upgrade', number, '--again')
+            self.do('promote')
+        self.assertIn('version 2 is unloaded', self.do('purge'))
+        self.assertEqual(self.call(), '0')
+
+
+class Operator(Case):
+    def versions(self, application):
+        for number in 1, 2:
+            self.version(number, application=application)
+        self.version(3, till(code='es_exit(1);'), application=application)
+        self.start()
+        self.do('upgrade', 2)
+        self.do('promote')
+        self.do('upgrade', 3)
+
+    def test_a_rollback_after_a_fallback_warns_that_it_goes_back_further(self):
+        self.versions('')
+        self.fall_back()
+        self.assertIn('already left version 3, so this goes back further, from 2 to 1', self.do('rollback'))
+        self.do('upgrade', 2, '--again')
+        self.assertNotIn('already left', self.do('rollback'))
+
+    def test_a_second_rollback_of_a_lossless_application_must_name_its_version(self):
+        self.versions(LOSSLESS)
+        self.do('rollback')
+        self.assertIn('engset rollback NODE 2', self.do('rollback', status=1))
+        self.assertEqual(self.current(), 2)
+        self.do('rollback', 2)
+        self.assertEqual(self.current(), 1)
+
+    def test_each_restart_reports_the_version_that_was_on_trial_until_the_next_upgrade(self):
+        for number in 1, 2:
+            self.version(number)
+        self.start()
+        self.do('upgrade', 2)
+        self.assertEqual((self.home / 'app/trial').read_text(), (FIXTURES.parent / 'trial-1.txt').read_text())
+        for _ in range(2):
+            self.restart()
+            self.assertIn('version 2 was still on trial', self.log())
+            self.assertIn('note: version 2 was still on trial', self.do('status'))
+        self.do('upgrade', 2)
+        self.assertNotIn('note:', self.do('status'))
+        self.do('promote')
+        self.restart()
+        self.assertNotIn('still on trial', self.log())
+
+    def test_a_damaged_trial_file_is_ignored(self):
+        self.version(1)
+        for text in b'', b'engset-trial 2\n2\n', b'engset-trial 1\n../x\n', b'\0' * 9000:
+            (self.home / 'app/trial').write_bytes(text)
+            self.start()
+            self.assertNotIn('note:', self.do('status'))
+            self.kill()
+
+
+if __name__ == '__main__':
+    main()
