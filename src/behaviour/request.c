@@ -7,7 +7,7 @@
 #include "behaviour/request.h"
 #include "link/monitor.h"
 #include "proc/call/route.h"
-#include "proc/call/timeout_history.h"
+#include "proc/call/timeout.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
@@ -18,6 +18,12 @@
 /* ------------------------------------------------------------ a request to a service or entity */
 
 enum { PROXY_CHECK_MS = 100 };
+
+static void request_report_timeout(struct esi_timeout timeout)
+{
+    esi_timeout_report(esi_enter(), timeout);
+    esi_leave();
+}
 
 static void proxy_call(es_term argument)
 {
@@ -51,27 +57,32 @@ static void proxy_main(es_term argument)
     const es_term name = es_tuple_get(argument, 0);
     es_term request, reason;
     es_pid sender;
+    int64_t waited_ms;
     es_ref alias = {0};
     if (!es_get_pid(es_tuple_get(argument, 1), &sender))
         es_exit(es_am_badarg);
     es_trap_exit(true);
     const es_ref monitor = es_monitor(sender);
-    for (bool is_calling = false; !is_calling || proxy_is_monitored(alias);)
+    for (;;)
         es_receive {
             es_case(ES_TUPLE(es_am_gen_call, ES_TUPLE(ES_ANY, ES_CONS(es_am_alias, &alias)), &request)) {
                 const es_pid caller = es_spawn_link(proxy_call, ES_TUPLE(name, alias, request));
                 if (es_pid_is_none(caller))
                     es_exit(es_am_system_limit);
-                is_calling = true;
+            }
+            es_case(ES_TUPLE(es_am_timeout, &waited_ms)) {
+                request_report_timeout(esi_router_of(name)->describe_timeout(name, waited_ms));
+                es_exit(es_am_shutdown);
             }
             es_case(ES_TUPLE(es_am_EXIT, ES_ANY, &reason))
                 es_exit(reason);
             es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
                 es_exit(es_am_shutdown);
             es_after(PROXY_CHECK_MS) {
+                if (alias.id && !proxy_is_monitored(alias))
+                    es_exit(es_am_shutdown);
             }
         }
-    es_exit(es_am_shutdown);
 }
 
 /* ------------------------------------------------------------ one request */
@@ -114,9 +125,16 @@ es_request esi_send_request(es_term to, es_term request)
     return (es_request){ref}; /* if no process has that name, the monitor reports it */
 }
 
-void esi_request_abandon(es_request request)
+/* Only the proxy of a request knows its router, so that reports the timeout. */
+void esi_request_abandon(es_request request, int64_t waited_ms)
 {
-    esi_timeout_count_add(esi_monitor_target(request.ref));
+    const es_pid server = {.id = esi_monitor_target(request.ref)};
+    es_info info;
+    const bool is_proxy = es_process_info(server, &info) && (uintptr_t)info.function == (uintptr_t)proxy_main;
+    if (is_proxy && waited_ms != 0)
+        es_send(server, ES_TUPLE(es_am_timeout, waited_ms)); /* without memory it is not counted */
+    else
+        request_report_timeout((struct esi_timeout){.server = server.id, .is_poll = waited_ms == 0});
     es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
 }
 
@@ -172,7 +190,7 @@ es_err es_receive_response(es_request request, int64_t timeout_ms, es_term *out)
     es_err error = es_wait_response(request, timeout_ms, out);
     if (error != ES_ETIMEOUT)
         return error;
-    esi_request_abandon(request);
+    esi_request_abandon(request, timeout_ms);
     return wait(request, 0, out); /* the answer may have come just now */
 }
 

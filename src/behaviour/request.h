@@ -4,7 +4,8 @@
 
 #include <engset/request.h>
 
-/* From now on no answer to `request` enters the mailbox. One may be there already. Call from: a process. */
-void esi_request_abandon(es_request request);
+/* Reports the timeout of `request`, for which the caller has waited `waited_ms`. From now on no answer to it enters the
+ * mailbox. One may be there already. Call from: a process. */
+void esi_request_abandon(es_request request, int64_t waited_ms);
 
 #endif

@@ -149,7 +149,7 @@ es_err es_requests_receive(es_requests *set, int64_t timeout_ms, bool is_delete,
         return error;
     for (struct esi_map_node *node = esi_map_first(&set->members); node;
          node = esi_map_next_after(&set->members, node->key))
-        esi_request_abandon(member_at(node)->request);
+        esi_request_abandon(member_at(node)->request, timeout_ms);
     flush(set);
     while (set->count)
         drop_member(set, member_at(esi_map_first(&set->members)));

@@ -85,9 +85,10 @@ static struct esi_awaited awaited_of_call(struct esi_process *p)
     struct esi_call *call = p->call;
     uint64_t deadline_ns = ESI_NO_DEADLINE;
     const bool sends = esi_send_waits_for(p, call->server, &deadline_ns);
+    const uint64_t server = call->find_server ? call->find_server(call) : call->server;
     return (struct esi_awaited){.kind = sends ? ESI_WAIT_MAILBOX : ESI_WAIT_CALL,
-                                .key = call->is_answered || deadline_ns != ESI_NO_DEADLINE ? 0 : call->server,
-                                .partner = call->server,
+                                .key = call->is_answered || deadline_ns != ESI_NO_DEADLINE ? 0 : server,
+                                .partner = server,
                                 .cycle_mark = &call->cycle_mark};
 }
 

@@ -168,7 +168,16 @@ void esi_service_route_is_wanted(void)
 {
 }
 
+static struct esi_timeout route_describe_timeout(es_term name, int64_t waited_ms)
+{
+    struct route r;
+    es_pid server = ES_NO_PID;
+    (void)waited_ms;
+    const bool is_found = route_init(&r, name, ANSWER_MS) == ES_OK && route_find(&r, &server) == ES_OK;
+    return (struct esi_timeout){.server = is_found && !server.node ? server.id : 0};
+}
+
 __attribute__((constructor(150))) static void route_register(void)
 {
-    esi_service_router = (struct esi_router){route_call, route_send};
+    esi_service_router = (struct esi_router){route_call, route_send, route_describe_timeout};
 }

@@ -222,6 +222,7 @@ static es_err shard_enqueue(struct esi_directory_shard *shard, struct esi_entry 
     block->to = ++shard->serial;
     receipt->serial = block->to;
     receipt->block = block;
+    receipt->store_total_ns = esi_store_wait_total_ns(&entry->store_wait);
     esi_list_push_back(&entry->requests, &block->in_list);
     entry_update_hint(entry);
     entry->backlog_bytes += block->size_bytes;
@@ -282,6 +283,32 @@ uint64_t esi_directory_whereis(const struct esi_entity_address *to)
     return pid;
 }
 
+uint64_t esi_directory_try_whereis(const struct esi_entity_address *to)
+{
+    struct esi_directory_shard *shard = &to->directory->shards[to->shard];
+    if (pthread_mutex_trylock(&shard->lock) != 0)
+        return 0;
+    const struct esi_entry *entry = entry_find(shard, to);
+    const uint64_t pid = entry ? entry->pid : 0;
+    pthread_mutex_unlock(&shard->lock);
+    return pid;
+}
+
+struct esi_timeout esi_directory_describe_timeout(const struct esi_entity_address *to, int64_t since_ns,
+                                                  int64_t store_total_ns)
+{
+    struct esi_directory_shard *shard = &to->directory->shards[to->shard];
+    struct esi_timeout timeout = {0};
+    pthread_mutex_lock(&shard->lock);
+    const struct esi_entry *entry = entry_find(shard, to);
+    if (entry) {
+        timeout.server = entry->pid;
+        timeout.is_excused = !esi_store_wait_is_minor(&entry->store_wait, since_ns, store_total_ns);
+    }
+    pthread_mutex_unlock(&shard->lock);
+    return timeout;
+}
+
 es_pid esi_directory_shard_host(struct esi_directory *directory, int32_t shard)
 {
     const uint32_t before = esi_uninterrupted_lock(&directory->shards[shard].lock);
@@ -309,6 +336,7 @@ struct esi_entry *esi_entry_attach(struct esi_directory_shard *shard, struct esi
     if (entry) {
         esi_assert(!entry->pid); /* I1 */
         entry->pid = pid;
+        esi_store_wait_start_process(&entry->store_wait);
         entry->references++;
         entry->spare_wakes = 0;
         ESI_LIST_EACH(it, &entry->requests)

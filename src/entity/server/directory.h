@@ -15,7 +15,9 @@
 #include <pthread.h>
 #include "entity/key.h"
 #include "entity/server/idle.h"
+#include "entity/server/store_wait.h"
 #include "entity/shard/record.h"
+#include "proc/call/timeout.h"
 #include "proc/process/process.h"
 
 enum { ESI_PEERS_MAX = 16 };
@@ -37,6 +39,7 @@ struct esi_entry {
     _Atomic(bool) expects_wake; /* relaxed: a hint, which the entity reads without the lock */
     /* The process may have signalled others before its first request. The shard host reads it after the process's end. */
     _Atomic(bool) start_has_signalled;
+    struct esi_store_wait store_wait;
     struct esi_message *key; /* never changes */
     /* The shard host's own, without the lock. */
     struct esi_map_node by_pid;
@@ -134,6 +137,7 @@ struct esi_entity_receipt {
     uint64_t server;           /* the entity's id, or the shard host's if no entity runs */
     struct esi_message *block; /* valid only while I4 says so */
     uint64_t serial;
+    int64_t store_total_ns; /* of the entry at that time: store_wait.h */
 };
 
 static inline struct esi_entity_request *esi_request_of(struct esi_message *block)
@@ -173,6 +177,13 @@ bool esi_directory_withdraw(const struct esi_entity_address *to, const struct es
 
 /* Returns the id of the entity's process; 0: none. */
 uint64_t esi_directory_whereis(const struct esi_entity_address *to);
+
+/* As esi_directory_whereis(), but returns 0 instead of waiting for the lock. Any thread, under any lock. */
+uint64_t esi_directory_try_whereis(const struct esi_entity_address *to);
+
+/* Describes the timeout of a call that began at `since_ns`. `store_total_ns` is from its receipt, or unknown. */
+struct esi_timeout esi_directory_describe_timeout(const struct esi_entity_address *to, int64_t since_ns,
+                                                  int64_t store_total_ns);
 
 /* Makes `pid` the process of the entry `id`, and returns a reference to it; NULL: it is gone. The process must send
  * itself `*wakes` wake-up messages. */

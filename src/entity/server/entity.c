@@ -782,6 +782,7 @@ static void entity_attach(struct entity *e, struct esi_key id)
     esi_leave();
     if (!e->entry)
         es_exit(es_am_shutdown); /* its host has ended */
+    e->stored.wait = &e->entry->store_wait;
     for (; wakes > 0; wakes--)
         es_must(es_send(e->self, esi_entity_wake()));
     es_print(key, sizeof key, e->entry->key->term);

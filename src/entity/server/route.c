@@ -23,6 +23,7 @@ enum { HELLO_MS = 1000, PAUSE_MAX_MS = 32, RETURN_MAX_MS = 100, WATCH_MS = 250, 
 struct call {
     struct esi_entity_address to;
     es_term request; /* none: it asks for the entity's pid */
+    int64_t timeout_ms;
     uint64_t deadline_ns;
     uint64_t search_deadline_ns; /* for finding the holder; 0: the same */
     bool is_relayed, is_internal;
@@ -138,6 +139,48 @@ static es_err call_explain(const struct call *call, uint64_t reference, es_term 
     return error;
 }
 
+/* Reports a timeout, and sets the text of `error`. */
+static es_err call_fail_late(const struct call *call, struct esi_timeout timeout, es_err error,
+                             const char *cause)
+{
+    char text[ESI_DETAIL_BYTES];
+    timeout.is_poll = call->timeout_ms == 0;
+    const char *remark = esi_timeout_report(esi_enter(), timeout);
+    esi_leave();
+    snprintf(text, sizeof text, "%s%s", cause, remark);
+    return address_fail(&call->to, error, text);
+}
+
+/* A caller's wait for an entity of this node. */
+struct local_wait {
+    struct esi_call call;
+    const struct esi_entity_address *to;
+};
+
+/* The entity may have started, or started again, since the request was queued. */
+static uint64_t wait_find_server(const struct esi_call *call)
+{
+    const struct local_wait *wait = ESI_CONTAINER_OF((uintptr_t)call, struct local_wait, call);
+    return esi_directory_try_whereis(wait->to) ?: call->server;
+}
+
+static __attribute__((noinline, cold)) es_err
+call_abandon(const struct call *call, const struct esi_entity_receipt *receipt, uint32_t cycle_mark)
+{
+    const int64_t since_ns = (int64_t)call->deadline_ns - call->timeout_ms * ESI_NS_PER_MS;
+    esi_enter();
+    struct esi_timeout timeout = esi_directory_describe_timeout(&call->to, since_ns, receipt->store_total_ns);
+    const bool is_withdrawn = esi_directory_withdraw(&call->to, receipt);
+    esi_leave();
+    timeout.cycle_mark = cycle_mark;
+    if (!is_withdrawn)
+        return call_fail_late(call, timeout, ES_ETIMEOUT, "no answer in time");
+    return call_fail_late(call, timeout, ES_EBUSY,
+                          cycle_mark
+                              ? "it has not taken the request in time"
+                              : "it has not taken the request in time: it is busy, or waits for its store");
+}
+
 /* `*may_leave`: the shard is not open here, and no earlier message for the key waits here. */
 static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
 {
@@ -148,26 +191,27 @@ static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
         *out = esi_from_local_pid(running);
         return ES_OK;
     }
-    struct esi_call wait = {.reference = esi_reference_any()};
-    const es_ref alias = {.id = wait.reference, .pid = self->id};
+    struct local_wait local = {{.reference = esi_reference_any(), .find_server = wait_find_server},
+                               &call->to};
+    struct esi_call *wait = &local.call;
+    const es_ref alias = {.id = wait->reference, .pid = self->id};
     const es_literal from = ES_TUPLE(esi_process_pid(self), ES_CONS(es_am_alias, alias));
     const es_term label = call->is_internal ? esi_entity_internal_label() : es_from_atom(es_am_gen_call);
     const es_term message =
         es_is_none(call->request) ? esi_entity_wake() : es_lend(ES_TUPLE(label, from, call->request));
-    const struct esi_entity_request request = {self->id, wait.reference, call->deadline_ns};
+    const struct esi_entity_request request = {self->id, wait->reference, call->deadline_ns};
     struct esi_entity_receipt receipt = {0};
     const es_err refusal = esi_directory_submit(&call->to, request, message, true, &receipt);
     es_err error = refusal;
     if (refusal == ES_OK) {
-        wait.server = receipt.server;
-        self->call = &wait;
-        error = esi_call_await(self, &wait, call->deadline_ns);
+        wait->server = receipt.server;
+        self->call = wait;
+        error = esi_call_await(self, wait, call->deadline_ns);
     }
-    const bool is_withdrawn = error == ES_ETIMEOUT && esi_directory_withdraw(&call->to, &receipt);
     esi_leave();
 
     if (error == ES_OK) {
-        *out = wait.answer;
+        *out = wait->answer;
         return ES_OK;
     }
     *may_leave = refusal == ES_ENOTFOUND;
@@ -177,12 +221,9 @@ static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
         return call_explain(call, 0, es_from_atom(es_am_calling_self), out);
     if (refusal != ES_OK)
         return address_fail(&call->to, refusal == ES_ELIMIT ? ES_EBUSY : refusal, submit_error_text(refusal));
-    if (is_withdrawn)
-        return address_fail(&call->to, ES_EBUSY,
-                            "it has not taken the request in time: it is busy, or waits for its store");
     if (error == ES_ETIMEOUT)
-        return address_fail(&call->to, error, "no answer in time");
-    return call_explain(call, wait.reference, wait.answer, out);
+        return call_abandon(call, &receipt, wait->cycle_mark);
+    return call_explain(call, wait->reference, wait->answer, out);
 }
 
 /* ---- the hosts of other nodes ---- */
@@ -360,7 +401,7 @@ static es_err call_read_result(const struct call *call, es_term result, es_term 
     if (es_is(result, moved))
         return ES_ENOTFOUND;
     if (es_is(result, es_am_timeout))
-        return address_fail(&call->to, ES_ETIMEOUT, "no answer in time");
+        return call_fail_late(call, (struct esi_timeout){0}, ES_ETIMEOUT, "no answer in time");
     if (es_match(result, ES_TUPLE(not_done, &text)))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
     return call_fail_with(call, es_match(result, ES_TUPLE(es_am_error, &value)) ? value : result, out);
@@ -428,8 +469,10 @@ static es_err call_there(const struct call *call, es_atom node, es_term *out)
         error = call_read_result(call, result, out);
     else if (error == ES_ENOTFOUND)
         error = call_fail_as_lost(call, node, out);
+    else if (error == ES_ETIMEOUT)
+        call_fail_late(call, (struct esi_timeout){0}, error, "no answer in time");
     else if (error != ES_ECLOSED)
-        address_fail(&call->to, error, error == ES_ETIMEOUT ? "no answer in time" : es_strerror(error));
+        address_fail(&call->to, error, es_strerror(error));
     else if (es_is(result, es_am_noproc) || es_pid_equal(peer_get(call->to.directory, node).stopped, host))
         error = ES_ENOTFOUND;
     else
@@ -464,6 +507,7 @@ static es_err route_call(es_term name, es_term label, es_term request, int64_t t
 {
     const bool is_plain = es_is(label, es_am_gen_call);
     struct call call = {.request = is_plain ? request : es_none(),
+                        .timeout_ms = timeout_ms,
                         .deadline_ns = esi_deadline_in_ms(timeout_ms)};
     if (es_is_none(request))
         return es_fail(ES_EINVAL, "call: the request is no term");
@@ -483,9 +527,22 @@ static es_err route_call(es_term name, es_term label, es_term request, int64_t t
     return error;
 }
 
+static struct esi_timeout route_describe_timeout(es_term name, int64_t waited_ms)
+{
+    struct esi_entity_address to;
+    if (address_parse(&to, name) != ES_OK)
+        return (struct esi_timeout){0};
+    const int64_t since_ns = (int64_t)esi_clock_now_ns() - waited_ms * ESI_NS_PER_MS;
+    esi_enter();
+    const struct esi_timeout timeout = esi_directory_describe_timeout(&to, since_ns, ESI_STORE_TOTAL_UNKNOWN);
+    esi_leave();
+    return timeout;
+}
+
 es_err esi_route_call_internal(es_term entity, es_term request, int64_t timeout_ms, es_term *out)
 {
     struct call call = {.request = request,
+                        .timeout_ms = timeout_ms,
                         .deadline_ns = esi_deadline_in_ms(timeout_ms),
                         .search_deadline_ns = esi_deadline_in_ms(SEARCH_MS),
                         .is_internal = true};
@@ -527,6 +584,7 @@ void esi_route_relay(struct esi_entities *service, es_term from, es_term request
     if (!es_is(limit, es_am_infinity) && (!es_get_int64(limit, &timeout_ms) || timeout_ms < 0))
         error = es_fail(ES_EINVAL, "the timeout must be a number of milliseconds, or infinity");
     if (error == ES_OK) {
+        call.timeout_ms = timeout_ms;
         call.deadline_ns = esi_deadline_in_ms(timeout_ms);
         error =
             kind_is_of_router(kind) ? call_here(&call, &may_leave, &answer) : call_anywhere(&call, &answer);
@@ -592,5 +650,6 @@ static es_err route_send(es_term name, es_term message)
 
 __attribute__((constructor(150))) static void route_register(void)
 {
-    esi_entity_router = (struct esi_router){.call = route_call, .send = route_send};
+    esi_entity_router = (struct esi_router){
+        .call = route_call, .send = route_send, .describe_timeout = route_describe_timeout};
 }

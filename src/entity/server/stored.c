@@ -44,8 +44,8 @@ static es_err stored_ask_once(const struct esi_stored *stored, es_literal reques
 }
 
 /* It gives up when another attempt may end after the deadline, so that the caller learns "not done" in time. */
-static es_err stored_ask(const struct esi_stored *stored, es_literal request, uint64_t deadline_ns,
-                         es_term *answer)
+static es_err stored_ask_patiently(const struct esi_stored *stored, es_literal request, uint64_t deadline_ns,
+                                   es_term *answer)
 {
     const uint64_t until_ns = MIN(deadline_ns, esi_deadline_in_ms(LOCK_PATIENCE_MS));
     for (;;) {
@@ -58,6 +58,15 @@ static es_err stored_ask(const struct esi_stored *stored, es_literal request, ui
             return error;
         es_sleep(LOCK_PAUSE_MS);
     }
+}
+
+static es_err stored_ask(const struct esi_stored *stored, es_literal request, uint64_t deadline_ns,
+                         es_term *answer)
+{
+    esi_store_wait_begin(stored->wait, (int64_t)esi_clock_now_ns());
+    const es_err error = stored_ask_patiently(stored, request, deadline_ns, answer);
+    esi_store_wait_end(stored->wait, (int64_t)esi_clock_now_ns());
+    return error;
 }
 
 static es_bin binary_bytes(es_term binary)

@@ -5,6 +5,7 @@
 
 #include "entity/extra.h"
 #include "entity/server/snapshot.h"
+#include "entity/server/store_wait.h"
 #include "entity/shard/record.h"
 
 struct esi_stored {
@@ -13,6 +14,7 @@ struct esi_stored {
     const struct es_struct_descriptor *type; /* NULL: the state is not stored */
     int64_t number;                          /* of the lease */
     int32_t shard, stored_version;
+    struct esi_store_wait *wait; /* of its entry */
 
     es_term key, row; /* binaries; none: there is no row */
     es_term record;   /* the durable encoding of `extra`; none: there is none */

@@ -13,8 +13,6 @@
 #include "proc/call/route.h"
 #include "proc/call/shortcut.h"
 #include "proc/call/timeout.h"
-#include "proc/call/timeout_history.h"
-#include "proc/node/counters.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
@@ -27,8 +25,6 @@
 #include "proc/schedule/wait.h"
 #include "term/compare.h"
 #include "term/tag.h"
-
-void (*esi_timeout_hook)(uint64_t server, bool is_call);
 
 static __attribute__((noinline, cold)) uint64_t call_resolve_tuple(es_term to)
 {
@@ -327,25 +323,19 @@ static __attribute__((noinline)) void say_failure(struct esi_process *self, es_e
                                                   const struct esi_call *call)
 {
     char whom[96];
-    if (error == ES_ETIMEOUT) {
-        esi_counters.call_timeouts++;
-        esi_timeout_count_add(call->server);
-    }
-    if (error == ES_ETIMEOUT && !(self->origin & ESI_ORIGIN_MARKED))
-        esi_timeout_history_add(self->id, call->server);
     if (esi_router_of(to))
-        return; /* the router has set it */
-    if (error == ES_ETIMEOUT && call->server && esi_timeout_hook)
-        esi_timeout_hook(call->server, true);
+        return; /* the router has done both */
     esi_print_whom(whom, sizeof whom, to);
-    if (error == ES_ECLOSED)
+    if (error == ES_ECLOSED) {
         say_ended(self, whom, call);
-    else if (error == ES_ETIMEOUT && call->cycle_mark)
-        esi_fail(self, error,
-                 "call: %s: no answer in time; deadlock: the call waited in a cycle, see the log", whom);
-    else
-        esi_fail(self, error, "call: %s: %s", whom,
-                 error == ES_ETIMEOUT ? "no answer in time" : es_strerror(error));
+    } else if (error == ES_ETIMEOUT) {
+        const struct esi_timeout timeout = {.server = call->server,
+                                            .is_poll = call->server && call->timeout_ms == 0,
+                                            .cycle_mark = call->cycle_mark};
+        esi_fail(self, error, "call: %s: no answer in time%s", whom, esi_timeout_report(self, timeout));
+    } else {
+        esi_fail(self, error, "call: %s: %s", whom, es_strerror(error));
+    }
 }
 
 /* ---- failure that ends the caller ---- */

@@ -19,6 +19,9 @@ struct esi_call {
     es_term answer;
     struct esi_message *block; /* the block that holds the answer, or NULL */
     int64_t timeout_ms;        /* starts again after a stop in a debugger; 0: it does not */
+    /* For a call that waits outside a mailbox, and whose server may start or restart meanwhile. Returns the present
+     * server. It takes any thread, under any lock, while the caller is suspended. NULL: that is `server`. */
+    uint64_t (*find_server)(const struct esi_call *call);
 };
 
 /* Returns a new request signal of the kind `kind`. esi_ask() fills in words[0], the caller's pid id, and

@@ -20,9 +20,16 @@ static es_err route_call_nowhere(es_term name, es_term label, es_term request, i
     return route_send_nowhere(name, request);
 }
 
+static struct esi_timeout route_describe_nowhere(es_term name, int64_t waited_ms)
+{
+    (void)name, (void)waited_ms;
+    return (struct esi_timeout){0};
+}
+
 const struct esi_router *esi_router_of(es_term name)
 {
-    static const struct esi_router unlinked = {route_call_nowhere, route_send_nowhere};
+    static const struct esi_router unlinked = {route_call_nowhere, route_send_nowhere,
+                                               route_describe_nowhere};
     const size_t size = es_tuple_size(name);
     es_bin service;
     if (size < 2 || size > 3 || !es_is(es_tuple_get(name, 0), es_am_via) ||

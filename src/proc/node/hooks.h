@@ -29,7 +29,7 @@ struct esi_name_hooks {
 extern struct esi_name_hooks esi_name_hooks;
 
 /* The program has looked up a local `name`, and `found` has it, or 0. Returns the process that the name means for the
- * caller's version: upgrade/plan/names.h. May wait up to `timeout_ms`, or doom the caller. Any thread, in the runtime
+ * caller's version: upgrade/steps/names.h. May wait up to `timeout_ms`, or doom the caller. Any thread, in the runtime
  * or outside. relaxed: the hook is set before the code that needs it is started. */
 static inline uint64_t esi_name_resolve(es_term name, uint64_t found, int64_t timeout_ms)
 {
