@@ -6,10 +6,12 @@
 #include "http/connection.h"
 
 #include <sys/param.h>
+#include "http/canary.h"
 #include "http/failure.h"
 #include "http/proxy.h"
 #include "http/reader.h"
 #include "http/request.h"
+#include "http/settings.h"
 #include "http/stream.h"
 #include "http/trial.h"
 #include "listener/protocol.h"
@@ -17,9 +19,6 @@
 ES_ATOMS(request_killed, incomplete, closed);
 
 enum {
-    REQUEST_MS = 5000,
-    CLIENT_MS = 30000,
-    BODY_BYTES_MAX = 1 << 20,
     MEMORY_LIMIT_BYTES = 256 << 20,
     STACK_BYTES = 1 << 20,
     IDLE_DRAIN_MS = 500,     /* for a request that is on its way when the listener stops */
@@ -78,29 +77,6 @@ static const struct esi_http_site *request_site(const struct connection *c)
     return c->canary ?: connection_site();
 }
 
-static int64_t limit_read(const char *reader, const char *name, const char *key, int64_t min,
-                          int64_t otherwise)
-{
-    es_term value = es_none();
-    const es_err error = esi_setting_find(reader, name, key, &value);
-    es_drop(value);
-    return error == ES_ENOTFOUND ? otherwise : es_setting_int(name, key, min, INT32_MAX);
-}
-
-struct esi_http_limits esi_http_limits_read(const es_http_spec *spec, const char *reader)
-{
-    const es_atom application = spec->reads_settings ? es_application_of(es_self()) : (es_atom){0};
-    const char *name = application.w ? es_atom_text(application) : NULL;
-    const int64_t body_bytes_max =
-        spec->body_bytes_max > INT64_MAX ? INT64_MAX : (int64_t)spec->body_bytes_max;
-    return (struct esi_http_limits){
-        .request_ms = limit_read(reader, name, "request_ms", 1, spec->request_ms ?: REQUEST_MS),
-        .client_ms = limit_read(reader, name, "client_ms", 1, spec->client_ms ?: CLIENT_MS),
-        .body_bytes_max =
-            (size_t)limit_read(reader, name, "body_bytes_max", 0, body_bytes_max ?: BODY_BYTES_MAX),
-    };
-}
-
 /* ---- phases ---- */
 
 static bool connection_is_draining(const struct connection *c)
@@ -114,7 +90,8 @@ static int64_t connection_drain_ms(const struct connection *c)
     const int64_t given_ms = connection_site()->spec->listener.drain_ms;
     if (given_ms != 0)
         return given_ms == ES_INFINITY ? ENDLESS_MS : given_ms;
-    return c->start.limits.request_ms == ES_INFINITY ? REQUEST_MS : c->start.limits.request_ms;
+    return c->start.limits.request_ms == ES_INFINITY ? ESI_HTTP_DEFAULT_REQUEST_MS
+                                                     : c->start.limits.request_ms;
 }
 
 static int64_t connection_deadline_in(const struct connection *c, int64_t time_ms)
@@ -180,7 +157,7 @@ static void handler_reply(struct connection *c, es_bin bytes, size_t sent_bytes)
 static void handler_resume(struct connection *c, es_bin bytes)
 {
     if (!c->record.status)
-        esi_protocol_host()->report(ESI_SPLIT_REQUEST);
+        esi_http_canary_resume();
     phase_enter(c, PHASE_HANDLER, connection_deadline_in(c, c->handler_ms));
     handler_reply(c, bytes, 0);
 }
@@ -334,7 +311,7 @@ static void response_begin(struct connection *c, const struct esi_http_response 
                   c->is_close_delimited;
     c->reader.expects_continue = false;
     c->record.status = response->status;
-    esi_protocol_host()->report(response->status >= 500 ? ESI_SPLIT_ERROR : ESI_SPLIT_OK);
+    esi_http_canary_count_response(response->status);
     const bool needs_keep_alive = c->reader.is_http_1_0 && !c->is_last;
     const char *framing =
         needs_keep_alive ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked];
@@ -530,23 +507,11 @@ static int64_t connection_frame(struct connection *c, es_bin input)
     return size;
 }
 
-static es_bin input_find_key(es_bin head, const char *wanted, bool is_cookie)
-{
-    for (es_bin lines = esi_http_head_split(head).lines, name, value;
-         esi_http_next_header(&lines, &name, &value);) {
-        if (is_cookie ? esi_http_is(name, "Cookie") && esi_http_find_cookie(value, wanted, &value)
-                      : esi_http_is(name, wanted))
-            return value;
-    }
-    return (es_bin){0};
-}
-
 static const struct esi_http_site *input_choose_site(struct connection *c, es_bin head)
 {
     const struct esi_http_site *own = connection_site();
-    const es_listener_spec *canary = esi_protocol_host()->choose(&own->listener, head, input_find_key);
-    c->canary = canary ? canary->server->calls : NULL;
-    c->start.version = canary ? (es_atom){0} : es_release_version();
+    c->canary = esi_http_canary_choose(own, head);
+    c->start.version = c->canary ? (es_atom){0} : es_release_version();
     return c->canary ?: own;
 }
 
@@ -612,7 +577,7 @@ static void command_read(struct connection *c, int64_t deadline_ns)
 {
     assert(c->reader.body_bytes != 0);
     command_ask_for_body(c);
-    esi_protocol_host()->report(ESI_SPLIT_CANCEL);
+    esi_http_canary_cancel();
     phase_enter(c, PHASE_READ, deadline_ns);
 }
 
@@ -683,7 +648,7 @@ static es_answer command_switch(struct connection *c, bool is_websocket, es_term
     response_print_head(c, &response, framings[kind], &output);
     es_connection_writev(output.pieces, ESI_HTTP_OUTPUT_PIECES);
     c->record.status = response.status;
-    esi_protocol_host()->report(ESI_SPLIT_OK);
+    esi_http_canary_count_response(response.status);
     const es_http_spec *spec = request_site(c)->spec;
     request_end(c);
     esi_http_record_end(&c->record, &c->start.peer);
@@ -736,9 +701,7 @@ static es_answer connection_call(struct connection *c, es_term request, es_from 
 
 static __attribute__((cold)) void handler_count_timeout(const struct connection *c)
 {
-    if (response_has_begun(c)) /* that has ended its work */
-        esi_protocol_host()->report(ESI_SPLIT_REQUEST);
-    esi_protocol_host()->report(ESI_SPLIT_TIMEOUT);
+    esi_http_canary_count_timeout(response_has_begun(c));
     esi_http_trial_timeout(connection_site(), c->start.version, c->record.start_ns);
     esi_http_notify_doctor(request_site(c)->spec, &c->record, ES_NO_PID);
 }
@@ -764,7 +727,7 @@ static void handler_count_failure(const struct connection *c, es_pid handler, es
     if (handler_is_late(c)) {
         handler_count_timeout(c);
     } else {
-        esi_protocol_host()->report(ESI_SPLIT_CRASH);
+        esi_http_canary_count_crash();
         esi_http_notify_doctor(request_site(c)->spec, &c->record, handler);
     }
     if (es_is(reason, es_am_killed) && c->start.version.w) /* as for its memory limit */
@@ -971,7 +934,7 @@ static void server_terminate(void *state, es_term reason)
 {
     struct connection *c = connection_unchecked(state);
     const bool is_closed = es_match(reason, ES_TUPLE(es_am_shutdown, closed));
-    esi_protocol_host()->report(ESI_SPLIT_CANCEL);
+    esi_http_canary_cancel();
     if (!es_pid_is_none(c->process) && !response_has_begun(c))
         c->record.status = ESI_HTTP_STATUS_CLIENT_GONE;
     else if (response_has_begun(c) && c->phase != PHASE_RESPONSE)

@@ -22,8 +22,8 @@ if has_http
   endif
   http_version_script = meson.current_source_dir() / 'engset-http.map'
   libengset_http = both_libraries('engset-http',
-    files('body.c', 'condition.c', 'connection.c', 'exchange.c', 'exit.c', 'failure.c', 'fields.c', 'file.c', 'form.c', 'frame.c', 'head.c',
-      'multipart.c', 'process.c', 'proxy.c', 'reader.c', 'request.c', 'response.c', 'route.c', 'site.c', 'stream.c', 'switch.c', 'text.c',
+    files('body.c', 'canary.c', 'condition.c', 'connection.c', 'exchange.c', 'exit.c', 'failure.c', 'fields.c', 'file.c', 'form.c', 'frame.c', 'head.c',
+      'multipart.c', 'process.c', 'proxy.c', 'reader.c', 'request.c', 'response.c', 'route.c', 'settings.c', 'site.c', 'stream.c', 'switch.c', 'text.c',
       'trial.c'),
     include_directories: [public_include, source_include],
     c_args: consumer_cflags,

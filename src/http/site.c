@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include "http/connection.h"
+#include "http/settings.h"
 #include "http/frame.h"
 #include "http/proxy.h"
 #include "http/reader.h"

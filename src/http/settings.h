@@ -1,0 +1,13 @@
+/* http/settings.h - the limits of a connection, from its ES_HTTP() and the application's settings. */
+#ifndef HTTP_SETTINGS_H
+#define HTTP_SETTINGS_H
+
+#include "http/exchange.h"
+
+enum { ESI_HTTP_DEFAULT_REQUEST_MS = 5000 };
+
+/* Returns the limits of `spec`, with defaults and settings. After a wrong setting the caller exits with
+ * {bad_setting, Text}. `reader` is as for esi_setting_find(). */
+struct esi_http_limits esi_http_limits_read(const es_http_spec *spec, const char *reader);
+
+#endif
