@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/text.h"
+#include "cli/node/interrupt.h"
 #include "cli/node/join.h"
 #include "cli/node/options.h"
 #include "cli/node/rollout.h"
@@ -121,7 +122,7 @@ static es_err command_run(void)
 {
     if (given.admitted)
         return admit();
-    return given.is_for_all ? esi_rollout_run(&given.command) : es_release_do(&given.command);
+    return given.is_for_all ? esi_rollout_run(&given.command) : esi_interrupt_release_do(&given.command);
 }
 
 static void give_command(void *unused)

@@ -3,13 +3,14 @@
 #include "cli/node/rollout.h"
 
 #include <engset.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include "cli/node/interrupt.h"
 #include "cli/node/members.h"
+#include "cli/node/shared_lines.h"
 
-enum { LINE_BYTES = 1024, POLL_MS = 50, BUSY_POLL_MS = 500, WAIT_MS = 600000 };
+enum { LINE_BYTES = 1024, BUSY_POLL_MS = 500, WAIT_MS = 600000 };
 
 /* These belong to the process of rollout_main() while it lives. */
 static es_release_command given;
@@ -17,7 +18,7 @@ static struct esi_cluster_members members;
 static char peers[ESI_LIST_MAX * ESI_NODE_TEXT];
 static char failure[LINE_BYTES] = "the command was interrupted"; /* "": it has succeeded */
 
-static _Atomic(bool) is_interrupted;
+static bool has_omitted_lines;
 
 static void __attribute__((format(printf, 1, 2))) rollout_print(const char *format, ...)
 {
@@ -27,6 +28,24 @@ static void __attribute__((format(printf, 1, 2))) rollout_print(const char *form
     (void)vsnprintf(line, sizeof line, format, arguments); /* a long line is cut */
     va_end(arguments);
     given.say(line, NULL);
+}
+
+/* Prints a line of a node's dry run. The result of a dry run that only precedes the upgrade is of no interest. */
+static void rollout_say_plan(const char *line, void *node)
+{
+    if (!given.dry_run && strncmp(line, "dry run: ", strlen("dry run: ")) == 0)
+        return;
+    if (esi_shared_lines_add(node, line))
+        given.say(line, node);
+    else
+        has_omitted_lines = true;
+}
+
+/* Prints a line of a node's upgrade, unless the plan has had it. */
+static void rollout_say_news(const char *line, void *node)
+{
+    if (!esi_shared_lines_has(node, line))
+        given.say(line, node);
 }
 
 static int64_t rollout_wait_ms(void)
@@ -52,6 +71,9 @@ static es_err member_command(const struct esi_cluster_member *member, es_release
     snprintf(name, sizeof name, "%s", member->name);
     command.node = name;
     command.say = given.say;
+    if (command.version == given.version && command.verb == ES_RELEASE_UPGRADE && command.brief &&
+        !command.json)
+        command.say = command.dry_run ? rollout_say_plan : rollout_say_news;
     command.context = name;
     const es_err error = es_release_do(&command);
     if (error == ES_OK)
@@ -93,7 +115,8 @@ static void member_take_back(struct esi_cluster_member *member)
                                .skip_busy = !given.restart,
                                .unchecked = given.unchecked,
                                .restart_children = given.restart_children,
-                               .json = given.json};
+                               .json = given.json,
+                               .brief = given.brief};
     /* A rollback stays in the OS process, and leads only to the known good version. */
     if (given.restart || state_is_on_trial(&member->before)) {
         back.verb = ES_RELEASE_UPGRADE;
@@ -157,6 +180,8 @@ static es_err rollout_upgrade(void)
     es_err error = rollout_verify();
     for (int i = 0; i < members.count && error == ES_OK; i++)
         error = member_check(&members.all[i]);
+    if (has_omitted_lines)
+        rollout_print("a line that several nodes share is printed for the first one; --verbose prints all");
     if (error != ES_OK || given.dry_run)
         return error;
 
@@ -231,43 +256,12 @@ static void rollout_report(void)
     }
 }
 
-/* ---- signals ---- */
-
-static void rollout_on_signal(int number)
-{
-    (void)number;
-    is_interrupted = true;
-}
-
-/* A second signal ends the program. */
-static void rollout_catch(int number)
-{
-    const struct sigaction action = {.sa_handler = rollout_on_signal,
-                                     .sa_flags = SA_RESTART | (int)SA_RESETHAND};
-    struct sigaction before;
-    if (sigaction(number, NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-        sigaction(number, &action, NULL);
-}
-
 es_err esi_rollout_run(const es_release_command *command)
 {
-    es_ref monitor;
     given = *command;
-    rollout_catch(SIGINT);
-    rollout_catch(SIGTERM);
-    rollout_catch(SIGHUP);
-    const es_pid process = es_spawn_monitor(&monitor, rollout_main);
-    if (es_pid_is_none(process))
-        return es_last_error();
-    for (bool has_ended = false; !has_ended;)
-        es_receive {
-            es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
-                has_ended = true;
-            es_after(POLL_MS) {
-                if (is_interrupted)
-                    es_send_exit(process, es_am_shutdown);
-            }
-        }
+    const es_err error = esi_interrupt_run(rollout_main);
+    if (error != ES_OK)
+        return error;
     if (members.count > 0)
         rollout_report();
     return failure[0] ? es_fail(ES_ECLOSED, "%s", failure) : ES_OK;

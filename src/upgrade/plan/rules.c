@@ -36,6 +36,8 @@ const struct esi_spec_field esi_application_fields[] = {
     FIELD(es_application, reads_environment,           NUMBER,    RESTART),
     FIELD(es_application, strict_upgrades,             NUMBER,    LIVE),
     FIELD(es_application, setup,                       POINTER,   LIVE),
+    FIELD(es_application, repeats_setup,               NUMBER,    LIVE),
+    FIELD(es_application, lossless_upgrades,           NUMBER,    LIVE),
     {0},
 };
 

@@ -33,4 +33,4 @@ ES_SUPERVISOR(
                 {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .reads_environment = true,
-               .strict_upgrades = true, .env = "#{database => \"my_app.db\"}");
+               .lossless_upgrades = true, .env = "#{database => \"my_app.db\"}");

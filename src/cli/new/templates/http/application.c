@@ -13,6 +13,6 @@ static es_err application_setup(void) /* runs at the start, and before each chan
 }
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .setup = application_setup,
-               .reads_environment = true, .strict_upgrades = true,
+               .repeats_setup = true, .reads_environment = true, .lossless_upgrades = true,
                .env = "#{database => \"my_app.db\", request_ms => 2000, client_ms => 30000,"
                       " body_bytes_max => 1048576}");
