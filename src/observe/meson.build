@@ -19,6 +19,7 @@ module_sources = files(
   'doctor/node_limits.c',
   'doctor/notices.c',
   'doctor/pending_restart.c',
+  'doctor/release_notes.c',
   'doctor/sample.c',
   'doctor/service_health.c',
   'doctor/stranded.c',

@@ -23,6 +23,7 @@
 #include "observe/doctor/node_limits.h"
 #include "observe/doctor/notices.h"
 #include "observe/doctor/pending_restart.h"
+#include "observe/doctor/release_notes.h"
 #include "observe/doctor/rules.h"
 #include "observe/doctor/service_health.h"
 #include "observe/doctor/stranded.h"
@@ -338,6 +339,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_dedicated_threads(finding);
     esi_doctor_report_services(finding);
     esi_doctor_report_pending_restarts(finding);
+    esi_doctor_report_release_notes(finding);
     esi_doctor_report_crash_leaks(finding);
     esi_finding_examine(finding, ESI_KINDS_OF_DOCTOR);
     esi_findings_close(finding);
