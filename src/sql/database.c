@@ -2,16 +2,19 @@
  *
  *     call  describe                  {Address, FileId, Migrations}
  *     cast  {prepared, Migrations}    an upgrade has run these
+ *     send  {read_migrations, Pid, Name, Serial}
+ *                                     Pid gets {migrations, Name, Serial, {IsPostgres, Applied} or error}
  *
  * sql/worker.h has the other messages. This process, the pool and the workers run only code of the library, and keep
  * no pointer into the program. So no upgrade touches them, and their timeouts count against no version. */
 #include "sql/migrate.h"
 #include "sql/pool.h"
 
-ES_ATOMS(sql, describe, prepared, ping);
+ES_ATOMS(sql, describe, prepared, ping, read_migrations);
+ES_ATOM(migrations_reply, "migrations");
 
 enum { SIZE = 16, QUEUE_LIMIT = 1000, IDLE_MS = 15000, RESULT_BYTES_MAX = 64 << 20, MIGRATION_MS = 600000 };
-enum { OPEN_MS = 30000 };
+enum { OPEN_MS = 30000, READ_MS = 5000 };
 
 struct location {
     char *address;
@@ -91,6 +94,28 @@ static es_err job_run(struct location *location, es_term work, int64_t timeout_m
         }
     }
     return (es_err)error;
+}
+
+/* Reads the table of migrations for the release handler, which does not wait for a database that cannot be reached. */
+static void reader_main(es_term args)
+{
+    es_pid handler;
+    es_bin text;
+    es_term name, serial, applied = es_none();
+    struct esi_sql_options options = {.result_bytes_max = RESULT_BYTES_MAX};
+    if (!es_match(args, ES_TUPLE(&handler, &name, &serial, &text, &options.file_id)))
+        es_exit(es_am_badarg);
+    const char *address = esi_sql_string(text);
+    const bool is_postgres = esi_sql_driver_of(address) == &esi_sql_postgres;
+    const int64_t deadline_ns = esi_sql_deadline_in_ms(READ_MS);
+    struct esi_sql_connection *connection;
+    es_err error = esi_sql_open(address, options, deadline_ns, &connection);
+    if (error == ES_OK)
+        error = esi_sql_read_applied(connection, deadline_ns, &applied);
+    if (error == ES_OK)
+        es_send(handler, ES_TUPLE(migrations_reply, name, serial, ES_TUPLE(is_postgres, applied)));
+    else
+        es_send(handler, ES_TUPLE(migrations_reply, name, serial, es_am_error));
 }
 
 /* ---- migrations as terms ---- */
@@ -281,7 +306,19 @@ static es_answer database_cast(database *self, es_term message)
     return es_noreply();
 }
 
-ES_SERVER(esi_sql_database, database, .init = database_init, .call = database_call, .cast = database_cast);
+/* If the reader cannot start, the handler keeps its last reading. */
+static es_answer database_info(database *self, es_term message)
+{
+    es_term handler, name, serial;
+    if (!es_match(message, ES_TUPLE(read_migrations, &handler, &name, &serial)))
+        return es_unknown(message);
+    es_spawn_opt(ES_WITH(.stack_size_bytes = ESI_SQL_STACK_BYTES), reader_main,
+                 ES_TUPLE(handler, name, serial, self->location.address, self->location.file_id));
+    return es_noreply();
+}
+
+ES_SERVER(esi_sql_database, database, .info = database_info, .init = database_init, .call = database_call,
+          .cast = database_cast);
 
 void esi_sql_main(const es_behaviour *behaviour)
 {

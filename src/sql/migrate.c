@@ -104,9 +104,9 @@ static void session_read_tables(struct session *s, const struct esi_sql_driver *
     es_drop(s->starts);
     s->applied = s->starts = es_none();
     if (session_finds(s, driver->find_table))
-        s->applied = session_query(s, "SELECT * FROM engset_migrations", ES_NIL);
+        s->applied = session_query(s, "SELECT * FROM engset_migrations ORDER BY 1", ES_NIL);
     if (session_finds(s, driver->find_starts))
-        s->starts = session_query(s, "SELECT * FROM engset_migration_starts", ES_NIL);
+        s->starts = session_query(s, "SELECT * FROM engset_migration_starts ORDER BY 1", ES_NIL);
     for (es_term row, rest = s->applied; es_get_cons(rest, &row, &rest);) {
         if (!es_match(row, ES_MAP("format", FORMAT)))
             s->error = es_fail(
@@ -145,6 +145,40 @@ static void session_record_applied(struct session *s, const struct migration *m)
 {
     es_drop(session_query(s, "INSERT INTO engset_migrations (number, format) VALUES ($1, $2)",
                           ES_LIST(m->number, FORMAT)));
+}
+
+/* Takes rows from `*starts` up to that of the migration, and returns its checksum or `undefined`. */
+static es_term starts_take_checksum(es_term *starts, int64_t wanted)
+{
+    int64_t number;
+    es_term row, rest, checksum;
+    while (es_get_cons(*starts, &row, &rest) && es_match(row, ES_MAP("number", &number)) &&
+           number <= wanted) {
+        *starts = rest;
+        if (number == wanted && es_match(row, ES_MAP("format", FORMAT, "checksum", &checksum)))
+            return checksum;
+    }
+    return es_from_atom(es_am_undefined);
+}
+
+es_err esi_sql_read_applied(struct esi_sql_connection *connection, int64_t deadline_ns, es_term *out)
+{
+    struct session s = {.connection = connection, .deadline_ns = deadline_ns};
+    session_read_tables(&s, connection->driver);
+    if (s.error == ES_OK) {
+        es_builder *list = es_builder_new();
+        es_term starts = s.starts;
+        int64_t number;
+        es_build_list(list);
+        for (es_term row, rest = s.applied; es_get_cons(rest, &row, &rest);) {
+            if (es_match(row, ES_MAP("number", &number)))
+                es_build(list, ES_TUPLE(number, starts_take_checksum(&starts, number)));
+        }
+        es_build_end(list);
+        *out = es_builder_finish(list);
+    }
+    session_close(&s);
+    return s.error;
 }
 
 /* ---- a migration ---- */

@@ -10,6 +10,11 @@
 ES_CHECKED es_err esi_sql_migrate(struct esi_sql_connection *connection, const char *address,
                                   es_term migrations, int64_t deadline_ns);
 
+/* Reads the migrations that have run, and closes `connection`. `*out` is a list of {Number, Checksum}, in ascending
+ * order, which the caller owns. A checksum that was not recorded is `undefined`. */
+ES_CHECKED es_err esi_sql_read_applied(struct esi_sql_connection *connection, int64_t deadline_ns,
+                                       es_term *out);
+
 /* Logs that this migration has run with another text. */
 void esi_sql_warn_of_edit(int64_t number);
 

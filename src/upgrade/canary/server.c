@@ -11,11 +11,11 @@
 #include "supervise/spec.h"
 #include "upgrade/canary/proxy.h"
 #include "upgrade/canary/subject.h"
-#include "upgrade/plan/names.h"
-#include "upgrade/plan/steps.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/record.h"
+#include "upgrade/steps/names.h"
+#include "upgrade/steps/renames.h"
 
 enum { ANSWERS_MS = 1000, PROXIES_MAX = 64 };
 

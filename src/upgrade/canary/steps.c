@@ -7,7 +7,7 @@
 #include "proc/schedule/active_time.h"
 #include "upgrade/canary/subject.h"
 #include "upgrade/command/commands.h"
-#include "upgrade/plan/steps.h"
+#include "upgrade/canary/children.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 

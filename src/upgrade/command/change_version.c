@@ -8,15 +8,18 @@
 #include "platform/clock.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
+#include "upgrade/canary/children.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/convert/warnings.h"
 #include "upgrade/load/setup.h"
+#include "upgrade/plan/migrations.h"
 #include "upgrade/plan/print.h"
-#include "upgrade/plan/steps.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/databases.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
+#include "upgrade/steps/guests.h"
 
 /* ---- the record ---- */
 
@@ -175,9 +178,12 @@ static es_err change_run(struct esi_transition *t, const struct esi_release_requ
     return error == ES_OK ? ES_OK : change_go_back(t, error);
 }
 
-/* Completes the plan of a change that has succeeded. */
+/* Completes the plan of a change that has succeeded. A rollback asks the databases only now, so they cannot delay it. */
 static void change_sum_up(struct esi_upgrade_plan *plan)
 {
+    if (!plan->runs_migrations)
+        esi_databases_read(plan->to, ESI_DATABASE_NOTE_MS);
+    esi_plan_add_databases_ahead(plan);
     esi_plan_print(plan);
     esi_warnings_on_processes(plan->from, plan->to);
     esi_plan_print_summary(plan);
@@ -219,6 +225,7 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
                  .is_way_back = is_rollback || strcmp(to->name, esi_release_good()) == 0,
                  .is_strict = command->strict,
                  .is_lossless = command->lossless,
+                 .runs_migrations = !is_rollback,
                  .dropped_fields.accepted = request->accepted_losses},
         .change = {.mode = command->dry_run ? ESI_CHANGEOVER_DRY : ESI_CHANGEOVER_WHOLE,
                    .to = to,
@@ -236,6 +243,8 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
                                               .dropped = &t.plan.dropped_fields};
     esi_warnings_on_guard(&esi_release_options, to->name);
     es_err error = esi_transition_find_routes(from, to, options);
+    if (error == ES_OK && t.plan.runs_migrations)
+        esi_databases_read(to, ESI_DATABASE_PLAN_MS);
     if (error == ES_OK) {
         esi_transition_open(&t);
         error = change_run(&t, request, prepare);

@@ -15,6 +15,7 @@
 #include "upgrade/trial/promotion.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/databases.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/snapshot.h"
@@ -41,7 +42,7 @@ static void handler_prepare_slots(const struct esi_release_request *request)
         esi_purge_free_slots(request->version);
 }
 
-static es_err handler_execute(es_term map)
+static es_err handler_execute(es_term map, bool *may_have_migrated)
 {
     struct esi_release_request request;
     es_err error = esi_release_request_read(map, &request);
@@ -55,14 +56,20 @@ static es_err handler_execute(es_term map)
     if (request.command.verb != ES_RELEASE_STATUS)
         esi_release_follow_link();
     esi_release_publish_command(esi_command_name(request.command.verb), request.command.version);
-    return esi_command_run(&request);
+    error = esi_command_run(&request);
+    *may_have_migrated =
+        request.command.verb == ES_RELEASE_UPGRADE && !request.command.dry_run && !request.command.restart;
+    return error;
 }
 
 static void handler_reply(es_term from, es_term map)
 {
     char reason[ESI_DETAIL_BYTES];
-    const es_err error = handler_execute(map);
+    bool may_have_migrated = false;
+    const es_err error = handler_execute(map, &may_have_migrated);
     snprintf(reason, sizeof reason, "%s", error == ES_OK ? "" : es_last_detail());
+    if (may_have_migrated)
+        esi_databases_read(esi_version_current, 0);
     esi_trial_file_update();
     esi_release_forget_client();
     esi_release_publish_command("", NULL);
@@ -112,6 +119,7 @@ static bool handler_check_started(void)
                esi_release_options.folder);
     esi_successor_notify(NULL);
     esi_starts_set_was_up(true);
+    esi_databases_read(esi_version_current, 0);
     return true;
 }
 
@@ -122,6 +130,8 @@ static int64_t handler_run_due_work(struct times *t)
         return SOON_MS;
     if (esi_release_alarm_is_raised()) {
         esi_upgrade_fall_back();
+        if (!esi_release_alarm_is_raised())
+            esi_databases_read(esi_version_current, 0);
         times_reset(t);
     }
     if (es_now_ns() >= t->trial_ns) {
@@ -168,16 +178,19 @@ static void handler_recover(void)
     if (esi_starts_was_up())
         esi_applications_renew();
     esi_transition_recover();
+    if (esi_starts_was_up())
+        esi_databases_read(esi_version_current, 0);
 }
 
 void esi_release_handler_main(void)
 {
     struct times t;
-    es_term from, map, reason;
+    es_term from, map, reason, other;
     es_ref monitor, tag;
     es_pid caller, client;
     es_label("release handler");
     esi_release_forget_client();
+    esi_databases_reset();
     handler_recover();
     times_reset(&t);
     for (;;)
@@ -191,8 +204,8 @@ void esi_release_handler_main(void)
             }
             es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &reason))
                 esi_health_on_down(monitor, reason);
-            es_case(ES_ANY) {
-            }
+            es_case(&other)
+                esi_databases_take(other);
             es_after(handler_idle(&t)) {
             }
         }

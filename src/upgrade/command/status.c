@@ -5,7 +5,9 @@
 #include "upgrade/canary/proxy.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/plan/started.h"
+#include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/databases.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
@@ -91,6 +93,8 @@ static void status_list_pending_restarts(void)
 static void status_list_notes(void)
 {
     char text[ESI_NOTE_BYTES];
+    if (!esi_release_alarm_is_raised()) /* a fallback is due */
+        esi_databases_read(esi_version_current, ESI_DATABASE_NOTE_MS);
     for (enum esi_release_note note = 0; note < ESI_NOTES; note++) {
         if (esi_release_note_read(note, text))
             esi_release_reply("  %s: %s", note == ESI_NOTE_TRIAL_ERRORS ? "warning" : "note", text);

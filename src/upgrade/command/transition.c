@@ -10,16 +10,19 @@
 #include "supervise/transition.h"
 #include "upgrade/load/setup.h"
 #include "upgrade/plan/compare.h"
-#include "upgrade/plan/names.h"
+#include "upgrade/plan/migrations.h"
 #include "upgrade/plan/notes.h"
 #include "upgrade/plan/print.h"
 #include "upgrade/plan/self_reports.h"
 #include "upgrade/plan/settings.h"
-#include "upgrade/plan/steps.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 #include "upgrade/release/trial_file.h"
+#include "upgrade/steps/guests.h"
+#include "upgrade/steps/names.h"
+#include "upgrade/steps/renames.h"
+#include "upgrade/steps/steps.h"
 #include "upgrade/trial/promotion.h"
 #include "upgrade/trial/responses.h"
 
@@ -78,6 +81,8 @@ es_err esi_transition_plan(struct esi_transition *t)
     esi_survey_close();
     if (error != ES_OK)
         return error;
+    if (t->plan.runs_migrations)
+        esi_plan_add_migrations(&t->plan);
     esi_plan_add_notes(&t->plan);
     esi_plan_compare(&t->plan);
     es_info replaced;

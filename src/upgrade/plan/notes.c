@@ -3,7 +3,6 @@
 #include "upgrade/plan/notes.h"
 
 #include <engset/contract.h>
-#include <engset/sql.h>
 #include <string.h>
 #include "base/assert.h"
 #include "behaviour/part.h"
@@ -73,21 +72,7 @@ static void notes_on_application(struct esi_upgrade_plan *plan, const es_applica
                      after->phases[i].name);
 }
 
-/* ---- migrations, metrics and contracts ---- */
-
-static void notes_on_database(struct esi_upgrade_plan *plan, const es_behaviour *before,
-                              const es_behaviour *after)
-{
-    const es_sql_spec *old = before ? before->calls : &(es_sql_spec){0}, *spec = after->calls;
-    const int64_t last = old->migration_count > 0 ? old->migrations[old->migration_count - 1].number : 0;
-    for (int64_t i = 0; spec->migrations && i < spec->migration_count; i++) {
-        if (spec->migrations[i].number > last)
-            esi_plan_add(plan, ESI_PLAN_UPDATE, after->name, "migrations", 0,
-                         "the database in use gets migration %lld unless it has it already; "
-                         "that outlasts a rollback or a rejection",
-                         (long long)spec->migrations[i].number);
-    }
-}
+/* ---- metrics and contracts ---- */
 
 static void notes_on_metric(struct esi_upgrade_plan *plan, const struct esi_metric *metric)
 {
@@ -119,8 +104,6 @@ void esi_plan_add_notes(struct esi_upgrade_plan *plan)
             notes_on_metric(plan, object->address);
         else if (object->kind == ESI_OBJECT_CONTRACT)
             notes_on_contract(plan, esi_objects_find(plan->from->objects, object->name), object->address);
-        else
-            notes_on_database(plan, esi_objects_find(plan->from->objects, object->name), object->address);
     }
 }
 

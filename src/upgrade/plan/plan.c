@@ -75,3 +75,9 @@ void esi_plan_add_step(struct esi_upgrade_plan *plan, const struct esi_plan_step
     *step = *model;
     esi_list_push_back(&plan->steps, &step->in_plan);
 }
+
+bool esi_plan_starts_children(const struct esi_upgrade_plan *plan)
+{
+    return !esi_list_is_empty(&plan->steps) &&
+           ESI_PLAN_STEP_OF(plan->steps.prev)->kind >= ESI_PLAN_STEP_START; /* starts come last */
+}

@@ -1,6 +1,6 @@
 /* upgrade/plan/plan.h - the plan of a change of version, as plain data: entries for the operator, and steps for the node.
  *
- * compare.h and notes.h fill it, print.h prints it, and steps.h executes it. Call from: the release handler. The functions wait for memory,
+ * compare.h and notes.h fill it, print.h prints it, and upgrade/steps/ executes it. Call from: the release handler. The functions wait for memory,
  * because a plan is also made after the commit. */
 #ifndef UPGRADE_PLAN_PLAN_H
 #define UPGRADE_PLAN_PLAN_H
@@ -86,10 +86,11 @@ struct esi_upgrade_plan {
     bool is_strict;
     bool is_lossless; /* a supervised process that keeps its old code is a loss, and may be restarted */
     bool is_dry;
+    bool runs_migrations;             /* the change is an upgrade */
     struct esi_losses dropped_fields; /* the search for conversions adds them */
     es_pid replaced;                  /* the child that a canary replaces, or none */
     bool resumes_restarts; /* a handler has exited during the steps, so a child that has exited is due */
-    bool restarts_guests;  /* the early start has been cut short: names.h */
+    bool restarts_guests;  /* the early start has been cut short: steps/names.h */
 
     struct esi_list entries;
     /* Updates, then stops in the reverse of the old order, then starts in the new order. */
@@ -131,7 +132,6 @@ void esi_plan_add_step(struct esi_upgrade_plan *plan, const struct esi_plan_step
 
 #define ESI_PLAN_STEP_OF(node) ESI_CONTAINER_OF((node), struct esi_plan_step, in_plan)
 
-/* print.h has the rest. */
-void esi_plan_print(struct esi_upgrade_plan *plan);
+bool esi_plan_starts_children(const struct esi_upgrade_plan *plan);
 
 #endif

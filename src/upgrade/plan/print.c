@@ -30,8 +30,8 @@ static const struct {
     [ESI_PLAN_PENDING]         = {"pending_restart", "!",           KIND_FAULT,  false},
     [ESI_PLAN_NOT_UNDONE]      = {"not_undone",      "not undone:", KIND_FAULT,  false},
     [ESI_PLAN_STATE_KEPT]      = {"state",           "",            KIND_STATE,  true},
-    [ESI_PLAN_STATE_CONVERTED] = {"state",           "~",           KIND_STATE,  false},
-    [ESI_PLAN_STATE_DROPPED]   = {"state",           "-",           KIND_STATE,  false},
+    [ESI_PLAN_STATE_CONVERTED] = {"state",           "",            KIND_STATE,  false},
+    [ESI_PLAN_STATE_DROPPED]   = {"state",           "",            KIND_STATE,  false},
     [ESI_PLAN_ROUTINE_NOTE]    = {"note",            "note:",       KIND_REMARK, true},
     [ESI_PLAN_NOTE]            = {"note",            "note:",       KIND_REMARK, false},
     [ESI_PLAN_WARNING]         = {"warning",         "warning:",    KIND_REMARK, false},
@@ -40,16 +40,15 @@ static const struct {
 
 /* ---- entries ---- */
 
-/* A brief line counts only the states that are lost, so the nodes of a cluster share the others. */
-static void entry_format(const struct esi_plan_entry *entry, bool is_brief, char line[static LINE_BYTES])
+static void entry_format(const struct esi_plan_entry *entry, char line[static LINE_BYTES])
 {
     const struct esi_plan_text *text = &entry->text;
     const long long count = entry->count;
     const char *sign = actions[text->action].sign;
-    if (actions[text->action].kind == KIND_STATE && !is_brief)
+    if (actions[text->action].kind == KIND_STATE)
         snprintf(line, LINE_BYTES, "%-24s %7lld %s  %s", text->subject, count,
                  count == 1 ? "process  " : "processes", text->detail);
-    else if (count > 1 && text->action != ESI_PLAN_STATE_CONVERTED)
+    else if (count > 1)
         snprintf(line, LINE_BYTES, "%s %s (%lld processes): %s", sign, text->subject, count, text->detail);
     else
         snprintf(line, LINE_BYTES, "%s %s: %s", sign, text->subject, text->detail);
@@ -85,7 +84,7 @@ static void entry_print(struct esi_upgrade_plan *plan, struct esi_plan_entry *en
     char line[LINE_BYTES];
     entry->is_printed = true;
     entry_count(plan, entry);
-    entry_format(entry, client.is_brief, line);
+    entry_format(entry, line);
     if (client.is_json)
         esi_release_reply_json(&(struct esi_release_entry){actions[text->action].name, text->subject,
                                                            text->field, entry->count, text->detail});

@@ -1,4 +1,4 @@
-/* upgrade/plan/names.h - decides what a local name means while the supervision tree changes.
+/* upgrade/steps/names.h - decides what a local name means while the supervision tree changes.
  *
  * No order of starts and commit suits every program: new code may need a new child, and that child's init may need new
  * code. Processes find each other by name, so both cases show here.
@@ -10,8 +10,8 @@
  * - Each version finds a renamed child under its own name for it.
  *
  * Call from: the release handler. */
-#ifndef UPGRADE_PLAN_NAMES_H
-#define UPGRADE_PLAN_NAMES_H
+#ifndef UPGRADE_STEPS_NAMES_H
+#define UPGRADE_STEPS_NAMES_H
 
 #include "upgrade/load/version.h"
 

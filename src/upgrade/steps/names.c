@@ -1,6 +1,6 @@
 /* names.c - the hook of esi_name_resolve(). The atomics are seq_cst, and only the release handler writes them, unless
  * noted. */
-#include "upgrade/plan/names.h"
+#include "upgrade/steps/names.h"
 
 #include <sys/param.h>
 #include "base/alloc.h"
