@@ -78,10 +78,12 @@ if get_option('b_sanitize') == 'none'
     test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
       depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
-  foreach part : ['Setup', 'Operator'] + (libdw.found() ? ['Losses'] : [])
+  foreach part : ['Setup', 'Operator'] + (has_sql ? ['Database'] : []) + (libdw.found() ? ['Losses'] : [])
     test('upgrade/way_back/' + part.to_lower(), find_program('test_way_back.py'), args: [meson.project_build_root(), part],
-      depends: [engset_command, engset_node, engset_observe, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+      depends: [engset_command, engset_node, engset_observe, engset_types, sql_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
+  test('upgrade/timeouts', find_program('test_timeouts.py'), args: meson.project_build_root(),
+    depends: [engset_command, engset_node, engset_observe, engset_types, store_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   foreach name, part : {'retire': ['Retiring', []], 'retire_tools': ['Tools', ['all']]}
     test('upgrade/' + name, find_program('test_retire.py'), args: [meson.project_build_root(), part[0]],
       depends: [engset_command, engset_node, engset_types], suite: ['upgrade'] + part[1], env: test_env, timeout: 5 * test_timeout)
@@ -102,3 +104,20 @@ foreach name : ['limits', 'requests', 'commands', 'holders', 'retired', 'verdict
       dependencies: [module_dependencies['upgrade'], cmocka]),
     depends: upgrade_modules, suite: 'upgrade', env: test_env, timeout: test_timeout)
 endforeach
+
+if has_sql
+  forest_sql_modules = []
+  foreach version : ['1', '2', '3']
+    forest_sql_modules += shared_module('forest_sql_' + version, 'fixtures/forest.c', c_args: test_args + ['-DHAS_SQL', '-DVERSION=' + version],
+      link_args: module_link_args, kwargs: upgrade_module_options)
+  endforeach
+  test('upgrade/way_back', executable('test_upgrade_way_back', 'way_back.c',
+      include_directories: [source_include, test_support_include],
+      c_args: upgrade_args,
+      link_args: test_link_args,
+      export_dynamic: true,
+      override_options: ['optimization=0'],
+      link_with: libengset_sql.get_static_lib(),
+      dependencies: [module_dependencies[module_names[-1]], sql_needs, cmocka]),
+    depends: forest_sql_modules, suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+endif

@@ -285,6 +285,35 @@ class Http(Template, Node):
         self.assertIn('canary_calls_total{version="2",outcome="crash"} 120\n', self.body)
         self.assertIn('http_requests_total{status="500"} 120\n', self.body)
 
+    def test_errors_that_begin_at_the_last_step_reject_the_version(self):
+        self.launch()
+        command = self.begin(50, '--steps', 50, '--step-calls', 100)
+        self.soon(lambda: self.sample(20) and 'proxy: 100 %' in self.log())
+        with self.fault('error2'), self.load(self.visit):
+            output = command.communicate(timeout=PATIENCE_S)[0]
+        self.assertRegex(output, r'(?s)proxy: 100 %.*compared again.*proxy: 50 %.*version 2 is refused')
+
+    def test_errors_in_the_trial_postpone_the_promotion_until_they_cease(self):
+        self.launch('--trial-seconds', 1, '--trial-reductions', 10000)
+        with self.load(self.visit):
+            self.assertRegex(self.engset(*CANARY, '--steps', 50), r'excludes an error rate above [\d.]+ %')
+        with self.fault('error2'):
+            self.sample(1100)
+            self.soon(lambda: 'excess errors' in self.engset('status', 'app'))
+            self.assertIn('excess errors', self.engset('doctor', 'app', status=1))
+            self.assertIn('current, on trial', self.engset('status', 'app'))
+        with self.load(self.visit):
+            self.soon(lambda: 'version 2 is known good' in self.log())
+        self.assertNotIn('excess', self.engset('status', 'app'))
+
+    def test_the_repeated_crashes_of_few_sticky_users_reject_the_version(self):
+        self.launch()
+        client = self.kept()
+        with self.fault('crash2'):
+            command = self.begin(50, '--steps', 50, '--sticky-cookie', 'user', *FOR_EVER)
+            self.soon(lambda: [self.use(client, Cookie=f'user={user}') for user in range(8)] and command.poll() is not None)
+        self.assertRegex(command.communicate()[0], 'version 2 is refused, and 1 stays: it has crashed')
+
     def test_an_invalid_header_counts_only_if_it_is_a_constant(self):
         self.launch()
         client = self.kept()

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""test_way_back.py BUILD [CLASS] - losses, .setup, old versions and operators' actions, as an operator sees them."""
+"""test_way_back.py BUILD [CLASS] - losses, .setup, migrations and operators' actions, as an operator sees them."""
 import json
 import re
 import shutil
+import signal
 
-from release_node import BUILD, FIXTURES, Node, flags_of, main
+from release_node import BUILD, FIXTURES, PATIENCE_S, Node, flags_of, main
+import postgres
 
 LOSSLESS = '.lossless_upgrades = true'
 TILL = '''typedef struct {{ {fields} }} till_state;
@@ -62,7 +64,7 @@ class Losses(Case):
         self.version(1)
         self.version(2, till('int64_t total, calls;') + 'ES_CONVERT_FIELDS(till, "1");')
         self.start()
-        self.assertEqual(self.do('upgrade', 2, '--dry-run').splitlines()[:-1], ['  ~ till: state converted', 'plan: drops no state; 1 to convert'])
+        self.assertRegex(self.do('upgrade', 2, '--dry-run'), r'^  till +1 process +state converted\nplan: drops no state; 1 to convert\ndry run: ')
         self.assertRegex(self.do('upgrade', 2, '--dry-run', '--verbose'), r'root +1 process +new specification')
 
     def test_a_dropped_field_must_be_accepted_but_never_on_the_way_back(self):
@@ -111,7 +113,7 @@ class Setup(Case):
         static int (**hook(void))(void) { return es_persistent("hook", sizeof(int (*)(void))); }
         static es_err setup(void) { *hook() = own; return VERSION[0] == '2' ? es_fail(ES_EINVAL, "bad") : ES_OK; }
         ''' + till(code='return es_reply((*hook())());')
-    CACHE = '''ES_ATOMS(cache, events);
+    CACHE = '''ES_ATOMS(cache);
         static es_err setup(void)
         {
             (void)!es_table_new(&(es_table_options){.name = cache, .access = ES_TABLE_PUBLIC}, NULL);
@@ -187,6 +189,18 @@ class Operator(Case):
         self.restart()
         self.assertNotIn('still on trial', self.log())
 
+    def test_an_interrupted_canary_says_how_to_stop_it(self):
+        for number in 1, 2:
+            self.version(number)
+        self.start()
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'till', '--step-seconds', 1000)
+        self.soon(lambda: 'proxy: 0 %' in self.log())
+        command.send_signal(signal.SIGTERM)
+        output = command.communicate(timeout=PATIENCE_S)[0]
+        self.assertEqual(command.returncode, 1)
+        self.engset(*re.search('the canary continues.* To stop it: engset (.*)', output)[1].split())
+        self.assertIn('refused: it was rolled back by command', self.do('status'))
+
     def test_a_damaged_trial_file_is_ignored(self):
         self.version(1)
         for text in b'', b'engset-trial 2\n2\n', b'engset-trial 1\n../x\n', b'\0' * 9000:
@@ -194,6 +208,52 @@ class Operator(Case):
             self.start()
             self.assertNotIn('note:', self.do('status'))
             self.kill()
+
+
+class Database(Case):
+    def schema(self, number, *migrations, code='return es_reply(VERSION);'):
+        rows = ', '.join(f'{{{n}, .sql = "CREATE TABLE t{n} ({column} INTEGER)"}}' for n, column in migrations)
+        self.version(number, f'#include <engset/sql.h>\nES_SQL(db, .setting = "db", ES_MIGRATIONS({rows}));' + till(code=code),
+                     '{.id = "db", ES_START(db)}, ' + CHILD, '.env = "#{db => \\"app.db\\"}"', 'engset-sql')
+
+    def test_the_plan_has_the_migrations_that_the_table_lacks_and_those_that_were_edited(self):
+        self.schema(1, (1, 'a'))
+        self.schema(2, (1, 'a'), (3, 'a'))
+        self.schema(3, (1, 'a'), (2, 'a'), (3, 'b'))
+        self.start()
+        self.do('upgrade', 2)
+        self.assertIn('note: db: the database is ahead of the code: it has migration 3, which version 1 lacks', self.do('rollback'))
+        plan = self.do('upgrade', 3, '--dry-run')
+        self.assertEqual(re.findall(r'gets migration (\d)', plan), ['2'])
+        self.assertEqual(re.findall(r'warning: db: migration (\d) was edited', plan), ['3'])
+        self.do('upgrade', 3)
+        self.assertNotIn('ahead', self.do('status'))
+
+    def test_status_and_doctor_note_a_database_that_is_ahead_after_a_fallback_and_a_restart(self):
+        self.schema(1, (1, 'a'))
+        self.schema(2, (1, 'a'), (2, 'a'), (3, 'a'), code='es_exit(1);')
+        self.start()
+        self.do('upgrade', 2)
+        self.fall_back()
+        self.soon(lambda: 'migration 2 and 1 more' in self.do('status'))
+        self.restart()
+        self.soon(lambda: 'migration 2 and 1 more' in self.do('doctor'))
+
+    def test_a_database_that_does_not_respond_delays_no_way_back(self):
+        if not postgres.INITDB:
+            self.skipTest('PostgreSQL is not installed')
+        server = self.enterContext(postgres.Server())
+        self.schema(1, (1, 'a'))
+        self.schema(2, (1, 'a'), (2, 'a'), code='es_exit(1);')
+        self.start('--set', f'app.db={server.uri}')
+        self.do('upgrade', 2)
+        self.soon(lambda: 'cannot be read' not in self.do('upgrade', 1, '--dry-run'))
+        server.freeze()
+        self.assertIn('cannot be read now', self.do('upgrade', 1, '--dry-run'))
+        self.assertIn('is ahead', self.do('rollback'))
+        self.do('upgrade', 2, '--again')
+        self.fall_back()
+        self.assertIn('is ahead', self.do('status'))
 
 
 if __name__ == '__main__':

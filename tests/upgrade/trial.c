@@ -132,6 +132,30 @@ SIMULATED_RELEASE_STORY(failures_are_compared_with_those_of_the_known_good_versi
     EXPECT(PRINTS("it has failed 100 times"));
 }
 
+static void requests_time_out(int count, int64_t timeout_ms)
+{
+    es_term reply;
+    for (int i = 0; i < count; i++)
+        EXPECT(es_receive_response(es_send_request(till, ES_TUPLE(add, 1)), timeout_ms, &reply) ==
+               ES_ETIMEOUT);
+}
+
+SIMULATED_RELEASE_STORY(an_abandoned_request_is_a_timeout_but_a_poll_is_none, "REL-10")
+{
+    es_term reply;
+    EXPECT(UPGRADE("2") == ES_OK);
+    shop_switches()->is_slow_in = 2;
+    requests_time_out(10, 0);
+    const es_request last = es_send_request(till, ES_TUPLE(add, 1));
+    for (int i = 0; i < 10; i++)
+        EXPECT(es_wait_response(last, 1, &reply) == ES_ETIMEOUT);
+    EXPECT(es_receive_response(last, ES_INFINITY, &reply) == ES_OK);
+    EXPECT(DO(STATUS) == ES_OK && RUNS("2"));
+    requests_time_out(5, 1);
+    EXPECT(SOON(RUNS("1")));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("it has timed out 5 times"));
+}
+
 static void is_promoted_after_its_last_failure(void)
 {
     release.trial_ms = 10000;
