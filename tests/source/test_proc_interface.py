@@ -12,7 +12,6 @@ import source_tree
 # These files are older than the interface. They may use the scheduler's structures, and these private headers.
 OLDER = {
     'behaviour/pool.c': 'call/timeout_history.h',
-    'behaviour/request.c': 'call/timeout_history.h',
     'link/link.c': 'schedule/deferred_kill.h',
     'link/monitor.c': 'mailbox/skip.h schedule/worker.h',
     'link/timer.c': 'schedule/wheel.h',
