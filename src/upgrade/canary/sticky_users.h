@@ -27,7 +27,7 @@ struct esi_sticky_users {
 void esi_sticky_users_add(struct esi_sticky_users *users, const struct esi_split_client *client,
                           enum esi_split_event outcome);
 
-/* True: at least half of the new version's users confirm a fault, and its crash rate is far above the old version's.
+/* True: at least half of the new version's users confirm a fault, and it crashes ten times as often as the old one.
  * The figures are those of all steps. */
 bool esi_sticky_users_confirm(const struct esi_sticky_users *users, const struct esi_figures *new,
                               const struct esi_figures *old);
