@@ -30,11 +30,9 @@ static void __attribute__((format(printf, 1, 2))) rollout_print(const char *form
     given.say(line, NULL);
 }
 
-/* Prints a line of a node's dry run. The result of a dry run that only precedes the upgrade is of no interest. */
+/* Prints a line of a node's dry run, unless another node has had it. */
 static void rollout_say_plan(const char *line, void *node)
 {
-    if (!given.dry_run && strncmp(line, "dry run: ", strlen("dry run: ")) == 0)
-        return;
     if (esi_shared_lines_add(node, line))
         given.say(line, node);
     else
