@@ -4,22 +4,25 @@
  * Each attempt has a socket, a dialer on one node, and an acceptor on the other. The process that gets the
  * socket writes one numbered message, and may then disconnect. When it exits, its reader stops; then the
  * descriptor is closed, and `nodedown` is sent. Node 1 has the greater name. No wait has a timeout, but a dialer
- * may give up after it has sent its proof.
+ * may give up after it has sent its proof. The first attempt may go to a former address, which never answers.
  *
  * Proved: no reader uses a closed descriptor; messages arrive in order, and only from the connection that is
- * up; no connection that the peer still uses is replaced; unless a dialer has given up, no attempt waits for ever.
+ * up; no connection that the peer still uses is replaced; unless a dialer has given up, no attempt waits for ever,
+ * except one to a silent address while the peer does not connect.
  * BUG=1  the descriptor is closed before the reader has stopped
  * BUG=2  a connection is acknowledged before it is recorded
  * BUG=3  the last claim wins, whatever its serial number
  * BUG=4  a reconnect counts as simultaneous until the previous connection is up
  * BUG=5  a connection is up before the process of the previous one has exited
  * BUG=6  a node dials although it has admitted a handshake of the peer
- * BUG=7  both nodes reject a simultaneous attempt */
+ * BUG=7  both nodes reject a simultaneous attempt
+ * BUG=8  an attempt counts as simultaneous before it has a socket
+ * BUG=9  an incoming connection does not interrupt an attempt that has no socket */
 #define ATTEMPTS 3
 #ifndef BUG
 #define BUG 0
 #endif
-mtype = { WAITING, DIALING, PROVING, AUTHENTICATED, NAME, OK, NOK, ALIVE, PROOF, ACK };
+mtype = { WAITING, GREETING, PROVING, AUTHENTICATED, NAME, OK, NOK, ALIVE, PROOF, ACK };
 
 /* Attempt k, from 1, has the ends 2k and 2k + 1, on the nodes 0 and 1. A process has the number of its end. */
 #define ENDS   (2 * ATTEMPTS + 2)
@@ -89,7 +92,7 @@ proctype acceptor(byte me)
     byte mine;
     atomic { /* esi_arbiter_admit() */
         if
-        :: phase[node] == DIALING || (BUG == 4 && conn[node] && !up[node]) ->
+        :: phase[node] == GREETING || (BUG == 4 && conn[node] && !up[node]) ->
             step = (node == 1 || BUG == 7 -> NOK : OK)
         :: else -> step = (phase[node] == WAITING -> OK : ALIVE)
         fi;
@@ -137,9 +140,14 @@ proctype dialer(byte me)
         if
         :: IS_SUPERSEDED -> goto use
         :: !IS_SUPERSEDED && !lost[node] && (!pending[node] || BUG == 6) ->
-            phase[node] = DIALING;
+            phase[node] = GREETING;
             step = NAME;
             run acceptor(me ^ 1)
+        :: !IS_SUPERSEDED && me / 2 == 1 -> /* the silent address */
+            phase[node] = (BUG == 8 -> GREETING : WAITING);
+end:        conn[1 - node] || IS_SUPERSEDED;
+            (IS_SUPERSEDED && BUG != 9) || has_given_up;
+            goto fail
         fi
     }
     atomic {

@@ -2,6 +2,7 @@ module_sources = files(
   'conn/arbiter.c',
   'conn/atom_cache.c',
   'conn/connection_table.c',
+  'conn/dial.c',
   'conn/dispatch.c',
   'conn/encode.c',
   'conn/handshake.c',

@@ -22,9 +22,9 @@ static enum esi_handshake_status arbiter_status(const char *name)
     if (es_atom_find(name, strlen(name), &node) != ES_OK)
         return ESI_HANDSHAKE_OK;
     const enum esi_conn_phase phase = esi_conn_table_attempt(node).phase;
-    if (phase == ESI_CONN_WAITING)
+    if (phase < ESI_CONN_GREETING) /* R3 */
         return ESI_HANDSHAKE_OK;
-    if (phase != ESI_CONN_DIALING) /* R3 */
+    if (phase != ESI_CONN_GREETING)
         return ESI_HANDSHAKE_IS_ALIVE;
     return strcmp(name, esi_self()->name) > 0 ? ESI_HANDSHAKE_OK_SIMULTANEOUS : ESI_HANDSHAKE_NOK;
 }

@@ -34,7 +34,8 @@ uint64_t esi_conn_table_flags(es_atom node);
 /* How far a connection process has come. Only arbiter.c changes the phase, and only to a later one. */
 enum esi_conn_phase {
     ESI_CONN_WAITING,       /* it has not begun to connect */
-    ESI_CONN_DIALING,       /* the peer cannot finish its handshake yet */
+    ESI_CONN_DIALING,       /* it has no socket yet */
+    ESI_CONN_GREETING,      /* it has a socket, but the peer cannot finish its handshake yet */
     ESI_CONN_PROVING,       /* it sends its proof, and waits for the acknowledgement */
     ESI_CONN_AUTHENTICATED, /* it has a socket of either direction, or is about to get one */
     ESI_CONN_FAILED,

@@ -7,8 +7,8 @@
 #include <engset/logger.h>
 #include <engset/match.h>
 #include <engset/memory.h>
+#include <engset/port.h>
 #include <engset/receive.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,23 +17,19 @@
 #include "behaviour/retry.h"
 #include "cluster/conn/arbiter.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/conn/dial.h"
 #include "cluster/conn/nodedown.h"
 #include "cluster/conn/pending.h"
 #include "cluster/conn/reader.h"
-#include "cluster/conn/tick.h"
 #include "cluster/conn/urgent_reader.h"
 #include "cluster/conn/writer.h"
-#include "cluster/epmd/client.h"
-#include "cluster/node/address.h"
 #include "cluster/node/dynamic_name.h"
 #include "cluster/node/failure_history.h"
 #include "cluster/node/identity.h"
 #include "cluster/node/node_events.h"
 #include "cluster/node/watcher_name.h"
 #include "cluster/security/atom_quota.h"
-#include "cluster/security/cleartext.h"
 #include "platform/clock.h"
-#include "platform/os.h"
 #include "port/health_check.h"
 #include "port/share.h"
 #include "proc/process/own.h"
@@ -41,7 +37,7 @@
 #include "proc/process/trapping.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(node_discovery, port_, go, take, none, net_sup);
+ES_ATOMS(go, take, none, net_sup);
 
 static const char too_many_atoms[] =
     "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
@@ -50,9 +46,9 @@ static const char health_check[] = "the caller has closed the connection without
 static const char superseded[] = "the other node has connected to this one, and that connection is lost";
 
 enum {
-    SETUP_MS = 7000, /* as in OTP: for each step */
-    RIVAL_MS = 500,  /* how long an attempt that has begun waits for an incoming handshake */
-    ADDRESS_MIN_MS = 2000
+    SETUP_MS = ESI_SETUP_MS,
+    RIVAL_MS = 500, /* how long an attempt that has begun waits for an incoming handshake */
+    CHECK_MS = 100, /* how often a handshake that waits for its peer checks for an incoming connection */
 };
 
 /* An incoming connection that has superseded an outgoing attempt. */
@@ -80,15 +76,6 @@ struct connection {
 static int64_t step_deadline(void)
 {
     return es_now_ns() + SETUP_MS * ESI_NS_PER_MS;
-}
-
-/* After an outage the connection goes on within this limit. */
-static void socket_limit_back_off(int fd)
-{
-    enum { RTO_MAX_MS = 44 /* TCP_RTO_MAX_MS */, LINUX_MAX_MS = 120000 };
-    const int64_t time_ms = esi_tick_back_off_max_ms();
-    if (time_ms < LINUX_MAX_MS) /* Linux before 6.15 refuses the option: see signal/urgent.c */
-        (void)esi_os_setsockopt(fd, IPPROTO_TCP, RTO_MAX_MS, &(int){(int)time_ms}, sizeof(int));
 }
 
 /* ---- an outgoing attempt beside incoming ones ---- */
@@ -124,6 +111,42 @@ static bool attempt_advance(struct connection *c, enum esi_conn_phase phase, int
         wait_ms = esi_ms_until(deadline_ns);
     }
     return true;
+}
+
+/* Dials, and sets `c->fd`. Returns NULL, or an error text. An incoming connection interrupts it (R5). */
+static const char *attempt_dial(struct connection *c)
+{
+    struct incoming *incoming = &c->incoming;
+    const es_pid dialer = esi_dial_start(c->node);
+    es_term reason;
+    if (es_pid_is_none(dialer))
+        return es_strerror(es_last_error());
+    for (;;) {
+        es_receive {
+            es_case(ES_TUPLE(es_am_EXIT, dialer, &reason)) {
+                c->fd = esi_dial_finish(reason, c->refusal, sizeof c->refusal);
+                return c->fd < 0 ? c->refusal : NULL;
+            }
+            es_case(ES_TUPLE(take, &incoming->fd, &incoming->creation, &incoming->flags)) {
+                incoming->has_arrived = true;
+                ESI_RETRY(es_send_exit(dialer, es_am_shutdown));
+            }
+        }
+    }
+}
+
+/* Waits until the peer has sent something, or `deadline_ns`. Returns false if an incoming connection interrupts the
+ * wait (R5). */
+static bool attempt_await_peer(struct connection *c, int64_t deadline_ns)
+{
+    const es_ref no_monitor = {0};
+    while (!c->incoming.has_arrived) {
+        const int64_t check_ns = es_deadline_in_ms(CHECK_MS);
+        if (check_ns >= deadline_ns || es_wait_fd(c->fd, POLLIN, check_ns) != ES_ETIMEOUT)
+            return true;
+        incoming_await(&c->incoming, no_monitor, 0);
+    }
+    return false;
 }
 
 /* ---- the handshake ---- */
@@ -215,7 +238,10 @@ static const char *shake_hands(struct connection *c, const char *wanted)
         size_t head_size = length_bytes();
         if (!send_out(c))
             return gone;
-        const int64_t count = es_read_exactly(c->fd, head, head_size, step_deadline());
+        const int64_t deadline_ns = step_deadline();
+        if (is_attempt && !attempt_await_peer(c, deadline_ns))
+            return superseded;
+        const int64_t count = es_read_exactly(c->fd, head, head_size, deadline_ns);
         if (!wanted && is_first && (count == 0 || count == ES_ECLOSED))
             return health_check;
         if (count != (int64_t)head_size)
@@ -289,75 +315,6 @@ static void connection_run(struct connection *c)
 
 /* ---- connecting to another node ---- */
 
-/* Returns a connection to the node `name` at one address of its host; < 0: an es_err. `known_port` 0: the
- * port mapper knows it. */
-static int64_t reach_at(es_address address, const char *name, int known_port, int64_t deadline_ns)
-{
-    int64_t port = known_port ? known_port : esi_epmd_find(address, name, deadline_ns);
-    if (port < 0)
-        return port;
-    esi_address_set_port(&address, (uint16_t)port);
-    return es_connect(&address, deadline_ns);
-}
-
-/* Tries each address in turn. They share `time_ms`, so a silent one does not use all of it. The
- * error is that of the first address, unless a port mapper has replied that it does not know the node. */
-static int64_t reach_any(const struct esi_addresses *addresses, const char *name, int known_port,
-                         int64_t time_ms)
-{
-    const int64_t share_ms = time_ms / addresses->count;
-    const int64_t each_ns = (share_ms > ADDRESS_MIN_MS ? share_ms : ADDRESS_MIN_MS) * ESI_NS_PER_MS;
-    es_err error = ES_OK;
-    char detail[256] = "";
-    for (int i = 0; i < addresses->count; i++) {
-        const int64_t fd = reach_at(addresses->all[i], name, known_port, es_now_ns() + each_ns);
-        if (fd >= 0)
-            return fd;
-        if (i == 0 || fd == ES_ENOTFOUND) {
-            error = (es_err)fd;
-            (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
-        }
-    }
-    return es_fail(error, "%s", detail);
-}
-
-/* The port of an SRV record comes second, since many records name that of the port mapper. Without such a
- * port the result is `error`, that of the first try. */
-static int64_t reach_by_record(const struct esi_addresses *addresses, const char *node, es_err error,
-                               int64_t time_ms)
-{
-    enum { ASK_MS = 1000 };
-    char detail[256];
-    es_atom atom;
-    int srv_port = 0;
-    (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
-    if (es_atom_find(node, strlen(node), &atom) == ES_OK &&
-        es_try_ask(node_discovery, ES_TUPLE(port_, atom), ASK_MS, &srv_port) == ES_OK && srv_port &&
-        srv_port != esi_epmd_port() && srv_port != esi_self()->peer_port)
-        return reach_any(addresses, "", srv_port, time_ms);
-    return es_fail(error, "%s", detail);
-}
-
-/* Returns a connection to the node; < 0: an es_err. */
-static int64_t reach(const char *node, int64_t time_ms)
-{
-    char name[ESI_NODE_NAME_MAX + 1];
-    const char *host = strchr(node, '@') + 1;
-    struct esi_addresses addresses;
-    es_err error = esi_addresses_of_host(host, &addresses, step_deadline());
-    snprintf(name, sizeof name, "%.*s", (int)(host - 1 - node), node);
-    if (error != ES_OK)
-        return error;
-    esi_cleartext_warn(node, &addresses);
-    int64_t fd = reach_any(&addresses, name, esi_self()->peer_port, time_ms);
-    if (fd < 0)
-        fd = reach_by_record(&addresses, node, (es_err)fd, time_ms);
-    if (fd >= 0)
-        socket_limit_back_off((int)fd);
-    return fd >= 0 && esi_self()->encrypt ? esi_self()->encrypt->encrypt((int)fd, host, step_deadline(), NULL)
-                                          : fd;
-}
-
 /* After a failed attempt, takes over an incoming connection from the same peer, to send the queued signals over
  * it. Returns false if there is none. */
 static bool take_over(struct connection *c)
@@ -388,15 +345,15 @@ static const char *connection_dial(struct connection *c)
 {
     if (!attempt_advance(c, ESI_CONN_DIALING, SETUP_MS))
         return superseded;
-    const int64_t fd = reach(es_atom_text(c->node), SETUP_MS);
-    if (fd < 0) { /* es_last_detail() is the thread's, and may change while this process waits */
-        const char *detail = es_last_detail();
-        (void)snprintf(c->refusal, sizeof c->refusal, "%s", *detail ? detail : es_strerror((es_err)fd));
-        return c->refusal;
-    }
-    c->fd = (int)fd;
-    const char *error =
-        esi_atom_quota_is_spent(c->node) ? too_many_atoms : shake_hands(c, es_atom_text(c->node));
+    const char *error = attempt_dial(c);
+    if (error)
+        return error;
+    if (!attempt_advance(c, ESI_CONN_GREETING, RIVAL_MS))
+        error = superseded;
+    else if (esi_atom_quota_is_spent(c->node))
+        error = too_many_atoms;
+    else
+        error = shake_hands(c, es_atom_text(c->node));
     if (!error && !attempt_advance(c, ESI_CONN_AUTHENTICATED, 0))
         error = superseded;
     if (error)
@@ -453,7 +410,7 @@ es_pid esi_connection_to(es_atom node)
 int esi_connection_open_urgent(es_atom node, int64_t patience_ms)
 {
     connection_leave_application();
-    const int64_t fd = reach(es_atom_text(node), patience_ms < SETUP_MS ? patience_ms : SETUP_MS);
+    const int64_t fd = esi_dial(es_atom_text(node), patience_ms < SETUP_MS ? patience_ms : SETUP_MS);
     struct connection c = {.fd = (int)fd, .node = node, .is_urgent = true};
     const char *error = fd < 0 ? es_strerror((es_err)fd) : shake_hands(&c, es_atom_text(node));
     if (!error)
@@ -554,7 +511,7 @@ static void accept_main(es_term unused)
         es_after(SETUP_MS)
             return;
     }
-    socket_limit_back_off(c.fd);
+    esi_socket_limit_back_off(c.fd);
     if (esi_self()->encrypt && !accept_encrypted(&c, esi_self()->encrypt))
         return;
     const char *error = shake_hands(&c, NULL);

@@ -129,6 +129,38 @@ SHORT_STORY(of_two_calls_at_once_that_of_the_greater_name_goes_on)
     EXPECT(reads_payload(fd, 2));
 }
 
+/* The node waits for a port mapper that accepts its connection and never responds. */
+SHORT_STORY(a_restarted_peer_connects_while_the_node_dials_its_silent_address)
+{
+    static const char *const names[] = {"absent@127.0.0.2", "peer@127.0.0.2"}; /* before and after "node" */
+    es_address address;
+    join();
+    EXPECT(es_address_parse("127.0.0.2:0", &address) == ES_OK);
+    esi_address_set_port(&address, esi_epmd_port());
+    const int silent = (int)es_listen(&address, NULL);
+    for (int i = 0; i < 2; i++) {
+        es_send(pid_at(atom_of(names[i]), 1), i);
+        const int dialed = (int)es_accept(silent, NULL, in_ms(1000));
+        EXPECT(dialed >= 0);
+        const int64_t begin_ms = now_ms();
+        EXPECT(reads_payload(meet_with(names[i], "secret", PLAIN_FLAGS), i));
+        EXPECT(is_closed_within(dialed, 100));
+        EXPECT(now_ms() - begin_ms < 500);
+    }
+}
+
+SHORT_STORY(an_incoming_connection_interrupts_a_handshake_that_stalls)
+{
+    struct esi_handshake h;
+    join();
+    const int listener = listen_as("peer");
+    es_send(pid_there(), 1);
+    const int stalled = take_call(listener, peer_name, &h);
+    const int fd = connect_as(peer_name, 0);
+    EXPECT(is_closed_within(stalled, 200));
+    EXPECT(reads_payload(fd, 1));
+}
+
 SHORT_STORY(a_node_that_is_calling_is_called_only_if_its_call_fails)
 {
     struct esi_handshake h;
