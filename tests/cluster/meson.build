@@ -2,6 +2,7 @@ module_tests = [
   'discover', 'exited', 'io', 'observer', 'pg', 'tables',
   'conn/admission', 'conn/codecs', 'conn/connect', 'conn/faulty_peer', 'conn/flow_control', 'conn/handshake',
   'conn/malformed_input', 'conn/overload', 'conn/read_coalescing', 'conn/replacement',
+  'elastic/rows', 'elastic/safety', 'elastic/placement',
   'global/locks_and_conflicts', 'global/sync',
   'node/addresses', 'node/cookie_file', 'node/embedded', 'node/environment', 'node/join_leave', 'node/service',
   'rpc/builtin', 'rpc/tool_requests',

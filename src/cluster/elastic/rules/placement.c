@@ -1,0 +1,268 @@
+/* placement.c - decides who is eligible, what its share is, and which shards it claims and releases. */
+#include "cluster/elastic/rules/placement.h"
+
+#include <string.h>
+#include <sys/param.h>
+#include "platform/clock.h"
+
+enum { MOVES_MAX = 4, IMPAIRED_MS = 4000 };
+
+/* Members that join at the same time may get one order. */
+static bool age_precedes(int64_t order, int64_t id, int64_t other_order, int64_t other_id)
+{
+    return order != other_order ? order < other_order : id < other_id;
+}
+
+static bool status_is_older(const struct esi_member *m, const struct esi_member_status *status)
+{
+    return age_precedes(status->order, status->id, m->order, m->id);
+}
+
+/* ---- the other members ---- */
+
+/* A swap by this member settles all others on its timeline. */
+bool esi_placement_is_able(const struct esi_member *m, int seat, int64_t now_ns)
+{
+    const struct esi_member_status *status = &m->peers[seat].status;
+    if (!esi_view_hears(m, seat, now_ns) || !(status->flags & ESI_MEMBER_ELIGIBLE))
+        return false;
+    return (status->flags & ESI_MEMBER_SETTLED) || status->timeline == m->timeline;
+}
+
+/* Returns whether an able member has the flags `set`, and lacks those of `clear`. */
+static bool placement_has_able(const struct esi_member *m, int64_t set, int64_t clear, int64_t now_ns)
+{
+    for (int seat = 0; seat < ESI_SEATS; seat++)
+        if (esi_placement_is_able(m, seat, now_ns) && (m->peers[seat].status.flags & (set | clear)) == set)
+            return true;
+    return false;
+}
+
+int esi_placement_successor(const struct esi_member *m, int64_t now_ns)
+{
+    const struct esi_member_status *oldest = NULL;
+    for (int seat = 0; seat < ESI_SEATS; seat++) {
+        const struct esi_member_status *status = &m->peers[seat].status;
+        if (!esi_placement_is_able(m, seat, now_ns))
+            continue;
+        if (!oldest || age_precedes(status->order, status->id, oldest->order, oldest->id))
+            oldest = status;
+    }
+    return oldest ? (int)oldest->seat : ESI_NO_SEAT;
+}
+
+/* ---- yielding ---- */
+
+static bool seat_outranks(const struct esi_member *m, int index, int heard_count, int64_t now_ns)
+{
+    const struct esi_seat *seat = &m->peers[index].seat;
+    if (!seat->is_eligible || !esi_view_is_unheard(m, index, now_ns))
+        return false;
+    if (seat->heard_count != heard_count)
+        return seat->heard_count > heard_count;
+    return age_precedes(seat->order, seat->id, m->order, m->id);
+}
+
+void esi_placement_on_renewal(struct esi_member *m, int seat, int64_t now_ns)
+{
+    struct esi_member_peer *peer = &m->peers[seat];
+    if (esi_view_is_unheard(m, seat, now_ns) && peer->unheard_renewals < ESI_UNHEARD_RENEWALS)
+        peer->unheard_renewals++;
+}
+
+static void placement_reset_renewals(struct esi_member *m, int64_t now_ns)
+{
+    const int heard_count = esi_view_heard_count(m, now_ns);
+    for (int seat = 0; seat < ESI_SEATS; seat++)
+        if (!seat_outranks(m, seat, heard_count, now_ns))
+            m->peers[seat].unheard_renewals = 0;
+}
+
+/* The renewals tell a member that is cut off from one that has died, and give both sides time to count anew. */
+int esi_placement_superior(const struct esi_member *m, int64_t now_ns)
+{
+    const int heard_count = esi_view_heard_count(m, now_ns);
+    for (int seat = 0; seat < ESI_SEATS; seat++) {
+        const bool is_proven = m->is_outranked || m->peers[seat].unheard_renewals == ESI_UNHEARD_RENEWALS;
+        if (is_proven && seat_outranks(m, seat, heard_count, now_ns))
+            return seat;
+    }
+    return ESI_NO_SEAT;
+}
+
+/* When the store returns for all, some writers connect later than others. So the time counts only under a lease. */
+static bool placement_yields_to_healthy(struct esi_member *m, int64_t now_ns)
+{
+    if (!m->intent.is_impaired || !m->is_connected || !esi_view_has_lease(m, now_ns)) {
+        m->impaired_since_ns = 0;
+        return false;
+    }
+    if (!m->impaired_since_ns)
+        m->impaired_since_ns = now_ns;
+    return now_ns - m->impaired_since_ns >= IMPAIRED_MS * ESI_NS_PER_MS &&
+           placement_has_able(m, 0, ESI_MEMBER_IMPAIRED, now_ns);
+}
+
+static bool placement_rests(const struct esi_member *m)
+{
+    return m->intent.is_resting || m->intent.must_leave;
+}
+
+static void placement_decide_eligibility(struct esi_member *m, int64_t now_ns)
+{
+    if (m->phase != ESI_MEMBER_SEATED || !m->has_surveyed) {
+        m->is_outranked = true;
+        m->is_eligible = m->is_admitted = false;
+        return;
+    }
+    placement_reset_renewals(m, now_ns);
+    m->is_outranked = esi_placement_superior(m, now_ns) != ESI_NO_SEAT;
+    if (m->intent.is_prepared && !m->is_outranked)
+        m->is_admitted = true;
+    const bool yields = placement_yields_to_healthy(m, now_ns) || m->is_outranked;
+    m->is_eligible = m->is_admitted && !yields && !m->intent.is_drained && !placement_rests(m);
+}
+
+/* ---- shares ---- */
+
+static int placement_share(const struct esi_member *m, int64_t now_ns)
+{
+    int able_count = 1, older_count = 0;
+    if (!m->is_eligible)
+        return 0;
+    for (int seat = 0; seat < ESI_SEATS; seat++) {
+        if (!esi_placement_is_able(m, seat, now_ns))
+            continue;
+        able_count++;
+        if (status_is_older(m, &m->peers[seat].status))
+            older_count++;
+    }
+    const bool gets_remainder = older_count < m->shard_count % able_count;
+    return m->shard_count / able_count + (gets_remainder ? 1 : 0);
+}
+
+/* Counts also those that it will open again, after a lapse of its lease. */
+static int placement_kept_count(const struct esi_member *m)
+{
+    int count = 0;
+    for (int shard = 0; shard < m->shard_count; shard++)
+        if (esi_view_owns(m, shard) && !m->shards[shard].is_surplus)
+            count++;
+    return count;
+}
+
+bool esi_placement_is_short(const struct esi_member *m)
+{
+    return placement_kept_count(m) < m->share;
+}
+
+/* Returns whether a shard that this member has given away is still on its way. */
+static bool placement_follow_moves(struct esi_member *m)
+{
+    bool is_moving = false;
+    for (int index = 0; index < m->shard_count; index++) {
+        struct esi_member_shard *shard = &m->shards[index];
+        if (!esi_view_owns(m, index) && !shard->free_since_ns)
+            shard->is_surplus = false;
+        if (shard->is_surplus)
+            is_moving = true;
+    }
+    return is_moving;
+}
+
+static void placement_stop_surplus(struct esi_member *m)
+{
+    int count = MIN(placement_kept_count(m) - m->share, MOVES_MAX);
+    for (int index = m->shard_count - 1; index >= 0 && count > 0; index--) {
+        struct esi_member_shard *shard = &m->shards[index];
+        if (shard->phase != ESI_SHARD_OPEN)
+            continue;
+        shard->phase = ESI_SHARD_STOPPING;
+        shard->is_surplus = true;
+        count--;
+    }
+}
+
+static void placement_stop_all(struct esi_member *m)
+{
+    for (struct esi_member_shard *shard = m->shards; shard < m->shards + m->shard_count; shard++)
+        if (shard->phase == ESI_SHARD_OPEN)
+            shard->phase = ESI_SHARD_STOPPING;
+}
+
+/* A shard that cannot be released yet serves better where it is. */
+void esi_placement_decide(struct esi_member *m, int64_t now_ns)
+{
+    placement_decide_eligibility(m, now_ns);
+    m->share = placement_share(m, now_ns);
+    const bool is_moving = placement_follow_moves(m);
+    const bool may_release = esi_view_is_settled(m, now_ns);
+    if (placement_rests(m) || (may_release && !m->is_eligible))
+        placement_stop_all(m);
+    else if (may_release && !is_moving && !m->is_singleton &&
+             placement_has_able(m, ESI_MEMBER_SHORT, 0, now_ns))
+        placement_stop_surplus(m);
+}
+
+/* ---- the map ---- */
+
+/* Returns how many free shards this member claims without a wait. The state of a singleton goes before the shares. */
+static int placement_quota(const struct esi_member *m, int64_t now_ns)
+{
+    if (m->intent.state && m->intent.state == m->map.last)
+        return 1;
+    for (int seat = 0; seat < ESI_SEATS; seat++) {
+        const int64_t state = m->peers[seat].status.state;
+        if (state && state == m->map.last && esi_placement_is_able(m, seat, now_ns))
+            return 0;
+    }
+    return m->share - placement_kept_count(m);
+}
+
+bool esi_placement_draft(const struct esi_member *m, int64_t now_ns, struct esi_shard_map *map,
+                         uint8_t claimed[ESI_MAP_SHARDS_MAX / 8])
+{
+    int quota = placement_quota(m, now_ns);
+    bool has_changes = false;
+    *map = m->map;
+    map->ids[m->self] = m->id;
+    memset(claimed, 0, ESI_MAP_SHARDS_MAX / 8);
+    for (int index = 0; index < m->shard_count; index++) {
+        const struct esi_member_shard *shard = &m->shards[index];
+        map->owners[index] = (int8_t)esi_view_owner(m, index);
+        if (shard->phase != ESI_SHARD_CLOSED)
+            continue;
+        const bool is_own = esi_view_owns(m, index);
+        const bool is_free = shard->free_since_ns != 0;
+        const bool is_overdue = is_free && now_ns - shard->free_since_ns >= m->lease_ns / ESI_BEATS;
+        const bool is_wanted = is_own ? !shard->is_surplus : is_overdue || (is_free && quota > 0);
+        if (is_wanted && m->is_eligible) {
+            map->owners[index] = (int8_t)m->self;
+            esi_set_add(claimed, index);
+            quota -= is_own ? 0 : 1;
+            has_changes = true;
+        } else if (is_own) {
+            map->owners[index] = ESI_NO_SEAT;
+            has_changes = true;
+        }
+    }
+    return has_changes;
+}
+
+bool esi_placement_must_undo_drain(const struct esi_member *m, int64_t now_ns)
+{
+    if (!m->intent.is_drained || placement_rests(m) || m->is_outranked || !esi_view_has_lease(m, now_ns))
+        return false;
+    for (int seat = 0; seat < ESI_SEATS; seat++) {
+        const struct esi_member_status *status = &m->peers[seat].status;
+        if (!esi_view_hears(m, seat, now_ns))
+            continue;
+        if ((status->flags & ESI_MEMBER_ELIGIBLE) ||
+            ((status->flags & ESI_MEMBER_DRAINED) && status_is_older(m, status)))
+            return false;
+    }
+    for (const struct esi_member_shard *shard = m->shards; shard < m->shards + m->shard_count; shard++)
+        if (shard->free_since_ns && now_ns - shard->free_since_ns >= m->lease_ns)
+            return true;
+    return false;
+}
