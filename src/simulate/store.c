@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "entity/key.h"
+#include "entity/store/extension.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "platform/injection.h"
@@ -413,8 +414,7 @@ static es_err store_open(const char *address, const char *name, int32_t shards, 
     if (!service)
         return store_fail_full();
     if (service->shards != shards)
-        return es_fail(ES_EINVAL, "the store has %d shards for %s, not %d: set .shards to that number",
-                       service->shards, name, shards);
+        return esi_store_check_shards("the simulated store", (uint64_t)service->shards, shards);
     struct connection *connection = store_alloc(sizeof *connection);
     if (!connection)
         return store_fail_full();

@@ -66,6 +66,13 @@ SWEEP(es_service_node, 0)
     finish();
 }
 
+SWEEP(es_service_check, 0)
+{
+    es_start(&shop, 0);
+    EXPECT(TRY(es_service_check("shop")) == ES_OK || !had_memory());
+    finish();
+}
+
 SWEEP(es_service_number, 0)
 {
     es_start(&shop, 0);

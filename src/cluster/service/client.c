@@ -7,7 +7,7 @@
 #include "proc/process/memory.h"
 #include "term/atom.h"
 
-ES_ATOMS(whereis, number, is_moving, hand_over, take_state);
+ES_ATOMS(whereis, number, is_moving, hand_over, take_state, check);
 
 /* The answer is {ok, Value} or {error, Code, Text}. On success the caller owns `*out`, the whole answer. */
 static es_err client_call(const char *service, es_literal request, es_term *out)
@@ -57,6 +57,11 @@ es_atom es_service_node(const char *service)
     if (es_pid_is_none(pid))
         return (es_atom){0};
     return pid.node ? esi_atom_of_index(pid.node) : es_node_name();
+}
+
+es_err es_service_check(const char *service)
+{
+    return client_ask(service, ES_T(check), ES_T(es_am_ok));
 }
 
 int64_t es_service_number(const char *service)

@@ -1,6 +1,7 @@
 /* common.c - the timer, the log lines and the empty callbacks that both kinds of service have. */
 #include "cluster/service/common.h"
 
+#include <engset/build.h>
 #include <engset/cluster.h>
 #include <engset/logger.h>
 #include "behaviour/retry.h"
@@ -9,7 +10,7 @@
 #include "platform/clock.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(bad_service);
+ES_ATOMS(bad_service, nodes, voters, holders, membership);
 
 void esi_service_timer_set(struct esi_service_timer *timer, int64_t at_ns)
 {
@@ -49,6 +50,22 @@ int64_t esi_service_incarnation(void)
 {
     const uint64_t mixed = es_random() ^ esi_clock_wall_ns();
     return (int64_t)(mixed % ESI_LEASE_VALUE_MAX) + 1;
+}
+
+es_term esi_service_status_new(es_term lists, es_literal pairs)
+{
+    const es_atom keys[] = {nodes, voters, holders, membership};
+    const es_term others = es_lend(pairs);
+    es_builder *b = es_builder_new();
+    es_build_map(b);
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        es_build(b, keys[i]);
+        es_build(b, es_tuple_get(lists, i));
+    }
+    for (size_t i = 0; i < es_tuple_size(others); i++)
+        es_build(b, es_tuple_get(others, i));
+    es_build_end(b);
+    return es_builder_finish(b);
 }
 
 es_answer esi_service_cast(void *self, es_term message)

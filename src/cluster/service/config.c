@@ -75,11 +75,47 @@ static es_term config_setting(const es_service_spec *spec, es_atom key)
     return value;
 }
 
+static enum esi_service_mode mode_of_word(es_bin word)
+{
+    static const char *const words[] = {
+        [ESI_MODE_ELASTIC] = "elastic", [ESI_MODE_ELASTIC_CLIENT] = "elastic_client"};
+    for (enum esi_service_mode mode = ESI_MODE_ELASTIC; mode <= ESI_MODE_ELASTIC_CLIENT; mode++)
+        if (word.size == strlen(words[mode]) && memcmp(word.data, words[mode], word.size) == 0)
+            return mode;
+    return ESI_MODE_LIST;
+}
+
+enum esi_service_mode esi_service_mode_of(const char *const *list)
+{
+    if (!list || !list[0] || list[1])
+        return ESI_MODE_LIST;
+    return mode_of_word(es_bytes(list[0], strlen(list[0])));
+}
+
+/* The word may be an atom or a string. */
+static enum esi_service_mode mode_of_setting(es_term setting)
+{
+    es_bin word = {0};
+    es_atom atom;
+    if (es_get_atom(setting, &atom))
+        word = es_bytes(es_atom_text(atom), es_atom_length(atom));
+    else
+        es_get_bin(setting, &word);
+    return mode_of_word(word);
+}
+
 static es_err config_read_nodes(const es_service_spec *spec, struct esi_service_config *config)
 {
     const es_term setting = config_setting(spec, nodes);
+    config->mode = es_is_none(setting) ? esi_service_mode_of(spec->nodes) : mode_of_setting(setting);
+    if (config->mode != ESI_MODE_LIST) {
+        es_drop(setting);
+        config->nodes = es_keep(ES_TUPLE());
+        return ES_OK;
+    }
     if (!es_is_none(setting) && es_list_length(setting) < 0)
-        return esi_fail_why(ES_EINVAL, setting, "nodes must be a list such as ['a@host1', 'b@host2']");
+        return esi_fail_why(ES_EINVAL, setting,
+                            "nodes must be a list such as ['a@host1', 'b@host2'], elastic or elastic_client");
     config->lacks_nodes = spec->settings && !spec->nodes && es_is_none(setting);
     es_builder *b = es_builder_new();
     es_build_tuple(b);
@@ -91,7 +127,8 @@ static es_err config_read_nodes(const es_service_spec *spec, struct esi_service_
     config->nodes = es_builder_finish(b);
     es_drop(setting);
     if (es_tuple_size(config->nodes) > ESI_LEASE_NODES_MAX)
-        return es_fail(ES_EINVAL, "it may have at most %d nodes", ESI_LEASE_NODES_MAX);
+        return es_fail(ES_EINVAL, "it may have at most %d nodes: for more, set nodes = elastic",
+                       ESI_LEASE_NODES_MAX);
     for (size_t i = 0; i < es_tuple_size(config->nodes); i++) {
         const es_term entry = es_tuple_get(config->nodes, i);
         es_atom node;
@@ -130,6 +167,19 @@ static es_err config_read_folder(const es_service_spec *spec, struct esi_service
     snprintf(config->number_file, size, "%.*s/%s.number", (int)folder.size, (const char *)folder.data,
              es_atom_text(config->name));
     es_drop(setting);
+    return ES_OK;
+}
+
+es_err esi_service_read_database(const char *settings, const char *fallback, char **out)
+{
+    *out = NULL;
+    const es_err error = esi_setting_find_database("services do", settings, "database", out);
+    if (error != ES_ENOTFOUND)
+        return error == ES_OK || error == ES_EINVAL ? error : ES_ENOMEM;
+    if (fallback) {
+        const size_t size = strlen(fallback) + 1;
+        *out = memcpy(es_alloc(size), fallback, size);
+    }
     return ES_OK;
 }
 

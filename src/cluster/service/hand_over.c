@@ -1,6 +1,8 @@
 /* hand_over.c - keeps the state that one copy leaves for the next: see hand_over.h. */
 #include "cluster/service/hand_over.h"
 
+#include "cluster/service/source.h"
+
 ES_ATOMS(not_started, failed_to_start_child);
 
 static void hand_over_keep(struct esi_service *s, es_term owned, int origin)
@@ -18,11 +20,9 @@ void esi_hand_over_drop(struct esi_service *s, const char *cause)
     hand_over_keep(s, es_none(), ESI_LEASE_NO_NODE);
 }
 
-void esi_hand_over_on_state(struct esi_service *s, int from, int64_t number, es_term state, int64_t now_ns)
+void esi_hand_over_accept(struct esi_service *s, int from, es_term state)
 {
-    const bool is_accepted = esi_lease_on_state(&s->lease, number, now_ns);
-    if (is_accepted)
-        hand_over_keep(s, es_keep(state), from);
+    hand_over_keep(s, es_keep(state), from);
 }
 
 /* Returns whether the copy has certainly not served with the state. A child of a supervisor may have, before
@@ -44,21 +44,22 @@ void esi_hand_over_on_ended(struct esi_service *s, es_term reason, int64_t now_n
     const bool has_left = !es_is_none(s->state.left);
     if (!has_left && !es_is_none(s->state.kept) && hand_over_is_unused(s, reason)) {
         s->state.is_taken = false;
-        esi_lease_on_not_started(&s->lease, s->state.origin, now_ns);
+        esi_source_on_not_started(s, s->state.origin, now_ns);
         return;
     }
     if (!has_left)
         esi_hand_over_drop(s, "the copy that got it has ended, and may have served");
-    hand_over_keep(s, s->state.left, s->lease.self);
+    hand_over_keep(s, s->state.left, esi_source_view(s, now_ns).self);
     s->state.left = es_none();
-    esi_lease_on_stopped(&s->lease, has_left, now_ns);
+    esi_source_on_stopped(s, has_left, now_ns);
 }
 
 void esi_hand_over_follow(struct esi_service *s)
 {
+    const struct esi_source_view lease = esi_source_view(s, es_now_ns());
     const bool is_in_use = s->state.is_taken && !esi_service_is_starting(s);
-    if (is_in_use || s->lease.is_state_delivered)
+    if (is_in_use || lease.is_state_delivered)
         hand_over_keep(s, es_none(), ESI_LEASE_NO_NODE);
-    else if (!s->lease.state)
+    else if (!lease.state)
         esi_hand_over_drop(s, "this node cannot be sure that no later copy has served");
 }

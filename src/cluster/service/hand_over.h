@@ -1,11 +1,11 @@
-/* cluster/service/hand_over.h - keeps the state that one copy leaves for the next, while lease.c allows it. */
+/* cluster/service/hand_over.h - keeps the state that one copy leaves for the next, while source.h allows it. */
 #ifndef CLUSTER_SERVICE_HAND_OVER_H
 #define CLUSTER_SERVICE_HAND_OVER_H
 
 #include "cluster/service/process.h"
 
-/* The state of the copy `number` has come from the node `from`. */
-void esi_hand_over_on_state(struct esi_service *s, int from, int64_t number, es_term state, int64_t now_ns);
+/* The source of the lease has accepted a state from the node `from`. */
+void esi_hand_over_accept(struct esi_service *s, int from, es_term state);
 
 /* The copy has ended, with the guard's `reason`. Notifies the lease, which may then offer a state. */
 void esi_hand_over_on_ended(struct esi_service *s, es_term reason, int64_t now_ns);

@@ -8,7 +8,7 @@
 
 ES_ATOMS(lease, status, state);
 
-enum { PROTOCOL = 1 };
+enum { PROTOCOL = ESI_SERVICE_PROTOCOL };
 
 #define CONFIG(s) ES_TUPLE((s)->config.nodes, (s)->config.lease_ms)
 #define MESSAGE(s, body) \
@@ -132,6 +132,7 @@ void esi_service_on_peer(struct esi_service *s, es_term message, int64_t now_ns)
     } else if (is_status) {
         peers_on_mismatch(s, node, config, &fields, now_ns);
     } else if (is_peer && es_match(body, ES_TUPLE(state, &number, &term)) && number <= ESI_LEASE_VALUE_MAX) {
-        esi_hand_over_on_state(s, from, number, term, now_ns);
+        if (esi_lease_on_state(&s->lease, number, now_ns))
+            esi_hand_over_accept(s, from, term);
     }
 }

@@ -7,6 +7,8 @@
 
 #include "cluster/service/process.h"
 
+enum { ESI_SERVICE_PROTOCOL = 1 };
+
 /* Sends the statuses of `plan`; or one to each node, if the published process has changed. */
 void esi_service_send_statuses(struct esi_service *s, const struct esi_lease_plan *plan, int64_t now_ns);
 

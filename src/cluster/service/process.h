@@ -5,6 +5,8 @@
 #include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/logger.h>
+#include "cluster/elastic/rules/singleton.h"
+#include "cluster/elastic/state.h"
 #include "cluster/service/common.h"
 #include "cluster/service/copy.h"
 #include "cluster/service/lease.h"
@@ -24,6 +26,10 @@ struct esi_service {
     struct esi_service_behaviour *about;
     struct esi_service_config config;
     struct esi_lease lease; /* .count is 0 while this node is not in the list */
+    struct esi_elastic
+        *elastic; /* NULL: the lease comes from the list. Otherwise the next two lines stand for `lease` */
+    struct esi_singleton singleton;
+    bool is_resting, is_leaving, is_vacating;
     struct esi_copy copy;
     struct esi_publication publication;
     struct esi_reservation reservation;
@@ -54,7 +60,7 @@ struct esi_service {
 
 static inline bool esi_service_is_alone(const struct esi_service *s)
 {
-    return es_tuple_size(s->config.nodes) == 0;
+    return s->config.mode == ESI_MODE_LIST && es_tuple_size(s->config.nodes) == 0;
 }
 
 static inline bool esi_service_has_copy(const struct esi_service *s)
@@ -70,6 +76,8 @@ static inline int64_t esi_service_lease_ns(const struct esi_service *s)
 static inline es_atom esi_service_node(const struct esi_service *s, int index)
 {
     es_atom node;
+    if (s->elastic)
+        return esi_elastic_node(s->elastic, index);
     const bool is_listed = es_get_atom(es_tuple_get(s->config.nodes, (size_t)index), &node);
     return is_listed ? node : es_node_name();
 }
@@ -77,7 +85,8 @@ static inline es_atom esi_service_node(const struct esi_service *s, int index)
 static inline es_pid esi_service_published(const struct esi_service *s)
 {
     const char *name = s->about->spec->published;
-    if (s->lease.phase != ESI_LEASE_RUNNING || es_pid_is_none(s->copy.top))
+    const enum esi_lease_phase phase = s->elastic ? s->singleton.phase : s->lease.phase;
+    if (phase != ESI_LEASE_RUNNING || es_pid_is_none(s->copy.top))
         return ES_NO_PID;
     return name ? es_whereis(esi_service_atom(name)) : s->copy.top;
 }
@@ -91,6 +100,12 @@ static inline int64_t esi_service_shutdown_ms(const struct esi_service *s)
 {
     const int64_t time_ms = s->about->spec->shutdown_ms;
     return time_ms ? time_ms : ESI_SERVICE_SHUTDOWN_MS;
+}
+
+static inline int64_t esi_service_hand_over_ms(const struct esi_service *s)
+{
+    const int64_t time_ms = s->about->spec->hand_over_ms;
+    return time_ms > 0 ? time_ms : ESI_SERVICE_HAND_OVER_MS;
 }
 
 #endif

@@ -2,10 +2,13 @@
 #include "cluster/service/report.h"
 
 #include <engset/build.h>
+#include <engset/global.h>
 #include <stdio.h>
+#include "cluster/elastic/report.h"
+#include "cluster/service/source.h"
 
-ES_ATOMS(kind, service, nodes, voters, lease_ms, is_drained, shards, holders, held, unheld, unheld_ms, number,
-         moves, failed_moves, entities, starting_ms, problem);
+ES_ATOMS(kind, service, lease_ms, is_drained, shards, held, unheld, unheld_ms, number, moves, failed_moves,
+         entities, starting_ms, problem);
 
 enum { TEXT_BYTES = 640 };
 
@@ -16,8 +19,8 @@ static void problem_of_nodes(const struct esi_service *s, char text[TEXT_BYTES])
     const char *settings = s->about->spec->settings;
     if (s->config.lacks_nodes && settings && !es_atom_equal(es_node_name(), es_am_nonode_nohost))
         snprintf(text, TEXT_BYTES,
-                 "%s.nodes is not set, so each node runs a copy of its own: set it to the list of nodes, "
-                 "or to [] if that is meant",
+                 "%s.nodes is not set, so each node runs a copy of its own: set it to elastic, to the list "
+                 "of nodes, or to [] if that is meant",
                  settings);
 }
 
@@ -44,6 +47,17 @@ static void problem_of_move(const struct esi_service *s, int64_t now_ns, char te
         is_unconfirmed ? "the state has not arrived within .hand_over_ms" : "see that node's log";
     snprintf(text, TEXT_BYTES, "the move to %s has failed, and is not tried again for %lld ms: %s",
              es_atom_text(esi_service_node(s, l->move.node)), (long long)wait_ms, cause);
+}
+
+static void problem_of_member_move(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
+{
+    const int64_t wait_ms = (s->singleton.saving_until_ns - now_ns) / ESI_NS_PER_MS;
+    if (wait_ms > 0 && s->singleton.is_drained)
+        snprintf(text, TEXT_BYTES,
+                 "its move has failed, so it stays on this drained node for %lld ms: the state has not "
+                 "arrived within "
+                 ".hand_over_ms, or the successor could not start",
+                 (long long)wait_ms);
 }
 
 static void problem_of_list(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
@@ -93,10 +107,14 @@ static void warn_of_disk(struct esi_service *s, int64_t now_ns)
 static void warn_of_move(struct esi_service *s, int64_t now_ns)
 {
     char text[TEXT_BYTES] = "";
-    if (s->lease.failed_moves == s->report.failed_moves)
+    const int64_t count = esi_source_view(s, now_ns).failed_moves;
+    if (count == s->report.failed_moves)
         return;
-    s->report.failed_moves = s->lease.failed_moves;
-    problem_of_move(s, now_ns, text);
+    s->report.failed_moves = count;
+    if (s->elastic)
+        problem_of_member_move(s, now_ns, text);
+    else
+        problem_of_move(s, now_ns, text);
     if (text[0])
         ESI_SERVICE_LOG(s, ES_LOG_WARNING, "%s", text);
     if (s->lease.is_state_delivered)
@@ -107,7 +125,7 @@ static void warn_of_move(struct esi_service *s, int64_t now_ns)
 
 static void report_follow_holder(struct esi_service *s, int64_t now_ns)
 {
-    const int at = esi_lease_holder(&s->lease, now_ns);
+    const int at = esi_source_view(s, now_ns).holder;
     if (at == ESI_LEASE_NO_NODE) {
         if (!s->report.unheld_since_ns)
             s->report.unheld_since_ns = now_ns;
@@ -123,13 +141,36 @@ static void report_follow_holder(struct esi_service *s, int64_t now_ns)
 void esi_service_observe(struct esi_service *s, int64_t now_ns)
 {
     report_follow_holder(s, now_ns);
-    warn_of_majority(s, now_ns);
+    if (!s->elastic)
+        warn_of_majority(s, now_ns);
     warn_of_nodes(s);
     warn_of_disk(s, now_ns);
     warn_of_move(s, now_ns);
 }
 
 /* ---- the status ---- */
+
+const char *esi_service_unready_cause(const struct esi_service *s, char *text, size_t size)
+{
+    const struct esi_lease *l = &s->lease;
+    const int64_t now_ns = es_now_ns();
+    int votes = 0;
+    if (s->is_leaving)
+        return "it is stopping";
+    if (s->elastic)
+        return esi_elastic_is_ready(s->elastic, text, size) ? NULL : text;
+    if (!l->count)
+        return es_pid_is_none(es_global_whereis(s->config.name)) ? "this node knows of no copy that runs"
+                                                                 : NULL;
+    if (!esi_lease_node_has(l, l->self, ESI_STATUS_VOTES, now_ns))
+        return "this node does not vote yet";
+    for (int node = 0; node < l->count; node++)
+        if (esi_lease_node_has(l, node, ESI_STATUS_VOTES, now_ns))
+            votes++;
+    if (votes <= l->count / 2)
+        return "no majority of its nodes is in contact and votes";
+    return s->report.holder.w ? NULL : "it has had no holder yet";
+}
 
 static es_term status_nodes(const struct esi_service *s, bool only_voters, int64_t now_ns)
 {
@@ -143,28 +184,57 @@ static es_term status_nodes(const struct esi_service *s, bool only_voters, int64
     return es_builder_finish(b);
 }
 
-es_term esi_service_status(const struct esi_service *s, int64_t now_ns)
+/* Returns {Nodes, Voters, Holders, undefined}, as esi_elastic_describe() does, and writes the gravest problem. */
+static es_term status_describe_list(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
 {
-    char text[TEXT_BYTES] = "";
     problem_of_move(s, now_ns, text); /* a graver one replaces it */
     problem_of_disk(s, now_ns, text);
     problem_of_list(s, now_ns, text);
     problem_of_nodes(s, text);
     const int at = esi_lease_holder(&s->lease, now_ns);
-    const int held_count = at == s->lease.self;
-    const int unheld_count = at == ESI_LEASE_NO_NODE;
-    const int64_t unheld_ns = s->report.unheld_since_ns ? now_ns - s->report.unheld_since_ns : 0;
-    const int64_t init_ms = esi_service_is_starting(s) ? (now_ns - s->copy_began_ns) / ESI_NS_PER_MS + 1 : 0;
     const es_term all = status_nodes(s, false, now_ns);
     const es_term voting = status_nodes(s, true, now_ns);
-    es_literal holding = unheld_count ? ES_NIL : ES_LIST(ES_TUPLE(esi_service_node(s, at), 1));
-    es_literal gravest = text[0] ? ES_T((const char *)text) : ES_T(es_am_undefined);
-    const es_term status = es_keep(
-        ES_MAP(kind, service, nodes, all, voters, voting, lease_ms, s->config.lease_ms, is_drained,
-               s->lease.is_drained, shards, 1, holders, holding, held, held_count, unheld, unheld_count,
-               unheld_ms, unheld_ns / ESI_NS_PER_MS, number, s->lease.latest, moves, s->report.moves,
-               failed_moves, s->lease.failed_moves, entities, 0, starting_ms, init_ms, problem, gravest));
+    es_literal holding = at == ESI_LEASE_NO_NODE ? ES_NIL : ES_LIST(ES_TUPLE(esi_service_node(s, at), 1));
+    const es_term lists = es_keep(ES_TUPLE(all, voting, holding, es_am_undefined));
     es_drop(voting);
     es_drop(all);
+    return lists;
+}
+
+static es_term status_describe_members(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
+{
+    if (!esi_elastic_problem(s->elastic, text, TEXT_BYTES))
+        problem_of_member_move(s, now_ns, text);
+    return esi_elastic_describe(s->elastic);
+}
+
+es_term esi_service_status(const struct esi_service *s, int64_t now_ns)
+{
+    char text[TEXT_BYTES] = "";
+    const struct esi_source_view lease = esi_source_view(s, now_ns);
+    const es_term lists =
+        s->elastic ? status_describe_members(s, now_ns, text) : status_describe_list(s, now_ns, text);
+    const int held_count = lease.is_holder;
+    const int unheld_count = lease.holder == ESI_LEASE_NO_NODE;
+    const int64_t unheld_ns = s->report.unheld_since_ns ? now_ns - s->report.unheld_since_ns : 0;
+    const int64_t init_ms = esi_service_is_starting(s) ? (now_ns - s->copy_began_ns) / ESI_NS_PER_MS + 1 : 0;
+    es_literal gravest = text[0] ? ES_T((const char *)text) : ES_T(es_am_undefined);
+    /* clang-format off */
+    es_literal pairs = ES_TUPLE(kind, service,
+                                lease_ms, s->config.lease_ms,
+                                is_drained, lease.is_drained,
+                                shards, 1,
+                                held, held_count,
+                                unheld, unheld_count,
+                                unheld_ms, unheld_ns / ESI_NS_PER_MS,
+                                number, lease.latest,
+                                moves, s->report.moves,
+                                failed_moves, lease.failed_moves,
+                                entities, 0,
+                                starting_ms, init_ms,
+                                problem, gravest);
+    /* clang-format on */
+    const es_term status = esi_service_status_new(lists, pairs);
+    es_drop(lists);
     return status;
 }

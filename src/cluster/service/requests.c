@@ -4,9 +4,10 @@
 #include "behaviour/retry.h"
 #include "cluster/service/hand_over.h"
 #include "cluster/service/report.h"
+#include "cluster/service/source.h"
 #include "proc/process/memory.h"
 
-ES_ATOMS(whereis, number, is_moving, hand_over, take_state, status, drain, stop_ms);
+ES_ATOMS(whereis, number, is_moving, hand_over, take_state, status, drain, stop_ms, check, vacate);
 
 static void request_reply(es_from from, es_literal value)
 {
@@ -18,19 +19,19 @@ static void request_refuse(es_from from, es_err error, const char *text)
     ESI_RETRY(es_reply_to(from, ES_TUPLE(es_am_error, (int)error, text)));
 }
 
-static void request_whereis(const struct esi_service *s, int holder, es_from from)
+static void request_whereis(const struct esi_service *s, const struct esi_source_view *lease, es_from from)
 {
     es_pid pid = ES_NO_PID;
-    if (holder == s->lease.self)
+    if (lease->is_holder)
         pid = esi_service_published(s);
-    else if (holder != ESI_LEASE_NO_NODE)
-        pid = s->peers.published[holder];
+    else if (lease->holder != ESI_LEASE_NO_NODE)
+        pid = esi_source_published(s, lease->holder);
     request_reply(from, es_pid_is_none(pid) ? ES_T(es_am_undefined) : ES_T(pid));
 }
 
-static void request_hand_over(struct esi_service *s, es_term term, es_from from)
+static void request_hand_over(struct esi_service *s, bool has_successor, es_term term, es_from from)
 {
-    if (s->lease.successor == ESI_LEASE_NO_NODE) {
+    if (!has_successor) {
         request_refuse(from, ES_ECLOSED, "it is not moving to another node");
         return;
     }
@@ -66,15 +67,33 @@ static void request_status(const struct esi_service *s, es_from from)
     es_drop(map);
 }
 
-static void request_drain(struct esi_service *s, bool is_drained, es_from from)
+static void request_check(const struct esi_service *s, es_from from)
 {
-    const bool begins = is_drained && !s->lease.is_drained && s->lease.count;
+    char text[ESI_DETAIL_BYTES];
+    const char *cause = esi_service_unready_cause(s, text, sizeof text);
+    if (cause)
+        request_refuse(from, ES_EBUSY, cause);
+    else
+        request_reply(from, ES_T(es_am_ok));
+}
+
+static void request_vacate(struct esi_service *s, es_from from)
+{
+    s->is_vacating = true;
+    request_reply(from, ES_T(es_am_ok));
+}
+
+static void request_drain(struct esi_service *s, const struct esi_source_view *lease, bool is_drained,
+                          es_from from)
+{
+    const bool may_hold = s->elastic ? !esi_elastic_is_client(s->elastic) : s->lease.count > 0;
+    const bool begins = is_drained && !lease->is_drained && may_hold;
     if (begins && esi_service_is_alone(s)) {
         request_refuse(from, ES_EINVAL, "it runs on this node alone");
-    } else if (begins && esi_lease_successor(&s->lease, es_now_ns()) == ESI_LEASE_NO_NODE) {
+    } else if (begins && !esi_source_has_successor(s, es_now_ns())) {
         request_refuse(from, ES_EBUSY, "no other node could take over: each is down, cut off or drained");
     } else {
-        esi_lease_drain(&s->lease, is_drained);
+        esi_source_drain(s, is_drained);
         request_reply(from, ES_T(es_am_ok));
     }
 }
@@ -83,31 +102,35 @@ static int64_t request_stop_ms(const struct esi_service *s)
 {
     if (!s->about->spec->hand_over_at_stop)
         return 0;
-    return esi_service_shutdown_ms(s) + s->lease.hand_over_ns / ESI_NS_PER_MS;
+    return esi_service_shutdown_ms(s) + esi_service_hand_over_ms(s);
 }
 
 void esi_service_answer(struct esi_service *s, es_term request, es_from from)
 {
-    const int holder = esi_lease_holder(&s->lease, es_now_ns());
-    const bool has_successor = s->lease.successor != ESI_LEASE_NO_NODE;
+    const struct esi_source_view lease = esi_source_view(s, es_now_ns());
+    const bool has_successor = lease.successor != ESI_LEASE_NO_NODE;
     es_term term;
     bool is_drained;
-    if (es_is(request, whereis) && s->lease.count)
-        request_whereis(s, holder, from);
+    if (es_is(request, whereis) && lease.knows_holder)
+        request_whereis(s, &lease, from);
+    else if (es_is(request, check))
+        request_check(s, from);
+    else if (es_is(request, vacate) && s->elastic)
+        request_vacate(s, from);
     else if (es_is(request, status))
         request_status(s, from);
     else if (es_match(request, ES_TUPLE(drain, &is_drained)))
-        request_drain(s, is_drained, from);
+        request_drain(s, &lease, is_drained, from);
     else if (es_is(request, stop_ms))
         request_reply(from, ES_T(request_stop_ms(s)));
-    else if (holder != s->lease.self || !esi_service_has_copy(s))
+    else if (!lease.is_holder || !esi_service_has_copy(s))
         request_refuse(from, ES_ECLOSED, "this node does not hold its lease");
     else if (es_is(request, number))
-        request_reply(from, ES_T(s->lease.claim));
+        request_reply(from, ES_T(lease.claim));
     else if (es_is(request, is_moving))
         request_reply(from, ES_T(has_successor));
     else if (es_match(request, ES_TUPLE(hand_over, &term)))
-        request_hand_over(s, term, from);
+        request_hand_over(s, has_successor, term, from);
     else if (es_is(request, take_state))
         request_take_state(s, from);
     else

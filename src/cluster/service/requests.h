@@ -1,7 +1,8 @@
 /* cluster/service/requests.h - answers the calls of a service's process, with {ok, Value} or {error, Code, Text}.
  *
- *   whereis, number, is_moving, {hand_over, State}, take_state   of client.c
- *   status, {drain, Bool}                                        of an operator
+ *   whereis, number, is_moving, {hand_over, State}, take_state, check   of client.c
+ *   status, {drain, Bool}                                               of an operator
+ *   vacate     an elastic member leaves, until {drain, false}
  *   stop_ms    the longest time that a hand-over at a stop takes; 0: there is none */
 #ifndef CLUSTER_SERVICE_REQUESTS_H
 #define CLUSTER_SERVICE_REQUESTS_H

@@ -1,15 +1,19 @@
-/* service.c - the process of a service. It carries out what lease.c decides. See engset/service.h. */
+/* service.c - the process of a service. It carries out what the source of its lease decides. See engset/service.h. */
 #include <engset/file.h>
 #include <engset/receive.h>
 #include <engset/server.h>
 #include <string.h>
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
+#include "cluster/elastic/elastic.h"
+#include "cluster/elastic/gossip.h"
 #include "cluster/service/hand_over.h"
+#include "cluster/service/member.h"
 #include "cluster/service/peers.h"
 #include "cluster/service/report.h"
 #include "cluster/service/requests.h"
 #include "cluster/service/route.h"
+#include "cluster/service/source.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
 #include "proc/process/table.h"
@@ -18,7 +22,7 @@
 
 ES_ATOMS(tick, ended, not_started, stopped, number, holder, nodes, lease_ms);
 
-enum { LINGER_MS = 1000 };
+enum { LINGER_MS = 1000, LEAVE_MS = 2000 };
 
 /* The lease of a service without nodes: 36 years. */
 #define ENDLESS_NS (INT64_C(1) << 60)
@@ -33,7 +37,6 @@ static es_term service_refusal(const struct esi_service *s, es_err error)
 static void service_begin_lease(struct esi_service *s, int self, int64_t now_ns)
 {
     const bool is_alone = esi_service_is_alone(s);
-    const int64_t hand_over_ms = s->about->spec->hand_over_ms;
     if (s->config.number_file) {
         const es_err error = esi_number_file_read(s->config.number_file, &s->reservation.stored);
         if (error != ES_OK)
@@ -42,7 +45,7 @@ static void service_begin_lease(struct esi_service *s, int self, int64_t now_ns)
     s->lease.count = is_alone ? 1 : (int)es_tuple_size(s->config.nodes);
     s->lease.self = self;
     s->lease.lease_ns = is_alone ? ENDLESS_NS : esi_service_lease_ns(s);
-    s->lease.hand_over_ns = (hand_over_ms > 0 ? hand_over_ms : ESI_SERVICE_HAND_OVER_MS) * ESI_NS_PER_MS;
+    s->lease.hand_over_ns = esi_service_hand_over_ms(s) * ESI_NS_PER_MS;
     s->lease.incarnation = esi_service_incarnation();
     if (s->lease.highest < s->reservation.stored)
         s->lease.highest = s->reservation.stored;
@@ -74,27 +77,26 @@ static void service_reserve_numbers(struct esi_service *s, int64_t floor, int64_
     s->lease.stored = s->reservation.stored ? s->reservation.stored : 1; /* 0 would be no limit */
 }
 
-static void service_start_copy(struct esi_service *s, int64_t expires_ns)
+static void service_start_copy(struct esi_service *s, const struct esi_source_view *lease, int64_t expires_ns)
 {
     es_err error = esi_service_spec_check(s->about->spec); /* it may be that of another version */
     if (error == ES_OK && s->config.number_file && esi_service_is_alone(s)) /* no vote waits for this write */
-        error = esi_number_file_write(s->config.number_file, s->lease.claim);
+        error = esi_number_file_write(s->config.number_file, lease->claim);
     if (error != ES_OK)
         es_exit(service_refusal(s, error));
     s->copy_began_ns = es_now_ns();
     esi_copy_start(&s->copy, &s->config, s->about->spec, expires_ns);
     ESI_SERVICE_LOG(s, esi_service_is_alone(s) ? ES_LOG_INFO : ES_LOG_NOTICE,
-                    "starts here with the number %lld, %s", (long long)s->lease.claim,
-                    s->lease.state ? "and the state of the last copy" : "without a state");
+                    "starts here with the number %lld, %s", (long long)lease->claim,
+                    lease->state ? "and the state of the last copy" : "without a state");
 }
 
-static void service_stop_copy(struct esi_service *s, int64_t now_ns)
+static void service_stop_copy(struct esi_service *s, int successor, int64_t now_ns)
 {
     esi_copy_stop(&s->copy, esi_service_shutdown_ms(s));
-    if (s->lease.successor != ESI_LEASE_NO_NODE)
-        ESI_SERVICE_LOG(s, ES_LOG_NOTICE, "moves to %s",
-                        es_atom_text(esi_service_node(s, s->lease.successor)));
-    else if (now_ns >= s->lease.rest_until_ns)
+    if (successor != ESI_LEASE_NO_NODE)
+        ESI_SERVICE_LOG(s, ES_LOG_NOTICE, "moves to %s", es_atom_text(esi_service_node(s, successor)));
+    else if (!s->elastic && now_ns >= s->lease.rest_until_ns)
         ESI_SERVICE_LOG(s, ES_LOG_WARNING,
                         "stops here: no majority of its %d nodes has renewed the lease in time",
                         s->lease.count);
@@ -102,16 +104,16 @@ static void service_stop_copy(struct esi_service *s, int64_t now_ns)
 
 static void service_follow_phase(struct esi_service *s, int64_t now_ns)
 {
-    const struct esi_lease *l = &s->lease;
-    const int64_t expires_ns = esi_service_is_alone(s) ? INT64_MAX : l->expires_ns;
+    const struct esi_source_view lease = esi_source_view(s, now_ns);
+    const int64_t expires_ns = esi_service_is_alone(s) ? INT64_MAX : lease.expires_ns;
     esi_hand_over_follow(s);
-    if (l->phase != ESI_LEASE_RUNNING && l->phase != ESI_LEASE_STOPPING)
+    if (lease.phase != ESI_LEASE_RUNNING && lease.phase != ESI_LEASE_STOPPING)
         return;
     if (!esi_service_has_copy(s))
-        service_start_copy(s, expires_ns);
+        service_start_copy(s, &lease, expires_ns);
     esi_copy_set_expiry(&s->copy, expires_ns);
-    if (l->phase == ESI_LEASE_STOPPING && !s->copy.is_stopping)
-        service_stop_copy(s, now_ns);
+    if (lease.phase == ESI_LEASE_STOPPING && !s->copy.is_stopping)
+        service_stop_copy(s, lease.successor, now_ns);
 }
 
 /* Without a list only the warning of that needs a timer: the node may join a cluster soon after the start. */
@@ -123,8 +125,9 @@ static bool service_needs_timer(const struct esi_service *s, int64_t now_ns)
     return is_new && s->config.lacks_nodes && !s->report.has_warned_of_nodes;
 }
 
-/* A number is at least the wall clock's microseconds, so that it rises also when all voters have lost theirs. */
-static void service_decide(struct esi_service *s, int64_t now_ns)
+/* A number is at least the wall clock's microseconds, so that it rises also when all voters have lost theirs.
+ * Returns when to decide again. */
+static int64_t service_decide_by_list(struct esi_service *s, int64_t now_ns)
 {
     const int64_t floor = (int64_t)(esi_clock_wall_ns() / 1000);
     const int64_t beat_ns = now_ns + esi_service_lease_ns(s) / 4;
@@ -142,11 +145,25 @@ static void service_decide(struct esi_service *s, int64_t now_ns)
     service_follow_phase(s, now_ns);
     if (is_voter)
         esi_service_send_statuses(s, &plan, now_ns);
+    return plan.next_ns < beat_ns ? plan.next_ns : beat_ns;
+}
+
+static int64_t service_decide_as_member(struct esi_service *s, int64_t now_ns)
+{
+    const int64_t next_ns = esi_service_member_decide(s, now_ns);
+    service_follow_phase(s, now_ns);
+    return next_ns;
+}
+
+static void service_decide(struct esi_service *s, int64_t now_ns)
+{
+    const int64_t next_ns =
+        s->elastic ? service_decide_as_member(s, now_ns) : service_decide_by_list(s, now_ns);
     if (!esi_service_is_alone(s))
         esi_publication_set(&s->publication, s->config.name, esi_service_published(s));
     esi_service_observe(s, now_ns);
     if (service_needs_timer(s, now_ns))
-        esi_service_timer_set(&s->timer, plan.next_ns < beat_ns ? plan.next_ns : beat_ns);
+        esi_service_timer_set(&s->timer, next_ns);
 }
 
 /* ---- events ---- */
@@ -157,11 +174,14 @@ static void service_on_copy_ended(struct esi_service *s, es_term reason, int64_t
     es_term cause;
     esi_copy_close(&s->copy);
     esi_hand_over_on_ended(s, reason, now_ns);
-    if (s->lease.phase == ESI_LEASE_OFFERING)
+    const struct esi_source_view lease = esi_source_view(s, now_ns);
+    if (lease.phase == ESI_LEASE_OFFERING && s->elastic)
+        esi_gossip_send_state(s->elastic, lease.successor, lease.claim, s->state.kept);
+    else if (lease.phase == ESI_LEASE_OFFERING)
         esi_service_send_state(s);
     if (es_is(reason, es_am_shutdown))
         return;
-    esi_lease_rest(&s->lease, INT64_MAX);
+    esi_source_rest(s);
     if (es_match(reason, ES_TUPLE(es_am_shutdown, stopped)))
         return;
     const bool is_of_copy = es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(ended, &cause))) ||
@@ -180,6 +200,10 @@ static void service_handle(struct esi_service *s, es_term message)
         service_on_copy_ended(s, term, now_ns);
     } else if (esi_service_has_copy(s) && es_match(message, ES_TUPLE(es_am_started, &top))) {
         s->copy.top = top;
+    } else if (s->elastic && es_match(message, ES_TUPLE(es_am_EXIT, s->elastic->store, &term))) {
+        es_exit(term);
+    } else if (s->elastic) {
+        esi_service_member_handle(s, message, now_ns);
     } else {
         esi_service_on_peer(s, message, now_ns);
         esi_reservation_on_message(&s->reservation, message);
@@ -197,9 +221,9 @@ static es_answer service_info(void *self, es_term message)
 static es_answer service_call(void *self, es_term request, es_from from)
 {
     struct esi_service *s = self;
-    const bool was_drained = s->lease.is_drained;
+    const bool was_drained = esi_source_view(s, es_now_ns()).is_drained, was_vacating = s->is_vacating;
     esi_service_answer(s, request, from);
-    if (s->lease.is_drained != was_drained)
+    if (esi_source_view(s, es_now_ns()).is_drained != was_drained || s->is_vacating != was_vacating)
         service_decide(s, es_now_ns());
     return es_noreply();
 }
@@ -233,20 +257,33 @@ static void service_await_successor(struct esi_service *s)
     }
 }
 
+/* A member that cannot empty its seat in time is evicted later. */
+static void service_await_leave(struct esi_service *s)
+{
+    const int64_t until_ns = es_now_ns() + LEAVE_MS * ESI_NS_PER_MS;
+    while (es_now_ns() < until_ns && esi_elastic_is_leaving(s->elastic)) {
+        esi_service_timer_set(&s->timer, until_ns);
+        service_serve_one(s);
+    }
+}
+
 /* After a crash of this process the guard kills the copy, and the lease runs out. An orderly stop could
  * wait for the message that the crash has consumed. */
 static void service_terminate(void *self, es_term reason)
 {
     struct esi_service *s = self;
     (void)reason;
-    if (esi_gen_self()->has_crashed || !s->lease.count)
+    if (esi_gen_self()->has_crashed || !esi_source_view(s, es_now_ns()).knows_holder)
         return;
-    if (es_is_none(s->failure)) /* otherwise the lease rests already */
+    s->is_leaving = true;
+    if (!s->elastic && es_is_none(s->failure)) /* otherwise the lease rests already */
         esi_lease_leave(&s->lease, s->about->spec->hand_over_at_stop);
     service_decide(s, es_now_ns());
-    while (s->lease.phase != ESI_LEASE_IDLE)
+    while (esi_source_view(s, es_now_ns()).phase != ESI_LEASE_IDLE)
         service_serve_one(s);
-    if (s->lease.is_state_delivered)
+    if (s->elastic)
+        service_await_leave(s);
+    else if (s->lease.is_state_delivered)
         service_await_successor(s);
     esi_hand_over_drop(s, "the service stops here, and no successor has confirmed it within .hand_over_ms");
 }
@@ -279,6 +316,8 @@ static es_err service_open(struct esi_service *s)
         es_process_info(esi_application_master_of(esi_service_atom(spec->application)), &info))
         return es_fail(ES_EEXIST, "the application %s runs already: only the service may start it",
                        spec->application);
+    if (s->config.mode != ESI_MODE_LIST)
+        return esi_service_member_start(s);
     return s->config.number_file ? service_check_number_file(s->config.number_file) : ES_OK;
 }
 
@@ -308,13 +347,14 @@ static es_answer service_init(void *self, es_term args)
 static es_term service_format_status(void *self, es_atom reason)
 {
     const struct esi_service *s = self;
-    const int at = esi_lease_holder(&s->lease, es_now_ns());
+    const struct esi_source_view lease = esi_source_view(s, es_now_ns());
+    const int at = lease.holder;
     (void)reason;
     if (es_is_none(s->config.nodes))
         return es_none();
     return es_keep(
         ES_LIST(ES_TUPLE(holder, at == ESI_LEASE_NO_NODE ? es_am_undefined : esi_service_node(s, at)),
-                ES_TUPLE(number, s->lease.latest), ES_TUPLE(nodes, s->config.nodes),
+                ES_TUPLE(number, lease.latest), ES_TUPLE(nodes, s->config.nodes),
                 ES_TUPLE(lease_ms, s->config.lease_ms)));
 }
 
@@ -328,7 +368,10 @@ static void service_describe(struct esi_service_behaviour *about, const es_behav
 /* The lease and the copy go on. The next copy has the new specification. */
 static void service_renew(void *self, const es_behaviour *service)
 {
-    service_describe(((struct esi_service *)self)->about, service);
+    const struct esi_service *s = self;
+    service_describe(s->about, service);
+    if (s->elastic)
+        esi_elastic_renew(s->elastic, s->about->spec->store);
 }
 
 static const struct esi_server_calls service_calls = {.init = service_init,

@@ -8,7 +8,8 @@
 #include "platform/clock.h"
 #include "proc/process/kin.h"
 
-ES_ATOMS(status, drain, vacate, leave, stop_ms, kind, entities, lease_ms, is_drained, held, unheld);
+ES_ATOMS(status, drain, vacate, leave, stop_ms, kind, entities, lease_ms, is_drained, held, unheld,
+         membership, is_leaving);
 
 enum { ANSWER_MS = 5000, POLL_MS = 10 };
 
@@ -33,11 +34,25 @@ static bool vacate_is_service(es_pid pid)
     return strncmp(name, PREFIX, strlen(PREFIX)) == 0 && !strchr(name + strlen(PREFIX), '/');
 }
 
+/* An elastic member leaves, also if it is drained or has no successor. Its successor under the same name then waits for
+ * no eviction. Returns how long that may take; 0: it is no member. */
+static int64_t vacate_begin_leave(es_pid service)
+{
+    int64_t lease, stop = 0;
+    if (!vacate_ask(service, ES_T(status), ES_MAP(lease_ms, &lease, membership, ES_MAP(is_leaving, ES_ANY))))
+        return 0;
+    vacate_ask(service, ES_T(stop_ms), ES_T(&stop));
+    return vacate_ask(service, ES_T(vacate), ES_ANY) ? stop + 2 * lease : 0;
+}
+
 /* Drains `service`, and returns how long its move may take; 0: it stays as it is. */
 static int64_t vacate_begin(es_pid service)
 {
     es_atom its_kind;
     int64_t lease, stop;
+    const int64_t leave_ms = vacate_begin_leave(service);
+    if (leave_ms)
+        return leave_ms;
     if (!vacate_ask(service, ES_T(status),
                     ES_MAP(kind, &its_kind, lease_ms, &lease, is_drained, es_am_false)))
         return 0;
@@ -55,6 +70,9 @@ static int64_t vacate_begin(es_pid service)
 static bool vacate_is_moving(es_pid service)
 {
     int64_t here, nowhere;
+    bool leaves;
+    if (vacate_ask(service, ES_T(status), ES_MAP(membership, ES_MAP(is_leaving, &leaves))))
+        return leaves;
     return vacate_ask(service, ES_T(status), ES_MAP(held, &here, unheld, &nowhere)) && (here || nowhere);
 }
 

@@ -5,7 +5,8 @@
 #include <engset/term.h>
 
 /* Drains this node of all entities, and of each service with .hand_over_at_stop, if another node can take
- * over. Waits until they have moved, or their time for that is over. From then on the entities take no calls
+ * over. An elastic member leaves its service.
+ * Waits until they have moved, or their time for that is over. From then on the entities take no calls
  * of other nodes, until this node has left its cluster. Returns a list of what it has drained, which the caller
  * owns. */
 es_term esi_services_vacate(void);

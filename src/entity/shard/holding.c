@@ -27,7 +27,7 @@ ES_ATOM(close_, "close");
 ES_ATOM(poll_, "poll");
 
 /* A failover takes two leases, so shards that have no holder after CUT_LEASES wait for something else. */
-enum { PROTOCOL = 1, REPEAT_LEASES = 12, IDLE_LEASES = 2, CUT_LEASES = 3 };
+enum { PROTOCOL = ESI_HOLDING_PROTOCOL, REPEAT_LEASES = 12, IDLE_LEASES = 2, CUT_LEASES = 3 };
 
 #define SETTINGS(h) ES_TUPLE((h)->config.nodes, (h)->config.lease_ms, (h)->leases.shard_count)
 
@@ -128,8 +128,8 @@ static void holding_check(const struct esi_holding *h) /* after each decision */
 /* ---- one shard ---- */
 
 /* The order of the stores is that which esi_shard_is_held() needs. */
-static void shard_follow(struct esi_holding *h, int shard, int64_t number, int64_t expires_ns,
-                         bool is_stopping)
+void esi_holding_follow(struct esi_holding *h, int shard, int64_t number, int64_t expires_ns,
+                        bool is_stopping)
 {
     struct esi_shard_lease *shared = &h->record->shards[shard];
     struct esi_held_shard *own = &h->shards[shard];
@@ -150,20 +150,46 @@ static void shard_follow(struct esi_holding *h, int shard, int64_t number, int64
     }
 }
 
-static void shard_on_closed(struct esi_holding *h, int shard, int64_t number)
+int esi_holding_take_closed(struct esi_holding *h, es_term message)
 {
-    if (shard < 0 || shard >= h->leases.shard_count || !h->shards[shard].is_closing ||
-        h->record->shards[shard].number != number)
-        return;
+    int64_t number;
+    int shard;
+    if (!es_match(message, ES_TUPLE(closed, &shard, &number)) || shard < 0 || shard >= h->leases.shard_count)
+        return -1;
+    if (!h->shards[shard].is_closing || h->record->shards[shard].number != number)
+        return -1;
     h->record->shards[shard].number = 0;
     h->shards[shard].is_closing = false;
     h->held--;
-    if (holding_is_voter(h))
-        esi_lease_on_stopped(&h->leases.shards[shard].lease, false, es_now_ns());
+    return shard;
 }
 
 /* Callers read the record all the time, so only a change is written. */
-static void holding_publish(struct esi_holding *h, int64_t now_ns)
+void esi_holding_publish(struct esi_holding *h, const uint64_t *names, int64_t now_ns)
+{
+    if (!h->unheld)
+        h->unheld_since_ns = now_ns;
+    h->unheld = 0;
+    for (int shard = 0; shard < h->leases.shard_count; shard++) {
+        struct esi_held_shard *own = &h->shards[shard];
+        const uint64_t name = own->holder == ESI_LEASE_NO_NODE || own->is_closing ? 0 : names[own->holder];
+        if (h->record->shards[shard].holder != name)
+            h->record->shards[shard].holder = name;
+        if (own->holder == ESI_LEASE_NO_NODE) {
+            if (h->leases.node_count > 0 || h->elastic) /* a lone node awaits no other */
+                h->unheld++;
+        } else {
+            if (own->last_holder != ESI_LEASE_NO_NODE && own->last_holder != own->holder)
+                h->moves++;
+            own->last_holder = own->holder;
+        }
+    }
+    if (!h->unheld)
+        h->has_been_complete = true;
+    holding_check(h);
+}
+
+static void holding_publish_list(struct esi_holding *h, int64_t now_ns)
 {
     uint64_t names[ESI_LEASE_NODES_MAX] = {0};
     const bool is_client = !holding_is_voter(h) && h->leases.node_count > 0;
@@ -179,23 +205,7 @@ static void holding_publish(struct esi_holding *h, int64_t now_ns)
     }
     if (!h->unheld || votes <= h->leases.node_count / 2)
         h->quorate_since_ns = now_ns;
-    if (!h->unheld)
-        h->unheld_since_ns = now_ns;
-    h->unheld = 0;
-    for (int shard = 0; shard < h->leases.shard_count; shard++) {
-        struct esi_held_shard *own = &h->shards[shard];
-        const uint64_t name = own->holder == ESI_LEASE_NO_NODE || own->is_closing ? 0 : names[own->holder];
-        if (h->record->shards[shard].holder != name)
-            h->record->shards[shard].holder = name;
-        if (own->holder == ESI_LEASE_NO_NODE) {
-            if (h->leases.node_count > 0) /* without a list no node is awaited */
-                h->unheld++;
-        } else {
-            if (own->last_holder != ESI_LEASE_NO_NODE && own->last_holder != own->holder)
-                h->moves++;
-            own->last_holder = own->holder;
-        }
-    }
+    esi_holding_publish(h, names, now_ns);
 }
 
 /* ---- sending ---- */
@@ -235,7 +245,7 @@ static void decide_alone(struct esi_holding *h, bool is_resting)
         const int64_t current = h->record->shards[shard].number;
         const int64_t number = current ? current : next;
         if (number)
-            shard_follow(h, shard, number, INT64_MAX, is_resting);
+            esi_holding_follow(h, shard, number, INT64_MAX, is_resting);
         h->shards[shard].holder = number ? 0 : ESI_LEASE_NO_NODE;
         h->record->latest = MAX(h->record->latest, number);
     }
@@ -254,7 +264,7 @@ static int64_t decide_as_voter(struct esi_holding *h, bool is_resting, int64_t n
         if (begins_to_stop && l->successor == ESI_LEASE_NO_NODE)
             lost++;
         if (is_stopping || l->phase == ESI_LEASE_RUNNING)
-            shard_follow(h, shard, l->claim, l->expires_ns, is_stopping);
+            esi_holding_follow(h, shard, l->claim, l->expires_ns, is_stopping);
         h->shards[shard].holder = esi_leases_holder(&h->leases, shard, now_ns);
         h->record->latest = MAX(h->record->latest, l->latest);
     }
@@ -347,8 +357,7 @@ int64_t esi_holding_decide(struct esi_holding *h, int self, bool is_resting)
         next_ns = decide_as_voter(h, is_resting || is_renamed, now_ns);
     else
         next_ns = decide_as_client(h, now_ns);
-    holding_publish(h, now_ns);
-    holding_check(h);
+    holding_publish_list(h, now_ns);
     if (!holding_is_voter(h) || is_renamed)
         return next_ns;
     for (int to = 0; to < h->leases.node_count; to++) {
@@ -448,10 +457,10 @@ bool esi_holding_handle(struct esi_holding *h, es_term message)
 {
     es_term settings, body;
     es_atom node;
-    int64_t number;
-    int shard;
-    if (es_match(message, ES_TUPLE(closed, &shard, &number))) {
-        shard_on_closed(h, shard, number);
+    const int shard = esi_holding_take_closed(h, message);
+    if (shard >= 0) {
+        if (holding_is_voter(h))
+            esi_lease_on_stopped(&h->leases.shards[shard].lease, false, es_now_ns());
         return true;
     }
     if (es_is(message, refresh)) {

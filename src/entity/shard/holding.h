@@ -4,6 +4,8 @@
  * A node is *alone* if the list is empty, a *voter* if it is in the list, and otherwise a *client*.
  * A client polls the voters. When no caller has needed a holder for two leases it is *idle*: it publishes no holder,
  * and polls only to keep its status. The message `refresh` makes it poll at once.
+ *
+ * In an elastic mode members.h decides instead. It uses the functions for any source of leases, and the list is empty.
  * Call from: the service's process. */
 #ifndef ENTITY_SHARD_HOLDING_H
 #define ENTITY_SHARD_HOLDING_H
@@ -12,7 +14,7 @@
 #include "entity/shard/leases.h"
 #include "entity/shard/record.h"
 
-enum { ESI_CLIENT_POLL_MS = 250 };
+enum { ESI_CLIENT_POLL_MS = 250, ESI_HOLDING_PROTOCOL = 1 };
 
 struct esi_holding {
     /* The caller sets these, and zeroes the others, before esi_holding_init(). */
@@ -20,14 +22,16 @@ struct esi_holding {
     struct esi_entities *record;
     es_pid host;
 
-    struct esi_leases leases; /* .self is ESI_LEASE_NO_NODE unless it is a voter */
+    struct esi_elastic *elastic; /* NULL: the leases come from the list */
+    struct esi_leases leases;    /* .self is ESI_LEASE_NO_NODE unless it is a voter */
     struct esi_held_shard {
         bool is_closing;
         int holder; /* or ESI_LEASE_NO_NODE */
         int last_holder;
     } * shards;
     uint8_t *packet;
-    int held, unheld; /* shards with a lease here, and without a known holder */
+    int held, unheld;       /* shards with a lease here, and without a known holder */
+    bool has_been_complete; /* each shard has had a known holder at one time */
     int64_t unheld_since_ns, moves, failed_moves;
     int64_t dialed_ns[ESI_LEASE_NODES_MAX], heard_until_ns[ESI_LEASE_NODES_MAX];
     int64_t quorate_since_ns;      /* shards have had no holder although a majority votes */
@@ -45,6 +49,20 @@ struct esi_holding {
     es_log(level, "service %s: " format, es_atom_text((h)->config.name), __VA_ARGS__)
 
 void esi_holding_init(struct esi_holding *h);
+
+/* ---- for any source of leases ---- */
+
+/* This node has `shard` under the lease `number`: opens it, and closes it if it `is_stopping`. */
+void esi_holding_follow(struct esi_holding *h, int shard, int64_t number, int64_t expires_ns,
+                        bool is_stopping);
+
+/* Returns the shard that has closed if `message` is the host's report of that, and otherwise -1. */
+int esi_holding_take_closed(struct esi_holding *h, es_term message);
+
+/* Publishes the holders of .shards, which are indexes of `names`, and counts them. */
+void esi_holding_publish(struct esi_holding *h, const uint64_t *names, int64_t now_ns);
+
+/* ---- for a list ---- */
 
 /* Takes a message of a peer or of the host. Returns whether esi_holding_decide() is due. */
 bool esi_holding_handle(struct esi_holding *h, es_term message);

@@ -1,1 +1,1 @@
-module_sources += files('holding.c', 'leases.c', 'outage.c', 'process.c', 'record.c', 'spec.c')
+module_sources += files('holding.c', 'leases.c', 'members.c', 'outage.c', 'process.c', 'record.c', 'spec.c')

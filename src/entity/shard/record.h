@@ -6,8 +6,14 @@
 
 #include <engset/entity.h>
 #include "cluster/service/lease.h"
+#include "cluster/store/choose.h"
 
-enum { ESI_SHARDS_MAX = 1024, ESI_WRITERS_MAX = 8, ESI_CLOSE_SLOTS = 1 << 15 };
+enum {
+    ESI_SHARDS_MAX = 1024,
+    ESI_WRITERS_MAX = ESI_STORE_CONNECTIONS_MAX,
+    ESI_HOLDERS_MAX = 128,
+    ESI_CLOSE_SLOTS = 1 << 15
+};
 
 /* The service's process alone writes it. */
 struct esi_shard_lease {
@@ -37,8 +43,9 @@ struct esi_entities {
         alarms; /* the pid of the process that wakes entities; 0: the store cannot have alarms */
     _Atomic(bool) is_migrated;    /* the store is known to have format 2 */
     _Atomic(uint64_t) stalled_ns; /* when the host kills the entities that stop, unless one makes progress */
-    _Atomic(uint64_t)
-        contacts[ESI_LEASE_NODES_MAX]; /* the names of the listed nodes that answer; others: 0 */
+    /* The names of the listed nodes or members that answer; others: 0. */
+    _Atomic(uint64_t) contacts[ESI_HOLDERS_MAX];
+    int32_t connections; /* of the writers; 0: as the store says. For the service's process alone */
     /* An entity has called es_sensitive(true) here. A row does not record that, so it counts for all rows. */
     _Atomic(bool) is_sensitive;
     struct esi_entities *next;

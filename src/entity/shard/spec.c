@@ -1,4 +1,4 @@
-/* spec.c - checks the specification of a service of entities, and reads its setting `database`. */
+/* spec.c - checks the specification of a service of entities, and reads the settings of its store. */
 #include "entity/shard/spec.h"
 
 #include <engset/application.h>
@@ -24,6 +24,15 @@ static const struct es_struct_descriptor *spec_state(const es_entities_spec *spe
     return *esi_part_of(spec->server)->layout;
 }
 
+/* The members of an elastic service need a store, also if its entities do not. */
+static es_err spec_check_unused_store(const es_entities_spec *spec, enum esi_service_mode mode)
+{
+    if (mode == ESI_MODE_LIST && !spec->stored_version && (spec->database || spec->store))
+        return es_fail(ES_EINVAL,
+                       ".database and .store need .stored_version = 1: without it nothing is stored");
+    return ES_OK;
+}
+
 es_err esi_entities_check(const es_entities_spec *spec)
 {
     const struct esi_part *server = spec->server ? esi_part_of(spec->server) : NULL;
@@ -39,11 +48,8 @@ es_err esi_entities_check(const es_entities_spec *spec)
         return es_fail(ES_EINVAL, ".active_max must be 0 or more");
     if (spec->stored_version < 0)
         return es_fail(ES_EINVAL, ".stored_version must be 0 or more");
-    if (!spec->stored_version && (spec->database || spec->store))
-        return es_fail(ES_EINVAL,
-                       ".database and .store need .stored_version = 1: without it nothing is stored");
-    if (!spec->stored_version)
-        return ES_OK;
+    if (!spec->stored_version) /* a setting may select the mode, and then the start checks this */
+        return spec->settings ? ES_OK : spec_check_unused_store(spec, esi_service_mode_of(spec->nodes));
     if (!spec_state(spec))
         return es_fail(ES_EINVAL, ".stored_version needs .state = ES_STATE(...) in %s", server->name);
     return esi_row_check_type(spec_state(spec));
@@ -94,25 +100,33 @@ bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server
     return service->state_bytes && spec->server == server && spec->stored_version;
 }
 
-es_err esi_entities_read_database(const es_entities_spec *spec, char **out)
+es_err esi_entities_read_database(const es_entities_spec *spec, enum esi_service_mode mode, char **out)
 {
+    es_err error = spec_check_unused_store(spec, mode);
+    if (error == ES_OK)
+        error = esi_service_read_database(spec->settings, spec->database, out);
+    if (error != ES_OK || !*out || spec->stored_version || mode != ESI_MODE_LIST)
+        return error;
+    /* This is no error, since the setting may be for another service. */
+    es_log(ES_LOG_WARNING, "the entities of %s do not use %s.database: they have no .stored_version",
+           spec->server->name, spec->settings);
+    es_free(*out);
     *out = NULL;
-    const es_err error = esi_setting_find_database("services do", spec->settings, "database", out);
-    if (error == ES_ENOTFOUND) {
-        if (spec->database) {
-            const size_t size = strlen(spec->database) + 1;
-            *out = es_alloc(size);
-            memcpy(*out, spec->database, size);
-        }
-        return ES_OK;
-    }
-    if (error != ES_OK)
-        return error == ES_EINVAL ? error : ES_ENOMEM;
-    if (!spec->stored_version) { /* no error: the setting may be for another service */
-        es_log(ES_LOG_WARNING, "the entities of %s do not use %s.database: they have no .stored_version",
-               spec->server->name, spec->settings);
-        es_free(*out);
-        *out = NULL;
-    }
     return ES_OK;
+}
+
+/* A released program may have a setting of that name for another purpose, but none is elastic. */
+es_err esi_entities_read_connections(const es_entities_spec *spec, enum esi_service_mode mode, int32_t *out)
+{
+    es_term value = es_none();
+    *out = 0;
+    if (mode != ESI_MODE_ELASTIC)
+        return ES_OK;
+    const es_err error = esi_setting_find("services do", spec->settings, "connections", &value);
+    if (error != ES_OK)
+        return error == ES_ENOTFOUND ? ES_OK : ES_ENOMEM;
+    const bool is_valid = es_match(value, out) && *out >= 1 && *out <= ESI_WRITERS_MAX;
+    es_drop(value);
+    return is_valid ? ES_OK
+                    : es_fail(ES_EINVAL, "connections must be an integer from 1 to %d", ESI_WRITERS_MAX);
 }

@@ -3,6 +3,7 @@
 #define ENTITY_SHARD_SPEC_H
 
 #include <engset/entity.h>
+#include "cluster/service/config.h"
 
 int32_t esi_entities_shard_count(const es_entities_spec *spec);
 
@@ -19,6 +20,11 @@ bool esi_entities_stores(const es_behaviour *service, const es_behaviour *server
 
 /* Writes the address of the database to `*out`, which the caller owns; NULL: none is set. It may have a
  * password, so no error shows it. */
-ES_CHECKED es_err esi_entities_read_database(const es_entities_spec *spec, char **out);
+ES_CHECKED es_err esi_entities_read_database(const es_entities_spec *spec, enum esi_service_mode mode,
+                                             char **out);
+
+/* Writes the setting `connections`, which only an elastic member reads; 0: it is not set. */
+ES_CHECKED es_err esi_entities_read_connections(const es_entities_spec *spec, enum esi_service_mode mode,
+                                                int32_t *out);
 
 #endif

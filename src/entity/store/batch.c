@@ -44,12 +44,6 @@ struct esi_store_batch {
     struct request *selected[ESI_STORE_BATCH_ROWS_MAX];
 };
 
-void esi_store_cause(es_err error, char cause[ESI_STORE_TEXT_BYTES])
-{
-    const bool has_detail = es_last_error() == error && es_last_detail()[0];
-    snprintf(cause, ESI_STORE_TEXT_BYTES, "%s", has_detail ? es_last_detail() : es_strerror(error));
-}
-
 /* ---- collecting ---- */
 
 struct esi_store_batch *esi_store_batch_new(struct esi_entities *service, struct esi_fences *fences,

@@ -33,7 +33,4 @@ ES_CHECKED es_err esi_store_batch_serve(struct esi_store_batch *batch, struct es
  * with {not_done, Cause}. */
 void esi_store_batch_refuse(struct esi_store_batch *batch, es_err error, const char *cause);
 
-/* Copies the detail of the error that a store has just returned. */
-void esi_store_cause(es_err error, char cause[ESI_STORE_TEXT_BYTES]);
-
 #endif

@@ -2,8 +2,29 @@
 #ifndef ENTITY_STORE_EXTENSION_H
 #define ENTITY_STORE_EXTENSION_H
 
+#include <engset/proc.h>
 #include <engset/store.h>
 #include <string.h>
+
+/* An elastic service adds this to the number of shards with which it opens the store of its entities. So each mode rejects
+ * the other's database, also in the versions that know only one. */
+enum { ESI_ELASTIC_SHARDS = 10000 };
+
+/* ES_EINVAL, with a detail, unless a service that `database` records with `stored` shards may be opened with `shards`. */
+static inline es_err esi_store_check_shards(const char *database, uint64_t stored, int32_t shards)
+{
+    const unsigned long long count = stored % ESI_ELASTIC_SHARDS;
+    if (stored == (uint64_t)shards)
+        return ES_OK;
+    if (count != (uint64_t)shards % ESI_ELASTIC_SHARDS)
+        return es_fail(ES_EINVAL, "%.120s has %llu shards for this service, not %d: set .shards = %llu",
+                       database, count, shards % ESI_ELASTIC_SHARDS, count);
+    return es_fail(ES_EINVAL,
+                   "%.60s was last used %s nodes = elastic: run this node in that mode, or stop all nodes "
+                   "and change the "
+                   "mode as docs/how-to/elastic.md says",
+                   database, stored > (uint64_t)shards ? "with" : "without");
+}
 
 /* A compare-and-swap of the number that a service stores for another one: outbox/marks.h. */
 struct esi_store_mark {
@@ -23,6 +44,9 @@ struct esi_store_extension {
 
     /* Replaces `name` by the next service of the database that has alarms or messages, or by "". */
     es_err (*next_busy_service)(void *connection, char *name, size_t size, int64_t deadline_ns);
+
+    /* Writes the fences of the first `count` shards; 0: it has none. May be NULL. */
+    es_err (*read_fences)(void *connection, size_t count, int64_t deadline_ns, int64_t *fences);
 };
 
 /* NULL: it has none. A program's modified copy of a store does not inherit it. */

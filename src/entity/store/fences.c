@@ -4,18 +4,21 @@
 #include <engset/link.h>
 #include <engset/stream.h>
 #include <string.h>
+#include <sys/param.h>
 #include "base/assert.h"
 #include "behaviour/retry.h"
 #include "entity/key.h"
+#include "entity/store/extension.h"
 
 ES_ATOMS(reload);
 
 struct fence {
     int64_t value, run;
-    int64_t lease;   /* under which it was raised; 0: it must be raised */
-    int64_t wanted;  /* the lease for which it is to be raised; 0: none */
-    bool is_known;   /* the store has confirmed `value` */
-    bool is_suspect; /* the witness is to be checked */
+    int64_t lease;       /* under which it was raised; 0: it must be raised */
+    int64_t wanted;      /* the lease for which it is to be raised; 0: none */
+    int64_t unconfirmed; /* raises that have failed, and may still commit */
+    bool is_known;       /* the store has confirmed `value` */
+    bool is_suspect;     /* the witness is to be checked */
     /* The last row that was written behind `value`. */
     int64_t version; /* 0: none */
     uint8_t *key;    /* ESI_KEY_BYTES_MAX of es_alloc(), or NULL */
@@ -26,15 +29,18 @@ struct esi_fences {
     const struct esi_entities *service;
     const _Atomic(int64_t) *store_id;
     bool is_due; /* a fence may be wanted or suspect */
-    int loss_count;
+    bool is_alone, has_rival;
+    int loss_count, known_count;
     struct fence all[];
 };
 
-struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id)
+struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id,
+                                  bool is_alone)
 {
     struct esi_fences *f = es_alloc(sizeof *f + (size_t)service->shard_count * sizeof *f->all);
     f->service = service;
     f->store_id = store_id;
+    f->is_alone = is_alone;
     return f;
 }
 
@@ -106,15 +112,55 @@ int esi_fences_take_losses(struct esi_fences *f)
     return count;
 }
 
-static void fences_on_loss(struct esi_fences *f, int32_t shard)
+static void fences_reload(struct esi_fences *f, int32_t shard)
 {
     struct fence *fence = &f->all[shard];
     const es_pid host = es_whereis(f->service->host);
+    if (fence->is_known)
+        f->known_count--;
     fence->lease = fence->version = 0;
     fence->is_known = false;
-    f->loss_count++;
     if (!es_pid_is_none(host))
         ESI_RETRY(es_send(host, ES_TUPLE(reload, shard)));
+}
+
+static void fences_on_loss(struct esi_fences *f, int32_t shard)
+{
+    f->loss_count++;
+    fences_reload(f, shard);
+}
+
+/* Reloads the shard if this writer cannot have made `count` raises that it has not confirmed. */
+static void fences_check_raises(struct esi_fences *f, int32_t shard, int64_t count)
+{
+    if (!f->is_alone || !f->all[shard].is_known || count <= f->all[shard].unconfirmed)
+        return;
+    f->has_rival = true;
+    fences_reload(f, shard);
+}
+
+bool esi_fences_are_known(const struct esi_fences *f)
+{
+    return f->known_count > 0;
+}
+
+es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection)
+{
+    int64_t values[ESI_SHARDS_MAX];
+    const es_err error = esi_store_extension_of(connection.store)
+                             ->read_fences(connection.handle, (size_t)f->service->shard_count,
+                                           es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), values);
+    for (int32_t shard = 0; error == ES_OK && shard < f->service->shard_count; shard++)
+        if (f->service->shards[shard].number) /* after `upgrade --restart` the successor raises them */
+            fences_check_raises(f, shard, values[shard] - f->all[shard].value);
+    return error;
+}
+
+bool esi_fences_take_rival(struct esi_fences *f)
+{
+    const bool has_rival = f->has_rival;
+    f->has_rival = false;
+    return has_rival;
 }
 
 /* Writes the witnesses that are rows, and returns their number. For the others it asks for a raise. */
@@ -176,6 +222,12 @@ static void fences_on_raised(struct esi_fences *f, int32_t shard, int64_t value)
     const bool is_lost = *f->store_id ? value <= fence->value : value < fence->value;
     if (fence->is_known && is_lost)
         fences_on_loss(f, shard);
+    const int64_t other_raises = value - fence->value - 1;
+    fences_check_raises(f, shard, other_raises);
+    if (!fence->is_known)
+        f->known_count++;
+    else if (other_raises > 0)
+        fence->unconfirmed -= MIN(other_raises, fence->unconfirmed);
     if (!fence->is_known || value != fence->value + 1)
         fence->run = value;
     fence->value = value;
@@ -193,10 +245,13 @@ static es_err fences_raise(struct esi_fences *f, struct esi_store_connection con
         const es_err error = connection.store->raise_fences(connection.handle, shards, count,
                                                             es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), values);
         for (size_t i = 0; i < count; i++) {
-            if (error == ES_OK)
+            if (error == ES_OK) {
                 fences_on_raised(f, shards[i], values[i]);
-            else
-                f->all[shards[i]].wanted = 0;
+                continue;
+            }
+            f->all[shards[i]].wanted = 0;
+            if (error != ES_EBUSY && error != ES_ETAKEN)
+                f->all[shards[i]].unconfirmed++;
         }
         if (error != ES_OK)
             return error;

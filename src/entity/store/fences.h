@@ -8,9 +8,10 @@
 #ifndef ENTITY_STORE_FENCES_H
 #define ENTITY_STORE_FENCES_H
 
+#include "cluster/store/choose.h"
 #include "entity/shard/record.h"
 
-enum { ESI_STORE_BATCH_ROWS_MAX = 256, ESI_STORE_TIMEOUT_MS = 4000 };
+enum { ESI_STORE_BATCH_ROWS_MAX = 256 };
 
 /* An open connection. */
 struct esi_store_connection {
@@ -21,8 +22,10 @@ struct esi_store_connection {
 
 struct esi_fences;
 
-/* The process owns the result, as by es_alloc(). `store_id` is that of identity.h. */
-struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id);
+/* The process owns the result, as by es_alloc(). `store_id` is that of identity.h. `is_alone`: no other OS process should
+ * raise these fences, so the shard of such a raise is reloaded. */
+struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id,
+                                  bool is_alone);
 
 /* Returns whether the shard's fence was raised under `lease`, and then writes it. */
 bool esi_fences_get(const struct esi_fences *f, int32_t shard, int64_t lease, int64_t *out);
@@ -49,6 +52,15 @@ void esi_fences_suspect(struct esi_fences *f);
 
 /* Makes the checks that need a load, and then the raises. Errors are those of the store. */
 ES_CHECKED es_err esi_fences_update(struct esi_fences *f, struct esi_store_connection connection);
+
+/* Returns whether any fence has been raised, and has not been found changed since. */
+bool esi_fences_are_known(const struct esi_fences *f);
+
+/* Reads the fences by the store's extension, and looks for the raises of another OS process. Errors are those of the store. */
+ES_CHECKED es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection);
+
+/* Returns whether such a raise was found since the last call. */
+bool esi_fences_take_rival(struct esi_fences *f);
 
 /* Returns the id of identity.h. */
 int64_t esi_fences_store_id(const struct esi_fences *f);

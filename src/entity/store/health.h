@@ -8,8 +8,9 @@
 
 #include <pthread.h>
 #include <engset/term.h>
+#include "cluster/store/choose.h"
 
-enum { ESI_STORE_TEXT_BYTES = 256, ESI_HEALTH_KEYS = 3 };
+enum { ESI_HEALTH_KEYS = 3 };
 enum {
     ESI_REPEATED_MAX = 8,
     ESI_REPEATED_KEY_BYTES = 1100,

@@ -1,1 +1,1 @@
-module_sources += files('batch.c', 'choose.c', 'fences.c', 'health.c', 'identity.c', 'query.c', 'writer.c')
+module_sources += files('batch.c', 'fences.c', 'health.c', 'query.c', 'writer.c')

@@ -22,7 +22,7 @@
 #include "entity/key.h"
 #include "entity/store/batch.h"
 #include "entity/store/extension.h"
-#include "entity/store/identity.h"
+#include "cluster/store/identity.h"
 #include "entity/store/query.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
@@ -38,6 +38,7 @@ enum {
     UPGRADE_CHECK_MS = 250,
     TRUSTED_MS = 250,
     PROBE_MS = 1000,
+    WATCH_MS = 1000,
 };
 
 enum { NO_PROBE = -2, ANY_SHARD = -1 };
@@ -51,7 +52,10 @@ struct writers {
     _Atomic(int64_t) store_id, timelines[ESI_WRITERS_MAX];
     _Atomic(int64_t) trusted_until_ns[ESI_WRITERS_MAX]; /* shortly after the last batch */
     _Atomic(uint64_t) address_hash;                     /* 0: the store has no extension */
-    _Atomic(bool) can_migrate;
+    _Atomic(bool) can_migrate, has_opened;
+    _Atomic(bool) is_alone;        /* the service has no list */
+    _Atomic(int32_t) store_shards; /* with which the store is opened */
+    _Atomic(int64_t) rival_until_ns, rival_log_ns;
     _Atomic(unsigned) lacking;  /* a bit for each writer whose last open has failed, or that has made none */
     _Atomic(int64_t) probed_ns; /* when the last probe that has succeeded was begun; 0: never */
     _Atomic(int64_t) next_probe_ns;
@@ -77,6 +81,8 @@ struct writer {
     bool follows_spec, is_open;
     bool must_check;     /* the store may have gone back in time, so this writer serves even an empty batch */
     bool must_warn_rest; /* it has lost a connection, and the other writers do not know */
+    bool has_lost_watch; /* the watch has lost the connection, so the next request needs those two */
+    int64_t watch_ns;    /* of the next watch; 0: none before the next request, by which each entity starts */
     int32_t probe_shard; /* NO_PROBE, ANY_SHARD, or a shard that this node holds */
     void *connection;
     int64_t timeline;
@@ -120,6 +126,25 @@ bool esi_writers_lack_store(const struct esi_entities *service)
 {
     const struct writers *shared = service->writers;
     return shared && shared->lacking;
+}
+
+bool esi_writers_have_opened(const struct esi_entities *service)
+{
+    const struct writers *shared = service->writers;
+    return shared && shared->has_opened;
+}
+
+static const char rival_text[] =
+    "another OS process uses its rows, so reads may be stale for a second. Run only one, or "
+    "set nodes = elastic on all: see docs/how-to/elastic.md";
+
+bool esi_writers_have_rival(const struct esi_entities *service, char *text, size_t size)
+{
+    const struct writers *shared = service->writers;
+    if (!shared || es_now_ns() >= shared->rival_until_ns)
+        return false;
+    snprintf(text, size, "%s", rival_text);
+    return true;
 }
 
 int64_t esi_writers_store_id(const struct esi_entities *service)
@@ -229,10 +254,12 @@ static void writer_publish_open(const struct writer *w, es_err error)
     const unsigned bit = 1U << w->index;
     const uint32_t before = esi_uninterrupted_lock(&shared->lock);
     const bool is_current = es_pid_equal(shared->parent, w->parent);
-    if (is_current && error == ES_OK)
+    if (is_current && error == ES_OK) {
         shared->lacking &= ~bit;
-    else if (is_current && error != ES_ETAKEN)
+        shared->has_opened = true;
+    } else if (is_current && error != ES_ETAKEN) {
         shared->lacking |= bit;
+    }
     if (is_current && error != ES_OK)
         memcpy(shared->cause, w->cause, sizeof shared->cause);
     esi_uninterrupted_unlock(&shared->lock, before);
@@ -291,11 +318,11 @@ static void writer_publish_timeline(struct writer *w)
         ESI_RETRY(es_send(alarms, ES_TUPLE(due, shard, 0)));
 }
 
-static es_err writer_try_open(struct writer *w)
+static es_err writer_connect(struct writer *w)
 {
     const struct esi_entities *service = w->shared->service;
     w->identity.may_create = w->shared->store_id == 0;
-    es_err error = w->store->open(w->address, es_atom_text(service->name), service->shard_count,
+    es_err error = w->store->open(w->address, es_atom_text(service->name), w->shared->store_shards,
                                   es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), &w->connection);
     if (error == ES_OK) {
         error = es_own(w, writer_destroy);
@@ -305,7 +332,13 @@ static es_err writer_try_open(struct writer *w)
     w->is_open = error == ES_OK;
     if (w->is_open)
         writer_publish_timeline(w);
-    else
+    return error;
+}
+
+static es_err writer_try_open(struct writer *w)
+{
+    const es_err error = writer_connect(w);
+    if (error != ES_OK)
         esi_store_cause(error, w->cause);
     writer_publish_open(w, error);
     return error;
@@ -473,10 +506,54 @@ static void writer_report_losses(struct writer *w)
     w->must_check = w->must_warn_rest = true;
 }
 
+/* ---- a second OS process (I6) ---- */
+
+static bool writer_can_watch(const struct writer *w)
+{
+    const struct esi_store_extension *extension = esi_store_extension_of(w->store);
+    return w->shared->is_alone && extension && extension->read_fences;
+}
+
+static void writer_report_rival(const struct writer *w)
+{
+    struct writers *shared = w->shared;
+    if (!esi_fences_take_rival(w->fences))
+        return;
+    const int64_t until_ns = es_deadline_in_ms(LOG_INTERVAL_MS);
+    int64_t log_ns = shared->rival_log_ns;
+    shared->rival_until_ns = until_ns;
+    if (es_now_ns() >= log_ns && atomic_compare_exchange_strong(&shared->rival_log_ns, &log_ns, until_ns))
+        es_log(ES_LOG_ERROR, "service %s: %s", es_atom_text(shared->service->name), rival_text);
+}
+
+/* An error here is not reported, and causes no write: a lone process would not have made this query. */
+static void writer_watch(struct writer *w)
+{
+    if (!w->watch_ns || es_now_ns() < w->watch_ns)
+        return;
+    w->watch_ns = 0;
+    if (!writer_can_watch(w) || w->shared->service->active == 0 || !esi_fences_are_known(w->fences))
+        return;
+    es_err error = w->is_open ? ES_OK : writer_connect(w);
+    if (error == ES_OK)
+        error = esi_fences_watch(w->fences, writer_connection(w));
+    if (error != ES_OK) {
+        writer_close(w);
+        w->has_lost_watch = true;
+    }
+    w->watch_ns = es_deadline_in_ms(WATCH_MS);
+    writer_report_rival(w);
+}
+
+/* ---- serving ---- */
+
 static es_err writer_serve(struct writer *w)
 {
     const int32_t probe_shard = w->probe_shard;
     w->probe_shard = NO_PROBE;
+    if (w->has_lost_watch)
+        w->must_check = w->must_warn_rest = true;
+    w->has_lost_watch = false;
     es_err error = w->is_open ? ES_OK : writer_open(w);
     if (error != ES_OK)
         return error;
@@ -486,6 +563,8 @@ static es_err writer_serve(struct writer *w)
         esi_fences_suspect(w->fences);
     w->must_check = false;
     const bool has_requests = !esi_store_batch_is_empty(w->batch);
+    if (has_requests && !w->watch_ns && writer_can_watch(w))
+        w->watch_ns = es_deadline_in_ms(WATCH_MS);
     error = esi_store_batch_serve(w->batch, writer_connection(w), w->cause);
     if (error == ES_OK && has_requests)
         w->shared->trusted_until_ns[w->index] = es_deadline_in_ms(TRUSTED_MS);
@@ -494,6 +573,7 @@ static es_err writer_serve(struct writer *w)
     if (error == ES_OK && probe_shard != NO_PROBE)
         error = writer_probe(w, probe_shard);
     writer_report_losses(w);
+    writer_report_rival(w);
     if (error != ES_OK) {
         writer_close(w);
         w->must_check = true;
@@ -515,11 +595,19 @@ static bool writer_must_release(const struct writer *w)
     return !w->store->is_shared && esi_version_hooks && service_first_shard(service) == ANY_SHARD;
 }
 
+static int64_t writer_idle_ms(const struct writer *w)
+{
+    const bool watches_upgrades = esi_version_hooks && (w->follows_spec || !w->store->is_shared);
+    if (watches_upgrades)
+        return UPGRADE_CHECK_MS;
+    return w->watch_ns ? esi_ms_until((uint64_t)w->watch_ns) : ES_INFINITY;
+}
+
 static ES_NORETURN void writer_loop(struct writer *w)
 {
     for (;;) {
-        const bool watches_upgrades = esi_version_hooks && (w->follows_spec || !w->store->is_shared);
-        const int64_t idle_ms = watches_upgrades ? UPGRADE_CHECK_MS : ES_INFINITY;
+        writer_watch(w);
+        const int64_t idle_ms = writer_idle_ms(w);
         bool has_more = true;
         esi_store_batch_begin(w->batch);
         while (has_more && !esi_store_batch_is_full(w->batch) && es_is_none(w->query))
@@ -531,6 +619,8 @@ static ES_NORETURN void writer_loop(struct writer *w)
             writer_close(w);
             continue;
         }
+        if (w->has_lost_watch && !writer_has_work(w) && es_is_none(w->query))
+            continue;
         const int64_t retry_until_ns = es_deadline_in_ms(RETRY_WITHIN_MS);
         es_err error = writer_serve(w);
         if (error == ES_OK)
@@ -578,7 +668,7 @@ static void writer_main(es_term args)
     w->shared = (struct writers *)(uintptr_t)shared;
     w->store = (const es_store *)(uintptr_t)store;
     w->declared = w->follows_spec ? w->store : NULL;
-    w->fences = esi_fences_new(w->shared->service, &w->shared->store_id);
+    w->fences = esi_fences_new(w->shared->service, &w->shared->store_id, writer_can_watch(w));
     w->batch = esi_store_batch_new(w->shared->service, w->fences, &w->shared->health);
     w->identity = (struct esi_store_identity){
         .service = w->shared->service->name, .address = w->address, .id = &w->shared->store_id};
@@ -664,6 +754,7 @@ static struct writers *writers_reset(struct esi_entities *service,
         shared->failing = 0;
         shared->lacking = (1U << count) - 1;
         shared->store_id = 0;
+        shared->has_opened = false;
         snprintf(shared->cause, sizeof shared->cause, "it is still connecting to its store");
         memcpy(shared->address, address, sizeof shared->address);
         pthread_mutex_unlock(&shared->lock);
@@ -684,7 +775,7 @@ static es_err writers_spawn(struct writers *shared, const es_store *store, es_pi
     const uint32_t before = esi_uninterrupted_lock(&shared->lock);
     shared->refuser = refuser;
     esi_uninterrupted_unlock(&shared->lock, before);
-    for (int32_t i = 0; i < store->connections; i++) {
+    for (int32_t i = 0; i < shared->count; i++) {
         pids[i] = es_spawn_opt(
             ES_WITH(.link = true, .label = "store: writer", .stack_size_bytes = ESI_STORE_STACK_BYTES),
             writer_main,
@@ -722,19 +813,23 @@ es_err esi_writers_start(struct esi_entities *service, const char *database, int
     char address[ESI_STORE_ADDRESS_BYTES] = "";
     es_pid pids[ESI_WRITERS_MAX + 1] = {0};
     const es_store *store = NULL;
-    es_err error = esi_store_choose(service, database, node_count, address, &store);
+    const es_entities_spec *spec = service->spec;
+    es_err error = esi_store_choose(service->name, spec->store, database, node_count, address, &store);
     if (error != ES_OK)
         return error;
-    struct writers *shared = writers_reset(service, address, store->connections);
+    const int32_t count = service->connections ? service->connections : store->connections;
+    struct writers *shared = writers_reset(service, address, count);
     if (!shared)
         return es_fail(ES_ENOMEM, "no memory for the writers");
+    shared->is_alone = node_count == 0;
+    shared->store_shards = service->shard_count + (node_count == ESI_ELASTIC_NODES ? ESI_ELASTIC_SHARDS : 0);
     shared->can_migrate = store->migrate && store->list_due;
     shared->address_hash =
         esi_store_extension_of(store) ? esi_entity_key_hash(es_bytes(address, strlen(address))) | 1 : 0;
     service->is_migrated = false;
     error = writers_spawn(shared, store, pids);
     if (error == ES_OK)
-        error = writers_await_open(pids, store->connections);
+        error = writers_await_open(pids, count);
     if (error == ES_OK)
         return ES_OK;
     for (int i = 0; i <= ESI_WRITERS_MAX; i++) {

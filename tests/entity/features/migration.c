@@ -3,7 +3,7 @@
 #include <engset/entity.h>
 #include "../shard/machines.h"
 #include "ending.h"
-#include "entity/store/choose.h"
+#include "cluster/store/choose.h"
 
 ES_ATOMS(set_alarm, post, forget, get, not_done);
 

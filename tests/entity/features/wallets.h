@@ -5,7 +5,7 @@
 #include <engset.h>
 #include "entity/key.h"
 #include "entity/server/route.h"
-#include "entity/store/choose.h"
+#include "cluster/store/choose.h"
 #include "expect.h"
 #include "ending.h"
 

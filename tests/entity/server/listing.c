@@ -3,7 +3,7 @@
 #include <engset/entity.h>
 #include "entity/key.h"
 #include "entity/server/listing.h"
-#include "entity/store/choose.h"
+#include "cluster/store/choose.h"
 #include "leftovers.h"
 
 ES_ATOMS(secret, not_done, list);

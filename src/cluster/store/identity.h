@@ -1,6 +1,6 @@
-/* entity/store/identity.h - the id of the store that a service has found first: es_store_check_id(). */
-#ifndef ENTITY_STORE_IDENTITY_H
-#define ENTITY_STORE_IDENTITY_H
+/* cluster/store/identity.h - the id of the store that a service has found first: es_store_check_id(). */
+#ifndef CLUSTER_STORE_IDENTITY_H
+#define CLUSTER_STORE_IDENTITY_H
 
 #include <engset/store.h>
 

@@ -1,6 +1,6 @@
 /* identity.c - refuses a database that is empty, or another one than that with which the service has started. Its
  * missing rows would look like new entities. */
-#include "entity/store/identity.h"
+#include "cluster/store/identity.h"
 
 #include <engset/logger.h>
 #include <engset/memory.h>

@@ -1,7 +1,8 @@
 /* choose.c - finds the store that a service names, and loads its library. A library is never unloaded. */
-#include "entity/store/choose.h"
+#include "cluster/store/choose.h"
 
 #include <dlfcn.h>
+#include <engset/proc.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -89,6 +90,10 @@ static es_err store_of_address(char address[ESI_STORE_ADDRESS_BYTES], int node_c
         return store_load("postgres", "es_postgres_store", out);
     if (!address_is_path(address))
         return es_fail(ES_EINVAL, "`database` must be the path of a file, or start with postgresql://");
+    if (node_count == ESI_ELASTIC_NODES)
+        return es_fail(
+            ES_EINVAL,
+            "nodes = elastic needs a database that all nodes share: set `database` to postgresql://...");
     if (node_count > 1)
         return es_fail(
             ES_EINVAL,
@@ -101,27 +106,34 @@ static es_err store_of_address(char address[ESI_STORE_ADDRESS_BYTES], int node_c
 bool esi_store_is_complete(const es_store *store)
 {
     return store->open && store->close && store->raise_fences && store->load && store->commit &&
-           store->connections >= 1 && store->connections <= ESI_WRITERS_MAX;
+           store->connections >= 1 && store->connections <= ESI_STORE_CONNECTIONS_MAX;
 }
 
-es_err esi_store_choose(const struct esi_entities *service, const char *database, int node_count,
+void esi_store_cause(es_err error, char cause[ESI_STORE_TEXT_BYTES])
+{
+    const bool has_detail = es_last_error() == error && es_last_detail()[0];
+    snprintf(cause, ESI_STORE_TEXT_BYTES, "%s", has_detail ? es_last_detail() : es_strerror(error));
+}
+
+es_err esi_store_choose(es_atom name, const es_store *own_store, const char *database, int node_count,
                         char address[ESI_STORE_ADDRESS_BYTES], const es_store **out)
 {
-    const es_entities_spec *spec = service->spec;
-    const int length = database
-                           ? snprintf(address, ESI_STORE_ADDRESS_BYTES, "%s", database)
-                           : snprintf(address, ESI_STORE_ADDRESS_BYTES, "%s.db", es_atom_text(service->name));
+    const int length = database ? snprintf(address, ESI_STORE_ADDRESS_BYTES, "%s", database)
+                                : snprintf(address, ESI_STORE_ADDRESS_BYTES, "%s.db", es_atom_text(name));
     if (length >= ESI_STORE_ADDRESS_BYTES)
         return es_fail(ES_EINVAL, "`database` has more than %d bytes", ESI_STORE_ADDRESS_BYTES - 1);
-    if (!spec->store && !esi_platform_is_sim())
+    if (!own_store && !esi_platform_is_sim())
         return store_of_address(address, node_count, out);
-    const es_store *store = spec->store ? spec->store : esi_simulated_store;
+    const es_store *store = own_store ? own_store : esi_simulated_store;
     if (!store)
         return es_fail(ES_EINVAL,
                        "this simulated world has no store: start it with es_simulate(), or set .store");
     if (!esi_store_is_complete(store))
         return es_fail(ES_EINVAL, ".store needs all five functions, and 1 to %d connections",
-                       ESI_WRITERS_MAX);
+                       ESI_STORE_CONNECTIONS_MAX);
+    if (node_count == ESI_ELASTIC_NODES && !store->is_shared)
+        return es_fail(ES_EINVAL,
+                       ".store serves one node, and nodes = elastic needs a store that has .is_shared");
     if (node_count > 1 && !store->is_shared)
         return es_fail(ES_EINVAL, ".store serves one node, not %d: use a store that has .is_shared",
                        node_count);
