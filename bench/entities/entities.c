@@ -3,7 +3,9 @@
  *   engset-bench-entities DATABASE writes SECONDS   prints the durable writes a second of 256 callers
  *   engset-bench-entities DATABASE reads CALLS      the ns of a call that changes nothing, and of a plain call
  *   engset-bench-entities DATABASE touches KEYS     the writes a second to new keys; then the resident KiB at the
- *                                                   start, and the peak after a quarter of the keys and after all */
+ *                                                   start, and the peak after a quarter of the keys and after all
+ *
+ * A further argument is the setting `nodes`, such as elastic or [nonode@nohost]. */
 #include <engset.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -11,7 +13,7 @@
 #include <string.h>
 #include "peak_memory.h"
 
-ES_ATOMS(database);
+ES_ATOMS(database, nodes);
 
 enum { CALLERS = 256, TIMEOUT_MS = 60000, IDLE_MS = 1000, TURNS = 9 };
 
@@ -112,11 +114,13 @@ static void measure_touches(int64_t keys)
 
 ES_MAIN(args)
 {
-    const char *usage = "Usage: engset-bench-entities DATABASE writes|reads|touches NUMBER";
-    const int64_t number = args.count == 4 ? strtoll(args.values[3], NULL, 10) : 0;
+    const char *usage = "Usage: engset-bench-entities DATABASE writes|reads|touches NUMBER [NODES]";
+    const int64_t number = args.count == 4 || args.count == 5 ? strtoll(args.values[3], NULL, 10) : 0;
     int64_t balance;
-    if (number < 1)
+    es_term mode = es_nil();
+    if (number < 1 || (args.count == 5 && es_parse_term(args.values[4], &mode) != ES_OK))
         es_exit(usage);
+    es_application_set_env("bench", nodes, mode);
     es_application_set_env("bench", database, args.values[1]);
     es_start_link(&accounts, 0);
     es_ask(ES_ENTITY("accounts", 0), 0, TIMEOUT_MS, &balance);
