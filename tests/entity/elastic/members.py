@@ -55,6 +55,7 @@ class Members(Cluster):
 
     def launch(self, name, *arguments):
         self.nodes[name] = self.run_release(name, *self.arguments(name), *arguments, version=self.version)
+        self.soon(lambda: self.call(name, 'pending').isdigit())
 
     def join(self, names, *arguments):
         for name in names:

@@ -1,4 +1,4 @@
-module_tests += ['elastic/entities', 'elastic/history', 'elastic/service']
+module_tests += ['elastic/entities', 'elastic/history', 'elastic/second_process', 'elastic/service']
 module_timeouts += {'elastic/entities': 3 * test_timeout, 'elastic/history': 3 * test_timeout}
 
 if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.found()
@@ -10,6 +10,7 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'failover': ['nodes', 'Failover', ['all', 'long']],
     'twenty': ['nodes', 'Twenty', ['all', 'long']],
     'real_history': ['nodes', 'History', ['long']],
+    'upgrades': ['nodes', 'Upgrades', []],
     'modes': ['modes', 'Modes', []],
     'released': ['modes', 'Released', ['long']],
   }

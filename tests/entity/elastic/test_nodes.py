@@ -91,6 +91,35 @@ class Outages(Members):
         return self.database.ask("SELECT substring(state FROM 10 FOR 8) FROM engset_rows WHERE service = 'lists/members' AND key = 'map'")
 
 
+class Upgrades(Members):
+    versions = [1, 2]
+    flags = ('-DWITH_SERVICE',)
+
+    def seat_count(self):
+        """Each join adds to the order in a seat."""
+        return self.database.ask("SELECT max(get_byte(state, 27)) FROM engset_rows WHERE service = 'lists/members' AND key <> 'map'")
+
+    @lease.must_last
+    def test_a_live_upgrade_keeps_the_seat_and_a_restart_leaves_it(self):
+        self.start_database()
+        self.join('a')
+        self.soon(lambda: self.shared.copy_node == ord('a'))
+        self.join('b')
+        self.await_balance('ab')
+        self.start_calls('b', 1000 * PATIENCE_S)
+        self.engset('upgrade', 'b@127.0.0.1', 2)
+        self.assertEqual(self.seat_count(), '2')
+        self.upgrade_by_restart('a@127.0.0.1', 2)
+        self.soon(lambda: self.seat_count() == '3')
+        self.await_balance('ba')
+        self.await_answers()
+        self.stop_calls()
+        self.check_history('b')
+        self.assert_no_call_failed()
+        self.assertEqual((self.shared.copy_node, self.shared.overlaps), (ord('b'), 0))
+        self.assertNotIn('was evicted', self.log())
+
+
 class CartsPooler(postgres.Pooler):
     """It knows the role without CREATE, and can be led to another server."""
 

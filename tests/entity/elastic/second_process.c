@@ -1,0 +1,152 @@
+/* second_process.c - without a list, an OS process notices another on its database, and a lone one pays next to nothing. */
+#include "../history/lists.h"
+#include "fleet.h"
+
+enum { SHARDS = 4, KEY = 1, IDLE_MS = 20000 };
+
+/* Of w->values. The fences follow them. */
+enum { READS, WRITES, FAILING_RAISES, FENCES };
+
+static es_store watched_store;
+
+static es_err watched_raise(void *connection, const int32_t *shards, size_t count, int64_t deadline_ns,
+                            int64_t *fences)
+{
+    const es_err error = link_raise(connection, shards, count, deadline_ns, fences);
+    w->values[WRITES]++;
+    for (size_t i = 0; error == ES_OK && i < count; i++)
+        w->values[FENCES + shards[i]] = fences[i];
+    if (w->values[FAILING_RAISES] == 0)
+        return error;
+    w->values[FAILING_RAISES]--;
+    return es_fail(ES_ECLOSED, "the reply is lost");
+}
+
+static es_err watched_read_fences(void *connection, size_t count, int64_t deadline_ns, int64_t *fences)
+{
+    (void)deadline_ns;
+    w->values[READS]++;
+    memcpy(fences, &w->values[FENCES], count * sizeof *fences);
+    return link_check(connection);
+}
+
+ES_SERVER(list_server, list, .call = list_call, .state = ES_STATE(list));
+ES_ENTITIES(lists, .server = &list_server, .stored_version = 1, .shards = SHARDS, .idle_ms = IDLE_MS,
+            .store = &watched_store);
+ES_SUPERVISOR(root, ES_CHILDREN({.id = "lists", ES_START(lists)}));
+
+static bool pod_call(void)
+{
+    return client_operate(&w->history, KEY, true, L) == ANSWERED;
+}
+
+static void starts_alone(void)
+{
+    REQUIRE(start_in_mode(ES_NIL), ==, true);
+}
+
+static void appends(void)
+{
+    REQUIRE(pod_call(), ==, true);
+}
+
+static void reads_length(void)
+{
+    REQUIRE(client_operate(&w->history, KEY, false, L), ==, ANSWERED);
+    REQUIRE(w->history.operations[w->history.count - 1].length, ==, this_pod()->argument);
+}
+
+static void appends_to_other_keys(void)
+{
+    for (uint32_t key = KEY + 1; key < KEY + 40; key++)
+        client_operate(&w->history, key, true, L);
+}
+
+static void begin_with_two(void)
+{
+    for (int pod = 1; pod <= 2; pod++) {
+        on(pod, starts_alone, 0);
+        on(pod, appends, 0);
+    }
+    on(2, stops, 0);
+}
+
+SCRIPT(the_write_of_a_second_process_is_read_and_reported_within_two_seconds, 2)
+{
+    begin_with_two();
+    es_sleep(1100);
+    on(1, reads_length, 2);
+    REQUIRE_TEXT(on(1, reads_status, 0), "another OS process uses its rows");
+    es_sleep(31000);
+    REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
+}
+
+/* That write raises the fence again before the watch has read it. */
+SCRIPT(a_write_to_another_key_does_not_hide_the_second_process, 2)
+{
+    begin_with_two();
+    on(1, appends_to_other_keys, 0);
+    on(1, reads_length, 2);
+}
+
+SCRIPT(a_lone_process_makes_no_write_and_no_query_without_entities, 1)
+{
+    on(1, starts_alone, 0);
+    es_sleep(IDLE_MS);
+    REQUIRE(w->values[READS], ==, 0);
+    on(1, appends, 0);
+    const int64_t write_count = w->values[WRITES];
+    es_sleep(10500);
+    REQUIRE(w->values[READS], ==, 10);
+    es_sleep(IDLE_MS);
+    const int64_t read_count = w->values[READS];
+    es_sleep(IDLE_MS);
+    REQUIRE(w->values[READS], ==, read_count);
+    REQUIRE(w->values[WRITES], ==, write_count);
+}
+
+SCRIPT(an_outage_that_only_the_watch_meets_is_no_problem, 2)
+{
+    on(1, starts_alone, 0);
+    on(1, appends, 0);
+    const int64_t write_count = w->values[WRITES];
+    store_set_down(true);
+    es_sleep(3000);
+    REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
+    on(1, reads_length, 1);
+    store_set_down(false);
+    es_sleep(3000);
+    REQUIRE(w->values[WRITES], ==, write_count);
+    on(2, starts_alone, 0);
+    on(2, appends, 0);
+    es_sleep(1100);
+    on(1, reads_length, 2);
+}
+
+/* After a lost connection the writer raises the fence of a shard that has no row yet. */
+SCRIPT(its_own_raise_without_a_reply_is_no_second_process, 1)
+{
+    on(1, starts_alone, 0);
+    on(1, reads_length, 0);
+    w->restart_count++;
+    w->values[FAILING_RAISES] = 1;
+    es_sleep(1100);
+    on(1, appends_to_other_keys, 0);
+    REQUIRE(w->values[FAILING_RAISES], ==, 0);
+    es_sleep(3000);
+    REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
+}
+
+int main(void)
+{
+    static struct esi_store_extension extension;
+    extension = fleet_extension;
+    extension.store = &watched_store;
+    extension.read_fences = watched_read_fences;
+    watched_store = fleet_store;
+    watched_store.connections = 1;
+    watched_store.raise_fences = watched_raise;
+    watched_store.esi_extension = &extension;
+    tested = "lists";
+    return run_all_tests(NULL, NULL);
+}
