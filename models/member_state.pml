@@ -1,8 +1,9 @@
-/* member_state.pml - three elastic members hand over the state of a service (cluster/elastic/rules/singleton.h).
+/* member_state.pml - three elastic members hand over the state of a service
+ * (cluster/elastic/rules/singleton.h).
  *
- * members.pml proves that one copy runs at a time, so a claim is one step here. A copy that stops keeps its state, and
- * offers it to one other member. The offer may arrive at any later time, or never. A claim may commit without a copy. One
- * failover loses any suffix of the claims.
+ * members.pml proves that one copy runs at a time, so a claim is one step here. A copy that stops keeps its
+ * state, and offers it to one other member. The offer may arrive at any later time, or never. A claim may
+ * commit without a copy. One failover loses any suffix of the claims.
  *
  * Proved: a copy gets only the state of the copy that has run last.
  * BUG=1  a claim takes a state whatever the last number in the map is

@@ -1,11 +1,11 @@
-/* member_yield.pml - three elastic members that all reach the database, but not each other, agree on who holds shards
- * (cluster/elastic/rules/placement.h).
+/* member_yield.pml - three elastic members that all reach the database, but not each other, agree on who
+ * holds shards (cluster/elastic/rules/placement.h).
  *
- * The links between them are chosen at the start, and change once more at any time. Member 0 is the oldest. A member
- * decides from the seats of the others, which may be out of date. The model has one shard.
+ * The links between them are chosen at the start, and change once more at any time. Member 0 is the oldest. A
+ * member decides from the seats of the others, which may be out of date. The model has one shard.
  *
- * Proved: the members come to rest after a bounded number of changes. Then one is eligible, the eligible ones all hear each
- * other, and one of them has the shard.
+ * Proved: the members come to rest after a bounded number of changes. Then one is eligible, the eligible ones
+ * all hear each other, and one of them has the shard.
  * BUG=1  a member yields to each member that it does not hear, eligible or not, better or worse
  * BUG=2  members that hear equally many are equal, whatever their age
  * BUG=3  a member that yields keeps its shard */

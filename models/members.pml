@@ -1,11 +1,13 @@
 /* members.pml - three elastic members lease one shard from a database (cluster/elastic/rules/member.h).
  *
- * A member joins, renews, claims, stops and releases the shard at any time, so the model covers each placement, drain and
- * yield. It may be evicted, leave, and join with a new id. One request at a time may commit after its sender has given up.
- * Server 1 is a copy of server 0 from any earlier moment. After its promotion server 0 still commits, but confirms nothing.
+ * A member joins, renews, claims, stops and releases the shard at any time, so the model covers each
+ * placement, drain and yield. It may be evicted, leave, and join with a new id. One request at a time may
+ * commit after its sender has given up. Server 1 is a copy of server 0 from any earlier moment. After its
+ * promotion server 0 still commits, but confirms nothing.
  *
- * The model has no clock. A lease ends at any time, and a wait of 1.5 leases ends only after each lease that was granted
- * before it began. A version is a flag that says that the row has not changed since the member has loaded it.
+ * The model has no clock. A lease ends at any time, and a wait of 1.5 leases ends only after each lease that
+ * was granted before it began. A version is a flag that says that the row has not changed since the member
+ * has loaded it.
  *
  * Proved: at most one member has the shard open or stopping under a lease.
  * BUG=1  the map is swapped on a new timeline without a wait

@@ -7,8 +7,8 @@
  * may give up after it has sent its proof. The first attempt may go to a former address, which never answers.
  *
  * Proved: no reader uses a closed descriptor; messages arrive in order, and only from the connection that is
- * up; no connection that the peer still uses is replaced; unless a dialer has given up, no attempt waits for ever,
- * except one to a silent address while the peer does not connect.
+ * up; no connection that the peer still uses is replaced; unless a dialer has given up, no attempt waits for
+ * ever, except one to a silent address while the peer does not connect.
  * BUG=1  the descriptor is closed before the reader has stopped
  * BUG=2  a connection is acknowledged before it is recorded
  * BUG=3  the last claim wins, whatever its serial number

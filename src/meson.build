@@ -27,7 +27,7 @@ cold_modules = get_option('b_sanitize') == 'thread' ? ['behaviour', 'supervise',
 # docs/decisions/0022-structs-have-reserved-bytes.md.
 library_version = '4.0.0'
 soversion_args = ['-DESI_SOVERSION=' + library_version.split('.')[0]]
-module_args = {'entity': soversion_args, 'upgrade': soversion_args} # they load stores and modules
+module_args = {'cluster': soversion_args, 'upgrade': soversion_args} # they load stores and modules
 
 lower_layers = []           # the modules that stand so far, as libraries
 module_dependencies = {}  # module -> what its tests link: itself and the layers below it

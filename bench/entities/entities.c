@@ -3,7 +3,8 @@
  *   engset-bench-entities DATABASE writes SECONDS   prints the durable writes a second of 256 callers
  *   engset-bench-entities DATABASE reads CALLS      the ns of a call that changes nothing, and of a plain call
  *   engset-bench-entities DATABASE touches KEYS     the writes a second to new keys; then the resident KiB at the
- *                                                   start, and the peak after a quarter of the keys and after all
+ *                                                   start, and the peak after a quarter of the keys and after
+ *                                                   all
  *
  * A further argument is the setting `nodes`, such as elastic or [nonode@nohost]. */
 #include <engset.h>

@@ -40,11 +40,15 @@ typedef struct es_entities_spec {
     /* A URI of libpq, "postgresql://...", or the path of an SQLite file, which serves one node only.
      * NULL: the file SERVICE.db. A simulated world keeps the rows in its memory instead. */
     const char *database;
-    const es_store *store;    /* a store of the program's own, which gets .database as its address */
-    const char *const *nodes; /* ES_NODES(): at most 15, the same on all. NULL: this node alone */
-    int64_t lease_ms;         /* 100 to 3,600,000; 0: 5,000 */
-    /* The name of an application whose settings `nodes` (a list of atoms), `lease_ms` and `database` (a binary)
-     * replace these fields, if they are set. They are read when the service starts. */
+    const es_store *store; /* a store of the program's own, which gets .database as its address */
+    /* ES_ELASTIC: each node that starts the service is a member, and leases shards from the database, also if
+     * no state is stored. ES_ELASTIC_CLIENT. ES_NODES(): at most 15, the same on all. NULL: this node
+     * alone. */
+    const char *const *nodes;
+    int64_t lease_ms; /* 100 to 3,600,000; 0: 5,000 */
+    /* The name of an application whose settings `nodes` (a list of atoms, `elastic` or `elastic_client`),
+     * `lease_ms` and `database` (a binary) replace these fields, if they are set. An elastic member also
+     * reads `connections`, from 1 to 8: the number of its writers. They are read when the service starts. */
     const char *settings;
     int64_t idle_ms;         /* an entity stops when it is idle for this long; 0: 60,000; or ES_INFINITY */
     size_t stack_size_bytes; /* of each entity; 0: the node's default */

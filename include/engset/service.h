@@ -13,8 +13,9 @@
  * back, the service moves there, and the copy can hand over its state. After each failed move the holder
  * waits longer before the next one.
  *
- * With .nodes = ES_ELASTIC there is no list. Each node that starts the service is a *member*, and the lease is a row in
- * PostgreSQL. The copy stays where it runs until that node is drained, stops or fails. See docs/how-to/elastic.md.
+ * With .nodes = ES_ELASTIC there is no list. Each node that starts the service is a *member*, and the lease
+ * is a row in PostgreSQL. The copy stays where it runs until that node is drained, stops or fails. See
+ * docs/how-to/elastic.md.
  *
  * If the copy ends by itself or cannot start, the service's process gives up the lease and ends with that
  * reason. To restart a server in place, make a supervisor the copy. A node that was paused may run its copy
@@ -47,9 +48,9 @@ typedef struct es_service_spec {
     /* A folder for the file SERVICE.number, which no other node uses. The fencing numbers then rise whatever
      * the wall clocks say. NULL: they rise across restarts if those clocks agree within a lease. */
     const char *number_folder;
-    /* The name of an application whose settings `nodes` (a list of atoms, `elastic` or `elastic_client`), `lease_ms`,
-     * `number_folder` and `database` (binaries) replace these fields, if they are set. They are read when the
-     * service's process starts. */
+    /* The name of an application whose settings `nodes` (a list of atoms, `elastic` or `elastic_client`),
+     * `lease_ms`, `number_folder` and `database` (binaries) replace these fields, if they are set. They are
+     * read when the service's process starts. */
     const char *settings;
     int64_t shutdown_ms;  /* how long the copy has to stop, while the lease lasts; 0: 4,000 */
     int64_t hand_over_ms; /* how long its state may take to reach the next holder; 0: 5,000 */
@@ -63,8 +64,8 @@ typedef struct es_service_spec {
      * SIGTERM or by `engset upgrade --restart`. Its child needs the time for that: a .shutdown_ms above the
      * sum of .shutdown_ms and .hand_over_ms here. */
     bool hand_over_at_stop;
-    /* Only an elastic member uses these two: a URI of libpq, "postgresql://...", and a store of the program's own
-     * (engset/store.h), which gets .database as its address. */
+    /* Only an elastic member uses these two: a URI of libpq, "postgresql://...", and a store of the program's
+     * own (engset/store.h), which gets .database as its address. */
     const char *database;
     const struct es_store *store;
     ESI_RESERVED(112);
@@ -91,9 +92,10 @@ ES_API ES_NORETURN void esi_service_main(const es_behaviour *service, es_term ar
 ES_API es_pid es_service_whereis(const char *service);
 ES_API es_atom es_service_node(const char *service);
 
-/* Returns ES_OK if this node is ready for calls to `service`, an ES_SERVICE() or ES_ENTITIES(): for a readiness probe. The
- * node has once known a holder of each shard. With a list, it is in contact with a majority, and votes if it is listed. As
- * an elastic member, it has a lease and reaches the other holders; the failure of another member does not change that.
+/* Returns ES_OK if this node is ready for calls to `service`, an ES_SERVICE() or ES_ENTITIES(): for a
+ * readiness probe. The node has once known a holder of each shard. With a list, it is in contact with a
+ * majority, and votes if it is listed. As an elastic member, it has a lease and reaches the other holders;
+ * the failure of another member does not change that.
  *   ES_EBUSY    it is not ready, or cannot connect to its store: es_last_detail() has the cause
  *   ES_ECLOSED  the service is not started on this node
  *

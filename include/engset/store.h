@@ -8,6 +8,10 @@
  * It gives the cause of an error to es_fail(), without a password. After an error the connection is closed.
  * After an upgrade the old version's store closes its connections, and the new one's opens as many.
  *
+ * An elastic service opens the store with 10,000 more shards than it has, which marks its mode. It also opens
+ * the service NAME/members, with 129 shards. It needs each load to see all commits that were confirmed before
+ * it.
+ *
  * ES_ETAKEN from open, raise_fences or load means that another client has a lock. Requests then wait, and the
  * store does not count as down. */
 #ifndef ENGSET_STORE_H

@@ -92,6 +92,7 @@ module_sources = files(
   'service/report.c',
   'service/requests.c',
   'service/reservation.c',
+  'service/roster.c',
   'service/route.c',
   'service/service.c',
   'service/source.c',
@@ -106,4 +107,3 @@ module_sources = files(
   'store/identity.c',
   'term_map.c',
 )
-module_args += {'cluster': soversion_args}

@@ -16,6 +16,7 @@
 ES_ATOMS(status, whereis, kind, entities, nodes, voters, holders, is_drained, problem);
 ES_ATOMS(lease_ms, shards, held, unheld, unheld_ms, number, moves, failed_moves, starting_ms);
 ES_ATOMS(store, is_failing, loads, commits, backlog);
+ES_ATOMS(membership, members, is_client, is_ready, evictions, evicted);
 
 enum { ANSWER_MS = 3000, NAMES_SPARE = 256 };
 
@@ -75,6 +76,28 @@ static void report_read_nodes(struct esi_service_report *report, es_term map)
     report->is_client = report->node_count > 0 && !is_listed;
 }
 
+/* Two members may have one name, so their shards are not taken from `holders`. The lists have the same
+ * order. */
+static void report_read_membership(struct esi_service_report *report, es_term map)
+{
+    es_term head, rest = field_get(map, members);
+    if (!es_is_map(map))
+        return;
+    report->is_elastic = true;
+    report->majority = 0;
+    report->is_client = es_is(field_get(map, is_client), es_am_true);
+    report->is_ready = es_is(field_get(map, is_ready), es_am_true);
+    report->evictions = field_get_int(map, evictions);
+    for (int i = 0; i < report->node_count && es_get_cons(rest, &head, &rest); i++)
+        es_match(head, ES_TUPLE(ES_ANY, &report->nodes[i].state, &report->nodes[i].shards));
+    rest = field_get(map, evicted);
+    while (report->evicted_count < ESI_STATUS_EVICTIONS_MAX && es_get_cons(rest, &head, &rest)) {
+        struct esi_service_eviction *eviction = &report->evicted[report->evicted_count];
+        if (es_match(head, ES_TUPLE(&eviction->node, &eviction->age_ms)))
+            report->evicted_count++;
+    }
+}
+
 static struct esi_service_figures figures_read(es_term tuple)
 {
     struct esi_service_figures figures = {0};
@@ -114,6 +137,7 @@ static void report_read(struct esi_service_report *report, es_term answer)
     report->is_served = report->unheld == 0 && report->starting_ms == 0;
     text_read(field_get(map, problem), report->problem);
     report_read_nodes(report, map);
+    report_read_membership(report, field_get(map, membership));
     report_read_store(report, field_get(map, store));
 }
 
@@ -227,7 +251,7 @@ struct esi_service_reports *esi_service_reports_new(struct esi_query *q, es_term
 static es_term reports_summarize(es_term arguments)
 {
     struct esi_service_reports *reports = reports_find(es_alloc, es_free);
-    bool is_ready = true;
+    bool are_ready = true;
     (void)arguments;
     if (!reports)
         es_exit(es_am_system_limit);
@@ -237,15 +261,15 @@ static es_term reports_summarize(es_term arguments)
     es_build_list(list);
     for (size_t i = 0; i < reports->count; i++) {
         const struct esi_service_report *report = &reports->all[i];
-        is_ready &= report->is_served && (report->is_voter || report->is_client || report->node_count == 0);
-        is_ready &= !report->is_store_failing;
+        are_ready &= report->is_served && (report->is_voter || report->is_client || report->node_count == 0);
+        are_ready &= !report->is_store_failing && (report->is_ready || !report->is_elastic);
         for (int k = 0; k < report->node_count; k++)
             es_build(list, report->nodes[k].node);
     }
     es_build_end(list);
     es_free(reports);
     const es_term listed = es_builder_finish(list);
-    const es_term summary = es_keep(ES_TUPLE(is_ready, listed));
+    const es_term summary = es_keep(ES_TUPLE(are_ready, listed));
     es_drop(listed);
     return summary;
 }

@@ -4,7 +4,7 @@
 
 #include "observe/query.h"
 
-enum { ESI_STATUS_NODES_MAX = 16, ESI_STATUS_TEXT_BYTES = 640 };
+enum { ESI_STATUS_NODES_MAX = 128, ESI_STATUS_EVICTIONS_MAX = 8, ESI_STATUS_TEXT_BYTES = 640 };
 
 /* docs/reference/observe.md explains the fields. */
 struct esi_service_report {
@@ -13,13 +13,20 @@ struct esi_service_report {
     bool has_answered; /* otherwise only `problem` follows */
     bool has_entities, is_drained, is_served;
     bool is_client, is_voter; /* this node */
+    bool is_elastic, is_ready;
     int node_count, votes, majority;
     struct esi_service_member {
-        es_atom node;
+        es_atom node, state; /* only an elastic member has a state */
         bool is_voter;
         int64_t shards;
     } nodes[ESI_STATUS_NODES_MAX];
     int64_t lease_ms, shards, held, unheld, unheld_ms, number, moves, failed_moves, entities, starting_ms;
+    int64_t evictions;
+    int evicted_count;
+    struct esi_service_eviction {
+        es_atom node;
+        int64_t age_ms;
+    } evicted[ESI_STATUS_EVICTIONS_MAX]; /* the latest first */
     bool is_store_failing;
     struct esi_service_figures {
         int64_t count, failures, time_us;

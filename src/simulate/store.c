@@ -11,7 +11,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "entity/key.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
 #include "platform/injection.h"

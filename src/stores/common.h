@@ -7,7 +7,7 @@
 #include <engset/mark.h> /* a process may be killed while it waits in a store */
 #include <engset/memory.h>
 #include <engset/node.h>
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 
 enum {
     STORE_FORMAT = 1, /* of the database. A service has format 2 if its number of shards is negated */
@@ -68,11 +68,7 @@ static inline es_err store_check_format(const char *database, int64_t format)
 
 static inline es_err store_check_shards(const char *database, int64_t stored, int32_t shards)
 {
-    const unsigned long long count = stored < 0 ? -(uint64_t)stored : (uint64_t)stored;
-    if (count == (uint64_t)shards)
-        return ES_OK;
-    return es_fail(ES_EINVAL, "%.120s has %llu shards for this service, not %d: set .shards = %llu", database,
-                   count, shards, count);
+    return esi_store_check_shards(database, stored < 0 ? -(uint64_t)stored : (uint64_t)stored, shards);
 }
 
 #endif

@@ -219,6 +219,7 @@ static const struct esi_store_extension postgres_extension = {
     .timeline = postgres_timeline,
     .swap_mark = esi_pq_swap_mark,
     .next_busy_service = esi_pq_next_busy_service,
+    .read_fences = esi_pq_read_fences,
 };
 
 const es_store es_postgres_store = {

@@ -243,6 +243,28 @@ es_err esi_pq_swap_mark(void *connection, struct esi_store_mark *mark, int64_t d
     return result_check_source(c);
 }
 
+/* One field has the shard and the fence of each row. */
+#define SQL_READ_FENCES                                                                                   \
+    SQL_BEGIN SQL_SELECT "(SELECT string_agg(int8send(shard) || int8send(fence), '') FROM engset_fences " \
+                         "WHERE service = " SQL_NAME " AND shard >= 0)" SQL_FETCH
+
+es_err esi_pq_read_fences(void *connection, size_t count, int64_t deadline_ns, int64_t *fences)
+{
+    struct esi_pq_connection *c = connection;
+    const es_err error =
+        esi_pq_run_formatted(c, deadline_ns, SQL_READ_FENCES, c->service_hex, c->service_hex);
+    if (error != ES_OK)
+        return error;
+    const es_bin pairs = esi_pq_field(c, 0, SOURCE_COLUMNS);
+    memset(fences, 0, count * sizeof *fences);
+    for (size_t i = 0; i < pairs.size / sizeof *fences; i += 2) {
+        const uint64_t shard = (uint64_t)esi_pq_number(pairs, i);
+        if (shard < count)
+            fences[shard] = esi_pq_number(pairs, i + 1);
+    }
+    return result_check_source(c);
+}
+
 es_err esi_pq_next_busy_service(void *connection, char *name, size_t size, int64_t deadline_ns)
 {
     struct esi_pq_connection *c = connection;

@@ -2,7 +2,7 @@
 #ifndef STORES_POSTGRES_READ_H
 #define STORES_POSTGRES_READ_H
 
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 
 es_err esi_pq_load(void *connection, es_store_row *rows, size_t count, int64_t deadline_ns);
 es_err esi_pq_list(void *connection, es_bin after, es_store_row *rows, size_t *count, int64_t deadline_ns);
@@ -10,5 +10,6 @@ es_err esi_pq_list_due(void *connection, int32_t shard, const es_store_due *afte
                        size_t *count, int64_t deadline_ns);
 es_err esi_pq_swap_mark(void *connection, struct esi_store_mark *mark, int64_t deadline_ns);
 es_err esi_pq_next_busy_service(void *connection, char *name, size_t size, int64_t deadline_ns);
+es_err esi_pq_read_fences(void *connection, size_t count, int64_t deadline_ns, int64_t *fences);
 
 #endif

@@ -7,7 +7,7 @@
 #define STORES_SQLITE_DATABASE_H
 
 #include <sqlite3.h>
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 #include "stores/sqlite_file.h"
 
 enum { ESI_SQLITE_STATEMENTS_MAX = 20 };

@@ -5,9 +5,11 @@ import json
 import os
 import pathlib
 import sys
+import unittest
 
 from chromium import Chromium, Navigated
 from served import Served
+import postgres
 import runner
 from nodes import put_version
 from waiting import soon
@@ -241,6 +243,18 @@ class Browser(Served):
         nodes[1].kill()
         self.see('td .bad', 'no holder')
         self.check_page('no-holder')
+
+    @unittest.skipUnless(postgres.INITDB, 'PostgreSQL is not installed')
+    def test_an_elastic_service_shows_its_members_and_an_eviction(self):
+        database = self.enterContext(postgres.Server())
+        settings = '--set', 'app.nodes=elastic', '--set', 'app.lease_ms=2000', '--set', f'app.database=<<"{database.uri}">>'
+        nodes = [self.start_release(name, [MEMBER], *settings) for name in 'ab']
+        self.serve('a')
+        self.open('services')
+        self.see('td', '2 members')
+        nodes[1].kill()
+        self.see('td', 'b@127.0.0.1 was evicted')
+        self.check_page('members')
 
     def test_a_node_with_a_name_shows_its_peers_and_its_trial(self):
         self.start_release('app', VERSIONS)

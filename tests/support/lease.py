@@ -10,7 +10,7 @@ import threading
 import time
 
 LEASES_MS = 2000, 5000, 12000
-LAPSE = re.compile('no majority of its .* has renewed|the lease is over')
+LAPSE = re.compile('no majority of its .* has renewed|has not renewed the lease|the lease is over')
 STALL_S = 1  # a holder renews its lease after 1/4 of it, and gives up after 3/4
 
 

@@ -5,9 +5,10 @@
  *     by then, so its reconnect has a higher number.
  * R2  An incoming connection is recorded before it is acknowledged. Otherwise it could deliver messages after
  *     a later connection has come and gone.
- * R3  Two attempts are simultaneous only while this node has a socket and has not sent its proof. The attempt of
- *     the greater name then continues, as in Erlang. Before that, this node may be dialing a former address of the
- *     peer. After that, only the peer knows whether it is reconnecting, and the status `alive` asks it.
+ * R3  Two attempts are simultaneous only while this node has a socket and has not sent its proof. The attempt
+ *     of the greater name then continues, as in Erlang. Before that, this node may be dialing a former
+ *     address of the peer. After that, only the peer knows whether it is reconnecting, and the status `alive`
+ *     asks it.
  * R4  An outgoing attempt waits for the admitted handshakes of the same peer (pending.h). The wait is limited,
  *     since those are not authenticated yet.
  * R5  An authenticated incoming connection interrupts an outgoing attempt, wherever that waits.

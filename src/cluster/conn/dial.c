@@ -100,8 +100,8 @@ int64_t esi_dial(const char *node, int64_t time_ms)
 
 /* ---- in a process of its own ---- */
 
-/* Exits with {shutdown, Fd} or {shutdown, Text}. It traps exits before it gives the socket away, so the caller never
- * owns a socket whose number it does not learn. */
+/* Exits with {shutdown, Fd} or {shutdown, Text}. It traps exits before it gives the socket away, so the
+ * caller never owns a socket whose number it does not learn. */
 static void dial_main(es_term argument)
 {
     es_pid caller;

@@ -135,8 +135,8 @@ static const char *attempt_dial(struct connection *c)
     }
 }
 
-/* Waits until the peer has sent something, or `deadline_ns`. Returns false if an incoming connection interrupts the
- * wait (R5). */
+/* Waits until the peer has sent something, or `deadline_ns`. Returns false if an incoming connection
+ * interrupts the wait (R5). */
 static bool attempt_await_peer(struct connection *c, int64_t deadline_ns)
 {
     const es_ref no_monitor = {0};

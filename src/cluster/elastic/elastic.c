@@ -1,4 +1,5 @@
-/* elastic.c - passes the results of the store to the rules, and sends the requests and statuses that those decide. */
+/* elastic.c - passes the results of the store to the rules, and sends the requests and statuses that those
+ * decide. */
 #include "cluster/elastic/elastic.h"
 
 #include <engset/receive.h>
@@ -174,7 +175,8 @@ static void elastic_update_intent(struct esi_elastic *e, int64_t now_ns)
     e->gossip.sent_published = e->published;
 }
 
-/* The wall clock's microseconds make the numbers rise also when the store has lost claims, or the mode has changed. */
+/* The wall clock's microseconds make the numbers rise also when the store has lost claims, or the mode has
+ * changed. */
 int64_t esi_elastic_decide(struct esi_elastic *e)
 {
     const int64_t now_ns = es_now_ns();

@@ -1,9 +1,9 @@
-/* cluster/elastic/elastic.h - the source of leases for `nodes = elastic` and `elastic_client`, for entities and for
- * ES_SERVICE(). It carries out what rules/member.h decides. After each decision the service opens and stops the shards as
- * .rules.member.shards says.
+/* cluster/elastic/elastic.h - the source of leases for `nodes = elastic` and `elastic_client`, for entities
+ * and for ES_SERVICE(). It carries out what rules/member.h decides. After each decision the service opens and
+ * stops the shards as .rules.member.shards says.
  *
- * The store has no mark for the mode of a service without stored entities. So a joiner first asks the connected nodes, and
- * takes no shards while one runs the service in another mode.
+ * The store has no mark for the mode of a service without stored entities. So a joiner first asks the
+ * connected nodes, and takes no shards while one runs the service in another mode.
  *
  * Call from: the service's process. */
 #ifndef CLUSTER_ELASTIC_ELASTIC_H
@@ -11,17 +11,18 @@
 
 #include "cluster/elastic/state.h"
 
-/* Returns the state, which the process owns as by es_alloc(). `config` must stay. Set .probe and .context next. */
+/* Returns the state, which the process owns as by es_alloc(). `config` must stay. Set .probe and .context
+ * next. */
 struct esi_elastic *esi_elastic_new(const struct esi_service_config *config, int shard_count,
                                     bool is_singleton);
 
-/* Starts the process of the store, unless this node is a client. `waits`: for the first response, for at most 4 s, so that
- * the start fails if the store rejects the service. Errors have a detail. */
+/* Starts the process of the store, unless this node is a client. `waits`: for the first response, for at most
+ * 4 s, so that the start fails if the store rejects the service. Errors have a detail. */
 ES_CHECKED es_err esi_elastic_start(struct esi_elastic *e, const es_store *own_store, const char *database,
                                     bool waits);
 
-/* Takes a message of the store's process or of another node, and ignores any other. Returns whether a decision is due.
- * The caller exits with {bad_service, Text} if the store rejects the service. */
+/* Takes a message of the store's process or of another node, and ignores any other. Returns whether a
+ * decision is due. The caller exits with {bad_service, Text} if the store rejects the service. */
 bool esi_elastic_handle(struct esi_elastic *e, es_term message);
 
 /* `node` has answered a probe, or has asked for a vote. */

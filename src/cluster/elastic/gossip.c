@@ -24,7 +24,8 @@ static size_t gossip_served_bytes(const struct esi_elastic *e)
 
 /* ---- sending ---- */
 
-/* A node that exits flushes only its main connections. So the messages of a member that stops go there too. */
+/* A node that exits flushes only its main connections. So the messages of a member that stops go there
+ * too. */
 static void gossip_send(const struct esi_elastic *e, es_atom node, es_literal body)
 {
     const struct esi_member *m = &e->rules.member;

@@ -1,6 +1,7 @@
 /* cluster/elastic/gossip.h - the messages between the processes of one elastic service.
  *
- * A message is {member, 1, Node, Shards, Body}, where 1 is the version of the protocol. Each may be lost. Body is
+ * A message is {member, 1, Node, Shards, Body}, where 1 is the version of the protocol. Each may be lost.
+ * Body is
  *   {status, Fields, Heard, Served, Pid | undefined}   from a member, to all others and to a client that polls
  *   {poll, WantsNames}                                 from a client
  *   {names, Nodes}                                     the members that the sender hears, and itself

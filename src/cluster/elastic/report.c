@@ -26,7 +26,8 @@ static int report_seat_count(const struct esi_member *m)
     return count;
 }
 
-/* A joiner is outranked until it has connected, or until a member that has died is evicted. That is no problem. */
+/* A joiner is outranked until it has connected, or until a member that has died is evicted. That is no
+ * problem. */
 static int report_superior(const struct esi_member *m, int64_t now_ns)
 {
     const int seat =

@@ -1,4 +1,5 @@
-/* cluster/elastic/state.h - the data of a service's process in an elastic mode, for the files that run in it. */
+/* cluster/elastic/state.h - the data of a service's process in an elastic mode, for the files that run in
+ * it. */
 #ifndef CLUSTER_ELASTIC_STATE_H
 #define CLUSTER_ELASTIC_STATE_H
 
@@ -8,7 +9,8 @@
 #include "cluster/service/config.h"
 #include "cluster/store/choose.h"
 
-/* The store fails after so many errors in a row. One is a lost connection, which the next request replaces. */
+/* The store fails after so many errors in a row. One is a lost connection, which the next request
+ * replaces. */
 enum { ESI_ELASTIC_FAILURES_MIN = 2 };
 
 struct esi_elastic {
@@ -16,7 +18,8 @@ struct esi_elastic {
     const struct esi_service_config *config;
     es_pid store; /* ES_NO_PID for a client */
 
-    /* The service sets these before each decision, and .rules.member.intent but for its name and .is_prepared. */
+    /* The service sets these before each decision, and .rules.member.intent but for its name and
+     * .is_prepared. */
     bool has_opened;  /* its entities' store has accepted this mode, or it has no such store */
     es_pid published; /* of an ES_SERVICE() */
 

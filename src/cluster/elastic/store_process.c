@@ -13,7 +13,7 @@
 #include "cluster/service/common.h"
 #include "cluster/store/choose.h"
 #include "cluster/store/identity.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 
 ES_ATOMS(swap, swapped, refused, failed, invalid, address, store);
 
@@ -103,7 +103,8 @@ static void process_set_row(struct store_process *p, size_t index, int row)
                                     .extra = p->store->migrate ? &p->extras[index] : NULL};
 }
 
-/* Loads the first `count` rows, and adds them to the list of `builder`. A store may leave large rows to its next call. */
+/* Loads the first `count` rows, and adds them to the list of `builder`. A store may leave large rows to its
+ * next call. */
 static es_err process_load_rows(struct store_process *p, size_t count, es_builder *builder)
 {
     const int64_t deadline_ns = es_deadline_in_ms(p->timeout_ms);

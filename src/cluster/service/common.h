@@ -28,8 +28,8 @@ void esi_service_log_undone_drain(const char *name);
 /* Returns a new .incarnation for the leases of this node. */
 int64_t esi_service_incarnation(void);
 
-/* Returns the map that answers the call `status`, which the caller owns. `lists` is {Nodes, Voters, Holders, Membership},
- * and `pairs` is a tuple of the other keys and values. */
+/* Returns the map that answers the call `status`, which the caller owns. `lists` is {Nodes, Voters, Holders,
+ * Membership}, and `pairs` is a tuple of the other keys and values. */
 es_term esi_service_status_new(es_term lists, es_literal pairs);
 
 /* Callbacks of the server: it takes no casts, an upgrade converts nothing, and its state cannot be

@@ -27,8 +27,8 @@ es_err esi_service_config_read(const char *name, const es_service_spec *spec, st
 /* Returns the mode that .nodes of a specification selects. */
 enum esi_service_mode esi_service_mode_of(const char *const *nodes);
 
-/* Writes the setting `database` of the application `settings`, or else `fallback`, to `*out`, which the caller owns; NULL:
- * there is neither. It may have a password, so no error shows it. */
+/* Writes the setting `database` of the application `settings`, or else `fallback`, to `*out`, which the
+ * caller owns; NULL: there is neither. It may have a password, so no error shows it. */
 ES_CHECKED es_err esi_service_read_database(const char *settings, const char *fallback, char **out);
 
 /* Returns the position of `node` in the list, or ESI_LEASE_NO_NODE. */

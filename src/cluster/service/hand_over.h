@@ -1,4 +1,5 @@
-/* cluster/service/hand_over.h - keeps the state that one copy leaves for the next, while source.h allows it. */
+/* cluster/service/hand_over.h - keeps the state that one copy leaves for the next, while source.h allows
+ * it. */
 #ifndef CLUSTER_SERVICE_HAND_OVER_H
 #define CLUSTER_SERVICE_HAND_OVER_H
 

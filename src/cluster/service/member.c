@@ -13,8 +13,8 @@ ES_ATOMS(lease, status, elastic);
 
 /* ---- nodes in another mode ---- */
 
-/* This is a status of peers.h. A node with a list, or without one, finds other settings in it. Voters abstain while this
- * node may run the copy. */
+/* This is a status of peers.h. A node with a list, or without one, finds other settings in it. Voters abstain
+ * while this node may run the copy. */
 static void member_send_to_other_mode(const struct esi_service *s, es_atom node, int64_t flags)
 {
     const struct esi_member *m = &s->elastic->rules.member;

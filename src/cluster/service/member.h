@@ -1,4 +1,5 @@
-/* cluster/service/member.h - the process of a service as an elastic member or client: the counterpart of peers.h. */
+/* cluster/service/member.h - the process of a service as an elastic member or client: the counterpart of
+ * peers.h. */
 #ifndef CLUSTER_SERVICE_MEMBER_H
 #define CLUSTER_SERVICE_MEMBER_H
 

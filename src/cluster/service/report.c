@@ -184,7 +184,8 @@ static es_term status_nodes(const struct esi_service *s, bool only_voters, int64
     return es_builder_finish(b);
 }
 
-/* Returns {Nodes, Voters, Holders, undefined}, as esi_elastic_describe() does, and writes the gravest problem. */
+/* Returns {Nodes, Voters, Holders, undefined}, as esi_elastic_describe() does, and writes the gravest
+ * problem. */
 static es_term status_describe_list(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
 {
     problem_of_move(s, now_ns, text); /* a graver one replaces it */

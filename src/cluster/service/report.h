@@ -7,7 +7,8 @@
 /* Counts the changes of holder, and logs new problems. Call it after each decision. */
 void esi_service_observe(struct esi_service *s, int64_t now_ns);
 
-/* Returns why this node is not ready, as es_service_check() defines it, or NULL. The cause may be in `text`. */
+/* Returns why this node is not ready, as es_service_check() defines it, or NULL. The cause may be in
+ * `text`. */
 const char *esi_service_unready_cause(const struct esi_service *s, char *text, size_t size);
 
 /* Returns the map that answers the call `status`. The caller owns it. */

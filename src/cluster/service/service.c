@@ -1,4 +1,5 @@
-/* service.c - the process of a service. It carries out what the source of its lease decides. See engset/service.h. */
+/* service.c - the process of a service. It carries out what the source of its lease decides. See
+ * engset/service.h. */
 #include <engset/file.h>
 #include <engset/receive.h>
 #include <engset/server.h>

@@ -1,4 +1,5 @@
-/* source.c - reads a service's lease from the votes or from the elastic member, and passes events to the one in use. */
+/* source.c - reads a service's lease from the votes or from the elastic member, and passes events to the one
+ * in use. */
 #include "cluster/service/source.h"
 
 #include "cluster/elastic/rules/placement.h"

@@ -1,6 +1,6 @@
 /* cluster/service/source.h - the source of a service's lease: the votes of a list (lease.h), or a database
- * (../elastic/rules/singleton.h). The files that run the copy use both through these functions, whose comments are those of
- * lease.h. A node is a position in the list, or a seat. */
+ * (../elastic/rules/singleton.h). The files that run the copy use both through these functions, whose
+ * comments are those of lease.h. A node is a position in the list, or a seat. */
 #ifndef CLUSTER_SERVICE_SOURCE_H
 #define CLUSTER_SERVICE_SOURCE_H
 

@@ -34,8 +34,8 @@ static bool vacate_is_service(es_pid pid)
     return strncmp(name, PREFIX, strlen(PREFIX)) == 0 && !strchr(name + strlen(PREFIX), '/');
 }
 
-/* An elastic member leaves, also if it is drained or has no successor. Its successor under the same name then waits for
- * no eviction. Returns how long that may take; 0: it is no member. */
+/* An elastic member leaves, also if it is drained or has no successor. Its successor under the same name then
+ * waits for no eviction. Returns how long that may take; 0: it is no member. */
 static int64_t vacate_begin_leave(es_pid service)
 {
     int64_t lease, stop = 0;

@@ -16,8 +16,8 @@ enum {
 /* The store of a simulated world; the module simulate sets it. */
 extern const es_store *esi_simulated_store;
 
-/* Writes the store of the service `name`, and the address for its open(). `own_store` and `database` may be NULL.
- * ES_EINVAL, ES_ENOMEM. The detail never quotes `database`. Process only. */
+/* Writes the store of the service `name`, and the address for its open(). `own_store` and `database` may be
+ * NULL. ES_EINVAL, ES_ENOMEM. The detail never quotes `database`. Process only. */
 ES_CHECKED es_err esi_store_choose(es_atom name, const es_store *own_store, const char *database,
                                    int node_count, char address[ESI_STORE_ADDRESS_BYTES],
                                    const es_store **out);

@@ -7,6 +7,7 @@
 #include <engset/link.h>
 #include <engset/request.h>
 #include "behaviour/retry.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/signal/send.h"
 #include "entity/server/hosting.h"
 #include "entity/server/listing.h"
@@ -97,11 +98,26 @@ static void host_stop_shards(const struct host *h)
 
 /* ---- other nodes ---- */
 
-static void set_add(struct esi_map *set, uint64_t member)
+/* The calls of a node have ended with its connection, and it sends `hello` again over the next. So a member
+ * that has left is neither kept nor dialed. */
+static void host_forget_lost_callers(struct host *h)
 {
-    const struct esi_key key = {member, 0};
-    if (!esi_map_find(set, key))
-        esi_map_insert(set, es_alloc(sizeof(struct esi_map_node)), key);
+    for (struct esi_map_node *node = esi_map_first(&h->callers), *next; node; node = next) {
+        next = esi_map_next_after(&h->callers, node->key);
+        if (esi_conn_table_is_up((es_atom){node->key.a}))
+            continue;
+        esi_map_remove(&h->callers, node);
+        es_free(node);
+    }
+}
+
+static void host_add_caller(struct host *h, es_atom node)
+{
+    const struct esi_key key = {node.w, 0};
+    if (esi_map_find(&h->callers, key))
+        return;
+    host_forget_lost_callers(h);
+    esi_map_insert(&h->callers, es_alloc(sizeof(struct esi_map_node)), key);
 }
 
 static void host_answer_leaver(struct host *h)
@@ -140,7 +156,7 @@ static void host_on_call(struct host *h, es_term from, es_term request)
     } else if (es_is(request, hello) && esi_relays_node_is_leaving(h->directory)) {
         es_reply_to(from, moved);
     } else if (es_is(request, hello) && caller.node) {
-        set_add(&h->callers, esi_atom_of_index(caller.node).w);
+        host_add_caller(h, esi_atom_of_index(caller.node));
         es_reply_to(from, es_self());
     } else if (es_match(request, ES_TUPLE(es_am_stopped, &pid)) && pid.node) {
         esi_route_note_stopped(h->directory, pid);
@@ -172,6 +188,7 @@ static bool host_has_answered_all(const struct host *h)
 static es_requests *host_notify_callers(struct host *h)
 {
     es_requests *requests = es_requests_new();
+    host_forget_lost_callers(h);
     ESI_MAP_EACH(node, &h->callers)
     {
         const es_name peer = ES_AT(h->service->host, (es_atom){node->key.a});

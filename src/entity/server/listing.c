@@ -107,12 +107,12 @@ static es_err fetch_here(const struct fetch *f, es_term *out)
     return error == ES_ETAKEN ? ES_EBUSY : error;
 }
 
-/* Asks each listed node that is in contact. ES_ETIMEOUT: none has given a page or a cause. */
+/* Asks each listed node or member that is in contact. ES_ETIMEOUT: none has given a page or a cause. */
 static es_err fetch_from_contacts(const struct fetch *f, int64_t attempt_ms, es_term *out)
 {
     char cause[ESI_DETAIL_BYTES] = "";
     es_err result = ES_ETIMEOUT;
-    for (int i = 0; i < ESI_LEASE_NODES_MAX && fetch_left_ms(f) != 0; i++) {
+    for (int i = 0; i < ESI_HOLDERS_MAX && fetch_left_ms(f) != 0; i++) {
         const es_atom node = {f->service->contacts[i]};
         if (!node.w)
             continue;

@@ -7,7 +7,7 @@
 #include <engset/cluster.h>
 #include "entity/store/writer.h"
 
-ES_ATOMS(status, nodes, format, knew_format_2, migrate, locked);
+ES_ATOMS(status, nodes, format, knew_format_2, migrate, locked, membership);
 
 enum { ANSWER_MS = 2000, LOCKED_TRIES = 8, LOCKED_PAUSE_MS = 100 };
 
@@ -36,6 +36,7 @@ static es_err migration_check_node(const struct esi_entities *service, es_atom n
                    es_atom_text(node), error == ES_OK ? "is older: update it" : "does not answer: start it");
 }
 
+/* Each elastic member knows format 2. */
 static es_err migration_check_nodes(const struct esi_entities *service)
 {
     es_term answer = es_none(), list = es_nil(), head;
@@ -43,6 +44,8 @@ static es_err migration_check_nodes(const struct esi_entities *service)
     es_err error = es_try_call(service->process, status, ANSWER_MS, &answer);
     if (error != ES_OK || !es_match(answer, ES_TUPLE(es_am_ok, ES_MAP(nodes, &list))))
         error = es_fail(ES_EBUSY, "the service's process does not answer");
+    else if (!es_match(answer, ES_TUPLE(es_am_ok, ES_MAP(membership, es_am_undefined))))
+        list = es_nil();
     while (error == ES_OK && es_get_cons(list, &head, &list) && es_get_atom(head, &node))
         error = migration_check_node(service, node);
     es_drop(answer);

@@ -5,7 +5,8 @@
  * A client polls the voters. When no caller has needed a holder for two leases it is *idle*: it publishes no holder,
  * and polls only to keep its status. The message `refresh` makes it poll at once.
  *
- * In an elastic mode members.h decides instead. It uses the functions for any source of leases, and the list is empty.
+ * In an elastic mode members.h decides instead. It uses the functions for any source of leases, and the list
+ * is empty.
  * Call from: the service's process. */
 #ifndef ENTITY_SHARD_HOLDING_H
 #define ENTITY_SHARD_HOLDING_H

@@ -1,4 +1,5 @@
-/* members.c - opens and closes shards as the rules of an elastic member decide, and answers nodes in another mode. */
+/* members.c - opens and closes shards as the rules of an elastic member decide, and answers nodes in another
+ * mode. */
 #include "entity/shard/members.h"
 
 #include <sys/param.h>

@@ -162,7 +162,8 @@ static void entities_warn(struct entities *s)
                     s->is_drained ? ", and is drained: see `engset drain --undo`" : "");
 }
 
-/* With a list each shard has its own order of the nodes. That of the first one decides, so that one node acts. */
+/* With a list each shard has its own order of the nodes. That of the first one decides, so that one node
+ * acts. */
 static bool entities_must_undo_drain(const struct esi_holding *h)
 {
     if (h->elastic)
@@ -417,7 +418,8 @@ static const char *entities_drain(struct entities *s, bool is_on)
 }
 
 /* A new OS process is about to replace this one. On one node no lease keeps the two apart, and the entities here
- * would answer with states that the new one has replaced. An elastic member leaves, and is a client from then on. */
+ * would answer with states that the new one has replaced. An elastic member leaves, and is a client from then
+ * on. */
 static const char *entities_vacate(struct entities *s)
 {
     if (s->holding.elastic)

@@ -9,7 +9,7 @@
 #include "behaviour/retry.h"
 #include "entity/extra.h"
 #include "entity/key.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 
 ES_ATOMS(not_done, unknown, locked, due, committing, other_timeline);
 

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "behaviour/retry.h"
 #include "entity/key.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 
 ES_ATOMS(reload);
 

@@ -22,8 +22,8 @@ struct esi_store_connection {
 
 struct esi_fences;
 
-/* The process owns the result, as by es_alloc(). `store_id` is that of identity.h. `is_alone`: no other OS process should
- * raise these fences, so the shard of such a raise is reloaded. */
+/* The process owns the result, as by es_alloc(). `store_id` is that of identity.h. `is_alone`: no other OS
+ * process should raise these fences, so the shard of such a raise is reloaded. */
 struct esi_fences *esi_fences_new(const struct esi_entities *service, const _Atomic(int64_t) *store_id,
                                   bool is_alone);
 
@@ -56,7 +56,8 @@ ES_CHECKED es_err esi_fences_update(struct esi_fences *f, struct esi_store_conne
 /* Returns whether any fence has been raised, and has not been found changed since. */
 bool esi_fences_are_known(const struct esi_fences *f);
 
-/* Reads the fences by the store's extension, and looks for the raises of another OS process. Errors are those of the store. */
+/* Reads the fences by the store's extension, and looks for the raises of another OS process. Errors are those
+ * of the store. */
 ES_CHECKED es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection);
 
 /* Returns whether such a raise was found since the last call. */

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include "behaviour/retry.h"
 #include "entity/key.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 
 ES_ATOMS(migrate, list, due, damaged, not_done, not_migrated, probe, pending, mark, orphans);
 

@@ -21,7 +21,7 @@
 #include "behaviour/retry.h"
 #include "entity/key.h"
 #include "entity/store/batch.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 #include "cluster/store/identity.h"
 #include "entity/store/query.h"
 #include "platform/clock.h"

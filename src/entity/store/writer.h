@@ -7,8 +7,8 @@
  * I3  A load sees each write that was asked for before it, unless that write will never be committed.
  * I4  Each request is answered within a bounded time, also while the store is down.
  * I5  When one has lost its connection, all check that the store has not gone back in time: see fences.h.
- * I6  Without a list no lease keeps out a second OS process. So while entities are active, each writer reads its fences once
- *     a second, and reloads the shards that another process has raised.
+ * I6  Without a list no lease keeps out a second OS process. So while entities are active, each writer reads
+ *     its fences once a second, and reloads the shards that another process has raised.
  *
  * A connection has a *timeline*: a number for the history of commits that it sees. It changes whenever the store may
  * have gone back in time. That of extension.h is positive. For other stores each connection gets a negative one. */
@@ -20,9 +20,9 @@
 #include "entity/store/health.h"
 
 /* Chooses the store for `database`, which may be NULL, and starts the writers, linked to the caller. They end
- * with it. It fails, with a detail, if the store refuses the service or cannot serve `node_count` nodes. That is
- * 0 without a list, and may be ESI_ELASTIC_NODES. A store that is down is no error; if it refuses later, a writer
- * ends with {bad_service, Text}. Call from: the service's process. */
+ * with it. It fails, with a detail, if the store refuses the service or cannot serve `node_count` nodes. That
+ * is 0 without a list, and may be ESI_ELASTIC_NODES. A store that is down is no error; if it refuses later, a
+ * writer ends with {bad_service, Text}. Call from: the service's process. */
 ES_CHECKED es_err esi_writers_start(struct esi_entities *service, const char *database, int node_count);
 
 /* Returns whether the store is down, not yet open, or fails loads or commits, and then writes the cause to `text`.
@@ -35,8 +35,8 @@ bool esi_writers_lack_store(const struct esi_entities *service);
 /* Returns whether the store has accepted a writer since their start. Any thread. */
 bool esi_writers_have_opened(const struct esi_entities *service);
 
-/* Returns whether another OS process has lately used the store of a service without a list, and then describes that in
- * `text`. Any process. */
+/* Returns whether another OS process has lately used the store of a service without a list, and then
+ * describes that in `text`. Any process. */
 bool esi_writers_have_rival(const struct esi_entities *service, char *text, size_t size);
 
 /* Returns the id of the store (identity.h); 0: it has none, or is not known. Any thread. */

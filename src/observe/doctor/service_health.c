@@ -7,7 +7,7 @@
 #include "observe/service_status.h"
 
 /* A failover and a start may take so long. */
-enum { FAILOVER_LEASES = 2, START_MS = 5000 };
+enum { FAILOVER_LEASES = 2, START_MS = 5000, RECENT_EVICTION_MS = 300000 };
 
 static void service_print_unheld(struct esi_finding *finding, const struct esi_service_report *report)
 {
@@ -31,13 +31,35 @@ static void service_print_votes(struct esi_finding *finding, const struct esi_se
     esi_finding_print(finding, ".");
 }
 
+static int service_count_recent_evictions(const struct esi_service_report *report)
+{
+    int count = 0;
+    while (count < report->evicted_count && report->evicted[count].age_ms < RECENT_EVICTION_MS)
+        count++;
+    return count;
+}
+
+static void service_print_members(struct esi_finding *finding, const struct esi_service_report *report)
+{
+    esi_finding_print(finding, " Of its %d members, %d are in contact and have a lease.", report->node_count,
+                      report->votes);
+    for (int i = 0; i < report->node_count; i++)
+        if (!report->nodes[i].is_voter)
+            esi_finding_print(finding, " %s is %s.", es_atom_text(report->nodes[i].node),
+                              es_atom_text(report->nodes[i].state));
+    for (int i = 0; i < service_count_recent_evictions(report); i++)
+        esi_finding_print(finding, " %s was evicted %.0f s ago.", es_atom_text(report->evicted[i].node),
+                          (double)report->evicted[i].age_ms / 1000);
+}
+
 static void service_report(struct esi_finding *finding, const struct esi_service_report *report)
 {
     const bool lacks_holder = report->unheld > 0 && report->unheld_ms >= FAILOVER_LEASES * report->lease_ms;
-    const bool lacks_votes =
-        !report->is_client && report->node_count > 1 && report->votes <= report->majority;
+    const bool lacks_votes = !report->is_client && !report->is_elastic && report->node_count > 1 &&
+                             report->votes <= report->majority;
+    const bool has_evicted = service_count_recent_evictions(report) > 0;
     const bool hangs = report->starting_ms >= START_MS;
-    if (!(lacks_holder || lacks_votes || hangs || report->problem[0]) ||
+    if (!(lacks_holder || lacks_votes || has_evicted || hangs || report->problem[0]) ||
         !esi_finding_begin(finding, "service"))
         return;
     esi_finding_add_living(finding, report->pid.id);
@@ -47,6 +69,8 @@ static void service_report(struct esi_finding *finding, const struct esi_service
         service_print_unheld(finding, report);
     if (lacks_votes)
         service_print_votes(finding, report);
+    if (report->is_elastic)
+        service_print_members(finding, report);
     if (hangs)
         esi_finding_print(finding, " Its copy has been in its init for %.1f s.",
                           (double)report->starting_ms / 1000);

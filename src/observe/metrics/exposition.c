@@ -52,6 +52,8 @@ static const struct figure service_figures[] = {
     {"service_running", "is_served", 1, "1 if the copy or all shards have a holder, and have started."},
     {"service_votes", "votes", 1, "Nodes that are in contact and vote."},
     {"service_votes_needed", "majority", 1, "The majority of the listed nodes."},
+    {"service_members", "members", 1, "Members of an elastic service."},
+    {"service_evictions_total", "evictions", 1, "Evictions of members that this node has seen."},
     {"service_shards", "shards", 1, "Shards of the service; 1 if it has a single copy."},
     {"service_held_shards", "held", 1, "Shards that this node holds."},
     {"service_unheld_shards", "unheld", 1, "Shards with no known holder."},

@@ -11,11 +11,14 @@ ES_ATOMS(drain);
 static void service_put_status(struct esi_query *q, const struct esi_service_report *report)
 {
     esi_put_text(q, "kind", report->has_entities ? "entities" : "service");
+    esi_put_bool(q, "is_elastic", report->is_elastic);
     esi_put_bool(q, "is_client", report->is_client);
     esi_put_bool(q, "is_voter", report->is_voter);
     esi_put_bool(q, "is_drained", report->is_drained);
     esi_put_int(q, "votes", report->votes);
     esi_put_int(q, "majority", report->majority);
+    esi_put_int(q, "members", report->is_elastic ? report->node_count : 0);
+    esi_put_int(q, "evictions", report->evictions);
     esi_put_int(q, "lease_ms", report->lease_ms);
     esi_put_int(q, "shards", report->shards);
     esi_put_int(q, "held", report->held);
@@ -32,6 +35,21 @@ static void service_put_status(struct esi_query *q, const struct esi_service_rep
         esi_put_atom_text(q, "name", report->nodes[i].node);
         esi_put_bool(q, "is_voter", report->nodes[i].is_voter);
         esi_put_int(q, "shards", report->nodes[i].shards);
+        if (report->nodes[i].state.w)
+            esi_put_atom_text(q, "state", report->nodes[i].state);
+        esi_put_end(q);
+    }
+    esi_put_end(q);
+}
+
+static void service_put_membership(struct esi_query *q, const struct esi_service_report *report)
+{
+    esi_put_bool(q, "is_ready", report->is_ready);
+    esi_put_list(q, "evicted");
+    for (int i = 0; i < report->evicted_count; i++) {
+        esi_put_object(q, NULL);
+        esi_put_atom_text(q, "name", report->evicted[i].node);
+        esi_put_int(q, "age_ms", report->evicted[i].age_ms);
         esi_put_end(q);
     }
     esi_put_end(q);
@@ -77,6 +95,8 @@ void esi_answer_services(struct esi_query *q)
         esi_put_nonempty(q, "problem", report->problem);
         if (report->has_answered)
             service_put_status(q, report);
+        if (report->is_elastic)
+            service_put_membership(q, report);
         if (report->has_entities)
             service_put_store(q, report);
         esi_put_end(q);

@@ -7,11 +7,13 @@
 #include <string.h>
 #include <sys/param.h>
 #include "base/assert.h"
+#include "cluster/conn/connection_table.h"
+#include "cluster/service/roster.h"
 #include "platform/clock.h"
 #include "upgrade/release/snapshot.h"
 #include "upgrade/release/starts.h"
 
-ES_ATOMS(engset, release_state);
+ES_ATOMS(engset, release_state, members);
 
 enum { ANSWER_MS = 2000, PAUSE_MIN_MS = 100, PAUSE_MAX_MS = 10000 };
 
@@ -51,7 +53,8 @@ static es_err peer_check(es_atom node)
     return error;
 }
 
-es_err esi_peers_check(void)
+/* With `only_connected` it leaves out the nodes that have gone. */
+static es_err peers_check_named(bool only_connected)
 {
     es_err error = ES_OK;
     for (const char *name = peers.names + strspn(peers.names, " "); *name && error == ES_OK;) {
@@ -59,11 +62,37 @@ es_err esi_peers_check(void)
         es_atom node;
         if (es_atom_make(name, length, &node) != ES_OK)
             error = es_fail(ES_EBUSY, "the name %.*s cannot be an atom", (int)length, name);
-        else if (!es_atom_equal(node, es_node_name()))
+        else if (!es_atom_equal(node, es_node_name()) && (!only_connected || esi_conn_table_is_up(node)))
             error = peer_check(node);
         name += length + strspn(name + length, " ");
     }
     return error;
+}
+
+static es_err peers_check_members(es_term list)
+{
+    es_err error = ES_OK;
+    es_term head;
+    es_atom node;
+    while (error == ES_OK && es_get_cons(list, &head, &list) && es_get_atom(head, &node))
+        if (!es_atom_equal(node, es_node_name()))
+            error = peer_check(node);
+    return error;
+}
+
+/* Elastic members come and go, so those of this moment count instead of those that the command has named. */
+es_err esi_peers_check(void)
+{
+    es_term roster = es_none();
+    if (!peers.names[0])
+        return ES_OK;
+    es_err error = esi_services_roster(&roster);
+    if (error == ES_ENOTFOUND)
+        return peers_check_named(false);
+    if (error == ES_OK)
+        error = peers_check_members(es_tuple_get(roster, 1));
+    es_drop(roster);
+    return error == ES_OK ? peers_check_named(true) : error;
 }
 
 bool esi_peers_poll(void)
@@ -104,3 +133,12 @@ static es_term peers_answer(es_term arguments)
     return state;
 }
 ES_EXPORT(engset, release_state, 1, peers_answer);
+
+/* engset:members(): see docs/reference/release-folder.md. */
+static es_term peers_answer_members(es_term arguments)
+{
+    es_term roster = es_none();
+    (void)arguments;
+    return esi_services_roster(&roster) == ES_OK ? roster : es_from_atom(es_am_undefined);
+}
+ES_EXPORT(engset, members, 0, peers_answer_members);

@@ -13,7 +13,8 @@ enum { ESI_PEERS_BYTES = 64 * 256 };
 /* Copies the names, which have spaces between them, for the trial that has just begun. */
 void esi_peers_set(es_bin names);
 
-/* Asks each whether it runs the current version. ES_EBUSY: es_last_detail() names one that may not. */
+/* Asks each, or else each present member of an elastic service, whether it runs the current version.
+ * ES_EBUSY: es_last_detail() names one that may not. */
 es_err esi_peers_check(void);
 
 /* The same for repeated use: after a failure it asks less and less often, and logs the first one. */

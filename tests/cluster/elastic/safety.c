@@ -1,4 +1,5 @@
-/* safety.c - puts each mistake of models/members.pml to the rules themselves. world.h checks that no shard runs twice. */
+/* safety.c - puts each mistake of models/members.pml to the rules themselves. world.h checks that no shard
+ * runs twice. */
 #include "rounds.h"
 #include "world.h"
 

@@ -1,5 +1,5 @@
-/* world.h - members that decide in one thread, with a store and a network that the test controls. After each step it checks
- * that no shard runs twice. */
+/* world.h - members that decide in one thread, with a store and a network that the test controls. After each
+ * step it checks that no shard runs twice. */
 #ifndef TESTS_CLUSTER_ELASTIC_WORLD_H
 #define TESTS_CLUSTER_ELASTIC_WORLD_H
 

@@ -1,4 +1,5 @@
-/* entities.c - elastic members of a service of entities come, go and fail, and their callers notice little. */
+/* entities.c - elastic members of a service of entities come, go and fail, and their callers notice
+ * little. */
 #include "../history/lists.h"
 #include "cluster/service/vacate.h"
 #include "fleet.h"
@@ -133,7 +134,8 @@ static void is_readmitted(void)
     esi_services_readmit(vacated);
 }
 
-/* These are the steps of `engset upgrade --restart`. The old OS process still calls entities for its last clients. */
+/* These are the steps of `engset upgrade --restart`. The old OS process still calls entities for its last
+ * clients. */
 SCRIPT(a_member_leaves_before_it_gives_up_its_name_and_still_calls, 2)
 {
     begin_with(2);

@@ -1,8 +1,9 @@
-/* fleet.h - operates elastic members on simulated machines. Machine 0 runs the script of a test, and the others are pods.
+/* fleet.h - operates elastic members on simulated machines. Machine 0 runs the script of a test, and the
+ * others are pods.
  *
- * The includer defines `root`, the supervisor that each pod starts, and `pod_call()`, which makes one call and returns whether
- * it has succeeded. Its services have the settings of `fleet`, and `fleet_store`. That is the simulated store, with outages and
- * timelines. */
+ * The includer defines `root`, the supervisor that each pod starts, and `pod_call()`, which makes one call
+ * and returns whether it has succeeded. Its services have the settings of `fleet`, and `fleet_store`. That is
+ * the simulated store, with outages and timelines. */
 #ifndef ENTITY_ELASTIC_FLEET_H
 #define ENTITY_ELASTIC_FLEET_H
 
@@ -10,7 +11,7 @@
 #include "../history/history.h"
 #include "case.h"
 #include "cluster/store/choose.h"
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 #include "platform/clock.h"
 #include "platform/sim.h"
 #include "platform/sim/cluster.h"

@@ -1,5 +1,5 @@
-/* history.c - proves that elastic members lose no answered write, give no stale read, and apply each message and alarm once,
- * whatever fails. Machine 0 is a client. */
+/* history.c - proves that elastic members lose no answered write, give no stale read, and apply each message
+ * and alarm once, whatever fails. Machine 0 is a client. */
 #include "../history/bank.h"
 #include "../simulated/machines.h"
 #include "cluster/store/choose.h"

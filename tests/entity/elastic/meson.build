@@ -11,6 +11,8 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'twenty': ['nodes', 'Twenty', ['all', 'long']],
     'real_history': ['nodes', 'History', ['long']],
     'upgrades': ['nodes', 'Upgrades', []],
+    'operate': ['operate', 'Operate', []],
+    'two_processes': ['modes', 'SecondProcess', []],
     'modes': ['modes', 'Modes', []],
     'released': ['modes', 'Released', ['long']],
   }

@@ -1,4 +1,5 @@
-/* second_process.c - without a list, an OS process notices another on its database, and a lone one pays next to nothing. */
+/* second_process.c - without a list, an OS process notices another on its database, and a lone one pays next
+ * to nothing. */
 #include "../history/lists.h"
 #include "fleet.h"
 

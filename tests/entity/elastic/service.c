@@ -1,5 +1,5 @@
-/* service.c - an ES_SERVICE() on elastic members: where its copy runs, and which copy gets a state. The unstored entities
- * beside it have no mark of their mode in the store either. */
+/* service.c - an ES_SERVICE() on elastic members: where its copy runs, and which copy gets a state. The
+ * unstored entities beside it have no mark of their mode in the store either. */
 #include "cluster/service/vacate.h"
 #include "fleet.h"
 

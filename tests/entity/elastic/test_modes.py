@@ -69,6 +69,26 @@ class Modes(Members):
         self.assertIn('another store', self.log())
 
 
+class SecondProcess(Members):
+    mode = '[]'
+
+    def append(self, name, value):
+        return self.call(name, f'{{call, 1, {{append, {value}}}, 30000}}', 'service/lists/host')
+
+    def test_its_write_is_read_and_reported(self):
+        self.start_database()
+        self.launch('a')
+        self.append('a', 1)
+        self.assertIn('problem => undefined', self.call('a', 'status', 'service/lists'))
+        self.launch('b')
+        both = self.append('b', 2)
+        self.assertTrue(both.startswith('{ok,'), both)
+        self.leave('b')
+        self.soon(lambda: self.call('a', '{call, 1, get, 30000}', 'service/lists/host') == both)
+        self.assertIn('another OS process uses its rows', self.call('a', 'status', 'service/lists'))
+        self.assertIn('another OS process uses its rows', self.log())
+
+
 class Released(Modes):
     wrong_mode_text = '10064 shards'
 

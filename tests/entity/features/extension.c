@@ -1,5 +1,5 @@
 /* extension.c - what depends on the extension of a store: the marks of two databases, and unchanged states. */
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 #include "entity/outbox/marks.h"
 #include "wallets.h"
 

@@ -4,7 +4,7 @@
 #ifndef SIMULATED_REPLICAS_H
 #define SIMULATED_REPLICAS_H
 
-#include "entity/store/extension.h"
+#include "cluster/store/extension.h"
 #include "machines.h"
 
 enum {

@@ -12,7 +12,17 @@ function Holders({ kind, held, nodes = [] }) {
         <div>${node.name} ${kind === 'entities' && html`<span class="muted">${format.plural(node.shards, 'shard')}</span>`}</div>`);
 }
 
-function Votes({ votes, majority, nodes, is_client: isClient }) {
+function Members({ votes, nodes, evicted }) {
+    return html`
+        <${Badge} tone=${votes === nodes.length && votes > 0 ? 'good' : 'warning'}>${format.plural(nodes.length, 'member')}<//>
+        ${nodes.filter(node => node.state !== 'active' || node.shards === 0).map(node => html`<div class="muted">${node.name} is ${node.state}</div>`)}
+        ${evicted.map(node => html`<div class="muted">${node.name} was evicted ${Math.round(node.age_ms / 1000)} s ago</div>`)}`;
+}
+
+function Votes(service) {
+    const { votes, majority, nodes, is_client: isClient } = service;
+    if (service.is_elastic)
+        return Members(service);
     if (!majority || isClient)
         return '–';
     const tone = votes > majority ? 'good' : votes === majority ? 'warning' : 'bad';

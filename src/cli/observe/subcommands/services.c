@@ -48,19 +48,52 @@ static void service_print_note(FILE *out, const json_t *service, const char *tex
     esi_print_wrapped(out, 0, 2, esi_format("%s: %s", esi_field_text(service, "name", ""), text).text);
 }
 
+/* HOLDERS has the members with shards. */
+static void service_print_members(FILE *out, const json_t *service)
+{
+    const json_t *node;
+    size_t i;
+    service_print_note(
+        out, service,
+        esi_format("elastic, with %lld members%s", esi_field_int(service, "members"),
+                   esi_field_is_true(service, "is_client") ? "; this node is only a client" : "")
+            .text);
+    json_array_foreach(json_object_get(service, "nodes"), i, node) {
+        const char *state = esi_field_text(node, "state", "");
+        if (strcmp(state, "active") != 0 || esi_field_int(node, "shards") == 0)
+            service_print_note(out, service,
+                               esi_format("%s is %s", esi_field_text(node, "name", ""), state).text);
+    }
+    json_array_foreach(json_object_get(service, "evicted"), i, node)
+        service_print_note(out, service,
+                           esi_format("%s was evicted %s ago", esi_field_text(node, "name", ""),
+                                      esi_format_duration(esi_field_int(node, "age_ms")).text)
+                               .text);
+}
+
+static void service_print_votes(FILE *out, const json_t *service)
+{
+    const json_t *node;
+    size_t i;
+    if (esi_field_is_true(service, "is_client")) {
+        service_print_note(out, service, "this node is only a client: its name is not in `nodes`");
+        return;
+    }
+    json_array_foreach(json_object_get(service, "nodes"), i, node)
+        if (!esi_field_is_true(node, "is_voter"))
+            service_print_note(out, service,
+                               esi_format("no vote comes from %s", esi_field_text(node, "name", "")).text);
+}
+
 static void service_print_notes(FILE *out, const json_t *service)
 {
     const char *problem = esi_field_text(service, "problem", NULL);
-    const json_t *node;
-    size_t i;
     if (esi_field_is_true(service, "is_drained"))
         service_print_note(out, service, "this node is drained");
-    if (esi_field_is_true(service, "is_client"))
-        service_print_note(out, service, "this node is only a client: its name is not in `nodes`");
-    json_array_foreach(json_object_get(service, "nodes"), i, node)
-        if (!esi_field_is_true(node, "is_voter") && !esi_field_is_true(service, "is_client"))
-            service_print_note(out, service,
-                               esi_format("no vote comes from %s", esi_field_text(node, "name", "")).text);
+    if (esi_field_is_true(service, "is_elastic"))
+        service_print_members(out, service);
+    else
+        service_print_votes(out, service);
     if (problem)
         service_print_note(out, service, problem);
 }
@@ -108,6 +141,8 @@ static const char *service_check_ready(const json_t *service)
     const bool must_vote = esi_field_int(service, "majority") > 0 && !esi_field_is_true(service, "is_client");
     if (must_vote && !esi_field_is_true(service, "is_voter"))
         return "has no vote of this node";
+    if (json_is_false(json_object_get(service, "is_ready")))
+        return "is not ready on this node";
     if (esi_field_is_true(service, "is_store_failing"))
         return "cannot use its store";
     return service_check_served(service);

@@ -245,7 +245,8 @@ static void membership_check_own_seat(struct esi_membership *s, int64_t now_ns)
         membership_give_up_id(s, now_ns);
 }
 
-/* Returns whether the map names an owner that is neither gone nor in its seat, as far as this member has loaded it. */
+/* Returns whether the map names an owner that is neither gone nor in its seat, as far as this member has
+ * loaded it. */
 static bool member_lacks_owner(const struct esi_member *m, int index)
 {
     const struct esi_seat *seat = &m->peers[index].seat;
@@ -439,7 +440,8 @@ static bool membership_request_load(struct esi_membership *s, int64_t now_ns)
     return true;
 }
 
-/* A raise voids the swaps of all others. So it is made only for a new row, or if the fence has refused this version. */
+/* A raise voids the swaps of all others. So it is made only for a new row, or if the fence has refused this
+ * version. */
 static bool membership_request_swap(struct esi_membership *s, int row, int64_t version, int64_t now_ns)
 {
     s->request.kind = ESI_ASK_SWAP;

@@ -1,19 +1,23 @@
-/* cluster/elastic/rules/member.h - decides what a member of an elastic service asks of the store, and which shards it has.
- * It has no clock and sends nothing: ../elastic.c carries out the decisions. The model is models/members.pml.
+/* cluster/elastic/rules/member.h - decides what a member of an elastic service asks of the store, and which
+ * shards it has. It has no clock and sends nothing: ../elastic.c carries out the decisions. The model is
+ * models/members.pml.
  *
- * A *swap* is a commit of one row at its expected version. One request is under way at a time, but a swap whose outcome is
- * unknown may commit at any later time. A *timeline* stands for the history of commits that a connection sees.
+ * A *swap* is a commit of one row at its expected version. One request is under way at a time, but a swap
+ * whose outcome is unknown may commit at any later time. A *timeline* stands for the history of commits that
+ * a connection sees.
  *
- * I1  A lease ends one lease after a confirmed swap of the member's seat was sent. A shard stops a beat before that, and no
- *     renewal revives a shard whose lease has ended.
- * I2  A shard opens only by the member's own confirmed swap of the map, under a lease. That swap voids each late release.
- * I3  A member claims only a shard that is free, its own, or whose owner is missing from a seat loaded after the map. It
- *     releases only a shard that has stopped.
+ * I1  A lease ends one lease after a confirmed swap of the member's seat was sent. A shard stops a beat
+ *     before that, and no renewal revives a shard whose lease has ended.
+ * I2  A shard opens only by the member's own confirmed swap of the map, under a lease. That swap voids each
+ *     late release.
+ * I3  A member claims only a shard that is free, its own, or whose owner is missing from a seat loaded after
+ *     the map. It releases only a shard that has stopped.
  * I4  A seat is emptied by a swap of the version that has been known for 1.5 of that seat's leases.
- * I5  After an error a member loads all rows before it swaps. It kills each shard that the map does not give to it, and all
- *     if its seat is lost. It then joins with a new id.
- * I6  A member swaps the map only if the map bears its timeline, or it has been on that timeline for 1.5 of the longest
- *     lease that it knows. A peer that renews on another server meanwhile restarts that wait, and ends its shards. */
+ * I5  After an error a member loads all rows before it swaps. It kills each shard that the map does not give
+ *     to it, and all if its seat is lost. It then joins with a new id.
+ * I6  A member swaps the map only if the map bears its timeline, or it has been on that timeline for 1.5 of
+ *     the longest lease that it knows. A peer that renews on another server meanwhile restarts that wait, and
+ *     ends its shards. */
 #ifndef CLUSTER_ELASTIC_RULES_MEMBER_H
 #define CLUSTER_ELASTIC_RULES_MEMBER_H
 
@@ -55,13 +59,14 @@ void esi_membership_init(struct esi_membership *s);
 
 /* ---- events: call esi_membership_decide() after each ---- */
 
-/* `status` has passed esi_member_status_is_valid(). Returns whether it is newer than the last one of its seat. */
+/* `status` has passed esi_member_status_is_valid(). Returns whether it is newer than the last one of its
+ * seat. */
 bool esi_membership_on_status(struct esi_membership *s, uint64_t node, const struct esi_member_status *status,
                               int64_t now_ns);
 bool esi_member_status_is_valid(const struct esi_member_status *status);
 
-/* The result of a load. `seats` is indexed by seat, and has those of the request. A store without timelines has a new,
- * negative one on each connection. The map has this member's number of shards. */
+/* The result of a load. `seats` is indexed by seat, and has those of the request. A store without timelines
+ * has a new, negative one on each connection. The map has this member's number of shards. */
 void esi_membership_on_loaded(struct esi_membership *s, int64_t timeline, const struct esi_shard_map *map,
                               const struct esi_seat *seats, int64_t now_ns);
 

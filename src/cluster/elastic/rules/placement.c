@@ -78,7 +78,8 @@ static void placement_reset_renewals(struct esi_member *m, int64_t now_ns)
             m->peers[seat].unheard_renewals = 0;
 }
 
-/* The renewals tell a member that is cut off from one that has died, and give both sides time to count anew. */
+/* The renewals tell a member that is cut off from one that has died, and give both sides time to count
+ * anew. */
 int esi_placement_superior(const struct esi_member *m, int64_t now_ns)
 {
     const int heard_count = esi_view_heard_count(m, now_ns);
@@ -90,7 +91,8 @@ int esi_placement_superior(const struct esi_member *m, int64_t now_ns)
     return ESI_NO_SEAT;
 }
 
-/* When the store returns for all, some writers connect later than others. So the time counts only under a lease. */
+/* When the store returns for all, some writers connect later than others. So the time counts only under a
+ * lease. */
 static bool placement_yields_to_healthy(struct esi_member *m, int64_t now_ns)
 {
     if (!m->intent.is_impaired || !m->is_connected || !esi_view_has_lease(m, now_ns)) {
@@ -206,7 +208,8 @@ void esi_placement_decide(struct esi_member *m, int64_t now_ns)
 
 /* ---- the map ---- */
 
-/* Returns how many free shards this member claims without a wait. The state of a singleton goes before the shares. */
+/* Returns how many free shards this member claims without a wait. The state of a singleton goes before the
+ * shares. */
 static int placement_quota(const struct esi_member *m, int64_t now_ns)
 {
     if (m->intent.state && m->intent.state == m->map.last)

@@ -1,12 +1,15 @@
-/* cluster/elastic/rules/placement.h - decides which shards a member takes and gives up. No decision here is needed for
- * safety: member.h opens a shard only after a swap of the map. The model of P3 is models/member_yield.pml.
+/* cluster/elastic/rules/placement.h - decides which shards a member takes and gives up. No decision here is
+ * needed for safety: member.h opens a shard only after a swap of the map. The model of P3 is
+ * models/member_yield.pml.
  *
- * P1  A member is *able* if it is eligible, is heard, and may swap the map. Able members have equal shares, and the oldest
- *     get the remainder. A member claims free shards up to its share, and any shard that stays free for a beat.
- * P2  A member gives up its surplus, four shards at a time, while an able one is short. A singleton stays where it runs.
- * P3  Members rank by how many they hear, and then by age. A member yields all its shards while an eligible, better member
- *     renews unheard, four times in a row. A joiner does not wait for those renewals. So the eligible members all hear
- *     each other, and the best one never yields.
+ * P1  A member is *able* if it is eligible, is heard, and may swap the map. Able members have equal shares,
+ *     and the oldest get the remainder. A member claims free shards up to its share, and any shard that stays
+ *     free for a beat.
+ * P2  A member gives up its surplus, four shards at a time, while an able one is short. A singleton stays
+ *     where it runs.
+ * P3  Members rank by how many they hear, and then by age. A member yields all its shards while an eligible,
+ *     better member renews unheard, four times in a row. A joiner does not wait for those renewals. So the
+ *     eligible members all hear each other, and the best one never yields.
  * P4  A member whose writers have lacked the store for 4 s yields too, if one that has the store is able. */
 #ifndef CLUSTER_ELASTIC_RULES_PLACEMENT_H
 #define CLUSTER_ELASTIC_RULES_PLACEMENT_H
@@ -24,8 +27,8 @@ void esi_placement_decide(struct esi_member *m, int64_t now_ns);
 /* Returns whether this member has less than its share. */
 bool esi_placement_is_short(const struct esi_member *m);
 
-/* Writes the map that this member wants, without its timeline and number, and the set of the shards that it claims. Returns
- * whether it claims or releases any. The member is seated. */
+/* Writes the map that this member wants, without its timeline and number, and the set of the shards that it
+ * claims. Returns whether it claims or releases any. The member is seated. */
 bool esi_placement_draft(const struct esi_member *m, int64_t now_ns, struct esi_shard_map *map,
                          uint8_t claimed[ESI_MAP_SHARDS_MAX / 8]);
 
@@ -37,7 +40,8 @@ int esi_placement_successor(const struct esi_member *m, int64_t now_ns);
 /* Returns the seat to which this member yields by P3, or ESI_NO_SEAT. */
 int esi_placement_superior(const struct esi_member *m, int64_t now_ns);
 
-/* Returns whether this member must undo its drain: a shard has been free for a lease, and it is the oldest of the drained. */
+/* Returns whether this member must undo its drain: a shard has been free for a lease, and it is the oldest of
+ * the drained. */
 bool esi_placement_must_undo_drain(const struct esi_member *m, int64_t now_ns);
 
 #endif

@@ -1,5 +1,5 @@
-/* cluster/elastic/rules/rows.h - the rows in which an elastic service keeps its members: 128 seats, and one map of the
- * shards. docs/reference/stored-state.md has their bytes. A row is emptied, and never deleted. */
+/* cluster/elastic/rules/rows.h - the rows in which an elastic service keeps its members: 128 seats, and one
+ * map of the shards. docs/reference/stored-state.md has their bytes. A row is emptied, and never deleted. */
 #ifndef CLUSTER_ELASTIC_RULES_ROWS_H
 #define CLUSTER_ELASTIC_RULES_ROWS_H
 
@@ -55,8 +55,8 @@ size_t esi_shard_map_encode(const struct esi_shard_map *map, uint8_t bytes[ESI_M
 int64_t esi_member_row_fence(const uint8_t *bytes);
 void esi_member_row_set_fence(uint8_t *bytes, int64_t fence);
 
-/* These read a row; `version` 0: there is none. False: it is damaged or has another format, and `*out` is undefined.
- * A map without a row has `shard_count` free shards. */
+/* These read a row; `version` 0: there is none. False: it is damaged or has another format, and `*out` is
+ * undefined. A map without a row has `shard_count` free shards. */
 bool esi_seat_decode(int64_t version, es_bin bytes, struct esi_seat *out);
 bool esi_shard_map_decode(int64_t version, es_bin bytes, int shard_count, struct esi_shard_map *out);
 

@@ -1,10 +1,12 @@
-/* cluster/elastic/rules/singleton.h - turns the one shard of an elastic ES_SERVICE() into the phases of its copy, and decides
- * which copy gets a state. Its functions are the counterparts of those in cluster/service/lease.h. The model is
- * models/member_state.pml.
+/* cluster/elastic/rules/singleton.h - turns the one shard of an elastic ES_SERVICE() into the phases of its
+ * copy, and decides which copy gets a state. Its functions are the counterparts of those in
+ * cluster/service/lease.h. The model is models/member_state.pml.
  *
- * A copy that moves keeps its shard until the successor has confirmed the state, so that the successor claims first.
+ * A copy that moves keeps its shard until the successor has confirmed the state, so that the successor claims
+ * first.
  *
- * S1  A state is valid only for the claim that follows its copy's in the map. So two members may have it, and one uses it.
+ * S1  A state is valid only for the claim that follows its copy's in the map. So two members may have it, and
+ *     one uses it.
  * S2  A state does not outlast its timeline, since a new server may have lost a claim. */
 #ifndef CLUSTER_ELASTIC_RULES_SINGLETON_H
 #define CLUSTER_ELASTIC_RULES_SINGLETON_H
@@ -34,8 +36,8 @@ struct esi_singleton {
 
 void esi_singleton_drain(struct esi_singleton *o, bool is_drained);
 
-/* The state of the copy `number` has come from a member on `timeline`. Returns whether to keep it, for as long as
- * `o->state` is not 0. */
+/* The state of the copy `number` has come from a member on `timeline`. Returns whether to keep it, for as
+ * long as `o->state` is not 0. */
 bool esi_singleton_on_state(struct esi_singleton *o, const struct esi_member *m, int64_t number,
                             int64_t timeline, int64_t now_ns);
 

@@ -1,8 +1,10 @@
-/* cluster/elastic/rules/view.h - what a member knows of the store and of the other members, and what follows from that.
+/* cluster/elastic/rules/view.h - what a member knows of the store and of the other members, and what follows
+ * from that.
  *
- * It has two sources. The *rows* that the member has loaded itself decide who may hold a shard. The *statuses* that members
- * send each other decide only where calls go, who gives up a shard, and when to load. A status may be lost, late or
- * repeated. Members are named by their seats. L is the lease, and a *beat* is L/4. */
+ * It has two sources. The *rows* that the member has loaded itself decide who may hold a shard. The
+ * *statuses* that members send each other decide only where calls go, who gives up a shard, and when to load.
+ * A status may be lost, late or repeated. Members are named by their seats. L is the lease, and a *beat* is
+ * L/4. */
 #ifndef CLUSTER_ELASTIC_RULES_VIEW_H
 #define CLUSTER_ELASTIC_RULES_VIEW_H
 

@@ -1,16 +1,18 @@
-/* entity/store/extension.h - what our own stores can do beyond engset/store.h. The rules of that header apply. */
-#ifndef ENTITY_STORE_EXTENSION_H
-#define ENTITY_STORE_EXTENSION_H
+/* cluster/store/extension.h - what our own stores can do beyond engset/store.h. The rules of that header
+ * apply. */
+#ifndef CLUSTER_STORE_EXTENSION_H
+#define CLUSTER_STORE_EXTENSION_H
 
 #include <engset/proc.h>
 #include <engset/store.h>
 #include <string.h>
 
-/* An elastic service adds this to the number of shards with which it opens the store of its entities. So each mode rejects
- * the other's database, also in the versions that know only one. */
+/* An elastic service adds this to the number of shards with which it opens the store of its entities. So each
+ * mode rejects the other's database, also in the versions that know only one. */
 enum { ESI_ELASTIC_SHARDS = 10000 };
 
-/* ES_EINVAL, with a detail, unless a service that `database` records with `stored` shards may be opened with `shards`. */
+/* ES_EINVAL, with a detail, unless a service that `database` records with `stored` shards may be opened with
+ * `shards`. */
 static inline es_err esi_store_check_shards(const char *database, uint64_t stored, int32_t shards)
 {
     const unsigned long long count = stored % ESI_ELASTIC_SHARDS;
@@ -26,7 +28,7 @@ static inline es_err esi_store_check_shards(const char *database, uint64_t store
                    database, stored > (uint64_t)shards ? "with" : "without");
 }
 
-/* A compare-and-swap of the number that a service stores for another one: outbox/marks.h. */
+/* A compare-and-swap of the number that a service stores for another one: entity/outbox/marks.h. */
 struct esi_store_mark {
     int64_t slot;              /* negative, and no other shard of the fences; its number is 0 at first */
     int64_t expected, desired; /* equal: the number is only read */

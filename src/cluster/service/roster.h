@@ -1,0 +1,15 @@
+/* cluster/service/roster.h - the nodes that this node's services have at present, for `engset upgrade
+ * --all`. */
+#ifndef CLUSTER_SERVICE_ROSTER_H
+#define CLUSTER_SERVICE_ROSTER_H
+
+#include <engset/term.h>
+
+/* Writes {LeaseMs, Nodes, Evicted}, which the caller owns: the longest lease, all members and listed nodes,
+ * and the members that were evicted last. A name may occur several times. Waits at most 2 s for each service.
+ * Process only.
+ *   ES_ENOTFOUND  no service is elastic
+ *   ES_EBUSY      a service does not answer. The error has a detail */
+ES_CHECKED es_err esi_services_roster(es_term *out);
+
+#endif

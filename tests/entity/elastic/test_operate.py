@@ -1,0 +1,93 @@
+#!/usr/bin/env python3
+"""test_operate.py BUILD - what the commands show of elastic members, and `engset upgrade --all` while they come and go."""
+import json
+import pathlib
+import re
+import sys
+
+TESTS = pathlib.Path(__file__).resolve().parents[2]
+sys.path += [str(TESTS / 'support'), str(TESTS / 'upgrade')]
+import lease
+import postgres
+import runner
+from release_cluster import Cluster
+from release_node import PATIENCE_S, main
+
+
+class Elastic(Cluster):
+    def begin_elastic(self, names, *options):
+        database = self.enterContext(postgres.Server())
+        self.begin('--set', 'app.nodes=elastic', '--set', f'app.database=<<"{database.uri}">>', *options, names=names)
+        for name in names:
+            self.engset('services', name, '--wait')
+
+    def await_text(self, pattern, *arguments):
+        self.soon(lambda: re.search(pattern, self.engset(*arguments, status=None)))
+
+
+class Operate(Elastic):
+    @lease.must_last
+    def test_the_commands_show_the_members_their_shares_and_an_eviction(self):
+        self.build(1, 'member.c', '-DSHARDS=6')
+        self.begin_elastic('abc')
+        doctor = 'doctor', str(self.nodes['a'].pid), '--for', '500ms'
+        self.await_text(r'(?s)carts +running +3/3 .* a@\S+ \(2\), b@\S+ \(2\), c@\S+ \(2\)\n.*carts: elastic, with 3 members', 'services', 'a')
+        self.await_text('Nothing is wrong', *doctor)
+        self.engset('drain', 'b')
+        self.await_text('carts: b@127.0.0.1 is drained', 'services', 'a')
+        self.nodes['c'].kill()
+        self.await_text(r'carts: c@127.0.0.1 was evicted .* ago', 'services', 'a')
+        self.await_text(r'(?s)The service carts is at risk.*c@127.0.0.1\s+was\s+evicted', *doctor)
+        self.engset('services', 'b', '--wait')
+        metrics = self.engset('metrics', 'a')
+        for line in 'members{service="carts"} 2', 'evictions_total{service="carts"} 1', 'held_shards{service="carts"} 6':
+            self.assertIn(f'engset_service_{line}\n', metrics)
+        carts = json.loads(self.engset('services', 'a', '--json'))['services'][0]
+        self.assertEqual([(node['state'], node['shards']) for node in carts['nodes']], [('active', 6), ('drained', 0)])
+        self.assertEqual([node['name'] for node in carts['evicted']], ['c@127.0.0.1'])
+
+
+class Rollout(Elastic):
+    def upgrade_until(self, name):
+        """Returns the command, which waits for the change of that node."""
+        (self.home / name / 'change_hangs').touch()
+        command = self.background(self.ENGSET, 'upgrade', 'a', '2', '--all', '--timeout', str(PATIENCE_S))
+        self.soon((self.home / name / 'changing').exists)
+        return command
+
+    def resume(self, name, command):
+        (self.home / name / 'change_hangs').unlink()
+        return command.communicate(timeout=2 * PATIENCE_S)[0]
+
+    def setUp(self):
+        super().setUp()
+        for version in 1, 2:
+            self.build(version, 'member.c')
+
+    @lease.must_last
+    def test_one_leaves_and_one_joins_and_promotion_waits_for_the_joiner(self):
+        self.begin_elastic('abcd', '--trial-seconds', 'never')
+        command = self.upgrade_until('b')
+        self.end('c')
+        self.launch('e')
+        self.engset('services', 'e', '--wait')
+        printed = self.resume('b', command)
+        self.assertEqual(command.returncode, 0, printed)
+        self.assertIn('c@127.0.0.1 has left the cluster', printed)
+        self.assertIn('e@127.0.0.1 does not run it', self.engset('promote', 'a', status=1))
+        self.engset('upgrade', 'a', '2', '--all')
+        self.engset('promote', 'a', '--all')
+
+    def test_a_member_that_dies_with_the_new_version_takes_the_others_back(self):
+        self.begin_elastic('abc', '--trial-seconds', 'never')
+        command = self.upgrade_until('c')
+        self.nodes['b'].kill()
+        printed = self.resume('c', command)
+        self.assertEqual(command.returncode, 1, printed)
+        self.assertIn('a@127.0.0.1 runs version 1', printed)
+
+
+if __name__ == '__main__':
+    if not postgres.INITDB:
+        runner.skip('PostgreSQL is not installed')
+    main()
