@@ -9,8 +9,9 @@
 #include <string.h>
 
 ES_ATOMS(engset, release_state, services, erlang, nodes);
+ES_ATOM(members_function, "members");
 
-enum { ANSWER_MS = 10000, POLL_MS = 100, SEEN_MAX = 1024, NS_PER_MS = 1000000 };
+enum { ANSWER_MS = 10000, POLL_MS = 100, SEEN_MAX = 1024, NS_PER_MS = 1000000, EVICTION_LEASES = 3 };
 
 /* The nodes that were named so far, members or not. */
 struct seen {
@@ -65,6 +66,50 @@ es_err esi_member_await_services(const struct esi_cluster_member *member, int64_
         es_sleep(POLL_MS);
     }
     return es_fail(ES_ETIMEOUT, "the services of %s are not ready: see engset services", member->name);
+}
+
+static bool list_has(es_term list, es_atom node)
+{
+    for (es_term head; es_get_cons(list, &head, &list);)
+        if (es_is(head, node))
+            return true;
+    return false;
+}
+
+/* Returns what engset:members() has on the first node that has an elastic service; es_none(): none answers
+ * so. */
+static es_term members_ask_roster(const struct esi_cluster_members *all)
+{
+    for (const struct esi_cluster_member *other = all->all; other < all->all + all->count; other++) {
+        es_term answer = es_none();
+        if (other->is_lost)
+            continue;
+        if (es_rpc(other->node, engset, members_function, es_nil(), ANSWER_MS, &answer) == ES_OK &&
+            es_tuple_size(answer) == 3)
+            return answer;
+        es_drop(answer);
+    }
+    return es_none();
+}
+
+bool esi_members_have_lost(const struct esi_cluster_members *all, const struct esi_cluster_member *member)
+{
+    for (const int64_t begun_ns = es_now_ns();; es_sleep(POLL_MS)) {
+        const es_term roster = members_ask_roster(all);
+        es_term present, evicted;
+        int64_t lease_ms;
+        if (!es_match(roster, ES_TUPLE(&lease_ms, &present, &evicted))) {
+            es_drop(roster);
+            return false;
+        }
+        const bool is_present = list_has(present, member->node);
+        const bool may_have_crashed = member->was_asked && list_has(evicted, member->node);
+        es_drop(roster);
+        if (!is_present)
+            return !may_have_crashed;
+        if ((es_now_ns() - begun_ns) / NS_PER_MS > EVICTION_LEASES * lease_ms)
+            return false;
+    }
 }
 
 static es_err seen_add(struct seen *seen, es_term list)

@@ -15,8 +15,9 @@ struct esi_member_state {
 struct esi_cluster_member {
     es_atom node;
     const char *name;
-    bool is_lost;                         /* it has not answered the last question */
-    bool was_asked;                       /* to change its version */
+    bool is_lost;   /* it has not answered the last question */
+    bool has_left;  /* an elastic service no longer has it, so the command leaves it out */
+    bool was_asked; /* to change its version */
     struct esi_member_state before, last; /* its first answer, and its latest one */
 };
 
@@ -31,6 +32,11 @@ es_err esi_members_find(const es_release_command *command, struct esi_cluster_me
 
 /* Renews `last` and `is_lost`. `version` may be NULL. ES_ECLOSED: it is lost. */
 es_err esi_member_refresh(struct esi_cluster_member *member, const char *version);
+
+/* Returns whether `member`, which is lost, is no longer a member of the others' elastic services. Waits until
+ * it could be evicted. One that was evicted after a change of its version may have crashed for that, and does
+ * not count. */
+bool esi_members_have_lost(const struct esi_cluster_members *all, const struct esi_cluster_member *member);
 
 /* Waits until the node votes in all its services, and all of them run. ES_ETIMEOUT, ES_ECLOSED. */
 es_err esi_member_await_services(const struct esi_cluster_member *member, int64_t timeout_ms);

@@ -137,7 +137,9 @@ static void member_report(const struct esi_cluster_member *member)
 {
     const struct esi_member_state *state = &member->last;
     const bool is_on_trial = state_is_on_trial(state);
-    if (!member->is_lost)
+    if (member->has_left)
+        rollout_print("  %s has left the cluster", member->name);
+    else if (!member->is_lost)
         rollout_print("  %s runs version %s, %s%s%s%s", member->name, state->current,
                       is_on_trial ? "on trial; its known good version is " : "known good",
                       is_on_trial ? state->good : "", state->command[0] ? "; under way: " : "",
@@ -154,14 +156,26 @@ static void member_report(const struct esi_cluster_member *member)
 
 /* ---- all nodes ---- */
 
+/* Renews what is known of a member. ES_OK also if it has left an elastic service, which is no failure. */
+static es_err rollout_refresh(struct esi_cluster_member *member)
+{
+    if (member->has_left || esi_member_refresh(member, given.version) == ES_OK)
+        return ES_OK;
+    member->has_left = esi_members_have_lost(&members, member);
+    if (!member->has_left)
+        return es_fail(ES_ECLOSED, "%s cannot be reached, or has ended", member->name);
+    rollout_print("%s has left the cluster, and is left out", member->name);
+    return ES_OK;
+}
+
 /* No node is changed after one was lost, or has gone back by itself. */
 static es_err rollout_verify(void)
 {
     for (struct esi_cluster_member *member = members.all; member < members.all + members.count; member++) {
-        const es_err error = esi_member_refresh(member, given.version);
+        const es_err error = rollout_refresh(member);
         if (error != ES_OK)
             return error;
-        if (member->was_asked && !state_runs_version(&member->last))
+        if (member->was_asked && !member->has_left && !state_runs_version(&member->last))
             return es_fail(ES_EPROTO, "%s has gone back to version %s: engset status shows why", member->name,
                            member->last.current);
     }
@@ -178,13 +192,16 @@ static es_err rollout_upgrade(void)
 
     es_err error = rollout_verify();
     for (int i = 0; i < members.count && error == ES_OK; i++)
-        error = member_check(&members.all[i]);
+        if (!members.all[i].has_left)
+            error = member_check(&members.all[i]);
     if (has_omitted_lines)
         rollout_print("a line that several nodes share is printed for the first one; --verbose prints all");
     if (error != ES_OK || given.dry_run)
         return error;
 
     for (int i = 0; i < members.count && error == ES_OK; i++) {
+        if (members.all[i].has_left)
+            continue;
         rollout_print("%s changes now (%d of %d)", members.all[i].name, i + 1, members.count);
         members.all[i].was_asked = true;
         error = member_change(&members.all[i], given);
@@ -239,7 +256,7 @@ static void rollout_report(void)
     for (struct esi_cluster_member *member = members.all; member < members.all + members.count; member++) {
         const bool answers = !member->is_lost && esi_member_refresh(member, given.version) == ES_OK;
         member_report(member);
-        if (member->was_asked)
+        if (member->was_asked && !member->has_left)
             may_be_changed |= !answers || member->last.command[0] ||
                               strcmp(member->last.current, member->before.current) != 0;
     }

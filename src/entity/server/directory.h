@@ -20,7 +20,7 @@
 #include "proc/call/timeout.h"
 #include "proc/process/process.h"
 
-enum { ESI_PEERS_MAX = 16 };
+enum { ESI_PEERS_MAX = 2 * ESI_HOLDERS_MAX }; /* all members, and as many that have just left */
 
 /* The payload of a request's block. The block's term is the message for the server. */
 struct esi_entity_request {
@@ -109,14 +109,16 @@ struct esi_peer_host {
     es_atom node;
     es_pid pid, connection;
     es_pid stopped; /* it has answered each call that it has handled */
+    uint64_t last_use;
 };
 
 struct esi_directory {
     struct esi_directory *next;
     int32_t shard_count;
     _Atomic(bool) is_stopping;
-    pthread_mutex_t peers_lock;      /* guards `peers`; no other lock is held */
+    pthread_mutex_t peers_lock;      /* guards `peers` and `peer_uses`; no other lock is held */
     _Atomic(uint64_t) peers_version; /* rises, with that lock held, when a `pid` is set */
+    uint64_t peer_uses;
     struct esi_peer_host peers[ESI_PEERS_MAX];
     struct esi_idle_queue idle;
     struct esi_hosting hosting;

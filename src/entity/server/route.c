@@ -228,15 +228,21 @@ static es_err call_here(const struct call *call, bool *may_leave, es_term *out)
 
 /* ---- the hosts of other nodes ---- */
 
-/* With the lock held. A service that has started with other nodes may fill the table: they share the last entry. */
+/* With the lock held. Members come and go under new names, so a full table drops the entry that was used
+ * least recently. */
 static struct esi_peer_host *peer_find(struct esi_directory *directory, es_atom node)
 {
-    struct esi_peer_host *peer = directory->peers;
-    while (peer->node.w && peer->node.w != node.w && peer < &directory->peers[ESI_PEERS_MAX - 1])
-        peer++;
-    if (peer->node.w != node.w)
-        *peer = (struct esi_peer_host){.node = node};
-    return peer;
+    struct esi_peer_host *found = directory->peers;
+    for (struct esi_peer_host *peer = found; peer < directory->peers + ESI_PEERS_MAX; peer++) {
+        if (peer->node.w == node.w || peer->last_use < found->last_use)
+            found = peer;
+        if (peer->node.w == node.w || !peer->node.w)
+            break;
+    }
+    if (found->node.w != node.w)
+        *found = (struct esi_peer_host){.node = node};
+    found->last_use = ++directory->peer_uses;
+    return found;
 }
 
 static struct esi_peer_host peer_get(struct esi_directory *directory, es_atom node)
@@ -421,7 +427,7 @@ static bool attempt_is_lost(const void *context)
     const uint64_t holder = service->shards[attempt->to->shard].holder;
     if (!holder || holder == attempt->node.w)
         return false;
-    for (int i = 0; i < ESI_LEASE_NODES_MAX; i++)
+    for (int i = 0; i < ESI_HOLDERS_MAX; i++)
         if (service->contacts[i] == attempt->node.w)
             return false;
     return true;

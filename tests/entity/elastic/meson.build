@@ -12,6 +12,7 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'real_history': ['nodes', 'History', ['long']],
     'upgrades': ['nodes', 'Upgrades', []],
     'operate': ['operate', 'Operate', []],
+    'rollout': ['operate', 'Rollout', []],
     'two_processes': ['modes', 'SecondProcess', []],
     'modes': ['modes', 'Modes', []],
     'released': ['modes', 'Released', ['long']],
