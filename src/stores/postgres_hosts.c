@@ -5,37 +5,107 @@
  * which a pooler supplies remembered values.
  *
  * A *pass* tries each host once. While a query waits, the first pass is *hurried*: each host but the last
- * gets only its share of that query's time. A further pass gives them their full time. */
+ * gets only its share of that query's time. A further pass gives them their full time.
+ *
+ * A pooler accepts a login itself, and queues the query for the server's role while it is paused or has no
+ * free server. Such a connection stays open for the next pass, since a new one would begin at the end of the
+ * queue. */
 #include "stores/postgres_hosts.h"
 
+#include <assert.h>
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <engset/memory.h>
 #include <engset/node.h>
 #include <engset/resolve.h>
 #include <engset/stream.h>
 #include "stores/postgres_uri.h"
 
-enum { ADDRESSES_MAX = 32, ADDRESS_BYTES = 64, ERRORS_BYTES = 224 };
+enum { ADDRESSES_MAX = 32, ADDRESS_BYTES = 64, ERRORS_BYTES = 224, QUEUED_MAX = 8 };
 
 #define NEVER_NS (INT64_MAX / 2)
+
+/* Identifies an address from one pass to the next. */
+struct endpoint {
+    int host;
+    char address[ADDRESS_BYTES]; /* empty unless the host is a name that we have resolved */
+};
+
+/* A connection whose check has timed out. The process owns it. */
+struct queued {
+    struct endpoint endpoint;
+    struct esi_pq_session session;
+};
 
 struct search {
     const struct esi_pq_login *login;
     struct esi_pq_session *session;
     struct esi_pq_uri *uri;
     int64_t timeout_ms, deadline_ns;
-    int64_t queue_ms; /* how long a pooler may queue the first query; 0 in the first pass */
+    struct queued *queued[QUEUED_MAX]; /* NULL: a free slot */
     bool is_hurried;
     bool must_repeat; /* a host that has failed may succeed in a further pass */
 
     /* Of the current pass. */
     enum esi_pq_target target;
+    struct endpoint endpoint;
     int address_count; /* so far; a host that is not resolved yet counts as one */
     bool has_rejected_server;
     char errors[ERRORS_BYTES];
 };
+
+/* ---- queued connections ---- */
+
+static void queued_destroy(void *resource)
+{
+    struct queued *queued = resource;
+    esi_pq_fini(&queued->session);
+    free(queued);
+}
+
+static void queued_free(struct queued **slot)
+{
+    es_disown(*slot);
+    queued_destroy(*slot);
+    *slot = NULL;
+}
+
+/* Moves the search's session to a free slot. Without a slot or memory, the next pass connects again. */
+static void search_keep_queued(struct search *s)
+{
+    int slot = 0;
+    while (slot < QUEUED_MAX && s->queued[slot])
+        slot++;
+    struct queued *queued = slot < QUEUED_MAX ? calloc(1, sizeof *queued) : NULL;
+    if (!queued || es_own(queued, queued_destroy) != ES_OK) {
+        free(queued);
+        return;
+    }
+    *queued = (struct queued){s->endpoint, *s->session};
+    *s->session = (struct esi_pq_session){0};
+    s->queued[slot] = queued;
+}
+
+/* Moves the queued connection of the current endpoint to the search's session. False: there is none. */
+static bool search_take_queued(struct search *s)
+{
+    assert(!s->session->connection);
+    for (int slot = 0; slot < QUEUED_MAX; slot++) {
+        struct queued *queued = s->queued[slot];
+        if (!queued || queued->endpoint.host != s->endpoint.host)
+            continue;
+        if (strcmp(queued->endpoint.address, s->endpoint.address) != 0)
+            continue;
+        *s->session = queued->session;
+        queued->session = (struct esi_pq_session){0};
+        queued_free(&s->queued[slot]);
+        return true;
+    }
+    return false;
+}
 
 /* ---- an address ---- */
 
@@ -56,17 +126,18 @@ static void search_note_error(struct search *s, es_err error)
              values[ESI_PQ_HOST] ?: values[ESI_PQ_HOSTADDR] ?: "", values[ESI_PQ_PORT], cause);
 }
 
-/* A pooler accepts a login itself, and queues the first query while it is paused or has no free server. If
- * there is no other address, that wait may take all of the query's time. Otherwise it doubles with each pass,
- * since a new connection begins at the end of the queue. */
-static es_err search_check_server(struct search *s, int64_t end_ns)
+/* If there is no other address, the check may take all of the query's time. */
+static es_err search_check_server(struct search *s, bool is_queued, int64_t end_ns)
 {
     const int64_t needed_ns = s->login->needed_ns;
+    const int64_t deadline_ns = s->address_count > 1 ? end_ns : MAX(end_ns, needed_ns);
     s->session->target = s->target;
-    const int64_t wait_ns = s->address_count > 1 ? MIN(es_deadline_in_ms(s->queue_ms), needed_ns) : needed_ns;
-    const es_err error = esi_pq_check_server(s->session, MAX(end_ns, wait_ns));
-    if (error == ES_ETIMEOUT && es_now_ns() < needed_ns)
+    const es_err error = is_queued ? esi_pq_continue_check(s->session, deadline_ns)
+                                   : esi_pq_check_server(s->session, deadline_ns);
+    if (error == ES_ETIMEOUT && es_now_ns() < needed_ns) {
         s->must_repeat = true;
+        search_keep_queued(s);
+    }
     if (error == ES_EAUTH)
         s->has_rejected_server = true;
     return error == ES_OK || error == ES_ETIMEOUT ? error : es_fail(ES_ECLOSED, "%s", es_last_detail());
@@ -77,10 +148,11 @@ static es_err search_check_server(struct search *s, int64_t end_ns)
 static es_err search_try_address(struct search *s, int64_t host_end_ns, bool *is_final)
 {
     const int64_t own_end_ns = es_deadline_in_ms(s->timeout_ms), end_ns = MIN(own_end_ns, host_end_ns);
-    es_err error = esi_pq_open(s->session, s->uri->keywords, s->uri->values, end_ns);
+    const bool is_queued = search_take_queued(s);
+    es_err error = is_queued ? ES_OK : esi_pq_open(s->session, s->uri->keywords, s->uri->values, end_ns);
     *is_final = error == ES_ECLOSED && PQconnectionUsedPassword(s->session->connection);
     if (error == ES_OK)
-        error = search_check_server(s, end_ns);
+        error = search_check_server(s, is_queued, end_ns);
     if (error == ES_OK)
         return ES_OK;
     search_note_error(s, error);
@@ -108,7 +180,7 @@ static int search_choose_first(const struct search *s, int count)
 static es_err search_try_host(struct search *s, int64_t end_ns)
 {
     es_address addresses[ADDRESSES_MAX];
-    char text[ADDRESS_BYTES];
+    char *text = s->endpoint.address;
     const char **values = s->uri->values;
     bool is_final = false;
     const int64_t found = uri_host_is_name(s->uri)
@@ -126,7 +198,7 @@ static es_err search_try_host(struct search *s, int64_t end_ns)
     for (int i = 0; i < count && error != ES_OK && !is_final; i++) {
         const es_address *address = &addresses[(first + i) % count];
         const int failure = getnameinfo((const struct sockaddr *)&address->storage, address->length, text,
-                                        sizeof text, NULL, 0, NI_NUMERICHOST);
+                                        ADDRESS_BYTES, NULL, 0, NI_NUMERICHOST);
         values[ESI_PQ_HOSTADDR] = failure ? NULL : text;
         error = search_try_address(s, end_ns, &is_final);
         values[ESI_PQ_HOSTADDR] = NULL;
@@ -156,7 +228,8 @@ static es_err search_pass(struct search *s, enum esi_pq_target target)
     for (int i = 0; i < count && error != ES_OK; i++) {
         const bool is_hurried = s->is_hurried && i < count - 1;
         const int64_t end_ns = time_share(is_hurried ? s->login->needed_ns : s->deadline_ns, count - i);
-        esi_pq_uri_select_host(s->uri, (first + i) % count);
+        s->endpoint = (struct endpoint){.host = (first + i) % count};
+        esi_pq_uri_select_host(s->uri, s->endpoint.host);
         error = search_try_host(s, end_ns);
         if (error != ES_OK && is_hurried && es_now_ns() >= end_ns)
             s->must_repeat = true;
@@ -180,7 +253,6 @@ static es_err search_run(struct search *s)
         s->must_repeat = false;
         error = search_find_target(s);
         s->is_hurried = false;
-        s->queue_ms = MIN(2 * MAX(s->queue_ms, s->timeout_ms), INT32_MAX);
     } while (error != ES_OK && s->must_repeat && es_now_ns() < s->deadline_ns);
     if (error == ES_OK)
         return ES_OK;
@@ -206,6 +278,10 @@ es_err esi_pq_connect(struct esi_pq_session *session, const struct esi_pq_login 
     s.deadline_ns = login->deadline_ns == ES_INFINITY ? NEVER_NS : login->deadline_ns;
     s.is_hurried = login->needed_ns && login->needed_ns < s.deadline_ns;
     error = search_run(&s);
+    for (int slot = 0; slot < QUEUED_MAX; slot++) {
+        if (s.queued[slot])
+            queued_free(&s.queued[slot]);
+    }
     esi_pq_uri_free(s.uri);
     return error;
 }

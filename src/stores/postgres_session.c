@@ -213,16 +213,9 @@ static es_err result_fail(const PGresult *result)
     return session_fail(ES_ECLOSED, PQresultErrorMessage(result));
 }
 
-es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters, int count,
-                  int64_t deadline_ns)
+/* Keeps the last result. After ES_ETIMEOUT another call continues. */
+static es_err session_read_results(struct esi_pq_session *session, int64_t deadline_ns)
 {
-    PQclear(session->result);
-    session->result = NULL;
-    session->has_missed_standby = false;
-    if (esi_pq_is_closed(session))
-        return session_fail(ES_EBUSY, "the server has closed the connection");
-    if (!session_send(session, sql, parameters, count))
-        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
     for (;;) {
         const es_err error = esi_pq_await_result(session, deadline_ns);
         PGresult *result = error == ES_OK ? PQgetResult(session->connection) : NULL;
@@ -237,6 +230,19 @@ es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin 
         if (PQresultStatus(result) != PGRES_COMMAND_OK && PQresultStatus(result) != PGRES_TUPLES_OK)
             return result_fail(result);
     }
+}
+
+es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters, int count,
+                  int64_t deadline_ns)
+{
+    PQclear(session->result);
+    session->result = NULL;
+    session->has_missed_standby = false;
+    if (esi_pq_is_closed(session))
+        return session_fail(ES_EBUSY, "the server has closed the connection");
+    if (!session_send(session, sql, parameters, count))
+        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+    return session_read_results(session, deadline_ns);
 }
 
 /* ---- the server's role ---- */
@@ -259,17 +265,10 @@ static const char *target_find_mismatch(enum esi_pq_target target, bool is_read_
     }
 }
 
-/* A pooler gives its clients keys for cancelling, and so pids, of its own. Without the comment, Pgpool-II
- * could send the query to a replica. */
-es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns)
+/* A pooler gives its clients keys for cancelling, and so pids, of its own. */
+static es_err session_read_role(struct esi_pq_session *session)
 {
     enum { IS_READ_ONLY, IS_STANDBY, PID, COLUMNS };
-    static const char sql[] =
-        "/*NO LOAD BALANCE*/ SELECT pg_catalog.current_setting('transaction_read_only') = 'on',"
-        " pg_catalog.pg_is_in_recovery(), pg_catalog.pg_backend_pid()";
-    const es_err error = esi_pq_run(session, sql, NULL, 0, deadline_ns);
-    if (error != ES_OK)
-        return error;
     const PGresult *row = session->result;
     if (PQntuples(row) != 1 || PQnfields(row) != COLUMNS)
         return session_fail(ES_ECLOSED, "the server has not reported its role");
@@ -277,4 +276,20 @@ es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns)
     const char *mismatch = target_find_mismatch(session->target, *PQgetvalue(row, 0, IS_READ_ONLY) == 't',
                                                 *PQgetvalue(row, 0, IS_STANDBY) == 't');
     return mismatch ? session_fail(ES_EAUTH, mismatch) : ES_OK;
+}
+
+/* Without the comment, Pgpool-II could send the query to a replica. */
+es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns)
+{
+    static const char sql[] =
+        "/*NO LOAD BALANCE*/ SELECT pg_catalog.current_setting('transaction_read_only') = 'on',"
+        " pg_catalog.pg_is_in_recovery(), pg_catalog.pg_backend_pid()";
+    const es_err error = esi_pq_run(session, sql, NULL, 0, deadline_ns);
+    return error == ES_OK ? session_read_role(session) : error;
+}
+
+es_err esi_pq_continue_check(struct esi_pq_session *session, int64_t deadline_ns)
+{
+    const es_err error = session_read_results(session, deadline_ns);
+    return error == ES_OK ? session_read_role(session) : error;
 }

@@ -58,4 +58,7 @@ ES_CHECKED es_err esi_pq_run(struct esi_pq_session *session, const char *sql, co
  * esi_pq_run(). */
 ES_CHECKED es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns);
 
+/* Waits again for the response to a check that has timed out, and returns as esi_pq_check_server(). */
+ES_CHECKED es_err esi_pq_continue_check(struct esi_pq_session *session, int64_t deadline_ns);
+
 #endif

@@ -21,7 +21,7 @@ class Relay:
         self.listener = socket.create_server(address)
         self.port = self.listener.getsockname()[1]
         self.uri = server.uri_of(ports=[self.port])
-        self.clients, self.round_trips = [], 0
+        self.clients, self.round_trips, self.role_queries = [], 0, 0
         self.is_open = threading.Event()  # new connections wait for it
         self.is_open.set()
 
@@ -55,6 +55,7 @@ class Relay:
         while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
             if source is client:
                 if b'pg_is_in_recovery' in data:
+                    self.role_queries += 1
                     time.sleep(self.queue_s)
                 server.sendall(data)
                 continue

@@ -115,10 +115,13 @@ class Connections(unittest.TestCase):
         relay.is_open.set()
         node.rows('SELECT 1')
 
-    def test_a_queue_that_is_longer_than_the_connect_timeout_gives_a_connection(self):
-        ports = [self.relay(queue_s=1.2).port, self.standby.port]
+    def test_a_connection_keeps_its_place_in_a_queue_that_outlasts_the_connect_timeout(self):
+        stalled, busy = self.relay(queue_s=3600), self.relay(queue_s=1.2)
+        ports = [stalled.port, busy.port, self.standby.port]
         node = self.start([], self.server.uri_of(ports=ports) + '?connect_timeout=1' + NO_TLS, size=1)
-        soon(lambda: node.ask('SELECT 1', timeout_ms=20000).error == 'ES_OK', node.child.log)
+        soon(lambda: node.ask('SELECT 1', timeout_ms=60000).error == 'ES_OK', node.child.log)
+        self.assertEqual(busy.role_queries, 1)
+        self.assertLessEqual(stalled.role_queries, 1)
 
     def test_each_address_of_a_name_has_its_own_time(self):
         unshare = ['unshare', '--user', '--map-root-user', '--mount']
