@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "base/assert.h"
 #include "base/uninterrupted.h"
 #include "proc/fault/report.h"
 #include "proc/fault/report_text.h"
@@ -113,6 +114,7 @@ static void locks_add(struct esi_left_lock *left)
         locks[slot] = *left;
         addresses[slot] = left->address;
     }
+    esi_assert(lock_count <= LOCKS_MAX);
     pthread_mutex_unlock(&table_lock);
 }
 
@@ -314,6 +316,7 @@ enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind 
     const bool is_same = left->address == address && left->kind == kind;
     const enum esi_lock_state state = is_same ? lock_state(left) : ESI_LOCK_ALIVE;
     if (state == ESI_LOCK_DEAD) {
+        esi_assert(lock_can_die(kind));
         left->crash_count++;
         needs_restart = true;
         *out = *left;

@@ -21,6 +21,7 @@
 #include "proc/schedule/watchdog/decide.h"
 
 #include <sys/param.h>
+#include "base/assert.h"
 #include "proc/schedule/worker.h"
 
 enum {
@@ -56,6 +57,11 @@ static struct esi_watch_plan decision_take(void (*rules)(struct decision *), str
     rules(&d);
     if (d.plan.missing_reading)
         return (struct esi_watch_plan){.missing_reading = d.plan.missing_reading};
+    const unsigned handovers = ESI_ACT_HAND_OVER | ESI_ACT_HAND_OVER_BLOCKED;
+    if (d.plan.actions & handovers)
+        esi_assert(sample->has_scheduler);
+    if (d.plan.actions & ESI_ACT_STRAND)
+        esi_assert(!sample->has_scheduler);
     *state = d.state;
     return d.plan;
 }
