@@ -379,6 +379,22 @@ static bool find_saved(const struct saved *saved, struct esi_stack_span stack, u
     return !saved->is_on_stack || esi_stack_read(stack, cfa + (uintptr_t)saved->offset, value);
 }
 
+/* On aarch64 the PLT pushes the return address before it jumps to the loader's resolver. glibc's table for the
+ * resolver leaves those bytes above the CFA, which is then not the caller's stack pointer. */
+static void rules_include_plt_frame(struct rules *rules)
+{
+#if defined(__aarch64__)
+    enum { PLT_FRAME_BYTES = 16 };
+    if (rules->cfa_register != REGISTER_SP || !rules->back.is_on_stack || rules->back.offset < 0)
+        return;
+    rules->cfa_offset += PLT_FRAME_BYTES;
+    rules->back.offset -= PLT_FRAME_BYTES;
+    rules->fp.offset -= PLT_FRAME_BYTES;
+#else
+    (void)rules;
+#endif
+}
+
 /* Finds the function of `frame`, and the rules for that place in it. */
 static bool unwind_find_rules(const struct esi_frame *frame, struct function *f, struct rules *out)
 {
@@ -392,6 +408,7 @@ static bool unwind_find_rules(const struct esi_frame *frame, struct function *f,
     if (!unwind_run(&m, f, f->own, pc))
         return false;
     *out = m.rules;
+    rules_include_plt_frame(out);
     return true;
 }
 

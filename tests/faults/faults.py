@@ -195,9 +195,11 @@ def check_variants(build: Build, features_off: Sequence[str]) -> list[str]:
 
 
 def check_storm(build: Build, count: int) -> list[str]:
-    done = build.run(build.with_bugs('storm.c'), count)
-    print(done.stdout, end='')
-    return [f'storm.c: status {done.returncode}\n{done.stderr[-3000:]}'] if done.returncode else []
+    program = build.with_bugs('storm.c')
+    # With LD_BIND_NOT each call passes through the loader, so the stack also runs out at each place in there.
+    runs = [build.run(program, count), build.run(program, 1000, 'recursion_with_receive', LD_BIND_NOT='1')]
+    print(*(done.stdout for done in runs), sep='', end='')
+    return [f'storm.c: status {done.returncode}\n{done.stderr[-3000:]}' for done in runs if done.returncode]
 
 
 resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

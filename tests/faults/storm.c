@@ -1,5 +1,6 @@
-/* storm.c - `storm COUNT` runs so many bugs at random depths of their stacks, beside processes that check their data, print
- * and allocate. Fails if one does not end its process, if data is damaged, or if memory keeps growing. */
+/* storm.c - `storm COUNT [BUG]` runs so many bugs at random depths of their stacks, beside processes that check
+ * their data, print and allocate. Fails if one does not end its process, if data is damaged, or if memory keeps
+ * growing. */
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -111,7 +112,8 @@ ES_MAIN(args)
 {
     const uint64_t count = args.count > 1 ? strtoull(args.values[1], NULL, 10) : 0;
     for (const struct bug *it = bugs_start; it < bugs_end; it++) {
-        if (it->flags & BUG_REPEATS)
+        const bool is_chosen = args.count <= 2 || strcmp(it->name, args.values[2]) == 0;
+        if ((it->flags & BUG_REPEATS) && is_chosen)
             repeating[repeating_count++] = it;
     }
     neighbour_start();

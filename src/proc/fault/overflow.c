@@ -77,7 +77,7 @@ static void context_set_stepping(ucontext_t *context, bool is_on)
 
 /* The tables of assembly code may be wrong, as those of glibc's __mpn_addmul_1 are. They then lead to a saved
  * register, and from there to other data. Such code calls nothing. For a function that has made a call, the outer
- * frames prove nothing: an overrun may have damaged them, and the loader's tables on aarch64 miss them. */
+ * frames prove nothing: an overrun may have damaged them. */
 static bool overflow_confirms(const struct esi_return *place, struct esi_frame frame,
                               struct esi_stack_span span)
 {
