@@ -197,7 +197,8 @@ def check_variants(build: Build, features_off: Sequence[str]) -> list[str]:
 def check_storm(build: Build, count: int) -> list[str]:
     program = build.with_bugs('storm.c')
     # With LD_BIND_NOT each call passes through the loader, so the stack also runs out at each place in there.
-    runs = [build.run(program, count), build.run(program, 1000, 'recursion_with_receive', LD_BIND_NOT='1')]
+    runs = [build.run(program, 1000, bug, LD_BIND_NOT='1') for bug in ('recursion_with_receive', 'recursion_by_qsort')]
+    runs.append(build.run(program, count))
     print(*(done.stdout for done in runs), sep='', end='')
     return [f'storm.c: status {done.returncode}\n{done.stderr[-3000:]}' for done in runs if done.returncode]
 

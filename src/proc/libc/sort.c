@@ -35,10 +35,17 @@ static const struct esi_stack *sort_stack_at_risk(uintptr_t sp)
     return stack;
 }
 
+/* This call uses the stack that the call of the comparison needs. So the stack cannot run out between the two,
+ * which would leave an endless recursion to use up the reserve. */
+static __attribute__((noinline)) bool sort_has_overflowed(const struct sort *sort)
+{
+    return *(const volatile bool *)&sort->stack->is_reserve_open;
+}
+
 static int sort_compare(const void *left, const void *right, void *argument)
 {
     const struct sort *sort = argument;
-    if (sort->stack->is_reserve_open)
+    if (sort_has_overflowed(sort))
         esi_fault_raise(&sort->caller, ESI_FAULT_STACK_OVERFLOW);
     return sort->plain ? sort->plain(left, right) : sort->compare(left, right, sort->argument);
 }
