@@ -5,7 +5,7 @@ example_arguments = {
 }
 example_topics = {
   'processes': ['hello', 'ping_pong', 'ring', 'skynet', 'selective', 'counter', 'blocking'],
-  'behaviours': ['counter_server', 'door_statem', 'alarm_event', 'pool'],
+  'behaviours': ['counter_server', 'door_statem', 'alarm_event', 'pool', 'old_server', 'upgrade_proxy'],
   'faults': ['crash', 'linked', 'supervised', 'backoff', 'isolated_worker'],
   'channels': ['rendezvous', 'sieve', 'commstime', 'alt_multiplexer', 'frame_pipeline', 'dining'],
   'contracts': ['teller', 'tcp_contract'],
@@ -24,7 +24,8 @@ example_is_sanitized = get_option('b_sanitize') != 'none'
 example_instead = get_option('guard_examples') ? {'frame_pipeline': '5 lines are drawn, and the frame was copied'} : {}
 
 foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'crash', 'blocking', 'pipeline', 'skynet', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline',
-                'echo_server', 'http_hello', 'embed_poll', 'counter_server', 'door_statem', 'supervised', 'backoff', 'pool', 'isolated_worker']
+                'echo_server', 'http_hello', 'embed_poll', 'counter_server', 'door_statem', 'supervised', 'backoff', 'pool', 'isolated_worker',
+                'old_server', 'upgrade_proxy']
   program = executable(name, example_sources[name], dependencies: engset_dep)
   example_programs += {name: program}
   example_env = environment()
@@ -47,7 +48,7 @@ endforeach
 
 # They print the same in a simulated world, whose network and child programs are its own.
 foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'pipeline', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline', 'echo_server', 'counter_server', 'door_statem', 'supervised',
-                'backoff', 'pool']
+                'backoff', 'pool', 'old_server', 'upgrade_proxy']
   foreach seed : ['1', '2', '3']
     test('examples/simulated/' + name + '/' + seed, example_check,
       args: [example_programs[name], example_sources[name]],
