@@ -331,6 +331,7 @@ class Postgres(OnPostgres, unittest.TestCase):
         page = (ROOT / 'docs/how-to/operate-stores.md').read_text()
         commands = re.search(rf'^## {heading}\n.*?^```sh\n(.*?)^```', page, re.S | re.M)[1]
         env = {**os.environ, 'DATABASE': self.address, 'PASSWORD': self.server.password, 'PATH': f'{self.server.programs}:{os.environ["PATH"]}'}
+        shutil.copy(ROOT / 'docs/how-to/format-2.sql', self.folder)
         os_process.run('sh', '-ec', commands, env=env, cwd=self.folder)
 
     @contextlib.contextmanager
