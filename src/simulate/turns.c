@@ -26,6 +26,8 @@
 #include "simulate/world.h"
 #include "trace/side_stack.h"
 
+ES_ATOMS(application_controller);
+
 #define FROZEN_MOST_NS (ESI_NS_PER_S)
 enum { FAIR_ONE_IN = 1000, CALLS_A_TURN = 10000, TURNS_A_CHECK = 10000 };
 
@@ -109,9 +111,16 @@ bool esi_world_injections(enum esi_injection kind)
     return true;
 }
 
+/* Nothing could restore the applications and settings that the controller holds. It is known by its name, which
+ * it has before it runs: a fault in its start would terminate the process that starts it. */
+static bool is_controller(const struct esi_process *p)
+{
+    return atomic_load_explicit(&p->name, memory_order_relaxed) == application_controller.w;
+}
+
 static bool is_spared(struct esi_process *p)
 {
-    if (esi_node_is_first(p) || esi_root_is_marked(p))
+    if (esi_node_is_first(p) || esi_root_is_marked(p) || is_controller(p))
         return true;
     for (int i = 0; i < w->spared_count; i++)
         if (w->spared[i] == p->id)
