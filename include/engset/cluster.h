@@ -53,7 +53,12 @@ typedef struct es_join_options {
     /* For a program that soon ends, such as a command: this node starts no epmd, and is not the port mapper
      * of its host. While none runs there, it can connect to other nodes, but they cannot connect to it. */
     bool never_mapper;
-    ESI_RESERVED(135);
+    /* The node rereads its cookie file every second, and before each handshake. After a change it accepts and
+     * dials with both cookies for this time, and then drops the old one; connections stay. At most a year.
+     * 0: ES_COOKIE_ROTATION_S in the environment, in seconds; without that the file is read only once. See
+     * docs/how-to/cluster.md. */
+    int64_t cookie_rotation_ms;
+    ESI_RESERVED(120);
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
@@ -72,8 +77,9 @@ typedef struct es_join_options {
  * node has none of the options.
  *
  *   ES_EINVAL   the name has another form; `host` can be reached from other machines: see
- *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port; or
- *               .listen_address is empty
+ *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port;
+ *               .listen_address is empty; .cookie_rotation_ms or ES_COOKIE_ROTATION_S is out of range; or
+ *               .cookie_rotation_ms is set together with .cookie
  *   ES_ENOTFOUND  `host` or .listen_address has no address
  *   ES_EEXIST   the node has joined already
  *   ES_ETAKEN   another node has the name

@@ -4,13 +4,13 @@ module_tests = [
   'conn/malformed_input', 'conn/overload', 'conn/read_coalescing', 'conn/replacement',
   'elastic/rows', 'elastic/safety', 'elastic/placement',
   'global/locks_and_conflicts', 'global/sync',
-  'node/addresses', 'node/cookie_file', 'node/embedded', 'node/environment', 'node/join_leave', 'node/service',
+  'node/addresses', 'node/cookie_file', 'node/embedded', 'node/environment', 'node/join_leave', 'node/rotation', 'node/service',
   'rpc/builtin', 'rpc/tool_requests',
   'security/limits', 'security/secrets',
   'service/callers', 'service/lease', 'service/one_node',
   'signal/memory', 'signal/peer_capabilities', 'signal/signals', 'signal/urgent',
 ]
-module_thread_tests = ['conn/flow_control', 'conn/faulty_peer', 'pg']
+module_thread_tests = ['conn/flow_control', 'conn/faulty_peer', 'node/rotation', 'pg']
 
 static_link = executable('static_link', 'static_link.c', link_with: libengset.get_static_lib(), dependencies: threads,
   include_directories: public_include, c_args: consumer_cflags, override_options: unoptimized)

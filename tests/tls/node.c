@@ -332,6 +332,42 @@ REAL_STORY(a_caller_needs_a_certificate_for_the_host_in_its_name, 1, "")
     leave();
 }
 
+/* Replaces the file `to` by the files `first` and `second`, which may be "". */
+static void concatenate(const char *first, const char *second, const char *to)
+{
+    char command[256];
+    (void)snprintf(command, sizeof command, "cd %s && umask 077 && cat %s %s >draft && mv draft %s", folder,
+                   first, second, to);
+    EXPECT_COMPARE(system(command), ==, 0);
+}
+
+/* The node calls itself, so it is both the client and the server. */
+static bool accepts_its_own_files(void)
+{
+    return esi_connection_open_urgent(es_node_name(), STORY_PATIENCE_MS) >= 0;
+}
+
+REAL_STORY(the_authority_and_the_certificate_are_replaced_without_a_restart, 1, "")
+{
+    make_files("next", 99, 99);
+    concatenate("ca.pem", "", "live_ca.pem");
+    concatenate("server.pem", "", "live.pem");
+    concatenate("server.key", "", "live.key");
+    EXPECT(join_with(files_with_authority("live")) == ES_OK);
+    EXPECT(connect_as("peer@127.0.0.1", "server", "127.0.0.1") != NULL);
+    EXPECT(!is_admitted("a@127.0.0.1", "next", "127.0.0.1"));
+    concatenate("ca.pem", "next_ca.pem", "live_ca.pem");
+    EXPECT(is_admitted("b@127.0.0.1", "next", "127.0.0.1"));
+    EXPECT(is_admitted("c@127.0.0.1", "server", "127.0.0.1"));
+    concatenate("next_ca.pem", "", "live_ca.pem");
+    EXPECT(!accepts_its_own_files());
+    concatenate("next.pem", "", "live.pem");
+    concatenate("next.key", "", "live.key");
+    EXPECT(accepts_its_own_files());
+    EXPECT(esi_conn_table_is_up(peer_name));
+    leave();
+}
+
 REAL_STORY(a_health_check_is_not_logged, 1, "")
 {
     EXPECT(join_with(files_of("server")) == ES_OK);

@@ -103,6 +103,17 @@ bool esi_arbiter_advance(es_atom node, enum esi_conn_phase phase, bool may_wait,
     return has_advanced;
 }
 
+void esi_arbiter_restart(es_atom node)
+{
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    const struct esi_conn_attempt attempt = esi_conn_table_attempt(node);
+    if (!attempt_is_superseded(attempt)) {
+        esi_assert(attempt.phase == ESI_CONN_PROVING);
+        esi_conn_table_set_attempt((struct esi_conn_attempt){attempt.conn, ESI_CONN_WAITING, 0});
+    }
+    esi_uninterrupted_unlock(&lock, before);
+}
+
 bool esi_arbiter_has_incoming(es_atom node)
 {
     const uint32_t before = esi_uninterrupted_lock(&lock);

@@ -12,6 +12,8 @@
  * R4  An outgoing attempt waits for the admitted handshakes of the same peer (pending.h). The wait is limited,
  *     since those are not authenticated yet.
  * R5  An authenticated incoming connection interrupts an outgoing attempt, wherever that waits.
+ * R6  An attempt whose proof was rejected may start again, with another cookie. It gives up its serial number,
+ *     and is then like a new attempt after a failed one.
  *
  * All functions: process only. Model: models/reconnect.pml. */
 #ifndef CLUSTER_CONN_ARBITER_H
@@ -36,6 +38,9 @@ enum esi_verdict esi_arbiter_claim(es_atom node, uint64_t serial, es_pid *conn);
  * incoming handshake to wait for, or ES_NO_PID if an incoming connection has superseded the attempt. Without
  * `may_wait`, handshakes that are not authenticated are ignored. */
 bool esi_arbiter_advance(es_atom node, enum esi_conn_phase phase, bool may_wait, es_pid *rival);
+
+/* Moves the caller's outgoing attempt back to its start (R6), unless an incoming connection has superseded it. */
+void esi_arbiter_restart(es_atom node);
 
 /* Returns true if an incoming connection has superseded the caller's outgoing attempt, or is about to. */
 bool esi_arbiter_has_incoming(es_atom node);

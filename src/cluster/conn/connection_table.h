@@ -31,7 +31,7 @@ es_pid esi_conn_table_find_lost(es_atom node);
 void esi_conn_table_set_flags(es_atom node, uint64_t flags);
 uint64_t esi_conn_table_flags(es_atom node);
 
-/* How far a connection process has come. Only arbiter.c changes the phase, and only to a later one. */
+/* How far a connection process has come. Only arbiter.c changes the phase. */
 enum esi_conn_phase {
     ESI_CONN_WAITING,       /* it has not begun to connect */
     ESI_CONN_DIALING,       /* it has no socket yet */

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/assert.h"
-#include "cluster/conn/md5.h"
 
 /* No other function assigns the state. An unexpected message fails the handshake even after its end. */
 static void handshake_set_state(struct esi_handshake *h, enum esi_handshake_state state)
@@ -64,22 +63,38 @@ static void put_head(struct esi_handshake *h, char tag, size_t size)
 enum { DIGEST = ESI_MD5_BYTES };
 
 /* MD5 of the cookie and the challenge in decimal. */
-static void digest_of(const struct esi_handshake *h, uint32_t challenge, uint8_t out[DIGEST])
+static void digest_of(const char *cookie, uint32_t challenge, uint8_t out[DIGEST])
 {
     char text[ESI_NODE_NAME_MAX + 16];
-    int length = snprintf(text, sizeof text, "%s%u", h->cookie, challenge);
+    int length = snprintf(text, sizeof text, "%s%u", cookie, challenge);
     esi_md5(text, (size_t)length, out);
     explicit_bzero(text, sizeof text);
 }
 
-/* Checks the peer's digest in constant time. */
-static bool is_proof(const struct esi_handshake *h, const uint8_t *digest)
+/* Compares in constant time. */
+static bool digest_equal(const uint8_t *a, const uint8_t *b)
 {
-    uint8_t right[DIGEST], differs = 0;
-    digest_of(h, h->local_challenge, right);
+    uint8_t differs = 0;
     for (int i = 0; i < DIGEST; i++)
-        differs |= right[i] ^ digest[i];
+        differs |= a[i] ^ b[i];
     return differs == 0;
+}
+
+static bool digest_proves(const uint8_t *digest, const char *cookie, uint32_t challenge)
+{
+    uint8_t right[DIGEST];
+    digest_of(cookie, challenge, right);
+    return digest_equal(right, digest);
+}
+
+/* Returns the cookie that the connecting node has proved, or NULL. */
+static const char *handshake_find_proved(const struct esi_handshake *h, const uint8_t *digest)
+{
+    const char *proved = digest_proves(digest, h->cookie, h->local_challenge) ? h->cookie : NULL;
+    for (const char *const *other = h->other_cookies; other && *other; other++)
+        if (digest_proves(digest, *other, h->local_challenge))
+            proved = *other;
+    return proved;
 }
 
 /* ---- names and flags ---- */
@@ -174,7 +189,8 @@ static void take_challenge(struct esi_handshake *h, const uint8_t *message, size
         handshake_fail(h, "the other node would take it for its main connection");
         return;
     }
-    digest_of(h, h->peer_challenge, digest);
+    digest_of(h->cookie, h->peer_challenge, digest);
+    digest_of(h->cookie, h->local_challenge, h->expected_ack);
     put_head(h, 'r', 1 + 4 + DIGEST);
     put_number(h, h->local_challenge, 4);
     put(h, digest, DIGEST);
@@ -183,7 +199,7 @@ static void take_challenge(struct esi_handshake *h, const uint8_t *message, size
 
 static void take_ack(struct esi_handshake *h, const uint8_t *message, size_t size)
 {
-    if (size != 1 + DIGEST || !is_proof(h, message + 1))
+    if (size != 1 + DIGEST || !digest_equal(h->expected_ack, message + 1))
         handshake_fail(h, "the other node has another cookie");
     else
         handshake_set_state(h, ESI_HANDSHAKE_DONE);
@@ -303,11 +319,12 @@ static void take_alive(struct esi_handshake *h, const uint8_t *message, size_t s
 static void take_reply(struct esi_handshake *h, const uint8_t *message, size_t size)
 {
     uint8_t digest[DIGEST];
-    if (size != 1 + 4 + DIGEST || !is_proof(h, message + 5)) {
+    const char *cookie = size == 1 + 4 + DIGEST ? handshake_find_proved(h, message + 5) : NULL;
+    if (!cookie) {
         handshake_fail(h, "the calling node has another cookie");
         return;
     }
-    digest_of(h, (uint32_t)number_at(message + 1, 4), digest);
+    digest_of(cookie, (uint32_t)number_at(message + 1, 4), digest);
     put_head(h, 'a', 1 + DIGEST);
     put(h, digest, DIGEST);
     handshake_set_state(h, ESI_HANDSHAKE_DONE);

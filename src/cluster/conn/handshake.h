@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include "cluster/conn/md5.h"
 
 enum { ESI_NODE_NAME_MAX = 255, ESI_HANDSHAKE_MAX = 2 + 1 + 8 + 4 + 4 + 2 + ESI_NODE_NAME_MAX };
 
@@ -60,8 +61,10 @@ enum esi_handshake_status {
 };
 
 struct esi_handshake {
-    /* Set by the caller of esi_handshake_begin(). The strings are lent. */
+    /* Set by the caller of esi_handshake_begin(). The strings are lent. The cookies are read only during
+     * esi_handshake_take(), so they may change between its calls. */
     const char *local_name, *cookie;
+    const char *const *other_cookies; /* that an accepting node allows too; NULL, or ends with NULL */
     uint64_t local_flags;
     uint32_t local_creation, local_challenge; /* the challenge cannot be guessed */
     const char *wanted; /* the name of the node to connect to; NULL: this node accepts */
@@ -79,6 +82,7 @@ struct esi_handshake {
     char peer_name[ESI_NODE_NAME_MAX + 1];
     uint64_t peer_flags;
     uint32_t peer_creation, peer_challenge;
+    uint8_t expected_ack[ESI_MD5_BYTES]; /* by the cookie that the connecting node has proved */
 
     uint8_t out[2 * ESI_HANDSHAKE_MAX]; /* messages to send, with their lengths */
     size_t out_size;

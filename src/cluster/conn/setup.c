@@ -27,6 +27,7 @@
 #include "cluster/node/failure_history.h"
 #include "cluster/node/identity.h"
 #include "cluster/node/node_events.h"
+#include "cluster/node/rotation.h"
 #include "cluster/node/watcher_name.h"
 #include "cluster/security/atom_quota.h"
 #include "platform/clock.h"
@@ -66,6 +67,8 @@ struct connection {
     uint64_t flags;    /* those that both nodes have sent in the handshake */
     bool is_urgent;    /* urgent_reader.h */
     uint64_t serial;   /* of an incoming handshake: arbiter.h */
+    int cookie_index;  /* of the cookie that an outgoing handshake proves: keyring.h */
+    bool has_other_cookie; /* the peer has rejected that proof, and this node has an older cookie */
     struct incoming incoming;
     struct esi_handshake handshake;
     es_term certificate; /* of a node that connects with encryption, during the handshake */
@@ -214,6 +217,26 @@ static void admit(struct connection *c)
     esi_handshake_admit(h, h->wants_name ? ESI_HANDSHAKE_OK : status);
 }
 
+/* Passes `message` to the handshake, with the cookies that are valid now. Returns their number. */
+static int handshake_step(struct connection *c, const struct esi_self *self, const uint8_t *message,
+                          size_t size)
+{
+    struct esi_handshake *h = &c->handshake;
+    struct esi_keyring ring;
+    const char *older[ESI_KEYRING_MAX] = {0};
+    esi_rotation_copy(self, &ring);
+    const int count = ring.count;
+    for (int i = 1; i < count; i++)
+        older[i - 1] = ring.entries[i].cookie;
+    h->cookie = ring.entries[c->cookie_index < count ? c->cookie_index : 0].cookie;
+    h->other_cookies = older;
+    esi_handshake_take(h, message, size);
+    h->cookie = NULL;
+    h->other_cookies = NULL;
+    explicit_bzero(&ring, sizeof ring);
+    return count;
+}
+
 /* Runs the handshake. Returns NULL if both nodes have proved the cookie, or an error text. The
  * acknowledgement of an incoming handshake is left for the caller to send. */
 static const char *shake_hands(struct connection *c, const char *wanted)
@@ -221,10 +244,11 @@ static const char *shake_hands(struct connection *c, const char *wanted)
     struct esi_handshake *h = &c->handshake;
     uint8_t message[ESI_HANDSHAKE_MAX + 256];
     const bool is_attempt = wanted && !c->is_urgent;
+    struct esi_self *self = esi_self();
+    int cookie_count = 0;
     uint32_t challenge;
     esi_secret_bytes(&challenge, sizeof challenge);
     *h = (struct esi_handshake){.local_name = esi_self()->name,
-                                .cookie = esi_self()->cookie,
                                 .local_flags =
                                     ESI_NODE_OURS | (esi_self()->is_hidden ? 0 : ESI_NODE_PUBLISHED),
                                 .local_creation = esi_self()->creation,
@@ -244,6 +268,9 @@ static const char *shake_hands(struct connection *c, const char *wanted)
         const int64_t count = es_read_exactly(c->fd, head, head_size, deadline_ns);
         if (!wanted && is_first && (count == 0 || count == ES_ECLOSED))
             return health_check;
+        /* The protocol has no message for a wrong cookie: the peer closes the connection. */
+        if (h->state == ESI_HANDSHAKE_ACK && (count == 0 || count == ES_ECLOSED))
+            c->has_other_cookie = c->cookie_index + 1 < cookie_count;
         if (count != (int64_t)head_size)
             return gone;
         size_t size = length_at(head + head_size - 2);
@@ -251,8 +278,10 @@ static const char *shake_hands(struct connection *c, const char *wanted)
             return "the other node does not speak Erlang's protocol";
         if (es_read_exactly(c->fd, message, size, step_deadline()) != (int64_t)size)
             return gone;
+        if (h->state == ESI_HANDSHAKE_CHALLENGE || h->state == ESI_HANDSHAKE_REPLY)
+            esi_rotation_refresh(self);
         h->is_given_up = is_attempt && esi_arbiter_has_incoming(c->node);
-        esi_handshake_take(h, message, size);
+        cookie_count = handshake_step(c, self, message, size);
         if (h->state == ESI_HANDSHAKE_ASKS)
             admit(c);
         if (is_attempt && h->state == ESI_HANDSHAKE_ACK && !attempt_advance(c, ESI_CONN_PROVING, RIVAL_MS))
@@ -264,6 +293,16 @@ static const char *shake_hands(struct connection *c, const char *wanted)
     c->flags = h->local_flags & h->peer_flags;
     esi_assert((h->state == ESI_HANDSHAKE_FAILED) == (h->error != NULL));
     return h->state == ESI_HANDSHAKE_DONE ? NULL : h->error;
+}
+
+/* After a failed handshake, chooses the next cookie to dial with. Returns false if none could help. */
+static bool handshake_next_cookie(struct connection *c)
+{
+    if (!c->has_other_cookie)
+        return false;
+    c->has_other_cookie = false;
+    c->cookie_index++;
+    return true;
 }
 
 /* ---- the connection is up ---- */
@@ -377,6 +416,10 @@ static void connect_main(es_term node)
     connection_lose_at_exit();
     connection_await_lost(c.node);
     const char *error = connection_dial(&c);
+    while (handshake_next_cookie(&c)) {
+        esi_arbiter_restart(c.node);
+        error = connection_dial(&c);
+    }
     if (!error || take_over(&c)) {
         connection_run(&c);
         return;
@@ -407,17 +450,29 @@ es_pid esi_connection_to(es_atom node)
     return ES_NO_PID;
 }
 
+/* Connects and runs the handshake. Returns NULL, or an error text. */
+static const char *urgent_dial(struct connection *c, int64_t patience_ms)
+{
+    const int64_t fd = esi_dial(es_atom_text(c->node), patience_ms < SETUP_MS ? patience_ms : SETUP_MS);
+    if (fd < 0)
+        return es_strerror((es_err)fd);
+    c->fd = (int)fd;
+    const char *error = shake_hands(c, es_atom_text(c->node));
+    if (error)
+        es_close(c->fd);
+    return error;
+}
+
 int esi_connection_open_urgent(es_atom node, int64_t patience_ms)
 {
+    struct connection c = {.node = node, .is_urgent = true};
     connection_leave_application();
-    const int64_t fd = esi_dial(es_atom_text(node), patience_ms < SETUP_MS ? patience_ms : SETUP_MS);
-    struct connection c = {.fd = (int)fd, .node = node, .is_urgent = true};
-    const char *error = fd < 0 ? es_strerror((es_err)fd) : shake_hands(&c, es_atom_text(node));
+    const char *error = urgent_dial(&c, patience_ms);
+    while (handshake_next_cookie(&c))
+        error = urgent_dial(&c, patience_ms);
     if (!error)
         return c.fd;
     es_log(ES_LOG_DEBUG, "cannot make a connection for votes to %s: %s", es_atom_text(node), error);
-    if (fd >= 0)
-        es_close(c.fd);
     return -1;
 }
 

@@ -52,15 +52,17 @@ static es_err cookie_create(const char *path)
     return error;
 }
 
-static es_err cookie_check_mode(const char *path, int fd)
+static es_err cookie_check_mode(const char *path, int fd, bool is_reread)
 {
     struct stat status;
     if (fstat(fd, &status) != 0)
-        return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
+        return es_fail(ES_EOS, "%s: %s", path, strerror(errno));
+    if (is_reread && !S_ISREG(status.st_mode))
+        return es_fail(ES_EINVAL, "%s is not a regular file, so it cannot be reread", path);
     if (!esi_secret_file_is_safe(&status))
-        return es_fail(
-            ES_EAUTH, "join: others can read %s: chmod 400 %s (in Kubernetes: defaultMode 0400, and fsGroup)",
-            path, path);
+        return es_fail(ES_EAUTH,
+                       "others can read %s: chmod 400 %s (in Kubernetes: defaultMode 0400, and fsGroup)",
+                       path, path);
     return ES_OK;
 }
 
@@ -112,33 +114,50 @@ static const char *cookie_difference(const char *text, size_t size, size_t lengt
 }
 
 /* `text` has the `size` bytes of the file, and becomes the cookie. */
-static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MAX + 1], size_t size)
+static es_err cookie_trim(const char *path, char text[ESI_COOKIE_MAX + 1], size_t size,
+                          const char **difference)
 {
     esi_assert(size <= ESI_COOKIE_MAX + 1);
     size_t length = size;
     while (length > 0 && strchr(" \t\r\n", text[length - 1]))
         length--;
     if (memchr(text, '\0', length)) /* the cookie would end there */
-        return es_fail(ES_EINVAL, "join: %s has a zero byte: this is UTF-16, or no text; save it as ASCII",
-                       path);
+        return es_fail(ES_EINVAL, "%s has a zero byte: this is UTF-16, or no text; save it as ASCII", path);
     if (length == 0) /* for Erlang blanks alone are a cookie */
         while (length < size && text[length] == ' ')
             length++;
     if (length == 0 || length > ESI_COOKIE_MAX)
-        return es_fail(ES_EINVAL, "join: %s has no cookie of 1 to %d characters", path, ESI_COOKIE_MAX);
-    const char *difference = cookie_difference(text, size, length);
-    if (difference)
-        es_log(ES_LOG_WARNING, "join: %s %s", path, difference);
+        return es_fail(ES_EINVAL, "%s has no cookie of 1 to %d characters", path, ESI_COOKIE_MAX);
+    *difference = cookie_difference(text, size, length);
     text[length] = '\0';
     return ES_OK;
+}
+
+/* The first read may wait for the writer of a pipe. */
+static es_err cookie_load(const char *path, bool is_reread, char out[ESI_COOKIE_MAX + 1],
+                          const char **difference)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | (is_reread ? O_NONBLOCK : 0));
+    if (fd < 0)
+        return es_fail(ES_EOS, "%s: %s", path, strerror(errno));
+    const es_err error = cookie_check_mode(path, fd, is_reread);
+    const ssize_t size = error == ES_OK ? read(fd, out, ESI_COOKIE_MAX + 1) : 0;
+    (void)close(fd); /* the file was only read */
+    return error == ES_OK ? cookie_trim(path, out, size > 0 ? (size_t)size : 0, difference) : error;
+}
+
+/* Returns true if the default cookie is that of all simulated machines, which has no file. */
+static bool cookie_is_simulated(void)
+{
+    return esi_platform_is_sim() && !esi_machine_getenv("HOME") && !esi_machine_getenv("XDG_CONFIG_HOME");
 }
 
 es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MAX + 1])
 {
     static const char simulated[] = "the cookie of all simulated machines";
     char default_path[PATH_MAX];
-    if (!path && esi_platform_is_sim() && !esi_machine_getenv("HOME") &&
-        !esi_machine_getenv("XDG_CONFIG_HOME")) {
+    const char *difference = NULL;
+    if (!path && cookie_is_simulated()) {
         memcpy(out, simulated, sizeof simulated);
         return ES_OK;
     }
@@ -146,13 +165,30 @@ es_err esi_cookie_read(const char *path, char out[ESI_COOKIE_MAX + 1])
     if (error != ES_OK)
         return error;
     path = path ? path : default_path;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return es_fail(ES_EOS, "join: %s: %s", path, strerror(errno));
-    error = cookie_check_mode(path, fd);
-    const ssize_t size = error == ES_OK ? read(fd, out, ESI_COOKIE_MAX + 1) : 0;
-    (void)close(fd); /* the file was only read */
-    return error == ES_OK ? cookie_trim(path, out, size > 0 ? (size_t)size : 0) : error;
+    error = cookie_load(path, false, out, &difference);
+    if (error != ES_OK)
+        return es_fail(error, "join: %s", es_last_detail());
+    if (difference)
+        es_log(ES_LOG_WARNING, "join: %s %s", path, difference);
+    return ES_OK;
+}
+
+es_err esi_cookie_reread(const char *path, char out[ESI_COOKIE_MAX + 1], const char **difference)
+{
+    return cookie_load(path, true, out, difference);
+}
+
+es_err esi_cookie_locate(const char *path, char out[PATH_MAX])
+{
+    out[0] = '\0';
+    if (!path)
+        return cookie_is_simulated() ? ES_OK : cookie_find(out);
+    if (path[0] != '/' && !getcwd(out, PATH_MAX))
+        return es_fail(ES_EOS, "the directory of %s has no path: %s", path, strerror(errno));
+    const size_t used = strlen(out), capacity = PATH_MAX - used;
+    if ((size_t)snprintf(out + used, capacity, "%s%s", used ? "/" : "", path) >= capacity)
+        return es_fail(ES_EOS, "the path of the cookie file is too long");
+    return ES_OK;
 }
 
 bool esi_cookie_is_weak(const char *cookie)

@@ -61,8 +61,8 @@ void esi_self_set_next_cookie(const char *cookie)
 void esi_self_renew(void)
 {
     struct esi_self *next = &identities.all[(generation + 1) % ESI_IDENTITIES];
-    *next = (struct esi_self){0};
-    memcpy(next->cookie, identities.next_cookie, sizeof next->cookie);
+    *next = (struct esi_self){.keyring.count = 1};
+    memcpy(next->keyring.entries[0].cookie, identities.next_cookie, sizeof identities.next_cookie);
     explicit_bzero(identities.next_cookie, sizeof identities.next_cookie);
     generation++;
 }

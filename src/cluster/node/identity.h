@@ -6,7 +6,7 @@
 #include <engset/cluster.h>
 #include "cluster/conn/handshake.h"
 #include "cluster/node/address.h"
-#include "cluster/node/cookie.h"
+#include "cluster/node/keyring.h"
 #include "cluster/security/encryption.h"
 
 /* Each membership has its own struct esi_self, so that a handshake that began in an earlier membership can
@@ -18,7 +18,12 @@ enum { ESI_TICK_MS = 60000, ESI_BUSY_BYTES = 1 << 20 }; /* defaults of es_join_o
 /* This node in the cluster. */
 struct esi_self {
     char name[ESI_NODE_NAME_MAX + 1];
-    char cookie[ESI_COOKIE_MAX + 1]; /* not in core files */
+    struct esi_keyring keyring; /* not in core files. A member reads it by esi_rotation_copy() */
+    struct {
+        int64_t overlap_ms; /* 0: the cookie file is not reread */
+        uint64_t changes;
+        char path[PATH_MAX];
+    } rotation;
     uint32_t creation;
     uint64_t token; /* authenticates a request to net_sup: no other node knows it */
     bool allows_cleartext;

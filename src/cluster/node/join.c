@@ -239,6 +239,8 @@ static void join_apply_live(const es_join_options *o)
     join_warn_unless(!o->busy_bytes || o->busy_bytes == self->busy_bytes, "busy_bytes", reason);
     join_warn_unless(!o->peer_port || o->peer_port == self->peer_port, "peer_port", reason);
     join_warn_unless(!o->listen_address, "listen_address", reason);
+    join_warn_unless(!o->cookie_rotation_ms || o->cookie_rotation_ms == self->rotation.overlap_ms,
+                     "cookie_rotation_ms", reason);
     join_warn_unless(!o->never_mapper || self->never_mapper, "never_mapper", reason);
 }
 
@@ -249,6 +251,10 @@ static es_err join_apply(es_join_options o, esi_encrypt encrypt)
     static const char reason[] = "with ENGSET_NODE the cookie comes from the environment";
     join_warn_unless(!o.cookie, "cookie", reason);
     join_warn_unless(!o.cookie_file, "cookie_file", reason);
+    if (environment.cookie) {
+        join_warn_unless(!o.cookie_rotation_ms, "cookie_rotation_ms", reason);
+        o.cookie_rotation_ms = 0;
+    }
     if (client_wants_private())
         join_keep_private(&o);
     if (esi_is_member) {

@@ -19,6 +19,7 @@
 #include "cluster/node/listeners.h"
 #include "cluster/node/membership.h"
 #include "cluster/node/node_monitor.h"
+#include "cluster/node/rotation.h"
 #include "cluster/node/services.h"
 #include "cluster/service/route.h"
 #include "cluster/static_link.h"
@@ -42,7 +43,11 @@ static es_err check_cookie(void)
         "the cookie is easy to guess, and other machines reach this node: make one for all nodes by "
         "openssl rand -hex 32";
     const char *strict = getenv("ES_STRICT");
-    if (!esi_cookie_is_weak(esi_self()->cookie))
+    const struct esi_keyring *ring = &esi_self()->keyring;
+    bool is_weak = false;
+    for (int i = 0; i < ring->count; i++)
+        is_weak |= esi_cookie_is_weak(ring->entries[i].cookie);
+    if (!is_weak)
         return ES_OK;
     if (strict && strcmp(strict, "1") == 0)
         return es_fail(ES_EAUTH, "%s", detail);
@@ -183,25 +188,34 @@ __attribute__((constructor(150))) static void node_register(void)
 
 /* ---- the process net_sup ---- */
 
+/* `file` includes its terminating zero byte. An empty one stands for the default file. */
+static es_err join_begin_rotation(es_bin file, int64_t overlap_ms)
+{
+    return overlap_ms ? esi_rotation_begin(file.size ? (const char *)file.data : NULL, overlap_ms) : ES_OK;
+}
+
 /* Stores the options that es_node_join() has sent in esi_self(), and joins. */
 static es_err join_as(es_term options)
 {
     char name[ESI_NODE_NAME_MAX + 1] = "", listen_address[ESI_NODE_NAME_MAX + 1] = "";
-    es_bin text, address;
+    es_bin text, address, cookie_file;
+    int64_t overlap_ms = 0;
     int port = 0;
     uint64_t encrypt = 0;
     esi_self_renew();
-    if (!es_match(options,
-                  ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
-                           &esi_self()->is_hidden, &esi_self()->busy_bytes, &esi_self()->only_messages,
-                           &encrypt, &esi_self()->peer_port, &address, &esi_self()->never_mapper)))
+    if (!es_match(options, ES_TUPLE(&text, &port, &esi_self()->tick_ms, &esi_self()->allows_cleartext,
+                                    &esi_self()->is_hidden, &esi_self()->busy_bytes,
+                                    &esi_self()->only_messages, &encrypt, &esi_self()->peer_port, &address,
+                                    &esi_self()->never_mapper, &cookie_file, &overlap_ms)))
         return ES_EINVAL;
     memcpy(name, text.data, text.size);
     memcpy(listen_address, address.data, address.size);
     esi_self()->encrypt =
         (esi_encrypt)(uintptr_t)encrypt; /* from this program: no other node could send it */
     esi_remote_only_messages = esi_self()->only_messages;
-    const es_err error = encrypt ? esi_self()->encrypt->begin(strchr(name, '@') + 1) : ES_OK;
+    es_err error = join_begin_rotation(cookie_file, overlap_ms);
+    if (error == ES_OK && encrypt)
+        error = esi_self()->encrypt->begin(strchr(name, '@') + 1);
     return error == ES_OK ? become_member(name, listen_address, (uint16_t)port) : error;
 }
 
@@ -322,6 +336,10 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
     if (!o->peer_port && esi_epmd_port() == 0)
         return es_fail(ES_EINVAL, "join: ERL_EPMD_PORT=%s is not a port",
                        esi_machine_getenv("ERL_EPMD_PORT"));
+    int64_t overlap_ms;
+    error = esi_rotation_read_option(o, &overlap_ms);
+    if (error != ES_OK)
+        return (es_err)error;
     if (o->cookie)
         snprintf(cookie, sizeof cookie, "%s", o->cookie);
     else
@@ -336,10 +354,12 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
         return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "join: this node has joined already")
                                             : es_last_error();
     int64_t ticktime_ms = o->ticktime_ms ? o->ticktime_ms : ESI_TICK_MS;
-    es_literal request = ES_TUPLE(name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
-                                  o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only,
-                                  (uint64_t)(uintptr_t)encrypt, o->peer_port,
-                                  o->listen_address ? o->listen_address : "", o->never_mapper);
+    const bool follows_file = overlap_ms && o->cookie_file;
+    const es_bin file = follows_file ? es_bytes(o->cookie_file, strlen(o->cookie_file) + 1) : es_bytes("", 0);
+    es_literal request = ES_TUPLE(
+        name, o->port, ticktime_ms, o->insecure_cleartext, o->hidden,
+        o->busy_bytes ? o->busy_bytes : ESI_BUSY_BYTES, o->messages_only, (uint64_t)(uintptr_t)encrypt,
+        o->peer_port, o->listen_address ? o->listen_address : "", o->never_mapper, file, overlap_ms);
     error = es_try_call(supervisor, ES_TUPLE(join, request), ES_INFINITY, &answer);
     if (error == ES_ECLOSED && es_match(answer, ES_TUPLE(es_am_shutdown, &error, &detail)))
         es_fail((es_err)error, "join: %s: %.*s", name, (int)detail.size, (const char *)detail.data);

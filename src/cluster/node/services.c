@@ -18,6 +18,7 @@
 #include "cluster/io/user.h"
 #include "cluster/node/identity.h"
 #include "cluster/node/net_kernel.h"
+#include "cluster/node/rotation.h"
 #include "cluster/rpc/server.h"
 #include "proc/node/status.h"
 #include "proc/process/memory.h"
@@ -34,12 +35,13 @@ enum service {
     REX,
     USER,
     DISCOVERY,
+    ROTATION,
     ACCEPTOR,
     SERVICES = ACCEPTOR + ESI_ADDRESSES_MAX
 };
 
-static const char *const service_names[] = {"registrar", "global_name_server", "net_kernel", "rex",
-                                            "user",      "node_discovery",     "acceptor"};
+static const char *const service_names[] = {"registrar", "global_name_server", "net_kernel",      "rex",
+                                            "user",      "node_discovery",     "cookie_rotation", "acceptor"};
 
 static es_pid pids[SERVICES];
 static const struct esi_listeners *listeners;
@@ -84,6 +86,8 @@ static es_pid service_spawn(int service)
     esi_assert(service < ACCEPTOR + listeners->count);
     if (service == REGISTRAR)
         return esi_services_start_registrar(esi_self()->name);
+    if (service == ROTATION)
+        return es_spawn_link(esi_rotation_main, es_am_ok);
     if (service >= ACCEPTOR)
         return es_spawn_link(services_accept, listeners->fds[service - ACCEPTOR]);
     void (*function)(es_term) = functions[service];
@@ -96,6 +100,8 @@ static bool service_start(int service)
 {
     if (!es_pid_is_none(pids[service]) || (service == REGISTRAR && esi_self()->peer_port) ||
         (service == DISCOVERY && es_is_none(discovery)) || service >= ACCEPTOR + listeners->count)
+        return true;
+    if (service == ROTATION && !esi_self()->rotation.overlap_ms)
         return true;
     pids[service] = service_spawn(service);
     return !es_pid_is_none(pids[service]);

@@ -6,6 +6,7 @@ main([]) ->
     a_node_without_a_name_gets_one(N),
     {ok, _} = net_kernel:start('e1@127.0.0.2', #{name_domain => longnames, hidden => true}),
     each_node_calls_the_other_at_the_fixed_port(N),
+    both_cookies_work_in_both_directions_after_a_rotation(N),
     too_many_atoms_end_the_connection(N).
 
 a_node_without_a_name_gets_one(N) ->
@@ -26,6 +27,20 @@ each_node_calls_the_other_at_the_fixed_port(N) ->
     pong = net_adm:ping(N),
     {main, N} ! {call_back, self(), node()},
     receive called -> ok after 60000 -> error(not_called_back) end.
+
+both_cookies_work_in_both_directions_after_a_rotation(N) ->
+    New = 'the-next-cookie-5d41402abc4b2a76',
+    File = filename:join(os:getenv("HOME"), ".erlang.cookie"),
+    ok = file:write_file(File ++ ".new", atom_to_list(New)),
+    ok = file:change_mode(File ++ ".new", 8#400),
+    ok = file:rename(File ++ ".new", File),
+    reconnect(N),
+    true = erlang:set_cookie(N, New),
+    reconnect(N).
+
+reconnect(N) ->
+    true = erlang:disconnect_node(N),
+    each_node_calls_the_other_at_the_fixed_port(N).
 
 too_many_atoms_end_the_connection(N) ->
     {error, not_refused} = rpc:call(N, engset, admit_node, [node()]),

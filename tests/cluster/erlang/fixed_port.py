@@ -1,4 +1,4 @@
-"""Tests a cluster without port mappers against Erlang: dynamic names, calls in both directions, erl_call, engset admit.
+"""Tests a cluster without port mappers against Erlang: dynamic names, calls in both directions, a new cookie, erl_call, engset admit.
 
     fixed_port.py PROGRAM ENGSET ERL
 
@@ -39,7 +39,7 @@ def test(program: str, engset: str, root: Path, start: list[str]) -> None:
         port = str(reserve_port())
         ours = environment_of(folder)
         theirs = ours | {"HOME": inside, "ERL_FLAGS": f"+S 1 -start_epmd false -erl_epmd_port {port} -kernel inet_dist_use_interface {{127,0,0,2}}"}
-        with Child(program, port, env=ours, stdout=subprocess.PIPE) as node:
+        with Child(program, port, env=ours | {"ES_COOKIE_ROTATION_S": "3600"}, stdout=subprocess.PIPE) as node:
             assert node.await_line() == ""
             assert not is_listening(ours["ERL_EPMD_PORT"]), "the node has started a port mapper"
             if knows_own_host(root):
