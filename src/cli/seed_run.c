@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+#include "cli/kill_tree.h"
 
 enum { JOBS_MOST = 256 };
 
@@ -244,7 +245,7 @@ static bool seed_run_has_ended(struct esi_seed_run *run)
     bool is_late = seed_run_now_ms() - run->started_ms > run->job.timeout_ms;
     int status;
     if (is_late)
-        (void)kill(run->pid, SIGKILL); /* waitpid() shows whether it has ended */
+        esi_kill_tree(run->pid);
     if (waitpid(run->pid, &status, is_late ? 0 : WNOHANG) != run->pid)
         return false;
     while (run->said_fd >= 0 && poll(&(struct pollfd){.fd = run->said_fd, .events = POLLIN}, 1, 0) > 0)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "platform/sim/cluster.h"
@@ -51,12 +52,22 @@ static _Noreturn void become_machine(const struct run *run, int machine)
     _exit(status);
 }
 
+/* Only the parent stops the machines, so they would run for ever after it was killed. */
+static void end_with_parent(pid_t parent)
+{
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* it fails only for an invalid signal */
+    if (getppid() != parent)
+        _exit(MISUSED);
+}
+
 static bool start(struct run *run, int machine)
 {
     (void)fflush(NULL); /* or the child would write the same text again */
-    pid_t pid = fork();
-    if (pid == 0)
+    const pid_t parent = getpid(), pid = fork();
+    if (pid == 0) {
+        end_with_parent(parent);
         become_machine(run, machine);
+    }
     run->machines[machine] = pid;
     return pid > 0;
 }

@@ -7,6 +7,7 @@
  *   weary    twenty short reads are too many for it
  *   outside  it depends on the nanoseconds of the real clock
  *   hang     it computes for ever
+ *   branches it computes for ever on a simulated cluster, whose machines print a line first
  *   crash    the node ends by a signal
  *   deaf     it never calls es_simulate() */
 #include <engset.h>
@@ -134,11 +135,22 @@ static bool takes_byte(const char *fifo)
     return is_taken;
 }
 
+static void branch(void *unused)
+{
+    (void)unused;
+    puts("open");
+    fflush(stdout);
+    while (is("branches"))
+        ;
+}
+
 int main(int argc, char **argv)
 {
     fault = argc > 1 ? argv[1] : "good";
     if (is("deaf"))
         return 0;
+    if (is("branches"))
+        return es_simulate_cluster(3, branch, 1, NULL);
     if (is("fragile") && argc > 2 && getenv("ES_SIM_STRIKES") && !takes_byte(argv[2]))
         return 2;
     uint32_t faults = ES_FAULTS_ORDER;

@@ -5,8 +5,10 @@ BANK is bank.c beside this file; its argument says what is wrong with it. DINING
 """
 import os
 import re
+import select
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -140,6 +142,26 @@ expect(code == 1 and 'went two ways' in out, 'what comes from outside the simula
 
 code, out, err = engset('test', '--seeds', '1', '--timeout', '300', BANK, 'hang')
 expect(code == 1 and 'not over after 300 ms' in out, 'one that never ends is ended', out, err)
+
+
+def leaves_nothing(*command, is_killed=False):
+    """All descendants inherit a pipe, which closes when the last one has exited."""
+    reader, writer = os.pipe()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, pass_fds=[writer], start_new_session=True) as child:
+        os.close(writer)
+        if is_killed:
+            child.stdout.readline()
+            child.kill()
+        is_closed = select.select([reader], [], [], 30)[0]
+        if not is_closed:
+            os.killpg(child.pid, signal.SIGKILL)
+    os.close(reader)
+    return is_closed
+
+
+expect(leaves_nothing(ENGSET, 'test', '--seeds', '1', '--no-shrink', '--timeout', '300', 'sh', '-c', '"$0" branches; :', BANK),
+       'a timeout kills the descendants of the program too')
+expect(leaves_nothing(BANK, 'branches', is_killed=True), 'simulated machines do not outlive their program')
 
 code, out, err = engset('test', '--seeds', '1', '--timeout', str(2**64 - 1), BANK, 'good')
 expect(code == 0, 'one that may take for ever does not take too long', out, err)
