@@ -155,8 +155,10 @@ static void report_complete(struct esi_service_report *report, es_term command, 
 {
     es_term text;
     es_pid copy;
-    /* A holder on another node names its copy only when that has started. */
-    if (report->is_served && !report->has_entities && !report->held) {
+    /* A holder on another node names its copy only when that has started. An unlisted node has gone
+     * by that name already. */
+    const bool is_unlisted = report->is_client && !report->is_elastic;
+    if (report->is_served && !report->has_entities && !report->held && !is_unlisted) {
         const es_term answer = request_await(es_send_request(report->pid, whereis), deadline_ns);
         report->is_served = es_match(answer, ES_TUPLE(es_am_ok, &copy));
     }

@@ -63,6 +63,18 @@ class Services(Cluster):
         self.assertIn('shop stays as it was', self.engset('drain', 'a', status=1))
 
     @lease.must_last
+    def test_an_unlisted_node_reports_whether_the_service_runs(self):
+        self.build(1, 'member.c')
+        self.begin(*LISTED, '--peer', 'a@127.0.0.1', names='abd')
+        self.engset('services', 'd', '--wait')
+        self.await_text(r'shop +running .* [ab]@127.0.0.1\n', 'services', 'd')
+        self.await_text(r'engset_service_running\{service="shop"\} 1\n', 'metrics', 'd')
+        self.await_text(r'engset_service_problem\{service="shop"\} 0\n', 'metrics', 'd')
+        self.await_finding('d', 'Nothing is wrong')
+        self.end('b')
+        self.await_finding('d', 'shop is not available. .* d@127.0.0.1 is not one of its nodes')
+
+    @lease.must_last
     def test_a_drain_waits_for_a_copy_that_hangs_in_its_init(self):
         self.build(1, 'member.c')
         self.begin(*LISTED, names='ab')

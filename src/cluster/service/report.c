@@ -6,11 +6,25 @@
 #include <stdio.h>
 #include "cluster/elastic/report.h"
 #include "cluster/service/source.h"
+#include "term/atom.h"
 
 ES_ATOMS(kind, service, lease_ms, is_drained, shards, held, unheld, unheld_ms, number, moves, failed_moves,
          entities, starting_ms, problem);
 
 enum { TEXT_BYTES = 640 };
+
+/* Returns the node that runs the copy; w 0: none is known. A node that is not listed gets no votes to count, so it
+ * goes by the global name, as its calls do. */
+static es_atom report_find_holder(const struct esi_service *s, int64_t now_ns)
+{
+    const struct esi_source_view lease = esi_source_view(s, now_ns);
+    if (lease.knows_holder)
+        return lease.holder == ESI_LEASE_NO_NODE ? (es_atom){0} : esi_service_node(s, lease.holder);
+    const es_pid copy = es_global_whereis(s->config.name);
+    if (es_pid_is_none(copy))
+        return (es_atom){0};
+    return copy.node ? esi_atom_of_index(copy.node) : es_node_name();
+}
 
 /* ---- problems: each function writes its text, if there is that problem ---- */
 
@@ -62,8 +76,9 @@ static void problem_of_member_move(const struct esi_service *s, int64_t now_ns, 
 
 static void problem_of_list(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
 {
-    if (!s->lease.count)
-        snprintf(text, TEXT_BYTES, "%s is not one of its nodes", es_atom_text(es_node_name()));
+    if (!s->lease.count && !report_find_holder(s, now_ns).w)
+        snprintf(text, TEXT_BYTES, "%s is not one of its nodes, and knows of no copy that runs",
+                 es_atom_text(es_node_name()));
     else if (now_ns < s->peers.mismatch_until_ns)
         snprintf(text, TEXT_BYTES, "%s has other nodes or another lease: give all nodes the same",
                  es_atom_text(s->peers.mismatch));
@@ -125,13 +140,12 @@ static void warn_of_move(struct esi_service *s, int64_t now_ns)
 
 static void report_follow_holder(struct esi_service *s, int64_t now_ns)
 {
-    const int at = esi_source_view(s, now_ns).holder;
-    if (at == ESI_LEASE_NO_NODE) {
+    const es_atom holder = report_find_holder(s, now_ns);
+    if (!holder.w) {
         if (!s->report.unheld_since_ns)
             s->report.unheld_since_ns = now_ns;
         return;
     }
-    const es_atom holder = esi_service_node(s, at);
     if (s->report.holder.w && !es_atom_equal(holder, s->report.holder) && !esi_service_is_alone(s))
         s->report.moves++;
     s->report.holder = holder;
@@ -192,10 +206,10 @@ static es_term status_describe_list(const struct esi_service *s, int64_t now_ns,
     problem_of_disk(s, now_ns, text);
     problem_of_list(s, now_ns, text);
     problem_of_nodes(s, text);
-    const int at = esi_lease_holder(&s->lease, now_ns);
+    const es_atom holder = report_find_holder(s, now_ns);
     const es_term all = status_nodes(s, false, now_ns);
     const es_term voting = status_nodes(s, true, now_ns);
-    es_literal holding = at == ESI_LEASE_NO_NODE ? ES_NIL : ES_LIST(ES_TUPLE(esi_service_node(s, at), 1));
+    es_literal holding = holder.w ? ES_LIST(ES_TUPLE(holder, 1)) : ES_NIL;
     const es_term lists = es_keep(ES_TUPLE(all, voting, holding, es_am_undefined));
     es_drop(voting);
     es_drop(all);
@@ -216,7 +230,7 @@ es_term esi_service_status(const struct esi_service *s, int64_t now_ns)
     const es_term lists =
         s->elastic ? status_describe_members(s, now_ns, text) : status_describe_list(s, now_ns, text);
     const int held_count = lease.is_holder;
-    const int unheld_count = lease.holder == ESI_LEASE_NO_NODE;
+    const int unheld_count = !report_find_holder(s, now_ns).w;
     const int64_t unheld_ns = s->report.unheld_since_ns ? now_ns - s->report.unheld_since_ns : 0;
     const int64_t init_ms = esi_service_is_starting(s) ? (now_ns - s->copy_began_ns) / ESI_NS_PER_MS + 1 : 0;
     es_literal gravest = text[0] ? ES_T((const char *)text) : ES_T(es_am_undefined);
