@@ -51,4 +51,7 @@ bool esi_leases_node_has(const struct esi_leases *l, int node, int64_t flags, in
 /* Returns what the last status of another node has said, however long ago that was. */
 bool esi_leases_node_knows_format_2(const struct esi_leases *l, int node);
 
+/* Returns true if no status of `node` has ever arrived. */
+bool esi_leases_node_is_unheard(const struct esi_leases *l, int node);
+
 #endif

@@ -14,6 +14,7 @@
 #include "cluster/elastic/report.h"
 #include "cluster/elastic/rules/placement.h"
 #include "cluster/service/common.h"
+#include "cluster/store/origin.h"
 #include "entity/alarm/alarms.h"
 #include "entity/server/host.h"
 #include "entity/shard/members.h"
@@ -21,6 +22,7 @@
 #include "entity/shard/spec.h"
 #include "entity/store/writer.h"
 #include "platform/clock.h"
+#include "platform/platform.h"
 #include "proc/process/memory.h"
 #include "proc/process/own.h"
 #include "proc/process/table.h"
@@ -432,11 +434,22 @@ static const char *entities_vacate(struct entities *s)
     return NULL;
 }
 
+/* The simulated store has no id, and begins with its world. */
+static bool entities_store_is_new(const struct entities *s)
+{
+    if (esi_platform_is_sim() && !s->about->spec->store)
+        return true;
+    return esi_store_id_is_new(esi_writers_store_id(s->holding.record));
+}
+
+/* A node that was never heard may be down with Engset 0.3.0, unless the store is newer than that. */
 static bool entities_saw_format_2(const struct entities *s, es_atom node)
 {
     const int index = esi_service_node_index(&s->holding.config, node);
     if (index == ESI_LEASE_NO_NODE || s->holding.leases.self == ESI_LEASE_NO_NODE)
         return false;
+    if (esi_leases_node_is_unheard(&s->holding.leases, index))
+        return entities_store_is_new(s);
     return esi_leases_node_knows_format_2(&s->holding.leases, index);
 }
 

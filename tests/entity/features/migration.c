@@ -4,6 +4,7 @@
 #include "../shard/machines.h"
 #include "ending.h"
 #include "cluster/store/choose.h"
+#include "cluster/store/origin.h"
 
 ES_ATOMS(set_alarm, post, forget, get, not_done);
 
@@ -133,6 +134,60 @@ SIMULATED_CLUSTER_STORY(the_features_are_refused_by_name_while_a_listed_node_is_
     on(3, joins);
     on(3, starts_with_features);
     expect_features();
+}
+
+static es_err open_as_new(const char *address, const char *name, int32_t shards, int64_t deadline_ns,
+                          void **out)
+{
+    const es_err error = es_store_check_id(address, esi_store_id_mark_new(7), "a new store");
+    return error == ES_OK ? esi_simulated_store->open(address, name, shards, deadline_ns, out) : error;
+}
+
+static void starts_with_new_store(void)
+{
+    store = *esi_simulated_store;
+    store.open = open_as_new;
+    service = es_start(&counters, 0);
+}
+
+SIMULATED_CLUSTER_STORY(a_new_store_has_the_features_before_each_listed_node_has_run)
+{
+    on(3, leaves);
+    on(1, starts_with_new_store);
+    on(2, starts_with_new_store);
+    starts_with_new_store();
+    expect_features();
+    on(3, joins);
+    on(3, starts_with_new_store);
+    on(1, stops_and_leaves);
+    expect_features();
+}
+
+SIMULATED_CLUSTER_STORY(a_new_store_is_not_migrated_while_an_older_node_runs)
+{
+    on(3, starts_old_host);
+    on(1, starts_with_new_store);
+    on(2, starts_with_new_store);
+    starts_with_new_store();
+    expect_refusals(1, "n3@10.0.0.4 is older");
+}
+
+ES_ENTITIES(defaults, .server = &counter_server, .stored_version = 1, .shards = SHARDS, .lease_ms = LEASE_MS,
+            .settings = "bank");
+
+static void starts_with_default_store(void)
+{
+    service = es_start(&defaults, 0);
+}
+
+SIMULATED_CLUSTER_STORY(the_store_of_a_simulated_world_is_new)
+{
+    on(3, leaves);
+    on(1, starts_with_default_store);
+    on(2, starts_with_default_store);
+    starts_with_default_store();
+    const es_term reply = es_call(ES_ENTITY("defaults", 1), set_alarm, PATIENCE_MS);
+    EXPECT_EQUAL(es_tuple_get(reply, 0), (int)ES_OK);
 }
 
 SIMULATED_CLUSTER_STORY(the_features_are_refused_by_name_while_a_listed_node_is_older)
