@@ -24,6 +24,8 @@ const char *const *ES_NEEDS(const char *application, ...);
 FIELDS ES_PHASES(es_phase phase, ...);
 ES_APPLICATION(NAME application, FIELDS of es_application);
 ES_APPLICATION_MAIN(NAME application);
+es_err es_try_call(DESTINATION to, VALUE request, int64_t timeout_ms, es_term *out);
+es_err es_rpc(es_atom node, es_atom module, es_atom function, VALUE arguments, int64_t timeout_ms, es_term *out);
 es_pid es_start_monitor(es_ref *ref, const es_behaviour *behaviour, VALUE args);
 int64_t es_pack(void *buffer, size_t size, SEGMENT segment, ...);
 int64_t es_unpack(es_bin bytes, SEGMENT segment, ...);

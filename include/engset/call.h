@@ -69,6 +69,25 @@ ES_CHECKED ESI_INLINE es_err esi_looked_at(es_err error)
         esi_try_call_match(esi_lend(ESI_TO(to)), esi_lend(ES_T(request)), (timeout_ms), ES_T(pattern)); \
     }))
 
+/* Calls function(..., out), and sets `*out` after the errors that leave it unchanged. The function cannot do that:
+ * a binary of an earlier release may rely on the value that it has put there. For the same reason the library,
+ * which passes such pointers on, calls the function directly. */
+#if defined(ESI_RUNTIME)
+#define ESI_OR_NONE(out, function, ...) function(__VA_ARGS__, out)
+#else
+ESI_INLINE es_err esi_or_none(es_err error, es_term *out)
+{
+    if (__builtin_expect(error != ES_OK, 0) && error != ES_ECLOSED && out)
+        *out = es_none();
+    return error;
+}
+#define ESI_OR_NONE(out, function, ...)                       \
+    __extension__({                                           \
+        es_term *const esi_out = out;                         \
+        esi_or_none(function(__VA_ARGS__, esi_out), esi_out); \
+    })
+#endif
+
 #if ESI_HIDES_MACROS
 #pragma GCC system_header
 #endif
@@ -97,15 +116,16 @@ ES_CHECKED ESI_INLINE es_err esi_looked_at(es_err error)
  *   ES_EINVAL    the request is a pattern
  *   ES_ENOMEM
  *
- * The caller owns `*out` until es_drop(). A negative time-out ends the calling process with {badarg, call};
- * in a thread that is not a process the result is ES_EINVAL. Any thread.
+ * After other errors than ES_ECLOSED, `*out` is es_none(). So the caller owns it after each result, until
+ * es_drop(). A negative time-out ends the calling process with {badarg, call}; in a thread that is not a
+ * process the result is ES_EINVAL. Any thread.
  *
  * A thread that is not a process becomes one for the time of the call, so the call may also fail with
  * ES_ELIMIT. If the node stops during such a call, the reason is the exit reason of the server (`shutdown`,
  * or the reason that the server gave instead), `killed` if the time for the stop was over, or `noproc` if the
  * request was not yet sent. */
 #define es_try_call(to, request, timeout_ms, out) \
-    esi_try_call(esi_lend(ESI_TO(to)), esi_lend(ES_T(request)), (timeout_ms), (out))
+    ESI_OR_NONE((out), esi_try_call, esi_lend(ESI_TO(to)), esi_lend(ES_T(request)), (timeout_ms))
 
 /* Answers a call, once. `from` is the value that es_case_call() bound, or that a callback got. Does not wait.
  * Returns ES_OK also if the caller has ended. ES_ENOMEM: the answer was not sent. ES_ECLOSED: no node runs. A

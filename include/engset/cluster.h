@@ -13,6 +13,7 @@
 #include <engset/base.h>
 #include <engset/term.h>
 #ifndef __cplusplus
+#include <engset/call.h>
 #include <engset/match.h>
 #endif
 
@@ -221,9 +222,9 @@ ES_END_DECLS
  *   ES_ETIMEOUT  the function goes on
  *   ES_ENOMEM
  *
- * The caller owns `*out` until es_drop(). Any thread. Source: rpc:call/5. */
+ * After the last two `*out` is es_none(). The caller owns it until es_drop(). Any thread. Source: rpc:call/5. */
 #define es_rpc(node, module, function, arguments, timeout_ms, out) \
-    esi_rpc((node), (module), (function), esi_lend(ES_T(arguments)), (timeout_ms), (out))
+    ESI_OR_NONE((out), esi_rpc, (node), (module), (function), esi_lend(ES_T(arguments)), (timeout_ms))
 
 /* Starts a process on another node, which runs module:function(Arguments...), and writes its pid to `*out`.
  * The errors are those of es_rpc(). Any thread. Source: erlang:spawn/4. */

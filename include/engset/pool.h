@@ -54,7 +54,7 @@ ES_API es_err esi_pool_call(es_term pool, es_term request, int64_t timeout_ms, e
  *   ES_ECLOSED   the pool does not exist, or the worker ended during the call: `*out` is the reason
  *   ES_ENOMEM
  *
- * `pool` is a pid or a local name. Process only. */
+ * After other errors than ES_ECLOSED, `*out` is es_none(). `pool` is a pid or a local name. Process only. */
 #define es_pool_call(pool, x, timeout_ms, out) \
     esi_pool_call(esi_lend(ES_T(pool)), esi_lend(ES_T(x)), (timeout_ms), (out))
 

@@ -72,7 +72,7 @@ ES_API es_err es_task_yield(es_task task, int64_t timeout_ms, es_term *out);
  *               own
  *   ES_ENOMEM   the task goes on, and is no longer linked
  *
- * The caller owns `*out` until es_drop(). Source: Task.shutdown/2. */
+ * The caller owns `*out` until es_drop(); after ES_ENOMEM it is es_none(). Source: Task.shutdown/2. */
 ES_API es_err es_task_shutdown(es_task task, int64_t timeout_ms, es_term *out);
 
 #ifndef __cplusplus

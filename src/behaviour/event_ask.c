@@ -106,7 +106,7 @@ es_err esi_event_add(es_term to, es_event_which which, es_term args, bool is_sup
     es_term name, answer;
     es_err error = which_term(which, &name);
     if (error != ES_OK)
-        return error;
+        return event_ask_give(error, es_none(), out);
     if (is_supervised)
         error = event_ask_ask(to, es_lend(ES_TUPLE(add_sup_handler, name, args, es_self())), ES_INFINITY,
                               &answer);
@@ -121,7 +121,7 @@ es_err esi_event_delete(es_term to, es_event_which which, es_term args, es_term 
     es_term name, answer;
     es_err error = which_term(which, &name);
     if (error != ES_OK)
-        return error;
+        return event_ask_give(error, es_none(), out);
     error = event_ask_ask(to, es_lend(ES_TUPLE(delete_handler, name, args)), ES_INFINITY, &answer);
     es_drop(name);
     if (error == ES_OK && es_match(answer, ES_TUPLE(es_am_error, module_not_found)))
@@ -135,7 +135,7 @@ es_err esi_event_swap(es_term to, es_event_which old, es_term old_args, es_event
     es_term old_name, name = es_none(), answer = es_none();
     es_err error = which_term(old, &old_name);
     if (error != ES_OK)
-        return error;
+        return event_ask_give(error, es_none(), out);
     error = which_term(by, &name);
     if (error == ES_OK && is_supervised)
         error =
@@ -164,7 +164,7 @@ es_err esi_event_call(es_term to, es_event_which which, es_term request, int64_t
     es_term name, answer, fault;
     es_err error = which_term(which, &name);
     if (error != ES_OK)
-        return error;
+        return event_ask_give(error, es_none(), out);
     error = event_ask_ask(to, es_lend(ES_TUPLE(es_am_call, name, request)), timeout_ms, &answer);
     es_drop(name);
     if (error == ES_OK && es_match(answer, ES_TUPLE(es_am_error, &fault)) &&

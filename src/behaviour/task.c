@@ -209,8 +209,11 @@ es_err es_task_shutdown(es_task t, int64_t timeout_ms, es_term *out)
     if (timeout_ms != 0 && es_send_exit(t.pid, es_am_shutdown) == ES_OK &&
         task_await_end(t, timeout_ms, &reason))
         return result_of_ended(t, reason, out);
-    if (es_send_exit(t.pid, es_am_kill) != ES_OK)
+    if (es_send_exit(t.pid, es_am_kill) != ES_OK) {
+        if (out)
+            *out = es_none();
         return es_fail(ES_ENOMEM, "task: no memory to end it");
+    }
     (void)task_await_end(t, ES_INFINITY, &reason);
     return result_of_ended(t, reason, out);
 }

@@ -5,7 +5,7 @@ module_tests = [
   'elastic/rows', 'elastic/safety', 'elastic/placement',
   'global/locks_and_conflicts', 'global/sync',
   'node/addresses', 'node/cookie_file', 'node/embedded', 'node/environment', 'node/join_leave', 'node/rotation', 'node/service',
-  'rpc/builtin', 'rpc/tool_requests',
+  'rpc/builtin', 'rpc/failed_calls', 'rpc/tool_requests',
   'security/limits', 'security/secrets',
   'service/callers', 'service/lease', 'service/one_node',
   'signal/memory', 'signal/peer_capabilities', 'signal/signals', 'signal/urgent',
