@@ -63,11 +63,11 @@ struct incoming {
 struct connection {
     int fd;
     es_atom node;
-    uint32_t creation; /* of the other node */
-    uint64_t flags;    /* those that both nodes have sent in the handshake */
-    bool is_urgent;    /* urgent_reader.h */
-    uint64_t serial;   /* of an incoming handshake: arbiter.h */
-    int cookie_index;  /* of the cookie that an outgoing handshake proves: keyring.h */
+    uint32_t creation;     /* of the other node */
+    uint64_t flags;        /* those that both nodes have sent in the handshake */
+    bool is_urgent;        /* urgent_reader.h */
+    uint64_t serial;       /* of an incoming handshake: arbiter.h */
+    int cookie_index;      /* of the cookie that an outgoing handshake proves: keyring.h */
     bool has_other_cookie; /* the peer has rejected that proof, and this node has an older cookie */
     struct incoming incoming;
     struct esi_handshake handshake;
