@@ -13,6 +13,7 @@
 #include <engset/base.h>
 #include <engset/term.h>
 #ifndef __cplusplus
+#include <engset/call.h>
 #include <engset/match.h>
 #endif
 
@@ -53,7 +54,12 @@ typedef struct es_join_options {
     /* For a program that soon ends, such as a command: this node starts no epmd, and is not the port mapper
      * of its host. While none runs there, it can connect to other nodes, but they cannot connect to it. */
     bool never_mapper;
-    ESI_RESERVED(135);
+    /* The node rereads its cookie file every second, and before each handshake. After a change it accepts and
+     * dials with both cookies for this time, and then drops the old one; connections stay. At most a year.
+     * 0: ES_COOKIE_ROTATION_S in the environment, in seconds; without that the file is read only once. See
+     * docs/how-to/cluster.md. */
+    int64_t cookie_rotation_ms;
+    ESI_RESERVED(120);
 } es_join_options;
 
 /* Makes this node a member of a cluster, under the name "name@host", and waits until it can be reached.
@@ -72,8 +78,9 @@ typedef struct es_join_options {
  * node has none of the options.
  *
  *   ES_EINVAL   the name has another form; `host` can be reached from other machines: see
- *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port; or
- *               .listen_address is empty
+ *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port;
+ *               .listen_address is empty; .cookie_rotation_ms or ES_COOKIE_ROTATION_S is out of range; or
+ *               .cookie_rotation_ms is set together with .cookie
  *   ES_ENOTFOUND  `host` or .listen_address has no address
  *   ES_EEXIST   the node has joined already
  *   ES_ETAKEN   another node has the name
@@ -215,9 +222,9 @@ ES_END_DECLS
  *   ES_ETIMEOUT  the function goes on
  *   ES_ENOMEM
  *
- * The caller owns `*out` until es_drop(). Any thread. Source: rpc:call/5. */
+ * After the last two `*out` is es_none(). The caller owns it until es_drop(). Any thread. Source: rpc:call/5. */
 #define es_rpc(node, module, function, arguments, timeout_ms, out) \
-    esi_rpc((node), (module), (function), esi_lend(ES_T(arguments)), (timeout_ms), (out))
+    ESI_OR_NONE((out), esi_rpc, (node), (module), (function), esi_lend(ES_T(arguments)), (timeout_ms))
 
 /* Starts a process on another node, which runs module:function(Arguments...), and writes its pid to `*out`.
  * The errors are those of es_rpc(). Any thread. Source: erlang:spawn/4. */
