@@ -25,6 +25,7 @@ FIELDS ES_PHASES(es_phase phase, ...);
 ES_APPLICATION(NAME application, FIELDS of es_application);
 ES_APPLICATION_MAIN(NAME application);
 es_err es_try_call(DESTINATION to, VALUE request, int64_t timeout_ms, es_term *out);
+es_err es_pool_call(VALUE pool, VALUE x, int64_t timeout_ms, es_term *out);
 es_err es_rpc(es_atom node, es_atom module, es_atom function, VALUE arguments, int64_t timeout_ms, es_term *out);
 es_pid es_start_monitor(es_ref *ref, const es_behaviour *behaviour, VALUE args);
 int64_t es_pack(void *buffer, size_t size, SEGMENT segment, ...);

@@ -21,6 +21,7 @@
 #define ENGSET_POOL_H
 
 #include <engset/behaviour.h>
+#include <engset/call.h>
 
 ES_BEGIN_DECLS
 
@@ -56,7 +57,7 @@ ES_API es_err esi_pool_call(es_term pool, es_term request, int64_t timeout_ms, e
  *
  * After other errors than ES_ECLOSED, `*out` is es_none(). `pool` is a pid or a local name. Process only. */
 #define es_pool_call(pool, x, timeout_ms, out) \
-    esi_pool_call(esi_lend(ES_T(pool)), esi_lend(ES_T(x)), (timeout_ms), (out))
+    ESI_OR_NONE((out), esi_pool_call, esi_lend(ES_T(pool)), esi_lend(ES_T(x)), (timeout_ms))
 
 /* es_pool_take() reserves a worker for the caller, until es_pool_give() or until the caller ends. Errors as
  * es_pool_call(). es_pool_give() has no effect for a worker that the caller has not reserved. ES_ENOMEM: the

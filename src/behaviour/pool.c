@@ -571,11 +571,8 @@ es_err esi_pool_call(es_term pool, es_term request, int64_t timeout_ms, es_term 
     es_pid worker;
     uint64_t deadline_ns = esi_deadline_in_ms(timeout_ms);
     es_err error = pool_take_from(pool, timeout_ms, &worker, out);
-    if (error != ES_OK) {
-        if (error != ES_ECLOSED)
-            *out = es_none();
+    if (error != ES_OK)
         return error;
-    }
     error = es_try_call(worker, request, esi_ms_until(deadline_ns), out);
     ESI_RETRY(esi_pool_give(pool, worker));
     return error;
