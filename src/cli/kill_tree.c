@@ -6,9 +6,11 @@
 
 #include <dirent.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* Returns 0 if `pid` has exited. */
 static pid_t tree_read_parent(pid_t pid)
@@ -25,12 +27,19 @@ static pid_t tree_read_parent(pid_t pid)
     return name_end && sscanf(name_end, ") %*c %d", &parent) == 1 ? parent : 0;
 }
 
+/* After `unshare --pid` without a new mount, /proc shows the pids of another namespace. */
+static bool tree_proc_is_ours(void)
+{
+    char text[16] = "";
+    return readlink("/proc/self", text, sizeof text - 1) > 0 && strtol(text, NULL, 10) == getpid();
+}
+
 /* A stopped process starts no child and reaps none, so the pids of its children stay theirs. */
 void esi_kill_tree(pid_t pid)
 {
     if (kill(pid, SIGSTOP) != 0)
         return;
-    DIR *all = opendir("/proc");
+    DIR *all = tree_proc_is_ours() ? opendir("/proc") : NULL;
     for (const struct dirent *entry; all && (entry = readdir(all));) {
         const pid_t other = (pid_t)strtol(entry->d_name, NULL, 10);
         if (other > 0 && tree_read_parent(other) == pid)
