@@ -30,7 +30,8 @@
  * Only the handler's process may call the functions that take an es_http. What they return is valid until it
  * exits. A string has no zero byte, but need not be UTF-8.
  *
- * docs/how-to/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are C only. */
+ * docs/reference/http.md lists the limits and their statuses. Source: modelled on Cowboy. The macros are
+ * C only. */
 #ifndef ENGSET_HTTP_H
 #define ENGSET_HTTP_H
 

@@ -22,8 +22,8 @@
  *   ES_SQL_TIME(microseconds)     TIMESTAMPTZ, TIMESTAMP. It counts from 1970-01-01 00:00 UTC
  *   ES_SQL_JSON("[1]")            JSON, JSONB
  *
- * A column of another type gives its text. docs/how-to/sql.md says what SQLite cannot tell. A simulated world gets
- * a private copy of an SQLite file, and rejects PostgreSQL. C only. */
+ * A column of another type gives its text. docs/reference/sql.md has the limits of SQLite. A simulated world
+ * gets a private copy of an SQLite file, and rejects PostgreSQL. C only. */
 #ifndef ENGSET_SQL_H
 #define ENGSET_SQL_H
 
