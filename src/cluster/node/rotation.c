@@ -66,6 +66,8 @@ static es_err rotation_add_previous(struct esi_self *self)
         const uint32_t before = esi_uninterrupted_lock(&lock);
         esi_keyring_add_previous(&self->keyring, cookie, until_ns);
         esi_uninterrupted_unlock(&lock, before);
+        es_log(ES_LOG_NOTICE, "the cookie in %s is valid for %lld ms; remove that file after the rotation",
+               path, (long long)self->rotation.overlap_ms);
     }
     explicit_bzero(cookie, sizeof cookie);
     return error;
