@@ -23,7 +23,10 @@ static const char usage[] =
     "Usage: engset certs [--folder FOLDER] NODE...\n"
     "       engset certs exchange@10.0.0.1 web@10.0.0.2\n\n"
     "Makes what nodes need for encrypted connections: a private authority, and for each NODE, name@host, a\n"
-    "certificate that only this authority signs. The authority is kept, so that nodes can be added later.";
+    "certificate that only this authority signs. The authority is kept, so that nodes can be added later.\n"
+    "With a host such as *.nodes.example, one certificate serves each host of that domain: link its files "
+    "to\n"
+    "the name of each node.";
 static const char notes[] =
     "  FOLDER/ca.pem              the authority: each node needs this file\n"
     "  FOLDER/ca.key              its key: no node needs it, keep it elsewhere\n"
@@ -104,14 +107,26 @@ static bool make_authority(char *certificate, char *key)
                    "keyUsage=critical,keyCertSign,cRLSign", "-keyout", key, "-out", certificate);
 }
 
-/* Is it name@host, of characters that are safe in a file name? */
+/* Returns the host of name@host. NULL: `node` has another form, or a character that is unsafe in a file name. */
 static const char *host_of(const char *node)
 {
-    const char *at = strchr(node, '@');
-    bool is_safe =
-        strspn(node, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.:@") == strlen(node);
-    return at && at > node && at[1] && !strchr(at + 1, '@') && is_safe && strlen(node) <= NODE_MOST ? at + 1
-                                                                                                    : NULL;
+    static const char safe[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.:";
+    const char *at = node + strspn(node, safe);
+    if (at == node || *at != '@' || strlen(node) > NODE_MOST)
+        return NULL;
+    const char *host = at + 1;
+    const char *domain = strncmp(host, "*.", 2) == 0 ? host + 2 : host;
+    return *domain && !domain[strspn(domain, safe)] ? host : NULL;
+}
+
+static void node_check(const char *node)
+{
+    const char *host = host_of(node);
+    if (!host)
+        esi_syntax_refuse("'%s' is not a node's name: use name@host", node);
+    /* OpenSSL matches no host with such a certificate. */
+    if (*host == '*' && !strchr(host + 2, '.'))
+        esi_syntax_refuse("'%s' needs two labels after the wildcard, as in name@*.nodes.example", node);
 }
 
 static bool write_file(const char *path, const char *text)
@@ -190,8 +205,7 @@ int esi_verb_certs(int argc, char **argv)
         return ESI_MISUSED;
     }
     for (int i = 0; i < given.count; i++)
-        if (!host_of(given.operands[i]))
-            esi_syntax_refuse("'%s' is not a node's name: use name@host", given.operands[i]);
+        node_check(given.operands[i]);
     umask(077); /* keys are for their owner alone */
     if (mkdir(folder, 0700) != 0 && errno != EEXIST) {
         fprintf(stderr, "error: cannot make the folder %s: %s\n", folder, strerror(errno));
