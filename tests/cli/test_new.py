@@ -166,9 +166,10 @@ class Editing(Installed):
 
     def test_clangd_understands_each_template_before_the_first_build(self):
         runner.need('clangd')
-        for template, header in ('server', 'counter'), ('tcp', 'counter'), ('elixir', 'counter'), ('http', 'api'), ('chat', 'chat'):
+        for template, header in ('server', 'counter'), ('tcp', 'counter'), ('elixir', 'counter'), ('http', 'api'), ('chat', 'chat'), \
+                ('entities', 'orders'):
             self.make_project(f'my_{template} --template {template}')
-            if template not in ('http', 'chat') or self.attempt('pkg-config --exists engset-http engset-sql').returncode == 0:
+            if template not in ('http', 'chat', 'entities') or self.attempt('pkg-config --exists engset-http engset-sql').returncode == 0:
                 self.check_with_clangd('src/application.c', f'src/{header}.h', 'test/test.c')
 
     def test_a_build_gives_clangd_the_new_flags_but_not_those_of_gcc(self):
@@ -219,7 +220,7 @@ class Names(Installed):
         for cause, rows in {'begins with a letter': ['""', '.', '/', '9lives', '"a b"', 'a.b', 'café', "'a$b'", '-- -a'],
                             'at most 40': ['x' * 41], 'too long': ['x/' * 3000], 'Engset reserves': ['es', 'ES-start', 'undefined'],
                             'Erlang uses': ['logger --template elixir'], 'one NAME': ['', 'a tcp'], 'has no option --force': ['a --force'],
-                            'server, tcp, http, chat or elixir': ['a --template udp', 'a --template']}.items():
+                            'server, tcp, http, chat, entities or elixir': ['a --template udp', 'a --template']}.items():
             for arguments in rows:
                 self.assertIn(cause, self.shell(f'engset new {arguments}', 2))
         self.assertEqual(os.listdir(self.home), [])

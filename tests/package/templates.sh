@@ -41,6 +41,7 @@ passes server '200 seeds passed'
 passes tcp '200 seeds passed'
 passes http 'all tests passed'
 passes chat 'all tests passed'
+passes entities '20 seeds passed'
 $install curl >/dev/null
 port=28080
 while grep -qs ":$(printf %04X $port) " /proc/net/tcp /proc/net/tcp6; do
@@ -49,6 +50,7 @@ done
 for guarded in 0 1; do
     serves http /health $guarded
     serves chat / $guarded
+    serves entities /health $guarded
 done
 $install elixir >/dev/null
 passes elixir ' 0 failures'

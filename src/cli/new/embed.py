@@ -42,18 +42,30 @@ WEB = SERVICE | {
                    'common/start.docker'],
 }
 HTTP = WEB | {f'src/{name}': [f'http/{name}'] for name in ('api.c', 'api.h', 'application.c', 'routes.c')} | {
-    'Makefile': ['common/rules.mk', 'http/rules.mk', 'common/libraries.mk'],
+    'Makefile': ['common/rules.mk', 'http/rules.mk', 'common/libraries.mk', 'http/test.mk'],
     'README.md': ['http/start.md', 'common/deploy.md', 'common/service.md'],
     'test/test.c': ['http/test.c'],
 }
 CHAT = WEB | {f'src/{name}': [f'chat/{name}'] for name in ('application.c', 'chat.h', 'room.c', 'routes.c', 'session.c', 'socket.c')} | {
-    'Makefile': ['common/rules.mk', 'chat/rules.mk', 'common/libraries.mk'],
+    'Makefile': ['common/rules.mk', 'chat/rules.mk', 'common/libraries.mk', 'http/test.mk'],
     'README.md': ['chat/start.md', 'common/deploy.md', 'common/service.md'],
     'cluster.sh': ['chat/cluster.sh'],
     'page/chat.css': ['chat/chat.css'],
     'page/chat.js': ['chat/chat.js'],
     'page/index.html': ['chat/index.html'],
     'test/test.c': ['chat/test.c'],
+}
+ENTITIES = WEB | {f'src/{name}': [f'entities/{name}']
+                  for name in ('application.c', 'json.c', 'order.c', 'orders.h', 'report.c', 'routes.c', 'webhook.c')} | {
+    '.dockerignore': ['common/dockerignore', 'entities/dockerignore'],
+    '.gitignore': ['common/gitignore', 'http/gitignore', 'entities/gitignore'],
+    'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'entities/build.docker', 'common/image.docker',
+                   'entities/image.docker', 'http/image.docker', 'common/start.docker'],
+    'Makefile': ['common/rules.mk', 'entities/rules.mk', 'common/libraries.mk', 'entities/seeds.mk'],
+    'README.md': ['entities/start.md', 'common/deploy.md', 'common/service.md', 'entities/kubernetes.md'],
+    'kubernetes/manifests.yaml': ['entities/manifests.yaml'],
+    'kubernetes/pod.sh': ['entities/pod.sh'],
+    'test/test.c': ['entities/test.c'],
 }
 ELIXIR = SERVER_SOURCES | {
     '.gitignore': ['common/gitignore', 'elixir/gitignore'],
@@ -66,7 +78,7 @@ ELIXIR = SERVER_SOURCES | {
     'test/test_helper.exs': ['elixir/test_helper.exs'],
     'vendor/engset_program.erl': ['../../../../clients/beam/engset_program/src/engset_program.erl'],
 }
-TEMPLATES = {'server': SERVER, 'tcp': TCP, 'http': HTTP, 'chat': CHAT, 'elixir': ELIXIR}
+TEMPLATES = {'server': SERVER, 'tcp': TCP, 'http': HTTP, 'chat': CHAT, 'entities': ENTITIES, 'elixir': ELIXIR}
 
 
 def row(template: str, path: str, sources: list[str]) -> str:

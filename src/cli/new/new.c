@@ -17,28 +17,31 @@
 enum { NAME_LENGTH_MAX = 40, FILE_PATH_MAX = 64 };
 
 static const char usage[] =
-    "Usage: engset new NAME [--template server|tcp|http|chat|elixir]\n"
+    "Usage: engset new NAME [--template server|tcp|http|chat|entities|elixir]\n"
     "       engset new shop --template tcp\n\n"
     "Makes the folder NAME with a supervised server, its test, a README, and a Makefile with the targets "
     "run,\n"
     "test and release. The folder must not exist. NAME may be a path. Its last part is a letter and up to "
     "39\n"
     "letters, digits, - or _. In lower case, and with _ for -, it names the application and its node.";
-static const char notes[] = "  server   a server that holds state and answers calls\n"
-                            "  tcp      the same behind a listener, with a line-based protocol\n"
-                            "  http     a JSON API on SQLite or PostgreSQL, with a process for each request\n"
-                            "  chat     rooms in a browser, by WebSocket, on one node or several\n"
-                            "  elixir   the server below the supervisor of a Mix project, which calls it\n\n"
-                            "Exit status: 0 done, 1 the folder exists or cannot be written, 2 misuse.";
+static const char notes[] =
+    "  server    a server that holds state and answers calls\n"
+    "  tcp       the same behind a listener, with a line-based protocol\n"
+    "  http      a JSON API on SQLite or PostgreSQL, with a process for each request\n"
+    "  chat      rooms in a browser, by WebSocket, on one node or several\n"
+    "  entities  a stateful service with webhooks, from one node to Kubernetes\n"
+    "  elixir    the server below the supervisor of a Mix project, which calls it\n\n"
+    "Exit status: 0 done, 1 the folder exists or cannot be written, 2 misuse.";
 
 struct project {
     const char *folder, *template_name;
     char lower[NAME_LENGTH_MAX + 1], camel[NAME_LENGTH_MAX + 1], upper[NAME_LENGTH_MAX + 1];
+    char label[NAME_LENGTH_MAX + 1]; /* for Kubernetes and images */
 };
 
 static const struct esi_option known[] = {
     {"--template", "KIND", ESI_ALL, esi_read_text, offsetof(struct project, template_name), "the project",
-     "server", .choices = "server, tcp, http, chat or elixir"},
+     "server", .choices = "server, tcp, http, chat, entities or elixir"},
     {0},
 };
 
@@ -69,6 +72,16 @@ static void name_check_reserved(const struct project *project)
         esi_syntax_refuse("Elixir or Erlang uses the name '%s': choose another, such as my_%s", name, name);
 }
 
+/* A DNS label has no _, and does not end with -. */
+static void name_make_label(struct project *project)
+{
+    size_t length = strlen(project->lower);
+    while (project->lower[length - 1] == '_')
+        length--;
+    for (size_t i = 0; i < length; i++)
+        project->label[i] = (char)(project->lower[i] == '_' ? '-' : project->lower[i]);
+}
+
 static void name_read(struct project *project)
 {
     char path[PATH_MAX - FILE_PATH_MAX];
@@ -88,6 +101,7 @@ static void name_read(struct project *project)
         if (character != '_')
             *camel++ = (char)(i == 0 || project->lower[i - 1] == '_' ? toupper(character) : character);
     }
+    name_make_label(project);
     name_check_reserved(project);
 }
 
@@ -141,6 +155,8 @@ static bool file_write(const struct project *project, const struct esi_template_
     for (const char *text = file->text; *text;) {
         if (text_skip(&text, "my_app"))
             fputs(project->lower, out);
+        else if (text_skip(&text, "my-app"))
+            fputs(project->label, out);
         else if (text_skip(&text, "MyApp"))
             fputs(project->camel, out);
         else if (text_skip(&text, "MY_APP"))
@@ -198,7 +214,7 @@ int esi_verb_new(int argc, char **argv)
     struct project project = {0};
     const struct esi_arguments given = esi_syntax_read(&syntax, argc, argv, &project);
     if (!file_next(&project, NULL))
-        esi_syntax_refuse("--template needs server, tcp, http, chat or elixir");
+        esi_syntax_refuse("--template needs server, tcp, http, chat, entities or elixir");
     if (given.count != 1)
         esi_syntax_refuse("new needs one NAME, as in engset new shop --template tcp");
     project.folder = given.operands[0];

@@ -1,7 +1,7 @@
 /* new/templates.h - the files of templates/, which embed.py builds into the program.
  *
- * In their text, my_app stands for the project's name; MyApp and MY_APP are its other spellings. C code has the
- * name only in strings and in ES_APPLICATION(), so a keyword or a function of libc is a valid name. */
+ * In their text, my_app stands for the project's name; my-app, MyApp and MY_APP are its other spellings. C code
+ * has the name only in strings and in ES_APPLICATION(), so a keyword or a function of libc is a valid name. */
 #ifndef CLI_NEW_TEMPLATES_H
 #define CLI_NEW_TEMPLATES_H
 

@@ -2,9 +2,3 @@ libraries = $(if $(shell pkg-config --print-errors --exists $(LIBRARIES) && echo
 	$(error a library is missing: README.md says how to install it))
 override CPPFLAGS += $(call libraries,--cflags)
 override LDLIBS += $(call libraries,--libs) $(patsubst -L%,-Xlinker -rpath=%,$(call libraries,--libs-only-L))
-
-# Runs the test on a new SQLite file. DATABASE=postgresql://... names another database, which must be empty.
-DATABASE = build/test.db
-test: $(TEST)
-	rm -f build/test.db*
-	$(TEST) '$(DATABASE)'
