@@ -76,7 +76,9 @@ class Unit(Project):
 
 
 @unittest.skipUnless(shutil.which('unshare'), 'unshare is not installed')
-class Image(Project):
+class Containers(Project):
+    """Runs a project's image, without a container engine."""
+
     def setUp(self):
         super().setUp()
         self.root = self.home / 'root'
@@ -105,8 +107,8 @@ class Image(Project):
         test_http.link_system_headers()
         self.make_project('shop --template http')
 
-    def build(self):
-        """Runs the steps that write to /image, with this installation in place of /usr."""
+    def build(self, *loaded):
+        """Runs the steps that write to /image, with this installation in place of /usr. The program opens the libraries `loaded`."""
         *_, build, self.stage = re.split(r'^(?=FROM )', (self.folder / 'Dockerfile').read_text().replace('\\\n', ''), flags=re.M)
         self.assertEqual(steps_of(self.stage, 'COPY'), ['--from=build /image /'])
         places = {'/image': '../root', '/usr/bin': shlex.quote(str(self.bin)), '/usr/lib/*': shlex.quote(str(self.lib))}
@@ -114,11 +116,11 @@ class Image(Project):
         for step in steps_of(build, 'RUN'):
             if '/image' in step:
                 self.shell('umask 022; ' + re.sub(r'(?<=[ =])(/image|/usr/bin|/usr/lib/\*)', lambda found: places[found[1]], step))
-        self.add_libraries()
+        self.add_libraries(loaded)
 
-    def add_libraries(self):
+    def add_libraries(self, loaded):
         """Adds what the programs and the module need of the system. On the image's own system, checks its packages."""
-        files = [*self.root.glob('usr/bin/*'), *self.root.glob('srv/*/*/*.so')]
+        files = [*self.root.glob('usr/bin/*'), *self.root.glob('srv/*/*/*.so'), *(self.root / 'usr/lib' / name for name in loaded)]
         listed = os_process.run('ldd', *files, env={'PATH': os.environ['PATH'], 'LD_LIBRARY_PATH': str(self.root / 'usr/lib')}).stdout
         self.assertNotIn('not found', listed)
         for library in set(re.findall(r'(?:=> |\t)(/.*) \(0x', listed)):
@@ -158,12 +160,12 @@ class Image(Project):
         node.soon(lambda: 'serves' in node.log(), LIMIT_S)
         return node
 
-    def terminate(self, node):
-        """Sends SIGTERM to the node, after a check of its surroundings."""
+    def terminate(self, node, how=signal.SIGTERM):
+        """Sends the signal to the node, after a check of its surroundings."""
         pid = int(pathlib.Path(f'/proc/{node.pid}/task/{node.pid}/children').read_text())
         self.assertRegex(pathlib.Path(f'/proc/{pid}/status').read_text(), r'\nNSpid:.*\t1\n')
         self.assertTrue(os.statvfs(f'/proc/{pid}/root').f_flag & os.ST_RDONLY)
-        os.kill(pid, signal.SIGTERM)
+        os.kill(pid, how)
 
     def ask(self, method, path):
         client = http.client.HTTPConnection('127.0.0.1', self.port, LIMIT_S)
@@ -172,6 +174,8 @@ class Image(Project):
         with client.getresponse() as answer:
             return answer.status, answer.read().decode()
 
+
+class Image(Containers):
     def test_a_tcp_project_serves_as_pid_1(self):
         self.make_project('shop --template tcp')
         self.build()
@@ -233,7 +237,7 @@ class Image(Project):
 
     @unittest.skipUnless(all(map(shutil.which, ['openssl', 'ip', 'nsenter', 'curl'])), 'it needs openssl, ip, nsenter and curl')
     def test_the_three_nodes_of_the_stateful_set_connect(self):
-        manifest, page = ((SOURCE / name).read_text() for name in ('examples/deploy/shop.yaml', 'docs/how-to/deploy.md'))
+        manifest, page = ((SOURCE / name).read_text() for name in ('examples/deploy/shop.yaml', 'docs/reference/deployment.md'))
         pods = {f'shop-{i}': f'10.0.0.{i + 2}' for i in range(int(re.search(r'replicas: (\d+)', manifest)[1]))}
         bridge = self.make_network(UNSHARE, 'ip link add pods type bridge; ip address add 10.0.0.1/24 dev pods; ip link set pods up')
         networks = {pod: self.make_pod_network(bridge, pod, address) for pod, address in pods.items()}
