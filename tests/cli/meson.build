@@ -56,6 +56,11 @@ if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found(
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
       suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, priority: priority_long, timeout: 1200)
   endforeach
+  foreach part, suites : has_http and has_sql and has_guarded ? {'Sqlite': ['all'], 'Kubernetes': ['all', 'long']} : {}
+    test('cli/new/entities/' + part.to_lower(), find_program('test_entities.py'),
+      args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
+      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1], 'ES_ROUNDS_DIVISOR': get_option('rounds').to_string()}, timeout: 1200)
+  endforeach
   if has_http and has_sql and has_guarded
     test('cli/new/things', find_program('test_things.py'),
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir'], depends: installed_targets,
