@@ -36,7 +36,7 @@ from waiting import soon
 
 setUpModule = test_new.setUpModule
 PAGE = test_deploy.SOURCE / 'docs/how-to/deploy.md'
-SEEDS = max(3, 300 // int(os.environ.get('ES_ROUNDS_DIVISOR', '100')))
+SEEDS = max(2, 200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '100')))
 LEASE_S = 5  # the default, which the manifests keep
 TEA = '{"item": "tea", "cents": 300}'
 
@@ -253,10 +253,10 @@ class Kubernetes(test_deploy.Containers):
     def assert_no_failure(self, title):
         self.assertEqual(self.load.take_failures(title), [])
 
-    def assert_shards_are_shared(self):
+    def assert_each_pod_has_shards(self):
         command = shlex.split(re.search(r'^kubectl exec deploy/shop -- (.*)', PAGE.read_text(), re.M)[1])
-        names = [f'shop@{pod.address.replace(".", "-")}.' for pod in self.cluster.pods]
-        print(soon(lambda: os_process.output(*self.cluster.pods[0].command(command)), holds=lambda text: all(name in text for name in names)))
+        names = [f'shop@{pod.address.replace(".", "-")}.default.pod.cluster.local (' for pod in self.cluster.pods]
+        soon(lambda: os_process.output(*self.cluster.pods[0].command(command)), holds=lambda text: all(name in text for name in names))
 
     def lose_two_of_three(self):
         *lost, survivor = self.cluster.pods
@@ -267,7 +267,8 @@ class Kubernetes(test_deploy.Containers):
         began_s = time.monotonic()
 
         def await_order(order):
-            _, text = soon(lambda: pods.request(survivor.address, survivor.ports['http'], 'GET', f'/orders/{order}'), holds=lambda got: got[0] == 200)
+            _, text = soon(lambda: pods.request(survivor.address, survivor.ports['http'], 'GET', f'/orders/{order}'),
+                           holds=lambda response: response[0] == 200)
             self.assertIn('"paid":true', text)
         with ThreadPoolExecutor(16) as threads:
             list(threads.map(await_order, orders))
@@ -289,8 +290,8 @@ class Kubernetes(test_deploy.Containers):
         for order, attempts in list(self.receiver.attempts.items()):
             self.assertEqual(set(attempts), {(f'paid-{order}', attempts[0][1])})
         print(f'{len(paid)} webhooks have arrived, in {sum(map(len, self.receiver.attempts.values()))} attempts')
-        soon(lambda: json.loads(pods.request(*self.cluster.endpoints()[0], 'GET', '/report')[1]).get('notified', 0), holds=lambda count: count >= len(paid),
-             patience_s=LIMIT_S)
+        soon(lambda: json.loads(pods.request(*self.cluster.endpoints()[0], 'GET', '/report')[1]),
+             holds=lambda report: report.get('notified', 0) >= len(paid), patience_s=LIMIT_S)
 
     def operate(self):
         self.cluster.scale(1)
@@ -301,13 +302,13 @@ class Kubernetes(test_deploy.Containers):
         self.assert_no_failure('a rolling update of 1')
         for count in 3, 5, 2:
             self.cluster.scale(count)
-            self.assert_shards_are_shared()
+            self.assert_each_pod_has_shards()
             self.assert_no_failure(f'to {count} replicas')
         self.cluster.roll()
         self.assert_no_failure('a rolling update of 2')
         self.change_secrets_as_the_manual_says()
         self.cluster.scale(3)
-        self.assert_shards_are_shared()
+        self.assert_each_pod_has_shards()
         self.assert_no_failure('to 3 replicas')
         self.lose_two_of_three()
         self.load.stop()

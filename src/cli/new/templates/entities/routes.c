@@ -6,14 +6,23 @@
 
 #define ID_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
+/* Returns a timeout that expires shortly before the request's own limit. */
+static int64_t request_timeout_ms(es_http *request)
+{
+    const int64_t deadline_ns = es_http_deadline_ns(request);
+    if (deadline_ns == ES_INFINITY)
+        return ES_INFINITY;
+    const int64_t left_ms = (deadline_ns - es_now_ns()) / 1000000;
+    return left_ms > 0 ? left_ms - left_ms / 10 : 0;
+}
+
 /* Calls an entity or a service, and writes its reply, which lasts until the request ends.
  *
- * The call waits while its receiver moves to another node. It gives up shortly before the request's own limit.
- * A call that has failed may have taken effect, so each request of this API is safe to repeat. */
+ * The call waits while its receiver moves to another node. A call that has failed may have taken effect, so
+ * each request of this API is safe to repeat. */
 static ES_CHECKED bool service_call(es_http *request, es_term to, es_term message, es_term *reply)
 {
-    const int64_t left_ms = (es_http_deadline_ns(request) - es_now_ns()) / 1000000;
-    if (es_try_call(to, message, left_ms > 0 ? left_ms - left_ms / 10 : 0, reply) == ES_OK)
+    if (es_try_call(to, message, request_timeout_ms(request), reply) == ES_OK)
         return true;
     es_log(ES_LOG_WARNING, "a request has failed: %s", es_last_detail());
     es_http_add_header(request, "Retry-After", "1");

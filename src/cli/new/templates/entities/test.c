@@ -8,7 +8,8 @@
 ES_ATOMS(database, webhook, report_ms);
 ES_ATOM(listen_key, "listen");
 
-enum { MACHINES = 3, ORDERS = 8, TEXT_BYTES = 1024, PAUSE_MS = 1000, WAIT_MS = 6000 };
+enum { MACHINES = 3, ORDERS = 8, PATH_BYTES = 32, TEXT_BYTES = 1024 };
+enum { PAUSE_MS = 1000, WAIT_MS = 6000, PATIENCE_MS = 400000 };
 
 /* The memory that the machines share. It stands for the receiver of the webhooks. */
 static struct receiver {
@@ -95,16 +96,18 @@ static const char *client_send(const char *method, const char *path, const char 
     }
 }
 
-static const char *client_order(const char *method, int number, const char *suffix, const char *body)
+static void expect(const char *method, const char *path, const char *body, const char *text)
 {
-    char path[TEXT_BYTES / 2];
-    snprintf(path, sizeof path, "/orders/%d%s", number, suffix);
-    return client_send(method, path, body);
+    const char *response = client_send(method, path, body);
+    require(strstr(response, text), text, response);
 }
 
-static void expect(const char *response, const char *text)
+static void expect_eventually(const char *path, const char *text)
 {
-    require(strstr(response, text), text, response);
+    const int64_t deadline_ns = es_deadline_in_ms(PATIENCE_MS);
+    while (es_now_ns() < deadline_ns && !strstr(client_send("GET", path, ""), text))
+        es_sleep(WAIT_MS);
+    expect("GET", path, "", text);
 }
 
 /* ---- the tests, which continue one another ---- */
@@ -113,12 +116,15 @@ static void expect(const char *response, const char *text)
 static void test_each_machine_sees_what_another_has_confirmed(void)
 {
     for (int number = 0; number < ORDERS; number++) {
-        expect(client_order("PUT", number, "/payment", ""), "no such order");
-        expect(client_order("PUT", number, "", "{\"item\": \"tea\", \"cents\": 300}"), "\"paid\":false");
-        expect(client_order("PUT", number, "", "{\"item\": \"cake\", \"cents\": 300}"), "another order");
+        char path[PATH_BYTES], payment[PATH_BYTES];
+        snprintf(path, sizeof path, "/orders/%d", number);
+        snprintf(payment, sizeof payment, "/orders/%d/payment", number);
+        expect("GET", path, "", "no such order");
+        expect("PUT", path, "{\"item\": \"tea\", \"cents\": 300}", "\"paid\":false");
+        expect("PUT", path, "{\"item\": \"cake\", \"cents\": 300}", "another order");
         if (number % 2 == 0) {
-            expect(client_order("PUT", number, "/payment", ""), "\"paid\":true");
-            expect(client_order("GET", number, "", ""), "\"item\":\"tea\",\"cents\":300,\"paid\":true");
+            expect("PUT", payment, "", "\"paid\":true");
+            expect("GET", path, "", "\"item\":\"tea\",\"cents\":300,\"paid\":true");
         }
     }
 }
@@ -126,8 +132,9 @@ static void test_each_machine_sees_what_another_has_confirmed(void)
 static void test_each_payment_reaches_the_receiver(void)
 {
     for (int number = 0; number < ORDERS; number += 2) {
-        while (!strstr(client_order("GET", number, "", ""), "\"notified\":true"))
-            es_sleep(WAIT_MS);
+        char path[PATH_BYTES];
+        snprintf(path, sizeof path, "/orders/%d", number);
+        expect_eventually(path, "\"notified\":true");
         require(receiver->attempt_count[number] > 1, "a rejected webhook is repeated", "no repetition");
     }
 }
@@ -137,8 +144,7 @@ static void test_the_report_counts_each_order_once(void)
     char totals[TEXT_BYTES];
     snprintf(totals, sizeof totals, "\"orders\":%d,\"paid\":%d,\"notified\":%d,", ORDERS, ORDERS / 2,
              ORDERS / 2);
-    while (!strstr(client_send("GET", "/report", ""), totals))
-        es_sleep(WAIT_MS);
+    expect_eventually("/report", totals);
 }
 
 /* Runs when a machine starts, also after a power failure. */
