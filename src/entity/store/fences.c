@@ -15,6 +15,7 @@ ES_ATOMS(reload);
 struct fence {
     int64_t value, run;
     int64_t lease;       /* under which it was raised; 0: it must be raised */
+    int64_t last_lease;  /* under which `value` was confirmed */
     int64_t wanted;      /* the lease for which it is to be raised; 0: none */
     int64_t unconfirmed; /* raises that have failed, and may still commit */
     bool is_known;       /* the store has confirmed `value` */
@@ -130,12 +131,18 @@ static void fences_on_loss(struct esi_fences *f, int32_t shard)
     fences_reload(f, shard);
 }
 
-/* Reloads the shard if this writer cannot have made `count` raises that it has not confirmed. */
-static void fences_check_raises(struct esi_fences *f, int32_t shard, int64_t count)
+/* Reloads the shard after `count` raises that this writer has not confirmed. They may be its own failed ones,
+ * but those may also never commit, so they only prevent the report.
+ *
+ * Between two leases no entity has run here, and the successor of a failed restart may have had the shard. */
+static void fences_check_raises(struct esi_fences *f, int32_t shard, int64_t lease, int64_t count)
 {
-    if (!f->is_alone || !f->all[shard].is_known || count <= f->all[shard].unconfirmed)
+    struct fence *fence = &f->all[shard];
+    if (!f->is_alone || !fence->is_known || lease != fence->last_lease || count <= 0)
         return;
-    f->has_rival = true;
+    if (count > fence->unconfirmed)
+        f->has_rival = true;
+    fence->unconfirmed -= MIN(count, fence->unconfirmed);
     fences_reload(f, shard);
 }
 
@@ -144,16 +151,17 @@ bool esi_fences_are_known(const struct esi_fences *f)
     return f->known_count > 0;
 }
 
-es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection)
+es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection, int64_t deadline_ns)
 {
+    const struct esi_store_extension *extension = esi_store_extension_of(connection.store);
     int64_t values[ESI_SHARDS_MAX];
-    const es_err error = esi_store_extension_of(connection.store)
-                             ->read_fences(connection.handle, (size_t)f->service->shard_count,
-                                           es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), values);
-    for (int32_t shard = 0; error == ES_OK && shard < f->service->shard_count; shard++)
-        if (f->service->shards[shard].number) /* after `upgrade --restart` the successor raises them */
-            fences_check_raises(f, shard, values[shard] - f->all[shard].value);
-    return error;
+    const es_err error =
+        extension->read_fences(connection.handle, (size_t)f->service->shard_count, deadline_ns, values);
+    if (error != ES_OK)
+        return error;
+    for (int32_t shard = 0; shard < f->service->shard_count; shard++)
+        fences_check_raises(f, shard, f->service->shards[shard].number, values[shard] - f->all[shard].value);
+    return ES_OK;
 }
 
 bool esi_fences_take_rival(struct esi_fences *f)
@@ -222,16 +230,13 @@ static void fences_on_raised(struct esi_fences *f, int32_t shard, int64_t value)
     const bool is_lost = *f->store_id ? value <= fence->value : value < fence->value;
     if (fence->is_known && is_lost)
         fences_on_loss(f, shard);
-    const int64_t other_raises = value - fence->value - 1;
-    fences_check_raises(f, shard, other_raises);
+    fences_check_raises(f, shard, fence->wanted, value - fence->value - 1);
     if (!fence->is_known)
         f->known_count++;
-    else if (other_raises > 0)
-        fence->unconfirmed -= MIN(other_raises, fence->unconfirmed);
     if (!fence->is_known || value != fence->value + 1)
         fence->run = value;
     fence->value = value;
-    fence->lease = fence->wanted;
+    fence->lease = fence->last_lease = fence->wanted;
     fence->wanted = fence->version = 0;
     fence->is_known = true;
     fence->is_suspect = false;

@@ -58,7 +58,8 @@ bool esi_fences_are_known(const struct esi_fences *f);
 
 /* Reads the fences by the store's extension, and looks for the raises of another OS process. Errors are those
  * of the store. */
-ES_CHECKED es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection);
+ES_CHECKED es_err esi_fences_watch(struct esi_fences *f, struct esi_store_connection connection,
+                                   int64_t deadline_ns);
 
 /* Returns whether such a raise was found since the last call. */
 bool esi_fences_take_rival(struct esi_fences *f);

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <engset/cluster.h>
 #include <engset/link.h>
 #include <engset/logger.h>
@@ -39,6 +40,8 @@ enum {
     TRUSTED_MS = 250,
     PROBE_MS = 1000,
     WATCH_MS = 1000,
+    WATCH_TIMEOUT_MS = 500,
+    WATCH_PAUSE_FACTOR = 8, /* after a failed watch, the pause is so many times as long as that watch */
 };
 
 enum { NO_PROBE = -2, ANY_SHARD = -1 };
@@ -318,12 +321,12 @@ static void writer_publish_timeline(struct writer *w)
         ESI_RETRY(es_send(alarms, ES_TUPLE(due, shard, 0)));
 }
 
-static es_err writer_connect(struct writer *w)
+static es_err writer_connect(struct writer *w, int64_t timeout_ms)
 {
     const struct esi_entities *service = w->shared->service;
     w->identity.may_create = w->shared->store_id == 0;
     es_err error = w->store->open(w->address, es_atom_text(service->name), w->shared->store_shards,
-                                  es_deadline_in_ms(ESI_STORE_TIMEOUT_MS), &w->connection);
+                                  es_deadline_in_ms(timeout_ms), &w->connection);
     if (error == ES_OK) {
         error = es_own(w, writer_destroy);
         if (error != ES_OK)
@@ -337,7 +340,7 @@ static es_err writer_connect(struct writer *w)
 
 static es_err writer_try_open(struct writer *w)
 {
-    const es_err error = writer_connect(w);
+    const es_err error = writer_connect(w, ESI_STORE_TIMEOUT_MS);
     if (error != ES_OK)
         esi_store_cause(error, w->cause);
     writer_publish_open(w, error);
@@ -510,8 +513,7 @@ static void writer_report_losses(struct writer *w)
 
 static bool writer_can_watch(const struct writer *w)
 {
-    const struct esi_store_extension *extension = esi_store_extension_of(w->store);
-    return w->shared->is_alone && extension && extension->read_fences;
+    return w->shared->is_alone && w->store->esi_reads_fences && esi_store_extension_of(w->store);
 }
 
 static void writer_report_rival(const struct writer *w)
@@ -526,7 +528,8 @@ static void writer_report_rival(const struct writer *w)
         es_log(ES_LOG_ERROR, "service %s: %s", es_atom_text(shared->service->name), rival_text);
 }
 
-/* An error here is not reported, and causes no write: a lone process would not have made this query. */
+/* An error here is not reported, and causes no write: a lone process would not have made this query.
+ * Requests wait meanwhile, so a store that does not respond gets little time, and long pauses. */
 static void writer_watch(struct writer *w)
 {
     if (!w->watch_ns || es_now_ns() < w->watch_ns)
@@ -534,14 +537,18 @@ static void writer_watch(struct writer *w)
     w->watch_ns = 0;
     if (!writer_can_watch(w) || w->shared->service->active == 0 || !esi_fences_are_known(w->fences))
         return;
-    es_err error = w->is_open ? ES_OK : writer_connect(w);
+    const int64_t begin_ns = es_now_ns();
+    int64_t pause_ms = WATCH_MS;
+    es_err error = w->is_open ? ES_OK : writer_connect(w, WATCH_TIMEOUT_MS);
     if (error == ES_OK)
-        error = esi_fences_watch(w->fences, writer_connection(w));
+        error = esi_fences_watch(w->fences, writer_connection(w), es_deadline_in_ms(WATCH_TIMEOUT_MS));
     if (error != ES_OK) {
+        const int64_t spent_ms = MIN((es_now_ns() - begin_ns) / ESI_NS_PER_MS, ESI_STORE_TIMEOUT_MS);
+        pause_ms = MAX(pause_ms, WATCH_PAUSE_FACTOR * spent_ms);
         writer_close(w);
         w->has_lost_watch = true;
     }
-    w->watch_ns = es_deadline_in_ms(WATCH_MS);
+    w->watch_ns = es_deadline_in_ms(pause_ms);
     writer_report_rival(w);
 }
 

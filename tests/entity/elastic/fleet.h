@@ -36,7 +36,7 @@ static struct world {
     int64_t restart_count; /* of the store */
     bool is_loaded;        /* each pod that is ready makes 20 calls per second */
     int64_t call_count, failure_count, longest_ms;
-    int64_t values[8]; /* for the includer */
+    int64_t values[16]; /* for the includer */
     struct history history;
 } * w;
 

@@ -1,18 +1,41 @@
 /* second_process.c - without a list, an OS process notices another on its database, and a lone one pays next
  * to nothing. */
 #include "../history/lists.h"
+#include "cluster/service/vacate.h"
 #include "fleet.h"
 
 enum { SHARDS = 4, KEY = 1, IDLE_MS = 20000 };
 
 /* Of w->values. The fences follow them. */
-enum { READS, WRITES, FAILING_RAISES, FENCES };
+enum { READS, WRITES, FAILING_RAISES, LOST_RAISES, IS_SILENT, WAITED_MS, FENCES };
 
 static es_store watched_store;
+
+/* As a server whose packets are dropped. */
+static es_err silence_await(int64_t deadline_ns)
+{
+    const int64_t wait_ms = (deadline_ns - es_now_ns()) / ESI_NS_PER_MS;
+    REQUIRE(wait_ms, <=, 500);
+    w->values[WAITED_MS] += wait_ms;
+    es_sleep(wait_ms);
+    return es_fail(ES_ETIMEOUT, "the store does not respond");
+}
+
+static es_err watched_open(const char *address, const char *service, int32_t shards, int64_t deadline_ns,
+                           void **out)
+{
+    if (w->values[IS_SILENT])
+        return silence_await(deadline_ns);
+    return link_open(address, service, shards, deadline_ns, out);
+}
 
 static es_err watched_raise(void *connection, const int32_t *shards, size_t count, int64_t deadline_ns,
                             int64_t *fences)
 {
+    if (w->values[LOST_RAISES] > 0) {
+        w->values[LOST_RAISES]--;
+        return es_fail(ES_ECLOSED, "the request is lost");
+    }
     const es_err error = link_raise(connection, shards, count, deadline_ns, fences);
     w->values[WRITES]++;
     for (size_t i = 0; error == ES_OK && i < count; i++)
@@ -25,7 +48,8 @@ static es_err watched_raise(void *connection, const int32_t *shards, size_t coun
 
 static es_err watched_read_fences(void *connection, size_t count, int64_t deadline_ns, int64_t *fences)
 {
-    (void)deadline_ns;
+    if (w->values[IS_SILENT])
+        return silence_await(deadline_ns);
     w->values[READS]++;
     memcpy(fences, &w->values[FENCES], count * sizeof *fences);
     return link_check(connection);
@@ -138,6 +162,83 @@ SCRIPT(its_own_raise_without_a_reply_is_no_second_process, 1)
     REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
 }
 
+static void reads_other_key(void)
+{
+    REQUIRE(client_operate(&w->history, KEY + 1, false, L), ==, ANSWERED);
+}
+
+SCRIPT(its_own_raise_that_never_commits_hides_no_second_process, 2)
+{
+    on(1, starts_alone, 0);
+    on(1, reads_length, 0);
+    w->restart_count++;
+    w->values[LOST_RAISES] = 1;
+    es_sleep(1100);
+    on(1, reads_other_key, 0);
+    REQUIRE(w->values[LOST_RAISES], ==, 0);
+    on(2, starts_alone, 0);
+    for (int length = 1; length <= 2; length++) {
+        on(2, appends, 0);
+        es_sleep(1100);
+        on(1, reads_length, length);
+    }
+    REQUIRE_TEXT(on(1, reads_status, 0), "another OS process uses its rows");
+}
+
+static es_term vacated;
+
+static void vacates(void)
+{
+    vacated = esi_services_vacate();
+}
+
+static void is_readmitted(void)
+{
+    esi_services_readmit(vacated);
+}
+
+/* These are the steps of `engset upgrade --restart`, if the new OS process fails after its start. */
+SCRIPT(the_successor_of_a_failed_restart_is_no_second_process, 2)
+{
+    on(1, starts_alone, 0);
+    on(1, appends, 0);
+    on(1, vacates, 0);
+    on(2, starts_alone, 0);
+    on(2, appends, 0);
+    on(2, stops, 0);
+    on(1, is_readmitted, 0);
+    on(1, reads_length, 2);
+    es_sleep(3000);
+    REQUIRE_TEXT(on(1, reads_status, 0), "problem => undefined");
+}
+
+SCRIPT(the_watch_of_a_silent_store_seldom_makes_a_request_wait, 1)
+{
+    on(1, starts_alone, 0);
+    on(1, appends, 0);
+    w->values[IS_SILENT] = true;
+    es_sleep(IDLE_MS / 2);
+    REQUIRE(w->values[WAITED_MS], >, 0);
+    REQUIRE(w->values[WAITED_MS], <=, 1500);
+    w->values[IS_SILENT] = false;
+    on(1, appends, 0);
+}
+
+static void starts_with_a_released_store(void)
+{
+    watched_store.esi_reads_fences = false;
+    starts_alone();
+}
+
+/* There .read_fences would be whatever follows the extension in memory. */
+SCRIPT(a_store_library_of_the_last_release_is_not_watched, 1)
+{
+    on(1, starts_with_a_released_store, 0);
+    on(1, appends, 0);
+    es_sleep(3000);
+    REQUIRE(w->values[READS], ==, 0);
+}
+
 int main(void)
 {
     static struct esi_store_extension extension;
@@ -146,8 +247,10 @@ int main(void)
     extension.read_fences = watched_read_fences;
     watched_store = fleet_store;
     watched_store.connections = 1;
+    watched_store.open = watched_open;
     watched_store.raise_fences = watched_raise;
     watched_store.esi_extension = &extension;
+    watched_store.esi_reads_fences = true;
     tested = "lists";
     return run_all_tests(NULL, NULL);
 }
