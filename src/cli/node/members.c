@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 ES_ATOMS(engset, release_state, services, erlang, nodes);
 ES_ATOM(members_function, "members");
@@ -17,6 +18,7 @@ enum { ANSWER_MS = 10000, POLL_MS = 100, SEEN_MAX = 1024, NS_PER_MS = 1000000, E
 struct seen {
     int count;
     es_atom all[SEEN_MAX];
+    bool is_listed[SEEN_MAX]; /* a service has it */
 };
 
 static void text_copy(es_bin text, char out[static ESI_NODE_TEXT])
@@ -76,43 +78,50 @@ static bool list_has(es_term list, es_atom node)
     return false;
 }
 
-/* Returns what engset:members() has on the first node that has an elastic service; es_none(): none answers
- * so. */
-static es_term members_ask_roster(const struct esi_cluster_members *all)
+/* What the elastic members that answer know of one node. */
+struct standing {
+    int64_t lease_ms; /* 0: none answers */
+    bool is_present, is_evicted;
+};
+
+/* Asks all, since one that has just restarted has not seen the eviction, and one may lack the service. */
+static struct standing members_ask_about(const struct esi_cluster_members *all, es_atom node)
 {
+    struct standing standing = {0};
     for (const struct esi_cluster_member *other = all->all; other < all->all + all->count; other++) {
-        es_term answer = es_none();
+        es_term answer = es_none(), present, evicted;
+        int64_t lease_ms;
         if (other->is_lost)
             continue;
-        if (es_rpc(other->node, engset, members_function, es_nil(), ANSWER_MS, &answer) == ES_OK &&
-            es_tuple_size(answer) == 3)
-            return answer;
+        const es_err error = es_rpc(other->node, engset, members_function, es_nil(), ANSWER_MS, &answer);
+        if (error == ES_OK && es_match(answer, ES_TUPLE(&lease_ms, &present, &evicted))) {
+            standing.lease_ms = MAX(standing.lease_ms, lease_ms);
+            standing.is_present |= list_has(present, node);
+            standing.is_evicted |= list_has(evicted, node);
+        }
         es_drop(answer);
     }
-    return es_none();
+    return standing;
 }
 
 bool esi_members_have_lost(const struct esi_cluster_members *all, const struct esi_cluster_member *member)
 {
+    if (!member->had_seat) /* nothing shows whether a client has stopped or crashed */
+        return false;
     for (const int64_t begun_ns = es_now_ns();; es_sleep(POLL_MS)) {
-        const es_term roster = members_ask_roster(all);
-        es_term present, evicted;
-        int64_t lease_ms;
-        if (!es_match(roster, ES_TUPLE(&lease_ms, &present, &evicted))) {
-            es_drop(roster);
+        const struct standing standing = members_ask_about(all, member->node);
+        if (!standing.lease_ms)
             return false;
-        }
-        const bool is_present = list_has(present, member->node);
-        const bool may_have_crashed = member->was_asked && list_has(evicted, member->node);
-        es_drop(roster);
-        if (!is_present)
-            return !may_have_crashed;
-        if ((es_now_ns() - begun_ns) / NS_PER_MS > EVICTION_LEASES * lease_ms)
+        if (member->was_asked && standing.is_evicted) /* the new version may have killed it */
+            return false;
+        if (!standing.is_present)
+            return true;
+        if ((es_now_ns() - begun_ns) / NS_PER_MS > EVICTION_LEASES * standing.lease_ms)
             return false;
     }
 }
 
-static es_err seen_add(struct seen *seen, es_term list)
+static es_err seen_add(struct seen *seen, es_term list, bool is_listed)
 {
     es_term head;
     es_atom node;
@@ -124,8 +133,17 @@ static es_err seen_add(struct seen *seen, es_term list)
             return es_fail(ES_ELIMIT, "the cluster has more than %d nodes", SEEN_MAX);
         if (i == seen->count)
             seen->all[seen->count++] = node;
+        seen->is_listed[i] |= is_listed;
     }
     return ES_OK;
+}
+
+static bool seen_is_listed(const struct seen *seen, es_atom node)
+{
+    for (int i = 0; i < seen->count; i++)
+        if (es_atom_equal(seen->all[i], node))
+            return seen->is_listed[i];
+    return false;
 }
 
 static es_err seen_add_peers(struct seen *seen, const struct esi_cluster_member *member)
@@ -137,9 +155,9 @@ static es_err seen_add_peers(struct seen *seen, const struct esi_cluster_member 
     if (error != ES_OK || !es_match(answer, ES_TUPLE(ES_ANY, &listed)))
         error = es_fail(ES_ECLOSED, "%s has not named its peers", member->name);
     if (error == ES_OK)
-        error = seen_add(seen, connected);
+        error = seen_add(seen, connected, false);
     if (error == ES_OK)
-        error = seen_add(seen, listed);
+        error = seen_add(seen, listed, true);
     es_drop(answer);
     es_drop(connected);
     return error;
@@ -190,6 +208,8 @@ es_err esi_members_find(const es_release_command *command, struct esi_cluster_me
     out->count = 0;
     for (int i = 0; i < seen->count && error == ES_OK; i++)
         error = members_consider(out, seen->all[i], seen, command);
+    for (struct esi_cluster_member *member = out->all; member < out->all + out->count; member++)
+        member->had_seat = seen_is_listed(seen, member->node);
     es_free(seen);
     if (out->count > 1)
         qsort(out->all + 1, (size_t)out->count - 1, sizeof *out->all, member_compare);

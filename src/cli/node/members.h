@@ -17,6 +17,7 @@ struct esi_cluster_member {
     const char *name;
     bool is_lost;   /* it has not answered the last question */
     bool has_left;  /* an elastic service no longer has it, so the command leaves it out */
+    bool had_seat;  /* a service had it, as a member or in its list, when the command began */
     bool was_asked; /* to change its version */
     struct esi_member_state before, last; /* its first answer, and its latest one */
 };

@@ -8,7 +8,7 @@
 #include <sys/param.h>
 #include "behaviour/part.h"
 
-ES_ATOMS(status, nodes, lease_ms, membership, evicted);
+ES_ATOMS(status, nodes, lease_ms, membership, evicted, is_client);
 
 enum { ANSWER_MS = 2000, NAMES_SPARE = 256 };
 
@@ -17,6 +17,7 @@ enum { ANSWER_MS = 2000, NAMES_SPARE = 256 };
 struct roster {
     es_builder *nodes, *evicted;
     int64_t lease_ms; /* 0: no service is elastic */
+    bool is_member;   /* this node is one, of any service */
 };
 
 /* A server of the program may have such a name too, and an unknown call could end it. */
@@ -39,6 +40,7 @@ static es_err roster_add(struct roster *roster, es_atom process)
         es_build(roster->nodes, head);
     if (es_match(map, ES_MAP(lease_ms, &period_ms, membership, ES_MAP(evicted, &list)))) {
         roster->lease_ms = MAX(roster->lease_ms, period_ms);
+        roster->is_member |= es_match(map, ES_MAP(membership, ES_MAP(is_client, es_am_false)));
         while (es_get_cons(list, &head, &list))
             es_build(roster->evicted, es_tuple_get(head, 0));
     }
@@ -52,7 +54,7 @@ static es_term roster_finish_list(es_builder *builder)
     return es_builder_finish(builder);
 }
 
-es_err esi_services_roster(es_term *out)
+es_err esi_services_roster(bool must_be_member, es_term *out)
 {
     struct roster roster = {.nodes = es_builder_new(), .evicted = es_builder_new()};
     const int64_t capacity = es_registered(NULL, 0) + NAMES_SPARE;
@@ -66,7 +68,7 @@ es_err esi_services_roster(es_term *out)
             error = ES_EBUSY;
     es_free(names);
     const es_term all = roster_finish_list(roster.nodes), gone = roster_finish_list(roster.evicted);
-    if (roster.lease_ms == 0)
+    if (roster.lease_ms == 0 || (must_be_member && !roster.is_member))
         error = ES_ENOTFOUND;
     if (error == ES_OK)
         *out = es_keep(ES_TUPLE(roster.lease_ms, all, gone));

@@ -86,7 +86,7 @@ es_err esi_peers_check(void)
     es_term roster = es_none();
     if (!peers.names[0])
         return ES_OK;
-    es_err error = esi_services_roster(&roster);
+    es_err error = esi_services_roster(false, &roster);
     if (error == ES_ENOTFOUND)
         return peers_check_named(false);
     if (error == ES_OK)
@@ -139,6 +139,6 @@ static es_term peers_answer_members(es_term arguments)
 {
     es_term roster = es_none();
     (void)arguments;
-    return esi_services_roster(&roster) == ES_OK ? roster : es_from_atom(es_am_undefined);
+    return esi_services_roster(true, &roster) == ES_OK ? roster : es_from_atom(es_am_undefined);
 }
 ES_EXPORT(engset, members, 0, peers_answer_members);

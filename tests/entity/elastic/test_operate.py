@@ -78,13 +78,23 @@ class Rollout(Elastic):
         self.engset('upgrade', 'a', '2', '--all')
         self.engset('promote', 'a', '--all')
 
-    def test_a_member_that_dies_with_the_new_version_takes_the_others_back(self):
-        self.begin_elastic('abc', '--trial-seconds', 'never')
+    def assert_death_takes_the_others_back(self, client):
+        """The node b dies after its change. The command names a first, and c is a member."""
+        self.begin_elastic('abc'.replace(client, ''), '--trial-seconds', 'never')
+        self.options = '--set', 'app.nodes=elastic_client', '--peer', 'c@127.0.0.1', '--trial-seconds', 'never'
+        self.launch(client)
+        self.engset('services', client, '--wait')
         command = self.upgrade_until('c')
         self.nodes['b'].kill()
         printed = self.resume('c', command)
         self.assertEqual(command.returncode, 1, printed)
         self.assertIn('a@127.0.0.1 runs version 1', printed)
+
+    def test_a_member_that_dies_behind_a_client_takes_the_others_back(self):
+        self.assert_death_takes_the_others_back(client='a')
+
+    def test_a_client_that_dies_takes_the_others_back(self):
+        self.assert_death_takes_the_others_back(client='b')
 
 
 if __name__ == '__main__':
