@@ -103,6 +103,23 @@ TEST(test_a_quick_restart_of_the_server_stops_nothing_and_is_no_split)
     }
 }
 
+/* A live upgrade replaces the connection of a program's own store. */
+TEST(test_all_rows_are_loaded_after_a_new_timeline_that_came_without_an_error)
+{
+    world_form(1, 1);
+    struct node *node = &world.nodes[A];
+    while (node->rules.request.kind != ESI_ASK_LOAD)
+        world_step();
+    assert_false(esi_set_has(node->rules.request.seats, member_of(A)->self));
+    node->connection = NULL;
+    world.servers[0].timeline = 7;
+    world_step();
+    assert_int_equal(node->rules.request.kind, ESI_ASK_LOAD);
+    assert_true(esi_set_has(node->rules.request.seats, member_of(A)->self));
+    pass_ms(SETTLE_MS);
+    assert_int_equal(member_of(A)->lapses, 0);
+}
+
 TEST(test_a_late_release_is_void_after_the_next_claim)
 {
     world_form(1, 1);

@@ -193,6 +193,25 @@ SCRIPT(a_paused_member_is_evicted_and_joins_again, 3)
     on(1, checks_history, 0);
 }
 
+/* Simulated machines can share only the name of a node that has none. */
+SCRIPT(the_namesake_of_a_paused_member_waits_for_its_eviction, 2)
+{
+    w->pods[1].name = w->pods[2].name = -1;
+    begin_with(1);
+    w->is_loaded = true;
+    es_sleep(L);
+    begin_on(1, pauses, 3 * (int64_t)L);
+    const int64_t begin_ms = now_ms();
+    on(2, starts, 0);
+    require_all_keys_answer(2, begin_ms, 9 * L / 4);
+    REQUIRE(now_ms() - begin_ms, >=, 3 * L / 2);
+    es_sleep(3 * (int64_t)L);
+    REQUIRE(number_of(1, held), ==, 0);
+    w->is_loaded = false;
+    es_sleep(CALL_MS);
+    on(2, checks_history, 0);
+}
+
 SCRIPT(a_lone_member_waits_only_after_a_kill, 1)
 {
     begin_with(1);

@@ -269,9 +269,10 @@ void esi_membership_on_loaded(struct esi_membership *s, int64_t timeline, const 
     esi_assert(request->kind == ESI_ASK_LOAD);
     esi_assert(map->shard_count == m->shard_count);
     s->request.kind = ESI_ASK_NOTHING;
+    /* An upgrade replaces the connection without an error. All rows must be loaded again then, too (I5). */
+    m->is_connected = timeline == m->timeline || request_is_survey(request);
     if (timeline != m->timeline)
         membership_change_timeline(s, timeline, now_ns);
-    m->is_connected = true;
     m->map = *map;
     m->latest = MAX(m->latest, map->last);
     memset(m->gone, 0, sizeof m->gone);
