@@ -13,7 +13,7 @@ import runner
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ENGSET, MAN3, MAN1 = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
 MAN7 = ROOT / 'man/engset.7'
-TEMPLATES = (['new', 'shop', '--template', ''], ['server', 'tcp', 'http', 'chat', 'elixir'])
+TEMPLATES = (['new', 'shop', '--template', ''], ['server', 'tcp', 'http', 'chat', 'entities', 'elixir'])
 
 
 def output(*command):
