@@ -258,7 +258,7 @@ static es_err open_all(const es_release_options *options)
     const es_atom predecessor = es_release_predecessor();
     if (predecessor.w)
         esi_registration_await(es_atom_text(predecessor));
-    es_log(ES_LOG_NOTICE, "release: the node %s takes commands", node);
+    es_log(ES_LOG_NOTICE, "release: the node %s takes commands", es_atom_text(es_node_name()));
     return ES_OK;
 }
 
