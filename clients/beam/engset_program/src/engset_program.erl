@@ -32,6 +32,9 @@
 %%   registered     a name that must be registered there before it counts as started
 %%   start_timeout  in milliseconds; by default 10,000
 %%   shutdown       the milliseconds from SIGTERM to SIGKILL, or infinity; by default 5,000
+%%   start_distribution
+%%                  true: if this VM has no name, it gets a random name and cookie. It listens at no port. Call
+%%                  node_name/1 only afterwards. Needs OTP 25.1, and engset_distribution.erl
 %% Errors:
 %%   {bad_option, Text}, {bad_name, Text}, {not_distributed, Text}, {tls_distribution, Text}: no program was started
 %%   {not_joined, Text}: the program cannot join, as when its name is taken
@@ -84,7 +87,7 @@ host(Node) -> lists:last(string:split(atom_to_list(Node), "@")).
 %% A pid of the program may reach another host, where its loopback address means that host. So no two VMs may make
 %% the same name. With the OS pid, a program that is still ending does not block that of the next VM.
 private_name(Id) ->
-    list_to_atom(label(Id) ++ "_" ++ hash(Id) ++ "@" ++ loopback_host()).
+    list_to_atom(label(Id) ++ "_" ++ hash(Id) ++ "@" ++ loopback_host(has_long_names())).
 
 hash(Term) ->
     <<Hash:64, _/binary>> = erlang:md5(term_to_binary({node(), os:getpid(), Term})),
@@ -98,8 +101,8 @@ is_name_character(C) ->
     (C >= $a andalso C =< $z) orelse (C >= $A andalso C =< $Z) orelse (C >= $0 andalso C =< $9) orelse
         C =:= $_ orelse C =:= $-.
 
-loopback_host() ->
-    case {uses_protocol("inet6"), has_long_names()} of
+loopback_host(HasLongNames) ->
+    case {uses_protocol("inet6"), HasLongNames} of
         {true, _} -> "::1";
         {false, true} -> "127.0.0.1";
         {false, false} -> "localhost"
@@ -121,6 +124,7 @@ require(false, Cause, Format, Values) -> throw({Cause, Format, Values}).
 check(Options) ->
     Private = maps:get(private, Options, false),
     Shutdown = shutdown_ms(Options),
+    StartsDistribution = maps:get(start_distribution, Options, false),
     require(is_map_key(program, Options), bad_option, "the option program is missing", []),
     require(is_boolean(Private), bad_option, "private must be true or false", []),
     require(not (Private andalso is_map_key(name, Options)), bad_option,
@@ -132,16 +136,25 @@ check(Options) ->
     require(is_atom(maps:get(registered, Options, none)), bad_option, "registered must be an atom", []),
     require(is_list_of(fun is_text/1, maps:get(args, Options, [])), bad_option, "args must be a list of strings", []),
     require(is_list_of(fun is_variable/1, maps:get(env, Options, [])), bad_option, "env must be a list of {Name, Value}, both strings", []),
-    require(is_alive(), not_distributed, "this VM has no name: start it with --sname or --name (erl: -sname, -name)", []),
+    require(is_boolean(StartsDistribution), bad_option, "start_distribution must be true or false", []),
+    require(is_alive() orelse StartsDistribution, not_distributed,
+            "this VM has no name: start it with --sname or --name (erl: -sname, -name), or set start_distribution to true", []),
     require(not uses_protocol("tls"), tls_distribution,
             "this VM connects only by TLS, and its child has no certificate: "
             "run the program as a node of its own, with es_tls_node_join()", []),
+    StartsDistribution andalso start_distribution(),
     check_name(node_name(Options)),
-    Known = [program, private, id, name, args, env, registered, start_timeout, shutdown],
+    Known = [program, private, id, name, args, env, registered, start_timeout, shutdown, start_distribution],
     [logger:warning("engset_program: the option ~tp is unknown, and has no effect", [Key])
      || Key <- maps:keys(Options) -- Known],
     Private orelse is_loopback(host(node())) orelse warn_once(node_name(Options)),
     ok.
+
+start_distribution() ->
+    Result = engset_distribution:start(loopback_host(true)),
+    require(Result =:= ok, not_distributed,
+            "distribution does not start: ~0tP. Erlang must be able to read or create ~~/.erlang.cookie, with mode 400",
+            [Result, 20]).
 
 is_list_of(Is, List) -> is_list(List) andalso lists:all(Is, List).
 

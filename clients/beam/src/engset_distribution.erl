@@ -1,0 +1,1 @@
+../engset_program/src/engset_distribution.erl
