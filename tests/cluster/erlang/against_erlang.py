@@ -102,8 +102,10 @@ def test(mapper: str, tests: str, sources: list[Path], program: list[str], root:
         try:
             os_process.run(*tool("erlc"), "-o", inside, *(f"{inside}/{s.name}" for s in modules), env=env, timeout=None)
             elixir = root / "usr/lib/elixir/lib/elixir/ebin"
-            paths = [inside, f"/{elixir.relative_to(root)}"] if elixir.exists() else [inside]
-            for source in [source for place in sources for source in place.glob("*.ex") if uses_elixir and elixir.exists()]:
+            is_debians_erl = root != Path("/") or Path(shutil.which("erl") or "").resolve().is_relative_to("/usr/lib/erlang")
+            has_elixir = elixir.exists() and is_debians_erl  # Debian compiles it for its own release of OTP
+            paths = [inside, f"/{elixir.relative_to(root)}"] if has_elixir else [inside]
+            for source in [source for place in sources for source in place.glob("*.ex") if uses_elixir and has_elixir]:
                 shutil.copy(source, folder)
                 os_process.run(*tool("elixirc"), "-o", inside, f"{inside}/{source.name}", env=env | {"LC_ALL": "C.UTF-8"}, timeout=None)
             if mapper == "epmd":
