@@ -19,6 +19,7 @@ VERSIONS = [
     ('CHANGELOG.md', r'libengset\.so\.(\d+)', SOVERSION),
     ('debian/changelog', r'engset \((.*)\)', VERSION),
     ('clients/beam/mix.exs', r'version: "(.*?)"', VERSION),
+    ('src/cli/new/templates/elixir/client.exs', r'version: "(.*?)"', VERSION),
     ('clients/beam/engset_program/src/engset_program.app.src', r'vsn, "(.*?)"', VERSION),
 ]
 SONAME = re.compile(r'libengset[-a-z*]*(?:\.so\.)?(\d+)')

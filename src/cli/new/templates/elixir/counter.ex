@@ -7,5 +7,8 @@ defmodule MyApp.Counter do
   @doc "Returns `{:ok, total}`."
   def get, do: GenServer.call(server(), :get)
 
+  @doc "Returns a greeting."
+  def hello, do: GenServer.call(server(), :hello)
+
   defp server, do: {:counter, MyApp.Application.node_name()}
 end

@@ -1,4 +1,4 @@
-/* application.c - the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
+/* application.c - the supervision tree, and the defaults of the settings. The build defines VERSION. */
 #include "counter.h"
 
 /* After more than 5 restarts within 10 s the supervisor gives up, and the node ends. */
