@@ -22,6 +22,10 @@ setUpModule = test_new.setUpModule
 CLIENT = pathlib.Path(__file__).resolve().parents[2] / 'clients/beam'
 DIAGNOSTICS = '''for d <- elem(Mix.Task.rerun("compile.engset", ["--no-all-warnings"]), 1),
     do: IO.puts("diagnostic #{d.severity} #{Path.relative_to_cwd(d.file)} #{inspect(d.position)} #{d.message}")'''.replace('\n', '')
+UMBRELLA = '''defmodule Umbrella.MixProject do
+  use Mix.Project
+  def project, do: [apps_path: "apps"]
+end'''
 
 
 def listeners(pid):
@@ -133,6 +137,17 @@ class Elixir(test_new.Installed):
         self.assertIn('--replay', self.shell('mix engset.test --seeds 1 --no-shrink', 1))
         self.edit('src/counter.c', 'total = amount', 'totl = amount')
         self.assertIn('Compilation of the C code failed', self.shell('mix test', 1))
+
+    def test_two_applications_of_an_umbrella_share_one_client(self):
+        self.shell('mkdir apps && cd apps && engset new one --template elixir && engset new two --template elixir && mix new plain')
+        self.shell(f'cp -rL "{CLIENT}" engset_program')
+        (self.home / 'mix.exs').write_text(UMBRELLA)
+        for app in ('one', 'two'):
+            self.edit(f'apps/{app}/mix.exs', 'path: "engset_program"', 'path: "../../engset_program"')
+        del self.env['ES_START_EPMD']
+        self.assertIn('[ok: 1, ok: 2]', self.shell('mix run -e "IO.inspect([One.Counter.add(1), Two.Counter.add(2)])"'))
+        soon(lambda: self.attempt('epmd -names').returncode != 0, 'a port mapper outlives the VM')
+        self.assertEqual(self.shell('mix engset.test --seeds 2').count('2 seeds passed'), 2)
 
     def follow_release_steps(self):
         readme = (self.folder / 'README.md').read_text()

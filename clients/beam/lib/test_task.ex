@@ -7,13 +7,21 @@ defmodule Mix.Tasks.Engset.Test do
       mix engset.test --replay 417
 
   The arguments are the options of `engset test`. `mix help compile.engset` describes the configuration.
+  In an umbrella, the task runs for each application that has the compiler `:engset`.
   """
   use Mix.Task
   alias Engset.{Build, Command, Toolchain}
 
+  @recursive true
+
   @impl true
   def run(args) do
     Mix.Project.get!()
+    has_c_code? = :engset in (Mix.Project.config()[:compilers] || [])
+    if has_c_code? or not Mix.Task.recursing?(), do: build_and_run(args), else: :noop
+  end
+
+  defp build_and_run(args) do
     program = Path.join(Build.directory(:test), "test")
     with {:error, _} <- Build.run(:test, program, []), do: exit({:shutdown, 1})
 
