@@ -88,9 +88,10 @@ test-all|libpng-dev|file /usr/include/png.h|optional|a library that must work in
 test-all|haproxy|cmd /usr/sbin/haproxy|optional|sends PROXY headers to a listener
 test-all|liblua5.4-dev|module lua5.4|optional|a library whose callers crash and must leak nothing
 test-all|libhiredis-dev|module hiredis|optional|a library that must wait without a thread
-test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread
+test-all|libcurl4-openssl-dev|module libcurl|optional|a library that must wait without a thread; the webhooks of the template entities
 test-all|erlang-dev|file /usr/lib/erlang/usr/include/ei.h|optional|erl_interface, a peer in the tests of clusters
 test-all|mmdebstrap|cmd mmdebstrap|optional|installs another release of Erlang beside it, for the tests of clusters
+test-long|python3-yaml|file /usr/lib/python3/dist-packages/yaml|optional|reads the manifests of the template entities
 test-long|libglib2.0-dev|module glib-2.0|optional|a library whose callers time out
 test-long|libpcre2-dev|module libpcre2-8|optional|a library whose callers time out
 test-long|libjson-c-dev|module json-c|optional|a library whose callers time out
