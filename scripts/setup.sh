@@ -59,6 +59,7 @@ test-all|abigail-tools|cmd abidiff|optional|compares the ABI with its baseline
 test-all|git|cmd git|optional|tells which lines are new, for the checks of new code
 test-all|clang-tidy|cmd clang-tidy|optional|finds mistakes in new code
 test-all|clangd|cmd clangd|optional|checks that an editor understands a new project
+test-all|elixir|cmd mix|optional|builds and releases the template elixir
 test-all|pyflakes3|cmd pyflakes3|optional|finds mistakes in new scripts
 test-all|mypy|cmd mypy|optional|checks the types in new scripts
 test-all|eslint|cmd eslint|optional|finds mistakes in JavaScript

@@ -34,10 +34,15 @@ if get_option('b_sanitize') == 'none' and libmicrohttpd.found() and libdw.found(
     installed_targets += [both.get_shared_lib(), both.get_static_lib()]
   endforeach
   installed_targets += http_both
-  foreach part, suites : {'Editing': ['all'], 'Names': [], 'Server': [], 'Tcp': [], 'Elixir': ['all', 'long']}
+  foreach part, suites : {'Editing': ['all'], 'Names': [], 'Server': [], 'Tcp': []}
     test('cli/new/' + part.to_lower(), find_program('test_new.py'),
       args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', part], depends: installed_targets,
-      is_parallel: part != 'Elixir', # cluster/beam_hosts/elixir installs into the same folder
+      suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
+  endforeach
+  foreach release, suites : has_guarded ? {'installed': ['all'], 'newest': ['all', 'long']} : {}
+    test('cli/new/elixir/' + release, find_program('test_elixir.py'),
+      args: [meson.project_build_root(), meson.project_source_root() / 'build/elixir', release], depends: installed_targets,
+      is_parallel: release != 'newest', # cluster/beam_hosts/elixir installs into the same folder
       suite: ['cli'] + suites, env: {'CC': cc.cmd_array()[-1]}, timeout: 1200)
   endforeach
   test('cli/tutorial', find_program('test_tutorial.py'),

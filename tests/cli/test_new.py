@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """test_new.py BUILD ELIXIR CLASS - `engset new`, installed outside the source tree: each template does what its README says.
 
-ELIXIR is a folder into which the class Elixir installs Elixir of conda-forge, unless it is in PATH."""
+ELIXIR is for test_elixir.py."""
 import os
 import pathlib
 import re
@@ -72,9 +72,9 @@ class Installed(unittest.TestCase):
         self.shell(f'engset new {arguments}')
         self.folder = self.home / arguments.split()[0]
 
-    def make_run(self, arguments='', child='counter', prompt=''):
+    def make_run(self, arguments='', child='counter'):
         def is_ready(output):
-            return prompt in output and 'takes commands' in output and self.attempt(f'engset inspect web_shop {child}').returncode == 0
+            return 'takes commands' in output and self.attempt(f'engset inspect web_shop {child}').returncode == 0
         return self.start(f'make run ARGS="{arguments}"', is_ready)[0]
 
     def follow_readme(self, ports=('7000', '7000'), child='counter'):
@@ -194,22 +194,6 @@ class Tcp(Installed):
             self.assertEqual(replies.read(), 'OK 2\nBYE 2\n')
 
 
-class Elixir(Installed):
-    def test_the_readme_holds(self):
-        self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
-        self.make_project('web-shop --template=elixir')
-        self.assertRegex(self.check_make_test(), '2 tests, 0 failures|: 2 passed')
-        node = self.make_run('--set web_shop.limit=10', prompt='iex(')
-        self.follow_readme()
-        self.assertIn('out_of_range', self.shell('engset call web_shop counter "{add, 9}"'))
-        self.stop(node)
-        self.shell('make release RELEASE=../deployed && mix release')
-        self.env |= {'WEB_SHOP_RELEASE': '../deployed', 'RELEASE_DISTRIBUTION': 'name', 'RELEASE_NODE': 'deployed@127.0.0.1',
-                     'ERL_AFLAGS': '-kernel inet_dist_use_interface {127,0,0,1}'}
-        script = '_build/dev/rel/web_shop/bin/web_shop'
-        self.start(f'{script} start', lambda _: '{:ok, 0}' in self.attempt(f'{script} rpc "IO.inspect(WebShop.Counter.get())"').stdout)
-
-
 class Names(Installed):
     def test_a_keyword_or_a_name_of_libc_or_of_the_template_is_valid(self):
         for name in ('int', 'errno', 'main', 'counter', 'test', 'my_app_' + 'x' * 33):
@@ -238,9 +222,5 @@ class Names(Installed):
 
 
 if __name__ == '__main__':
-    if sys.argv[1] == 'Elixir' and not shutil.which('mix'):
-        if not (ELIXIR / 'bin/mix').exists() and shutil.which('micromamba'):
-            os_process.run('micromamba', 'create', '-q', '-y', '-p', ELIXIR, '-c', 'conda-forge', 'elixir', timeout=None)
-        os.environ['PATH'] = f'{ELIXIR}/bin:{os.environ["PATH"]}'
-    runner.need('make', 'pkg-config', *{'Tcp': ['nc'], 'Elixir': ['mix']}.get(sys.argv[1], []))
+    runner.need('make', 'pkg-config', *{'Tcp': ['nc']}.get(sys.argv[1], []))
     runner.main()

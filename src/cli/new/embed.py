@@ -67,16 +67,19 @@ ENTITIES = WEB | {f'src/{name}': [f'entities/{name}']
     'kubernetes/pod.sh': ['entities/pod.sh'],
     'test/test.c': ['entities/test.c'],
 }
-ELIXIR = SERVER_SOURCES | {
-    '.gitignore': ['common/gitignore', 'elixir/gitignore'],
-    'Makefile': ['common/rules.mk', 'common/seeds.mk', 'elixir/rules.mk'],
-    'README.md': ['elixir/start.md', 'common/operate.md', 'common/deploy.md', 'elixir/deploy.md'],
+CLIENT = '../../../../clients/beam'
+CLIENT_FILES = [f'engset_program/src/engset_{name}.erl' for name in ('distribution', 'entity', 'program')] + [
+    f'lib/{name}.ex' for name in ('build', 'bundle', 'command', 'compile_task', 'diagnostics', 'node', 'test_task', 'toolchain', 'workspace')]
+ELIXIR = SERVER_SOURCES | {f'engset_program/{Path(file).name}': [f'{CLIENT}/{file}'] for file in CLIENT_FILES} | {
+    '.gitignore': ['elixir/gitignore'],
+    'Makefile': ['elixir/rules.mk'],
+    'README.md': ['elixir/start.md'],
+    'engset_program/mix.exs': ['elixir/client.exs'],
     'lib/application.ex': ['elixir/application.ex'],
     'lib/counter.ex': ['elixir/counter.ex'],
     'mix.exs': ['elixir/mix.exs'],
     'test/counter_test.exs': ['elixir/counter_test.exs'],
     'test/test_helper.exs': ['elixir/test_helper.exs'],
-    'vendor/engset_program.erl': ['../../../../clients/beam/engset_program/src/engset_program.erl'],
 }
 TEMPLATES = {'server': SERVER, 'tcp': TCP, 'http': HTTP, 'chat': CHAT, 'entities': ENTITIES, 'elixir': ELIXIR}
 

@@ -63,7 +63,7 @@ static void name_check_reserved(const struct project *project)
     static const char of_elixir[] =
         " asn1 compiler crypto eex elixir erts ex_unit false hex iex inets kernel logger mix mnesia nil "
         "observer"
-        " parsetools public_key runtime_tools sasl ssh ssl stdlib syntax_tools tools true ";
+        " engset_program parsetools public_key runtime_tools sasl ssh ssl stdlib syntax_tools tools true ";
     const char *name = project->lower;
     if (name_is_in(name, strcspn(name, "_"), " es esi ") || strcmp(name, "undefined") == 0)
         esi_syntax_refuse("Engset reserves the name '%s': choose another, such as my_%s", name, name);
@@ -206,7 +206,9 @@ static void project_print(const struct project *project)
     printf("The application %s is in the folder %s:\n", project->lower, project->folder);
     for (const struct esi_template_file *file = NULL; (file = file_next(project, file));)
         printf("  %s\n", file_path(project, file, path) + strlen(project->folder) + 1);
-    puts("In that folder, `make test` tests it and `make run` starts it. README.md has the next steps.");
+    const bool uses_mix = strcmp(project->template_name, "elixir") == 0;
+    printf("In that folder, `%s` tests it and `%s` starts it. README.md has the next steps.\n",
+           uses_mix ? "mix test" : "make test", uses_mix ? "iex -S mix" : "make run");
 }
 
 int esi_verb_new(int argc, char **argv)
