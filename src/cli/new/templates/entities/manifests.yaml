@@ -36,6 +36,8 @@ spec:
           env:
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            # IPv4 and IPv6. The probes and the Service use the family of the pod's address.
+            - {name: MY_APP_LISTEN, value: "[::]:8080"}
             - {name: MY_APP_DATABASE_FILE, value: /secret/database}
             - {name: MY_APP_WEBHOOK_FILE, value: /secret/webhook}
             # With another kind of database the start then fails, instead of giving each pod its own orders.
