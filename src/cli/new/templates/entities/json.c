@@ -20,7 +20,8 @@ char *encode_json(const char *format, ...)
     es_must(es_own(value, value_free)); /* es_alloc() may terminate the process */
     const size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT);
     char *line = es_alloc(size + sizeof "\n");
-    json_dumpb(value, line, size, JSON_COMPACT);
+    if (size == 0 || json_dumpb(value, line, size, JSON_COMPACT) != size)
+        es_must(es_fail(ES_ENOMEM, "no memory to write JSON"));
     memcpy(line + size, "\n", sizeof "\n");
     es_disown(value);
     json_decref(value);
