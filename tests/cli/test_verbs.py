@@ -111,10 +111,10 @@ class Node(InFolder):
             self.refuses(verb + ' a' * most + ' more', "'more' is one argument too many")
 
     def test_each_verb_has_its_own_options(self) -> None:
-        change = ' all dry-run restart-children json extra timeout skip-busy unchecked'
+        change = ' all dry-run restart-children verbose json extra timeout skip-busy unchecked'
         for verb, own in (('status', ' all'), ('load', ''), ('promote', ' all unchecked'), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
-                          ('upgrade', change.replace('json', 'strict json') + ' again restart proxy steps step-seconds step-calls key random idle-seconds'
-                           ' sticky-cookie sticky-header'),
+                          ('upgrade', change.replace('verbose', 'strict lossless accept-loss verbose') + ' again restart proxy steps step-seconds step-calls'
+                           ' max-error-percent key random idle-seconds sticky-cookie sticky-header'),
                           ('run', ' peer peers-dns no-cluster version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set set-env set-secret config')):
             listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
             self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
