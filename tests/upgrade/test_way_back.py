@@ -100,10 +100,10 @@ class Losses(Case):
         self.start()
         self.call()
         plan = json.loads(self.do('upgrade', 2, '--json'))['plan']
-        warnings = {entry['detail'].partition(':')[0]: (entry['subject'], entry['field']) for entry in plan if entry['action'] == 'warning'}
-        self.assertEqual(warnings.pop('warning'), ('till', 'total'))
-        self.assertEqual(warnings.pop('begins anew'), ('app', 'static'))
-        self.assertIn('helper', warnings.pop('stays old')[0])
+        entries = {entry['detail'].partition(':')[0]: (entry['action'], entry['subject'], entry['field']) for entry in plan}
+        self.assertEqual(entries['warning'], ('warning', 'till', 'total'))
+        self.assertEqual(entries['begins anew'], ('note', 'app', 'static'))
+        self.assertRegex(' '.join(entries['stays old']), '^note .*helper.* code$')
         self.assertRegex(self.do('rollback'), 'resumes: the static variables of version 1 .*hits')
         self.assertEqual(self.call(), '2')
 

@@ -104,8 +104,9 @@ void esi_release_warn(const char *subject, const char *field, const char *format
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
+    const char *action = strncmp(text, "warning:", strlen("warning:")) == 0 ? "warning" : "note";
     if (current.is_json)
-        esi_release_reply_json(&(struct esi_release_entry){"warning", subject, field, 0, text});
+        esi_release_reply_json(&(struct esi_release_entry){action, subject, field, 0, text});
     else
         esi_release_reply("  %s", text);
 }

@@ -30,7 +30,8 @@ struct esi_release_entry {
 /* Sends an entry as a JSON object. Long strings are truncated. */
 void esi_release_reply_json(const struct esi_release_entry *entry);
 
-/* Sends an indented line, or an entry `warning` whose detail is that line. */
+/* Sends an indented line, or an entry whose detail is that line. The entry is a `warning` if the line begins with
+ * "warning:", and otherwise a `note`. */
 void esi_release_warn(const char *subject, const char *field, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
