@@ -14,6 +14,7 @@ struct traffic {
     bool has_outage;
     int users;         /* with a sticky cookie; 0: each request is another client */
     bool has_bad_user; /* user 0 crashes either version */
+    bool has_probes;   /* a health probe without a cookie precedes each request, and never fails */
 };
 
 static struct {
@@ -43,7 +44,7 @@ static bool request_fails(enum esi_side side)
 
 static struct esi_split_client client_draw(int share, int user)
 {
-    struct esi_split_client client = {.share = (uint8_t)share, .is_sticky = world.traffic.users > 0};
+    struct esi_split_client client = {.share = (uint8_t)share, .is_sticky = user >= 0};
     if (client.is_sticky) {
         const uint64_t hash = esi_random_splitmix(&(uint64_t){world.salt + (uint64_t)user});
         client.id = (uint32_t)(hash >> 32);
@@ -62,6 +63,10 @@ static struct esi_split_client client_draw(int share, int user)
 
 static void request_serve(int share)
 {
+    if (world.traffic.has_probes) {
+        const struct esi_split_client probe = client_draw(share, -1);
+        esi_tally_add(&world.tally, &probe, ESI_SPLIT_OK, ESI_NS_PER_MS);
+    }
     const int user = world.traffic.users > 0 ? pick(world.traffic.users) : -1;
     const struct esi_split_client client = client_draw(share, user);
     enum esi_split_event outcome = request_fails(client.is_new) ? world.traffic.failure : ESI_SPLIT_OK;
@@ -205,6 +210,14 @@ TEST(a_sticky_user_who_misbehaves_or_an_outage_rejects_nothing)
     assert_int_equal(traffic_count("a bad user", bad_user).rejected, 0);
     assert_int_equal(traffic_count("crashes in an outage", outage).rejected, 0);
     assert_int_equal(traffic_count("2 % crashes in both", noise).rejected, 0);
+}
+
+/* Both users may have the new version, so that only the probes reach the old one. */
+TEST(health_probes_are_no_control_for_the_crashes_of_sticky_users)
+{
+    const struct traffic outage = {
+        {0, 0}, .failure = ESI_SPLIT_CRASH, .users = 2, .has_outage = true, .has_probes = true};
+    assert_int_equal(traffic_count("an outage that spares the probes", outage).rejected, 0);
 }
 
 TEST(short_bursts_of_errors_are_no_excess_on_a_busy_node)

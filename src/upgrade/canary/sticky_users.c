@@ -27,11 +27,13 @@ static void users_add_old(struct esi_sticky_users *users, const struct esi_split
                           enum esi_split_event outcome)
 {
     uint8_t *mark = &users->marks_of_old[client->id % ESI_STICKY_MARKS];
-    if (outcome == ESI_SPLIT_OK)
+    if (!client->is_sticky) /* such as a health probe, which an outage may spare */
+        return;
+    if (outcome == ESI_SPLIT_OK) {
         users->has_old_served = true;
-    if (client->is_sticky && outcome == ESI_SPLIT_OK)
         *mark |= MARK_SERVED;
-    if (client->is_sticky && outcome == ESI_SPLIT_CRASH)
+    }
+    if (outcome == ESI_SPLIT_CRASH)
         *mark |= MARK_CRASHED;
 }
 

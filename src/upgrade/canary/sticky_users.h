@@ -2,7 +2,7 @@
  *
  * The sequential test counts each client once, since one client may misbehave, and so needs more users than a small
  * site has. Here a user *confirms* a fault after five crashes in the new version, if the old version has served a
- * request before each of them, and has never crashed for that user. The functions have no clock and no lock. */
+ * sticky user before each of them, and has never crashed for that user. The functions have no clock and no lock. */
 #ifndef UPGRADE_CANARY_STICKY_USERS_H
 #define UPGRADE_CANARY_STICKY_USERS_H
 
