@@ -26,11 +26,19 @@ class Timeouts(Node):
             self.soon(lambda: self.ask('driver', 'call') == '0')
 
     def test_a_locked_database_refuses_no_version_but_its_timeouts_are_counted(self):
+        self.check_locked_database()
+
+    def test_nor_does_the_wait_for_the_migration_that_the_first_alarm_needs(self):
+        self.check_locked_database('alarm')
+
+    def check_locked_database(self, *files):
         if not list(BUILD.glob('src/**/libengset-sqlite.so')):
             self.skipTest('the store for SQLite is not built')
         self.launch('-DSTORED')
         self.engset('upgrade', 'app', 2)
         before = self.timeouts()
+        for name in files:
+            (self.home / name).touch()
         with contextlib.closing(sqlite3.connect(self.home / 'tallies.db', timeout=60)) as database:
             database.execute('BEGIN IMMEDIATE')
             self.assertEqual([self.ask('driver', how) for how in ('call', 'request')], ['10', '10'])

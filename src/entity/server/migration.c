@@ -89,11 +89,13 @@ es_err esi_migration_ensure(const struct esi_stored *stored, const char *feature
                        "%s needs a store with the functions `migrate` and `list_due`, which .store lacked at "
                        "the service's start",
                        feature);
+    esi_store_wait_begin(stored->wait, (int64_t)esi_clock_now_ns());
     es_err error = migration_run(stored);
     for (int tries = 1; error == ES_ETAKEN && tries < LOCKED_TRIES; tries++) {
         es_sleep(LOCKED_PAUSE_MS);
         error = migration_run(stored);
     }
+    esi_store_wait_end(stored->wait, (int64_t)esi_clock_now_ns());
     return error == ES_OK ? ES_OK
                           : es_fail(ES_EBUSY, "%s needs a migrated store: %s", feature, es_last_detail());
 }
