@@ -107,6 +107,21 @@ class Losses(Case):
         self.assertRegex(self.do('rollback'), 'resumes: the static variables of version 1 .*hits')
         self.assertEqual(self.call(), '2')
 
+    def test_a_conversion_uses_no_earlier_build_that_a_dry_run_has_loaded(self):
+        def scaled(older, factor):
+            return till(code='return es_reply(++self->total);') + f'''
+                static es_err up(till_state *to, const till_state *from, es_term extra) {{ to->total = from->total * {factor}; return ES_OK; }}
+                ES_CONVERT(till, "{older}", till_state, up); ES_CONVERT_BACK(till, "{older}", till_state, up);'''
+        self.version(1, till(code='return es_reply(++self->total);'))
+        self.version(2, scaled(1, 7))
+        self.version(3, scaled(2, 10))
+        self.start()
+        self.assertEqual(self.call(), '1')
+        self.do('upgrade', 2, '--dry-run')
+        self.version(2, scaled(1, 100))
+        self.do('upgrade', 3)
+        self.assertEqual(self.call(), '1001')
+
 
 class Setup(Case):
     HOOK = '''static int own(void) { return VERSION[0] - '0'; }

@@ -43,8 +43,9 @@ bool esi_purge_unused(void);
 /* Sets whether that spares the versions that have never run. Repeated dry runs then share one copy. */
 void esi_purge_keep_dry_runs(bool keeps);
 
-/* Retires that version if it has never run, so that another build can have its name. */
-void esi_purge_dry_run(const char *name);
+/* Retires those of them whose files have changed or gone, so that no command uses an earlier build, not even for a
+ * conversion on its way. */
+void esi_purge_changed_dry_runs(void);
 
 /* If more than half of the slots are taken, does as esi_purge_unused(), and also retires the versions that are only
  * pointed to. The version `wanted` is about to be loaded. */

@@ -36,8 +36,11 @@ enum { SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MAX_MS = 60000, IDLE_MS = 10000
 static void handler_prepare_slots(const struct esi_release_request *request)
 {
     const es_release_verb verb = request->command.verb;
-    if (verb == ES_RELEASE_UPGRADE || verb == ES_RELEASE_ROLLBACK)
+    const bool is_change = verb == ES_RELEASE_UPGRADE || verb == ES_RELEASE_ROLLBACK;
+    if (is_change)
         esi_purge_keep_dry_runs(request->command.dry_run);
+    if (is_change || verb == ES_RELEASE_LOAD)
+        esi_purge_changed_dry_runs();
     if (verb == ES_RELEASE_LOAD || verb == ES_RELEASE_UPGRADE)
         esi_purge_free_slots(request->version);
 }
@@ -52,9 +55,9 @@ static es_err handler_execute(es_term map, bool *may_have_migrated)
     if (request.command.verb != ES_RELEASE_STATUS && esi_restart_drains())
         return es_fail(ES_EBUSY, "this OS process only drains: give the command to %s",
                        esi_release_options.node);
-    handler_prepare_slots(&request);
     if (request.command.verb != ES_RELEASE_STATUS)
         esi_release_follow_link();
+    handler_prepare_slots(&request);
     esi_release_publish_command(esi_command_name(request.command.verb), request.command.version);
     error = esi_command_run(&request);
     *may_have_migrated =

@@ -281,11 +281,16 @@ bool esi_purge_unused(void)
     return is_done;
 }
 
-void esi_purge_dry_run(const char *name)
+void esi_purge_changed_dry_runs(void)
 {
-    struct esi_version *version = esi_version_named(name);
-    if (version && !version->has_run && purge_is_old(version) && esi_changeover_settle(0) == ES_OK)
-        purge_try(version);
+    struct esi_version *same;
+    for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
+        if (v->has_run || !purge_is_old(v))
+            continue;
+        const bool has_changed = esi_version_load(&esi_release_options, v->name, true, &same) != ES_OK;
+        if (has_changed && esi_changeover_settle(0) == ES_OK)
+            purge_try(v);
+    }
 }
 
 static bool purge_slots_are_scarce(void)

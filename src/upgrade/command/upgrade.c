@@ -18,26 +18,12 @@ static es_err upgrade_needs_version(const struct esi_release_request *request)
     return request->command.version ? ES_OK : es_fail(ES_EINVAL, "the version is missing");
 }
 
-/* A dry run may have left an earlier build of the version. */
-static es_err upgrade_load(const char *name, struct esi_version **out)
-{
-    const es_err error = esi_version_load(&esi_release_options, name, true, out);
-    if (error != ES_EEXIST)
-        return error;
-    esi_purge_dry_run(name);
-    const bool is_retired = !esi_version_named(name);
-    const es_err second = esi_version_load(&esi_release_options, name, true, out);
-    if (second == ES_OK)
-        (*out)->may_retire |= is_retired;
-    return second;
-}
-
 es_err esi_command_load(const struct esi_release_request *request)
 {
     struct esi_version *version;
     es_err error = upgrade_needs_version(request);
     if (error == ES_OK)
-        error = upgrade_load(request->version, &version);
+        error = esi_version_load(&esi_release_options, request->version, true, &version);
     if (error != ES_OK)
         return error;
     version->may_retire = false;
@@ -145,7 +131,7 @@ static es_err upgrade_execute(const struct esi_release_request *request)
         return error == ES_OK ? esi_restart(request) : error;
     }
     const bool was_loaded = esi_version_named(request->version);
-    error = upgrade_load(request->version, &to);
+    error = esi_version_load(&esi_release_options, request->version, true, &to);
     if (error != ES_OK)
         return error;
     to->may_retire |= !was_loaded;
