@@ -237,8 +237,9 @@ class Database(Case):
         self.schema(3, (1, 'a'), (2, 'a'), (3, 'b'))
         self.start()
         self.do('upgrade', 2)
+        self.soon(lambda: 'is ahead' in self.do('rollback', '--dry-run'))  # no command waits for a slow reading
         self.assertIn('note: db: the database is ahead of the code: it has migration 3, which version 1 lacks', self.do('rollback'))
-        plan = self.do('upgrade', 3, '--dry-run')
+        plan = self.soon(lambda: 'cannot be read' not in (text := self.do('upgrade', 3, '--dry-run')) and text)
         self.assertEqual(re.findall(r'gets migration (\d)', plan), ['2'])
         self.assertEqual(re.findall(r'warning: db: migration (\d) was edited', plan), ['3'])
         self.do('upgrade', 3)
@@ -253,6 +254,14 @@ class Database(Case):
         self.soon(lambda: 'migration 2 and 1 more' in self.do('status'))
         self.restart()
         self.soon(lambda: 'migration 2 and 1 more' in self.do('doctor'))
+
+    def test_doctor_notes_a_migration_that_another_node_has_run(self):
+        self.schema(1, (1, 'a'))
+        self.schema(2, (1, 'a'), (2, 'a'))
+        self.start()
+        shutil.copytree(self.home / 'app/2', self.home / 'other/2')
+        self.run_release('other', version=2)
+        self.soon(lambda: 'it has migration 2' in self.do('doctor'))
 
     def test_a_database_that_does_not_respond_delays_no_way_back(self):
         if not postgres.INITDB:

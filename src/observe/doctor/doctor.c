@@ -29,6 +29,7 @@
 #include "observe/doctor/stranded.h"
 #include "observe/doctor/waiting/waiting.h"
 #include "observe/queries.h"
+#include "upgrade/release/notes.h"
 
 enum {
     DURATION_DEFAULT_MS = 2000,
@@ -357,6 +358,7 @@ void esi_answer_doctor(struct esi_query *query)
         return;
     void *states[RULE_SETS_MAX] = {0};
     struct esi_sampling *sampling = NULL;
+    esi_release_notes_renew(); /* the databases reply during the sampling */
     if (rules_begin(states, &finding, duration_ms))
         sampling = esi_sampling_new(query, duration_ms, rules_step, states);
     if (sampling) {

@@ -26,9 +26,9 @@
 #include "proc/process/process.h"
 #include "supervise/application.h"
 
-ES_ATOMS(execute);
+ES_ATOMS(renew_notes, execute);
 
-enum { SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MAX_MS = 60000, IDLE_MS = 10000 };
+enum { SOON_MS = 10, PURGE_FIRST_MS = 500, PURGE_MAX_MS = 60000, IDLE_MS = 10000, RENEW_MS = 5000 };
 
 /* ---- commands ---- */
 
@@ -97,6 +97,7 @@ es_err esi_release_handler_call(es_pid client, es_ref tag, es_term map)
 struct times {
     int64_t trial_ns, purge_ns; /* of the next check; INT64_MAX: none */
     int64_t purge_ms;
+    int64_t renew_ns; /* until then the notes are not renewed again */
 };
 
 static int64_t time_in(int64_t time_ms)
@@ -108,7 +109,7 @@ static int64_t time_in(int64_t time_ms)
 
 static void times_reset(struct times *t)
 {
-    *t = (struct times){0, time_in(PURGE_FIRST_MS), PURGE_FIRST_MS};
+    *t = (struct times){.purge_ns = time_in(PURGE_FIRST_MS), .purge_ms = PURGE_FIRST_MS};
 }
 
 /* The first version is recorded as good when its application has started. */
@@ -160,6 +161,15 @@ static int64_t handler_run_due_work(struct times *t)
     return wait_ms < 0 && next_ns != INT64_MAX ? 0 : wait_ms;
 }
 
+/* For esi_release_notes_renew(). Each reading opens a connection, and a dashboard asks repeatedly. */
+static void handler_renew_notes(struct times *t)
+{
+    if (es_now_ns() < t->renew_ns || !esi_starts_was_up())
+        return;
+    t->renew_ns = time_in(RENEW_MS);
+    esi_databases_read(esi_version_current, 0);
+}
+
 /* Does the work between commands, and returns the time until more is due. */
 static int64_t handler_idle(struct times *t)
 {
@@ -205,6 +215,8 @@ void esi_release_handler_main(void)
                 esi_release_forget_client();
                 times_reset(&t);
             }
+            es_case(renew_notes)
+                handler_renew_notes(&t);
             es_case(ES_TUPLE(es_am_DOWN, &monitor, ES_ANY, ES_ANY, &reason))
                 esi_health_on_down(monitor, reason);
             es_case(&other)

@@ -2,12 +2,16 @@
 #include "upgrade/release/notes.h"
 
 #include <engset/logger.h>
+#include <engset/send.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include "base/assert.h"
 #include "base/uninterrupted.h"
 #include "proc/node/hooks.h"
+#include "upgrade/release/state.h"
+
+ES_ATOMS(renew_notes);
 
 /* Guards the texts. No other lock is taken while it is held. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -49,6 +53,13 @@ bool esi_release_note_read(enum esi_release_note note, char out[static ESI_NOTE_
     memcpy(out, texts[note], ESI_NOTE_BYTES);
     esi_uninterrupted_unlock(&lock, before);
     return *out;
+}
+
+void esi_release_notes_renew(void)
+{
+    const es_pid handler = {.id = esi_release_handler};
+    if (!es_pid_is_none(handler))
+        es_send(handler, renew_notes); /* without memory the last reading stays */
 }
 
 static void notes_clear(void)

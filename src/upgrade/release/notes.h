@@ -19,6 +19,9 @@ void esi_release_note_set(enum esi_release_note note, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void esi_release_note_clear(enum esi_release_note note);
 
+/* Asks the release handler, if there is one, to read the databases again. Does not wait. Any thread. */
+void esi_release_notes_renew(void);
+
 /* Copies the text. False: the note is clear. Any thread. */
 bool esi_release_note_read(enum esi_release_note note, char out[static ESI_NOTE_BYTES]);
 
