@@ -77,7 +77,17 @@ class Losses(Case):
         self.assertIn('would drop', self.do('upgrade', 3, '--lossless', '--dry-run', status=1))
         self.assertIn('plan: drops till.total;', self.do('upgrade', 3, '--strict', '--dry-run'))
         self.assertIn('no effect for other:', self.do('upgrade', 2, '--accept-loss', 'other', '--accept-loss', 'till.total'))
-        self.assertIn('plan: drops no state', self.do('rollback'))
+        self.assertIn('plan: drops till.calls, till.sum;', self.do('rollback'))
+
+    def test_a_return_to_the_previous_version_is_a_way_back_even_if_that_was_on_trial(self):
+        self.version(1)
+        self.version(2, application=LOSSLESS)
+        self.version(3, self.RENAMED.replace('"1"', '"2"'), application=LOSSLESS)
+        self.start()
+        self.do('upgrade', 2)
+        self.do('upgrade', 3, '--accept-loss', 'till.total')
+        self.assertIn('plan: drops till.calls, till.sum;', self.do('upgrade', 2))
+        self.assertIn('would drop till.total', self.do('upgrade', 3, status=1))
 
     def test_a_plain_child_is_rejected_accepted_or_restarted(self):
         children = CHILD + ', {.id = "clock", .start = clock_start}'
@@ -88,6 +98,7 @@ class Losses(Case):
         self.assertIn('leaves old code in root/clock', self.do('upgrade', 3, '--strict', '--restart-children', '--dry-run'))
         self.assertIn('would leave old code in root/clock', self.do('upgrade', 2, status=1))
         self.do('upgrade', 2, '--accept-loss', 'root/clock', '--dry-run')
+        self.assertNotIn('stays old', self.do('upgrade', 2, '--restart-children', '--dry-run'))
         self.assertIn('plan: drops the state of 1 child; 1 to restart', self.do('upgrade', 2, '--restart-children'))
         self.assertEqual(self.call('clock'), '<<"2">>')
         self.fall_back()

@@ -425,6 +425,14 @@ static bool compare_elements(struct walk *w, struct path path, struct esi_entry 
     return is_same;
 }
 
+static void fields_print_added(const struct walk *w, struct path path, struct esi_entries olds,
+                               struct esi_entries news)
+{
+    ESI_ENTRIES_EACH(member, news)
+        if (!esi_entries_named(olds, member->name).all)
+            walk_print(w, "added", path_member(path, member->name), "is new");
+}
+
 /* For a state it prints the copies, and the positions count from the state's start. Otherwise it is the value
  * of a channel, whose integers may also grow. */
 static bool compare_fields(struct walk *w, struct path path, struct esi_entry old, struct esi_entry new,
@@ -460,6 +468,8 @@ static bool compare_fields(struct walk *w, struct path path, struct esi_entry ol
                       compare_fields(w, here, *a, *b, is_state);
         }
     }
+    if (is_state && w->comparison == ESI_COMPARE_FIELDS)
+        fields_print_added(w, path, olds, news);
     free(olds.all);
     free(news.all);
     return is_same;

@@ -74,10 +74,32 @@ static es_err change_check_losses(const struct esi_upgrade_plan *plan, const es_
     return ES_OK;
 }
 
+/* The last upgrade by command, unless a later one has undone it. */
+static struct {
+    char from[ESI_VERSION_BYTES], to[ESI_VERSION_BYTES];
+} last_upgrade;
+
+/* Does the plan undo that upgrade? A failed rolling upgrade returns thus to a version that was on trial. */
+static bool change_undoes_upgrade(const struct esi_upgrade_plan *plan)
+{
+    return strcmp(plan->from->name, last_upgrade.to) == 0 && strcmp(plan->to->name, last_upgrade.from) == 0;
+}
+
+static void change_remember(const struct esi_upgrade_plan *plan)
+{
+    const bool is_forward = !plan->is_way_back && !change_undoes_upgrade(plan);
+    snprintf(last_upgrade.from, sizeof last_upgrade.from, "%s", is_forward ? plan->from->name : "");
+    snprintf(last_upgrade.to, sizeof last_upgrade.to, "%s", plan->to->name);
+}
+
 /* Rejects a plan that the level of strictness does not allow. */
 static es_err change_check_strictly(struct esi_upgrade_plan *plan, const es_release_command *command)
 {
     if (plan->is_way_back || !plan->is_strict)
+        return ES_OK;
+    const bool returns =
+        change_undoes_upgrade(plan) || esi_record_was_good(&esi_release_record, plan->to->name);
+    if (plan->is_lossless && returns)
         return ES_OK;
     const bool has_losses = plan->dropped_fields.unaccepted.count + plan->old_children.unaccepted.count > 0;
     if (plan->pending_count == 0 && !(plan->is_lossless && has_losses))
@@ -185,7 +207,8 @@ static void change_sum_up(struct esi_upgrade_plan *plan)
         esi_databases_read(plan->to, ESI_DATABASE_NOTE_MS);
     esi_plan_add_databases_ahead(plan);
     esi_plan_print(plan);
-    esi_warnings_on_processes(plan->from, plan->to);
+    esi_warnings_on_processes(plan->from, plan->to,
+                              plan->is_dry ? &plan->stopping_old : &(struct esi_map){0});
     esi_plan_print_summary(plan);
 }
 
@@ -250,6 +273,8 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
         error = change_run(&t, request, prepare);
         if (error == ES_OK)
             change_sum_up(&t.plan);
+        if (error == ES_OK && !command->dry_run)
+            change_remember(&t.plan);
         esi_transition_close(&t);
     }
     if (error == ES_OK)

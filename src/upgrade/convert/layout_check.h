@@ -8,6 +8,7 @@
  *   same                      none. The newer version can read what the older one has written
  *   differs                   the member and its change
  *   warning, unchecked, old   a note for the operator
+ *   added                     a field that only the newer version has, so that a way back drops it
  *   described                 none. Only the newer version has debug information for the key
  *   older, newer              the hash of the type of persistent memory in that version
  *   copy                      the offset of a field in the older and the newer version, and its size; in bits

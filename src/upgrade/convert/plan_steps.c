@@ -146,7 +146,9 @@ static es_err route_find(const struct search *s, struct esi_route *route)
         const struct esi_chain_link *link = &chain.links[route->is_down ? i : chain.count - 1 - i];
         error = route_add_link(s, route, link);
         if (error == ES_OK && s->options.shows_warnings)
-            esi_warnings_on_state(route->from->name, link, route->is_down ? NULL : s->options.dropped);
+            esi_warnings_on_state(route->from->name, link);
+        if (error == ES_OK && s->options.dropped)
+            esi_warnings_add_losses(route->from->name, link, s->options.dropped);
     }
     return error;
 }

@@ -14,8 +14,8 @@ struct esi_route_options {
     bool is_fall_back;
     bool is_loaded;      /* an earlier search has loaded the versions in between: the folder is not read */
     bool shows_warnings; /* upgrade/convert/warnings.h */
-    struct esi_losses
-        *dropped; /* with `shows_warnings`: gets the fields that a newer version lacks; may be NULL */
+    /* Gets the fields that the conversions drop. May be NULL. */
+    struct esi_losses *dropped;
 };
 
 /* Finds a route for each behaviour and event handler that both versions have. Loads the versions in between

@@ -39,18 +39,6 @@ static void notes_print_key(const char *report, const char *key, const char *wha
     }
 }
 
-static void losses_add_dropped(struct esi_losses *dropped, const char *report, const char *key,
-                               const char *name)
-{
-    char text[ESI_LAYOUT_TEXT_BYTES], member[ESI_LAYOUT_TEXT_BYTES], loss[2 * ESI_LAYOUT_TEXT_BYTES];
-    while (esi_layout_next(&report, key, "warning", text)) {
-        if (!strstr(text, " is dropped,"))
-            continue;
-        snprintf(loss, sizeof loss, "%s.%s", name, text_member(text, member));
-        esi_losses_add(dropped, loss);
-    }
-}
-
 static bool report_has_verdict(const char *report, const char *key)
 {
     char text[ESI_LAYOUT_TEXT_BYTES];
@@ -72,7 +60,7 @@ static void notes_on_move(const char *report, const char *key, const char *name)
                      name, member);
 }
 
-void esi_warnings_on_state(const char *name, const struct esi_chain_link *link, struct esi_losses *dropped)
+void esi_warnings_on_state(const char *name, const struct esi_chain_link *link)
 {
     char state[ESI_LAYOUT_TEXT_BYTES], text[ESI_LAYOUT_TEXT_BYTES];
     const char *report, *key = link->conversion ? link->conversion->state_name : state;
@@ -81,8 +69,6 @@ void esi_warnings_on_state(const char *name, const struct esi_chain_link *link, 
         esi_layout_find(report, "both", "absent", text))
         return; /* esi_warnings_on_data() has one line for all */
     notes_print_key(report, key, "the state of", name);
-    if (dropped)
-        losses_add_dropped(dropped, report, key, name);
     if (link->conversion)
         notes_on_move(report, key, name);
     if (!report_has_verdict(report, key))
@@ -91,6 +77,21 @@ void esi_warnings_on_state(const char *name, const struct esi_chain_link *link, 
             "not checked: the state of %s: it has no debug information in version %s: compile it with -g, "
             "and do not strip it",
             name, esi_layout_find(report, state, "described", text) ? link->older->name : link->newer->name);
+}
+
+void esi_warnings_add_losses(const char *name, const struct esi_chain_link *link, struct esi_losses *dropped)
+{
+    char text[ESI_LAYOUT_TEXT_BYTES], member[ESI_LAYOUT_TEXT_BYTES], loss[2 * ESI_LAYOUT_TEXT_BYTES];
+    const char *report, *key = link->conversion ? link->conversion->state_name : NULL;
+    if (!key || esi_layout_report(link->older, link->newer, &report) != ES_OK)
+        return;
+    const bool is_back = link->conversion->kind == ESI_PART_BACK;
+    while (esi_layout_next(&report, key, is_back ? "added" : "warning", text)) {
+        if (!is_back && !strstr(text, " is dropped,"))
+            continue;
+        snprintf(loss, sizeof loss, "%s.%s", name, text_member(text, member));
+        esi_losses_add(dropped, loss);
+    }
 }
 
 static void notes_on_persistent(const char *name, uint64_t *type_hash, void *report)
@@ -191,7 +192,8 @@ static void notes_on_group(const struct group *group, const struct esi_version *
                      process, more, version->name, cause);
 }
 
-void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to)
+void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to,
+                               const struct esi_map *omitted)
 {
     struct group groups[LINES_MAX + 1] = {0}; /* the last one has all others */
     struct esi_kin process;
@@ -201,6 +203,8 @@ void esi_warnings_on_processes(const struct esi_version *from, const struct esi_
         if (seen % 4096 == 0)
             es_yield();
         if (!es_process_info(process.pid, &info) || !esi_function_stays_old(info.function, from, to))
+            continue;
+        if (esi_map_find(omitted, (struct esi_key){process.pid.id, 0}))
             continue;
         while (group < groups + LINES_MAX && group->count > 0 && group->function != info.function)
             group++;

@@ -3,19 +3,23 @@
 #ifndef UPGRADE_CONVERT_WARNINGS_H
 #define UPGRADE_CONVERT_WARNINGS_H
 
+#include "base/map.h"
 #include "upgrade/convert/find_chain.h"
 #include "upgrade/convert/losses.h"
 
-/* Prints the notes on the state of the behaviour `name` on one link of its chain. Adds the fields that the newer version
- * lacks to `dropped`, unless that is NULL. */
-void esi_warnings_on_state(const char *name, const struct esi_chain_link *link, struct esi_losses *dropped);
+/* Prints the notes on the state of the behaviour `name` on one link of its chain. */
+void esi_warnings_on_state(const char *name, const struct esi_chain_link *link);
+
+/* Adds the fields of that state that ES_CONVERT_FIELDS() drops on the link, in the direction of its conversion. */
+void esi_warnings_add_losses(const char *name, const struct esi_chain_link *link, struct esi_losses *dropped);
 
 /* Prints the notes on debug information, persistent memory and static variables. `to` is one of the two versions. */
 void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer,
                           const struct esi_version *to);
 
-/* Prints the notes on the processes and event handlers that do not change over. */
-void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to);
+/* Prints the notes on the processes and event handlers that do not change over. `omitted` has pid ids as its keys. */
+void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to,
+                               const struct esi_map *omitted);
 
 /* Prints a warning if the current version is a guarded build, and the version `to` is not. */
 void esi_warnings_on_guard(const es_release_options *release, const char *to);

@@ -326,13 +326,19 @@ static bool processes_keep_old_code(const struct comparison *c)
     return false;
 }
 
+/* Counts the processes that the plan stops, and lists those of them that would keep old code. */
 static void processes_count_dropped(const struct comparison *c)
 {
     struct esi_kin process;
     es_info info;
     for (uint64_t index = 0; esi_kin_next(&index, &process);) {
-        if (es_process_info(process.pid, &info) && esi_plan_tree_loses_state(&c->tree, process.pid))
-            esi_plan_count_dropped(c->plan, info.function);
+        if (!es_process_info(process.pid, &info) || !esi_plan_tree_loses_state(&c->tree, process.pid))
+            continue;
+        esi_plan_count_dropped(c->plan, info.function);
+        if (!esi_function_stays_old(info.function, c->plan->from, c->plan->to))
+            continue;
+        struct esi_map_node *node = esi_plan_alloc(c->plan, sizeof *node);
+        esi_map_insert(&c->plan->stopping_old, node, (struct esi_key){process.pid.id, 0});
     }
 }
 

@@ -15,6 +15,7 @@ void esi_upgrade_plan_init(struct esi_upgrade_plan *plan)
     esi_list_init(&plan->steps);
     esi_list_init(&plan->memory);
     esi_map_init(&plan->entries_by_hash);
+    esi_map_init(&plan->stopping_old);
     plan->dropped_counts = esi_plan_alloc(plan, plan->from->part_count * sizeof *plan->dropped_counts);
 }
 

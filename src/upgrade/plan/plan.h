@@ -1,7 +1,7 @@
 /* upgrade/plan/plan.h - the plan of a change of version, as plain data: entries for the operator, and steps for the node.
  *
- * compare.h and notes.h fill it, print.h prints it, and upgrade/steps/ executes it. Call from: the release handler. The functions wait for memory,
- * because a plan is also made after the commit. */
+ * compare.h and notes.h fill it, print.h prints it, and upgrade/steps/ executes it.
+ * Call from: the release handler. The functions wait for memory, because a plan is also made after the commit. */
 #ifndef UPGRADE_PLAN_PLAN_H
 #define UPGRADE_PLAN_PLAN_H
 
@@ -99,6 +99,9 @@ struct esi_upgrade_plan {
     struct esi_losses old_children; /* that are no behaviours, and keep running an earlier version */
     int64_t *dropped_counts; /* of processes that lose their state, by the index of their part in `from` */
     bool has_old_code;       /* a process will keep running an earlier version */
+
+    /* The processes that would do so if the plan did not stop them. The keys are pid ids. */
+    struct esi_map stopping_old;
 
     /* Of print.c: what it has printed. */
     int64_t printed_counts[ESI_PLAN_ACTIONS];
