@@ -82,6 +82,10 @@ if get_option('b_sanitize') == 'none'
     test('upgrade/way_back/' + part.to_lower(), find_program('test_way_back.py'), args: [meson.project_build_root(), part],
       depends: [engset_command, engset_node, engset_observe, engset_types, sql_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
+  if has_http and has_sql and libdw.found()
+    test('upgrade/chat_plan', find_program('test_chat_plan.py'), args: meson.project_build_root(),
+      depends: [engset_command, engset_node, engset_types, http_both, sql_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+  endif
   test('upgrade/timeouts', find_program('test_timeouts.py'), args: meson.project_build_root(),
     depends: [engset_command, engset_node, engset_observe, engset_types, store_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   foreach name, part : {'retire': ['Retiring', []], 'retire_tools': ['Tools', ['all']]}
