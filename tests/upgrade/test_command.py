@@ -77,7 +77,8 @@ class Commands(Node):
         """The node has loaded this version alone, and all three processes run it."""
         def runs() -> bool:
             status = self.engset('status', 'app')
-            self.assertRegex(status, rf'\A.*\n  {version} +current, known good +\d+ processes +0 crashes.*\n\Z')
+            self.assertRegex(status, rf'\A.*\n  {version} +current, known good +\d+ processes +0 crashes.*\n'
+                                     rf'(  note: version (?!{version})\d was still on trial.*\n)?\Z')
             return ' 3 processes' in status
         self.start()
         self.soon(runs)
