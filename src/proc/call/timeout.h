@@ -10,7 +10,7 @@ struct esi_process;
 
 struct esi_timeout {
     uint64_t server;     /* 0: it is on another node, or does not run */
-    bool is_poll;        /* the caller has not waited, so this is no timeout */
+    bool is_poll;        /* the caller has only checked for the response to a request: no timeout */
     bool is_excused;     /* the server has mostly waited for its store, which says nothing of its version */
     uint32_t cycle_mark; /* proc/process/cycle.h */
 };
