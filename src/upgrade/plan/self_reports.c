@@ -33,8 +33,8 @@ static bool child_describe(struct esi_reported_child *child, int side, const es_
     return true;
 }
 
-struct esi_reported_child *report_add_child(struct esi_spec_report *report, const struct esi_child *child,
-                                            enum esi_child_fate fate)
+static struct esi_reported_child *report_add_child(struct esi_spec_report *report,
+                                                   const struct esi_child *child, enum esi_child_fate fate)
 {
     struct esi_reported_child *reported = &report->children[report->child_count++];
     *reported = (struct esi_reported_child){
@@ -50,8 +50,8 @@ struct esi_reported_child *report_add_child(struct esi_spec_report *report, cons
     return reported;
 }
 
-bool report_add_unnamed(struct esi_spec_report *report, const struct esi_supervisor *s,
-                        const es_child_spec *next)
+static bool report_add_unnamed(struct esi_spec_report *report, const struct esi_supervisor *s,
+                               const es_child_spec *next)
 {
     struct esi_reported_child *first = &report->children[report->child_count++];
     first->fate = ESI_FATE_KEPT; /* it stands for the children that start later */
@@ -64,8 +64,8 @@ bool report_add_unnamed(struct esi_spec_report *report, const struct esi_supervi
     return true;
 }
 
-bool report_add_declared(struct esi_spec_report *report, const struct esi_supervisor *s,
-                         const es_child_spec *spec, int64_t position)
+static bool report_add_declared(struct esi_spec_report *report, const struct esi_supervisor *s,
+                                const es_child_spec *spec, int64_t position)
 {
     const es_atom id = {esi_value_of_name(spec->id)};
     const struct esi_child *child = esi_child_list_by_id(&s->children, es_from_atom(id));
@@ -86,8 +86,8 @@ bool report_add_declared(struct esi_spec_report *report, const struct esi_superv
     return child_describe(reported, ESI_AFTER, spec);
 }
 
-bool report_add_named(struct esi_spec_report *report, const struct esi_supervisor *s,
-                      const es_supervisor_spec *next)
+static bool report_add_named(struct esi_spec_report *report, const struct esi_supervisor *s,
+                             const es_supervisor_spec *next)
 {
     for (int64_t i = 0; i < next->child_count; i++) {
         if (!report_add_declared(report, s, &next->children[i], i))
@@ -132,7 +132,8 @@ static es_err survey_add_supervisor(const struct esi_supervisor *s, const es_sup
 
 /* ---- listeners ---- */
 
-void report_take_config(struct esi_spec_report *report, int side, const struct esi_listener_config *config)
+static void report_take_config(struct esi_spec_report *report, int side,
+                               const struct esi_listener_config *config)
 {
     char address[ESI_ADDRESS_TEXT] = "";
     struct sockaddr_in inet; /* IPv6 has its port at the same offset */

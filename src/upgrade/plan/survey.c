@@ -28,8 +28,8 @@ static void value_override(uint64_t *value, const struct esi_version *version, c
     es_drop(setting.owner);
 }
 
-void report_override_service(struct esi_spec_report *report, int side, const struct esi_version *version,
-                             const void *spec)
+static void report_override_service(struct esi_spec_report *report, int side,
+                                    const struct esi_version *version, const void *spec)
 {
     const es_entities_spec *entities = report->fields == esi_entities_fields ? spec : NULL;
     const char *application = entities ? entities->settings : ((const es_service_spec *)spec)->settings;
