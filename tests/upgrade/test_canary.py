@@ -295,8 +295,9 @@ class Http(Template, Node):
 
     def test_errors_in_the_trial_postpone_the_promotion_until_they_cease(self):
         self.launch('--trial-seconds', 1, '--trial-reductions', 10000)
-        with self.load(self.visit):
-            self.assertRegex(self.engset(*CANARY, '--steps', 50), r'excludes an error rate above [\d.]+ %')
+        command = self.begin(50, '--steps', 50)
+        self.soon(lambda: self.sample(20) and 'version 2 runs' in self.log())  # too little work for a promotion
+        self.assertRegex(command.communicate(timeout=PATIENCE_S)[0], r'excludes an error rate above [\d.]+ %')
         with self.fault('error2'):
             self.sample(1100)
             self.soon(lambda: 'excess errors' in self.engset('status', 'app'))
