@@ -77,7 +77,17 @@ class Losses(Case):
         self.assertIn('would drop', self.do('upgrade', 3, '--lossless', '--dry-run', status=1))
         self.assertIn('plan: drops till.total;', self.do('upgrade', 3, '--strict', '--dry-run'))
         self.assertIn('no effect for other:', self.do('upgrade', 2, '--accept-loss', 'other', '--accept-loss', 'till.total'))
-        self.assertIn('plan: drops no state', self.do('rollback'))
+        self.assertIn('plan: drops till.calls, till.sum;', self.do('rollback'))
+
+    def test_a_return_to_the_previous_version_is_a_way_back_even_if_that_was_on_trial(self):
+        self.version(1)
+        self.version(2, application=LOSSLESS)
+        self.version(3, self.RENAMED.replace('"1"', '"2"'), application=LOSSLESS)
+        self.start()
+        self.do('upgrade', 2)
+        self.do('upgrade', 3, '--accept-loss', 'till.total')
+        self.assertIn('plan: drops till.calls, till.sum;', self.do('upgrade', 2))
+        self.assertIn('would drop till.total', self.do('upgrade', 3, status=1))
 
     def test_a_plain_child_is_rejected_accepted_or_restarted(self):
         children = CHILD + ', {.id = "clock", .start = clock_start}'
@@ -88,6 +98,7 @@ class Losses(Case):
         self.assertIn('leaves old code in root/clock', self.do('upgrade', 3, '--strict', '--restart-children', '--dry-run'))
         self.assertIn('would leave old code in root/clock', self.do('upgrade', 2, status=1))
         self.do('upgrade', 2, '--accept-loss', 'root/clock', '--dry-run')
+        self.assertNotIn('stays old', self.do('upgrade', 2, '--restart-children', '--dry-run'))
         self.assertIn('plan: drops the state of 1 child; 1 to restart', self.do('upgrade', 2, '--restart-children'))
         self.assertEqual(self.call('clock'), '<<"2">>')
         self.fall_back()
@@ -100,12 +111,27 @@ class Losses(Case):
         self.start()
         self.call()
         plan = json.loads(self.do('upgrade', 2, '--json'))['plan']
-        warnings = {entry['detail'].partition(':')[0]: (entry['subject'], entry['field']) for entry in plan if entry['action'] == 'warning'}
-        self.assertEqual(warnings.pop('warning'), ('till', 'total'))
-        self.assertEqual(warnings.pop('begins anew'), ('app', 'static'))
-        self.assertIn('helper', warnings.pop('stays old')[0])
+        entries = {entry['detail'].partition(':')[0]: (entry['action'], entry['subject'], entry['field']) for entry in plan}
+        self.assertEqual(entries['warning'], ('warning', 'till', 'total'))
+        self.assertEqual(entries['begins anew'], ('note', 'app', 'static'))
+        self.assertRegex(' '.join(entries['stays old']), '^note .*helper.* code$')
         self.assertRegex(self.do('rollback'), 'resumes: the static variables of version 1 .*hits')
         self.assertEqual(self.call(), '2')
+
+    def test_a_conversion_uses_no_earlier_build_that_a_dry_run_has_loaded(self):
+        def scaled(older, factor):
+            return till(code='return es_reply(++self->total);') + f'''
+                static es_err up(till_state *to, const till_state *from, es_term extra) {{ to->total = from->total * {factor}; return ES_OK; }}
+                ES_CONVERT(till, "{older}", till_state, up); ES_CONVERT_BACK(till, "{older}", till_state, up);'''
+        self.version(1, till(code='return es_reply(++self->total);'))
+        self.version(2, scaled(1, 7))
+        self.version(3, scaled(2, 10))
+        self.start()
+        self.assertEqual(self.call(), '1')
+        self.do('upgrade', 2, '--dry-run')
+        self.version(2, scaled(1, 100))
+        self.do('upgrade', 3)
+        self.assertEqual(self.call(), '1001')
 
 
 class Setup(Case):
@@ -222,8 +248,9 @@ class Database(Case):
         self.schema(3, (1, 'a'), (2, 'a'), (3, 'b'))
         self.start()
         self.do('upgrade', 2)
+        self.soon(lambda: 'is ahead' in self.do('rollback', '--dry-run'))  # no command waits for a slow reading
         self.assertIn('note: db: the database is ahead of the code: it has migration 3, which version 1 lacks', self.do('rollback'))
-        plan = self.do('upgrade', 3, '--dry-run')
+        plan = self.soon(lambda: 'cannot be read' not in (text := self.do('upgrade', 3, '--dry-run')) and text)
         self.assertEqual(re.findall(r'gets migration (\d)', plan), ['2'])
         self.assertEqual(re.findall(r'warning: db: migration (\d) was edited', plan), ['3'])
         self.do('upgrade', 3)
@@ -238,6 +265,14 @@ class Database(Case):
         self.soon(lambda: 'migration 2 and 1 more' in self.do('status'))
         self.restart()
         self.soon(lambda: 'migration 2 and 1 more' in self.do('doctor'))
+
+    def test_doctor_notes_a_migration_that_another_node_has_run(self):
+        self.schema(1, (1, 'a'))
+        self.schema(2, (1, 'a'), (2, 'a'))
+        self.start()
+        shutil.copytree(self.home / 'app/2', self.home / 'other/2')
+        self.run_release('other', version=2)
+        self.soon(lambda: 'it has migration 2' in self.do('doctor'))
 
     def test_a_database_that_does_not_respond_delays_no_way_back(self):
         if not postgres.INITDB:
