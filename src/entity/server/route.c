@@ -144,7 +144,7 @@ static es_err call_fail_late(const struct call *call, struct esi_timeout timeout
                              const char *cause)
 {
     char text[ESI_DETAIL_BYTES];
-    timeout.is_poll = call->timeout_ms == 0;
+    timeout.is_excused |= call->timeout_ms == 0; /* no callback has had any time */
     const char *remark = esi_timeout_report(esi_enter(), timeout);
     esi_leave();
     snprintf(text, sizeof text, "%s%s", cause, remark);

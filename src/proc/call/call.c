@@ -329,9 +329,7 @@ static __attribute__((noinline)) void say_failure(struct esi_process *self, es_e
     if (error == ES_ECLOSED) {
         say_ended(self, whom, call);
     } else if (error == ES_ETIMEOUT) {
-        const struct esi_timeout timeout = {.server = call->server,
-                                            .is_poll = call->server && call->timeout_ms == 0,
-                                            .cycle_mark = call->cycle_mark};
+        const struct esi_timeout timeout = {.server = call->server, .cycle_mark = call->cycle_mark};
         esi_fail(self, error, "call: %s: no answer in time%s", whom, esi_timeout_report(self, timeout));
     } else {
         esi_fail(self, error, "call: %s: %s", whom, es_strerror(error));
