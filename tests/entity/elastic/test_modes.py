@@ -4,6 +4,7 @@
 In the class Released the other mode runs on Engset 0.5.0. The test builds that from git. ES_RELEASED_PREFIX names an installation of
 it, with the libraries in lib/, to use instead."""
 import os
+import pathlib
 import shlex
 import sys
 
@@ -94,6 +95,7 @@ class Released(Modes):
 
     def setUp(self):
         super().setUp()
+        self.env.pop('LD_LIBRARY_PATH', None)  # with that of Meson, the release would run on today's library
         prefix = test_released.PREFIX
         env = {**os.environ, 'PKG_CONFIG_PATH': f'{prefix}/lib/pkgconfig'}
         flags = shlex.split(os_process.run('pkg-config', '--cflags', '--libs', 'engset-module', env=env).stdout)
@@ -117,6 +119,7 @@ class Released(Modes):
             use()
             self.mode = "['a@127.0.0.1', 'b@127.0.0.1', 'c@127.0.0.1']"
             self.launch(name)
+        self.assertIn(f'{test_released.PREFIX}/lib/libengset.so', pathlib.Path(f'/proc/{self.nodes["a"].pid}/maps').read_text())
         for name in 'abc':
             self.await_shards(name)
         self.start_calls('abc', TIMEOUT_MS)
