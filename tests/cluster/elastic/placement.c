@@ -1,4 +1,5 @@
 /* placement.c - proves how many members share shards, who yields, and what that costs the store. */
+#include "rounds.h"
 #include "world.h"
 
 enum { A, B, C };
@@ -27,20 +28,22 @@ TEST(test_a_member_gives_up_four_shards_at_a_time)
     assert_true(is_balanced());
 }
 
-TEST(test_a_hundred_members_balance_in_four_leases_and_then_cost_little)
+/* The long run has 100 members. The time grows with the square of their number. */
+TEST(test_many_members_balance_in_four_leases_and_then_cost_little)
 {
-    enum { COUNT = 100, BEATS = 48 };
+    enum { BEATS = 48 };
+    const int count = rounds(100) == 100 ? 100 : 30;
     world_begin(SHARDS_MAX, 1);
-    for (int index = 0; index < COUNT; index++)
+    for (int index = 0; index < count; index++)
         node_start(index);
     pass_ms(4 * (int64_t)LEASE_MS);
-    for (int index = 0; index < COUNT; index++)
-        assert_in_range(open_count(index), 2, 3);
+    for (int index = 0; index < count; index++)
+        assert_in_range(open_count(index), SHARDS_MAX / count, SHARDS_MAX / count + 1);
     assert_true(is_balanced());
     world.load_count = world.commit_count = 0;
     pass_ms((int64_t)BEATS * BEAT_MS);
-    assert_in_range(world.commit_count, 1, COUNT * BEATS);
-    assert_in_range(world.load_count, 1, COUNT * BEATS * 11 / 10);
+    assert_in_range(world.commit_count, 1, count * BEATS);
+    assert_in_range(world.load_count, 1, count * BEATS * 11 / 10);
 }
 
 TEST(test_a_node_beyond_the_last_seat_waits_for_a_seat_of_the_dead)

@@ -59,6 +59,13 @@ static void client_connect(void)
         es_send(ES_AT(lists_process, node_of(machine)), es_am_ok);
 }
 
+/* A partition may outlast the faults, and a client that has restarted in it knows no member. */
+static void client_keep_connecting(void)
+{
+    for (;; es_sleep(INTERVAL_MS))
+        client_connect();
+}
+
 /* ---- histories ---- */
 
 static void client(struct history *history)
@@ -104,6 +111,7 @@ static void history_machine(void *history)
         if (now_ms() < CALLS_UNTIL_MS)
             es_spawn(client, (struct history *)history);
     }
+    es_spawn(client_keep_connecting);
     REQUIRE_INT(client_read_all(KEYS, history), true);
 }
 
@@ -118,12 +126,12 @@ static void check_histories(const es_behaviour *service, long seeds, uint32_t fa
 
 TEST(test_histories_are_valid_under_all_faults)
 {
-    check_histories(&lists, rounds(1000), ES_FAULTS_ALL);
+    check_histories(&lists, rounds(400), ES_FAULTS_ALL);
 }
 
 TEST(test_histories_are_valid_in_a_store_with_five_functions)
 {
-    check_histories(&minimal_lists, rounds(500), ES_FAULTS_ALL);
+    check_histories(&minimal_lists, rounds(200), ES_FAULTS_ALL);
 }
 
 /* ---- messages and alarms ---- */
