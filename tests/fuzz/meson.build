@@ -88,6 +88,13 @@ fuzz_of += {'shards': {
   'modules': 'term',
   'seconds': 2,
 }}
+fuzz_of += {'members': {
+  'sources': [],
+  'include': [public_include, source_include],
+  'dependencies': threads,
+  'modules': 'cluster',
+  'seconds': 2,
+}}
 fuzz_of += {'key': {
   'sources': files('../../src/entity/key.c'),
   'include': [public_include, source_include],

@@ -135,14 +135,14 @@ int64_t esi_gossip_poll(struct esi_elastic *e, int64_t now_ns)
     return e->gossip.poll_ns;
 }
 
-static bool client_on_names(struct esi_elastic *e, es_term list)
+static bool client_on_names(struct esi_elastic *e, es_term list, int64_t now_ns)
 {
     if (es_list_length(list) > ESI_SEATS || es_equal(list, e->gossip.names))
         return false;
     es_drop(e->gossip.names);
     e->gossip.names = es_keep(list);
     e->gossip.dial_ns = 0;
-    client_search(e, true, es_now_ns());
+    client_search(e, true, now_ns);
     return true;
 }
 
@@ -220,7 +220,7 @@ bool esi_gossip_handle(struct esi_elastic *e, es_term message, int64_t now_ns)
         return true;
     }
     if (es_match(body, ES_TUPLE(names, &list)))
-        return client_on_names(e, list);
+        return client_on_names(e, list, now_ns);
     return gossip_on_status(e, node, body, now_ns);
 }
 
