@@ -278,13 +278,18 @@ SCRIPT(the_others_take_over_from_a_member_that_alone_lacks_the_store, 3)
 
 /* ---- failures of the network ---- */
 
+/* While segments wait at a cut link, the simulator lets time pass between any two steps of a process. So the
+ * holders are checked first, and the reads get a lease. */
 static void require_ready_pods_answer(int count, int ready_count)
 {
     es_sleep(3 * (int64_t)L);
+    for (int pod = 1; pod <= count; pod++)
+        if (w->pods[pod].is_ready)
+            REQUIRE(number_of(pod, unheld), ==, 0);
     for (int pod = 1; pod <= count; pod++) {
         if (!w->pods[pod].is_ready)
             continue;
-        require_all_keys_answer(pod, now_ms(), L / 4);
+        require_all_keys_answer(pod, now_ms(), L);
         ready_count--;
     }
     REQUIRE(ready_count, ==, 0);
@@ -293,8 +298,8 @@ static void require_ready_pods_answer(int count, int ready_count)
 SCRIPT(a_member_that_is_cut_from_its_peers_yields, 3)
 {
     begin_with(3);
-    sever(1, 2, 6 * (int64_t)L);
-    sever(1, 3, 6 * (int64_t)L);
+    sever(1, 2, 8 * (int64_t)L);
+    sever(1, 3, 8 * (int64_t)L);
     require_ready_pods_answer(3, 2);
     REQUIRE_TEXT(on(1, reads_status, 0), "cannot reach each other");
     WITHIN(10 * (int64_t)L, w->pods[1].is_ready);
