@@ -78,7 +78,7 @@ static int64_t reach_by_record(const struct esi_addresses *addresses, const char
     return es_fail(error, "%s", detail);
 }
 
-int64_t esi_dial(const char *node, int64_t time_ms)
+static int64_t dial_socket(const char *node, int64_t time_ms)
 {
     char name[ESI_NODE_NAME_MAX + 1];
     const char *host = strchr(node, '@') + 1;
@@ -93,25 +93,39 @@ int64_t esi_dial(const char *node, int64_t time_ms)
         fd = reach_by_record(&addresses, node, (es_err)fd, time_ms);
     if (fd >= 0)
         esi_socket_limit_back_off((int)fd);
-    return fd >= 0 && esi_self()->encrypt
-               ? esi_self()->encrypt->encrypt((int)fd, host, es_deadline_in_ms(ESI_SETUP_MS), NULL)
-               : fd;
+    return fd;
+}
+
+/* Passes on an error of dial_socket(). */
+static int64_t dial_encrypt(const char *node, int64_t fd)
+{
+    const esi_encrypt encryption = esi_self()->encrypt;
+    if (fd < 0 || !encryption)
+        return fd;
+    return encryption->encrypt((int)fd, strchr(node, '@') + 1, es_deadline_in_ms(ESI_SETUP_MS), NULL);
+}
+
+int64_t esi_dial(const char *node, int64_t time_ms)
+{
+    return dial_encrypt(node, dial_socket(node, time_ms));
 }
 
 /* ---- in a process of its own ---- */
 
-/* Exits with {shutdown, Fd} or {shutdown, Text}. It traps exits before it gives the socket away, so the
- * caller never owns a socket whose number it does not learn. */
+/* Exits with {shutdown, Fd} or {shutdown, Text}. It traps exits once it has a socket: the peer would report a TLS
+ * handshake that is abandoned, and the caller must learn the number of a socket that it gets. */
 static void dial_main(es_term argument)
 {
     es_pid caller;
     es_atom node;
     if (!es_match(argument, ES_TUPLE(&caller, &node)))
         es_exit(es_am_badarg);
-    const int64_t fd = esi_dial(es_atom_text(node), ESI_SETUP_MS);
+    int64_t fd = dial_socket(es_atom_text(node), ESI_SETUP_MS);
+    if (fd >= 0)
+        es_trap_exit(true);
+    fd = dial_encrypt(es_atom_text(node), fd);
     if (fd < 0)
         es_exit(ES_TUPLE(es_am_shutdown, *es_last_detail() ? es_last_detail() : es_strerror((es_err)fd)));
-    es_trap_exit(true);
     const es_err error = es_fd_give((int)fd, caller);
     if (error != ES_OK)
         es_exit(ES_TUPLE(es_am_shutdown, es_strerror(error)));

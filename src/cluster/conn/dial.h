@@ -12,7 +12,8 @@ enum { ESI_SETUP_MS = 7000 }; /* as in OTP: for each step */
 int64_t esi_dial(const char *node, int64_t time_ms);
 
 /* Dials in a linked process, so that the caller, which traps exits, can wait for other messages meanwhile.
- * The exit signal `shutdown` interrupts that process. ES_NO_PID: it cannot be spawned. */
+ * The exit signal `shutdown` interrupts that process until it has a socket, and `kill` afterwards. ES_NO_PID:
+ * it cannot be spawned. */
 es_pid esi_dial_start(es_atom node);
 
 /* Reads the exit reason of that process. Returns a socket that the caller owns, or -1 and the cause in

@@ -134,6 +134,8 @@ static const char *attempt_dial(struct connection *c)
                 incoming->has_arrived = true;
                 ESI_RETRY(es_send_exit(dialer, es_am_shutdown));
             }
+            es_after(incoming->has_arrived ? RIVAL_MS : ES_INFINITY) /* its TLS handshake stalls */
+                ESI_RETRY(es_send_exit(dialer, es_am_kill));
         }
     }
 }

@@ -4,6 +4,8 @@
 #include "cluster/epmd/registration.h"
 #include "cluster/epmd/server.h"
 #include "cluster/conn/connection_table.h"
+#include "cluster/node/identity.h"
+#include "cluster/security/encryption.h"
 
 ES_ATOMS(node_discovery, net_sup);
 
@@ -147,6 +149,46 @@ SHORT_STORY(a_restarted_peer_connects_while_the_node_dials_its_silent_address)
         EXPECT(is_closed_within(dialed, 100));
         EXPECT(now_ms() - begin_ms < 500);
     }
+}
+
+static int64_t encryption_ms;
+static bool has_encrypted;
+
+/* The peers of these tests do not encrypt, so it serves one dial. */
+static int64_t encrypt_slowly(int fd, const char *host, int64_t deadline_ns, es_term *certificate)
+{
+    (void)host, (void)deadline_ns, (void)certificate;
+    esi_self()->encrypt = NULL;
+    es_sleep(encryption_ms);
+    has_encrypted = true;
+    return fd;
+}
+
+/* Returns whether the node has finished the encryption of its own attempt. */
+static bool connect_during_encryption(int64_t time_ms)
+{
+    static const struct esi_encryption slow = {.encrypt = encrypt_slowly};
+    join();
+    listen_as("peer");
+    encryption_ms = time_ms;
+    has_encrypted = false;
+    esi_self()->encrypt = &slow;
+    es_send(pid_there(), 1);
+    es_sleep(10);
+    const int fd = meet_with(es_atom_text(peer_name), "secret", PLAIN_FLAGS);
+    es_sleep(550);
+    EXPECT(reads_payload(fd, 1));
+    return has_encrypted;
+}
+
+SHORT_STORY(an_incoming_connection_lets_a_tls_handshake_finish)
+{
+    EXPECT(connect_during_encryption(100));
+}
+
+SHORT_STORY(an_incoming_connection_interrupts_a_tls_handshake_that_stalls)
+{
+    EXPECT(!connect_during_encryption(5000));
 }
 
 SHORT_STORY(an_incoming_connection_interrupts_a_handshake_that_stalls)
