@@ -52,6 +52,31 @@ TEST(test_the_wait_for_a_new_server_is_that_of_the_longest_lease)
     assert_int_equal(open_count(A), 1);
 }
 
+/* The standby lacks the seat of B, and restarts during the wait. */
+TEST(test_a_second_new_server_does_not_shorten_the_wait_for_the_longest_lease)
+{
+    world_form(1, 1);
+    standby_catch_up();
+    node_start_with(B, 4 * (int64_t)LEASE_MS);
+    pass_ms(LEASE_MS);
+    drain(A, true);
+    assert_int_equal(open_count(B), 1);
+    world.nodes[B].is_paused = world.servers[0].is_down = true;
+    standby_promote();
+    drain(A, false);
+    pass_ms(BEAT_MS);
+    assert_int_equal(member_of(A)->timeline, 2);
+    world.servers[1].timeline = 3;
+    pass_ms(4 * (int64_t)WAIT_MS - BEAT_MS);
+    assert_int_equal(open_count(A), 0);
+    pass_ms(LEASE_MS);
+    assert_int_equal(open_count(A), 1);
+
+    world.servers[1].timeline = 4; /* that lease no longer counts */
+    pass_ms(WAIT_MS + LEASE_MS / 2);
+    assert_int_equal(member_of(A)->map.timeline, 4);
+}
+
 TEST(test_a_shard_that_the_new_server_gives_to_another_is_killed_although_the_seat_is_renewed)
 {
     begin_with_lagging_standby();

@@ -201,10 +201,13 @@ bool esi_membership_on_status(struct esi_membership *s, uint64_t node, const str
 
 /* ---- the result of a load ---- */
 
+/* If the wait for the last change has not ended, its lease still counts: that server may lack its seat. */
 static void membership_change_timeline(struct esi_membership *s, int64_t timeline, int64_t now_ns)
 {
     struct esi_member *m = &s->member;
-    m->former_lease_ns = esi_view_longest_lease_ns(m);
+    const int64_t awaited_ns = now_ns < esi_view_settled_ns(m) ? m->former_lease_ns : 0;
+    const int64_t longest_ns = esi_view_longest_lease_ns(m);
+    m->former_lease_ns = MAX(awaited_ns, longest_ns);
     m->timeline = timeline;
     m->timeline_since_ns = m->waiting_since_ns = now_ns;
     m->foreign_renewal_ns = 0;
