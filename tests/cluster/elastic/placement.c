@@ -1,4 +1,5 @@
 /* placement.c - proves how many members share shards, who yields, and what that costs the store. */
+#include <sys/param.h>
 #include "rounds.h"
 #include "world.h"
 
@@ -84,6 +85,104 @@ TEST(test_the_oldest_member_yields_if_it_alone_is_cut_off_and_no_other_does)
         assert_true(member_of(C)->is_eligible);
     }
     assert_counts(0, 3, 3);
+}
+
+/* No member but `yielder` is outranked at any time, and that one is in the end. */
+static void assert_only_one_yields(int yielder, int64_t time_ms)
+{
+    pass_ms(0);
+    for (int64_t passed_ms = 0; passed_ms < time_ms; passed_ms += STEP_MS) {
+        world_step();
+        for (int index = A; index <= C; index++)
+            if (index != yielder)
+                assert_false(member_of(index)->is_outranked);
+    }
+    assert_true(member_of(yielder)->is_outranked);
+    assert_int_equal(open_count(yielder), 0);
+    assert_true(is_balanced());
+}
+
+/* Each direction, at each phase of the beat, and with a longer lease on either side. */
+TEST(test_only_the_younger_yields_if_statuses_are_lost_in_one_direction)
+{
+    enum { LONG_MS = 5 * LEASE_MS, PHASES = 4 };
+    const int64_t leases_ms[][2] = {{LEASE_MS, LEASE_MS}, {LONG_MS, LEASE_MS}, {LEASE_MS, LONG_MS}};
+    for (size_t i = 0; i < sizeof leases_ms / sizeof *leases_ms; i++) {
+        const int64_t longest_ms = MAX(leases_ms[i][0], leases_ms[i][1]);
+        for (int round = 0; round < 2 * PHASES; round++) {
+            world_begin(6, 1);
+            for (int index = A; index <= C; index++) {
+                node_start_with(index, index == B ? LEASE_MS : leases_ms[i][index == C]);
+                pass_ms(BEAT_MS / 5);
+            }
+            pass_ms(2 * longest_ms + longest_ms / ESI_BEATS * (round / 2) / PHASES);
+            assert_counts(2, 2, 2);
+            world.is_cut[A][C] = round % 2 == 0;
+            world.is_cut[C][A] = round % 2 == 1;
+            assert_only_one_yields(C, 3 * longest_ms);
+            link_set_cut(A, C, false);
+            pass_ms(longest_ms);
+            assert_counts(2, 2, 2);
+        }
+    }
+}
+
+TEST(test_no_member_yields_if_statuses_are_lost_in_one_direction_for_less_than_a_lease)
+{
+    world_form(3, 6);
+    for (int round = 0; round < 10; round++) {
+        for (int i = 0; i < LEASE_MS / STEP_MS; i++) {
+            world.is_cut[C][A] = i * STEP_MS < LEASE_MS - BEAT_MS / 2;
+            world_step();
+            assert_counts(2, 2, 2);
+        }
+        pass_ms(BEAT_MS + round * BEAT_MS / 10);
+    }
+}
+
+/* No member yields to the oldest one here. It must not stay ready while it cannot reach a holder. */
+TEST(test_a_drained_member_is_outranked_by_each_holder_that_it_cannot_reach)
+{
+    world_form(3, 6);
+    member_of(A)->intent.is_drained = true;
+    link_set_cut(A, C, true);
+    assert_only_one_yields(A, 3 * (int64_t)LEASE_MS);
+    link_set_cut(A, C, false);
+    pass_ms(LEASE_MS);
+    assert_false(member_of(A)->is_outranked);
+}
+
+TEST(test_a_member_without_writers_is_outranked_by_each_holder_that_it_cannot_reach)
+{
+    world_form(3, 6);
+    member_of(A)->intent.is_impaired = true;
+    pass_ms(5000);
+    link_set_cut(A, C, true);
+    assert_only_one_yields(A, 3 * (int64_t)LEASE_MS);
+}
+
+TEST(test_a_member_has_its_rank_again_when_its_drain_ends)
+{
+    world_form(3, 6);
+    member_of(A)->intent.is_drained = true;
+    link_set_cut(A, C, true);
+    pass_ms(3 * (int64_t)LEASE_MS);
+    member_of(A)->intent.is_drained = false;
+    pass_ms(3 * (int64_t)LEASE_MS);
+    assert_counts(3, 3, 0);
+}
+
+TEST(test_a_drained_member_is_not_outranked_by_one_that_has_died)
+{
+    world_form(3, 6);
+    member_of(A)->intent.is_drained = true;
+    pass_ms(LEASE_MS);
+    world.nodes[C].runs = false;
+    for (int i = 0; i < 3 * LEASE_MS / STEP_MS; i++) {
+        world_step();
+        assert_false(member_of(A)->is_outranked);
+    }
+    assert_counts(0, 6, 0);
 }
 
 TEST(test_no_member_yields_to_one_that_has_died)

@@ -217,15 +217,19 @@ static void membership_change_timeline(struct esi_membership *s, int64_t timelin
         peer_watch(&m->peers[seat], 0, now_ns);
 }
 
-/* A status may have overtaken the load. Otherwise a lower version means that the store was restored. */
+/* A status may have overtaken the load. Otherwise a lower version means that the store was restored.
+ *
+ * A renewal counts towards yielding also if a status has reported it, since the link may work in one
+ * direction. It counts only here, where the seat's rank is current. */
 static void member_on_seat_loaded(struct esi_member *m, int index, const struct esi_seat *seat,
                                   int64_t sent_ns, int64_t now_ns)
 {
     struct esi_member_peer *peer = &m->peers[index];
-    const bool has_renewed = seat->version > peer->watched_version;
+    const bool has_renewed = seat->version > peer->seat.version;
+    const bool is_news = seat->version > peer->watched_version;
     const bool is_restored = seat->version < peer->watched_version && peer->watched_since_ns < sent_ns;
     member_set_seat(m, index, seat, now_ns);
-    if (has_renewed || is_restored)
+    if (is_news || is_restored)
         peer_watch(peer, seat->version, now_ns);
     if (has_renewed)
         esi_placement_on_renewal(m, index, now_ns);

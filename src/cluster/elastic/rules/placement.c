@@ -53,11 +53,41 @@ int esi_placement_successor(const struct esi_member *m, int64_t now_ns)
 
 /* ---- yielding ---- */
 
+/* When the store returns for all, some writers connect later than others. So the time counts only under a
+ * lease. */
+static void placement_watch_writers(struct esi_member *m, int64_t now_ns)
+{
+    if (!m->intent.is_impaired || !m->is_connected || !esi_view_has_lease(m, now_ns))
+        m->impaired_since_ns = 0;
+    else if (!m->impaired_since_ns)
+        m->impaired_since_ns = now_ns;
+}
+
+static bool placement_yields_to_healthy(const struct esi_member *m, int64_t now_ns)
+{
+    if (!m->impaired_since_ns || now_ns - m->impaired_since_ns < IMPAIRED_MS * ESI_NS_PER_MS)
+        return false;
+    return placement_has_able(m, 0, ESI_MEMBER_IMPAIRED, now_ns);
+}
+
+static bool placement_rests(const struct esi_member *m)
+{
+    return m->intent.is_resting || m->intent.must_leave;
+}
+
+/* Returns whether this member is ineligible whatever its rank. */
+static bool placement_abstains(const struct esi_member *m, int64_t now_ns)
+{
+    return m->intent.is_drained || placement_rests(m) || placement_yields_to_healthy(m, now_ns);
+}
+
 static bool seat_outranks(const struct esi_member *m, int index, int heard_count, int64_t now_ns)
 {
     const struct esi_seat *seat = &m->peers[index].seat;
     if (!seat->is_eligible || !esi_view_is_unheard(m, index, now_ns))
         return false;
+    if (placement_abstains(m, now_ns)) /* no member yields to this one */
+        return true;
     if (seat->heard_count != heard_count)
         return seat->heard_count > heard_count;
     return age_precedes(seat->order, seat->id, m->order, m->id);
@@ -91,25 +121,6 @@ int esi_placement_superior(const struct esi_member *m, int64_t now_ns)
     return ESI_NO_SEAT;
 }
 
-/* When the store returns for all, some writers connect later than others. So the time counts only under a
- * lease. */
-static bool placement_yields_to_healthy(struct esi_member *m, int64_t now_ns)
-{
-    if (!m->intent.is_impaired || !m->is_connected || !esi_view_has_lease(m, now_ns)) {
-        m->impaired_since_ns = 0;
-        return false;
-    }
-    if (!m->impaired_since_ns)
-        m->impaired_since_ns = now_ns;
-    return now_ns - m->impaired_since_ns >= IMPAIRED_MS * ESI_NS_PER_MS &&
-           placement_has_able(m, 0, ESI_MEMBER_IMPAIRED, now_ns);
-}
-
-static bool placement_rests(const struct esi_member *m)
-{
-    return m->intent.is_resting || m->intent.must_leave;
-}
-
 static void placement_decide_eligibility(struct esi_member *m, int64_t now_ns)
 {
     if (m->phase != ESI_MEMBER_SEATED || !m->has_surveyed) {
@@ -117,12 +128,12 @@ static void placement_decide_eligibility(struct esi_member *m, int64_t now_ns)
         m->is_eligible = m->is_admitted = false;
         return;
     }
+    placement_watch_writers(m, now_ns);
     placement_reset_renewals(m, now_ns);
     m->is_outranked = esi_placement_superior(m, now_ns) != ESI_NO_SEAT;
     if (m->intent.is_prepared && !m->is_outranked)
         m->is_admitted = true;
-    const bool yields = placement_yields_to_healthy(m, now_ns) || m->is_outranked;
-    m->is_eligible = m->is_admitted && !yields && !m->intent.is_drained && !placement_rests(m);
+    m->is_eligible = m->is_admitted && !m->is_outranked && !placement_abstains(m, now_ns);
 }
 
 /* ---- shares ---- */

@@ -10,7 +10,9 @@
  * P3  Members rank by how many they hear, and then by age. A member yields all its shards while an eligible,
  *     better member renews unheard, four times in a row. A joiner does not wait for those renewals. So the
  *     eligible members all hear each other, and the best one never yields.
- * P4  A member whose writers have lacked the store for 4 s yields too, if one that has the store is able. */
+ * P4  A member whose writers have lacked the store for 4 s yields too, if one that has the store is able.
+ * P5  A member that is drained, rests or yields by P4 ranks last. So it is outranked, and not ready, while it
+ *     cannot reach an eligible one. */
 #ifndef CLUSTER_ELASTIC_RULES_PLACEMENT_H
 #define CLUSTER_ELASTIC_RULES_PLACEMENT_H
 
