@@ -77,6 +77,22 @@ TEST(test_a_second_new_server_does_not_shorten_the_wait_for_the_longest_lease)
     assert_int_equal(member_of(A)->map.timeline, 4);
 }
 
+/* As docs/how-to/elastic.md changes the number of shards. The row's fence and the seats remain. */
+TEST(test_a_deleted_map_is_replaced_by_one_with_another_number_of_shards)
+{
+    world_form(2, 4);
+    const int64_t latest = member_of(A)->latest;
+    struct stored_row *row = &world.servers[0].rows[ESI_MAP_ROW];
+    *row = (struct stored_row){.fence = row->fence};
+    world.shard_count = 6;
+    node_start(A);
+    node_start(B);
+    pass_ms(SETTLE_MS);
+    assert_int_equal(open_count(A), 3);
+    assert_int_equal(open_count(B), 3);
+    assert_true(member_of(A)->map.last > latest);
+}
+
 TEST(test_a_shard_that_the_new_server_gives_to_another_is_killed_although_the_seat_is_renewed)
 {
     begin_with_lagging_standby();

@@ -8,6 +8,7 @@ import sys
 TESTS = pathlib.Path(__file__).resolve().parents[2]
 sys.path += [str(TESTS / 'support'), str(TESTS / 'upgrade')]
 import lease
+import os_process
 import postgres
 import runner
 from release_cluster import Cluster
@@ -16,8 +17,8 @@ from release_node import PATIENCE_S, main
 
 class Elastic(Cluster):
     def begin_elastic(self, names, *options):
-        database = self.enterContext(postgres.Server())
-        self.begin('--set', 'app.nodes=elastic', '--set', f'app.database=<<"{database.uri}">>', *options, names=names)
+        self.database = self.enterContext(postgres.Server())
+        self.begin('--set', 'app.nodes=elastic', '--set', f'app.database=<<"{self.database.uri}">>', *options, names=names)
         for name in names:
             self.engset('services', name, '--wait')
 
@@ -45,6 +46,19 @@ class Operate(Elastic):
         carts = json.loads(self.engset('services', 'a', '--json'))['services'][0]
         self.assertEqual([(node['state'], node['shards']) for node in carts['nodes']], [('active', 6), ('drained', 0)])
         self.assertEqual([node['name'] for node in carts['evicted']], ['c@127.0.0.1'])
+
+    def test_entities_without_a_stored_state_change_their_shards_as_the_manual_says(self):
+        self.build(1, 'member.c', '-DSHARDS=6')
+        self.begin_elastic('a')
+        self.end('a')
+        self.build(1, 'member.c', '-DSHARDS=8')
+        refusal = self.engset('run', 'app', '--version', '1', '--name', 'b', *self.options, status=1)
+        self.assertIn('its members have 6 shards, not 8: set .shards = 6, or see docs/how-to/elastic.md', refusal)
+        section = (TESTS.parent / 'docs/how-to/elastic.md').read_text().split('\n## Change the number of shards\n')[1]
+        env = {**self.env, 'DATABASE': self.database.uri, 'SERVICE': 'carts', 'PATH': f'{self.database.programs}:{self.env["PATH"]}'}
+        self.assertIn('DELETE 1', os_process.output('sh', '-euc', re.search(r'```sh\n(.*?)```', section, re.S)[1], env=env))
+        self.launch('c')
+        self.await_text(r'carts +running .* c@\S+ \(8\)', 'services', 'c')
 
 
 class Rollout(Elastic):
