@@ -48,6 +48,7 @@ class Mixed(Cluster):
 
     def setUp(self):
         super().setUp()
+        self.env.pop('LD_LIBRARY_PATH', None)  # with that of Meson, the release would run on today's library
         for name in ALL:
             put_version(self.home / name / RELEASED, released_module(self.module))
         self.version = RELEASED
