@@ -52,6 +52,47 @@ TEST(test_the_wait_for_a_new_server_is_that_of_the_longest_lease)
     assert_int_equal(open_count(A), 1);
 }
 
+/* The standby lacks the seat of B, and restarts during the wait. */
+TEST(test_a_second_new_server_does_not_shorten_the_wait_for_the_longest_lease)
+{
+    world_form(1, 1);
+    standby_catch_up();
+    node_start_with(B, 4 * (int64_t)LEASE_MS);
+    pass_ms(LEASE_MS);
+    drain(A, true);
+    assert_int_equal(open_count(B), 1);
+    world.nodes[B].is_paused = world.servers[0].is_down = true;
+    standby_promote();
+    drain(A, false);
+    pass_ms(BEAT_MS);
+    assert_int_equal(member_of(A)->timeline, 2);
+    world.servers[1].timeline = 3;
+    pass_ms(4 * (int64_t)WAIT_MS - BEAT_MS);
+    assert_int_equal(open_count(A), 0);
+    pass_ms(LEASE_MS);
+    assert_int_equal(open_count(A), 1);
+
+    world.servers[1].timeline = 4; /* that lease no longer counts */
+    pass_ms(WAIT_MS + LEASE_MS / 2);
+    assert_int_equal(member_of(A)->map.timeline, 4);
+}
+
+/* As docs/how-to/elastic.md changes the number of shards. The row's fence and the seats remain. */
+TEST(test_a_deleted_map_is_replaced_by_one_with_another_number_of_shards)
+{
+    world_form(2, 4);
+    const int64_t latest = member_of(A)->latest;
+    struct stored_row *row = &world.servers[0].rows[ESI_MAP_ROW];
+    *row = (struct stored_row){.fence = row->fence};
+    world.shard_count = 6;
+    node_start(A);
+    node_start(B);
+    pass_ms(SETTLE_MS);
+    assert_int_equal(open_count(A), 3);
+    assert_int_equal(open_count(B), 3);
+    assert_true(member_of(A)->map.last > latest);
+}
+
 TEST(test_a_shard_that_the_new_server_gives_to_another_is_killed_although_the_seat_is_renewed)
 {
     begin_with_lagging_standby();
