@@ -227,6 +227,22 @@ class Operator(Case):
         self.engset(*re.search('the canary continues.* To stop it: engset (.*)', output)[1].split())
         self.assertIn('refused: it was rolled back by command', self.do('status'))
 
+    def test_an_interrupted_upgrade_continues_and_says_how_to_undo_it(self):
+        self.version(1)
+        self.version(2, till() + '''static es_err setup(void)
+            { es_log(ES_LOG_NOTICE, "setup waits"); while (access("go", F_OK) != 0) es_sleep(5); return ES_OK; }''',
+                     application='.setup = setup')
+        self.start()
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--timeout', 1000)
+        self.soon(lambda: 'setup waits' in self.log())
+        command.send_signal(signal.SIGTERM)
+        output = command.communicate(timeout=PATIENCE_S)[0]
+        self.assertEqual(command.returncode, 1)
+        (self.home / 'go').touch()
+        self.soon(lambda: self.call() == '<<"2">>')
+        self.engset(*re.search('the upgrade continues.* To undo it: engset (.*)', output)[1].split())
+        self.assertEqual(self.current(), 1)
+
     def test_a_damaged_trial_file_is_ignored(self):
         self.version(1)
         for text in b'', b'engset-trial 2\n2\n', b'engset-trial 1\n../x\n', b'\0' * 9000:
@@ -274,6 +290,15 @@ class Database(Case):
         self.run_release('other', version=2)
         self.soon(lambda: 'it has migration 2' in self.do('doctor'))
 
+    def test_a_dry_run_sends_nothing_to_a_process_with_the_name_of_a_new_database(self):
+        self.version(1, '''static es_answer count(int *self, es_term message) { ++*self; return es_ok(); }
+            static es_answer get(int *self, es_term request, es_from from) { return es_reply(*self); }
+            ES_SERVER(counter, int, .info = count, .call = get);''', '{.id = "counter", ES_START(counter, .name = "db")}')
+        self.schema(2, (1, 'a'))
+        self.start()
+        self.assertIn('gets migration 1', self.do('upgrade', 2, '--dry-run', status=None))
+        self.assertEqual(self.call('db'), '0')
+
     def test_a_database_that_does_not_respond_delays_no_way_back(self):
         if not postgres.INITDB:
             self.skipTest('PostgreSQL is not installed')
@@ -286,6 +311,8 @@ class Database(Case):
         server.freeze()
         self.assertIn('cannot be read now', self.do('upgrade', 1, '--dry-run'))
         self.assertIn('is ahead', self.do('rollback'))
+        self.do('upgrade', 2, '--again')
+        self.assertRegex(self.do('upgrade', 1), '(?s)^(?!.*cannot be read).*is ahead')
         self.do('upgrade', 2, '--again')
         self.fall_back()
         self.assertIn('is ahead', self.do('status'))

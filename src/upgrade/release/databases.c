@@ -19,6 +19,7 @@ static struct database {
 } databases[ESI_NOTED_DATABASES_MAX];
 static int database_count;
 static int64_t serial;
+static bool is_awaited;
 
 void esi_databases_reset(void)
 {
@@ -39,7 +40,11 @@ static struct database *database_find(const char *name)
 struct esi_database_reading esi_databases_get(const char *name)
 {
     const struct database *database = database_find(name);
-    return database ? database->reading : (struct esi_database_reading){.rows = es_none()};
+    struct esi_database_reading reading = {.rows = es_none()};
+    if (database)
+        reading = database->reading;
+    reading.is_awaited = is_awaited;
+    return reading;
 }
 
 /* ---- a database that is ahead ---- */
@@ -101,7 +106,8 @@ void esi_databases_take(es_term message)
     if (!es_match(result, ES_TUPLE(&is_postgres, &rows)))
         return;
     const es_term before = database->reading.rows;
-    database->reading = (struct esi_database_reading){es_keep(rows), is_postgres, request == database->asked};
+    database->reading = (struct esi_database_reading){
+        .rows = es_keep(rows), .is_postgres = is_postgres, .is_fresh = request == database->asked};
     es_drop(before);
     database_update_note(database);
 }
@@ -136,12 +142,15 @@ void esi_databases_read(const struct esi_version *version, int64_t wait_ms)
 {
     const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
     const int64_t first_request = serial + 1;
+    is_awaited = wait_ms > 0;
     for (int i = 0; i < database_count; i++) {
         databases[i].reading.is_fresh = false;
         database_update_note(&databases[i]); /* the current version may have changed */
     }
     for (const struct esi_object *object = version->objects; object; object = object->next) {
-        if (object->kind == ESI_OBJECT_DATABASE)
+        /* Any process may have the name of a database that only another version has. */
+        const bool is_current = esi_objects_find(esi_version_current->objects, object->name) != NULL;
+        if (object->kind == ESI_OBJECT_DATABASE && is_current)
             database_ask(object->name);
     }
     es_term name, request, result;
