@@ -19,6 +19,7 @@
 
 enum { PROXY_CHECK_MS = 100 };
 
+/* A request has no remark for its error, since the deadlock detector follows only calls. */
 static void request_report_timeout(struct esi_timeout timeout)
 {
     esi_timeout_report(esi_enter(), timeout);
@@ -58,6 +59,7 @@ static void proxy_main(es_term argument)
     es_term request, reason;
     es_pid sender;
     int64_t waited_ms;
+    bool is_excused;
     es_ref alias = {0};
     if (!es_get_pid(es_tuple_get(argument, 1), &sender))
         es_exit(es_am_badarg);
@@ -70,8 +72,10 @@ static void proxy_main(es_term argument)
                 if (es_pid_is_none(caller))
                     es_exit(es_am_system_limit);
             }
-            es_case(ES_TUPLE(es_am_timeout, &waited_ms)) {
-                request_report_timeout(esi_router_of(name)->describe_timeout(name, waited_ms));
+            es_case(ES_TUPLE(es_am_timeout, &waited_ms, &is_excused)) {
+                struct esi_timeout timeout = esi_router_of(name)->describe_timeout(name, waited_ms);
+                timeout.is_excused |= is_excused;
+                request_report_timeout(timeout);
                 es_exit(es_am_shutdown);
             }
             es_case(ES_TUPLE(es_am_EXIT, ES_ANY, &reason))
@@ -126,15 +130,17 @@ es_request esi_send_request(es_term to, es_term request)
 }
 
 /* Only the proxy of a request knows its router, so that reports the timeout. */
-void esi_request_abandon(es_request request, int64_t waited_ms)
+void esi_request_abandon(es_request request, int64_t waited_ms, bool is_excused)
 {
     const es_pid server = {.id = esi_monitor_target(request.ref)};
     es_info info;
     const bool is_proxy = es_process_info(server, &info) && (uintptr_t)info.function == (uintptr_t)proxy_main;
     if (is_proxy && waited_ms != 0)
-        es_send(server, ES_TUPLE(es_am_timeout, waited_ms)); /* without memory it is not counted */
+        es_send(server,
+                ES_TUPLE(es_am_timeout, waited_ms, is_excused)); /* without memory it is not counted */
     else
-        request_report_timeout((struct esi_timeout){.server = server.id, .is_poll = waited_ms == 0});
+        request_report_timeout(
+            (struct esi_timeout){.server = server.id, .is_poll = waited_ms == 0, .is_excused = is_excused});
     es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
 }
 
@@ -185,13 +191,23 @@ es_err es_wait_response(es_request request, int64_t timeout_ms, es_term *out)
     return wait(request, timeout_ms, out);
 }
 
-es_err es_receive_response(es_request request, int64_t timeout_ms, es_term *out)
+static es_err request_receive(es_request request, int64_t timeout_ms, bool is_excused, es_term *out)
 {
     es_err error = es_wait_response(request, timeout_ms, out);
     if (error != ES_ETIMEOUT)
         return error;
-    esi_request_abandon(request, timeout_ms);
+    esi_request_abandon(request, timeout_ms, is_excused);
     return wait(request, 0, out); /* the answer may have come just now */
+}
+
+es_err es_receive_response(es_request request, int64_t timeout_ms, es_term *out)
+{
+    return request_receive(request, timeout_ms, false, out);
+}
+
+es_err esi_request_receive_excused(es_request request, int64_t timeout_ms, es_term *out)
+{
+    return request_receive(request, timeout_ms, true, out);
 }
 
 /* ------------------------------------------------------------ one request to many nodes */

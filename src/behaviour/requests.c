@@ -4,6 +4,7 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "behaviour/request.h"
+#include "link/monitor.h"
 #include "proc/process/memory.h"
 
 struct member {
@@ -11,6 +12,7 @@ struct member {
     struct esi_map_node node;
     es_request request;
     es_term label; /* a copy of its own */
+    bool is_answered;
 };
 
 struct es_requests {
@@ -87,6 +89,7 @@ static void respond(es_requests *set, es_ref ref, es_term answer, bool is_delete
 {
     struct member *member = requests_find(set, ref);
     *out = (es_response){member->request, esi_keep_answer(member->label), esi_keep_answer(answer)};
+    member->is_answered = true;
     if (is_delete)
         drop_member(set, member);
 }
@@ -142,14 +145,25 @@ static void flush(es_requests *set)
         }
 }
 
+/* One wait counts against a version once, for the first request to a process of this node. */
+static void requests_abandon(es_requests *set, int64_t waited_ms)
+{
+    bool has_counted = false;
+    for (struct esi_map_node *node = esi_map_first(&set->members); node;
+         node = esi_map_next_after(&set->members, node->key)) {
+        const struct member *member = member_at(node);
+        const bool is_local = esi_monitor_target(member->request.ref) != 0;
+        esi_request_abandon(member->request, member->is_answered ? 0 : waited_ms, has_counted);
+        has_counted |= is_local && !member->is_answered;
+    }
+}
+
 es_err es_requests_receive(es_requests *set, int64_t timeout_ms, bool is_delete, es_response *out)
 {
     es_err error = es_requests_wait(set, timeout_ms, is_delete, out);
     if (error != ES_ETIMEOUT)
         return error;
-    for (struct esi_map_node *node = esi_map_first(&set->members); node;
-         node = esi_map_next_after(&set->members, node->key))
-        esi_request_abandon(member_at(node)->request, timeout_ms);
+    requests_abandon(set, timeout_ms);
     flush(set);
     while (set->count)
         drop_member(set, member_at(esi_map_first(&set->members)));

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "base/uninterrupted.h"
 #include "platform/clock.h"
+#include "proc/call/timeout_excuse.h"
 
 enum { GRACE_MS = 1000, POLL_MAX_MS = 50 };
 
@@ -68,6 +69,17 @@ static void delegate_main(es_term arguments)
     esi_uninterrupted_unlock(&pending_lock, before);
 }
 
+/* An operator who looks at a busy node must not cause a fallback. */
+static void delegate_excused_main(es_term arguments)
+{
+    delegate_main(arguments);
+}
+
+__attribute__((constructor(150))) static void delegate_register(void)
+{
+    esi_timeout_excuse_callers((void (*)(void))delegate_excused_main);
+}
+
 /* Waits for the end of the process, and kills it if the time is over or the watcher has gone. */
 static void delegate_wait(struct esi_query *q, es_pid process, int64_t timeout_ms)
 {
@@ -89,8 +101,9 @@ es_err esi_query_delegate(struct esi_query *q, struct esi_delegation work)
     esi_list_push_back(&pending_list, &pending.in_list);
     pthread_mutex_unlock(&pending_lock);
 
+    void (*const function)(es_term) = work.is_client ? delegate_main : delegate_excused_main;
     const es_pid process =
-        es_spawn(delegate_main, ES_TUPLE(pending.number, (int64_t)work.size_bytes, work.argument));
+        es_spawn(function, ES_TUPLE(pending.number, (int64_t)work.size_bytes, work.argument));
     if (!es_pid_is_none(process))
         delegate_wait(q, process, work.timeout_ms);
 

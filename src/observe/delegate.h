@@ -13,6 +13,7 @@ struct esi_delegation {
     size_t size_bytes;
     es_term argument;
     int64_t timeout_ms; /* the longest time that `run` waits */
+    bool is_client;     /* its timeouts count against a version, as those of the program do */
 };
 
 /* Waits until `run` has returned in a new process. ES_ETIMEOUT: it has not, a second after its timeout; or the

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include "behaviour/part.h"
+#include "behaviour/request.h"
 #include "observe/delegate.h"
 #include "platform/clock.h"
 
@@ -148,7 +149,7 @@ static es_term request_await(es_request request, int64_t deadline_ns)
 {
     const int64_t left_ms = MAX(0, (deadline_ns - es_now_ns()) / ESI_NS_PER_MS);
     es_term answer;
-    return es_receive_response(request, left_ms, &answer) == ES_OK ? answer : es_none();
+    return esi_request_receive_excused(request, left_ms, &answer) == ES_OK ? answer : es_none();
 }
 
 static void report_complete(struct esi_service_report *report, es_term command, int64_t deadline_ns)
@@ -240,7 +241,7 @@ struct esi_service_reports *esi_service_reports_new(struct esi_query *q, es_term
         return reports;
     const size_t size_bytes = sizeof *reports + reports->count * sizeof *reports->all;
     const es_err error = esi_query_delegate(
-        q, (struct esi_delegation){reports_ask, reports, size_bytes, command, INT64_C(2) * ANSWER_MS});
+        q, (struct esi_delegation){reports_ask, reports, size_bytes, command, INT64_C(2) * ANSWER_MS, false});
     for (size_t i = 0; error != ES_OK && i < reports->count; i++)
         snprintf(reports->all[i].problem, ESI_STATUS_TEXT_BYTES, "its process cannot be asked: %s",
                  error == ES_ETIMEOUT ? "the node's schedulers are stuck" : es_strerror(error));

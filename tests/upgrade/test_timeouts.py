@@ -4,7 +4,7 @@ import contextlib
 import re
 import sqlite3
 
-from release_node import BUILD, Node, main
+from release_node import BUILD, PATIENCE_S, Node, main
 
 
 class Timeouts(Node):
@@ -44,6 +44,26 @@ class Timeouts(Node):
             self.assertEqual([self.ask('driver', how) for how in ('call', 'request')], ['10', '10'])
         self.soon(lambda: self.timeouts() >= before + 10)
         self.assertIn('current, on trial', self.engset('status', 'app'))
+
+    def check_queries(self, query):
+        """Repeats `query` until it has had enough timeouts for a fallback."""
+        before = self.timeouts()
+        self.soon(lambda: query() and self.timeouts() >= before + 5)
+        self.assertIn('current, on trial', self.engset('status', 'app'))
+
+    def test_queries_of_a_stalled_service_refuse_no_version(self):
+        def query():
+            commands = [self.background(self.ENGSET, 'services', 'app') for _ in range(5)]
+            return [command.communicate(timeout=PATIENCE_S) for command in commands]
+        self.launch()
+        self.engset('upgrade', 'app', 2)
+        self.assertEqual(self.ask('driver', 'freeze'), '0')
+        self.check_queries(query)
+
+    def test_nor_does_a_slow_format_status(self):
+        self.launch()
+        self.engset('upgrade', 'app', 2)
+        self.check_queries(lambda: self.engset('inspect', 'app', 'driver'))
 
     def test_a_cycle_through_an_entity_that_has_started_for_the_call_is_a_deadlock(self):
         self.launch()

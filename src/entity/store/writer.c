@@ -19,6 +19,7 @@
 #include "base/uninterrupted.h"
 #include "base/fnv.h"
 #include "behaviour/part.h"
+#include "behaviour/request.h"
 #include "behaviour/retry.h"
 #include "entity/key.h"
 #include "entity/store/batch.h"
@@ -805,7 +806,8 @@ static es_err writers_await_open(const es_pid *pids, int32_t count)
     for (int32_t i = 0; i < count; i++) {
         es_term answer = es_none();
         es_bin text;
-        const es_err error = es_receive_response(requests[i], esi_ms_until((uint64_t)until_ns), &answer);
+        const es_err error =
+            esi_request_receive_excused(requests[i], esi_ms_until((uint64_t)until_ns), &answer);
         if (error == ES_OK && es_match(answer, ES_TUPLE((int32_t)ES_EINVAL, &text)))
             snprintf(refusal, sizeof refusal, "%.*s", (int)text.size, (const char *)text.data);
         else if (error != ES_OK && error != ES_ETIMEOUT)

@@ -99,7 +99,7 @@ static es_err call_run(struct esi_query *q, const struct action *action, int64_t
     call->server = action->pid;
     call->timeout_ms = timeout_ms;
     const es_err error = esi_query_delegate(
-        q, (struct esi_delegation){call_make, call, sizeof *call, action->parsed.term, timeout_ms});
+        q, (struct esi_delegation){call_make, call, sizeof *call, action->parsed.term, timeout_ms, true});
     if (error != ES_OK && error != ES_ETIMEOUT)
         return error;
     if (error == ES_ETIMEOUT)

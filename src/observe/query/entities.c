@@ -333,7 +333,7 @@ static struct job *job_perform(struct esi_query *q, es_term operands)
     es_err error = ES_OK;
     if (!esi_query_has_failed(q))
         error = esi_query_delegate(
-            q, (struct esi_delegation){job_run, job, sizeof *job, operands, job->timeout_ms});
+            q, (struct esi_delegation){job_run, job, sizeof *job, operands, job->timeout_ms, false});
     if (error == ES_ETIMEOUT)
         esi_query_fail(q, "the request was not finished: the server's format_status has crashed, or the node "
                           "is stuck or stops. See engset crashes");

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include "base/assert.h"
 #include "proc/call/call.h"
+#include "proc/call/timeout_excuse.h"
 #include "proc/node/outside.h"
 #include "term/print.h"
 
@@ -44,6 +45,11 @@ static void request_main(void *argument)
     if (esi_try_call_as(es_from_atom(es_am_system), esi_from_local_pid(request->pid.id),
                         es_from_atom(peek_state), TIMEOUT_MS, &state) == ES_OK)
         esi_print_bounded(&text, state, (struct esi_print_limits){8, 64, 256});
+}
+
+__attribute__((constructor(150))) static void request_register(void)
+{
+    esi_timeout_excuse_callers((void (*)(void))request_main);
 }
 
 static bool request_start(struct request *request, es_pid pid)

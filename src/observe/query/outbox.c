@@ -138,8 +138,8 @@ static void job_perform(struct esi_query *q, const char *peer, es_term position)
     }
     (void)snprintf(job->service, sizeof job->service, "%s", esi_query_text(q, "service", ""));
     (void)snprintf(job->peer, sizeof job->peer, "%s", peer);
-    const es_err error =
-        esi_query_delegate(q, (struct esi_delegation){job_run, job, sizeof *job, position, timeout_ms});
+    const es_err error = esi_query_delegate(
+        q, (struct esi_delegation){job_run, job, sizeof *job, position, timeout_ms, false});
     if (error != ES_OK)
         esi_query_fail(q, "the request has not finished: %s. See engset services", es_strerror(error));
     else if (job->failure[0])
