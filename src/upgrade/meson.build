@@ -1,6 +1,7 @@
 module_sources = files(
   'canary/children.c',
   'canary/comparison.c',
+  'canary/control.c',
   'canary/listener.c',
   'canary/proxy.c',
   'canary/routing_table.c',

@@ -3,6 +3,7 @@
 #include "release.h"
 #include "cluster/rpc/export.h"
 #include "proc/call/call.h"
+#include "proc/node/counters.h"
 
 static void crash_a_till(void)
 {
@@ -152,6 +153,27 @@ SIMULATED_RELEASE_STORY(an_abandoned_request_is_a_timeout_but_a_poll_is_none, "R
     EXPECT(es_receive_response(last, ES_INFINITY, &reply) == ES_OK);
     EXPECT(DO(STATUS) == ES_OK && RUNS("2"));
     requests_time_out(5, 1);
+    EXPECT(SOON(RUNS("1")));
+    EXPECT(DO(STATUS) == ES_OK && PRINTS("it has timed out 5 times"));
+}
+
+SIMULATED_RELEASE_STORY(a_set_of_requests_counts_against_a_version_once_for_each_wait, "")
+{
+    es_requests *set = es_requests_new();
+    es_response response;
+    EXPECT(UPGRADE("2") == ES_OK);
+    shop_switches()->is_slow_in = 2;
+    for (int wait = 0; wait < 5; wait++) {
+        const int64_t before = esi_counters.call_timeouts;
+        EXPECT(DO(STATUS) == ES_OK && RUNS("2"));
+        EXPECT(es_requests_add(set, es_send_request(clerk, edition), 0) == ES_OK);
+        EXPECT(es_requests_wait(set, ES_INFINITY, false, &response) == ES_OK);
+        for (int i = 0; i < 8; i++)
+            EXPECT(es_requests_add(set, es_send_request(till, ES_TUPLE(add, 1)), 0) == ES_OK);
+        EXPECT(es_requests_receive(set, 1, true, &response) == ES_ETIMEOUT);
+        EXPECT(esi_counters.call_timeouts == before + 8);
+        es_sleep(100);
+    }
     EXPECT(SOON(RUNS("1")));
     EXPECT(DO(STATUS) == ES_OK && PRINTS("it has timed out 5 times"));
 }
@@ -357,6 +379,134 @@ SIMULATED_RELEASE_STORY(errors_that_cease_after_the_last_step_reject_nothing, ""
         (void)visit();
     shop_switches()->errs_in = 0;
     EXPECT(visit_until_it_ends() == ES_OK);
+}
+
+SIMULATED_RELEASE_STORY(the_step_after_a_return_replaces_the_calls_that_it_ignores, "")
+{
+    long long calls = 0;
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 100});
+    visit_until_all_go_to_the_new_version();
+    shop_switches()->errs_in = 2;
+    while (!PRINTS("the versions are compared again"))
+        (void)visit();
+    shop_switches()->errs_in = 0;
+    EXPECT(visit_until_it_ends() == ES_OK);
+    const char *line = strstr(strstr(command_output, "compared again"), "version 2:");
+    EXPECT(line && sscanf(line, "version 2: %lld calls", &calls) == 1);
+    EXPECT(calls >= 200);
+}
+
+SIMULATED_RELEASE_STORY(an_outage_rejects_nothing_while_all_sessions_are_with_the_canary, "")
+{
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 100});
+    visit_until_all_go_to_the_new_version();
+    EXPECT(ANSWERS(till, edition, 2));
+    shop_switches()->errs_in = ALL_VERSIONS;
+    for (int i = 0; i < 60; i++) {
+        EXPECT(ANSWERS(till, ES_TUPLE(add, 1), ES_TUPLE(es_am_error, crash)));
+        es_sleep(1);
+    }
+    EXPECT(PRINTS("the versions are compared again"));
+    shop_switches()->errs_in = 0;
+    es_sleep(20000);
+    EXPECT(visit_until_it_ends() == ES_OK);
+}
+
+/* The old version has a long record without a fault, and the canary none. */
+static void survives_an_outage(_Atomic int *fault)
+{
+    es_sleep(100000);
+    begin_proxy((es_release_proxy){.steps = half, .step_ms = 1000, .step_calls = 1000});
+    while (!PRINTS("proxy: 50 %"))
+        (void)visit();
+    *fault = ALL_VERSIONS;
+    for (int i = 0; i < 60; i++)
+        (void)visit();
+    *fault = 0;
+    EXPECT(visit_until_it_ends() == ES_OK);
+}
+
+SIMULATED_RELEASE_STORY(errors_in_both_versions_reject_no_canary, "")
+{
+    survives_an_outage(&shop_switches()->errs_in);
+}
+
+SIMULATED_RELEASE_STORY(crashes_in_both_versions_reject_no_canary, "")
+{
+    survives_an_outage(&shop_switches()->crashes_in);
+}
+
+static void add_for_seconds(int seconds)
+{
+    for (int i = 0; i < 100 * seconds; i++) {
+        EXPECT(ANSWERS(till, ES_TUPLE(add, 1), ES_ANY));
+        es_sleep(10);
+    }
+}
+
+static void has_errors_after_its_canary(void)
+{
+    release.trial_ms = 5000;
+    release.trial_reductions = 1;
+    EXPECT(opens());
+    begin_proxy((es_release_proxy){.steps = half, .step_calls = 100});
+    EXPECT(visit_until_it_ends() == ES_OK);
+    EXPECT(es_sys_no_debug(till) == ES_OK);
+    shop_switches()->errs_in = 2;
+    add_for_seconds(8);
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("version 2 stays on trial while it has excess errors"));
+}
+
+static void is_promoted_when_its_errors_cease(void)
+{
+    has_errors_after_its_canary();
+    EXPECT(!ANSWERS(till, ES_TUPLE(crash, crash), ES_ANY));
+    EXPECT(SOON(ANSWERS(till, edition, 2)));
+    shop_switches()->errs_in = 0;
+    add_for_seconds(20);
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("current, known good"));
+    EXPECT(!PRINTS("excess errors"));
+}
+
+TEST(error_replies_after_a_canary_postpone_the_promotion_until_they_cease)
+{
+    folder_make();
+    (void)story_trace(is_promoted_when_its_errors_cease, 1);
+    remove_all(folder);
+}
+
+static void is_promoted_despite_its_errors(void)
+{
+    has_errors_after_its_canary();
+    EXPECT(DO(PROMOTE) == ES_OK);
+    EXPECT(PRINTS("warning: version 2 has excess errors"));
+    add_for_seconds(2);
+    EXPECT(DO(STATUS) == ES_OK);
+    EXPECT(PRINTS("current, known good"));
+    EXPECT(!PRINTS("excess errors"));
+}
+
+TEST(promote_warns_of_excess_errors)
+{
+    folder_make();
+    (void)story_trace(is_promoted_despite_its_errors, 1);
+    remove_all(folder);
+}
+
+SIMULATED_RELEASE_STORY(a_canary_that_excludes_no_error_rate_in_time_fails_but_is_not_refused, "")
+{
+    by_proxy = (es_release_command){
+        .verb = ES_RELEASE_UPGRADE,
+        .version = "2",
+        .timeout_ms = 200,
+        .proxy = {.service = "till", .steps = half, .step_ms = 20, .max_error_percent = 0.01F}};
+    es_spawn_link(upgrades, es_self());
+    EXPECT(visit_until_it_ends() == ES_ETIMEOUT);
+    EXPECT(PRINTS("do not exclude an error rate of 0.01 %"));
+    EXPECT(RUNS("1"));
+    EXPECT(UPGRADE("2") == ES_OK);
 }
 
 SIMULATED_RELEASE_STORY(a_canary_waits_until_its_calls_exclude_the_given_error_rate, "")

@@ -19,6 +19,7 @@
 #include <engset/link.h>
 #include <string.h>
 #include "base/map.h"
+#include "behaviour/reply_watch.h"
 #include "behaviour/retry.h"
 #include "platform/clock.h"
 #include "platform/spin.h"
@@ -360,7 +361,7 @@ static void counts_add(struct esi_side_counts *counts, es_term answer, bool is_r
                        int64_t weight)
 {
     counts->calls++;
-    counts->errors += is_refused || es_is(answer, es_am_error) || es_is(es_tuple_get(answer, 0), es_am_error);
+    counts->errors += is_refused || esi_reply_is_error(answer);
     if (weight)
         counts->times[esi_verdict_class_of(time_ns)] += weight;
 }

@@ -7,21 +7,26 @@
 #include "link/name.h"
 #include "platform/clock.h"
 #include "proc/process/memory.h"
+#include "proc/schedule/active_time.h"
 #include "supervise/proxied.h"
 #include "supervise/spec.h"
+#include "upgrade/canary/control.h"
 #include "upgrade/canary/proxy.h"
 #include "upgrade/canary/subject.h"
+#include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/record.h"
 #include "upgrade/steps/names.h"
 #include "upgrade/steps/renames.h"
+#include "upgrade/trial/responses.h"
 
-enum { ANSWERS_MS = 1000, PROXIES_MAX = 64 };
+enum { ANSWERS_MS = 1000, PROXIES_MAX = 64, PERCENT = 100 };
 
 static struct {
     bool runs;
-    int64_t earlier_calls; /* of the new version, before this step */
+    es_atom name;
+    int64_t earlier_calls; /* of the new version, which do not count for this step */
     es_term via;           /* the canary's name in a registry after its promotion, or none */
     struct esi_proxied child;
     const es_child_spec *spec; /* of the canary, during esi_canary_run() */
@@ -31,6 +36,8 @@ static struct {
         struct esi_side_counts counts;
         struct esi_crashes crashes;
     } ignored[ESI_SIDES]; /* all before the last return from 100 %, where the versions were not comparable */
+    struct esi_control control; /* of all steps below 100 % */
+    struct esi_excess excess;   /* of the new version, over all steps */
 } trial;
 
 static struct esi_side_counts counts_of(enum esi_side side)
@@ -59,6 +66,33 @@ static struct esi_figures figures_of(enum esi_side side)
                                 .crashes = {crashes.count - trial.ignored[side].crashes.count,
                                             crashes.time_ns - trial.ignored[side].crashes.time_ns},
                                 .timeouts = counts.timeouts - ignored->timeouts};
+}
+
+static struct esi_errors errors_of(enum esi_side side)
+{
+    const struct esi_side_counts counts = counts_of(side);
+    return (struct esi_errors){counts.calls + counts.timeouts, counts.errors + counts.timeouts};
+}
+
+static void trial_update_control(void)
+{
+    struct esi_control_reading now[ESI_SIDES];
+    for (enum esi_side side = 0; side < ESI_SIDES; side++) {
+        esi_routing_table_read(side, &now[side].counts);
+        now[side].crashes = esi_release_crashes_of(version_of(side)).count;
+    }
+    if (trial.runs && trial.share < PERCENT)
+        esi_control_update(&trial.control, now, esi_active_now_ns());
+    else
+        esi_control_skip(&trial.control, now, esi_active_now_ns());
+}
+
+static void trial_update_excess(void)
+{
+    const struct esi_errors total = errors_of(ESI_NEW);
+    if (total.calls < trial.excess.counted.calls) /* the proxy has exited, and its counts are gone */
+        return;
+    esi_excess_update(&trial.excess, total, esi_excess_allowed_rate(errors_of(ESI_OLD)), esi_active_now_ns());
 }
 
 /* ---- the beginning ---- */
@@ -116,6 +150,10 @@ static es_err trial_open(es_pid old, const struct esi_release_request *request, 
         return error;
     trial.spec = spec;
     trial.via = trial_keep_via(spec);
+    trial.name = name;
+    trial.excess = (struct esi_excess){.begun_ns = esi_active_now_ns()};
+    memset(&trial.control, 0, sizeof trial.control);
+    trial_update_control(); /* it skips the crashes so far */
     trial.runs = true;
     trial.share = 0;
     memset(trial.ignored, 0, sizeof trial.ignored);
@@ -150,12 +188,24 @@ static es_err trial_renew(enum esi_side side)
                                                           : es_fail(ES_ECLOSED, "its supervisor has ended");
 }
 
+/* Below 100 % the control must confirm what the totals show, unless that is the violation of a contract. */
+static bool trial_is_worse(char reason[static ESI_REFUSAL_BYTES])
+{
+    const struct esi_figures new = figures_of(ESI_NEW), old = figures_of(ESI_OLD);
+    if (!esi_verdict_is_worse(&new, &old, reason, ESI_REFUSAL_BYTES))
+        return false;
+    if (trial.share == PERCENT || (new.violations > 0 && old.violations == 0))
+        return true;
+    return esi_control_confirms(&trial.control);
+}
+
 static es_err trial_poll(void)
 {
     char reason[ESI_REFUSAL_BYTES];
     es_info info;
-    const struct esi_figures new = figures_of(ESI_NEW), old = figures_of(ESI_OLD);
-    if (esi_verdict_is_worse(&new, &old, reason, sizeof reason))
+    trial_update_control();
+    trial_update_excess();
+    if (trial_is_worse(reason))
         return es_fail(ES_EPROTO, "%s", reason);
     if (!es_process_info(trial.proxy, &info))
         return es_fail(ES_ECLOSED, "the proxy has ended");
@@ -178,14 +228,18 @@ static bool trial_seems_to_hang(void)
     return counts.timeouts > 0 && counts.unanswered > 0;
 }
 
+/* After a return from 100 %, the step also has to replace the calls that it ignores. Otherwise two short steps could
+ * pass the version whose errors have caused the return. */
 static void trial_begin_step(int share)
 {
+    enum { REPLACED_MAX = 100 };
+    const int64_t replaced = share < trial.share ? figures_of(ESI_NEW).calls : 0;
     for (enum esi_side side = 0; side < ESI_SIDES && share < trial.share; side++) {
         trial.ignored[side].counts = counts_of(side);
         trial.ignored[side].crashes = esi_release_crashes_of(version_of(side));
     }
     trial.share = share;
-    trial.earlier_calls = counts_of(ESI_NEW).calls;
+    trial.earlier_calls = counts_of(ESI_NEW).calls + MIN(replaced, REPLACED_MAX);
     esi_routing_table_set_share(share);
     esi_release_log("proxy: %d %% of the new conversations go to version %s", share,
                     esi_version_candidate->name);
@@ -195,10 +249,9 @@ static struct esi_canary_progress trial_progress(void)
 {
     const struct esi_side_counts counts = counts_of(ESI_NEW);
     const bool hangs_alone = trial_seems_to_hang() && counts_of(ESI_OLD).timeouts == 0;
-    const int64_t errors = MIN(counts.errors, counts.calls); /* callers are counting meanwhile */
     return (struct esi_canary_progress){.calls = counts.calls - trial.earlier_calls,
                                         .unanswered = hangs_alone ? counts.unanswered : 0,
-                                        .total = {counts.calls + counts.timeouts, errors + counts.timeouts}};
+                                        .total = errors_of(ESI_NEW)};
 }
 
 static es_err trial_end_step(void)
@@ -254,6 +307,8 @@ static void trial_close(bool takes_new)
         esi_proxy_control(trial.proxy, ESI_PROXY_ONLY, side, ES_NO_PID);
     while (has_proxy && counts_of(other).unanswered > 0 && es_now_ns() < deadline_ns)
         es_sleep(1);
+    trial_update_excess();
+    const struct esi_errors old = errors_of(ESI_OLD);
     const bool hangs = !takes_new && trial_seems_to_hang();
     es_pid pid = esi_proxied_end(trial.child, trial.pids[ESI_NEW], takes_new);
     /* The new version may have no such child. A process that hangs and traps exits ignores its shutdown. */
@@ -261,6 +316,8 @@ static void trial_close(bool takes_new)
         es_send_exit(trial.pids[ESI_NEW], es_am_kill);
     if (has_proxy)
         esi_proxy_control(trial.proxy, ESI_PROXY_LAST, side, pid);
+    if (takes_new && esi_release_is_on_trial())
+        esi_responses_watch_server(trial.name, &trial.excess, old);
     trial.runs = false;
     esi_drop_outside(trial.via);
 }

@@ -1,7 +1,9 @@
 /* responses.c - counts the responses of the version on trial, and compares them with its canary's baseline. */
 #include "upgrade/trial/responses.h"
 
+#include <engset/link.h>
 #include <engset/logger.h>
+#include "behaviour/reply_watch.h"
 #include "listener/split.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/active_time.h"
@@ -18,23 +20,58 @@ static struct {
     struct esi_errors old;
 } trial;
 
-void esi_responses_watch(const es_listener_spec *listener, const struct esi_excess *excess,
-                         struct esi_errors old)
+static struct watched_server {
+    es_atom name; /* w 0: none */
+    const void *function;
+    es_pid pid; /* the last one that was asked to report */
+} server;
+
+static void responses_begin(const struct esi_excess *excess, struct esi_errors old)
 {
     trial.excess = *excess;
     trial.old = old;
     successes = 0;
     errors = 0;
+}
+
+void esi_responses_watch(const es_listener_spec *listener, const struct esi_excess *excess,
+                         struct esi_errors old)
+{
+    responses_begin(excess, old);
     watched = listener;
     esi_split_hooks.by_request = listener;
+}
+
+/* Follows a restart. Another kind of process may have the name, and must not get the request. */
+static void server_follow(void)
+{
+    es_info info;
+    const es_pid pid = es_whereis(server.name);
+    if (es_pid_equal(pid, server.pid) || !es_process_info(pid, &info) || info.function != server.function)
+        return;
+    if (esi_reply_watch_begin(pid, esi_responses_count) == ES_OK)
+        server.pid = pid;
+}
+
+void esi_responses_watch_server(es_atom name, const struct esi_excess *excess, struct esi_errors old)
+{
+    es_info info;
+    if (!es_process_info(es_whereis(name), &info))
+        return;
+    responses_begin(excess, old);
+    server = (struct watched_server){.name = name, .function = info.function};
+    server_follow();
 }
 
 void esi_responses_unwatch(void)
 {
     const es_listener_spec *listener = atomic_exchange(&watched, NULL);
-    if (!listener)
+    if (!listener && !server.name.w)
         return;
-    atomic_compare_exchange_strong(&esi_split_hooks.by_request, &listener, NULL);
+    if (listener)
+        atomic_compare_exchange_strong(&esi_split_hooks.by_request, &listener, NULL);
+    server = (struct watched_server){0};
+    esi_reply_watch_end();
     esi_release_note_clear(ESI_NOTE_TRIAL_ERRORS);
 }
 
@@ -59,7 +96,9 @@ static struct esi_errors responses_take(void)
 
 bool esi_responses_check(void)
 {
-    if (!watched)
+    if (server.name.w)
+        server_follow();
+    else if (!watched)
         return false;
     const char *version = esi_version_current->name;
     const bool was_present = trial.excess.is_present;
