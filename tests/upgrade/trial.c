@@ -416,7 +416,7 @@ SIMULATED_RELEASE_STORY(an_outage_rejects_nothing_while_all_sessions_are_with_th
 static void survives_an_outage(_Atomic int *fault)
 {
     es_sleep(100000);
-    begin_proxy((es_release_proxy){.steps = half, .step_ms = 1000, .step_calls = 1000});
+    begin_proxy((es_release_proxy){.steps = half, .step_ms = 1000, .step_calls = 1000, .at_random = true});
     while (!PRINTS("proxy: 50 %"))
         (void)visit();
     *fault = ALL_VERSIONS;

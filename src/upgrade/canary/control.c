@@ -48,6 +48,10 @@ void esi_control_update(struct esi_control *control, const struct esi_control_re
     const double weight = (double)of_new / (double)MAX(of_old, 1);
     sum_add_slice(&control->sums[ESI_OLD], &begun[ESI_OLD], &now[ESI_OLD], weight);
     sum_add_slice(&control->sums[ESI_NEW], &begun[ESI_NEW], &now[ESI_NEW], 1);
+    if (of_new > 0) {
+        control->of_old.calls += now[ESI_OLD].counts.calls - begun[ESI_OLD].counts.calls;
+        control->of_old.errors += now[ESI_OLD].counts.errors - begun[ESI_OLD].counts.errors;
+    }
     esi_control_skip(control, now, now_ns);
 }
 
@@ -70,9 +74,21 @@ static struct esi_figures sum_summarize(const struct esi_control_sum *sum)
                                 .timeouts = nearest_integer(sum->timeouts)};
 }
 
+/* Scaling can make a single successful call stand for many. So errors also have to exceed those of enough real calls. */
+static bool control_confirms_errors(const struct esi_control *control, const struct esi_figures *new)
+{
+    enum { OLD_CALLS_MIN = 20 };
+    const struct esi_figures errors = {.calls = new->calls, .errors = new->errors};
+    const struct esi_figures old = {.calls = control->of_old.calls, .errors = control->of_old.errors};
+    char unused[1];
+    return old.calls >= OLD_CALLS_MIN && esi_verdict_is_worse(&errors, &old, unused, sizeof unused);
+}
+
 bool esi_control_confirms(const struct esi_control *control)
 {
-    const struct esi_figures new = sum_summarize(&control->sums[ESI_NEW]);
+    struct esi_figures new = sum_summarize(&control->sums[ESI_NEW]);
+    if (!control_confirms_errors(control, &new))
+        new.errors = 0;
     const struct esi_figures old = sum_summarize(&control->sums[ESI_OLD]);
     char unused[1];
     return esi_verdict_is_worse(&new, &old, unused, sizeof unused);

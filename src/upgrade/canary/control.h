@@ -9,6 +9,7 @@
 #define UPGRADE_CANARY_CONTROL_H
 
 #include "upgrade/canary/routing_table.h"
+#include "upgrade/trial/verdict.h"
 
 /* The totals of one version. */
 struct esi_control_reading {
@@ -21,7 +22,8 @@ struct esi_control {
     int64_t begun_ns;
     struct esi_control_sum {
         double calls, errors, timeouts, crashes, times[ESI_TIME_CLASSES];
-    } sums[ESI_SIDES]; /* zero them at first */
+    } sums[ESI_SIDES];        /* zero them at first */
+    struct esi_errors of_old; /* in the same slices, but not scaled */
 };
 
 /* Begins a slice. What has happened since the end of the last one has no control, and does not count. */
