@@ -69,10 +69,9 @@ ES_CHECKED ESI_INLINE es_err esi_looked_at(es_err error)
         esi_try_call_match(esi_lend(ESI_TO(to)), esi_lend(ES_T(request)), (timeout_ms), ES_T(pattern)); \
     }))
 
-/* Calls function(..., out), and sets `*out` after the errors that leave it unchanged. The function cannot do that:
- * a binary of an earlier release may rely on the value that it has put there. For the same reason the library,
- * which passes such pointers on, calls the function directly. */
-#if defined(ESI_RUNTIME)
+/* Calls function(..., out). With ES_CLEARS_OUT it also sets `*out` after the errors that leave it unchanged.
+ * Other programs may rely on the value that they have put there. */
+#if !defined(ES_CLEARS_OUT)
 #define ESI_OR_NONE(out, function, ...) function(__VA_ARGS__, out)
 #else
 ESI_INLINE es_err esi_or_none(es_err error, es_term *out)
@@ -116,9 +115,12 @@ ESI_INLINE es_err esi_or_none(es_err error, es_term *out)
  *   ES_EINVAL    the request is a pattern
  *   ES_ENOMEM
  *
- * After other errors than ES_ECLOSED, `*out` is es_none(). So the caller owns it after each result, until
- * es_drop(). A negative time-out ends the calling process with {badarg, call}; in a thread that is not a
- * process the result is ES_EINVAL. Any thread.
+ * After ES_OK and ES_ECLOSED the caller owns `*out` until es_drop(). Other errors leave `*out` unchanged. If
+ * the program is compiled with -DES_CLEARS_OUT, as new projects are, they set it to es_none(), so that it may
+ * be dropped after each result.
+ *
+ * A negative timeout terminates the calling process with {badarg, call}; in a thread that is not a process
+ * the result is ES_EINVAL. Any thread.
  *
  * A thread that is not a process becomes one for the time of the call, so the call may also fail with
  * ES_ELIMIT. If the node stops during such a call, the reason is the exit reason of the server (`shutdown`,

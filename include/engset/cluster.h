@@ -222,7 +222,8 @@ ES_END_DECLS
  *   ES_ETIMEOUT  the function goes on
  *   ES_ENOMEM
  *
- * After the last two `*out` is es_none(). The caller owns it until es_drop(). Any thread. Source: rpc:call/5. */
+ * The caller owns `*out` until es_drop(). The last two errors treat it as in es_try_call(). Any thread.
+ * Source: rpc:call/5. */
 #define es_rpc(node, module, function, arguments, timeout_ms, out) \
     ESI_OR_NONE((out), esi_rpc, (node), (module), (function), esi_lend(ES_T(arguments)), (timeout_ms))
 

@@ -55,7 +55,7 @@ ES_API es_err esi_pool_call(es_term pool, es_term request, int64_t timeout_ms, e
  *   ES_ECLOSED   the pool does not exist, or the worker ended during the call: `*out` is the reason
  *   ES_ENOMEM
  *
- * After other errors than ES_ECLOSED, `*out` is es_none(). `pool` is a pid or a local name. Process only. */
+ * The other errors treat `*out` as in es_try_call(). `pool` is a pid or a local name. Process only. */
 #define es_pool_call(pool, x, timeout_ms, out) \
     ESI_OR_NONE((out), esi_pool_call, esi_lend(ES_T(pool)), esi_lend(ES_T(x)), (timeout_ms))
 

@@ -37,7 +37,8 @@ ES_BEGIN_DECLS
  *   ES_EINVAL    `function` is NULL
  *   ES_ENOMEM
  *
- * Any thread, also before the node starts. See docs/how-to/deploy.md. Source: psx_syscall(3) of libcap. */
+ * Any thread, also before the node starts. See docs/reference/deployment.md.
+ * Source: psx_syscall(3) of libcap. */
 ES_API ES_CHECKED es_err es_in_all_threads(int (*function)(void *argument), void *argument);
 
 ES_END_DECLS

@@ -24,7 +24,8 @@ defmodule Engset.Toolchain do
           flags("--cflags", packages) ++
           @cflags ++
           Enum.map(options[:source_paths], &"-I#{&1}") ++
-          [~s(-DVERSION="#{version()}")] ++ options[:cflags] ++ words("CPPFLAGS") ++ words("CFLAGS"),
+          ["-DES_CLEARS_OUT", ~s(-DVERSION="#{version()}")] ++
+            options[:cflags] ++ words("CPPFLAGS") ++ words("CFLAGS"),
       link: cc ++ words("CFLAGS") ++ words("LDFLAGS"),
       # Without --no-undefined, a misspelled function would fail only when the node loads the module.
       libraries:

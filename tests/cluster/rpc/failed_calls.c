@@ -1,4 +1,5 @@
-/* failed_calls.c - proves that a caller may drop `*out` after each failure of a call. */
+/* failed_calls.c - proves that with ES_CLEARS_OUT a caller may drop `*out` after each failure of a call. */
+#define ES_CLEARS_OUT
 #include <engset.h>
 #include "../conn/steps.h"
 #include "expect.h"
