@@ -312,7 +312,7 @@ class Database(Case):
         self.assertIn('cannot be read now', self.do('upgrade', 1, '--dry-run'))
         self.assertIn('is ahead', self.do('rollback'))
         self.do('upgrade', 2, '--again')
-        self.assertRegex(self.do('upgrade', 1), '(?s)^(?!.*cannot be read).*is ahead')
+        self.assertRegex(self.do('upgrade', 1), '(?s)cannot be read now.*is ahead')
         self.do('upgrade', 2, '--again')
         self.fall_back()
         self.assertIn('is ahead', self.do('status'))

@@ -85,20 +85,6 @@ static bool change_undoes_upgrade(const struct esi_upgrade_plan *plan)
     return strcmp(plan->from->name, last_upgrade.to) == 0 && strcmp(plan->to->name, last_upgrade.from) == 0;
 }
 
-/* Does the plan return to a version that has run, although it need not be a way back? */
-static bool change_returns(const struct esi_upgrade_plan *plan)
-{
-    return change_undoes_upgrade(plan) || esi_record_was_good(&esi_release_record, plan->to->name);
-}
-
-/* A dry run has no switch that a database could delay. */
-static bool change_awaits_databases(const struct esi_upgrade_plan *plan)
-{
-    if (!plan->runs_migrations)
-        return false;
-    return plan->is_dry || !(plan->is_way_back || change_returns(plan));
-}
-
 static void change_remember(const struct esi_upgrade_plan *plan)
 {
     const bool is_forward = !plan->is_way_back && !change_undoes_upgrade(plan);
@@ -111,7 +97,9 @@ static es_err change_check_strictly(struct esi_upgrade_plan *plan, const es_rele
 {
     if (plan->is_way_back || !plan->is_strict)
         return ES_OK;
-    if (plan->is_lossless && change_returns(plan))
+    const bool returns =
+        change_undoes_upgrade(plan) || esi_record_was_good(&esi_release_record, plan->to->name);
+    if (plan->is_lossless && returns)
         return ES_OK;
     const bool has_losses = plan->dropped_fields.unaccepted.count + plan->old_children.unaccepted.count > 0;
     if (plan->pending_count == 0 && !(plan->is_lossless && has_losses))
@@ -212,10 +200,10 @@ static es_err change_run(struct esi_transition *t, const struct esi_release_requ
     return error == ES_OK ? ES_OK : change_go_back(t, error);
 }
 
-/* Completes the plan of a change that has succeeded. A way back waits for the databases only now, so they cannot delay it. */
+/* Completes the plan of a change that has succeeded. A rollback asks the databases only now, so they cannot delay it. */
 static void change_sum_up(struct esi_upgrade_plan *plan)
 {
-    if (!change_awaits_databases(plan))
+    if (!plan->runs_migrations)
         esi_databases_read(plan->to, ESI_DATABASE_NOTE_MS);
     esi_plan_add_databases_ahead(plan);
     esi_plan_print(plan);
@@ -278,10 +266,10 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
                                               .dropped = &t.plan.dropped_fields};
     esi_warnings_on_guard(&esi_release_options, to->name);
     es_err error = esi_transition_find_routes(from, to, options);
+    if (error == ES_OK && t.plan.runs_migrations)
+        esi_databases_read(to, ESI_DATABASE_PLAN_MS);
     if (error == ES_OK) {
         esi_transition_open(&t);
-        if (t.plan.runs_migrations)
-            esi_databases_read(to, change_awaits_databases(&t.plan) ? ESI_DATABASE_PLAN_MS : 0);
         error = change_run(&t, request, prepare);
         if (error == ES_OK)
             change_sum_up(&t.plan);

@@ -73,7 +73,7 @@ static void database_add_migrations(struct esi_upgrade_plan *plan, const char *n
         return;
     }
     migrations_compare_with_version(plan, name, spec, before ? before->calls : NULL);
-    if (before && reading.is_awaited)
+    if (before)
         esi_plan_add(
             plan, ESI_PLAN_NOTE, name, "migrations", 0,
             "its table of migrations cannot be read now, so the plan compares only the two versions");

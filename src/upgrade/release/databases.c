@@ -19,7 +19,6 @@ static struct database {
 } databases[ESI_NOTED_DATABASES_MAX];
 static int database_count;
 static int64_t serial;
-static bool is_awaited;
 
 void esi_databases_reset(void)
 {
@@ -40,11 +39,7 @@ static struct database *database_find(const char *name)
 struct esi_database_reading esi_databases_get(const char *name)
 {
     const struct database *database = database_find(name);
-    struct esi_database_reading reading = {.rows = es_none()};
-    if (database)
-        reading = database->reading;
-    reading.is_awaited = is_awaited;
-    return reading;
+    return database ? database->reading : (struct esi_database_reading){.rows = es_none()};
 }
 
 /* ---- a database that is ahead ---- */
@@ -142,7 +137,6 @@ void esi_databases_read(const struct esi_version *version, int64_t wait_ms)
 {
     const uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
     const int64_t first_request = serial + 1;
-    is_awaited = wait_ms > 0;
     for (int i = 0; i < database_count; i++) {
         databases[i].reading.is_fresh = false;
         database_update_note(&databases[i]); /* the current version may have changed */

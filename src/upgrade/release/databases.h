@@ -16,8 +16,7 @@ struct esi_database_reading {
     es_term
         rows; /* [{Number, Checksum or undefined}] in ascending order, which the handler owns; none: never read */
     bool is_postgres;
-    bool is_fresh;   /* the last request has had its reply */
-    bool is_awaited; /* the last esi_databases_read() was allowed to wait */
+    bool is_fresh; /* the last request has had its reply */
 };
 
 /* A handler starts. The readings of the one before it have gone with its memory. */
