@@ -144,7 +144,10 @@ static void gives_up(es_pid peer)
     const es_ref ref = es_monitor(peer);
     const int64_t begin_ns = es_now_ns();
     WANT(!tcp_connect(es_lend(ES_T(peer)), 100) && es_last_error() == ES_ETIMEOUT);
-    WANT_IF_SIMULATED(ms_since(begin_ns) == 100);
+    /* While a segment is on its way between two nodes, the simulator may let time pass between two steps. */
+    const int64_t took_ms = ms_since(begin_ns), slack_ms = pair_machines == 2 ? 10 : 0;
+    WANT_IF_SIMULATED(took_ms >= 100);
+    WANT_IF_SIMULATED(took_ms <= 100 + slack_ms);
     pair_notify(peer);
     es_receive
         es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY))
