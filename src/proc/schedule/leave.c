@@ -91,7 +91,7 @@ static struct esi_stack *take_hot_stack(struct esi_worker *w)
     return NULL;
 }
 
-static void give_stack_back(struct esi_worker *w, struct esi_process *p)
+static inline __attribute__((always_inline)) void give_stack_back(struct esi_worker *w, struct esi_process *p)
 {
     struct esi_stack *stack = p->fiber.stack;
     esi_assert(stack);
