@@ -137,7 +137,8 @@ describe() { # BUILD
                 # NULL + 0 is left to pass.
                 "-Dc_args=$lines -fno-sanitize-recover=undefined -fsanitize-recover=pointer-overflow"
                 # Hundreds of programs link faster without a copy of the sanitizer in each.
-                "-Dc_link_args=-shared-libasan -Wl,-rpath,$(dirname "$(asan_library)") $lld_args") ;;
+                "-Dc_link_args=-shared-libasan -Wl,-rpath,$(dirname "$(asan_library)") $lld_args")
+            [ "$rounds" = 1 ] || select=(--short-asan) ;;
         tsan)
             compiler=clang
             options+=(-Dtests=enabled -Dexamples=disabled -Db_sanitize=thread -Db_lundef=false -Doptimization=1 "-Dc_args=$lines"

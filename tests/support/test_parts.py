@@ -14,6 +14,7 @@ STUBS = ['scripts/setup.sh', 'tests/surroundings/run', 'tests/support/cases-miss
 SELECTION = r'''
 release = 'release'
 only_in_test_all = ['lat.r']
+asan_only_in_test_long = ['more']
 [[inputs]]
 tests = 'check/(.*)'
 files = ['\1.patch']
@@ -59,6 +60,8 @@ class Parts(unittest.TestCase):
         self.assertEqual({path.name for path in self.root.glob('build/gcc/tests/*') if path.is_file()}, {'new', 'unnamed'})
         self.assertRegex(output, r'\ngcc( +\d+){4}\n(?s:.*)\n +\d+\.\d +\d+\.\d  new one  in gcc\n\n1 passed, 0 failed\n$')
         self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
+        os_process.run('tests/support/choose-tests', 'build/gcc', 'build/asan', '--short-asan', cwd=self.root)
+        self.assertEqual(sorted((self.root / 'build/asan.tests').read_text().splitlines()), ['later', 'new one'])
 
     def test_only_a_missed_measurement_is_repeated_and_a_hang_shows_its_stacks(self):
         self.write('tests/meson.build', '\n'.join([
