@@ -80,12 +80,17 @@ def test_costs(build):
     """In instructions, snprintf() takes at most half as many again, malloc() with free() at most 15 more, and a lock with its unlock 77."""
     faults.source_tree.have('valgrind')
 
+    def total(*command):
+        """On a busy machine the watchdog sends a signal, and callgrind 3.19 may then fail an assertion of its own."""
+        for _ in range(5):
+            done = build.run('valgrind', '--tool=callgrind', '--callgrind-out-file=/dev/null', '--collect-atstart=no', *command)
+            if 'Callgrind: threads.c' not in done.stderr:
+                break
+        assert 'Collected' in done.stderr, done.stderr
+        return sum(map(int, re.findall(r'Collected : (\d+)', done.stderr)))
+
     def each(program, what):
-        totals = []
-        for count in (1000, 101000):
-            done = build.run('valgrind', '--tool=callgrind', '--callgrind-out-file=/dev/null', '--collect-atstart=no', program, what, count)
-            totals.append(sum(map(int, re.findall(r'Collected : (\d+)', done.stderr))))
-        return round((totals[1] - totals[0]) / 100000)
+        return round((total(program, what, 101000) - total(program, what, 1000)) / 100000)
 
     programs = [build.program('costs.c', '-gdwarf-4', *flags) for flags in (['-DES_NO_MARK'], [])]
     (print_before, print_now), (free_before, free_now) = ([each(program, what) for program in programs] for what in ('snprintf', 'free'))
