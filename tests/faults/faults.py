@@ -194,13 +194,10 @@ def check_variants(build: Build, features_off: Sequence[str]) -> list[str]:
     return [f'variants.c with {off}: {done.stderr}' for off, done in runs.items() if done.returncode or 'faults' not in done.stdout]
 
 
-def check_storm(build: Build, count: int) -> list[str]:
-    program = build.with_bugs('storm.c')
-    # With LD_BIND_NOT each call passes through the loader, so the stack also runs out at each place in there.
-    runs = [build.run(program, 1000, bug, LD_BIND_NOT='1') for bug in ('recursion_with_receive', 'recursion_by_qsort')]
-    runs.append(build.run(program, count))
-    print(*(done.stdout for done in runs), sep='', end='')
-    return [f'storm.c: status {done.returncode}\n{done.stderr[-3000:]}' for done in runs if done.returncode]
+def check_storm(build: Build, count: int, *bug: str, **variables: str) -> list[str]:
+    done = build.run(build.with_bugs('storm.c'), count, *bug, **variables)
+    print(done.stdout, end='')
+    return [f'storm.c: status {done.returncode}\n{done.stderr[-3000:]}'] if done.returncode else []
 
 
 resource.setrlimit(resource.RLIMIT_CORE, (0, 0))

@@ -20,7 +20,7 @@ from os_process import Child
 
 def test_storm(build):
     """100,000 faults at random depths: no hang, no damage, and memory that levels off."""
-    return faults.check_storm(build, 100000)
+    return faults.check_storm(build, 100000) + faults.check_storm(build, 3000, 'recursion_by_qsort')
 
 
 def test_variants(build):

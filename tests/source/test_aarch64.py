@@ -91,8 +91,9 @@ def bugs(folder: pathlib.Path, objects: list[pathlib.Path], emulator: str) -> li
         return [str(said)]
     build = fault_tests.Build(COMPILER, ['-mbranch-protection=pac-ret'], [str(library)], folder / 'faults',
                               [emulator, '-cpu', 'max,pauth-impdef=on', '-L', '/usr/aarch64-linux-gnu'])
+    # With LD_BIND_NOT each call passes through the loader, so the stack also runs out at each place in there.
     return (fault_tests.check_bugs(build) + fault_tests.check_correct(build) + fault_tests.check_variants(build, ['none']) +
-            fault_tests.check_storm(build, 5000))
+            fault_tests.check_storm(build, 5000) + fault_tests.check_storm(build, 1000, 'recursion_with_receive', LD_BIND_NOT='1'))
 
 
 def guarded_bugs(root: pathlib.Path, build: pathlib.Path, folder: pathlib.Path, emulator: str) -> list[str]:
