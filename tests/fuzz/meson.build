@@ -167,7 +167,7 @@ if has_fuzzer
       endforeach
     endforeach
     covered_libraries += static_library('covered_' + modules[0], sources, include_directories: [public_include, source_include],
-      dependencies: threads, c_args: [covered, '-DESI_RUNTIME'], build_by_default: false)
+      dependencies: threads, c_args: [covered, '-DESI_RUNTIME', soversion_args], build_by_default: false)
   endforeach
   # The linker takes the files that are compiled for the fuzzer, and the rest from the library. What runs the processes is not covered: that
   # also depends on the time.
