@@ -650,8 +650,10 @@ STORY(a_process_that_connects_to_a_full_backlog_waits_and_gets_in, "")
     es_address at = parsed(text);
     int listener = (int)es_listen(&at, &(es_listen_options){.backlog = 1});
     int64_t fd, count = 0;
-    while ((fd = es_connect(&at, in_ms(3))) >= 0)
-        count++;
+    do { /* on a busy machine the deadline may pass before the call has begun */
+        fd = es_connect(&at, in_ms(3));
+        count += fd >= 0;
+    } while (fd >= 0 || strstr(es_last_detail(), "past already"));
     EXPECT(count > 0);
     EXPECT(fd == ES_ETIMEOUT && strstr(es_last_detail(), "no answer in time") != NULL);
     EXPECT(es_connect(&at, 0) == ES_ETIMEOUT && strstr(es_last_detail(), "no answer in time") != NULL);
