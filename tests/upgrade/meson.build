@@ -109,7 +109,8 @@ foreach name : ['limits', 'requests', 'commands', 'holders', 'retired', 'verdict
     depends: upgrade_modules, suite: 'upgrade', env: test_env, timeout: test_timeout)
 endforeach
 
-if has_sql
+# The loader recognises a static ES_SQL() by the size of its symbol, which ASan enlarges.
+if has_sql and get_option('b_sanitize') == 'none'
   forest_sql_modules = []
   foreach version : ['1', '2', '3']
     forest_sql_modules += shared_module('forest_sql_' + version, 'fixtures/forest.c', c_args: test_args + ['-DHAS_SQL', '-DVERSION=' + version],

@@ -281,7 +281,7 @@ static void world_play(void (*body)(void), int version, unsigned long seed)
 
 TEST(each_way_back_matches_a_fresh_start_or_has_said_what_differs)
 {
-    const unsigned long count = ESI_TSAN || ESI_ASAN ? 5 : (unsigned long)rounds(5000);
+    const unsigned long count = (unsigned long)rounds(5000);
     folder_make_empty();
     put("1", "forest.so", "forest_sql_1.so");
     put("2", "forest.so", "forest_sql_2.so");
