@@ -91,6 +91,31 @@ LIMITED_STORY(below_the_limit_again_new_processes_avoid_the_shared_threads, 1)
     crowd_finish(sharers);
 }
 
+/* ---- both limits together ---- */
+
+enum { SCHEDULERS = 4, SPARES = 2, BLOCKERS = 200 };
+static _Atomic(int) blocked_count;
+
+static void blocks_within_limits(void)
+{
+    int count;
+    ES_BLOCKING {
+        count = ++blocked_count;
+        usleep(2000);
+        blocked_count--;
+    }
+    EXPECT_COMPARE(count, <=, SCHEDULERS + SPARES + LIMIT);
+}
+
+NODE_STORY(no_more_processes_block_than_the_limits_allow, .schedulers = SCHEDULERS,
+           .spare_thread_limit = SPARES, .dedicated_thread_limit = LIMIT)
+{
+    es_par {
+        for (int i = 0; i < BLOCKERS; i++)
+            es_branch(blocks_within_limits);
+    }
+}
+
 /* ---- condition variables and semaphores ---- */
 
 static sem_t semaphore;

@@ -200,13 +200,27 @@ static struct esi_worker *successor_find_shared(void)
     return NULL;
 }
 
+/* A thread that ceases to be dedicated can take the spares past their limit, so the sum of the limits is checked too.
+ * relaxed: these counts change under the node's lock, or fall. */
+static bool threads_are_at_total_limit(void)
+{
+    const int32_t busy_count = atomic_load_explicit(&esi_node.worker_count, memory_order_relaxed) -
+                               atomic_load_explicit(&esi_node.spare_count, memory_order_relaxed);
+    return busy_count >= esi_node.scheduler_count + esi_node_options.spare_thread_limit +
+                             esi_node_options.dedicated_thread_limit;
+}
+
 /* A retiring thread that runs no process and has no resident exits as soon as it has a successor. relaxed: as
  * in scheduler_move(). */
-static bool worker_would_use_spare(const struct esi_worker *w)
+static bool successor_would_exceed_limit(const struct esi_worker *w)
 {
     const bool is_done =
         !atomic_load_explicit(&w->current, memory_order_relaxed) && !esi_worker_has_residents(w);
-    return !esi_worker_is_dedicated(w) && !(w->is_retiring && is_done);
+    if (w->is_retiring && is_done)
+        return false;
+    if (threads_are_at_total_limit())
+        return true;
+    return !esi_worker_is_dedicated(w) && esi_spares_are_at_limit();
 }
 
 static enum esi_pass successor_find(const struct esi_worker *w, struct esi_successor wanted,
@@ -215,7 +229,7 @@ static enum esi_pass successor_find(const struct esi_worker *w, struct esi_succe
     *out = wanted.must_be_free ? NULL : successor_find_shared();
     if (*out)
         return ESI_PASS_DONE;
-    if (worker_would_use_spare(w) && esi_spares_are_at_limit())
+    if (successor_would_exceed_limit(w))
         return ESI_PASS_AT_LIMIT;
     if (!esi_list_is_empty(&esi_node.spares)) {
         *out = WORKER_OF(esi_list_first(&esi_node.spares));
