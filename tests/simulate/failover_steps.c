@@ -1,6 +1,5 @@
 /* failover_steps.c - leads a service on three nodes through moves, failed moves and kills, step by step.
  * Machine 0 has the test, and is not in the list. */
-#include <sys/mman.h>
 #include "case.h"
 #include "cluster/service/number_file.h"
 #include "joined.h"
@@ -271,8 +270,6 @@ static int play(const es_behaviour *service, void (*body)(void))
     }                                                        \
     static void name##_steps(void)
 
-static int *kept_count; /* of worlds that have kept the state; their machines share it */
-
 /* The moves come after 1.5, 4.5, 10.5 and 22.5 leases. */
 static void first_node_fails_thrice(void)
 {
@@ -284,21 +281,15 @@ static void first_node_fails_thrice(void)
     CHECK(has_problem(B, "the move to n1@10.0.0.2 has failed"));
     w->manner[A] = GOOD;
     AWAIT(w->holder == A);
-    if (w->drops > 0)
-        return;
     CHECK_INT(w->count, 5);
-    ++*kept_count;
+    CHECK_INT(w->drops, 0);
 }
 
-/* In about one world of ten, the holder cannot be sure that no later copy has served, and drops the state. */
 TEST(a_node_whose_copy_cannot_start_returns_the_state_and_is_tried_less_often)
 {
-    kept_count = mmap(NULL, sizeof *kept_count, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    assert_ptr_not_equal(kept_count, MAP_FAILED);
     has_folder = false;
-    for (unsigned long seed = 1; seed <= 4; seed++)
+    for (unsigned long seed = test_seed_or(1); seed <= test_seed_or((unsigned long)rounds(200)); seed++)
         assert_int_equal(play_seed(&plain, first_node_fails_thrice, seed), 0);
-    assert_in_range(*kept_count, 3, 4);
 }
 
 STEPS(a_state_with_which_a_part_of_a_tree_has_run_is_dropped, tree, false)

@@ -259,6 +259,21 @@ static bool state_is_good(const struct esi_lease *l, int64_t now_ns)
     return l->is_state_released || !state_is_kept_elsewhere(l, l->state);
 }
 
+/* Returns whether the state's sender may still hold the lease, unknown to this node. The state travels on
+ * another connection than the statuses, so after a failed start it may overtake all that show its copy. A
+ * claim could then win before the release arrives, and its copy would not get the state. */
+static bool state_awaits_status(const struct esi_lease *l, int64_t now_ns)
+{
+    if (!l->state || l->is_state_released)
+        return false;
+    for (int node = 0; node < l->count; node++) {
+        const bool is_in_contact = node != l->self && esi_lease_node_has(l, node, 0, now_ns);
+        if (is_in_contact && l->peers[node].status.latest < l->state)
+            return true;
+    }
+    return false;
+}
+
 bool esi_lease_on_state(struct esi_lease *l, int64_t number, int64_t now_ns)
 {
     if (lease_is_held(l) || number < l->latest || state_is_kept_elsewhere(l, number))
@@ -401,6 +416,8 @@ static void decide_idle(struct esi_lease *l, int64_t now_ns, int64_t floor)
     if (now_ns < l->wait_until_ns || now_ns < l->abstain_until_ns ||
         !majority_has(l, ESI_STATUS_FREE, now_ns) || lease_preferred(l, now_ns) != l->self ||
         esi_lease_holder(l, now_ns) != ESI_LEASE_NO_NODE)
+        return;
+    if (state_awaits_status(l, now_ns))
         return;
     lease_go(l, ESI_LEASE_CLAIMING);
     l->claim = l->seen = max_of(l->seen + 1, floor);

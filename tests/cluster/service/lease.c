@@ -302,7 +302,7 @@ static void one_begins(void)
 
 static void one_wins(void)
 {
-    HEARS(.flags = READY);
+    HEARS(.flags = READY, .latest = one.latest);
     HEARS(.flags = READY, .vote = one.claim, .vote_ns = one.stamp_ns);
     assert_int_equal(one.phase, ESI_LEASE_RUNNING);
 }
@@ -352,6 +352,20 @@ TEST(test_a_node_without_the_release_yields_to_one_that_keeps_the_state)
     one_begins();
     assert_true(esi_lease_on_state(&one, NUMBER, one_ns));
     assert_int_equal(HEARS(.flags = READY, .state = NUMBER).claim, 0);
+}
+
+/* Node 1 has won the lease without this node's vote, and its copy has failed to start. */
+TEST(test_a_state_that_overtakes_the_statuses_of_its_sender_awaits_its_release)
+{
+    const int64_t number = NUMBER + 1;
+    one_begins();
+    one.wait_until_ns = one_ns + 2 * MS;
+    HEARS(.flags = READY, .latest = NUMBER);
+    assert_true(esi_lease_on_state(&one, number, one_ns));
+    assert_int_equal(HEARS(.flags = READY, .latest = NUMBER).claim, 0);
+    assert_int_not_equal(HEARS(.flags = READY, .latest = number, .released = number).claim, 0);
+    one_wins();
+    assert_int_equal(one.state, number);
 }
 
 TEST(test_a_claim_gets_no_vote_while_another_node_has_the_state)
