@@ -20,8 +20,7 @@ struct roster {
     bool is_member;   /* this node is one, of any service */
 };
 
-/* A server of the program may have such a name too, and an unknown call could end it. */
-static bool roster_is_service(es_atom name)
+bool esi_roster_is_service(es_atom name)
 {
     const char *text = es_atom_text(name);
     return strncmp(text, PREFIX, strlen(PREFIX)) == 0 &&
@@ -64,7 +63,7 @@ es_err esi_services_roster(bool must_be_member, es_term *out)
     es_build_list(roster.nodes);
     es_build_list(roster.evicted);
     for (int64_t i = 0; i < MIN(count, capacity); i++)
-        if (roster_is_service(names[i]) && roster_add(&roster, names[i]) != ES_OK)
+        if (esi_roster_is_service(names[i]) && roster_add(&roster, names[i]) != ES_OK)
             error = ES_EBUSY;
     es_free(names);
     const es_term all = roster_finish_list(roster.nodes), gone = roster_finish_list(roster.evicted);

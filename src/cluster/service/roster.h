@@ -1,9 +1,12 @@
-/* cluster/service/roster.h - the nodes that this node's services have at present, for `engset upgrade
- * --all`. */
+/* cluster/service/roster.h - this node's services and their present nodes, for `engset upgrade`. */
 #ifndef CLUSTER_SERVICE_ROSTER_H
 #define CLUSTER_SERVICE_ROSTER_H
 
 #include <engset/term.h>
+
+/* Returns whether `name` is that of a service's process. A server of the program may have a similar name, and
+ * an unknown call could terminate it. */
+bool esi_roster_is_service(es_atom name);
 
 /* Writes {LeaseMs, Nodes, Evicted}, which the caller owns: the longest lease, all members and listed nodes,
  * and the members that were evicted last. A name may occur several times. Waits at most 2 s for each service.

@@ -4,7 +4,7 @@
 #include <engset/build.h>
 #include <engset/process.h>
 #include <engset/server.h>
-#include <string.h>
+#include "cluster/service/roster.h"
 #include "platform/clock.h"
 #include "proc/process/kin.h"
 
@@ -12,8 +12,6 @@ ES_ATOMS(status, drain, vacate, leave, stop_ms, kind, entities, lease_ms, is_dra
          membership, is_leaving);
 
 enum { ANSWER_MS = 5000, POLL_MS = 10 };
-
-#define PREFIX "service/"
 
 /* Returns whether the answer is {ok, pattern}. */
 static bool vacate_ask(es_pid service, es_literal request, es_literal pattern)
@@ -28,10 +26,7 @@ static bool vacate_ask(es_pid service, es_literal request, es_literal pattern)
 static bool vacate_is_service(es_pid pid)
 {
     es_info info;
-    if (!es_process_info(pid, &info) || !info.name.w)
-        return false;
-    const char *name = es_atom_text(info.name);
-    return strncmp(name, PREFIX, strlen(PREFIX)) == 0 && !strchr(name + strlen(PREFIX), '/');
+    return es_process_info(pid, &info) && info.name.w && esi_roster_is_service(info.name);
 }
 
 /* An elastic member leaves, also if it is drained or has no successor. Its successor under the same name then

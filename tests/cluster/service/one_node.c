@@ -1,5 +1,6 @@
 /* one_node.c - a service on one node: how its copy starts and ends, its settings, and its number file. */
 #include <engset.h>
+#include "cluster/service/vacate.h"
 #include "expect.h"
 #include "proc/process/kin.h"
 #include "quiet.h"
@@ -7,6 +8,7 @@
 ES_ATOMS(tester, store, copy, nodes, lease_ms, number_folder, bad_service, broken, outer, status, drain,
          problem);
 ES_ATOM(guard, "service/subtree/guard");
+ES_ATOM(namesake, "service/not_one");
 ES_ATOM(child_guard, "service/child/guard");
 ES_ATOM(whole_guard, "service/whole/guard");
 
@@ -101,6 +103,22 @@ static bool is_refused(const es_behaviour *service, const char *cause)
     return es_try_start(NULL, service, 0, &pid, &reason) == ES_ECLOSED &&
            es_match(reason, ES_TUPLE(bad_service, &text)) &&
            memmem(text.data, text.size, cause, strlen(cause));
+}
+
+static void fails_at_any_message(void)
+{
+    es_receive
+        es_case(ES_ANY)
+            es_exit(broken);
+}
+
+STORY(a_restart_calls_no_process_that_only_has_the_name_of_a_service, "")
+{
+    const es_pid pid = es_spawn(fails_at_any_message);
+    EXPECT_INT(es_register(namesake, pid), ES_OK);
+    EXPECT_EQUAL(esi_services_vacate(), ES_NIL);
+    EXPECT(es_is_alive(pid));
+    es_send_exit(pid, es_am_kill);
 }
 
 STORY(without_nodes_the_copy_starts_and_stops_with_the_service, "")
