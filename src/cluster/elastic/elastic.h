@@ -11,6 +11,9 @@
 
 #include "cluster/elastic/state.h"
 
+/* How long a member that stops tries to empty its seat. If it fails, it is evicted later. */
+enum { ESI_ELASTIC_LEAVE_MS = 2000 };
+
 /* Returns the state, which the process owns as by es_alloc(). `config` must stay. Set .probe and .context
  * next. */
 struct esi_elastic *esi_elastic_new(const struct esi_service_config *config, int shard_count,

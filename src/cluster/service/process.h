@@ -26,10 +26,13 @@ struct esi_service {
     struct esi_service_behaviour *about;
     struct esi_service_config config;
     struct esi_lease lease; /* .count is 0 while this node is not in the list */
-    struct esi_elastic
-        *elastic; /* NULL: the lease comes from the list. Otherwise the next two lines stand for `lease` */
+
+    /* In an elastic mode these replace `lease`. Otherwise `elastic` is NULL. */
+    struct esi_elastic *elastic;
     struct esi_singleton singleton;
-    bool is_resting, is_leaving, is_vacating;
+    bool is_resting, is_vacating;
+
+    bool is_leaving; /* this process terminates */
     struct esi_copy copy;
     struct esi_publication publication;
     struct esi_reservation reservation;

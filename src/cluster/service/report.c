@@ -69,8 +69,7 @@ static void problem_of_member_move(const struct esi_service *s, int64_t now_ns, 
     if (wait_ms > 0 && s->singleton.is_drained)
         snprintf(text, TEXT_BYTES,
                  "its move has failed, so it stays on this drained node for %lld ms: the state has not "
-                 "arrived within "
-                 ".hand_over_ms, or the successor could not start",
+                 "arrived within .hand_over_ms, or the successor could not start",
                  (long long)wait_ms);
 }
 

@@ -23,7 +23,7 @@
 
 ES_ATOMS(tick, ended, not_started, stopped, number, holder, nodes, lease_ms);
 
-enum { LINGER_MS = 1000, LEAVE_MS = 2000 };
+enum { LINGER_MS = 1000 };
 
 /* The lease of a service without nodes: 36 years. */
 #define ENDLESS_NS (INT64_C(1) << 60)
@@ -258,10 +258,9 @@ static void service_await_successor(struct esi_service *s)
     }
 }
 
-/* A member that cannot empty its seat in time is evicted later. */
 static void service_await_leave(struct esi_service *s)
 {
-    const int64_t until_ns = es_now_ns() + LEAVE_MS * ESI_NS_PER_MS;
+    const int64_t until_ns = es_now_ns() + ESI_ELASTIC_LEAVE_MS * ESI_NS_PER_MS;
     while (es_now_ns() < until_ns && esi_elastic_is_leaving(s->elastic)) {
         esi_service_timer_set(&s->timer, until_ns);
         service_serve_one(s);

@@ -4,43 +4,40 @@
 
 #include "cluster/elastic/rules/placement.h"
 
+/* These fields have the same names and meanings in struct esi_lease and in struct esi_singleton. */
+#define SOURCE_VIEW_OF(rules)                                                    \
+    ((struct esi_source_view){.phase = (rules)->phase,                           \
+                              .successor = (rules)->successor,                   \
+                              .is_drained = (rules)->is_drained,                 \
+                              .is_state_delivered = (rules)->is_state_delivered, \
+                              .claim = (rules)->claim,                           \
+                              .expires_ns = (rules)->expires_ns,                 \
+                              .state = (rules)->state,                           \
+                              .failed_moves = (rules)->failed_moves})
+
 static struct esi_source_view source_view_of_list(const struct esi_lease *l, int64_t now_ns)
 {
-    const int holder = esi_lease_holder(l, now_ns);
-    return (struct esi_source_view){.phase = l->phase,
-                                    .self = l->self,
-                                    .holder = holder,
-                                    .successor = l->successor,
-                                    .is_holder = holder == l->self,
-                                    .knows_holder = l->count > 0,
-                                    .is_drained = l->is_drained,
-                                    .is_state_delivered = l->is_state_delivered,
-                                    .claim = l->claim,
-                                    .latest = l->latest,
-                                    .expires_ns = l->expires_ns,
-                                    .state = l->state,
-                                    .failed_moves = l->failed_moves};
+    struct esi_source_view view = SOURCE_VIEW_OF(l);
+    view.self = l->self;
+    view.latest = l->latest;
+    view.holder = esi_lease_holder(l, now_ns);
+    view.is_holder = view.holder == l->self;
+    view.knows_holder = l->count > 0;
+    return view;
 }
 
 static struct esi_source_view source_view_of_member(const struct esi_service *s, int64_t now_ns)
 {
-    const struct esi_singleton *o = &s->singleton;
     const struct esi_member *m = &s->elastic->rules.member;
-    const bool is_holder = o->phase != ESI_LEASE_IDLE && now_ns < m->shards[0].expires_ns;
     const int other = m->shards[0].holder == m->self ? ESI_NO_SEAT : m->shards[0].holder;
-    return (struct esi_source_view){.phase = o->phase,
-                                    .self = m->self,
-                                    .holder = is_holder ? m->self : other,
-                                    .successor = o->successor,
-                                    .is_holder = is_holder,
-                                    .knows_holder = true,
-                                    .is_drained = o->is_drained || s->is_vacating,
-                                    .is_state_delivered = o->is_state_delivered,
-                                    .claim = o->claim,
-                                    .latest = m->latest,
-                                    .expires_ns = o->expires_ns,
-                                    .state = o->state,
-                                    .failed_moves = o->failed_moves};
+    struct esi_source_view view = SOURCE_VIEW_OF(&s->singleton);
+    view.self = m->self;
+    view.latest = m->latest;
+    view.is_holder = view.phase != ESI_LEASE_IDLE && now_ns < m->shards[0].expires_ns;
+    view.holder = view.is_holder ? m->self : other;
+    view.knows_holder = true;
+    view.is_drained |= s->is_vacating;
+    return view;
 }
 
 struct esi_source_view esi_source_view(const struct esi_service *s, int64_t now_ns)

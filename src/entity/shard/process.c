@@ -33,14 +33,7 @@ ES_ATOMS(tick, decide, status, drain, vacate, leave, kind, entities, lease_ms, i
          unheld, unheld_ms, number, moves, failed_moves, problem, refresh);
 ES_ATOMS(knew_format_2, store, is_failing, loads, commits);
 
-enum {
-    LINGER_MS = 1000,
-    LEAVE_MS = 2000,
-    STOP_MS = 10000,
-    PREVIOUS_HOST_MS = 30000,
-    WARN_LEASES = 3,
-    WARN_AGAIN_MS = 60000
-};
+enum { LINGER_MS = 1000, STOP_MS = 10000, PREVIOUS_HOST_MS = 30000, WARN_LEASES = 3, WARN_AGAIN_MS = 60000 };
 
 /* The behaviour of one process. An upgrade changes it. */
 struct entities_behaviour {
@@ -511,10 +504,9 @@ static void entities_linger(struct entities *s)
         entities_serve_one(s, esi_ms_until(clients_ns));
 }
 
-/* A member that cannot empty its seat in time is evicted later. */
 static void entities_leave(struct entities *s)
 {
-    const uint64_t deadline_ns = esi_deadline_in_ms(LEAVE_MS);
+    const uint64_t deadline_ns = esi_deadline_in_ms(ESI_ELASTIC_LEAVE_MS);
     s->must_leave = true;
     entities_decide(s);
     while (s->is_working && esi_elastic_is_leaving(s->holding.elastic) && esi_ms_until(deadline_ns))
