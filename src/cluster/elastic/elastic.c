@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "cluster/elastic/gossip.h"
 #include "cluster/elastic/report.h"
 #include "cluster/elastic/store_process.h"
@@ -19,6 +20,9 @@ enum { PROBE_WAIT_MS = 250, PROBE_AGAIN_LEASES = 12 };
 struct esi_elastic *esi_elastic_new(const struct esi_service_config *config, int shard_count,
                                     bool is_singleton)
 {
+    esi_assert(config->mode != ESI_MODE_LIST);
+    if (is_singleton)
+        esi_assert(shard_count == 1);
     struct esi_elastic *e = es_alloc(sizeof *e);
     struct esi_member *m = &e->rules.member;
     e->config = config;
@@ -176,6 +180,18 @@ static void elastic_update_intent(struct esi_elastic *e, int64_t now_ns)
     e->gossip.sent_published = e->published;
 }
 
+/* A node with `elastic_client` has no store, so it must never take a seat or make a request. */
+static void elastic_check(const struct esi_elastic *e) /* after each decision */
+{
+    const bool has_store = !es_pid_is_none(e->store);
+    esi_assert(has_store == (e->config->mode == ESI_MODE_ELASTIC));
+    if (has_store)
+        return;
+    esi_assert(esi_elastic_is_client(e));
+    esi_assert(e->rules.request.kind == ESI_ASK_NOTHING);
+    esi_assert(e->rules.member.held_count == 0);
+}
+
 /* The wall clock's microseconds make the numbers rise also when the store has lost claims, or the mode has
  * changed. */
 int64_t esi_elastic_decide(struct esi_elastic *e)
@@ -184,6 +200,7 @@ int64_t esi_elastic_decide(struct esi_elastic *e)
     elastic_update_intent(e, now_ns);
     struct esi_member_plan plan =
         esi_membership_decide(&e->rules, now_ns, (int64_t)(esi_clock_wall_ns() / 1000));
+    elastic_check(e);
     if (plan.must_request)
         esi_store_process_request(e->store, &e->rules.request);
     if (plan.must_send)
@@ -195,6 +212,7 @@ int64_t esi_elastic_decide(struct esi_elastic *e)
     if (now_ns < e->other_mode.answered_ns)
         plan.next_ns = MIN(plan.next_ns, e->other_mode.answered_ns);
     esi_elastic_observe(e, now_ns);
+    esi_assert(plan.next_ns > now_ns); /* or the process would spin */
     return plan.next_ns;
 }
 
@@ -208,6 +226,8 @@ bool esi_elastic_is_leaving(const struct esi_elastic *e)
 es_err esi_elastic_start(struct esi_elastic *e, const es_store *own_store, const char *database, bool waits)
 {
     es_term result;
+    esi_assert(e->probe);
+    esi_assert(es_pid_is_none(e->store));
     if (e->config->mode == ESI_MODE_ELASTIC_CLIENT)
         return ES_OK;
     es_err error = esi_store_process_start(e->config, own_store, database, &e->store);

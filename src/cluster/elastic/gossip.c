@@ -4,6 +4,7 @@
 #include <engset/build.h>
 #include <string.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/signal/send.h"
 #include "cluster/signal/urgent.h"
@@ -43,6 +44,9 @@ static void gossip_send_status_to(const struct esi_elastic *e, es_atom node)
 {
     const struct esi_member_status *s = &e->rules.status;
     const es_pid pid = e->gossip.sent_published;
+    /* A member has no status before it has had a seat. */
+    esi_assert(s->id > 0);
+    esi_assert(s->seat != ESI_NO_SEAT);
     /* status_read() has the same order. */
     es_literal fields = ES_TUPLE(s->seat, s->id, s->order, s->lease_ms, s->serial, s->flags, s->timeline,
                                  s->seat_version, s->map_version, s->latest, s->state);
@@ -79,6 +83,8 @@ void esi_gossip_send_status(const struct esi_elastic *e, int64_t now_ns)
 void esi_gossip_send_state(const struct esi_elastic *e, int seat, int64_t number, es_term term)
 {
     const struct esi_member *m = &e->rules.member;
+    esi_assert(m->is_singleton);
+    esi_assert(seat != ESI_NO_SEAT);
     es_literal body = ES_TUPLE(state, m->self, m->timeline, number, term);
     esi_remote_send_exempt(ES_AT(e->config->process, esi_elastic_node(e, seat)), MESSAGE(e, body));
 }
@@ -117,6 +123,7 @@ int64_t esi_gossip_poll(struct esi_elastic *e, int64_t now_ns)
     const int64_t beat_ns = e->rules.member.lease_ns / ESI_BEATS;
     int seats[ESI_SEATS];
     unsigned count = 0;
+    esi_assert(esi_elastic_is_client(e));
     if (now_ns < e->gossip.poll_ns)
         return e->gossip.poll_ns;
     e->gossip.poll_ns = now_ns + MIN(beat_ns / 2, ESI_GOSSIP_POLL_MS * ESI_NS_PER_MS);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "cluster/elastic/rules/placement.h"
 #include "platform/clock.h"
 
@@ -26,14 +27,16 @@ static int report_seat_count(const struct esi_member *m)
     return count;
 }
 
-/* A joiner is outranked until it has connected, or until a member that has died is evicted. That is no
- * problem. */
+/* Returns the seat of a living member to which this one yields, or ESI_NO_SEAT. A joiner is also outranked
+ * until it has connected, or until a member that has died is evicted. That is no problem. */
 static int report_superior(const struct esi_member *m, int64_t now_ns)
 {
-    const int seat =
-        m->phase == ESI_MEMBER_SEATED && m->is_outranked ? esi_placement_superior(m, now_ns) : ESI_NO_SEAT;
-    return seat != ESI_NO_SEAT && m->peers[seat].unheard_renewals >= ESI_UNHEARD_RENEWALS ? seat
-                                                                                          : ESI_NO_SEAT;
+    if (m->phase != ESI_MEMBER_SEATED || !m->is_outranked)
+        return ESI_NO_SEAT;
+    const int seat = esi_placement_superior(m, now_ns);
+    if (seat == ESI_NO_SEAT || m->peers[seat].unheard_renewals < ESI_UNHEARD_RENEWALS)
+        return ESI_NO_SEAT;
+    return seat;
 }
 
 static bool report_has_contact(const struct esi_member *m, int64_t now_ns)
@@ -64,18 +67,18 @@ static enum problem problem_find(const struct esi_elastic *e, int64_t now_ns)
 
 static void problem_describe_superior(const struct esi_member *m, int64_t now_ns, char *text, size_t size)
 {
-    const char *name = m->peers[report_superior(m, now_ns)].seat.name;
+    const int seat = report_superior(m, now_ns);
+    esi_assert(seat != ESI_NO_SEAT); /* problem_find() has found it at the same `now_ns` */
+    const char *name = m->peers[seat].seat.name;
     const char *nameless = es_atom_text(es_am_nonode_nohost);
     if (strcmp(name, nameless) == 0 || strcmp(m->intent.name, nameless) == 0)
         snprintf(text, size,
                  "this node is a standby: another OS process runs the service, and one of the two has no "
-                 "node name. "
-                 "Give each a name, or run only one");
+                 "node name. Give each a name, or run only one");
     else
         snprintf(text, size,
                  "this node holds no shards: the member %.100s uses the store, but the two cannot reach each "
-                 "other. "
-                 "Check the network, the names, the cookie and the certificates",
+                 "other. Check the network, the names, the cookie and the certificates",
                  name);
 }
 
@@ -87,8 +90,7 @@ static void problem_describe(const struct esi_elastic *e, enum problem problem, 
     case OTHER_MODE:
         snprintf(text, size,
                  "%.100s runs it without nodes = elastic, so no new member takes shards. Stop that node, or "
-                 "give all "
-                 "nodes the same mode: see docs/how-to/elastic.md",
+                 "give all nodes the same mode: see docs/how-to/elastic.md",
                  es_atom_text(e->other_mode.node));
         break;
     case OTHER_SHARDS:
@@ -157,6 +159,7 @@ bool esi_elastic_is_ready(const struct esi_elastic *e, char *text, size_t size)
 static void report_log_evictions(struct esi_elastic *e)
 {
     const struct esi_member *m = &e->rules.member;
+    esi_assert(e->logged.evictions <= m->eviction_count);
     e->logged.evictions = MAX(e->logged.evictions, m->eviction_count - ESI_EVICTIONS_KEPT);
     for (; e->logged.evictions < m->eviction_count; e->logged.evictions++) {
         const struct esi_eviction *eviction = &m->evictions[e->logged.evictions % ESI_EVICTIONS_KEPT];
@@ -187,6 +190,7 @@ static void report_log_problem(struct esi_elastic *e, int64_t now_ns)
 void esi_elastic_observe(struct esi_elastic *e, int64_t now_ns)
 {
     const struct esi_member *m = &e->rules.member;
+    esi_assert(e->logged.lapses <= m->lapses);
     report_log_evictions(e);
     if (m->phase == ESI_MEMBER_SEATED && m->has_surveyed && e->logged.id != m->id) {
         e->logged.id = m->id;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include <sys/param.h>
+#include "base/assert.h"
 #include "platform/clock.h"
 
 enum { MOVES_MAX = 4, IMPAIRED_MS = 4000 };
@@ -45,6 +46,7 @@ int esi_placement_successor(const struct esi_member *m, int64_t now_ns)
         const struct esi_member_status *status = &m->peers[seat].status;
         if (!esi_placement_is_able(m, seat, now_ns))
             continue;
+        esi_assert(status->seat == seat); /* a status is stored at the seat that it names */
         if (!oldest || age_precedes(status->order, status->id, oldest->order, oldest->id))
             oldest = status;
     }
@@ -203,6 +205,23 @@ static void placement_stop_all(struct esi_member *m)
             shard->phase = ESI_SHARD_STOPPING;
 }
 
+static void placement_check(const struct esi_member *m) /* after each decision */
+{
+    esi_assert(m->share <= m->shard_count);
+    if (m->is_eligible)
+        esi_assert(m->phase == ESI_MEMBER_SEATED);
+    else
+        esi_assert(m->share == 0);
+    for (const struct esi_member_shard *shard = m->shards; shard < m->shards + m->shard_count; shard++) {
+        if (m->is_singleton)
+            esi_assert(!shard->is_surplus); /* P2 */
+        if (shard->phase != ESI_SHARD_OPEN)
+            continue;
+        esi_assert(!shard->is_surplus);
+        esi_assert(!placement_rests(m));
+    }
+}
+
 /* A shard that cannot be released yet serves better where it is. */
 void esi_placement_decide(struct esi_member *m, int64_t now_ns)
 {
@@ -215,6 +234,7 @@ void esi_placement_decide(struct esi_member *m, int64_t now_ns)
     else if (may_release && !is_moving && !m->is_singleton &&
              placement_has_able(m, ESI_MEMBER_SHORT, 0, now_ns))
         placement_stop_surplus(m);
+    placement_check(m);
 }
 
 /* ---- the map ---- */
@@ -236,6 +256,7 @@ static int placement_quota(const struct esi_member *m, int64_t now_ns)
 bool esi_placement_draft(const struct esi_member *m, int64_t now_ns, struct esi_shard_map *map,
                          uint8_t claimed[ESI_MAP_SHARDS_MAX / 8])
 {
+    esi_assert(m->phase == ESI_MEMBER_SEATED);
     int quota = placement_quota(m, now_ns);
     bool has_changes = false;
     *map = m->map;
@@ -248,6 +269,8 @@ bool esi_placement_draft(const struct esi_member *m, int64_t now_ns, struct esi_
             continue;
         const bool is_own = esi_view_owns(m, index);
         const bool is_free = shard->free_since_ns != 0;
+        if (is_free)
+            esi_assert(map->owners[index] == ESI_NO_SEAT); /* I3 of member.h */
         const bool is_overdue = is_free && now_ns - shard->free_since_ns >= m->lease_ns / ESI_BEATS;
         const bool is_wanted = is_own ? !shard->is_surplus : is_overdue || (is_free && quota > 0);
         if (is_wanted && m->is_eligible) {
