@@ -124,7 +124,8 @@ static void live_get(es_http *request)
     es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
 }
 
-/* For a load balancer. The query responds with 503 if the database is unavailable. */
+/* For a load balancer. The query responds with 503 if the database is unavailable. If you add entities or a
+ * service, call es_service_check() too: a node can reach its database, and still be unable to serve them. */
 static void health_get(es_http *request)
 {
     if (api_query(request, "SELECT 1"))
