@@ -24,7 +24,9 @@ static pid_t tree_read_parent(pid_t pid)
     text[fread(text, 1, sizeof text - 1, file)] = '\0';
     (void)fclose(file);                        /* the file was only read */
     const char *name_end = strrchr(text, ')'); /* "PID (NAME) STATE PARENT ..." */
-    return name_end && sscanf(name_end, ") %*c %d", &parent) == 1 ? parent : 0;
+    if (!name_end || sscanf(name_end, ") %*c %d", &parent) != 1)
+        return 0;
+    return parent;
 }
 
 /* After `unshare --pid` without a new mount, /proc shows the pids of another namespace. */
@@ -34,18 +36,25 @@ static bool tree_proc_is_ours(void)
     return readlink("/proc/self", text, sizeof text - 1) > 0 && strtol(text, NULL, 10) == getpid();
 }
 
+static void tree_kill_children(pid_t parent)
+{
+    DIR *all = opendir("/proc");
+    if (!all)
+        return;
+    for (const struct dirent *entry = readdir(all); entry; entry = readdir(all)) {
+        const pid_t other = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (other > 0 && tree_read_parent(other) == parent)
+            esi_kill_tree(other);
+    }
+    closedir(all);
+}
+
 /* A stopped process starts no child and reaps none, so the pids of its children stay theirs. */
 void esi_kill_tree(pid_t pid)
 {
     if (kill(pid, SIGSTOP) != 0)
         return;
-    DIR *all = tree_proc_is_ours() ? opendir("/proc") : NULL;
-    for (const struct dirent *entry; all && (entry = readdir(all));) {
-        const pid_t other = (pid_t)strtol(entry->d_name, NULL, 10);
-        if (other > 0 && tree_read_parent(other) == pid)
-            esi_kill_tree(other);
-    }
-    if (all)
-        closedir(all);
+    if (tree_proc_is_ours())
+        tree_kill_children(pid);
     (void)kill(pid, SIGKILL); /* it could be stopped, so it can be killed */
 }

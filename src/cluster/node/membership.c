@@ -36,6 +36,14 @@ enum { JOIN_MS = 10000, PAUSE_MS = 100 };
 
 /* ---- becoming a member ---- */
 
+static bool keyring_has_weak_cookie(const struct esi_keyring *ring)
+{
+    for (int i = 0; i < ring->count; i++)
+        if (esi_cookie_is_weak(ring->entries[i].cookie))
+            return true;
+    return false;
+}
+
 /* Warns of a weak cookie, which other machines could guess. With ES_STRICT=1 it returns ES_EAUTH instead. */
 static es_err check_cookie(void)
 {
@@ -43,11 +51,7 @@ static es_err check_cookie(void)
         "the cookie is easy to guess, and other machines reach this node: make one for all nodes by "
         "openssl rand -hex 32";
     const char *strict = getenv("ES_STRICT");
-    const struct esi_keyring *ring = &esi_self()->keyring;
-    bool is_weak = false;
-    for (int i = 0; i < ring->count; i++)
-        is_weak |= esi_cookie_is_weak(ring->entries[i].cookie);
-    if (!is_weak)
+    if (!keyring_has_weak_cookie(&esi_self()->keyring))
         return ES_OK;
     if (strict && strcmp(strict, "1") == 0)
         return es_fail(ES_EAUTH, "%s", detail);

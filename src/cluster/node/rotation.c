@@ -43,7 +43,11 @@ es_err esi_rotation_read_option(const es_join_options *options, int64_t *overlap
     if (*overlap_ms && options->cookie)
         return es_fail(ES_EINVAL,
                        "join: .cookie_rotation_ms needs a cookie file, but the cookie is given as a string");
-    const es_err error = *overlap_ms ? ES_OK : rotation_read_variable(overlap_ms);
+    if (*overlap_ms)
+        return ES_OK;
+
+    /* The variable may be meant for another program, so a cookie without a file is only a warning here. */
+    const es_err error = rotation_read_variable(overlap_ms);
     if (*overlap_ms && options->cookie) {
         es_log(ES_LOG_WARNING,
                "join: ES_COOKIE_ROTATION_S is not applied: the cookie does not come from a file");

@@ -20,7 +20,7 @@ void esi_rotation_refresh(struct esi_self *self);
  * Process only. */
 void esi_rotation_copy(const struct esi_self *self, struct esi_keyring *out);
 
-/* The process that calls esi_rotation_refresh() once per second. */
+/* The process that does the work of esi_rotation_refresh() once per second, and logs a failure that lasts. */
 void esi_rotation_main(es_term unused);
 
 #endif
