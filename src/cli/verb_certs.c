@@ -24,9 +24,8 @@ static const char usage[] =
     "       engset certs exchange@10.0.0.1 web@10.0.0.2\n\n"
     "Makes what nodes need for encrypted connections: a private authority, and for each NODE, name@host, a\n"
     "certificate that only this authority signs. The authority is kept, so that nodes can be added later.\n"
-    "With a host such as *.nodes.example, one certificate serves each host of that domain: link its files "
-    "to\n"
-    "the name of each node.";
+    "With a host such as *.nodes.example, one certificate serves each host of that domain. Give each node\n"
+    "links to the two files, named after that node.";
 static const char notes[] =
     "  FOLDER/ca.pem              the authority: each node needs this file\n"
     "  FOLDER/ca.key              its key: no node needs it, keep it elsewhere\n"
