@@ -19,13 +19,15 @@
  *   ES_REST(x)                   X/binary
  *
  * An integer has 0 to 64 bits, and may begin at any bit. It binds a variable of any integer type but `char`;
- * if it does not fit into the variable, the pattern does not match. Bytes are a string, an es_bin, a term that
- * is a binary, or another ES_BINARY(). They bind an es_bin, which is lent from the input. Bytes and ES_VARINT
- * begin at a whole byte, and a binary ends at one. A string ends at its first NUL: write es_bytes("\0\1", 2).
+ * if it does not fit into the variable, the pattern does not match. Bytes are a string, an es_bin, a term
+ * that is a binary, or another ES_BINARY(). They bind an es_bin, which is lent from the input. Bytes and
+ * ES_VARINT must begin at a byte boundary, and a binary must end at one. A string ends at its first NUL:
+ * write es_bytes("\0\1", 2).
  *
- * Segments that break these rules end the calling process with {badarg, Why}. So does a value that does not fit
- * into its segment, where Erlang drops the high bits. In a thread that is not a process both end the program.
- * The input never causes that. Nothing here allocates. Any thread. C only. */
+ * Segments that break these rules terminate the calling process with {badarg, Why}. So does a value that does
+ * not fit into its segment, whereas Erlang drops the high bits. In a thread that is not a process both
+ * terminate the program. Invalid input never causes that. These macros allocate no memory. Any thread.
+ * C only. */
 #ifndef ENGSET_BINARY_H
 #define ENGSET_BINARY_H
 
@@ -33,9 +35,9 @@
 
 ES_BEGIN_DECLS
 
-/* In place of the bits of ES_UINT() or ES_SIZED(): 7 bits a byte, the lowest first, and the high bit is set in
- * all bytes but the last. This is LEB128, as in MQTT and Protocol Buffers. A value has its shortest
- * form; a variable accepts any form of up to 10 bytes. */
+/* Replaces the `bits` argument of ES_UINT() or ES_SIZED(). The integer is stored with 7 bits per byte, lowest
+ * first, and the high bit is set in all bytes but the last. This is LEB128, as in MQTT and Protocol Buffers.
+ * A value has its shortest form; a variable accepts any form of up to 10 bytes. */
 #define ES_VARINT INT64_MIN
 
 /* The kind of a segment is one of the first four, and flags. */
@@ -71,7 +73,7 @@ ES_END_DECLS
 /* Writes the segments to `buffer`, which they must not overlap, and returns the number of bytes. If `buffer`
  * is NULL it only counts them. After an error nothing is written.
  *   ES_ELIMIT  they need more than `size` bytes
- *   ES_ERANGE  a value does not fit into its segment. In a nested ES_BINARY() it ends the process */
+ *   ES_ERANGE  a value does not fit into its segment. In a nested ES_BINARY() it terminates the process */
 #define es_pack(buffer, size, ...) ESI_WATCHED(esi_pack)((buffer), (size), ESI_SEGMENTS(__VA_ARGS__))
 
 /* Matches the beginning of `bytes`, an es_bin, and returns the number of bytes that the segments cover.
@@ -146,9 +148,10 @@ ESI_LENDS(esi_as_bytes, es_bin *);
 /* <<A, B, ...>>, as a pattern or a literal: 1 to 32 segments, nested at most 16 deep. A pattern
  * must cover the whole binary.
  *
- * The literal refers to its segments, and its bytes are joined when it is sent, kept or stored. Before that it
- * can be compared, printed and encoded, but has no bytes to lend: es_get_bin() of it, or a pattern that binds
- * its bytes, ends the process with {badarg, Why}. Use es_keep() in place of es_lend() for those. */
+ * The literal refers to its segments, and its bytes are joined when it is sent, kept or stored. Before that
+ * it can be compared, printed and encoded, but has no bytes to lend: es_get_bin() of it, or a pattern that
+ * binds its bytes, terminates the process with {badarg, Why}. Use es_keep() instead of es_lend() for
+ * those. */
 #define ES_BINARY(...)                                             \
     ((esi_literal){                                                \
         esi_binary((uint64_t[4]){0}, ESI_SEGMENTS(__VA_ARGS__)).w, \
@@ -158,17 +161,17 @@ ESI_LENDS(esi_as_bytes, es_bin *);
 #define es_match_bytes(bytes, ...) \
     esi_match_any(esi_ty(&(esi_cell){{0}}, (bytes)).w, ES_BINARY(__VA_ARGS__).w)
 
-/* An integer of `bits` bits, unsigned or in two's complement: big-endian, or with _LE little-endian. One of
- * 0 bits is 0 and takes no space, so a field can be optional: ES_UINT(has_id ? 16 : 0, &id). */
+/* An integer of `bits` bits, unsigned or in two's complement. It is big-endian, or little-endian with _LE. An
+ * integer of 0 bits is 0 and takes no space, so a field can be optional: ES_UINT(has_id ? 16 : 0, &id). */
 #define ES_UINT(bits, x)    ESI_INTEGER_SEGMENT(0, bits, x)
 #define ES_INT(bits, x)     ESI_INTEGER_SEGMENT(ESI_SEGMENT_SIGNED, bits, x)
 #define ES_UINT_LE(bits, x) ESI_INTEGER_SEGMENT(ESI_SEGMENT_LITTLE, bits, x)
 #define ES_INT_LE(bits, x)  ESI_INTEGER_SEGMENT(ESI_SEGMENT_SIGNED | ESI_SEGMENT_LITTLE, bits, x)
 
-/* A float of IEEE 754 with 32 or 64 bits, which may begin at any bit: big-endian, or with _LE little-endian. A
- * value is a float or an integer, and is rounded to the segment, in a pattern too. A variable is a double or a
- * float. As in Erlang, infinity and NaN match no pattern. They do not fit as values, nor does a number beyond
- * the range of 32 bits, for which Erlang writes infinity. */
+/* An IEEE 754 float of 32 or 64 bits, which may begin at any bit. It is big-endian, or little-endian with
+ * _LE. A value is a float or an integer, and is rounded to the segment, in a pattern too. A variable is a
+ * double or a float. As in Erlang, infinity and NaN match no pattern. They do not fit as values, nor does a
+ * number beyond the range of 32 bits, for which Erlang writes infinity. */
 #define ES_FLOAT(bits, x)    ESI_FLOAT_SEGMENT(0, bits, x)
 #define ES_FLOAT_LE(bits, x) ESI_FLOAT_SEGMENT(ESI_SEGMENT_LITTLE, bits, x)
 
@@ -176,12 +179,12 @@ ESI_LENDS(esi_as_bytes, es_bin *);
  * ES_UINT(8, &n), ES_UINT(8, &type), ES_BYTES(&n, &body). With a negative count no variable matches. */
 #define ES_BYTES(count, x) ESI_ONE_SEGMENT(ESI_SEGMENT_BYTES, 0, ESI_T_INTEGER(count), ESI_T_BYTES(x))
 
-/* Bytes with their number before them, an unsigned integer of `bits` bits. */
+/* Bytes that are preceded by their length, which is an unsigned integer of `bits` bits. */
 #define ES_SIZED(bits, x) ESI_ONE_SEGMENT(ESI_SEGMENT_SIZED, (int64_t)(bits), {0}, ESI_T_BYTES(x))
 #define ES_SIZED_LE(bits, x) \
     ESI_ONE_SEGMENT(ESI_SEGMENT_SIZED | ESI_SEGMENT_LITTLE, (int64_t)(bits), {0}, ESI_T_BYTES(x))
 
-/* All bytes that remain, perhaps none. It is the last segment. */
+/* All remaining bytes, possibly none. It must be the last segment. */
 #define ES_REST(x) ESI_ONE_SEGMENT(ESI_SEGMENT_REST, 0, {0}, ESI_T_BYTES(x))
 
 /* Without a designator, gcc would add a warning about a missing field to an error in `...`. The name of a

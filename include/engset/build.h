@@ -7,10 +7,10 @@
  *     es_build_end(b);
  *     es_term users = es_builder_finish(b);
  *
- * Lists, tuples and maps can be nested. In a map each key is followed by its value; if a key occurs
- * several times, the last value stays. A mistake, such as a key without a value, ends the process with
- * {badarg, Function}, and a lack of memory with system_limit. In a thread outside the runtime both end the
- * program. Any thread; one thread at a time for each builder. */
+ * Lists, tuples and maps can be nested. In a map each key is followed by its value; if a key occurs several
+ * times, the last value is kept. A mistake, such as a key without a value, terminates the process with
+ * {badarg, Function}, and a lack of memory terminates it with system_limit. In a thread outside the runtime
+ * both terminate the program. Any thread; one thread at a time for each builder. */
 #ifndef ENGSET_BUILD_H
 #define ENGSET_BUILD_H
 
@@ -26,10 +26,10 @@ ES_BEGIN_DECLS
 typedef struct es_builder es_builder;
 
 /* Returns an empty builder. It belongs to the caller until es_builder_finish() or es_builder_free(), or until
- * the calling process ends. */
+ * the calling process exits. */
 ES_API es_builder *es_builder_new(void);
 
-/* Begin a list, a tuple or a map. What follows is in it, until es_build_end(). */
+/* Begin a list, a tuple or a map. It contains all terms that are added until es_build_end(). */
 ES_API void es_build_list(es_builder *builder);
 ES_API void es_build_tuple(es_builder *builder);
 ES_API void es_build_map(es_builder *builder);

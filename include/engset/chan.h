@@ -10,24 +10,25 @@
  *     int i;
  *     es_spawn(producer, es_out(numbers));
  *     while (es_chan_recv(es_in(numbers), &i) == ES_OK)
- *         use(i);                                       // ends when the producer has ended
+ *         use(i);                                       // ends when the producer has exited
  *
- * A channel with the capacity 0 is a rendezvous: sender and receiver wait for each other, and go on together.
- * With a larger capacity that many values may wait in the channel. es_alt waits for several channels at once.
+ * A channel with the capacity 0 is a rendezvous: sender and receiver wait for each other, and continue
+ * together. With a larger capacity that many values may wait in the channel. es_alt waits for several
+ * channels at the same time.
  *
  * A channel has two ends of different types: a receive on a sending end does not compile. Each end belongs to
- * one process: at first the one that made the channel, then the one that used the end last. When that process
- * ends, or calls es_chan_close(), the end is closed, and the process at the other end gets ES_ECLOSED. A new
- * process gets the end that is its argument, or several by ES_WITH_ENDS(). es_chan_share() lets several
- * processes use an end.
+ * one process: initially the one that created the channel, then the one that used the end last. When that
+ * process exits, or calls es_chan_close(), the end is closed, and the process at the other end gets
+ * ES_ECLOSED. A new process takes over the end that is passed as its argument, or several ends with
+ * ES_WITH_ENDS(). es_chan_share() lets several processes use an end.
  *
  * After an upgrade (engset/release.h) the two ends may be in different versions of a module. A struct of
  * ES_STRUCT(), sent or given, is then converted by the names of its fields, as a message is. If a field does
- * not fit, the receiver ends with {bad_layout, Name}. Of any other type only the size is known: a process
- * whose type has another size ends with {bad_layout, {size, OfChannel, OfCaller}}.
+ * not fit, the receiver exits with {bad_layout, Name}. Of any other type only the size is known: a process
+ * whose type has another size exits with {bad_layout, {size, OfChannel, OfCaller}}.
  *
- * All functions: process only. Elsewhere they return ES_ENOPROC, and es_chan_new() and es_alt end the
- * program. A caller that passes an address in place of a handle ends with badarg. Source: occam's channels;
+ * All functions: process only. Elsewhere they return ES_ENOPROC, and es_chan_new() and es_alt terminate the
+ * program. A caller that passes an address instead of a handle exits with badarg. Source: occam's channels;
  * Go's select. */
 #ifndef ENGSET_CHAN_H
 #define ENGSET_CHAN_H
@@ -42,7 +43,7 @@ struct esi_chan_in;
 struct esi_chan_out;
 
 /* The type of a channel for values of the type T, and of its ends. They are pointers that only the functions
- * here may follow. T is any type that a function may return: no array. */
+ * of this header may dereference. T is any type that a function may return, so not an array. */
 #define es_chan(T)     __typeof__(T(**)(struct esi_chan_both *))
 #define es_chan_in(T)  __typeof__(T(**)(struct esi_chan_in *))
 #define es_chan_out(T) __typeof__(T(**)(struct esi_chan_out *))
@@ -82,14 +83,14 @@ static inline void *esi_chan_end(void *chan, int end)
     return (void *)((uintptr_t)chan + (uintptr_t)end + 1);
 }
 
-/* Makes a channel for values of the type T, of which `capacity` may wait in it. Without memory, or with a
- * capacity below 0, the caller ends. Write a struct of ES_STRUCT() by the name that it has there: under
- * another typedef its values are plain bytes. */
+/* Creates a channel that buffers up to `capacity` values of the type T. The caller exits if memory runs out,
+ * or if the capacity is negative. For an ES_STRUCT() type, use the name in that declaration: under another
+ * typedef its values are plain bytes. */
 #define es_chan_new(T, capacity) ESI_CHAN_NEW(T, capacity)
 #define ESI_CHAN_NEW(T, capacity) \
     ((es_chan(T))esi_chan_new_as(sizeof(T), (capacity), #T, esi_struct_scope_here()))
 
-/* The end for receiving, and the one for sending. */
+/* The receiving end and the sending end of a channel. */
 #define es_in(c)  ((es_chan_in(ESI_CHAN_T(c)))esi_chan_end((void *)ESI_CHAN_BOTH(c), ESI_CHAN_IN))
 #define es_out(c) ((es_chan_out(ESI_CHAN_T(c)))esi_chan_end((void *)ESI_CHAN_BOTH(c), ESI_CHAN_OUT))
 
@@ -98,7 +99,8 @@ static inline void *esi_chan_end(void *chan, int end)
  *   ES_ETIMEOUT  es_chan_send_wait(): no process has received it in time
  *   ES_ENOMEM
  *
- * A process that uses an end on which another one waits ends with not_owner: see es_chan_share(). */
+ * A process that uses an end on which another process is waiting exits with not_owner: see
+ * es_chan_share(). */
 #define es_chan_send(c, ...) es_chan_send_wait(c, (__VA_ARGS__), ES_INFINITY)
 #define es_chan_send_wait(c, value, timeout_ms)             \
     esi_chan_send_as(ESI_CHAN_MAY_SEND(c), &(const struct { \
@@ -107,18 +109,18 @@ static inline void *esi_chan_end(void *chan, int end)
                      }){(value)},                           \
                      (timeout_ms), ESI_CHAN_SIZE(c), esi_struct_scope_here())
 
-/* Receives a value to `*pointer`. Errors as es_chan_send(). What was sent before the other end was closed is
- * received first. */
+/* Receives a value into `*pointer`. The errors are those of es_chan_send(). Values that were sent before the
+ * other end was closed are received first. */
 #define es_chan_recv(c, pointer) es_chan_recv_wait(c, pointer, ES_INFINITY)
 #define es_chan_recv_wait(c, pointer, timeout_ms)                                                       \
     esi_chan_recv_as(ESI_CHAN_MAY_RECV(c), ESI_CHAN_TARGET(c, pointer), (timeout_ms), ESI_CHAN_SIZE(c), \
                      esi_struct_scope_here())
 
-/* Sends `object`, memory of es_new() or an end of another channel, without a copy. From here on the receiver
- * owns it; the caller must not touch it again. Returns NULL, or `object`, which was not sent and still
- * belongs to the caller: es_last_error() is one of those of es_chan_send(). The channel is one for pointers
- * to this type, and accepts only given objects. Process only (elsewhere it ends the OS process with a
- * message).
+/* Sends `object`, which is memory from es_new() or an end of another channel, without a copy. The receiver
+ * then owns it, and the caller must not use it again. Returns NULL on success. On failure it returns
+ * `object`, which still belongs to the caller, and es_last_error() is one of the errors of es_chan_send().
+ * The channel must carry pointers to this type, and accepts only objects that are sent this way. Process only
+ * (elsewhere it terminates the OS process with a message).
  *
  *     frame *rest = es_chan_give(out, f);
  *     if (rest)
@@ -141,21 +143,21 @@ ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_
 
 /* Closes an end, or both ends of a whole channel. Closing the receiving end drops the buffered values. A
  * process that waits gets ES_ECLOSED. The reason is `normal`, or that of es_chan_close_with(). ES_ECLOSED: it
- * was closed before. */
+ * was already closed. */
 #define es_chan_close(c)              esi_chan_close((void *)(c), es_from_atom(es_am_normal))
 #define es_chan_close_with(c, reason) esi_chan_close((void *)(c), esi_lend(ES_T(reason)))
 
-/* Returns the reason for which the other end was closed: that of es_chan_close_with(), or that with which its
- * process ended. The caller owns it until es_drop(). es_none(): it is open. */
+/* Returns the reason for which the other end was closed: the argument of es_chan_close_with(), or the exit
+ * reason of its process. The caller owns it until es_drop(). es_none(): it is open. */
 #define es_chan_reason(c) esi_chan_reason((void *)(c))
 
-/* From now on any process may use this end. It stays with the process that has it, and closes when that one
- * ends. Waiting processes get their turn in the order in which they came. */
+/* Lets any process use this end. The end keeps its current owner, and closes when that process exits. Waiting
+ * processes are served in the order of their arrival. */
 #define es_chan_share(c) esi_chan_share((void *)(c))
 
-/* Gives up a shared sending end: it closes when its last sender has ended, or at once if there is none. Its
- * reason is the first exit reason of a sender other than `normal`, also from before this call. A sender is
- * another process that was started with this end, or that has sent on it. So share the end, start all
+/* Releases a shared sending end. It closes when its last sender has exited, or immediately if there is none.
+ * Its reason is the first exit reason of a sender other than `normal`, even from before this call. A sender
+ * is another process that was started with this end, or that has sent on it. So share the end, start all
  * senders, and then call this:
  *
  *     es_chan_share(es_out(results));
@@ -163,7 +165,7 @@ ES_API void *es_chan_give_wait(void *out, void *object, int64_t timeout_ms) ESI_
  *         es_spawn(worker, es_out(results));
  *     es_chan_close_after_senders(results);
  *
- * ES_ECLOSED: it was closed before. If the end is not shared, the caller ends with badarg. Source: Rust's
+ * ES_ECLOSED: it was already closed. If the end is not shared, the caller exits with badarg. Source: Rust's
  * mpsc::Sender. */
 #define es_chan_close_after_senders(c) esi_chan_close_after_senders(ESI_CHAN_MAY_SEND(c))
 
@@ -181,8 +183,9 @@ struct esi_ends {
 };
 ES_API void *esi_ends_argument(const struct esi_ends *ends);
 
-/* Only as the argument of es_spawn(), its other forms, and es_branch(): the new process gets a pointer to its
- * own copy of `*pointer`, and has the ends in the named fields from its start.
+/* Passes several ends to a new process. Use it only as the argument of es_spawn(), its variants, or
+ * es_branch(). The new process gets a pointer to its own copy of `*pointer`, and owns the ends in the named
+ * fields from its start.
  *
  *     typedef struct { es_chan_in(int) in; es_chan_out(int) out; int factor; } stage;
  *     static void multiply(stage *self);
@@ -191,9 +194,9 @@ ES_API void *esi_ends_argument(const struct esi_ends *ends);
  *     es_spawn(multiply, ES_WITH_ENDS(&s, in, out));
  *
  * A field is an end, an endpoint of a conversation, NULL, or an array of these. With any other field, such as
- * a whole channel, the caller ends with {badarg, {not_an_end, Field}}. An end that is shared, or that another
- * process has, stays where it is. The copy is memory of es_alloc(); what its pointers and terms refer to is
- * not copied. */
+ * a whole channel, the caller exits with {badarg, {not_an_end, Field}}. An end that is shared, or that
+ * another process owns, keeps its owner. The copy is memory from es_alloc(); what its pointers and terms
+ * refer to is not copied. */
 #define ES_WITH_ENDS(pointer, ...)                                        \
     ((__typeof__(&*(pointer)))esi_ends_argument(&(const struct esi_ends){ \
         (pointer), sizeof *(pointer),                                     \
@@ -211,21 +214,21 @@ typedef struct es_waiters {
     ESI_RESERVED(32);
 } es_waiters;
 
-/* Finds processes that wait for a channel for longer than `longer_than_ms`: those that will never get a
- * partner are among them. Writes up to `max` call sites to `out`, the one with most processes first, and
+/* Finds processes that have waited for a channel for longer than `longer_than_ms`. They include those that
+ * will never get a partner. Writes up to `max` call sites to `out`, the one with most processes first, and
  * returns how many there are. ES_ENOMEM. Any thread while a node runs. */
 ES_API int64_t es_chan_waiters(int64_t longer_than_ms, es_waiters *out, int64_t max);
 
 /* Finds processes that wait for each other, by calls, channels, contracts, es_par, barriers, mutexes and
- * es_send_wait(), so that none of them can go on. Writes one cycle of them as text to `text`, cut at `size`
- * bytes, a line for each: who waits where for whom. Returns how many processes cannot go on. An unused end
- * counts as its maker's, although another process may still use it, so a reported deadlock may not be real.
- * ES_ENOMEM. Any thread while a node runs. */
+ * es_send_wait(), so that none of them can continue. Writes one such cycle to `text`, truncated to `size`
+ * bytes, with a line for each process that says where it waits, and for which process. Returns how many
+ * processes cannot continue. An unused end is attributed to its creator, although another process may still
+ * use it, so a reported deadlock may not be real. ES_ENOMEM. Any thread while a node runs. */
 ES_API int64_t es_deadlock(char *text, size_t size);
 
-/* Writes to `text`, cut at `size` bytes: the proved cycles of waiting processes, then the suspected ones,
- * which lead through shared or unused ends, and then a line for each waiting process. Returns the number of
- * cycles, of which it finds at most 20 of each kind. ES_ENOMEM. Any thread while a node runs. */
+/* Writes a report to `text`, truncated to `size` bytes. It lists the proven cycles of waiting processes, then
+ * the suspected ones, which lead through shared or unused ends, and then each waiting process. Returns the
+ * number of cycles, of which it finds at most 20 of each kind. ES_ENOMEM. Any thread while a node runs. */
 ES_API int64_t es_deadlock_report(char *text, size_t size);
 
 #if !defined(ESI_RUNTIME)
@@ -329,23 +332,23 @@ static inline bool esi_alt_is(struct esi_alt *alt)
  *         es_alt_after(100)                give_up();
  *     }
  *
- * Of several that are ready, es_alt takes each with the same chance, and es_pri_alt takes the first in the
- * text. The other guards have no effect. The block runs twice: first to collect the guards,
- * whose arguments are evaluated once, then for the chosen one. So put no statement between the guards; an
- * ordinary loop around a guard is allowed. If all guards are false and there is no timeout, the process ends
- * with {badarg, alt}. `break` and `continue` in a statement leave the es_alt, not a loop around it. */
+ * If several guards are ready, es_alt chooses one with equal probability, and es_pri_alt chooses the first in
+ * the source. The other guards have no effect. The block runs twice: first to collect the guards, whose
+ * arguments are evaluated once, then for the chosen one. So put no statement between the guards; an ordinary
+ * loop around a guard is allowed. If all guards are false and there is no timeout, the process exits with
+ * {badarg, alt}. `break` and `continue` in a statement leave the es_alt, not a loop around it. */
 #define es_alt     ESI_ALT(false)
 #define es_pri_alt ESI_ALT(true)
 
-/* Receives to `*pointer`. A closed channel is ready, too: es_alt_error() then returns ES_ECLOSED. A NULL
+/* Receives into `*pointer`. A closed channel is ready, too: es_alt_error() then returns ES_ECLOSED. A NULL
  * channel and its ends are never ready. */
 #define es_alt_recv(c, pointer) es_alt_recv_if(true, c, pointer)
 #define es_alt_recv_if(condition, c, pointer)                                                             \
     ESI_ALT_GUARD(ESI_GUARD_RECV, (condition) ? ESI_CHAN_MAY_RECV(c) : NULL, ESI_CHAN_TARGET(c, pointer), \
                   ESI_CHAN_SIZE(c))
 
-/* Sends a copy of `*pointer`, which must live until the block ends. It gives nothing away: on a channel that
- * es_chan_give() has used, the process ends with {badarg, alt}. */
+/* Sends a copy of `*pointer`, which must live until the block ends. It does not transfer ownership: on a
+ * channel that es_chan_give() has used, the process exits with {badarg, alt}. */
 #define es_alt_send(c, pointer) es_alt_send_if(true, c, pointer)
 #define es_alt_send_if(condition, c, pointer)                                                             \
     ESI_ALT_GUARD(ESI_GUARD_SEND, (condition) ? ESI_CHAN_MAY_SEND(c) : NULL, ESI_CHAN_SOURCE(c, pointer), \
@@ -356,9 +359,9 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 #define es_alt_readable(fd) ESI_ALT_GUARD(ESI_GUARD_READABLE, NULL, NULL, (fd))
 #define es_alt_writable(fd) ESI_ALT_GUARD(ESI_GUARD_WRITABLE, NULL, NULL, (fd))
 
-/* Ready when the endpoint of a conversation (engset/contract.h) has a message, its state has timed out,
- * or the other side is gone. The statement receives that without a wait. NULL is never ready. An old state
- * ends the process with {protocol, stale_state}. */
+/* Ready when the endpoint of a conversation (engset/contract.h) has a message, its state has timed out, or
+ * the other side is gone. The statement receives that without waiting. NULL is never ready. A stale state
+ * terminates the process with {protocol, stale_state}. */
 #define es_alt_conversation(endpoint) ESI_ALT_GUARD(ESI_GUARD_CONVERSATION, (endpoint), NULL, 0)
 
 /* Another name for es_alt_conversation(). */
@@ -374,8 +377,8 @@ static inline bool esi_alt_is(struct esi_alt *alt)
 /* Chosen at the time `tick`, if no other guard was ready before. */
 #define es_alt_at(tick) es_alt_after(esi_ms_until_tick(tick))
 
-/* Ready from the time `tick` on, like a channel with a value: as the first guard of es_pri_alt it wins
- * against a busy channel. es_alt_from(es_tick()) is always ready. `tick` is neither a duration nor
+/* Ready from the time `tick` on, like a channel with a value. As the first guard of es_pri_alt it takes
+ * precedence over a busy channel. es_alt_from(es_tick()) is always ready. `tick` is neither a duration nor
  * ES_INFINITY. Source: occam's AFTER and SKIP guards. */
 #define es_alt_from(tick) ESI_ALT_GUARD(ESI_GUARD_TIME, NULL, NULL, esi_ms_until_tick(tick))
 

@@ -21,24 +21,24 @@ ES_BEGIN_DECLS
 
 /* How a node joins. A field that is 0 has its default. */
 typedef struct es_join_options {
-    /* The file with the cookie. NULL: .erlang.cookie in the home directory, or else in ~/.config/erlang
-     * ($XDG_CONFIG_HOME/erlang); if neither exists, the first is made with a random cookie. */
+    /* The cookie file. NULL: .erlang.cookie in the home directory, or else in ~/.config/erlang
+     * ($XDG_CONFIG_HOME/erlang); if neither exists, the first is created with a random cookie. */
     const char *cookie_file;
     const char *cookie;  /* the cookie itself, for tests: it is visible in the program */
     int port;            /* where this node listens; 0: any free port */
     int64_t ticktime_ms; /* a node that is silent for this time counts as down; 0: 60,000 */
-    /* Lets this node listen at an address that other hosts reach. Anyone who can read the traffic there reads
-     * the messages, and anyone who can change it controls this node. */
+    /* Lets this node listen at an address that other hosts can reach. Anyone who can read the traffic can
+     * read the messages, and anyone who can change it controls this node. */
     bool insecure_cleartext;
     /* Other nodes do not show this one in nodes(), and connect to it only when they send it something. It has
      * no global names. */
     bool hidden;
-    /* When more bytes wait for a connection, the processes that send messages through it wait, too. 0:
-     * 1,048,576. */
+    /* When a connection's send queue exceeds this size, the processes that send messages through it wait.
+     * 0: 1,048,576. */
     int64_t busy_bytes;
-    /* Other nodes can send messages, call servers, link and monitor, and nothing else: they get `notsup` for
-     * each function and process that they want to start here, their es_send_exit() and group_leader/2 have no
-     * effect, and servers and supervisors refuse requests of OTP's modules sys and supervisor that would
+    /* Other nodes can send messages, call servers, link and monitor, and nothing else. They get `notsup` for
+     * each function or process that they try to start here. Their es_send_exit() and group_leader/2 have no
+     * effect. Servers and supervisors reject the requests of OTP's modules sys and supervisor that would
      * change something. The node drops a request that names one of its own processes as the caller, and a
      * message {'EXIT', Pid, Reason}. */
     bool messages_only;
@@ -51,13 +51,13 @@ typedef struct es_join_options {
      * address. Other nodes still connect to the host in the name. Source: the kernel parameter
      * inet_dist_use_interface. */
     const char *listen_address;
-    /* For a program that soon ends, such as a command: this node starts no epmd, and is not the port mapper
-     * of its host. While none runs there, it can connect to other nodes, but they cannot connect to it. */
+    /* For a short-lived program, such as a command: this node starts no epmd, and is not the port mapper of
+     * its host. While none runs there, it can connect to other nodes, but they cannot connect to it. */
     bool never_mapper;
-    /* The node rereads its cookie file every second, and before each handshake. After a change it accepts and
-     * dials with both cookies for this time, and then drops the old one; connections stay. At most a year.
-     * 0: ES_COOKIE_ROTATION_S in the environment, in seconds; without that the file is read only once. See
-     * docs/how-to/cluster.md. */
+    /* The node rereads its cookie file every second, and before each handshake. After a change it uses both
+     * cookies for incoming and outgoing connections for this time, and then drops the old one. Existing
+     * connections stay open. At most a year. 0: ES_COOKIE_ROTATION_S in the environment, in seconds; without
+     * that the file is read only once. See docs/how-to/cluster.md. */
     int64_t cookie_rotation_ms;
     ESI_RESERVED(120);
 } es_join_options;
@@ -66,7 +66,7 @@ typedef struct es_join_options {
  * `options` may be NULL. The node listens at each address of `host` that this machine has, at most 16;
  * without TLS and .insecure_cleartext only at the loopback addresses among them.
  *
- * If no port mapper runs on this machine, a node that other hosts reach starts the program epmd, which
+ * If no port mapper runs on this machine, a node that other hosts can reach starts the program epmd, which
  * outlives it, as `erl` does. A loopback node is the port mapper itself. So is any other node if PATH has no
  * epmd, or ES_START_EPMD is 0 in the environment. With .peer_port or .never_mapper the node does neither.
  *
@@ -77,18 +77,18 @@ typedef struct es_join_options {
  * not a member, it joins again with all other options; if that fails, the node has left. Until this call the
  * node has none of the options.
  *
- *   ES_EINVAL   the name has another form; `host` can be reached from other machines: see
- *               .insecure_cleartext; .port, .peer_port or ERL_EPMD_PORT in the environment is not a port;
- *               .listen_address is empty; .cookie_rotation_ms or ES_COOKIE_ROTATION_S is out of range; or
- *               .cookie_rotation_ms is set together with .cookie
+ *   ES_EINVAL   the name is malformed; `host` can be reached from other machines: see .insecure_cleartext;
+ *               .port, .peer_port or ERL_EPMD_PORT in the environment is not a port; .listen_address is
+ *               empty; .cookie_rotation_ms or ES_COOKIE_ROTATION_S is out of range; or .cookie_rotation_ms is
+ *               set together with .cookie
  *   ES_ENOTFOUND  `host` or .listen_address has no address
- *   ES_EEXIST   the node has joined already
+ *   ES_EEXIST   the node has already joined
  *   ES_ETAKEN   another node has the name
  *   ES_EAUTH    the cookie file is not safe
  *   ES_ECLOSED  no node runs
  *   ES_EOS, ES_ETIMEOUT, ES_ENOMEM
  *
- * es_last_detail() has the cause. Any thread. Source: net_kernel:start/2. */
+ * es_last_detail() returns the cause. Any thread. Source: net_kernel:start/2. */
 ES_API es_err es_node_join(const char *name, const es_join_options *options);
 
 /* How libengset-tls encrypts the connections of a node: src/cluster/security/encryption.h. */
@@ -109,7 +109,7 @@ ES_API size_t es_hidden_nodes(es_atom *out, size_t most);
 /* Where es_discover() finds the names of nodes. A field that is 0 is not used. */
 typedef struct es_discovery {
     const char *const *nodes; /* names; ends with NULL */
-    const char *file;         /* a file with one name a line; `#` begins a comment */
+    const char *file;         /* a file with one name per line; `#` begins a comment */
     /* "name@host": each address of `host` is the node name@ADDRESS, as for a headless service of Kubernetes.
      * If `host` has both families, the IPv4 addresses are used; the IPv6 ones if this node has one in its
      * name. "name@_service._tcp.domain": each SRV record is the node name@TARGET. The record's port is used
@@ -120,9 +120,9 @@ typedef struct es_discovery {
     ESI_RESERVED(64);
 } es_discovery;
 
-/* Keeps this node connected to the nodes that `where` names, as they start and end. A node that cannot be
- * reached is tried again after 1 s, then after 2, 4 ... up to .pause_most_ms, less a random part. A
- * connection to a node that is no longer named stays. A second call replaces the first; NULL ends the search,
+/* Keeps this node connected to the nodes that `where` names, as they start and stop. A node that cannot be
+ * reached is retried after 1 s, then after 2, 4 ... up to .pause_most_ms, minus a random jitter. A connection
+ * to a node that is no longer named stays open. A second call replaces the first; NULL stops the discovery,
  * as does es_node_leave(). At most 256 connection attempts run at a time. The strings are lent for the call.
  *   ES_EINVAL  no field is set, or a name does not have the form name@host
  *   ES_ECLOSED this node has not joined a cluster
@@ -131,9 +131,9 @@ typedef struct es_discovery {
  * Process only. Source: Elixir's libcluster. */
 ES_API es_err es_discover(const es_discovery *where);
 
-/* Leaves the cluster: refuses new connections, writes pending messages for at most `timeout_ms`, and closes
+/* Leaves the cluster: rejects new connections, writes pending messages for at most `timeout_ms`, and closes
  * the connections. Links and monitors to other nodes get `noconnection`. Afterwards the node can join again.
- * Returns ES_OK also if it had not joined. ES_ETIMEOUT: a connection was cut. Any thread. Source:
+ * Returns ES_OK even if it had not joined. ES_ETIMEOUT: a connection was aborted. Any thread. Source:
  * net_kernel:stop/0. */
 ES_API es_err es_node_leave(int64_t timeout_ms);
 
@@ -142,25 +142,25 @@ ES_API es_err es_node_leave(int64_t timeout_ms);
  * no effect. ES_EOS: es_last_detail() names what failed. Any thread. Source: sd_notify(3). */
 ES_API es_err es_ready(bool is_ready);
 
-/* The caller gets the message {nodedown, Node} when the connection to `node` is lost, or cannot be made. Each
- * call with `is_on` adds one such monitor, and each call without it removes one. Connects to the node.
- * ES_ENOMEM. Process only. Source: erlang:monitor_node/2. */
+/* Sends the caller the message {nodedown, Node} when the connection to `node` is lost, or cannot be
+ * established. Each call with `is_on` adds one such monitor, and each call without it removes one. Connects
+ * to the node. ES_ENOMEM. Process only. Source: erlang:monitor_node/2. */
 ES_API es_err es_monitor_node(es_atom node, bool is_on);
 
-/* The caller gets {nodeup, Node} when a visible node is connected, before any message of that node, and
- * {nodedown, Node} when it no longer is. A second call with the same `is_on` has no effect. ES_ENOMEM.
+/* Sends the caller {nodeup, Node} when a visible node connects, before any message from that node, and
+ * {nodedown, Node} when it disconnects. A second call with the same `is_on` has no effect. ES_ENOMEM.
  * Process only. Source: net_kernel:monitor_nodes/1. */
 ES_API es_err es_monitor_nodes(bool is_on);
 
-/* Ends the connection to `node`, after what was sent is written. Links and monitors get `noconnection` on
- * both sides. The call does not wait for that. The next message after such a notice, or after `nodedown`,
- * connects again. Returns ES_OK also if there is no connection. ES_ENOMEM. Any thread.
+/* Closes the connection to `node`, after the pending messages are written. Links and monitors get
+ * `noconnection` on both sides. The call does not wait for that. The next message after such a notification,
+ * or after `nodedown`, connects again. Returns ES_OK even if there is no connection. ES_ENOMEM. Any thread.
  * Source: erlang:disconnect_node/1. */
 ES_API es_err es_disconnect_node(es_atom node);
 
-/* Admits a node that was refused for creating too many atoms here; atoms are never freed. One node may create
- * 100,000 over all its connections, and all nodes together half of this node's limit. Any thread. An operator
- * does the same by `engset admit`. */
+/* Admits a node that was rejected for creating too many atoms here; atoms are never freed. One node may
+ * create 100,000 over all its connections, and all nodes together half of this node's limit. Any thread. An
+ * operator does the same with `engset admit`. */
 ES_API void es_admit_node(es_atom node);
 
 /* ------------------------ functions for other nodes */
@@ -180,10 +180,10 @@ ES_API es_err esi_spawn_at(es_atom node, es_atom module, es_atom function, es_te
 ES_API es_err esi_spawn_link_at(es_atom node, es_atom module, es_atom function, es_term arguments,
                                 es_pid *out);
 
-/* Writes text to the group leader of the calling process: to the shell, or the other process, that has called
- * this function from another node, or to the one that another node has set by group_leader/2; in all other
- * processes to stdout. Waits until it is written.
- *   ES_ECLOSED  the group leader has ended, or its node is lost
+/* Writes text to the group leader of the calling process, and waits until it is written. In a call from
+ * another node, the text goes to the calling shell or process. If another node has set a group leader with
+ * group_leader/2, it goes there. All other processes write to stdout.
+ *   ES_ECLOSED  the group leader has exited, or its node is lost
  *   ES_EOS      it could not write
  *   ES_ENOMEM
  *
@@ -202,9 +202,9 @@ ES_END_DECLS
  *     ES_EXPORT(bank, balance, 1, balance);                  // rpc:call(Node, bank, balance, [alice])
  *
  * `run` gets the list of its arguments, and runs in a process of its own. Its result is an atom, or a term in
- * the arguments or in the memory of that process; es_none() means ok. What the program does not export is
- * `undef` for the caller. es_exit() in `run` is what exit/1 is in a function of Erlang: erpc:call() exits
- * with {exception, Reason}, and a linked process gets {Tag, exit, Reason}. */
+ * the arguments or in the memory of that process; es_none() means ok. The caller gets `undef` for a function
+ * that the program does not export. es_exit() in `run` behaves like exit/1 in an Erlang function: erpc:call()
+ * exits with {exception, Reason}, and a linked process gets {Tag, exit, Reason}. */
 #define ES_EXPORT(module_, function_, arity_, run_) \
     ESI_EXPORT(ESI_SUFFIX, #module_, #function_, (arity_), (run_))
 #define ESI_EXPORT(number, ...)                                                           \
@@ -215,11 +215,11 @@ ES_END_DECLS
     }                                                                                     \
     _Static_assert(1, "")
 
-/* Calls module:function(Arguments...) on another node, Erlang's or Engset's, and waits for the result, at
- * most `timeout_ms`. `arguments` is a list.
+/* Calls module:function(Arguments...) on another Erlang or Engset node, and waits for the result, at most
+ * `timeout_ms`. `arguments` is a list.
  *   ES_OK        `*out` is the result
  *   ES_ECLOSED   the function failed or is not exported, or there is no connection: `*out` is the reason
- *   ES_ETIMEOUT  the function goes on
+ *   ES_ETIMEOUT  the function continues to run
  *   ES_ENOMEM
  *
  * The caller owns `*out` until es_drop(). The last two errors treat it as in es_try_call(). Any thread.
@@ -232,9 +232,9 @@ ES_END_DECLS
 #define es_spawn_at(node, module, function, arguments, out) \
     esi_spawn_at((node), (module), (function), esi_lend(ES_T(arguments)), (out))
 
-/* As es_spawn_at(), and the new process is linked to the caller from its beginning. If the node cannot be
+/* As es_spawn_at(), and the new process is linked to the caller from its start. If the node cannot be
  * reached, the result is ES_OK, and the caller gets the exit signal `noconnection` from the pid in `*out`.
- * ES_ECLOSED: the node starts no process, and es_last_detail() has the reason. Process only. Source:
+ * ES_ECLOSED: the node starts no process, and es_last_detail() returns the reason. Process only. Source:
  * erlang:spawn_link/4. */
 #define es_spawn_link_at(node, module, function, arguments, out) \
     esi_spawn_link_at((node), (module), (function), esi_lend(ES_T(arguments)), (out))

@@ -3,9 +3,9 @@
  * A shared object with an ES_APPLICATION() that has a .version is a *module*. engset/release.h loads versions
  * of it side by side, and makes one of them the current one. Then:
  *
- *   servers, state machines, event handlers,   change over between two messages. ES_CONVERT() converts a
+ *   servers, state machines, event handlers,   switch versions between messages. ES_CONVERT() converts a
  *   supervisors, pools                         state whose type has changed. A supervisor's init runs again
- *   other processes                            go on with their code until they call es_become()
+ *   other processes                            keep running their old code until they call es_become()
  *   functions of ES_EXPORT()                   are those of the current version
  *   static variables                           belong to one version: see es_persistent()
  *
@@ -18,15 +18,15 @@
 ES_BEGIN_DECLS
 
 /* Returns `size_bytes` of memory under `name`: the same memory in each version of a module, zeroed at the
- * first call, and valid until the OS process ends. A module keeps here what an executable keeps in static
- * variables. It must hold no pointer into a module. No lock protects it.
+ * first call, and valid until the OS process exits. A module uses it for data that an executable would keep
+ * in static variables. It must not hold a pointer into a module. No lock protects it.
  *
- * NULL: there is no memory, or the name has another size. Any thread, also in a constructor. Source:
- * persistent_term. */
+ * NULL: there is no memory, or the name exists with a different size. Any thread, also in a constructor.
+ * Source: persistent_term. */
 ES_API void *es_persistent(const char *name, size_t size_bytes);
 
 /* es_persistent() for one T, under a name that is an identifier. An upgrade checks T as it checks a state,
- * and is refused if T has changed.
+ * and is rejected if T has changed.
  *
  *     struct totals *totals = es_persistent_typed(totals, struct totals); */
 #define es_persistent_typed(name, T)                      \
@@ -56,22 +56,23 @@ ES_END_DECLS
  *     static es_err from_v1(counter *new, const counter_v1 *old, es_term extra) { … return ES_OK; }
  *     ES_CONVERT(counter_server, "1", counter_v1, from_v1);
  *
- * `new` is zeroed, and `extra` is what the upgrade was given. The function runs in the behaviour's process.
- * It may allocate and free memory and terms of that process, and must have no other effect: an upgrade may
- * call it several times, and then drop the result. The module's free() and realloc() keep the old memory
- * until the upgrade is certain; what malloc() has given to a dropped result is lost. Functions of other
- * libraries, such as fclose(), cannot be undone. If the function returns an error or crashes, all processes
- * go on with their old code and their old state.
+ * `new` is zeroed, and `extra` is the term that was passed to the upgrade. The function runs in the
+ * behaviour's process. It may allocate and free memory and terms of that process, and must have no other
+ * effect: an upgrade may call it several times, and then drop the result. The module's free() and realloc()
+ * keep the old memory until the upgrade is committed. Memory from malloc() in a dropped result is leaked.
+ * Functions of other libraries, such as fclose(), cannot be undone. If the function returns an error or
+ * crashes, all processes continue with their old code and their old state.
  *
- * An upgrade that skips versions uses the conversions of those in between, from the release folder. Without a
- * conversion the two types must have the same name and the same layout, which the node reads from the debug
- * information; then the callback code_change runs, under the same rules. */
+ * An upgrade that skips versions uses the conversions of those in between, from the release directory.
+ * Without a conversion the two types must have the same name and the same layout, which the node reads from
+ * the debug information; then the callback code_change runs, under the same rules. */
 #define ES_CONVERT(behaviour, version, Old, function)                                                       \
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_FROM, behaviour, version, Old, function, esi_state_of_##behaviour, \
                    Old)
 
-/* Declares the way back to `version`: es_err function(Old *old, const counter *now, es_term extra). An
- * upgrade without a way back is refused. */
+/* Declares the conversion for a rollback to `version`:
+ * es_err function(Old *old, const counter *now, es_term extra). An upgrade that could not be rolled back is
+ * rejected. */
 #define ES_CONVERT_BACK(behaviour, version, Old, function)                             \
     ESI_CONVERSION(ESI_COUNTER, ESI_PART_BACK, behaviour, version, Old, function, Old, \
                    esi_state_of_##behaviour)
@@ -80,12 +81,12 @@ ES_END_DECLS
  *
  *     ES_CONVERT_FIELDS(counter_server, "1");
  *
- * Each field is copied to the field of its name, also within nested structs, and the other fields are 0. The
- * upgrade is refused if a field keeps its name and changes its type, or points to a type that has changed.
- * Both versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new address,
- * so it must not have the head of a doubly linked list, or a pointer into itself. No library may keep its
- * address as the argument of a callback: give the library a block of es_alloc(). An ES_CONVERT() or
- * ES_CONVERT_BACK() for the same version replaces one direction. */
+ * Each field is copied to the field of the same name, also within nested structs, and the other fields are 0.
+ * The upgrade is rejected if a field keeps its name and changes its type, or points to a type that has
+ * changed. Both versions need debug information, or else .state. As with ES_CONVERT(), the state gets a new
+ * address, so it must not have the head of a doubly linked list, or a pointer into itself. No library may
+ * keep its address as the argument of a callback: pass the library a block from es_alloc(). An ES_CONVERT()
+ * or ES_CONVERT_BACK() for the same version replaces one direction. */
 #define ES_CONVERT_FIELDS(behaviour, version) ESI_FIELDS_CONVERSION(ESI_COUNTER, behaviour, version)
 
 #define ESI_FIELDS_CONVERSION(...) ESI_FIELDS_CONVERSION_(__VA_ARGS__)
@@ -117,7 +118,8 @@ ES_END_DECLS
 
 /* ------------------------ other processes */
 
-/* Lets es_current() find `function` by its name. Write it at file scope; a module has each name once. */
+/* Lets es_current() find `function` by its name. Write it at file scope; each name must be unique in its
+ * module. */
 #define ES_FUNCTION(function)                                                                   \
     extern struct esi_part function##_has_no_ES_FUNCTION __attribute__((visibility("hidden"))); \
     ESI_PART(function##_has_no_ES_FUNCTION, .kind = ESI_PART_FUNCTION, .name = #function,       \
@@ -133,15 +135,16 @@ ES_END_DECLS
         (__typeof__(&function))(uintptr_t)esi_part_current(&function##_has_no_ES_FUNCTION);         \
     })
 
-/* Leaves all functions of the calling process, and goes on with `function`, as if the process had been
- * spawned with it. The arguments are those of es_spawn(). So a process that is not a behaviour changes over:
+/* Discards the call stack of the calling process, and continues with `function`, as if the process had been
+ * spawned with it. The arguments are those of es_spawn(). This is how a process that is not a behaviour
+ * switches versions:
  *
  *     es_case(upgrade) es_become(es_current(loop), count);
  *
  * The es_defer() functions run. The process keeps its pid, name, links, monitors, mailbox and memory.
- * Messages that es_receive blocks have taken are freed, and so is the term of the last es_become(). Without
- * memory the process ends with system_limit; a behaviour's process ends with {badarg, become}. Process only
- * (elsewhere it ends the OS process with a message). Source: a tail call in Erlang. */
+ * Messages that es_receive blocks have taken are freed, and so is the term of the last es_become(). If memory
+ * runs out, the process exits with system_limit; a behaviour's process exits with {badarg, become}. Process
+ * only (elsewhere it terminates the OS process with a message). Source: a tail call in Erlang. */
 #define es_become(...)    ESI_SPAWN_PICK(__VA_ARGS__, ESI_BECOME2, ESI_BECOME1, ~)(__VA_ARGS__)
 #define ESI_BECOME1(f)    ESI_IF_VALID((f)(), esi_become((void (*)(void))(f), (esi_argument){0, 0}))
 #define ESI_BECOME2(f, x) ESI_IF_VALID(ESI_CALL_WITH(f, x), esi_become((void (*)(void))(f), ESI_ARGUMENT(x)))

@@ -1,6 +1,6 @@
 /* engset/contract.h - conversations whose rules the C compiler checks.
  *
- * A contract says which messages two processes exchange, in which order:
+ * A contract specifies which messages two processes exchange, in which order:
  *
  *     contract tcp {
  *         in  Connect(u32 ip, u16 port);              // from the client to the server
@@ -11,7 +11,7 @@
  *     }
  *
  * `engset contract tcp.contract` writes tcp.h and tcp.c. Each state of each side is a type of its own there,
- * and each function takes the present state and returns the next one:
+ * and each function takes the current state and returns the next one:
  *
  *     tcp_server_Ready_RECV(s, m)
  *         ES_ON(Connect, c)  s = tcp_server_ConnResult_send_CouldNot(c, 1);
@@ -19,12 +19,12 @@
  *     ES_ON_END
  *
  * A message that is not allowed in a state, a message that is not handled, and a send whose result is ignored
- * do not compile. What the compiler cannot see is checked when the program runs: the process then ends with
+ * do not compile. What the compiler cannot see is checked when the program runs: the process then exits with
  * {protocol, Contract, State, Expected, Got}. See docs/reference/compilers.md.
  *
  * A file that is compiled with -DES_STRICT_CONTRACTS gets more errors: for a field that is not in the
- * handler's message, for a pointer in place of a number and the reverse, and for NULL as a callback. For
- * that, the name of a message that begins with a capital and has fields is a macro from its header on. The
+ * handler's message, for a pointer instead of a number and the reverse, and for NULL as a callback. For that,
+ * the name of a message that begins with a capital and has fields is a macro once its header is included. The
  * file can use it only as `m.Name`, within ES_ON(Name).
  *
  * Programs use ES_ON() and ES_ON_END; the rest is for the files that `engset contract` writes. C only. */
@@ -39,10 +39,10 @@
 
 /* Between NAME_RECV(state, message), or another macro of the generated header, and ES_ON_END: what to do with
  * the message `name`. `next` becomes a variable with the next state; it is left out if the conversation is
- * over after this message. PEER_GONE: the other side has closed its end, has ended, or cannot be reached. A
- * message without a handler gives the error "label 'es_on_…' used but not defined"; with …_and_next the
- * handler must take the next state. A handler for a message that cannot come is an unused label, which is an
- * error, too. */
+ * over after this message. PEER_GONE: the other side has closed its end, has exited, or cannot be reached. A
+ * message without a handler causes the error "label 'es_on_…' used but not defined"; with …_and_next the
+ * handler must take the next state. A handler for a message that cannot arrive is an unused label, which is
+ * an error, too. */
 #define ES_ON(...) ESI_ON_PICK(__VA_ARGS__, ESI_ON_NEXT, ESI_ON_LAST, ~)(__VA_ARGS__)
 #define ES_ON_END   \
     goto es_on_end; \
@@ -89,7 +89,7 @@
 #endif
 #define ESI_STEP ESI_FRESH ESI_TAKES(1)
 
-/* Returns the reason for the caller's last PEER_GONE: that with which the other side ended, or `normal` if it
+/* Returns the reason for the caller's last PEER_GONE: the exit reason of the other side, or `normal` if it
  * has closed its end. The caller owns it until es_drop(). Process only. */
 ES_API es_term es_peer_reason(void);
 
@@ -124,7 +124,7 @@ enum {
 /* One argument of a message. */
 struct es_contract_field {
     const char *name;
-    uint32_t offset, size; /* in the struct of the message, which is behind the number */
+    uint32_t offset, size; /* in the struct of the message, which follows the number */
     uint32_t kind;
     const void *type; /* see above; else NULL */
 };
@@ -151,11 +151,11 @@ struct es_contract_message {
 
 enum { ESI_CONTRACT_END = 0xffff };
 
-/* A message that may come or go in a state, and what follows. */
+/* A message that may be received or sent in a state, and the next state. */
 struct es_contract_step {
     uint16_t message; /* its number in the contract */
     uint16_t next;    /* the number of a state of the same side, or ESI_CONTRACT_END */
-    bool is_ignored;  /* a late message that lost a race: it is dropped, and the wait goes on */
+    bool is_ignored;  /* a late message that lost a race: it is dropped, and the wait continues */
 };
 
 /* The name, offset and size of a field, for the tables. */
@@ -175,7 +175,7 @@ struct es_contract_state {
 struct es_contract_level {
     const char *name;
     uint32_t version;
-    uint64_t hash; /* of all that the level says, and of the levels before it */
+    uint64_t hash; /* of everything that the level declares, and of the levels before it */
 };
 
 /* A contract. */
@@ -199,10 +199,10 @@ struct es_contract_place {
 /* ------------------------ what the generated functions call */
 
 /* All functions: process only. A message is a struct that begins with its number, a uint32_t, and has the
- * fields behind it, at an offset of 8. An endpoint is a value that only these functions follow; each step
- * gives a new one and makes the old one invalid. */
+ * fields after it, at an offset of 8. An endpoint is a value that only these functions dereference. Each step
+ * returns a new one and invalidates the old one. */
 
-/* Makes a conversation; both ends belong to the caller. */
+/* Creates a conversation; both ends belong to the caller. */
 ES_API void esi_talk_new(const struct es_contract *contract, void **client, void **server);
 
 /* The same, with both ends in the state of this number. */
@@ -211,7 +211,7 @@ ES_API void esi_talk_new_in(const struct es_contract *contract, uint16_t state, 
 /* Returns `endpoint` if its contract is `contract` or extends it, and otherwise NULL. */
 ES_API void *esi_talk_narrow(void *endpoint, const struct es_contract *contract);
 
-/* Logs that the string `argument` does not fit into `size_bytes`, and ends the caller with badarg. */
+/* Logs that the string `argument` does not fit into `size_bytes`, and terminates the caller with badarg. */
 ES_API ES_NORETURN void esi_contract_too_long(const char *argument, size_t length, size_t size_bytes);
 
 /* Does the same if an enumeration or a bounded array in `message`, of this number, is out of its range. */
@@ -237,31 +237,33 @@ enum { ESI_TALK_GONE = 0x10000, ESI_TALK_TIMEOUT, ESI_TALK_NOTHING };
 
 /* Receives into `*message` and returns the number of the step; `*next` is the next endpoint, or NULL.
  *   ESI_TALK_GONE     PEER_GONE; `*next` is NULL
- *   ESI_TALK_TIMEOUT  the time of the contract is over
- *   ESI_TALK_NOTHING  `timeout_ms` is over; `*next` is in the same state */
+ *   ESI_TALK_TIMEOUT  the contract's timeout has expired
+ *   ESI_TALK_NOTHING  `timeout_ms` has expired; `*next` is in the same state */
 ES_API ESI_OFTEN unsigned esi_talk_recv(void *endpoint, const struct es_contract_place *place, void *message,
                                         void **next, int64_t timeout_ms);
 
-/* Does the other side know the message of this step? A message that it does not know is not sent: by
- * esi_talk_send() it is dropped, if it is optional, and otherwise ends the caller with {protocol, …}. */
+/* Returns whether the other side knows the message of this step. A message that it does not know is not sent:
+ * by esi_talk_send() it is dropped, if it is optional, and otherwise terminates the caller with
+ * {protocol, …}. */
 ES_API bool esi_talk_knows(const void *endpoint, const struct es_contract_place *place, unsigned step);
 
 /* Begins a conversation with the server `to`, which accepts it by esi_talk_accept(). `to` is a term:
  * es_lend() of a pid, of a local name, or of ES_TUPLE(name, node). Returns the client's end, or NULL with
  * es_last_error(): as es_try_call(); ES_EPROTO: they have no version of the contract in common, or the server
- * refuses. */
+ * rejects the client. */
 ES_API void *esi_talk_connect(const struct es_contract *contract, es_term to, int64_t timeout_ms);
 
-/* Accepts the call `request` of a client, and answers it. Returns the server's end; NULL: the request is no
- * such call or is for another contract, and is not answered; or there is no common version, and the client
- * gets an error. */
+/* Accepts the call `request` of a client, and replies to it. Returns the server's end; NULL: the request is
+ * not such a call or is for another contract, and gets no reply; or there is no common version, and the
+ * client gets an error. */
 ES_API void *esi_talk_accept(const struct es_contract *contract, es_term from, es_term request);
 
-/* Is `request` the call of a client whose contract has the name of `contract`, or extends one of that
- * name? */
+/* Returns whether `request` is the call of a client whose contract has the name of `contract`, or extends one
+ * of that name. */
 ES_API bool esi_talk_is_requested(const struct es_contract *contract, es_term request);
 
-/* Has the other side closed its end, or ended? A sender in a stream has no receive that would report this. */
+/* Returns whether the other side has closed its end, or exited. A sender in a stream has no receive that
+ * would report this. */
 ES_API bool esi_talk_is_peer_gone(const void *endpoint);
 
 /* Ends the conversation in any state. The other side gets PEER_GONE. NULL has no effect. */
@@ -270,7 +272,7 @@ ES_API void esi_talk_close(void *endpoint);
 /* ------------------------ what is moved */
 
 /* Returns `moved`, a state or an object that a message takes. The call tells the compilers that the caller's
- * pointer is invalid from here on: gcc follows only one argument of a function. Any thread. */
+ * pointer is no longer valid: gcc follows only one argument of a function. Any thread. */
 ES_API void *esi_given(void *moved) ESI_TAKES(1);
 
 /* Evaluates the arguments of a message that is not sent. */

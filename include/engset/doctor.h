@@ -10,8 +10,8 @@ ES_BEGIN_DECLS
  *
  * Examples: "spinning" for a batch job, "memory" for a growing cache, "blocked" for a reader of a device.
  * `doctor` then reports nothing of that kind about the process. A process may expect several kinds. The
- * declaration ends with the process, and a child does not inherit it, so a server calls this in its init. The
- * page "Find the process that is in trouble" lists the kinds.
+ * declaration lasts until the process exits, and a child does not inherit it, so a server calls this in its
+ * init. The page "Find the process that is in trouble" lists the kinds.
  *
  * Never waits. The calling process exits with {badarg, doctor_expect} if there is no such kind, and with
  * `system_limit` if there is no memory.
@@ -19,9 +19,9 @@ ES_BEGIN_DECLS
  * Call from: a process. In another thread it does nothing. */
 ES_API void es_doctor_expect(const char *kind);
 
-/* For Engset's other libraries. Makes `doctor` report this text about `process` under the rule `kind`, for `lasts_ms` or
- * until the next notice with the same process, kind and key. `kind` and `advice` are static. A notice for which there
- * is no space is dropped. Process only. */
+/* For Engset's other libraries. Makes `doctor` report this text about `process` under the rule `kind`, for
+ * `lasts_ms` or until the next notice with the same process, kind and key. `kind` and `advice` are static. A
+ * notice for which there is no space is dropped. Process only. */
 ES_API __attribute__((format(printf, 6, 7))) void esi_doctor_notice(es_pid process, const char *kind, int key,
                                                                     int64_t lasts_ms, const char *advice,
                                                                     const char *format, ...);

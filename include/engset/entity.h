@@ -1,4 +1,4 @@
-/* engset/entity.h - a server for each key, on one node or several, with a state that survives them.
+/* engset/entity.h - a server for each key, on one node or several, with a state that survives node failures.
  *
  *     typedef struct { int64_t balance; } account;
  *     ES_STRUCT(account, balance);
@@ -37,11 +37,11 @@ typedef struct es_entities_spec {
      * A field with ES_TRANSIENT() is left out. 0: the state is not stored. */
     int32_t stored_version;
     int32_t shards; /* at most 1,024; 0: 64. The store records it, and it never changes */
-    /* A URI of libpq, "postgresql://...", or the path of an SQLite file, which serves one node only.
-     * NULL: the file SERVICE.db. A simulated world keeps the rows in its memory instead. */
+    /* A libpq URI, "postgresql://...", or the path of an SQLite file, which serves one node only. NULL: the
+     * file SERVICE.db. A simulated world keeps the rows in its memory instead. */
     const char *database;
-    const es_store *store; /* a store of the program's own, which gets .database as its address */
-    /* ES_ELASTIC: each node that starts the service is a member, and leases shards from the database, also if
+    const es_store *store; /* a custom store, which gets .database as its address */
+    /* ES_ELASTIC: each node that starts the service is a member, and leases shards from the database, even if
      * no state is stored. ES_ELASTIC_CLIENT. ES_NODES(): at most 15, the same on all. NULL: this node
      * alone. */
     const char *const *nodes;
@@ -52,66 +52,69 @@ typedef struct es_entities_spec {
     const char *settings;
     int64_t idle_ms;         /* an entity stops when it is idle for this long; 0: 60,000; or ES_INFINITY */
     size_t stack_size_bytes; /* of each entity; 0: the node's default */
-    /* A stop or a move goes on while entities end or take their requests. When none has done so for this long, the
-     * others are killed, and counted in the log. 0: 3,000; or ES_INFINITY. */
+    /* A stop or a move continues while entities exit or take their requests. When none has done so for this
+     * long, the others are killed, and counted in the log. 0: 3,000; or ES_INFINITY. */
     int64_t shutdown_ms;
-    /* While more entities run on this node, the longest idle ones stop, as after .idle_ms. The limit is soft: no
-     * start waits for it, and it stops no entity that is busy, owes a reply, or was the last to become idle.
-     * 0: no limit. */
+    /* While more entities run on this node, those that have been idle longest stop, as after .idle_ms. The
+     * limit is soft: no start waits for it, and it stops no entity that is busy, owes a reply, or was the
+     * last to become idle. 0: no limit. */
     int64_t active_max;
     /* A posted message or an alarm for which the callback returns es_unknown() is discarded. Otherwise it is
-     * repeated until a version knows it, unless this version has posted it. A binary of 0.4.0 implies this. */
+     * redelivered until a version knows it, unless this version has posted it. This is implied for a binary
+     * compiled with 0.4.0. */
     bool ignores_unknown;
     ESI_RESERVED(111);
 } es_entities_spec;
 
-/* Returns the key of the calling entity, in any of its callbacks; es_none() if the caller is no entity. The key is
- * lent until the entity ends: do not es_drop() it, and es_keep() it for a state. Any thread. */
+/* Returns the key of the calling entity, in any of its callbacks; es_none() if the caller is not an entity.
+ * The key is lent until the entity exits: do not es_drop() it, and es_keep() it for a state. Any thread. */
 ES_API es_term es_entity_key(void);
 
 /* ---- in a callback of an entity with a stored state, other than terminate ----
  *
- * What these functions ask for is committed together with the state, after the callback, or not at all. Their first
- * use migrates the service's store to format 2 (docs/reference/stored-state.md), and waits for that. Their errors
- * have a detail, and nothing has changed then:
- *   ES_ENOPROC  the caller is no such entity
+ * The effects of these functions are committed together with the state, after the callback, or not at all.
+ * The first call of one migrates the service's store to format 2 (docs/reference/stored-state.md), and waits
+ * for that. After an error nothing has changed, and es_last_detail() returns the cause:
+ *   ES_ENOPROC  the caller is not such an entity
  *   ES_EINVAL   the store lacks this feature
- *   ES_EBUSY    the store cannot be migrated now: a listed node is down or older, or the store refuses it */
+ *   ES_EBUSY    the store cannot be migrated now: a listed node is down or older, or the store rejects it */
 
-/* Sets the entity's one alarm to a time of es_wall_ms(); 0 clears it. When that time has come, its .info gets the atom
- * `alarm`, on whichever node holds it then, and before any request that waits. The commit of that callback clears
- * the alarm, unless the callback has set it again. After a crash or es_unknown() it is repeated, after 1 s at first
- * and at most once a minute later on; requests are served meanwhile. If the server has no .info, the alarm
- * only wakes the entity. A negative time is ES_EINVAL. Source: the alarms of Durable Objects. */
+/* Sets the entity's single alarm to a time of es_wall_ms(); 0 clears it. At that time its .info gets the atom
+ * `alarm`, on whichever node holds it then, and before any pending request. The commit of that callback
+ * clears the alarm, unless the callback has set it again. After a crash or es_unknown() it is repeated, after
+ * 1 s at first and then at intervals of up to a minute; requests are served meanwhile. If the server has no
+ * .info, the alarm only wakes the entity. A negative time results in ES_EINVAL. Source: the alarms of Durable
+ * Objects. */
 ES_API ES_CHECKED es_err es_entity_set_alarm(int64_t wall_ms);
 
-/* Deletes the entity's row, with the fields that this version does not know, and its alarm. After the commit the
- * replies are sent, and the entity stops with {shutdown, deleted}. Messages that it has posted are still delivered.
- * The next request or message for its key finds a zeroed state. In init it is ES_EINVAL. */
+/* Deletes the entity's row, with the fields that this version does not know, and its alarm. After the commit
+ * the replies are sent, and the entity stops with {shutdown, deleted}. Messages that it has posted are still
+ * delivered. The next request or message for its key finds a zeroed state. In init it returns ES_EINVAL. */
 ES_API ES_CHECKED es_err es_entity_delete(void);
 
 /* Use es_entity_post(). */
 ES_API ES_CHECKED es_err esi_entity_post(es_term to, es_term message);
 
-/* Returns the milliseconds since 1970 by this node's wall clock, which may jump; in a simulated world, by the world's.
- * Any thread. */
+/* Returns the milliseconds since 1970 by this node's wall clock, which may jump; in a simulated world, by the
+ * world's. Any thread. */
 ES_API int64_t es_wall_ms(void);
 
 /* ---- listing ---- */
 
-/* What es_entities_each() walks, and how far it has come. Set .service, and zero the rest. */
+/* The subject and the position of es_entities_each(). Set .service, and zero the rest. */
 typedef struct es_listing {
-    const char *service;    /* an ES_ENTITIES() that runs on this node, also as one that only calls */
+    const char *service;    /* an ES_ENTITIES() that runs on this node, even as a client only */
     es_term after;          /* the first loop begins after this key, which need not exist; or none */
     int64_t timeout_ms;     /* for each page; 0: 30,000; or ES_INFINITY */
     es_term key;            /* in the loop's body: the entity's key */
     int32_t stored_version; /* in the loop's body: the number with which its row was written */
-    /* After the loop: ES_OK, or why it has ended early, with a detail.
+    /* After the loop: ES_OK, or the error that ended it early, which es_last_detail() describes.
      *   ES_ESYNTAX   a row cannot be read. The next loop begins after that row
      *   ES_EBUSY     the store fails, or stays locked
-     *   ES_ETIMEOUT  the store, or each listed node, has not answered in time
-     *   ES_EPROTO    this node only calls, and the listed nodes that answer run Engset 0.3
-     *   ES_EAUTH     this node only calls, and the listed node has found an entity with es_sensitive(true)
+     *   ES_ETIMEOUT  the store, or each listed node, has not responded in time
+     *   ES_EPROTO    this node is only a client, and the listed nodes that respond run Engset 0.3
+     *   ES_EAUTH     this node is only a client, and the listed node has found an entity with
+     *                es_sensitive(true)
      *   ES_EINVAL    an invalid field or T, no .stored_version, or a store without `list`
      *   ES_ENOPROC, ES_ENOMEM, ES_ELIMIT */
     es_err error;
@@ -141,15 +144,17 @@ ES_END_DECLS
 #ifndef __cplusplus
 #include <engset/strict.h>
 
-/* The name of the entity `key` of `service`, a string. It is a term that is valid to the end of the block, and
- * is used as ES_SERVICE_NAME() is. A key is an integer of 64 bits, an atom, a binary, or a tuple or proper list
- * of keys. Its encoding has at most 1,024 bytes (docs/reference/stored-state.md). Another key is ES_EINVAL. */
+/* The name of the entity `key` of `service`, a string. It is a term that is valid to the end of the block,
+ * and is used as ES_SERVICE_NAME() is. A key is an integer of 64 bits, an atom, a binary, or a tuple or
+ * proper list of keys. Its encoding has at most 1,024 bytes (docs/reference/stored-state.md). Any other key
+ * results in ES_EINVAL. */
 #define ES_ENTITY(service, key) es_lend(ES_TUPLE(es_am_via, service, key))
 
-/* Puts a copy of `message` into the entity's outbox, for `to`, an ES_ENTITY() with a stored state. It is sent if and
- * only if this callback's state is committed. The receiver's .cast gets it, and one commit of that callback takes
- * effect, whatever fails meanwhile. The messages for one receiver keep their order. Errors as above, and:
- *   ES_EINVAL  `to` is no stored entity of a service that has been started on this node
+/* Puts a copy of `message` into the entity's outbox, for `to`, an ES_ENTITY() with a stored state. It is sent
+ * if and only if this callback's state is committed. The receiver's .cast gets it, and exactly one commit of
+ * that callback takes effect, whatever fails meanwhile. The messages for one receiver keep their order.
+ * Errors as above, and:
+ *   ES_EINVAL  `to` is not a stored entity of a service that has been started on this node
  *   ES_EFULL   the outbox has 1,024 messages or receivers, or would have more than 1 MiB; twice that for a
  *              reply, which .cast posts to the sender of its message
  *
@@ -164,11 +169,11 @@ ES_END_DECLS
  *         sum += one.balance;
  *     es_must(listing.error);
  *
- * It reads committed rows, one page at a time, in the order of the keys' encodings. It is no snapshot: a row
- * that exists during the whole loop comes once, and another at most once. Neither init nor code_change runs,
- * so a field that an older row lacks is zero. The key and the state's terms are lent until the next turn:
- * es_keep() what must last. `break` and `return` may leave the loop. Another loop with the same listing goes
- * on after the last key, also after an error. Process only. */
+ * It reads committed rows, one page at a time, in the order of the keys' encodings. It is not a snapshot: a
+ * row that exists during the whole loop is visited once, and any other row at most once. Neither init nor
+ * code_change runs, so a field that an older row lacks is zero. The key and the state's terms are lent until
+ * the next iteration: copy them with es_keep() to use them later. `break` and `return` may leave the loop.
+ * Another loop with the same listing continues after the last key, even after an error. Process only. */
 #define es_entities_each(listing, T, state) ESI_LISTING_LOOP(ESI_COUNTER, listing, T, state)
 #define ESI_LISTING_LOOP(n, listing, T, state)                                                          \
     for (struct esi_listing_cursor ESI_CAT(esi_cursor_, n) __attribute__((cleanup(esi_listing_fini))) = \

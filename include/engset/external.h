@@ -23,23 +23,24 @@ ES_BEGIN_DECLS
  *   ES_COMPRESSED  es_term_to_binary() compresses the bytes if that saves space. es_binary_to_term() accepts
  *                  compressed terms: a few bytes can then become a thousand times as many. This needs zlib
  *                  (libz.so.1)
- *   ES_NEW_ATOMS   es_binary_to_term() creates the atoms that do not exist yet. Atoms are never freed, so do not
- *                  use this for bytes from outside the program */
+ *   ES_NEW_ATOMS   es_binary_to_term() creates the atoms that do not exist yet. Atoms are never freed, so do
+ *                  not use this for bytes from outside the program */
 enum { ES_COMPRESSED = 1, ES_NEW_ATOMS = 2 };
 
 ES_API es_term esi_term_to_binary(es_term term, unsigned flags);
 #ifndef __cplusplus
 /* Converts a literal or term to bytes, and returns them as a binary that the caller owns until es_drop().
- * `flags` is 0 or ES_COMPRESSED. Never es_none(): without memory the process ends with system_limit, and for
- * a pattern with {badarg, term_to_binary}; in a thread that is not a process both errors end the OS process.
- * Any thread. Source: erlang:term_to_binary/1,2. */
+ * `flags` is 0 or ES_COMPRESSED. Never es_none(): if memory runs out, the process exits with system_limit,
+ * and for a pattern with {badarg, term_to_binary}; in a thread that is not a process both errors terminate
+ * the OS process. Any thread. Source: erlang:term_to_binary/1,2. */
 #define es_term_to_binary(x, flags) esi_term_to_binary(esi_lend(ES_T(x)), (flags))
 #endif
 
-/* Converts the term at the start of `bytes`, writes it to `*out`, and returns the number of bytes that it
- * has; more bytes may follow. The caller owns the term until es_drop(). `flags` is 0, ES_COMPRESSED,
- * ES_NEW_ATOMS or both. After an error `*out` is unchanged, and es_last_detail() gives the cause.
- *   ES_EINVAL     this is not a term, its end is missing, or it is compressed and ES_COMPRESSED is not set
+/* Converts the term at the start of `bytes`, writes it to `*out`, and returns its size in bytes; more bytes
+ * may follow. The caller owns the term until es_drop(). `flags` is 0, ES_COMPRESSED, ES_NEW_ATOMS or both.
+ * After an error `*out` is unchanged, and es_last_detail() returns the cause.
+ *   ES_EINVAL     the bytes are not a term, or the term is truncated, or it is compressed and ES_COMPRESSED
+ *                 is not set
  *   ES_ENOTFOUND  it has an atom that does not exist, and ES_NEW_ATOMS is not set
  *   ES_ELIMIT     the table of atoms is full
  *   ES_EOS        it is compressed, and libz.so.1 cannot be loaded

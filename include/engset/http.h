@@ -1,4 +1,4 @@
-/* engset/http.h - a server of HTTP/1.1, with WebSocket and server-sent events.
+/* engset/http.h - an HTTP/1.1 server, with WebSocket and server-sent events.
  *
  *     static void hello_get(es_http *request)
  *     {
@@ -7,7 +7,7 @@
  *     ES_HTTP(web, .listener = {.address = "127.0.0.1:8080"}, ES_ROUTES({"GET /hello/{name}", hello_get}));
  *     ES_SUPERVISOR(root, ES_CHILDREN({.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
  *
- * This header is not part of engset.h. It belongs to a library of its own, libengset-http.so (pkg-config
+ * This header is not part of engset.h. It belongs to a separate library, libengset-http.so (pkg-config
  * engset-http), which uses llhttp.
  *
  * The handler of each request runs in its own process. It is ordinary C: it responds, cleans up, and returns.
@@ -15,17 +15,18 @@
  * reason is {shutdown, responded}, so linked processes exit too. If the handler crashes before it responds,
  * its client gets 500, and the connection stays open. After an upgrade the next request runs the new routes,
  * also on an open connection. A crash, a kill and a timeout of a handler count against a version on trial.
- * A wait for the client never does.
+ * Waiting for the client never does.
  *
- * The first response counts, and later ones do nothing. The time limit then restarts, so the handler has
- * .request_ms to clean up, or 30 s if that is infinite. At that limit the process is killed and logged. The
- * response is sent even if the code after it fails.
+ * Only the first response is used, and later ones are ignored. The time limit then restarts, so the handler
+ * has .request_ms to clean up, or 30 s if that is infinite. At that limit the process is killed and logged.
+ * The response is sent even if the code after it fails.
  *
  * A client can make the functions es_http_try_...() fail. The request then has its response, and the
  * handler should clean up and return. Their errors are:
  *   ES_EINVAL    the request is invalid: the client gets 400 or 415. For a header it gets 500
  *   ES_ELIMIT    the body is too large: the client gets 413
- *   ES_ECLOSED   the client is lost, is too slow or has sent invalid chunks; or the response is complete
+ *   ES_ECLOSED   the client has disconnected, is too slow or has sent invalid chunks; or the response is
+ *                complete
  *
  * Only the handler's process may call the functions that take an es_http. What they return is valid until it
  * exits. A string has no zero byte, but need not be UTF-8.
@@ -44,72 +45,79 @@ ES_BEGIN_DECLS
 /* One request. */
 typedef struct es_http es_http;
 
-/* `pattern` is a method, a space and a path, such as "GET /rooms/{room}". GET also serves HEAD, and a path
- * alone serves each method. {name} matches one segment that is not empty. {name...} stands last, and matches
- * the rest of the path, which may be empty. `function` is the handler: to return without a response is a crash. */
+/* `pattern` is a method, a space and a path, such as "GET /rooms/{room}". GET also matches HEAD, and a path
+ * alone matches every method. {name} matches one segment that is not empty. {name...} must come last, and
+ * matches the rest of the path, which may be empty. `function` is the handler. If it returns without a
+ * response, the request crashes. */
 typedef struct es_http_route {
     const char *pattern;
     void (*function)(es_http *request);
 } es_http_route;
 
-/* Describes a server. ES_HTTP() takes its fields. A field that is 0 has its default. After an upgrade the times
- * and sizes apply to new connections. */
+/* Describes a server. ES_HTTP() takes its fields. A field that is 0 has its default. After an upgrade the
+ * timeouts and size limits apply to new connections. */
 typedef struct es_http_spec {
     /* The address, the setting, ES_LISTENER_TLS() and so on. The library sets .server, .max_packet_bytes and
-     * .send_timeout_ms. .drain_ms is the time that requests have after a stop. By default each connection then ends
-     * within .request_ms plus 1.5 s plus 2 s of lingering, unless its server hangs in a callback. */
+     * .send_timeout_ms. .drain_ms is the time that requests have after a stop. By default each connection
+     * then ends within .request_ms plus 1.5 s plus 2 s of lingering, unless its server hangs in a
+     * callback. */
     es_listener_spec listener;
-    /* ES_ROUTES(). The first that matches runs, and the log warns of one that never can. Without a match the client
-     * gets 404, or 405 with Allow. */
+    /* ES_ROUTES(). The first matching route runs, and the log warns of a route that can never match. Without
+     * a match the client gets 404, or 405 with Allow. */
     const es_http_route *routes;
-    /* Middleware: runs first in the process of each request, also if no route matches. If it responds, the
+    /* Middleware: runs first in the process of each request, even if no route matches. If it responds, the
      * handler does not run. The library's own errors keep its headers, except those that describe a body or
      * allow caching. */
     void (*before)(es_http *request);
     /* Runs in that process once, inside the call that chooses the status of the response. It may add headers,
-     * or give another response by es_http_respond() or es_http_error(). */
+     * or replace the response with es_http_respond() or es_http_error(). */
     void (*after)(es_http *request, int status);
-    /* Returns whether the services that the routes need, such as a database, answer. With it a timeout counts
-     * against a version only if a probe before the request and one after it have succeeded. A timeout starts it, in
-     * a process of its own that has 1 s. One probe runs at a time. */
+    /* Returns whether the services that the routes need, such as a database, are available. With it a timeout
+     * counts against a version only if a probe before the request and one after it have succeeded. A timeout
+     * starts the probe, in a separate process with a time limit of 1 s. One probe runs at a time. */
     bool (*probe)(void);
     /* The time limit of a handler; 0: 5,000. The client then gets 503, and the process is killed after
-     * .grace_ms. The time begins again after each wait for the client, so a stream may last as long as it
-     * makes progress. */
+     * .grace_ms. The timer restarts after each wait for the client, so a stream may last as long as it makes
+     * progress. */
     int64_t request_ms;
-    /* How long a client may take for its headers, take for the body of es_http_try_body(), or make no
-     * progress in a stream or in reading a response; 0: 30,000. */
+    /* How long a client may take to send its headers, or the body for es_http_try_body(), and how long it may
+     * stall in a stream or while reading a response; 0: 30,000. */
     int64_t client_ms;
-    /* The time between two pings of a WebSocket, or two comments among events; 0: 30,000. A WebSocket that has sent
-     * nothing between two pings is closed, unless it is still reading the output before the ping. */
+    /* The time between two pings of a WebSocket, or two comments in an event stream; 0: 30,000. A WebSocket
+     * that has sent nothing between two pings is closed, unless it is still reading the output before the
+     * ping. */
     int64_t ping_ms;
     size_t body_bytes_max;     /* of es_http_try_body(), in addition to .memory_limit_bytes; 0: 1 MiB */
     size_t message_bytes_max;  /* of a message that a WebSocket receives; 0: 1 MiB */
     size_t memory_limit_bytes; /* of a request, as with .counts_all_memory of es_spawn_options; 0: 256 MiB */
     size_t stack_size_bytes;   /* of a request; 0: 1 MiB */
-    /* The origins, besides the server's own, whose pages may open a WebSocket or events. Spaces separate them:
-     * "https://a.example https://b.example:8443". "*" allows all. Their events get the headers of CORS,
-     * unless the route adds Access-Control-Allow-Origin; with "*" those allow no cookies. */
+    /* The origins, besides the server's own, whose pages may open a WebSocket or an event stream, separated
+     * by spaces: "https://a.example https://b.example:8443". "*" allows all. Their event streams get CORS
+     * headers, unless the route adds Access-Control-Allow-Origin; with "*" those allow no cookies. */
     const char *origins;
-    /* The settings request_ms, client_ms and body_bytes_max of the listener's application override those fields. */
+    /* The settings request_ms, client_ms and body_bytes_max of the listener's application override those
+     * fields. */
     bool reads_settings;
     /* The body of an error is {"error":Text} as application/json. Otherwise it is plain text. */
     bool has_json_errors;
-    /* Each response is logged at the level notice, with the fields peer, method, path, status, bytes and ms. */
+    /* Each response is logged at the level notice, with the fields peer, method, path, status, bytes and
+     * ms. */
     bool has_access_log;
     bool owns_allocations; /* of a request, as in es_spawn_options */
     int64_t keep_alive_ms; /* how long a connection may be idle before a request; 0: .client_ms */
-    /* The peers whose X-Forwarded-For and X-Forwarded-Proto are believed, separated by spaces: addresses, networks, and
-     * "unix" for a Unix socket, as in "127.0.0.1 10.0.0.0/8 ::1". They must write both headers. NULL: none. */
+    /* The peers whose X-Forwarded-For and X-Forwarded-Proto are trusted, separated by spaces: addresses,
+     * networks, and "unix" for a Unix socket, as in "127.0.0.1 10.0.0.0/8 ::1". They must set both headers.
+     * NULL: none. */
     const char *trusted_proxies;
     bool except_descriptors; /* for .owns_allocations, as in es_spawn_options */
     bool owns_in_callbacks;  /* likewise */
     bool counts_malloc;      /* for .memory_limit_bytes, as in es_spawn_options */
     /* A callback of a WebSocket or event server may take any time after its client has left. Otherwise the
-     * server is killed once that callback has run for .client_ms. A binary of 0.4.0 implies this. */
+     * server is killed once that callback has run for .client_ms. This is implied for a binary compiled with
+     * 0.4.0. */
     bool finishes_callbacks;
-    /* How long a handler may continue after its client has got 503 for .request_ms, so that it can return
-     * from a call that times out, and free what it has. Its response is then dropped. */
+    /* How long a handler may continue after its client has received 503 because of .request_ms, so that it
+     * can return from a call that times out, and free its resources. Its response is then dropped. */
     int64_t grace_ms;
     /* Runs last in the process of each request, when the handler has returned. It does not run after a crash
      * or a kill. */
@@ -125,28 +133,29 @@ ES_API const char *es_http_method(es_http *request);
 /* Returns the path, decoded and without the query. Process only. */
 ES_API const char *es_http_path(es_http *request);
 
-/* Returns what {name} or {name...} of the route has matched, decoded. So it may contain a slash. NULL: the route
- * has no such name, or no route matches. Process only. */
+/* Returns what {name} or {name...} of the route has matched, decoded. So it may contain a slash. NULL: the
+ * route has no such name, or no route matches. Process only. */
 ES_API const char *es_http_param(es_http *request, const char *name);
 
-/* Returns the first value of `name` in the query, decoded. NULL: there is none. With `name` NULL it returns the
- * whole query, as it was sent. Process only. */
+/* Returns the first value of `name` in the query, decoded. NULL: there is none. With `name` NULL it returns
+ * the whole query, as it was sent. Process only. */
 ES_API const char *es_http_query(es_http *request, const char *name);
 
-/* Returns the value of a header, whatever the case of `name`. Several values are joined by ", ". NULL: there is
- * none. If the request line has a URL with a host, that is the value of Host. Process only. */
+/* Returns the value of a header, whatever the case of `name`. Several values are joined by ", ". NULL: there
+ * is none. If the request line has a URL with a host, that is the value of Host. Process only. */
 ES_API const char *es_http_header(es_http *request, const char *name);
 
 /* Returns the value of a cookie, percent-decoded. NULL: there is none, or it has %00. Process only. */
 ES_API const char *es_http_cookie(es_http *request, const char *name);
 
-/* As es_http_query(), but returns all values of `name` in their order, and then NULL. Process only. */
+/* As es_http_query(), but returns all values of `name` in their order, in an array that ends with NULL.
+ * Process only. */
 ES_API const char *const *es_http_query_values(es_http *request, const char *name);
 
 /* Writes the first value of a text field of a form, decoded, or NULL if there is none. The form is
  * application/x-www-form-urlencoded, or multipart/form-data if `name` is not NULL. With `name` NULL it writes
  * the whole form, as it was sent. It reads the form by es_http_try_body(). If es_http_try_next_upload() was
- * called first, it reads nothing, and knows the fields before the current file.
+ * called first, it reads nothing, and finds only the fields before the current file.
  *
  * ES_EINVAL: the body has another type (415), a zero byte or invalid syntax (400). Otherwise it fails as
  * es_http_try_body() does. Process only. */
@@ -155,7 +164,7 @@ ES_API ES_CHECKED es_err es_http_try_form(es_http *request, const char *name, co
 /* As es_http_try_form(), but writes a list of all values of `name`, which ends with NULL. Process only. */
 ES_API ES_CHECKED es_err es_http_try_form_values(es_http *request, const char *name, const char *const **out);
 
-/* A file of a form. The client has chosen all of these strings. */
+/* An uploaded file in a form. The client has chosen all of these strings. */
 typedef struct es_http_upload {
     const char *name;     /* of the form's field */
     const char *filename; /* not empty, without a slash or a backslash, and neither "." nor ".." */
@@ -163,27 +172,28 @@ typedef struct es_http_upload {
     ESI_RESERVED(16);
 } es_http_upload;
 
-/* Reads a form up to its next file, whose content es_http_try_read() then returns. It writes NULL if there are
- * no more files; es_http_try_form() then knows all fields. It waits at most .client_ms. Everything that
- * es_http_try_read() does not return counts for .body_bytes_max: fields, headers and skipped files. It fails
- * as es_http_try_form() does. A first es_http_try_body() after it exits with {badarg, http_body}.
+/* Reads a form up to its next file, whose content es_http_try_read() then returns. It writes NULL if there
+ * are no more files; es_http_try_form() then finds all fields. It waits at most .client_ms. Everything that
+ * es_http_try_read() does not return counts toward .body_bytes_max: fields, headers and skipped files. It
+ * fails as es_http_try_form() does. A first es_http_try_body() after it exits with {badarg, http_body}.
  * Process only. */
 ES_API ES_CHECKED es_err es_http_try_next_upload(es_http *request, const es_http_upload **out);
 
-/* Returns the client's address, as es_connection_addresses() does. Behind .trusted_proxies it is the last address of
- * X-Forwarded-For that is not one of them, with port 0. Process only. */
+/* Returns the client's address, as es_connection_addresses() does. Behind .trusted_proxies it is the last
+ * address of X-Forwarded-For that is not one of them, with port 0. Process only. */
 ES_API es_address es_http_peer(es_http *request);
 
-/* Returns "https" or "http". Behind .trusted_proxies that follows the last X-Forwarded-Proto. Process only. */
+/* Returns "https" or "http". Behind .trusted_proxies that follows the last X-Forwarded-Proto.
+ * Process only. */
 ES_API const char *es_http_scheme(es_http *request);
 
-/* Returns the time of es_now_ns() at which the request exceeds .request_ms, unless it waits for its client
- * before, or a debugger stops it. ES_INFINITY: it has no limit. Process only. */
+/* Returns the time of es_now_ns() at which the request exceeds .request_ms, unless it first waits for its
+ * client, or a debugger stops it. ES_INFINITY: it has no limit. Process only. */
 ES_API int64_t es_http_deadline_ns(es_http *request);
 
 /* Writes the body, or what es_http_try_read() has left of it. A zero byte follows it. It waits at most
- * .client_ms. A further call writes the same. ES_ELIMIT: it exceeds .body_bytes_max. ES_ECLOSED: the
- * client is lost, or the response is complete. Process only. */
+ * .client_ms. Later calls write the same body. ES_ELIMIT: it exceeds .body_bytes_max. ES_ECLOSED: the client
+ * has disconnected, or the response is complete. Process only. */
 ES_API ES_CHECKED es_err es_http_try_body(es_http *request, es_bin *out);
 
 /* Reads at most `size` bytes of the body or the current upload. Returns their number, 0 at the end, or a
@@ -196,9 +206,8 @@ ES_API ES_CHECKED int64_t es_http_try_read(es_http *request, void *buffer, size_
 /* ------------------------ responding */
 
 /* Adds a header to the response. `value` must not be NULL. After es_http_try_begin() the process exits with
- * {badarg, http_reply}.
- * Content-Type is the type for es_http_respond_file(), and for a response whose `type` is NULL. Content-Length
- * is the length for es_http_try_begin(); other responses have their real length.
+ * {badarg, http_reply}. Content-Type is the type for es_http_respond_file(), and for a response whose `type`
+ * is NULL. Content-Length is the length for es_http_try_begin(); other responses have their real length.
  *
  * ES_EINVAL: `name` is invalid, `value` has a control character, or the headers exceed 32 KiB; or `name` is
  * Connection, Date or Transfer-Encoding, which the library writes. The client gets 500, and the cause is
@@ -206,14 +215,14 @@ ES_API ES_CHECKED int64_t es_http_try_read(es_http *request, void *buffer, size_
  * ES_ECLOSED: the response is complete. Process only. */
 ES_API ES_CHECKED es_err es_http_try_add_header(es_http *request, const char *name, const char *value);
 
-/* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and with https Secure. It
- * lasts `max_age_s`. With ES_INFINITY it ends with the browser's session; another value below 1 removes it.
- * For other attributes use es_http_try_add_header(), whose errors it has. Process only. */
+/* Adds a Set-Cookie with `value` percent-encoded, Path=/, HttpOnly, SameSite=Lax, and for https also Secure.
+ * It lasts `max_age_s`. With ES_INFINITY it expires with the browser's session; any other value below 1
+ * removes it. For other attributes use es_http_try_add_header(), which has the same errors. Process only. */
 ES_API ES_CHECKED es_err es_http_try_set_cookie(es_http *request, const char *name, const char *value,
                                                 int64_t max_age_s);
 
-/* As the last two functions, for a header that the program chooses, and that a client therefore cannot make
- * invalid. They exit instead of returning ES_EINVAL, and do nothing once the response is complete.
+/* As the two preceding functions, for a header that the program chooses, and that a client therefore cannot
+ * make invalid. They exit instead of returning ES_EINVAL, and do nothing once the response is complete.
  * Process only. */
 ES_API void es_http_add_header(es_http *request, const char *name, const char *value);
 ES_API void es_http_set_cookie(es_http *request, const char *name, const char *value, int64_t max_age_s);
@@ -221,11 +230,11 @@ ES_API void es_http_set_cookie(es_http *request, const char *name, const char *v
 ES_API void esi_http_respond(es_http *request, int status, const char *type, const esi_piece *body);
 #ifndef __cplusplus
 /* Responds with a copy of `body`, which is a string, an es_bin, an ES_BINARY(), or a term that is a binary.
- * `type` is the Content-Type or NULL; an invalid one gives 500. For a `status` outside 200 to 599 the process
- * exits with {badarg, http_reply}.
+ * `type` is the Content-Type or NULL; an invalid one results in 500. For a `status` outside 200 to 599 the
+ * process exits with {badarg, http_reply}.
  *
- * After es_http_try_begin(), a status from 400 on aborts that response, so that the client sees an incomplete
- * body. Process only. */
+ * After es_http_try_begin(), a status of 400 or above aborts that response, so that the client sees an
+ * incomplete body. Process only. */
 #define es_http_respond(request, status, type, body) \
     esi_http_respond((request), (status), (type), ESI_HTTP_BYTES(body))
 #endif
@@ -236,24 +245,24 @@ ES_API void es_http_error(es_http *request, int status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
 /* Returns the status of the response, or of the error that has aborted it. 0: there is none yet. 499: a call
- * has found that the client is lost, is too slow or has sent invalid chunks. Process only. */
+ * has found that the client has disconnected, is too slow or has sent invalid chunks. Process only. */
 ES_API int es_http_status(es_http *request);
 
 /* Responds with the file `path` of `directory`, and waits while a large one is sent. `path` may come from the
- * client. If it is empty or ends with a slash, index.html is added. By default the type follows from the
- * extension. The response has ETag and Last-Modified, and honors conditions (304, 412) and one range
- * (206, 416).
+ * client. If it is empty or ends with a slash, index.html is added. By default the type is derived from the
+ * extension. The response has ETag and Last-Modified, and honors conditions (304, 412) and one range (206,
+ * 416).
  *
- * The client gets 404 for NULL, for what is not a regular file, for a name that is empty (a//b) or begins with
- * a dot, except .well-known, and for a symbolic link that leads out of the directory. An error has
- * Cache-Control: no-store instead of the headers that describe the file or allow caching. Process only.
- * Not in a simulated world. */
+ * The client gets 404 for NULL, for anything but a regular file, for a name that is empty (a//b) or begins
+ * with a dot, except .well-known, and for a symbolic link that leads out of the directory. An error has
+ * Cache-Control: no-store instead of the headers that describe the file or allow caching. Process only. Not
+ * in a simulated world. */
 ES_API void es_http_respond_file(es_http *request, const char *directory, const char *path);
 
 /* Begins a response whose body es_http_try_write() sends, and which ends when the handler returns. If the
  * handler crashes, the connection is closed, or with HTTP/1.0 reset, and the client sees that the body is
- * incomplete. The connection is also closed if the body differs from a Content-Length. `status` and `type` are
- * as for es_http_respond().
+ * incomplete. The connection is also closed if the body differs from a Content-Length. `status` and `type`
+ * are as for es_http_respond().
  *
  * ES_ECLOSED: no body can follow. That includes HEAD, 204 and 304, whose response is then complete.
  * Process only. */
@@ -261,10 +270,10 @@ ES_API ES_CHECKED es_err es_http_try_begin(es_http *request, int status, const c
 
 ES_API ES_CHECKED es_err esi_http_try_write(es_http *request, const esi_piece *bytes);
 #ifndef __cplusplus
-/* Sends `bytes`, which are as the body of es_http_respond(), and waits until the system has taken them, unless
- * .buffers_writes is set. ES_ELIMIT: they exceed the Content-Length, so none of them is sent, and the response
- * is aborted. ES_ECLOSED: the client is lost, or the response has ended. Before any response the process exits
- * with {badarg, http_write}. Process only. */
+/* Sends `bytes`, of any type that es_http_respond() accepts as a body, and waits until the kernel has
+ * accepted them, unless .buffers_writes is set. ES_ELIMIT: they exceed the Content-Length, so none of them is
+ * sent, and the response is aborted. ES_ECLOSED: the client has disconnected, or the response has ended.
+ * Before any response the process exits with {badarg, http_write}. Process only. */
 #define es_http_try_write(request, bytes) esi_http_try_write((request), ESI_HTTP_BYTES(bytes))
 #endif
 
@@ -273,16 +282,16 @@ ES_API ES_CHECKED es_err esi_http_try_write(es_http *request, const esi_piece *b
 /* What a handler or the middleware can change for one request. A field that is 0 changes nothing. */
 typedef struct es_http_options {
     int64_t
-        request_ms; /* as in es_http_spec; the time begins again. A stop of the listener keeps its own limit */
+        request_ms; /* as in es_http_spec; the timer restarts. A stop of the listener keeps its own limit */
     size_t body_bytes_max; /* as in es_http_spec */
-    /* When the client has gone, the process gets the exit signal `shutdown`, so only es_own() cleans up. The
-     * end of the client's input counts as gone. By default a handler continues. */
+    /* When the client disconnects, the process gets the exit signal `shutdown`, so only es_own() cleans up.
+     * The end of the client's input counts as a disconnect. By default a handler continues. */
     bool stops_with_client;
     /* Instead, the process gets the atom http_closed as a message. It then has as much time as the code after
      * a response has, and should return after any response, which is dropped. */
     bool watches_client;
-    /* es_http_try_write() collects up to 64 KiB. They are also sent by an empty write, before a wait for the
-     * body, and when the handler returns. Only a write that sends restarts .request_ms. */
+    /* es_http_try_write() buffers up to 64 KiB. The buffer is also flushed by an empty write, before a wait
+     * for the body, and when the handler returns. Only a write that sends restarts .request_ms. */
     bool buffers_writes;
     ESI_RESERVED(45);
 } es_http_options;
@@ -293,9 +302,9 @@ ES_API void esi_http_configure(es_http *request, const es_http_options *options)
 #pragma GCC system_header
 #endif
 
-/* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative time, or both
- * .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. It does nothing
- * once the response is complete. Process only. */
+/* Takes fields of es_http_options, as in es_http_configure(request, .request_ms = 60000). For a negative
+ * time, or both .stops_with_client and .watches_client, the process exits with {badarg, http_configure}. It
+ * does nothing once the response is complete. Process only. */
 #define es_http_configure(request, ...) esi_http_configure((request), &(const es_http_options){__VA_ARGS__})
 #endif
 
@@ -304,29 +313,31 @@ ES_API void esi_http_configure(es_http *request, const es_http_options *options)
 ES_API void esi_http_respond_websocket(es_http *request, const es_behaviour *server, es_term args);
 ES_API void esi_http_respond_events(es_http *request, const es_behaviour *server, es_term args);
 #ifndef __cplusplus
-/* Accepts a WebSocket, or begins a stream of server-sent events, without waiting for the handler's return. The process
- * of the connection becomes `server`, an ES_SERVER(), whose init gets a copy of `args`. It is a child of the
- * listener, with the limits of .listener, and changes over at an upgrade. Of the callbacks of engset/listener.h it
- * may have:
+/* Accepts a WebSocket, or begins a stream of server-sent events, without waiting for the handler's return.
+ * The process of the connection becomes `server`, an ES_SERVER(), whose init gets a copy of `args`. It is a
+ * child of the listener, with the limits of .listener, and switches versions during an upgrade. Of the
+ * callbacks of engset/listener.h it may have:
  *
- *   packet(self, bytes)   gets each whole message of a WebSocket. A text is valid UTF-8
+ *   packet(self, bytes)   gets each complete WebSocket message. A text message is valid UTF-8
  *   closed(self)          the client has closed. The server stops afterwards. Default: es_stop(normal)
  *   drain(self)           the listener stops, and waits for .request_ms. Default: close, with the code 1001
- *   sent(self)            the system has taken all output
+ *   sent(self)            the kernel has accepted all output
  *
  * The library sends and answers pings, which cancel no es_with_timeout(). When the server stops it closes the
- * WebSocket: with 1000 after `normal`, 1001 after `shutdown`, and 1011 after a crash. It stops the server with
- * {shutdown, Cause}: `timeout` (no answer to a ping), `bad_packet` (the client breaks the protocol, or exceeds
- * .message_bytes_max), or a cause of engset/listener.h, such as `max_queued_bytes` for a client that reads too
- * slowly. An exit signal that ends the server closes the connection without a code. After the client has closed the
- * connection, a callback that runs for .client_ms is killed, within twice that time plus 1 s.
+ * WebSocket: with 1000 after `normal`, 1001 after `shutdown`, and 1011 after a crash. It stops the server
+ * with {shutdown, Cause}: `timeout` (no reply to a ping), `bad_packet` (the client violates the protocol, or
+ * exceeds .message_bytes_max), or a cause of engset/listener.h, such as `max_queued_bytes` for a client that
+ * reads too slowly. An exit signal that terminates the server closes the connection without a code. After the
+ * client has closed the connection, a callback that runs for .client_ms is killed, within twice that time
+ * plus 1 s.
  *
- * Events end as a complete body after `normal`, and after the server's own `shutdown` unless the listener is stopping.
- * Otherwise the last chunk is missing. For HTTP/1.0, and in a program that uses es_connection_fd(), events have no
- * chunks, and a TCP connection is reset instead.
+ * An event stream ends as a complete body after `normal`, and after the server's own `shutdown` unless the
+ * listener is stopping. Otherwise the last chunk is missing. For HTTP/1.0, and in a program that uses
+ * es_connection_fd(), events have no chunks, and a TCP connection is reset instead.
  *
- * The client gets 403 if it names an Origin that is neither its Host nor in .origins, and 426 or 400 if it does
- * not ask for a WebSocket as RFC 6455 says. To choose a subprotocol, add Sec-WebSocket-Protocol. Process only. */
+ * The client gets 403 if it names an Origin that is neither its Host nor in .origins, and 426 or 400 if it
+ * does not ask for a WebSocket as RFC 6455 requires. To choose a subprotocol, add Sec-WebSocket-Protocol.
+ * Process only. */
 #define es_http_respond_websocket(request, server, args) \
     esi_http_respond_websocket((request), (server), esi_lend(ES_T(args)))
 #define es_http_respond_events(request, server, args) \
@@ -335,27 +346,28 @@ ES_API void esi_http_respond_events(es_http *request, const es_behaviour *server
 
 ES_API es_err esi_websocket_send(bool is_text, const esi_piece *bytes);
 #ifndef __cplusplus
-/* Send one message, which is as the body of es_http_respond(). They never wait. ES_EINVAL: the text is not UTF-8,
- * and nothing is sent. Otherwise as es_connection_writev().
+/* Send one message, of any type that es_http_respond() accepts as a body. They never wait. ES_EINVAL: the
+ * text is not UTF-8, and nothing is sent. Otherwise as es_connection_writev().
  *
- * A process that is no server of a WebSocket ends with {badarg, websocket}, also in the next two functions.
- * Process only. */
+ * A process that is not a WebSocket server exits with {badarg, websocket}, here and in the next two
+ * functions. Process only. */
 #define es_websocket_text(text)    esi_websocket_send(true, ESI_HTTP_BYTES(text))
 #define es_websocket_binary(bytes) esi_websocket_send(false, ESI_HTTP_BYTES(bytes))
 #endif
 
-/* In the callback `packet`: is the message a text? Process only. */
+/* In the callback `packet`, returns whether the message is a text message. Process only. */
 ES_API bool es_websocket_is_text(void);
 
-/* Closes the WebSocket with a code of RFC 6455 and a reason, which may be NULL and is cut at 123 bytes. Returns
- * es_stop(normal), for the callback to return. An invalid code counts as 1011. Process only. */
+/* Closes the WebSocket with a code of RFC 6455 and a reason, which may be NULL and is truncated to 123 bytes.
+ * Returns es_stop(normal), for the callback to return. An invalid code counts as 1011. Process only. */
 ES_API es_answer es_websocket_close(int code, const char *reason);
 
 ES_API es_err esi_http_event(const char *name, const char *id, const esi_piece *data);
 #ifndef __cplusplus
-/* Sends one event, and never waits. `name` and `id` may be NULL. `data` is as the body of es_http_respond(), and may
- * have several lines. ES_EINVAL: `name` or `id` has a line end, and nothing is sent. Otherwise as
- * es_connection_writev(). A process that is no server of events ends with {badarg, http_event}. Process only. */
+/* Sends one event, and never waits. `name` and `id` may be NULL. `data` has any type that es_http_respond()
+ * accepts as a body, and may have several lines. ES_EINVAL: `name` or `id` contains a line break, and nothing
+ * is sent. Otherwise as es_connection_writev(). A process that is not an event server exits with
+ * {badarg, http_event}. Process only. */
 #define es_http_event(name, id, data) esi_http_event((name), (id), ESI_HTTP_BYTES(data))
 #endif
 
@@ -368,10 +380,11 @@ ES_API ES_NORETURN void esi_http_events(es_http *request, const es_behaviour *se
 /* As es_http_respond(), and then the process exits. After a stream has begun, it exits with
  * {badarg, http_reply}.
  *
- * It exits as by es_exit(), so only .cleanup, es_defer() functions and es_own() destructors still run. They must
- * not read the body or respond. A receive or a call ends an es_defer() function, which is logged. Those
- * functions have the time of the code after a response; after the handler's own es_exit() they have only the
- * rest of its time. At that limit the remaining ones never run. The destructors always run. Process only. */
+ * It exits as by es_exit(), so only .cleanup, es_defer() functions and es_own() destructors still run. They
+ * must not read the body or respond. A receive or a call aborts an es_defer() function, which is logged.
+ * Those functions have the same time limit as the code after a response; after the handler's own es_exit()
+ * they have only the rest of its time. At that limit the remaining ones never run. The destructors always
+ * run. Process only. */
 #define es_http_reply(request, status, type, body) \
     esi_http_reply((request), (status), (type), ESI_HTTP_BYTES(body))
 
@@ -389,8 +402,8 @@ ES_API ES_NORETURN void es_http_refuse(es_http *request, int status, const char 
 /* As es_http_respond_file(), and then the process exits as in es_http_reply(). Process only. */
 ES_API ES_NORETURN void es_http_file(es_http *request, const char *folder, const char *path);
 
-/* Returns the result of es_http_try_body(), and exits where that fails. The exit reason is `shutdown` if the
- * client is lost, is too slow, or has sent invalid chunks. Process only. */
+/* Returns the result of es_http_try_body(), and exits if that fails. The exit reason is `shutdown` if the
+ * client has disconnected, is too slow, or has sent invalid chunks. Process only. */
 ES_API es_bin es_http_body(es_http *request);
 
 /* As es_http_body(), for es_http_try_read(). Process only. */
@@ -405,12 +418,12 @@ ES_API const char *const *es_http_form_values(es_http *request, const char *name
 /* As es_http_body(), for es_http_try_next_upload(). Process only. */
 ES_API const es_http_upload *es_http_next_upload(es_http *request);
 
-/* As es_http_try_begin(), but exits where that fails, also for HEAD, 204 and 304. Process only. */
+/* As es_http_try_begin(), but exits if that fails, also for HEAD, 204 and 304. Process only. */
 ES_API void es_http_begin(es_http *request, int status, const char *type);
 
 ES_API void esi_http_write(es_http *request, const esi_piece *bytes);
 #ifndef __cplusplus
-/* As es_http_try_write(), but exits where that fails. Process only. */
+/* As es_http_try_write(), but exits if that fails. Process only. */
 #define es_http_write(request, bytes) esi_http_write((request), ESI_HTTP_BYTES(bytes))
 #endif
 
@@ -448,9 +461,9 @@ ES_END_DECLS
         }                             \
     }
 
-/* Defines `const es_behaviour web`, a listener (engset/listener.h) that speaks HTTP. The other arguments are the
- * fields of es_http_spec. Write it at file scope. An invalid pattern, origin or limit fails its start with
- * {listen, Text}, and refuses an upgrade. */
+/* Defines `const es_behaviour web`, a listener (engset/listener.h) that speaks HTTP. The other arguments are
+ * the fields of es_http_spec. Write it at file scope. An invalid pattern, origin or limit fails its start
+ * with {listen, Text}, and causes an upgrade to be rejected. */
 #define ES_HTTP(web, ...)                                                                                \
     static const es_http_spec web##_spec = {__VA_ARGS__};                                                \
     static struct esi_http_site esi_http_site_##web;                                                     \

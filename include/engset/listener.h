@@ -22,23 +22,25 @@
  *                          Returns the size of its first packet as an int64_t, which may be more than has
  *                          arrived; 0 if the size is not known yet; or a negative number for invalid input.
  *                          If the packet is complete, `packet` runs next, so `self` may keep what was parsed
- *   closed(self)           the client sends no more, and all its packets are handled. Default: es_stop(normal)
- *   drain(self)            the listener accepts no more, and waits for this connection to end. Default: es_ok()
- *   sent(self)             the system has taken all that the server has written; returns as cast. To stream a
- *                          large answer, write its next part here. Messages, packets and other processes have
- *                          their turn between two calls. `closed` waits until a call has written nothing
+ *   closed(self)           the client has finished sending, and all its packets are handled. Default:
+ *                          es_stop(normal)
+ *   drain(self)            the listener has stopped accepting, and waits for this connection to end. Default:
+ *                          es_ok()
+ *   sent(self)             the kernel has accepted all of the server's output; returns as cast. To stream a
+ *                          large response, write its next chunk here. Messages, packets and other processes
+ *                          are served between calls. `closed` waits until a call has written nothing
  *
- * A whole packet cancels the timeout of es_with_timeout(), as a message does; a part of one does not. After
- * `sent` the timeout starts again. It does not expire while unsent output holds back packets or `sent`, nor
- * while the client is still reading that output: .send_timeout_ms is the limit for that.
+ * A complete packet cancels the timeout of es_with_timeout(), as a message does; a partial one does not.
+ * After `sent` the timeout starts again. It does not expire while unsent output holds back packets or `sent`,
+ * nor while the client is still reading that output: .send_timeout_ms is the limit for that.
  *
  * The library stops a server, through terminate, with {shutdown, Cause}: `closed` (the connection was lost),
  * `bad_packet` (see frame), `max_packet_bytes`, `max_queued_bytes` or `send_timeout`.
  *
  * The listener is the supervisor of its connections, and restarts none. es_which_children(),
- * es_count_children() and es_terminate_child() work on it. It changes over at an upgrade, as its servers do.
- * At a restart (engset/release.h) the new OS process takes its socket, and the old one drains. Source:
- * modelled on Ranch. The macros are C only. */
+ * es_count_children() and es_terminate_child() work on it. It switches versions during an upgrade, as its
+ * servers do. At a restart (engset/release.h) the new OS process takes its socket, and the old one drains.
+ * Source: modelled on Ranch. The macros are C only. */
 #ifndef ENGSET_LISTENER_H
 #define ENGSET_LISTENER_H
 
@@ -58,19 +60,20 @@ typedef struct es_listener_spec {
     const char *address;        /* as for es_address_parse(); NULL: the setting or .socket_name is required */
     /* The key of a setting of the listener's application, which overrides this description. Its value is an
      * address as text; or a port, on the host of .address or else on 127.0.0.1; or a map with any of the keys
-     * address (either of the two), max_connections, certificate_file, key_file and ca_file. The log names
-     * the address that results. */
+     * address (either of the two), max_connections, certificate_file, key_file and ca_file. The resulting
+     * address is logged. */
     const char *setting;
     es_listen_options socket;
     const struct esi_listener_tls *tls; /* ES_LISTENER_TLS() of engset/tls.h; NULL: not encrypted */
-    int64_t handshake_ms;               /* the time limit of PROXY header and TLS handshake; 0: 5,000 */
+    int64_t handshake_ms;               /* the timeout of the PROXY header and TLS handshake; 0: 5,000 */
     /* Further clients wait in the socket's backlog. 0: 10,000; ES_INFINITY: no limit. */
     int64_t max_connections;
     size_t max_packet_bytes; /* 0: 1 MiB */
-    /* The limit of a connection's output that is not sent yet; 0: 8 MiB. Above half of it the server gets no
-     * packets, so a client that sends but does not read has to wait. */
+    /* The limit of a connection's unsent output; 0: 8 MiB. Above half of it the server gets no packets, so a
+     * client that sends but does not read has to wait. */
     size_t max_queued_bytes;
-    /* How long the output of a server that has stopped is still sent. 0: until the client has read nothing for 30 s. */
+    /* How long the output of a server that has stopped is still sent. 0: until the client has read nothing
+     * for 30 s. */
     int64_t linger_ms;
     /* When the listener is stopped, it closes its socket, and connections have this long to end; 0: 2,000.
      * Then it stops them as a supervisor does, within 1 s. The child's .shutdown_ms must leave time for
@@ -79,27 +82,27 @@ typedef struct es_listener_spec {
     int64_t message_limit;     /* of each connection, as in es_spawn_options */
     size_t memory_limit_bytes; /* likewise; its input and output count */
     size_t stack_size_bytes;   /* of each connection, at most 64 MiB; 0: the node's default */
-    /* If a socket is stored under this name, by systemd or by es_socket_store(), the listener serves that one,
-     * whatever its own address and .socket say. It sets O_NONBLOCK and TCP_NODELAY on it. Otherwise it binds its
-     * address, if it has one. */
+    /* If a socket is stored under this name, by systemd or by es_socket_store(), the listener serves that
+     * one, regardless of .address and .socket. It sets O_NONBLOCK and TCP_NODELAY on it. Otherwise it binds
+     * its address, if it has one. */
     const char *socket_name;
-    /* The listener stores the socket that it binds, under .socket_name or else under its own name, and takes it
-     * again at its next start. So it needs the right to bind only once. While no listener runs, clients wait in
-     * the backlog. The socket is closed by es_socket_remove(), when the listener starts with another address or
-     * without this field, or when the OS process ends. The path of a Unix socket is never removed. In a simulated
-     * world the listener binds at each start. */
+    /* The listener stores the socket that it binds, under .socket_name or else under its own name, and takes
+     * it again at its next start. So it needs the privilege to bind only once. While no listener runs,
+     * clients wait in the backlog. The socket is closed by es_socket_remove(), when the listener starts with
+     * another address or without this field, or when the OS process exits. The path of a Unix socket is never
+     * removed. In a simulated world the listener binds at each start. */
     bool keep_socket;
     /* A connection is reset if output waits and the client reads none of it for this long, even after its
      * server has stopped. 0: no limit, but one warning in the log after 30 s; ES_INFINITY: neither. */
     int64_t send_timeout_ms;
     bool counts_all_memory; /* of each connection, as in es_spawn_options */
-    /* Each connection must begin with a header of HAProxy's PROXY protocol, version 1 or 2, before TLS. Otherwise
-     * it is closed before init. See es_connection_addresses(). The listener trusts the header, so only the
-     * proxy should be able to reach it. */
+    /* Each connection must begin with a header of HAProxy's PROXY protocol, version 1 or 2, before TLS.
+     * Otherwise it is closed before init. See es_connection_addresses(). The listener trusts the header, so
+     * only the proxy should be able to reach it. */
     bool proxy_protocol;
     bool owns_allocations; /* of each connection, as in es_spawn_options */
-    /* The limit of the unsent output of all connections together; 0: none. A connection whose output would exceed it
-     * is closed as for .max_queued_bytes. Output that a socket takes immediately never counts. */
+    /* The limit of the unsent output of all connections together; 0: none. A connection whose output would
+     * exceed it is closed as for .max_queued_bytes. Output that a socket accepts immediately never counts. */
     size_t max_total_queued_bytes;
     bool owns_in_callbacks; /* of each connection, as in es_spawn_options */
     bool counts_malloc;     /* likewise */
@@ -111,52 +114,54 @@ ES_API ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term 
 
 ES_API ES_CHECKED es_err esi_listener_address(es_term listener, es_address *out);
 #ifndef __cplusplus
-/* Writes the address of `listener`, a pid or a local name, to `*out`: with the port that the system has chosen
- * for port 0. Errors as es_try_call(). Any thread. */
+/* Writes the address of `listener`, a pid or a local name, to `*out`: with the port that the system has
+ * chosen for port 0. The errors are those of es_try_call(). Any thread. */
 #define es_listener_address(listener, out) esi_listener_address(esi_lend(ES_T(listener)), (out))
 #endif
 
 ES_API ES_CHECKED es_err esi_listener_command(es_term listener, const char *command);
 #ifndef __cplusplus
 /* After es_listener_suspend() new clients wait in the socket's backlog, until es_listener_resume() or the
- * listener's next start. Its connections go on. A repeated call has no effect. Errors as es_try_call(). Any
- * thread. Source: ranch:suspend_listener/1, which closes the socket. */
+ * listener's next start. Its connections continue. A repeated call has no effect. The errors are those of
+ * es_try_call(). Any thread. Source: ranch:suspend_listener/1, which closes the socket. */
 #define es_listener_suspend(listener) esi_listener_command(esi_lend(ES_T(listener)), "suspend")
 #define es_listener_resume(listener)  esi_listener_command(esi_lend(ES_T(listener)), "resume")
 
-/* Makes `listener` read its setting and its TLS files again. New connections get the new certificate and
- * max_connections. No connection ends, and the address stays. After an error nothing has changed.
+/* Makes `listener` reread its setting and its TLS files. New connections get the new certificate and
+ * max_connections. No connection is closed, and the address does not change. After an error nothing has
+ * changed.
  *   ES_EINVAL  the setting is invalid, or has another address
  *   ES_EOS     a file cannot be read or is invalid: es_last_detail() names it
  *
- * Other errors as es_try_call(). Any thread. Source: ranch:set_transport_options/2. */
+ * The other errors are those of es_try_call(). Any thread. Source: ranch:set_transport_options/2. */
 #define es_listener_reload(listener) esi_listener_command(esi_lend(ES_T(listener)), "reload")
 #endif
 
 /* ------------------------ in the callbacks of a connection */
 
-/* Adds `count` pieces to the connection's output, and never waits. With ES_PACKET_1, _2 or _4 they are one
- * packet, and get its header. The output is sent when the callback has returned; the answers to packets that
- * came together are sent together. Output that remains after terminate is sent for .linger_ms.
+/* Adds `count` chunks to the connection's output, and never waits. With ES_PACKET_1, _2 or _4 they are one
+ * packet, and get its header. The output is sent when the callback has returned; the responses to packets
+ * that arrived together are sent together. Output that remains after terminate is sent for .linger_ms.
  *   ES_EFULL    the output would exceed .max_queued_bytes
  *   ES_ERANGE   the length does not fit into the header
  *   ES_ECLOSED  the connection is lost, or an earlier write has failed
  *
- * After an error nothing more is written, and the server stops when the callback returns: so the result needs
- * no check. Without memory the process ends with system_limit.
+ * After an error nothing more is written, and the server stops when the callback returns, so the result need
+ * not be checked. If memory runs out, the process exits with system_limit.
  *
- * A process that no listener has started ends with {badarg, connection} in this function and the following
- * ones. Process only. */
+ * A process that was not started by a listener exits with {badarg, connection} in this function and the
+ * following ones. Process only. */
 ES_API es_err es_connection_writev(const es_bin *pieces, size_t count);
 
 typedef struct esi_piece {
     es_bin bytes;
-    es_term term; /* in place of `bytes`, unless it is none */
+    es_term term; /* instead of `bytes`, unless it is none */
 } esi_piece;
 ES_API es_err esi_connection_write(const esi_piece *pieces, size_t count);
 #ifndef __cplusplus
-/* As es_connection_writev(). Each piece is a string, an es_bin, an ES_BINARY(), or a term that is a binary.
- * Another term ends the process with {badarg, connection_write}. A string ends at its first NUL: see es_bytes(). */
+/* As es_connection_writev(). Each argument is a string, an es_bin, an ES_BINARY(), or a term that is a
+ * binary. Another term terminates the process with {badarg, connection_write}. A string ends at its first
+ * NUL: see es_bytes(). */
 #define es_connection_write(...) \
     esi_connection_write((const esi_piece[]){ESI_EACH(ESI_PIECE, ~, __VA_ARGS__)}, ESI_COUNT(__VA_ARGS__))
 #endif
@@ -164,7 +169,7 @@ ES_API es_err esi_connection_write(const esi_piece *pieces, size_t count);
 /* As es_connection_writev(), for text that is formatted as by printf(3). */
 ES_API es_err es_connection_printf(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* Sends as much output as the socket takes now, and returns the number of bytes that remain. ES_ECLOSED. */
+/* Sends as much output as the socket accepts now, and returns the number of bytes that remain. ES_ECLOSED. */
 ES_API int64_t es_connection_flush(void);
 
 /* While a connection is paused, its server gets no packets, and the client has to wait. */
@@ -174,8 +179,9 @@ ES_API void es_connection_pause(bool is_paused);
  * without chunks (engset/http.h), so prefer es_connection_addresses() where that is enough. */
 ES_API int es_connection_fd(void);
 
-/* Writes the client's address to `*peer`, and the address to which it has connected to `*local`. Either may be
- * NULL. They are those of the PROXY header if that has any, or else the socket's. Errors as es_peer_address(). */
+/* Writes the client's address to `*peer`, and the address to which it has connected to `*local`. Either may
+ * be NULL. They are those of the PROXY header if that has any, or else the socket's. The errors are those of
+ * es_peer_address(). */
 ES_API ES_CHECKED es_err es_connection_addresses(es_address *peer, es_address *local);
 
 /* Returns the connection's es_tls, only for es_tls_info_get(). NULL: it is not encrypted. */

@@ -4,8 +4,8 @@
  *     ...
  *     es_counter_add(orders_total("no"), 1);
  *
- * The values belong to the OS process, so they survive crashes, upgrades and the purge of a version. A process
- * that is killed has made an update wholly or not at all. Any thread may update a metric, also before the node
+ * The values belong to the OS process, so they survive crashes, upgrades and the purge of a version. An
+ * update is atomic, even if its process is killed. Any thread may update a metric, also before the node
  * starts; a signal handler may not. See docs/how-to/metrics.md. */
 #ifndef ENGSET_METRICS_H
 #define ENGSET_METRICS_H
@@ -15,22 +15,23 @@
 
 ES_BEGIN_DECLS
 
-/* A series: a metric with one value for each label. It is valid until the OS process ends, so a program may
- * keep it, also in a state that is upgraded. That saves the search for the labels. */
+/* A series: a metric with one value for each label. It is valid until the OS process exits, so a program may
+ * keep it, also in a state that is upgraded. That avoids the lookup of the labels. */
 typedef struct es_counter es_counter;
 typedef struct es_gauge es_gauge;
 typedef struct es_histogram es_histogram;
 
 /* `ES_COUNTER(name, "help", "label", ...);` at file scope declares a metric that only grows, with up to 6
- * labels. It defines the static function `es_counter *name(const char *value, ...)`, which has a parameter for
- * each label and returns the series, never NULL. The values are copied, and cut at 128 bytes; NULL counts as "".
+ * labels. It defines the static function `es_counter *name(const char *value, ...)`, which has a parameter
+ * for each label and returns the series, never NULL. The values are copied, and truncated to 128 bytes; NULL
+ * counts as "".
  *
- * All declarations of a name mean one metric, in any file and version. One is refused if it has another type,
- * other labels or other bounds than the first, if Prometheus would not accept it, or if its name begins with
- * engset_. Its first use then logs an error, and its updates are dropped.
+ * All declarations of a name refer to one metric, in any file and version. A declaration is rejected if its
+ * type, labels or bounds differ from those of the first, if Prometheus would not accept it, or if its name
+ * begins with engset_. Its first use then logs an error, and its updates are dropped.
  *
- * A metric has at most 5,000 series, and the program 20,000. Beyond that, new values share one series in which
- * each label is "(overflow)", and the log has a warning. */
+ * A metric has at most 5,000 series, and the program 20,000. Beyond that, new values share one series in
+ * which each label is "(overflow)", and the log has a warning. */
 #define ES_COUNTER(name, ...) ESI_METRIC(es_counter, ESI_METRIC_COUNTER, name, NULL, 0, __VA_ARGS__)
 
 /* As ES_COUNTER(), for a value that goes up and down. */
@@ -45,20 +46,20 @@ typedef struct es_histogram es_histogram;
     ESI_METRIC(es_histogram, ESI_METRIC_HISTOGRAM, name, esi_bounds_##name, \
                sizeof esi_bounds_##name / sizeof(double), __VA_ARGS__)
 
-/* Adds `amount`. One that is negative or not finite is dropped, and counted in engset_metric_dropped_total.
- * Any thread. */
+/* Adds `amount`. An amount that is negative or not finite is dropped, and counted in
+ * engset_metric_dropped_total. Any thread. */
 ES_API void es_counter_add(es_counter *counter, double amount);
 
 /* Set the gauge, or add to it. A number that is not finite is dropped and counted. Any thread. */
 ES_API void es_gauge_set(es_gauge *gauge, double value);
 ES_API void es_gauge_add(es_gauge *gauge, double amount);
 
-/* Counts `value` in its bucket. One that is not finite is dropped and counted. Any thread. */
+/* Counts `value` in its bucket. A value that is not finite is dropped and counted. Any thread. */
 ES_API void es_histogram_observe(es_histogram *histogram, double value);
 
 /* Returns what `engset metrics` prints: the metrics of the runtime and of the program, as text of the type
  * "text/plain; version=0.0.4". The calling process owns it until es_free(). It waits while another thread
- * collects the figures. In a simulated world the text has only the program's metrics. NULL: see
+ * collects the values. In a simulated world the text has only the program's metrics. NULL: see
  * es_last_error().
  *   ES_ENOMEM
  *

@@ -3,11 +3,11 @@
  *     static es_mutex lock = ES_MUTEX_INIT;
  *     es_err error = es_mutex_lock(&lock);
  *     if (error == ES_ECLOSED)
- *         repair(&table);                     // the last owner ended in the middle of a change
+ *         repair(&table);                     // the last owner exited in the middle of a change
  *     table.count++;
  *     es_mutex_unlock(&lock);
  *
- * A pthread_mutex_t takes a thread for each process that waits, and stays locked when its owner ends. */
+ * A pthread_mutex_t occupies a thread for each waiting process, and stays locked when its owner exits. */
 #ifndef ENGSET_MUTEX_H
 #define ENGSET_MUTEX_H
 
@@ -15,9 +15,9 @@
 
 ES_BEGIN_DECLS
 
-/* A lock that is released when the process that holds it ends. ES_MUTEX_INIT or zeroed memory is one that is
- * not locked. Its fields are private to the library. It must outlive all other processes that use it: one on a
- * stack ends with the process of that stack. */
+/* A lock that is released when the process that holds it exits. ES_MUTEX_INIT or zeroed memory is an unlocked
+ * mutex. Its fields are private to the library. It must outlive all other processes that use it: a mutex on a
+ * stack is destroyed when that stack's process exits. */
 typedef struct es_mutex {
     uint64_t owner;
     void *waiters;
@@ -31,9 +31,9 @@ typedef struct es_mutex {
 /* Locks the mutex. Waits without a time limit until it is free. Only the calling process waits, and it
  * handles signals meanwhile; a thread that is not a process blocks.
  *   ES_OK       the caller holds the lock
- *   ES_ECLOSED  the caller holds the lock, but the previous owner ended without es_mutex_unlock(): the data
- *               may be half written
- *   ES_EDEADLK  the caller holds the lock already
+ *   ES_ECLOSED  the caller holds the lock, but the previous owner exited without es_mutex_unlock(): the data
+ *               may be inconsistent
+ *   ES_EDEADLK  the caller already holds the lock
  *   ES_ENOMEM   the caller does not hold the lock
  *
  * Any thread. */

@@ -1,7 +1,7 @@
 /* engset/node.h - the node: the part of a program that runs processes.
  *
- * ES_MAIN() and es_run() run a node until its first process has ended. es_node_start() and es_node_stop() run
- * one beside the threads of a program, or in its event loop. An OS process runs one node at a time. In a
+ * ES_MAIN() and es_run() run a node until its first process has exited. es_node_start() and es_node_stop()
+ * run one beside the threads of a program, or in its event loop. An OS process runs one node at a time. In a
  * program with supervisors es_application_run() runs the node (engset/application.h). */
 #ifndef ENGSET_NODE_H
 #define ENGSET_NODE_H
@@ -13,13 +13,13 @@ ES_BEGIN_DECLS
 
 /* How a node runs. A field that is 0 has its default. */
 typedef struct es_options {
-    int schedulers; /* how many processes run at once; 0: the variable ES_SCHEDULERS, or else one a core */
-    /* How many processes may exist. 0: the variable ES_PROCESS_LIMIT, or else 16,777,216. es_spawn() keeps to
+    int schedulers; /* how many processes run in parallel; 0: the variable ES_SCHEDULERS, or one per core */
+    /* How many processes may exist. 0: the variable ES_PROCESS_LIMIT, or else 16,777,216. es_spawn() enforces
      * the limit exactly. Children that a supervisor restarts, and processes that the runtime starts itself,
      * may exceed it by 1 % and 64 more. Each process needs 0.4 KB of address space (ulimit -v) when it
-     * starts. If there is less address space, the default is as many processes as fit: the log says so once,
-     * and es_node_info_get() gives the number. A limit that the program sets and that does not fit is an
-     * error. */
+     * starts. If there is less address space, the default is as many processes as fit: the log reports this
+     * once, and es_node_info_get() returns the number. A limit that the program sets and that does not fit is
+     * an error. */
     int64_t process_limit;
     /* The program's name, for reports. NULL: the name of the executable. The node reads the string as long as
      * it runs. */
@@ -37,16 +37,16 @@ typedef struct es_options {
     /* How many threads the node may add for processes that block their threads; at most 10,000. 0: the
      * variable ES_SPARE_THREADS, or else 256. */
     int spare_thread_limit;
-    /* How many calls of es_blocking() run at once; at most 10,000. 0: the variable ES_BLOCKING_THREADS, or
-     * else 32. */
+    /* How many calls of es_blocking() run concurrently; at most 10,000. 0: the variable ES_BLOCKING_THREADS,
+     * or else 32. */
     int blocking_thread_limit;
-    /* How many threads may be dedicated to a process that cannot change threads, such as a pinned one; at most
-     * 10,000. Further such processes share threads. 0: the variable ES_DEDICATED_THREADS, or else a number that
-     * leaves room under the limits of the OS. See docs/explanation/scheduling.md. */
+    /* How many threads may be dedicated to a process that cannot change threads, such as a pinned one; at
+     * most 10,000. Further such processes share threads. 0: the variable ES_DEDICATED_THREADS, or else a
+     * number that leaves a margin below the limits of the OS. See docs/explanation/scheduling.md. */
     int dedicated_thread_limit;
     /* When the node stops, all processes get `shutdown` at the same time, those of supervision trees too.
      * They get `kill` after 2 s, or after the timeout of es_node_stop(). The application of
-     * es_application_run() still stops first. A binary of 0.4.0 implies this. */
+     * es_application_run() still stops first. This is implied for a binary compiled with 0.4.0. */
     bool stops_together;
     ESI_RESERVED(251);
 } es_options;
@@ -57,25 +57,26 @@ typedef struct es_args {
     char **values; /* as argv */
 } es_args;
 
-/* ------------------------ run a node until its end */
+/* ------------------------ run a node until it stops */
 
 /* Runs a node: starts its schedulers, runs `first(argument)` as the first process, and returns when that
- * process has ended. The supervision trees then stop from the top, with their own shutdown times, within
+ * process has exited. The supervision trees then stop from the top, with their own shutdown times, within
  * ES_STOP_MS if that is set. After them all other processes get `shutdown`, and `kill` 2 s later. `options`
  * may be NULL.
  *
- * Returns the status for exit(3): 0 if the first process ended with `normal` or `shutdown`, 1 if it ended
- * with another reason, or the status of es_halt(). An OS process runs one node at a time: if one runs
- * already, the function prints a message and returns 70.
+ * Returns the status for exit(3): 0 if the first process exited with `normal` or `shutdown`, 1 if it exited
+ * with another reason, or the status of es_halt(). An OS process runs one node at a time: if one is already
+ * running, the function prints a message and returns 70.
  *
- * A supervisor that gives up ends with `shutdown`. If the first process ends with it through a link, the status
- * is therefore 0, and the log says so. A program of ES_APPLICATION_MAIN() ends with status 1 in that case.
+ * A supervisor that gives up exits with `shutdown`. If the first process exits with that reason through a
+ * link, the status is therefore 0, and the log reports this. A program of ES_APPLICATION_MAIN() exits with
+ * status 1 in that case.
  *
- * SIGTERM and SIGINT stop the node in order, with status 0; a second one stops it at once. SIGPIPE, SIGHUP
- * and SIGUSR1 do not stop it: see engset/os_signal.h. This holds for each signal unless the program has set
- * another action, or was started with the signal ignored, as a shell does with SIGINT for `program &` in a
- * script. With ES_SIM=SEED in the environment the node runs simulated: in one thread, in an order that the
- * seed decides, with a virtual clock.
+ * SIGTERM and SIGINT stop the node gracefully, with status 0; a second one stops it immediately. SIGPIPE,
+ * SIGHUP and SIGUSR1 do not stop it: see engset/os_signal.h. This holds for each signal unless the program
+ * has set another action, or was started with the signal ignored, as a shell does with SIGINT for `program &`
+ * in a script. With ES_SIM=SEED in the environment the node runs simulated: in one thread, in an order that
+ * the seed decides, with a virtual clock.
  *
  * Call from: a thread that is not a process. Source: OTP init, Go's main. */
 ES_API int es_run(void (*first)(void *), void *argument, const es_options *options);
@@ -90,19 +91,19 @@ ES_API int es_run_simulated(uint64_t seed, void (*first)(void *), void *argument
 
 /* Starts a node and returns. The node's processes run in its own threads, beside those of the program. Any
  * thread may then spawn, send, and call es_try_call() and es_wait_process(). The function ignores ES_SIM.
- * With ENGSET_NODE it returns when the node has its name, or has logged why not.
- *   ES_EEXIST  a node runs already in this OS process, or ran when this OS process was forked
- *              (es_last_detail() says which)
+ * With ENGSET_NODE it returns when the node has its name, or has logged the error.
+ *   ES_EEXIST  a node is already running in this OS process, or ran when this OS process was forked
+ *              (es_last_detail() returns the cause)
  *   ES_EINVAL  the caller is a process, or an option is invalid
  *   ES_ENOMEM, ES_ELIMIT, ES_EOS  no memory, threads or descriptors, or no address space for process_limit;
  *                                 nothing runs
  *
- * Unlike es_run(), it does not change the program's signal actions: SIGTERM and SIGINT end the OS process at
- * once, unless the program handles them itself (for example, a thread in sigwait(3) that calls
+ * Unlike es_run(), it does not change the program's signal actions: SIGTERM and SIGINT terminate the OS
+ * process immediately, unless the program handles them itself (for example, a thread in sigwait(3) that calls
  * es_node_stop()). Only the program's threads handle signals from outside, or a process in a call like
- * system(). The node's threads block them, also SIGPIPE, so that a write(2) of a process to a closed pipe
- * gives EPIPE. With is_driven, processes run in the loop's thread, with its signal mask: there SIGPIPE ends
- * the program unless the program ignores it. (es_write() raises no SIGPIPE.)
+ * system(). The node's threads block them, also SIGPIPE, so that a process's write(2) to a closed pipe fails
+ * with EPIPE. With is_driven, processes run in the loop's thread, with its signal mask: there SIGPIPE
+ * terminates the program unless the program ignores it. (es_write() raises no SIGPIPE.)
  *
  * Call from: a thread that is not a process. Source: Erlang's erl_start, embedded; application:start/1. */
 ES_API es_err es_node_start(const es_options *options);
@@ -111,9 +112,9 @@ ES_API es_err es_node_start(const es_options *options);
  * `timeout_ms` (ES_INFINITY: no limit). All remaining processes then get the exit signal `shutdown`, and
  * `kill` after the rest of that time. They have at least 2 s, or `timeout_ms` if that is less.
  *
- * The function then joins the node's threads and waits for calls that other threads have under way. The
+ * The function then joins the node's threads and waits for calls that other threads have in progress. The
  * program can start a node again afterwards.
- *   ES_OK       all processes ended in time
+ *   ES_OK       all processes exited in time
  *   ES_ETIMEOUT the node has stopped, but some processes had to be killed
  *   ES_ECLOSED  no node runs, or another thread is stopping it
  *   ES_EINVAL   the caller is a process; or es_run() started the node, and stops it; or another thread drives
@@ -122,12 +123,12 @@ ES_API es_err es_node_start(const es_options *options);
  * Call from: a thread that is not a process. Source: init:stop/0. */
 ES_API es_err es_node_stop(int64_t timeout_ms);
 
-/* Waits until `pid` has ended and writes its exit reason to `*reason` (may be NULL). The caller owns the
+/* Waits until `pid` has exited and writes its exit reason to `*reason` (may be NULL). The caller owns the
  * reason until es_drop(); es_print() converts it to text. `deadline_ns` is from es_deadline_in_ms(), or
  * ES_INFINITY. If the caller is the thread that drives the node, the node runs during the wait.
  *   ES_ENOPROC   no such process; if it existed, its exit reason is no longer known
- *   ES_ETIMEOUT  the process has not ended
- *   ES_ECLOSED   no node runs, or the node stopped before the process ended
+ *   ES_ETIMEOUT  the process has not exited
+ *   ES_ECLOSED   no node runs, or the node stopped before the process exited
  *   ES_EINVAL    the caller is a process (use es_monitor()), or `pid` belongs to another node
  *   ES_ENOMEM
  *
@@ -139,17 +140,16 @@ ES_API ES_CHECKED es_err es_wait_process(es_pid pid, int64_t deadline_ns, es_ter
 /* Returns a descriptor for an event loop that drives the node (es_options.is_driven). It is readable as long
  * as a process can run, a timer is due, or a descriptor that a process waits for is ready. The loop then
  * calls es_loop_step(). Wait for POLLIN only, level-triggered. The node owns the descriptor, and
- * es_node_stop() closes it. ES_ECLOSED: no node runs; ES_EINVAL: the node has threads of its own. Any thread.
- */
+ * es_node_stop() closes it. ES_ECLOSED: no node runs; ES_EINVAL: the node has its own threads. Any thread. */
 ES_API int es_loop_fd(void);
 
-/* Runs processes in the calling thread for about `budget_ns` (0: one turn; ES_INFINITY: until no process can
- * run). Returns the time in nanoseconds after which the thread must call it again at the latest: 0 means at
- * once, ES_INFINITY means when es_loop_fd() is readable. That descriptor is readable in the two other cases
- * too, so a loop may watch it alone.
+/* Runs processes in the calling thread for about `budget_ns` (0: one time slice; ES_INFINITY: until no
+ * process can run). Returns the time in nanoseconds after which the thread must call it again at the latest:
+ * 0 means immediately, ES_INFINITY means when es_loop_fd() is readable. That descriptor is readable in the
+ * two other cases too, so a loop may watch it alone.
  *
  * A process that computes or blocks delays the loop and all other processes, because no other thread takes
- * over. After 100 ms there is a report (E0120).
+ * over. After 100 ms the node logs a report (E0120).
  *
  * The first thread that calls this function drives the node until es_node_stop(). es_try_call() and
  * es_wait_process() in that thread run the node while they wait.
@@ -158,10 +158,11 @@ ES_API int es_loop_fd(void);
  *   ES_ELIMIT   no memory for a signal stack */
 ES_API int64_t es_loop_step(int64_t budget_ns);
 
-/* ------------------------ the node that runs */
+/* ------------------------ the running node */
 
-/* Ends the node at once: flushes the logs and exits the OS process with exactly `status`. No process gets an
- * exit signal, and the functions of atexit(3) do not run. Any thread. Source: erlang:halt/1. */
+/* Terminates the node immediately: flushes the logs and exits the OS process with exactly `status`. No
+ * process gets an exit signal, and the functions of atexit(3) do not run. Any thread. Source:
+ * erlang:halt/1. */
 ES_API ES_NORETURN void es_halt(int status);
 
 /* Returns the time of the node's clock in nanoseconds: monotonic, and virtual in a simulated world. Any
@@ -169,7 +170,7 @@ ES_API ES_NORETURN void es_halt(int status);
 ES_API int64_t es_now_ns(void);
 
 /* Returns the deadline that is `time_ms` from now, for a parameter `deadline_ns`. ES_INFINITY stays as it is.
- * The log warns of a deadline that is plainly a duration, such as 5000. Any thread. */
+ * The log warns of a deadline that is evidently a duration, such as 5000. Any thread. */
 ES_API int64_t es_deadline_in_ms(int64_t time_ms);
 
 /* For Engset's libraries. Returns `deadline_ns`, or `timeout_ms` after the end of the last stop in a debugger
@@ -177,16 +178,16 @@ ES_API int64_t es_deadline_in_ms(int64_t time_ms);
 ES_API int64_t esi_deadline_after_debugger(int64_t deadline_ns, int64_t timeout_ms);
 
 /* Returns an unpredictable random number, for names, tokens and choices. It costs a system call. In a
- * simulated world the number comes from the seed, so that a program that calls this function, and not the
- * system, repeats its run. Any thread; in a simulated world, processes only. Source: rand:uniform/1,
- * crypto:strong_rand_bytes/1. */
+ * simulated world the number comes from the seed, so that a program that calls this function, instead of the
+ * system's generator, is reproducible. Any thread; in a simulated world, processes only. Source:
+ * rand:uniform/1, crypto:strong_rand_bytes/1. */
 ES_API uint64_t es_random(void);
 
-/* Declares that a fault whose address is in the library `soname` ("libosip2.so.15") ends only the process.
- * The program thereby promises that the library holds no lock and no shared state. The log has a warning if the
- * library imports functions for locks, for thread keys, or uselocale(). ES_ENOTFOUND: the library
- * is not loaded. ES_ELIMIT: 32 libraries are declared already. ES_EINVAL: the name has more than 63 bytes.
- * ES_ENOMEM: nothing was declared. Any thread. See docs/explanation/containment.md. */
+/* Declares that a fault whose address is in the library `soname` ("libosip2.so.15") terminates only the
+ * process. The program thereby promises that the library holds no lock and no shared state. The log has a
+ * warning if the library imports functions for locks, for thread keys, or uselocale(). ES_ENOTFOUND: the
+ * library is not loaded. ES_ELIMIT: 32 libraries are already declared. ES_EINVAL: the name has more than 63
+ * bytes. ES_ENOMEM: nothing was declared. Any thread. See docs/explanation/containment.md. */
 ES_API es_err es_contain(const char *soname);
 
 /* Counters of the node, for tests and displays. */
@@ -198,8 +199,8 @@ typedef struct es_node_info {
     int64_t processes;         /* processes that exist now */
     int64_t process_limit;     /* how many may exist: es_options.process_limit */
     int64_t spawned;           /* processes spawned since the start of the program */
-    int64_t crashes;           /* processes that ended by a fault or by abort() */
-    int64_t crashes_contained; /* those of them whose end was not the end of the node */
+    int64_t crashes;           /* processes terminated by a fault or by abort() */
+    int64_t crashes_contained; /* those of them that did not terminate the node */
     int64_t handovers;     /* how often a spare thread took over from a process that blocked or computed */
     int64_t forced_kills;  /* processes that were killed while they computed */
     int dedicated_threads; /* those of `threads` that one process has to itself */
@@ -209,9 +210,9 @@ typedef struct es_node_info {
 /* Writes the counters of the node to `*out`. Any thread. */
 ES_API void es_node_info_get(es_node_info *out);
 
-/* Returns true once a process has crashed because it needed a dead lock: a pthread lock that another process has left
- * locked at its exit. Only a restart of the program frees that lock, so a liveness probe should fail from then on.
- * Any thread. See docs/explanation/containment.md. */
+/* Returns true once a process has crashed because it needed a dead lock: a pthread lock that another process
+ * has left locked at its exit. Only a restart of the program frees that lock, so a liveness probe should fail
+ * from then on. Any thread. See docs/explanation/containment.md. */
 ES_API bool es_node_needs_restart(void);
 
 ES_END_DECLS

@@ -1,8 +1,8 @@
 /* engset/overload.h - for other headers: calls the function that suits the type of an argument.
  *
  * `_Generic((x), ...)(x)` contains `x` twice, so a compiler reports a mistake in `x` twice, and 2^n times in
- * n nested macros. A temporary variable cannot help: it needs a block, and the literals in `x` would die at
- * the end of that block. Each compiler has its own way to report the mistake once:
+ * n nested macros. A temporary variable cannot help: it needs a block, and the literals in `x` would become
+ * invalid at the end of that block. Each compiler has its own way to report the mistake once:
  *
  *   clang   has overloaded functions, so `x` appears once.
  *   gcc     skips the rest of a _Generic whose selector is invalid, so an outer _Generic encloses both

@@ -5,7 +5,7 @@
  *         es_branch(sum_left, &left);            // void sum_left(int *result)
  *         es_branch(sum_right, &right);
  *     }
- *     printf("%d\n", left + right);              // both have ended
+ *     printf("%d\n", left + right);              // both have exited
  *
  * Each branch is a process. It may use variables of the process that started it, which waits at the end of
  * the block and outlives its branches, even if it is killed. C only. Source: occam's PAR. */
@@ -20,20 +20,20 @@
 /* The processes that are enrolled in a barrier wait for each other. */
 typedef struct esi_barrier_of *es_barrier;
 
-/* Makes a barrier in which the caller is enrolled. It is gone when no process is enrolled any more. Without
- * memory the caller ends. Process only (elsewhere it ends the OS process with a message). */
+/* Creates a barrier in which the caller is enrolled. It is destroyed when no process is enrolled any more. If
+ * memory runs out, the caller exits. Process only (elsewhere it terminates the OS process with a message). */
 ES_API es_barrier es_barrier_new(void);
 
-/* Enrols the caller; a second call has no effect. ES_ECLOSED: the barrier is gone. ES_ENOMEM.
+/* Enrols the caller; a second call has no effect. ES_ECLOSED: the barrier no longer exists. ES_ENOMEM.
  * Process only. */
 ES_API ES_CHECKED es_err es_barrier_enrol(es_barrier barrier);
 
-/* Waits until all enrolled processes have called this. A caller that is not enrolled ends with {badarg,
- * barrier_sync}. Process only. */
+/* Waits until all enrolled processes have called this. A caller that is not enrolled exits with
+ * {badarg, barrier_sync}. Process only. */
 ES_API void es_barrier_sync(es_barrier barrier);
 
-/* The others no longer wait for the caller. A process also resigns when it ends. ES_ENOTFOUND: it is not
- * enrolled. Process only. */
+/* Removes the caller from the barrier, so that the others no longer wait for it. A process also resigns when
+ * it exits. ES_ENOTFOUND: it is not enrolled. Process only. */
 ES_API es_err es_barrier_resign(es_barrier barrier);
 
 /* ------------------------ branches */
@@ -44,7 +44,7 @@ struct esi_par;
 struct esi_par_block {
     struct esi_par *par;
     es_barrier barrier;
-    es_term *reason; /* where to put the reason, or NULL: the caller ends with it */
+    es_term *reason; /* where to put the reason, or NULL: the caller exits with it */
     bool is_begun;
     ESI_RESERVED(23);
 };
@@ -57,12 +57,12 @@ ES_API void esi_par_branch(struct esi_par_block *block, void (*function)(void), 
 #pragma GCC system_header
 #endif
 
-/* Runs the block that follows, which starts branches, and waits until all of them have ended.
+/* Runs the block that follows, which starts branches, and waits until all of them have exited.
  *
- * If a branch ends with a reason other than `normal`, the others are killed, and then the caller ends with
+ * If a branch exits with a reason other than `normal`, the others are killed, and then the caller exits with
  * that reason. es_try_par() puts the reason into `*reason`, an es_term, instead; after success that is
  * `normal`. The caller owns it until es_drop(). A process that leaves the block by break, return, goto or
- * longjmp() kills the branches. Process only (elsewhere it ends the OS process with a message). */
+ * longjmp() kills the branches. Process only (elsewhere it terminates the OS process with a message). */
 #define es_par             ESI_PAR(NULL, NULL)
 #define es_try_par(reason) ESI_PAR(NULL, (reason))
 
@@ -70,8 +70,8 @@ ES_API void esi_par_branch(struct esi_par_block *block, void (*function)(void), 
  * waits for the branches, and no barrier opens before all of them are started. */
 #define es_par_barrier(barrier) ESI_PAR((barrier), NULL)
 
-/* Starts a branch, with arguments as for es_spawn(). Without memory, or with too many processes, the block
- * ends as if the branch had ended with system_limit. */
+/* Starts a branch, with arguments as for es_spawn(). If memory runs out, or too many processes exist, the
+ * block fails as if the branch had exited with system_limit. */
 #define es_branch(...) ESI_SPAWN_PICK(__VA_ARGS__, ESI_BRANCH2, ESI_BRANCH1, ~)(__VA_ARGS__)
 
 #define ESI_PAR_NAME es_branch_outside_es_par

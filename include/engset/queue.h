@@ -1,13 +1,13 @@
-/* engset/queue.h - a queue of terms in one process, open at both ends.
+/* engset/queue.h - a queue of terms in one process, with access to both ends.
  *
  *     es_queue waiting = {0};
  *     es_queue_push(&waiting, ES_TUPLE(job, 1));
  *     es_term next = es_queue_pop(&waiting);
  *     es_drop(next);
  *
- * The queue holds copies, as es_keep() makes them. They count for the memory of the process, and are freed when
- * it ends. A push or a pop takes constant time on average. Process only (elsewhere a push ends the OS process
- * with a message). Source: Erlang's module queue. */
+ * The queue holds copies, as es_keep() makes them. They count toward the memory of the process, and are freed
+ * when it exits. A push or a pop takes constant time on average. Process only (elsewhere a push terminates
+ * the OS process with a message). Source: Erlang's module queue. */
 #ifndef ENGSET_QUEUE_H
 #define ENGSET_QUEUE_H
 
@@ -24,7 +24,7 @@ typedef struct es_queue {
 
 ES_API void esi_queue_push(es_queue *queue, es_term term, bool at_front);
 #ifndef __cplusplus
-/* Add a copy of a literal or term at the back, or at the front. Without memory the process ends with
+/* Add a copy of a literal or term at the back, or at the front. If memory runs out, the process exits with
  * system_limit, and for a pattern or es_none() with {badarg, queue_push}. */
 #define es_queue_push(queue, x)       esi_queue_push((queue), esi_lend(ES_T(x)), false)
 #define es_queue_push_front(queue, x) esi_queue_push((queue), esi_lend(ES_T(x)), true)
@@ -35,8 +35,8 @@ ES_API void esi_queue_push(es_queue *queue, es_term term, bool at_front);
 ES_API ES_CHECKED es_term es_queue_pop(es_queue *queue);
 ES_API ES_CHECKED es_term es_queue_pop_back(es_queue *queue);
 
-/* Returns the term number `index`, counted from 0 at the front; es_none() if there is none. It is lent as long
- * as it is in the queue. */
+/* Returns the term at `index`, counted from 0 at the front; es_none() if there is none. It is lent as long as
+ * it is in the queue. */
 ES_API es_term es_queue_get(const es_queue *queue, size_t index);
 
 /* Returns the number of terms. */

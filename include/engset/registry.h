@@ -8,13 +8,14 @@
  *
  * A registry is an atom that keeps one set of keys apart from others. It is not a process and needs no start.
  * Keys are compared as by es_equal(). A name and a group with the same key do not affect each other. The
- * entries of a process end with it, before its links and monitors are told. An isolated child has registries
- * of its own. Names for a whole cluster are in engset/global.h.
+ * entries of a process are removed when it exits, before its links and monitors are notified. An isolated
+ * child has registries of its own. Names for a whole cluster are in engset/global.h.
  *
- * Each entry, with its key and value, counts for the memory limit of a process that has .counts_all_memory.
+ * Each entry, with its key and value, counts toward the memory limit of a process that has
+ * .counts_all_memory.
  *
- * Other processes run while a long list is made or a large group gets a message. An entry that exists during
- * the whole call is included once. One that comes or goes meanwhile may be left out.
+ * Other processes run while a long list is built or a message is sent to a large group. An entry that exists
+ * during the whole call is included once. One that is added or removed meanwhile may be omitted.
  *
  * Each function may fail with ES_ENOMEM, and with ES_EINVAL for a term that is a pattern. Source: Elixir's
  * Registry. */
@@ -33,7 +34,7 @@ ES_API es_pid esi_registry_whereis(es_atom registry, es_term key);
 
 #ifndef __cplusplus
 /* The name `key` in `registry`, as the term {via, Registry, Key}, which is valid to the end of the block. It
- * stands for a local name in es_send(), es_call(), es_cast() and the other requests to behaviours and
+ * can replace a local name in es_send(), es_call(), es_cast() and the other requests to behaviours and
  * supervisors. A monitor or a timer needs the pid. */
 #define ES_VIA(registry, key) es_lend(ES_TUPLE(es_am_via, registry, key))
 
@@ -67,11 +68,11 @@ ES_API ES_CHECKED es_err esi_find_or_start_child(es_term supervisor, es_term nam
 /* Writes the process that has `name`, an ES_VIA(), to `*out`. If there is none, starts one as es_try_start()
  * does, with its errors. The new process has the name before its init runs.
  *
- * Of many callers one starts the process, and the others wait until its init has succeeded. If that start
- * fails, the next caller tries its own. `options` (may be NULL) apply to a new process only: a process that
- * is found is neither linked nor monitored. But all waits for other callers' starts together take at most
- * .start_timeout_ms (ES_ETIMEOUT). The caller's own start then has that time in full. Inits that wait for
- * each other here are reported as a deadlock. Process only (elsewhere ES_ENOPROC). */
+ * If there are several callers, one starts the process, and the others wait until its init has succeeded. If
+ * that start fails, the next caller tries its own. `options` (may be NULL) apply to a new process only: a
+ * process that is found is neither linked nor monitored. But all waits for other callers' starts together
+ * take at most .start_timeout_ms (ES_ETIMEOUT). The caller's own start then has that time in full. Inits that
+ * wait for each other here are reported as a deadlock. Process only (elsewhere ES_ENOPROC). */
 #define es_find_or_start(name, options, behaviour, args, out, why) \
     esi_find_or_start((name), (options), (behaviour), esi_lend(ES_T(args)), (out), (why))
 
@@ -82,7 +83,7 @@ ES_API ES_CHECKED es_err esi_find_or_start_child(es_term supervisor, es_term nam
 
 /* As es_find_or_start(), but starts the process as es_start_child() does, with its errors. The supervisor is
  * asked only if no process has the name. ES_EINVAL: it is not ES_SIMPLE_ONE_FOR_ONE, or has a start function
- * in place of a behaviour.
+ * instead of a behaviour.
  *
  * A restarted child has the name again. If the name has gone to another process before the restart, the
  * supervisor removes the child. Process only (elsewhere ES_ENOPROC). */
@@ -100,8 +101,8 @@ ES_API int64_t esi_registry_send_except(es_atom registry, es_term key, es_pid ex
 ES_API int64_t esi_registry_member_count(es_atom registry, es_term key);
 
 #ifndef __cplusplus
-/* Makes the calling process a member of the group `key`, with a copy of `value`. ES_EEXIST: it is a member
- * already, and now has the new value. Process only (elsewhere ES_ENOPROC). */
+/* Makes the calling process a member of the group `key`, with a copy of `value`. ES_EEXIST: it is already a
+ * member, and now has the new value. Process only (elsewhere ES_ENOPROC). */
 #define es_registry_join(registry, key, value) \
     esi_registry_join((registry), esi_lend(ES_T(key)), esi_lend(ES_T(value)))
 
@@ -109,12 +110,12 @@ ES_API int64_t esi_registry_member_count(es_atom registry, es_term key);
  * begun may still reach it. ES_ENOTFOUND: it is not a member. Process only (elsewhere ES_ENOPROC). */
 #define es_registry_leave(registry, key) esi_registry_leave((registry), esi_lend(ES_T(key)))
 
-/* Writes the list [{Pid, Value}] of a group's members to `*out`, in the order in which they joined. The caller
- * owns it until es_drop(). Any thread. */
+/* Writes the list [{Pid, Value}] of a group's members to `*out`, in the order in which they joined. The
+ * caller owns it until es_drop(). Any thread. */
 #define es_registry_members(registry, key, out) esi_registry_members((registry), esi_lend(ES_T(key)), (out))
 
 /* Returns the number of a group's members, without visiting them, or a negative error. A process that is
- * ending may count until its links and monitors are told. Any thread. */
+ * exiting may count until its links and monitors are notified. Any thread. */
 #define es_registry_member_count(registry, key) esi_registry_member_count((registry), esi_lend(ES_T(key)))
 
 /* Sends `x` to each member of a group, as es_send() does, and returns their number. A process that joins
@@ -123,7 +124,7 @@ ES_API int64_t esi_registry_member_count(es_atom registry, es_term key);
 #define es_registry_send(registry, key, x) \
     esi_registry_send((registry), esi_lend(ES_T(key)), esi_lend(ES_T(x)))
 
-/* As es_registry_send(), but leaves out the process `except`, such as es_self(), and does not count it. */
+/* As es_registry_send(), but skips the process `except`, such as es_self(), and does not count it. */
 #define es_registry_send_except(registry, key, except, x) \
     esi_registry_send_except((registry), esi_lend(ES_T(key)), (except), esi_lend(ES_T(x)))
 #endif
@@ -138,8 +139,8 @@ ES_API ES_CHECKED es_err es_registry_keys(es_atom registry, es_pid pid, es_term 
  * name and a group appears twice. The caller owns the list until es_drop(). Any thread. */
 ES_API ES_CHECKED es_err es_registry_all_keys(es_atom registry, es_term *out);
 
-/* Returns the length of that list, without visiting the keys. Those of a process that is ending may count
- * until its links and monitors are told. Any thread. */
+/* Returns the length of that list, without visiting the keys. Those of a process that is exiting may count
+ * until its links and monitors are notified. Any thread. */
 ES_API int64_t es_registry_key_count(es_atom registry);
 
 ES_END_DECLS

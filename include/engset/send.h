@@ -4,8 +4,8 @@
  *     es_send(printer, ES_TUPLE(line, "text"));      // ES_ATOMS(printer): the process with that name
  *
  * A message is a copy. es_give() sends a struct without a copy (engset/memory.h). A receiver takes messages
- * with es_receive (engset/receive.h). For a request and its answer see es_ask() (engset/call.h), for a
- * message at a later time es_send_after() (engset/link.h). */
+ * with es_receive (engset/receive.h). For a request and its reply see es_ask() (engset/call.h), for a message
+ * at a later time es_send_after() (engset/link.h). */
 #ifndef ENGSET_SEND_H
 #define ENGSET_SEND_H
 
@@ -29,7 +29,7 @@ typedef struct es_name {
 #endif
 
 /* A receiver as a literal, for functions that take it as a term: a pid, a name, ES_AT(), an alias, or a term
- * that is one. Other values are refused when the program runs. */
+ * that is one. Other values are rejected when the program runs. */
 #define ESI_TO(to) ESI_STRICT_BY_TYPE(esi_as_destination, ESI_TO_TYPES, esi_tl, to)
 ESI_INLINE es_literal esi_t_at(esi_cell *cell, es_name value)
 {
@@ -62,38 +62,39 @@ ES_API es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms);
 ESI_DISPATCHER(es_err, esi_send_by_type, ESI_SEND_TYPES, es_term, ESI_NOT_A_DESTINATION);
 
 /* Sends a copy of `x` to `to`: a pid, a local name (es_atom), ES_AT(name, node), an alias (es_ref), or a term
- * that is one of these. Does not wait, except for the connection to another node: while 1,024 messages or
- * 1 MiB wait there (es_join_options.busy_bytes), a process waits for its turn. es_send_wait() limits that
- * time. An answer (es_reply_to()) never waits. Returns ES_OK also if the receiver
- * has ended, or is on another node to which there is no connection.
+ * that is one of these. Does not wait, except for the connection to another node: a process waits while 1,024
+ * messages or 1 MiB are queued there (es_join_options.busy_bytes). es_send_wait() limits that time. A reply
+ * (es_reply_to()) never waits. Returns ES_OK even if the receiver has exited, or is on another node to which
+ * there is no connection.
  *   ES_ENAME    no process has the local name
  *   ES_ENOMEM
  *   ES_ECLOSED  the caller is a thread that is not a process, and no node runs
  *
- * A message that is a pattern, or a term `to` that is not a receiver, ends the sender with {badarg, send}. In
- * a thread that is not a process the result is ES_EINVAL. Any thread. Source: erlang:send/2. */
+ * A message that is a pattern, or a term `to` that is not a receiver, terminates the sender with
+ * {badarg, send}. In a thread that is not a process the result is ES_EINVAL. Any thread. Source:
+ * erlang:send/2. */
 #define es_send(to, x) ESI_DISPATCH(esi_send_by_type, ESI_SEND_TYPES, (to), esi_lend(ES_T(x)))
 
-/* As es_send() to the alias `alias` (es_ref), but the message comes before all messages without priority that
- * wait in the receiver's mailbox. The receiver allows this: it has made the alias with ES_ALIAS_PRIORITY
- * (engset/link.h). Through another alias the message comes in the usual order. It does not interrupt the
+/* As es_send() to the alias `alias` (es_ref), but the message is placed ahead of all messages without
+ * priority in the receiver's mailbox. The receiver allows this by creating the alias with ES_ALIAS_PRIORITY
+ * (engset/link.h). Through another alias the message arrives in the usual order. It does not interrupt the
  * handling of a message. Any thread. Source: erlang:send/3, option `priority` (OTP 28). */
 #define es_send_priority(alias, x) esi_send_priority((alias), esi_lend(ES_T(x)))
 
-/* As es_send(), for a receiver with a message limit, or for one on another node: waits until there is room,
- * at most `timeout_ms`. `to` is a pid, a local name or ES_AT(name, node). The caller handles signals while it
- * waits. ES_INFINITY: no time limit.
- *   ES_ETIMEOUT  there was no room in time
+/* As es_send(), for a receiver with a message limit, or for one on another node: waits until there is free
+ * space, at most `timeout_ms`. `to` is a pid, a local name or ES_AT(name, node). The caller handles signals
+ * while it waits. ES_INFINITY: no time limit.
+ *   ES_ETIMEOUT  no space became free in time
  *   ES_EBUSY     `timeout_ms` is 0, and the connection to another node is busy
- *   ES_ECLOSED   the receiver ended
+ *   ES_ECLOSED   the receiver exited
  *   ES_ENAME     no process has that name
  *   ES_EDEADLK   the wait would close a cycle of waiting processes
  *   ES_ENOPROC   the caller is a thread that is not a process: use es_try_call(), see
  *                docs/how-to/foreign-threads.md
  *   ES_ENOMEM
  *
- * Another kind of receiver, or a message that is a pattern, ends the sender with {badarg, send_wait}. Process
- * only. */
+ * Any other kind of receiver, or a message that is a pattern, terminates the sender with {badarg, send_wait}.
+ * Process only. */
 #define es_send_wait(to, x, timeout_ms) esi_send_wait(esi_lend(ESI_TO(to)), esi_lend(ES_T(x)), (timeout_ms))
 #endif
 

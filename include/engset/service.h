@@ -9,17 +9,17 @@
  * The service's process runs on each listed node, and votes. One node, the *holder*, has a lease that a
  * majority renews, and runs the *copy*: the child or application, with all processes that it spawns. Without
  * a renewal the holder stops its copy after 3/4 of the lease, and kills it at the end. The next holder waits
- * for 1.5 leases, and so does a node before its first vote. When a node that comes earlier in the list is
- * back, the service moves there, and the copy can hand over its state. After each failed move the holder
- * waits longer before the next one.
+ * for 1.5 leases, and so does a node before its first vote. When a node that is earlier in the list returns,
+ * the service moves there, and the copy can hand over its state. After each failed move the holder waits
+ * longer before the next one.
  *
  * With .nodes = ES_ELASTIC there is no list. Each node that starts the service is a *member*, and the lease
  * is a row in PostgreSQL. The copy stays where it runs until that node is drained, stops or fails. See
  * docs/how-to/elastic.md.
  *
- * If the copy ends by itself or cannot start, the service's process gives up the lease and ends with that
+ * If the copy exits by itself or cannot start, the service's process releases the lease and exits with that
  * reason. To restart a server in place, make a supervisor the copy. A node that was paused may run its copy
- * for a moment beside the next holder's: see es_service_number() and docs/how-to/failover.md.
+ * briefly at the same time as the next holder: see es_service_number() and docs/how-to/failover.md.
  *
  * Source: OTP's distributed applications; leases (Gray and Cheriton, 1989). C only. */
 #ifndef ENGSET_SERVICE_H
@@ -35,18 +35,20 @@ typedef struct es_service_spec {
     const es_behaviour *behaviour; /* the copy: a server, a supervisor or another behaviour */
     const char *name;              /* the local name under which it is registered */
     const char *args;              /* a term as text, for its init; NULL: [] */
-    /* Instead of these three: the name of an application. Those that it needs must run already. */
+    /* Instead of these three: the name of an application. The applications that it needs must already be
+     * running. */
     const char *application;
     /* The local name of the process that clients call. It gets the service's name, an atom, as its global
      * name. NULL: the process of .behaviour, or the group leader of .application. */
     const char *published;
     /* ES_NODES(): at most 15, the preferred one first. All must have the same list and the same .lease_ms.
-     * Without nodes the copy runs here, from the start of the service on, without lease and global name.
+     * Without nodes the copy runs here, from the start of the service on, without a lease or a global name.
      * Also ES_ELASTIC or ES_ELASTIC_CLIENT. */
     const char *const *nodes;
     int64_t lease_ms; /* 100 to 3,600,000; 0: 5,000 */
-    /* A folder for the file SERVICE.number, which no other node uses. The fencing numbers then rise whatever
-     * the wall clocks say. NULL: they rise across restarts if those clocks agree within a lease. */
+    /* A directory for the file SERVICE.number, which no other node uses. The fencing tokens then increase
+     * regardless of the wall clocks. NULL: they increase across restarts if those clocks agree within a
+     * lease. */
     const char *number_folder;
     /* The name of an application whose settings `nodes` (a list of atoms, `elastic` or `elastic_client`),
      * `lease_ms`, `number_folder` and `database` (binaries) replace these fields, if they are set. They are
@@ -54,18 +56,18 @@ typedef struct es_service_spec {
     const char *settings;
     int64_t shutdown_ms;  /* how long the copy has to stop, while the lease lasts; 0: 4,000 */
     int64_t hand_over_ms; /* how long its state may take to reach the next holder; 0: 5,000 */
-    /* A copy that has not started within this time is killed, and ends with `timeout`. 0: no limit. */
+    /* A copy that has not started within this time is killed, and exits with `timeout`. 0: no limit. */
     int64_t start_timeout_ms;
     /* The interval at which the service checks whether the published process, a behaviour, responds. If it
-     * does not answer within the same time, the copy is killed, and ends with `killed`. With .application it
-     * needs .published. 0: no check. */
+     * does not respond within the same time, the copy is killed, and exits with `killed`. With .application
+     * it needs .published. 0: no check. */
     int64_t heartbeat_ms;
-    /* The service also moves, with its state, when its process is stopped in order: by its supervisor, by
+    /* The service also moves, with its state, when its process is stopped gracefully: by its supervisor, by
      * SIGTERM or by `engset upgrade --restart`. Its child needs the time for that: a .shutdown_ms above the
      * sum of .shutdown_ms and .hand_over_ms here. */
     bool hand_over_at_stop;
-    /* Only an elastic member uses these two: a URI of libpq, "postgresql://...", and a store of the program's
-     * own (engset/store.h), which gets .database as its address. */
+    /* Only an elastic member uses these two: a libpq URI, "postgresql://...", and a custom store
+     * (engset/store.h), which gets .database as its address. */
     const char *database;
     const struct es_store *store;
     ESI_RESERVED(112);
@@ -78,9 +80,9 @@ ES_API ES_NORETURN void esi_service_main(const es_behaviour *service, es_term ar
 
 #ifndef __cplusplus
 /* The name of the published process of `service`, a string, wherever it runs: for es_call(), es_ask(),
- * es_cast(), es_send() and the like, also in a thread. A call waits for a holder within its timeout, and is
- * repeated only if it was certainly not delivered. es_try_call() returns
- *   ES_EBUSY                 not done: there was no holder in time. es_last_detail() has the cause, and
+ * es_cast(), es_send() and similar functions, also in a thread. A call waits for a holder within its timeout,
+ * and is repeated only if it was certainly not delivered. es_try_call() returns
+ *   ES_EBUSY                 not done: there was no holder in time. es_last_detail() returns the cause, and
  *                            es_call() exits with {not_done, Text}
  *   ES_ETIMEOUT, ES_ECLOSED  unknown: the copy may have handled the request
  *   ES_EINVAL                this node knows no such service */
@@ -88,15 +90,16 @@ ES_API ES_NORETURN void esi_service_main(const es_behaviour *service, es_term ar
 #endif
 
 /* Return the published process, and its node. A listed node knows them from the holder; any other node looks
- * up the global name. ES_NO_PID, or an atom with w 0: this node knows of no copy that runs. Process only. */
+ * up the global name. ES_NO_PID, or an atom whose .w is 0: this node knows of no running copy.
+ * Process only. */
 ES_API es_pid es_service_whereis(const char *service);
 ES_API es_atom es_service_node(const char *service);
 
 /* Returns ES_OK if this node is ready for calls to `service`, an ES_SERVICE() or ES_ENTITIES(): for a
- * readiness probe. The node has once known a holder of each shard. With a list, it is in contact with a
- * majority, and votes if it is listed. As an elastic member, it has a lease and reaches the other holders;
- * the failure of another member does not change that.
- *   ES_EBUSY    it is not ready, or cannot connect to its store: es_last_detail() has the cause
+ * readiness probe. The node must have known a holder of each shard at some time. With a list, it is in
+ * contact with a majority, and votes if it is listed. As an elastic member, it has a lease and reaches the
+ * other holders; the failure of another member does not change that.
+ *   ES_EBUSY    it is not ready, or cannot connect to its store: es_last_detail() returns the cause
  *   ES_ECLOSED  the service is not started on this node
  *
  * Waits only for the service's process of this node. Process only. */
@@ -108,8 +111,9 @@ ES_API ES_CHECKED es_err es_service_check(const char *service);
  *   ES_ECLOSED  there is none, or this node does not hold the lease
  *   ES_ENOMEM */
 
-/* Returns the fencing number of the copy that runs here. It is positive, and greater than that of each
- * earlier copy. Send it with each write to a shared resource, which refuses a lower one than it has seen. */
+/* Returns the fencing token of the copy that runs here. It is positive, and greater than that of each earlier
+ * copy. Send it with each write to a shared resource, which must reject a token lower than one that it has
+ * seen. */
 ES_API int64_t es_service_number(const char *service);
 
 /* Returns whether the copy is being stopped for a move: a preferred node takes the service back, this
@@ -119,13 +123,14 @@ ES_API bool es_service_is_moving(const char *service);
 ES_API es_err esi_service_hand_over(const char *service, es_term state);
 #ifndef __cplusplus
 /* Leaves the term `state` for the next copy. Call it in terminate of a server that traps exits, or in
- * prep_stop. ES_ECLOSED also if the service is not moving. ES_EEXIST: this copy has left a state already. */
+ * prep_stop. It also returns ES_ECLOSED if the service is not moving. ES_EEXIST: this copy has already left a
+ * state. */
 #define es_service_hand_over(service, state) esi_service_hand_over((service), esi_lend(ES_T(state)))
 #endif
 
-/* Writes the state that the copy directly before this one has left to `*out`; the caller owns it until
- * es_drop(). ES_ENOTFOUND: there is none, as after the loss of a node, or it was taken already.
- * If the copy then fails in its init, the next one may get the same state: so answer no client until init has
+/* Writes the state that the immediately preceding copy has left to `*out`; the caller owns it until
+ * es_drop(). ES_ENOTFOUND: there is none, as after the loss of a node, or it was already taken. If the copy
+ * then fails in its init, the next one may get the same state, so do not reply to any client until init has
  * succeeded. */
 ES_API ES_CHECKED es_err es_service_take_state(const char *service, es_term *out);
 

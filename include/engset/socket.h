@@ -6,9 +6,10 @@
  *     …
  *     int fd = es_accept(listener, NULL, ES_INFINITY);
  *
- * A connection is a stream: es_read(), es_write() and es_active() are in engset/stream.h, which also says who
- * owns a descriptor and what a deadline is. es_resolve() looks up host names (engset/resolve.h), and
- * es_tls_connect() encrypts a connection (engset/tls.h). ES_LISTENER() is a whole server (engset/listener.h). */
+ * A connection is a stream: es_read(), es_write() and es_active() are in engset/stream.h, which also explains
+ * who owns a descriptor and what a deadline is. es_resolve() looks up host names (engset/resolve.h), and
+ * es_tls_connect() encrypts a connection (engset/tls.h). ES_LISTENER() is a complete server
+ * (engset/listener.h). */
 #ifndef ENGSET_SOCKET_H
 #define ENGSET_SOCKET_H
 
@@ -27,12 +28,12 @@ typedef struct es_address {
 
 /* Parses an address as text: "127.0.0.1:5060" or "[::1]:5060", with numbers only and without a lookup;
  * "unix:/run/x.sock", a path of at most 107 bytes; or "unix:@name", a name in Linux's abstract namespace,
- * which is not a file and disappears with its listener. ES_EINVAL: es_last_detail() says what is wrong. For
+ * which is not a file and disappears with its listener. ES_EINVAL: es_last_detail() describes the error. For
  * host names use es_resolve(). Any thread. */
 ES_API ES_CHECKED es_err es_address_parse(const char *text, es_address *out);
 
-/* Writes the address as text that es_address_parse() accepts, cut to `size`. Returns the full length. Any
- * thread. */
+/* Writes the address as text that es_address_parse() accepts, truncated to `size`. Returns the full length.
+ * Any thread. */
 ES_API int64_t es_address_print(const es_address *address, char *buffer, size_t size);
 
 /* ------------------------ connections: TCP and Unix */
@@ -45,9 +46,9 @@ typedef struct es_listen_options {
      * (SO_REUSEPORT). */
     bool reuse_port;
     bool only_v6; /* IPv6: "[::]" does not accept IPv4 connections */
-    /* TCP: after this long without traffic the system probes the peer, and ends the connection if about the
-     * same time passes without an answer. Rounded up to seconds, at most 9 hours; 0: no probes. A Unix socket
-     * needs none. */
+    /* TCP: after this long without traffic the system probes the peer, and closes the connection if about the
+     * same time passes without a response. Rounded up to seconds, at most 9 hours; 0: no probes. A Unix
+     * socket needs none. */
     int64_t keepalive_ms;
     /* TCP only: SO_SNDBUF and SO_RCVBUF of each connection, see socket(7); 0: the system adapts them. */
     int send_buffer_bytes, receive_buffer_bytes;
@@ -61,12 +62,12 @@ typedef struct es_listen_options {
  * `options` may be NULL.
  *
  * TCP: SO_REUSEADDR is set, so that a restart does not wait for earlier connections. TCP_NODELAY is on for
- * all accepted connections (unlike in Erlang), which costs nothing if the program writes each answer in one
- * piece.
+ * all accepted connections (unlike in Erlang), which costs nothing if the program writes each response with
+ * one call.
  *
- * Unix: the path is removed when the listener is closed, if it is still the file that this call made. The
- * function replaces a path that an ended listener left behind. A socket that is in use, or a file that is not
- * a socket, is an error that names the path.
+ * Unix: the path is removed when the listener is closed, if it is still the file that this call created. The
+ * function replaces a path that a terminated listener left behind. A socket that is in use, or a file that is
+ * not a socket, is an error that names the path.
  *
  * "[::]" means every address of this machine, IPv6 and IPv4, whatever the value of net.ipv6.bindv6only. On a
  * machine without IPv6 it means "0.0.0.0", and es_local_address() returns that; with `only_v6` it is an error
@@ -82,13 +83,13 @@ ES_API int64_t es_listen(const es_address *local, const es_listen_options *optio
  * peer's address to `*peer` (may be NULL). Several processes may accept from one listener. A connection that
  * was lost before it was accepted is skipped.
  *
- * `listener` may be a stream socket on which the program has called listen(2). If it blocks, it gets O_NONBLOCK
- * only for the moment in which a waiting connection is taken. The connection never blocks.
+ * `listener` may be a stream socket on which the program has called listen(2). If it blocks, it gets
+ * O_NONBLOCK only for the moment in which a waiting connection is taken. The connection never blocks.
  *
- * When the OS process has no descriptors left, the listener pauses for 100 ms, or until es_close() or the end
- * of a process closes a descriptor. It repeats this as long as necessary. Connections that have waited for a
- * whole pause are accepted and closed, if a process owns the listener. The log gets one line a second. The call
- * continues to wait and does not fail.
+ * When the OS process has no descriptors left, the listener pauses for 100 ms, or until es_close() or the
+ * exit of a process closes a descriptor. It repeats this as long as necessary. Connections that have waited
+ * for a whole pause are accepted and closed, if a process owns the listener. The log gets one line per
+ * second. The call continues to wait and does not fail.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  the listener was closed
  *   ES_EINVAL   `listener` is not a listener
@@ -107,7 +108,8 @@ ES_API int64_t es_accept(int listener, es_address *peer, int64_t deadline_ns);
  * Process only. Source: gen_tcp:connect/4. */
 ES_API int64_t es_connect(const es_address *address, int64_t deadline_ns);
 
-/* As es_connect(), from the address `local`. Port 0: any free port. NULL: the system chooses the address, too.
+/* As es_connect(), from the address `local`. Port 0: any free port. NULL: the system chooses the address,
+ * too.
  *   ES_EINVAL  the two addresses are of different families, or are Unix addresses
  *   ES_EOS     also: `local` is in use (EADDRINUSE), or is not an address of this machine (EADDRNOTAVAIL)
  *
@@ -123,15 +125,15 @@ ES_API ES_CHECKED es_err es_peer_address(int fd, es_address *out);
 
 /* ------------------------ stored sockets */
 
-/* Stores a duplicate of the socket `fd` under `name`, in place of one that has the name. The caller still has
+/* Stores a duplicate of the socket `fd` under `name`, replacing any socket of that name. The caller still has
  * `fd`, and may close it. A name has 1 to 255 printable ASCII characters.
  *
- * A stored socket belongs to no process. It is open until es_socket_remove(), or until the OS process ends. At a
- * restart (engset/release.h) the next OS process gets it. A listener takes it by .socket_name.
+ * A stored socket belongs to no process. It is open until es_socket_remove(), or until the OS process exits.
+ * At a restart (engset/release.h) the next OS process gets it. A listener takes it by .socket_name.
  *
- * The sockets that systemd passes (LISTEN_FDS) are stored from the start, under their FileDescriptorName=. Its
- * default is the name of the unit, such as "web.socket". Without LISTEN_FDNAMES the name is "unknown". Several
- * with one name become "NAME:1", "NAME:2" and so on.
+ * The sockets that systemd passes (LISTEN_FDS) are stored from the start, under their FileDescriptorName=.
+ * Its default is the name of the unit, such as "web.socket". Without LISTEN_FDNAMES the name is "unknown".
+ * Several with one name become "NAME:1", "NAME:2" and so on.
  *   ES_EINVAL  the name is invalid; `fd` is not a socket; the caller is in a simulated world
  *   ES_ELIMIT  64 sockets are stored
  *   ES_EOS     no descriptor is left
@@ -152,7 +154,7 @@ ES_API es_err es_socket_remove(const char *name);
 /* ------------------------ datagrams */
 
 /* Opens a UDP socket bound to `local` (port 0: any free port; "[::]" as for es_listen()) and returns its
- * descriptor. This process owns it; es_close() closes it. ES_EOS: errno gives the cause and es_last_detail()
+ * descriptor. This process owns it; es_close() closes it. ES_EOS: errno has the cause, and es_last_detail()
  * the address (in use, forbidden, no such address). ES_ENOMEM. Process only. Source: gen_udp:open/2. */
 ES_API int64_t es_udp_open(const es_address *local);
 
@@ -168,9 +170,9 @@ ES_API ES_CHECKED es_err es_udp_local(int fd, es_address *out);
  * Process only. Source: gen_udp:recv/3. */
 ES_API int64_t es_recvfrom(int fd, void *buffer, size_t size, es_address *from, int64_t deadline_ns);
 
-/* Sends a datagram to `to`, waits for room until `deadline_ns`, and returns the number of bytes sent. Errors
- * as es_recvfrom(); ES_EOS: also a datagram that is too long (EMSGSIZE). Process only: any process, also one
- * that does not own the socket. Source: gen_udp:send/4. */
+/* Sends a datagram to `to`, waits for buffer space until `deadline_ns`, and returns the number of bytes sent.
+ * The errors are those of es_recvfrom(); ES_EOS: also a datagram that is too long (EMSGSIZE). Process only:
+ * any process, even one that does not own the socket. Source: gen_udp:send/4. */
 ES_API int64_t es_sendto(int fd, const void *buffer, size_t size, const es_address *to, int64_t deadline_ns);
 
 #if !defined(__cplusplus) && !defined(ESI_RUNTIME)

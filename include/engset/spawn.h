@@ -3,9 +3,9 @@
  *     es_pid pid = es_spawn(worker, ES_TUPLE(limit, 100));        // void worker(es_term args)
  *     es_spawn_opt(ES_WITH(.name = "clock", .link = true), clock_main);
  *
- * A process has its own mailbox, memory and resources, which are released when it ends, whatever the cause.
+ * A process has its own mailbox, memory and resources, which are released when it exits, whatever the cause.
  * But all processes of a node share one address space, so a wild write can damage another process: see
- * docs/explanation/containment.md. A process that holds state and answers requests is a server
+ * docs/explanation/containment.md. A process that holds state and replies to requests is a server
  * (engset/server.h); a supervisor starts processes and restarts them (engset/supervisor.h). */
 #ifndef ENGSET_SPAWN_H
 #define ENGSET_SPAWN_H
@@ -28,7 +28,7 @@ typedef enum es_priority {
 
 /* What happens to a message that exceeds the receiver's message limit. */
 typedef enum es_limit_policy {
-    ES_LIMIT_KILL = 0,    /* the receiver ends with the reason message_limit */
+    ES_LIMIT_KILL = 0,    /* the receiver exits with the reason message_limit */
     ES_LIMIT_DROP_NEWEST, /* the new message is dropped and counted */
     ES_LIMIT_DROP_OLDEST, /* the receiver drops and counts its oldest message when it takes its inbox */
 } es_limit_policy;
@@ -41,38 +41,40 @@ typedef struct es_spawn_options {
     es_ref *monitor;
     /* register it under this name in the same step. A taken name: ES_ETAKEN, and no process is spawned */
     const char *name;
-    const char *label; /* a description of the process for reports, cut at 31 bytes: see es_label() */
+    const char *label; /* a description of the process for reports, truncated to 31 bytes: see es_label() */
     es_priority priority;
     size_t stack_size_bytes; /* address space for the stack, at most 64 MiB; 0: the node's default */
     /* 0: no limit. The limit counts messages only. It does not count signals, replies, messages of the
      * process to itself, and data that es_active() requested with a count. */
     int64_t message_limit;
     es_limit_policy message_limit_policy;
-    /* The limit for memory of es_new(), es_alloc() and es_keep() and for the messages that the process holds;
-     * 0: no limit. A process that exceeds it ends with `killed`. */
+    /* The limit for memory from es_new(), es_alloc() and es_keep() and for the messages that the process
+     * holds; 0: no limit. A process that exceeds it exits with `killed`. */
     size_t memory_limit_bytes;
     /* How long es_start() and the functions like it wait for the process to be ready; 0: no limit. es_spawn()
      * does not wait. */
     int64_t start_timeout_ms;
-    /* What the runtime holds for the process counts for .memory_limit_bytes too: copies that tables lend, entries
-     * of registries and groups, timers, monitors, links and more. See docs/how-to/limits.md. */
+    /* What the runtime holds for the process counts toward .memory_limit_bytes too: copies that tables lend,
+     * entries of registries and groups, timers, monitors, links and more. See docs/how-to/limits.md. */
     bool counts_all_memory;
     /* The process is hibernated, as by es_hibernate(), when it has waited in a function for this time.
-     * 0: es_options.hibernate_after_ms. ES_INFINITY: never, for a process whose local variables others use. It then
-     * also keeps the pages below its stack pointer. */
+     * 0: es_options.hibernate_after_ms. ES_INFINITY: never, for a process whose local variables others use.
+     * It then also keeps the pages below its stack pointer. */
     int32_t hibernate_after_ms;
-    /* The end of the process releases what its code has got from malloc() and has opened: engset/memory.h. Implies
-     * .counts_all_memory. ES_EINVAL, and no process is spawned: the program lacks libengset-guarded. */
+    /* When the process exits, the blocks that its code has allocated with malloc() and the files that it has
+     * opened are released: see engset/memory.h. Implies .counts_all_memory. ES_EINVAL, and no process is
+     * spawned: the program lacks libengset-guarded. */
     bool owns_allocations;
-    /* With .owns_allocations: the process owns its streams, but no bare descriptor, such as that of open() or socket().
-     * A later use of a closed descriptor cannot be detected, so set this if code may keep one in a static variable. */
+    /* With .owns_allocations: the process owns its streams, but no bare descriptor, such as that of open() or
+     * socket(). A later use of a closed descriptor cannot be detected, so set this if code may keep one in a
+     * static variable. */
     bool except_descriptors;
-    /* With .owns_allocations: the process also owns the blocks that it allocates in a callback from a library.
-     * Set it only if no library keeps such a block after the process has exited. */
+    /* With .owns_allocations: the process also owns the blocks that it allocates in a callback from a
+     * library. Set it only if no library keeps such a block after the process has exited. */
     bool owns_in_callbacks;
-    /* The blocks that the process gets from malloc(), also through libraries, count for .memory_limit_bytes
-     * until any code frees them. Its exit frees none of them. ES_EINVAL, and no process is spawned: the program
-     * lacks libengset-guarded. */
+    /* The blocks that the process gets from malloc(), also through libraries, count toward
+     * .memory_limit_bytes until any code frees them. Its exit frees none of them. ES_EINVAL, and no process
+     * is spawned: the program lacks libengset-guarded. */
     bool counts_malloc;
     ESI_RESERVED(60);
 } es_spawn_options;
@@ -121,7 +123,8 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
 #define ESI_LOGGED(pid) esi_spawn_logged(pid, __FILE__, __LINE__)
 #endif
 
-/* Starts a process that runs `function`. The process ends with the reason `normal` when the function returns.
+/* Starts a process that runs `function`. The process exits with the reason `normal` when the function
+ * returns.
  *
  *   es_spawn(f)                f is void f(void)
  *   es_spawn(f, ES_TUPLE(…))   f is void f(es_term); the term is copied into the new process. This also holds
@@ -129,7 +132,7 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
  *                              42), es_spawn(f, stop)
  *   es_spawn(f, pointer)       f is void f(T *); the pointer is passed as it is. The program must make sure
  *                              that the data outlive the process: static data, or memory whose owner lives
- *                              longer. A local variable is out of reach while its owner hibernates
+ *                              longer. A local variable is inaccessible while its owner hibernates
  *   es_spawn_link(f, …)        links in the same step
  *   es_spawn_monitor(&ref, f, …)  monitors in the same step
  *   es_spawn_opt(ES_WITH(.name = "clock", .link = true), f, …)
@@ -138,15 +141,15 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
  *   ES_ELIMIT   too many processes exist (es_options.process_limit)
  *   ES_ETAKEN   another process has the name
  *   ES_ECLOSED  no node runs, or the node is stopping
- *   ES_EINVAL   an option is invalid, and the caller is a thread that is not a process; a process ends with
+ *   ES_EINVAL   an option is invalid, and the caller is a thread that is not a process; a process exits with
  *               {badarg, spawn}
  *   ES_ENOMEM
  *
  * The new process gets its stack when it runs. If there is none (no memory; before Linux 6.13,
- * vm.max_map_count), it ends with system_limit and a crash report.
+ * vm.max_map_count), it exits with system_limit and a crash report.
  *
- * Unless the node is stopping, a failure is also logged as a warning with file and line, at most once a second
- * for a call site.
+ * Unless the node is stopping, a failure is also logged as a warning with file and line, at most once per
+ * second for each call site.
  *
  * Any thread (link and monitor: process only). Source: erlang:spawn_opt/4. */
 #define es_spawn(...)              ESI_SPAWN(NULL, __VA_ARGS__)
@@ -166,12 +169,13 @@ static inline es_pid esi_spawn_logged(es_pid pid, const char *file, int line)
     ESI_IF_VALID(ESI_CALL_WITH(f, x), esi_spawn((options), (void (*)(void))(f), origin((ESI_ARGUMENT(x)))))
 #define ESI_CALL_WITH(f, x) (f)(ESI_IF_VALUE((x), es_none(), (x)))
 
-/* Gives `result`, and checks `call` without running it. After an error in `call`, gcc skips `result`. */
+/* Evaluates to `result`, and checks `call` without running it. After an error in `call`, gcc skips
+ * `result`. */
 #define ESI_IF_VALID(call, result) _Generic((call, 0), ESI_WHEN(default, result))
 
 /* Accepts what ES_T() accepts, but passes pointers as they are. The branches choose a function, and `x`
- * stands after them: gcc reserves a place in the frame for every literal in the source, also for those in
- * branches that are not taken. ESI_IF_VALUE() only checks the parameter type of `f`. */
+ * follows them: gcc reserves a slot in the frame for every literal in the source, also for those in branches
+ * that are not taken. ESI_IF_VALUE() only checks the parameter type of `f`. */
 #define ESI_IF_VALUE(x, yes, no)        ESI_BY_VALUE(x, ESI_THE_SAME, yes, no)
 #define ESI_THE_SAME(yes, type, letter) ESI_WHEN(type, yes)
 

@@ -4,26 +4,27 @@
  *     if (es_table_insert(stock, "apple", ES_TUPLE(12, "kg")) != ES_OK) ...
  *     if (es_table_lookup(stock, "apple", ES_TUPLE(&count, &unit))) ...      // int count; es_bin unit
  *
- * Keys and values are any terms, and are copied in and out. Each change is atomic, also if its caller is killed.
- * A table ends with its owner, unless it has an heir. Its memory counts for the owner, which is killed above its
- * .memory_limit_bytes, whichever process has inserted.
+ * Keys and values are any terms, and are copied in and out. Each change is atomic, even if its caller is
+ * killed. A table is deleted when its owner exits, unless it has an heir. Its memory counts toward the owner,
+ * which is killed if it exceeds its .memory_limit_bytes, whichever process has inserted the entries.
  *
- * The argument `table` is an es_table or the table's name. Unless a comment says otherwise, the caller ends with
- * {badarg, Function} if the table does not exist, if its access or kind does not allow the call, or if a key or
- * value is a pattern. The crash report says which. A function that returns no es_err ends the caller with
- * system_limit if there is no memory.
+ * The argument `table` is an es_table or the table's name. Unless a comment says otherwise, the caller exits
+ * with {badarg, Function} if the table does not exist, if its access or kind does not allow the call, or if a
+ * key or value is a pattern. The crash report names the cause. A function that returns no es_err terminates
+ * the caller with system_limit if there is no memory.
  *
  * An es_term or es_bin that a pattern binds is lent. It is valid until the process's next es_table_lookup(),
- * es_table_take(), es_table_next() or es_table_previous(), and may be an argument of that call. In a loop such as
- * es_table_each() it is valid until the end of the loop's body. es_table_get() and es_keep() give terms that stay.
- * The lent copy is memory of the process, and counts for its limit under .counts_all_memory.
+ * es_table_take(), es_table_next() or es_table_previous(), and may be an argument of that call. In a loop
+ * such as es_table_each() it is valid until the end of the loop's body. es_table_get() and es_keep() return
+ * terms that remain valid. The lent copy is memory of the process, and counts toward its limit under
+ * .counts_all_memory.
  *
- * Calls and loops with a `key_pattern` match entries in place, in short steps between which other processes run and
- * write. They check only the keys that can match, if that pattern has no variable, ES_ANY or ES_MAP, or if the table
- * is an ordered set or a bag and the pattern begins with values: ES_TUPLE(user, &row), ES_CONS(1, ES_ANY),
- * ES_BINARY("user:", ES_REST(&name)). Otherwise they check each entry.
+ * Calls and loops with a `key_pattern` match entries in place, in short steps between which other processes
+ * run and write. They check only the keys that can match, if that pattern has no variable, ES_ANY or ES_MAP,
+ * or if the table is an ordered set or a bag and the pattern begins with values: ES_TUPLE(user, &row),
+ * ES_CONS(1, ES_ANY), ES_BINARY("user:", ES_REST(&name)). Otherwise they check each entry.
  *
- * All functions but es_tables(): process only (elsewhere they end the OS process with a message).
+ * All functions but es_tables(): process only (elsewhere they terminate the OS process with a message).
  * Source: OTP ets. */
 #ifndef ENGSET_TABLE_H
 #define ENGSET_TABLE_H
@@ -32,8 +33,8 @@
 
 ES_BEGIN_DECLS
 
-/* Identifies a table on its node: the name if it has one, otherwise an integer. It can be part of a message, and
- * needs no es_keep(). */
+/* Identifies a table on its node: the name if it has one, otherwise an integer. It can be part of a message,
+ * and needs no es_keep(). */
 typedef es_term es_table;
 
 /* How a table stores its entries. */
@@ -50,15 +51,15 @@ typedef enum es_table_access {
     ES_TABLE_PRIVATE,   /* nothing */
 } es_table_access;
 
-/* Options of es_table_new(). All zero: a protected set without name and heir. */
+/* Options of es_table_new(). All zero: a protected set without a name or an heir. */
 typedef struct es_table_options {
     es_atom name; /* names of tables are separate from those of processes */
     es_table_kind kind;
     es_table_access access;
     es_pid heir; /* see es_table_set_heir() */
-    /* When the owner ends, the caller's parent, usually its supervisor, owns the table and gets no message. The
-     * same es_table_new() in a child of that parent takes the table back, with its entries. Needs .name, and
-     * excludes .heir. */
+    /* When the owner exits, the caller's parent, usually its supervisor, owns the table and gets no message.
+     * The same es_table_new() in a child of that parent takes the table back, with its entries. Needs .name,
+     * and excludes .heir. */
     bool survives_restart;
     ESI_RESERVED(71);
 } es_table_options;
@@ -85,8 +86,8 @@ typedef struct es_table_info {
  * es_last_detail() describes the error. */
 ES_API ES_CHECKED es_err es_table_new(const es_table_options *options, es_table *out);
 
-/* Describes up to `max` tables of the node, also private ones, and returns how many there are. The list has each
- * table that exists during the whole call, and none twice. Any thread. Source: ets:all/0. */
+/* Describes up to `max` tables of the node, including private ones, and returns how many there are. The list
+ * has each table that exists during the whole call, and none twice. Any thread. Source: ets:all/0. */
 ES_API int64_t es_tables(es_table_info *tables, int64_t max);
 
 /* The state of a loop. Its fields are private to the library. */
@@ -127,32 +128,33 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
 
 #ifndef __cplusplus
 
-/* Ends the table; the heir does not get it. Needs the right to write. Other processes run while the entries are
+/* Deletes the table; the heir does not get it. Needs write access. Other processes run while the entries are
  * freed. */
 #define es_table_free(table) esi_table_free(es_lend(table))
 
-/* Makes the process `to` the owner, and sends it {table_transfer, Table, FormerOwner}. The heir stays. Owner only.
- *   ES_ENOPROC  `to` has ended
- *   ES_EINVAL   `to` is the caller, or of another node
+/* Makes the process `to` the owner, and sends it {table_transfer, Table, FormerOwner}. The heir does not
+ * change. Owner only.
+ *   ES_ENOPROC  `to` has exited
+ *   ES_EINVAL   `to` is the caller, or belongs to another node
  *   ES_ENOMEM */
 #define es_table_give_away(table, to) esi_table_give_away(es_lend(table), (to))
 
-/* Sets the heir, in place of .heir or .survives_restart; ES_NO_PID: none. An heir that is alive when the owner ends
- * gets the table as by es_table_give_away(), before links and monitors are notified. Owner only.
- *   ES_EINVAL  `heir` is of another node
+/* Sets the heir, instead of .heir or .survives_restart; ES_NO_PID: none. An heir that is alive when the owner
+ * exits gets the table as by es_table_give_away(), before links and monitors are notified. Owner only.
+ *   ES_EINVAL  `heir` belongs to another node
  *   ES_ENOMEM */
 #define es_table_set_heir(table, heir) esi_table_set_heir(es_lend(table), (heir))
 
-/* Describes a table, also a private one, in the es_table_info `*out`. Returns false if it does not exist. */
+/* Describes a table, even a private one, in the es_table_info `*out`. Returns false if it does not exist. */
 #define es_table_info_get(table, out) esi_table_info_get(es_lend(table), (out))
 
-/* Returns the number of entries, also of a private table. */
+/* Returns the number of entries, even of a private table. */
 #define es_table_size(table) esi_table_size(es_lend(table))
 
 /* ------------------------ writing. After an error the table is unchanged */
 
-/* Stores `value` under `key`. In a set it replaces the former value. A bag adds it, unless the key has that value
- * already. Returns ES_OK or ES_ENOMEM. */
+/* Stores `value` under `key`. In a set it replaces the former value. A bag adds it, unless the key already
+ * has that value. Returns ES_OK or ES_ENOMEM. */
 #define es_table_insert(table, key, value) esi_table_insert(es_lend(table), es_lend(key), es_lend(value))
 
 /* As es_table_insert(), but returns ES_EEXIST if the table has the key. */
@@ -164,8 +166,8 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
 #define es_table_replace(table, key, expected, value) \
     esi_table_replace(es_lend(table), es_lend(key), es_lend(expected), es_lend(value))
 
-/* Adds `amount`, which may be negative, to the value of `key`, and writes the sum to the int64_t `*out`. `out` may
- * be NULL. A missing key counts as 0. Not for bags.
+/* Adds `amount`, which may be negative, to the value of `key`, and writes the sum to the int64_t `*out`.
+ * `out` may be NULL. A missing key counts as 0. Not for bags.
  *   ES_EINVAL  the value is not an integer
  *   ES_ERANGE  the value or the sum does not fit an int64_t
  *   ES_ENOMEM */
@@ -179,38 +181,39 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
 #define es_table_update_field(table, key, index, value) \
     esi_table_update_field(es_lend(table), es_lend(key), (index), es_lend(value))
 
-/* As es_table_increment(), for the element `index` of a tuple. It also has the errors of es_table_update_field():
- * es_table_insert_new() gives a missing key its first tuple. */
+/* As es_table_increment(), for the element `index` of a tuple. It also has the errors of
+ * es_table_update_field(), so create a missing entry with es_table_insert_new(). */
 #define es_table_increment_field(table, key, index, amount, out) \
     esi_table_increment_field(es_lend(table), es_lend(key), (index), (amount), (out))
 
 /* Removes `key` with all its values. Returns whether the table had it. */
 #define es_table_delete(table, key) esi_table_delete(es_lend(table), es_lend(key))
 
-/* As es_table_lookup(), and removes the entry that matched. Of several processes only one gets it. An entry that
- * does not match stays, so this is also the conditional delete:
+/* As es_table_lookup(), and removes the entry that matched. Of several processes only one gets it. An entry
+ * that does not match stays, so this is also the conditional delete:
  *
  *     es_table_take(cache, key, ES_TUPLE(ES_ANY, deadline));       // unless it has a new deadline */
 #define es_table_take(table, key, pattern) \
     esi_table_take_matching(es_lend(table), es_lend(key), es_lend(pattern))
 
-/* Removes the entries that es_table_select() would return, and returns their number. Each entry is matched and
- * removed atomically, but not all at once: a caller that ends meanwhile has removed some. */
+/* Removes the entries that es_table_select() would return, and returns their number. Each entry is matched
+ * and removed atomically, but the whole call is not atomic: a caller that exits meanwhile has removed
+ * some. */
 #define es_table_delete_matching(table, key_pattern, value_pattern) \
     esi_table_delete_matching(es_lend(table), es_lend(key_pattern), es_lend(value_pattern))
 
-/* Removes all entries at once. Other processes run while they are freed. */
+/* Removes all entries atomically. Other processes run while they are freed. */
 #define es_table_clear(table) esi_table_clear(es_lend(table))
 
 /* ------------------------ reading */
 
-/* Returns whether `key` has a value that matches `pattern`, and binds the pattern's variables. In a bag the oldest
- * such value counts, and a pattern without a variable, ES_ANY or ES_MAP needs no scan of the key's values.
- * With ES_ANY nothing is copied. */
+/* Returns whether `key` has a value that matches `pattern`, and binds the pattern's variables. In a bag the
+ * oldest such value is used, and a pattern without a variable, ES_ANY or ES_MAP needs no scan of the key's
+ * values. With ES_ANY nothing is copied. */
 #define es_table_lookup(table, key, pattern) esi_table_lookup(es_lend(table), es_lend(key), es_lend(pattern))
 
-/* Returns the value of `key`, in a bag the oldest, which the caller owns until es_drop(). es_none(): the table
- * does not have the key. */
+/* Returns the value of `key`, in a bag the oldest, which the caller owns until es_drop(). es_none(): the
+ * table does not have the key. */
 #define es_table_get(table, key) esi_table_get(es_lend(table), es_lend(key))
 
 /* Returns the list of {Key, Value} that es_table_each() would visit, which the caller owns until es_drop(). A
@@ -227,9 +230,9 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
  *     es_table_each(stock, &name, ES_TUPLE(&count, ES_ANY))
  *         total += count;
  *
- * The body runs without a lock. It may wait, change the table, and leave by break or return. An entry that is in the
- * table all the time is visited exactly once, whatever is inserted or removed meanwhile. Only an ordered set has a
- * defined order. */
+ * The body runs without a lock. It may wait, change the table, and leave by break or return. An entry that is
+ * in the table during the whole loop is visited exactly once, whatever is inserted or removed meanwhile. Only
+ * an ordered set has a defined order. */
 #define es_table_each(table, key_pattern, value_pattern) \
     ESI_TABLE_LOOP(ESI_COUNTER, ESI_TABLE_EACH, table, ES_ANY, ES_ANY, key_pattern, value_pattern)
 
@@ -241,9 +244,9 @@ ES_API void esi_table_cursor_fini(struct esi_table_cursor *cursor);
 #define es_table_values(table, key, pattern) \
     ESI_TABLE_LOOP(ESI_COUNTER, ESI_TABLE_VALUES, table, key, ES_ANY, ES_ANY, pattern)
 
-/* Finds the first entry after `key`, in the order of es_table_each(), that matches both patterns. Returns false if
- * there is none. `key` need not be in the table; ES_ANY: start at the beginning. In a bag it skips all values
- * of `key`: es_table_values() visits those. */
+/* Finds the first entry after `key`, in the order of es_table_each(), that matches both patterns. Returns
+ * false if there is none. `key` need not be in the table; ES_ANY: start at the beginning. In a bag it skips
+ * all values of `key`: es_table_values() visits those. */
 #define es_table_next(table, key, key_pattern, value_pattern) \
     esi_table_neighbour(es_lend(table), es_lend(key), true, es_lend(key_pattern), es_lend(value_pattern))
 

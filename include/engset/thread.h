@@ -1,8 +1,8 @@
 /* engset/thread.h - pthread_exit() and similar functions in a process.
  *
- * engset.h replaces these functions of POSIX and C by those of this header, as engset/mark.h describes for
+ * engset.h replaces these functions of POSIX and C with those of this header, as engset/mark.h describes for
  * others. This holds in C. It does not hold in C++, nor in a library that does not include engset.h: if a
- * process calls them there, the node ends with a crash dump. */
+ * process calls them there, the node exits with a crash dump. */
 #ifndef ENGSET_THREAD_H
 #define ENGSET_THREAD_H
 
@@ -11,11 +11,12 @@
 
 ES_BEGIN_DECLS
 
-/* As pthread_exit() and thrd_exit(); engset.h replaces those by these. They end the calling process as if its
- * function had returned, with the reason `normal`, and its thread continues with other processes. First the
- * handlers of pthread_cleanup_push() and the es_defer() functions of the blocks that are left run, innermost
- * first. Only this way to end runs these handlers; the es_defer() functions also run at es_exit(). `value` is
- * ignored. In a thread that is not a process they behave as usual. Any thread. Source: pthread_exit(3). */
+/* As pthread_exit() and thrd_exit(); engset.h substitutes these functions for them. They terminate the
+ * calling process as if its function had returned, with the reason `normal`, and its thread continues with
+ * other processes. First the handlers of pthread_cleanup_push() and the es_defer() functions of the blocks
+ * that are left run, innermost first. Only this kind of exit runs these handlers; the es_defer() functions
+ * also run at es_exit(). `value` is ignored. In a thread that is not a process they behave as usual.
+ * Any thread. Source: pthread_exit(3). */
 ES_API ES_NORETURN void es_pthread_exit(void *value);
 ES_API ES_NORETURN void es_thrd_exit(int value);
 
@@ -55,8 +56,9 @@ ES_END_DECLS
 #undef pthread_cleanup_push
 #undef pthread_cleanup_pop
 /* clang-format off */
-/* With -fexceptions glibc's macros leave the handler to the unwinder. The exit of a process does not use that, and it
- * misses a cancellation where the compiler expects no exception. These macros serve all three. */
+/* With -fexceptions glibc's macros leave the handler to the unwinder. The exit of a process does not use
+ * that, and it misses a cancellation where the compiler expects no exception. These macros serve all
+ * three. */
 #define pthread_cleanup_push(routine, arg)                                                 \
     do {                                                                                   \
         struct esi_cleanup esi_cleanup_block __attribute__((cleanup(esi_cleanup_end))) = { \
