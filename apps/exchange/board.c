@@ -54,8 +54,8 @@ static void show_screen(const figures *f)
     char address[22];
     es_node_info node;
     es_node_info_get(&node);
-    printf("\033[H\033[2J\n  \033[1mTelephone exchange\033[0m at %s, running for %lld s. Ctrl-C ends it in "
-           "order.\n\n",
+    printf("\033[H\033[2J\n  \033[1mTelephone exchange\033[0m at %s, running for %lld s. Ctrl-C stops it "
+           "gracefully.\n\n",
            sip_address_text(exchange->address, address), (long long)f->seconds);
     printf("  calls up           %6lld  ", (long long)f->calls_up);
     print_bar(f->calls_up, f->calls_up_max > 2000 ? f->calls_up_max : 2000);

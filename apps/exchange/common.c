@@ -32,7 +32,7 @@ void *exchange_persistent(const char *name, size_t size_bytes)
 {
     void *memory = es_persistent(name, size_bytes);
     if (!memory) {
-        fprintf(stderr, "exchange: %s has another size in the version that runs, or there is no memory\n",
+        fprintf(stderr, "exchange: %s has a different size in the running version, or there is no memory\n",
                 name);
         abort();
     }

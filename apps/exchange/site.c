@@ -57,22 +57,20 @@ const char *site_open(void)
     char text[32];
     *is = (struct site){.offers_sha256 = is_on(sha256)};
     if (!site_read_text(address, text, sizeof text) || !sip_ip_parse(text, &is->ip))
-        return SAY("the setting 'address' is no IPv4 address; say for instance --address 192.168.1.10");
+        return SAY("the setting 'address' is not an IPv4 address; use, for example, --address 192.168.1.10");
     if (!site_read_text(folder, is->folder, sizeof is->folder))
-        return SAY("the setting 'folder' is no text of less than %d bytes", SITE_FOLDER_MAX);
+        return SAY("the setting 'folder' must be a string of less than %d bytes", SITE_FOLDER_MAX);
     if (is->ip == 0)
-        return SAY("0.0.0.0 is no address that telephones can answer to: give the one that this machine has "
-                   "in their "
-                   "network ('hostname -I' lists them)");
+        return SAY("0.0.0.0 is not an address that telephones can reply to: use this machine's address in "
+                   "their network ('hostname -I' lists them)");
     if (is->folder[0] && es_file_make_directory(is->folder, 0700) != ES_OK && es_last_error() != ES_EEXIST)
         return SAY("%s", es_last_detail());
     const char *what = look_for_passwords();
     if (what)
         return what;
     if (is->ip >> 24 != LOOPBACK && !is->asks)
-        return SAY("at %s everybody in the network could call and take others' calls, since there are no "
-                   "passwords. Add "
-                   "each user first: exchange --folder %s --add-user NAME",
+        return SAY("at %s anyone on the network could make calls and take others' calls, since there are no "
+                   "passwords. Add each user first: exchange --folder %s --add-user NAME",
                    text, is->folder[0] ? is->folder : "FOLDER");
     return NULL;
 }

@@ -55,13 +55,13 @@ int add_user(const char *folder, const char *name)
     char path[1024], password[PASSWORD_MAX], again[PASSWORD_MAX];
     const char *what = NULL;
     if (mkdir(folder, 0700) != 0 && errno != EEXIST) {
-        fprintf(stderr, "exchange: %s cannot be made: %s\n", folder, strerror(errno));
+        fprintf(stderr, "exchange: %s cannot be created: %s\n", folder, strerror(errno));
         return 1;
     }
     if (!ask("Password for", name, password))
-        what = "no password was given, or one of more than 255 bytes";
+        what = "the password is missing or longer than 255 bytes";
     else if (isatty(STDIN_FILENO) && (!ask("Again, for", name, again) || strcmp(again, password) != 0))
-        what = "the two passwords differ: nothing is changed";
+        what = "the two passwords differ: nothing was changed";
     else if (snprintf(path, sizeof path, "%s/passwords", folder) >= (int)sizeof path)
         what = "the folder's path is too long";
     else

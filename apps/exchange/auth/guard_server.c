@@ -31,7 +31,7 @@ static void look_at_file(watch *self)
     self->file = is;
     const char *error = guard_read_passwords(&self->guard, path);
     if (error)
-        es_log(ES_LOG_ERROR, "the passwords of before hold: %s", error);
+        es_log(ES_LOG_ERROR, "the previous passwords stay in effect: %s", error);
 }
 
 static es_answer guard_start(watch *self, es_term args)
@@ -53,8 +53,9 @@ static void log_decision(watch *self, const struct guard_request *r, const struc
     line_add_word(&(struct line){.bytes = account, .room = sizeof account}, d->account);
     *strchr(sip_address_text((struct sip_address){r->ip, 0}, from), ':') = '\0';
     if (d->guesses > 0)
-        es_log(ES_LOG_WARNING, "wrong password for %s from %s, %u in a row: the next is heard in %.1f s",
-               user, from, d->guesses, (double)d->wait_ms / 1000);
+        es_log(ES_LOG_WARNING,
+               "wrong password for %s from %s, %u in a row: the next attempt is allowed in %.1f s", user,
+               from, d->guesses, (double)d->wait_ms / 1000);
     if (d->verdict != GUARD_FORBIDS)
         return;
     if (now_ms >= self->minute_end_ms) {

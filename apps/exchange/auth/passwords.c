@@ -72,7 +72,7 @@ static const char *read_lines(FILE *file, const char *path, struct passwords *ou
     struct password one;
     const char *what = NULL;
     if (!next_line(file, &line, &room) || strcmp(line, title) != 0)
-        what = SAY("%s is no file of passwords: its first line is not '%s'. Put that line there, or move the "
+        what = SAY("%s is not a password file: its first line is not '%s'. Put that line there, or move the "
                    "file away and add the users again.",
                    path, title);
     for (int number = 2; !what && next_line(file, &line, &room); number++) {
@@ -102,7 +102,7 @@ const char *passwords_read(const char *path, struct passwords *out)
     if (!file || fstat(fd, &is) != 0)
         what = SAY("%s cannot be read: %s", path, strerror(errno));
     else if (is.st_mode & 077)
-        what = SAY("%s can be read by others than its owner (mode %03o). Say: chmod 600 %s", path,
+        what = SAY("%s can be read by other users (mode %03o). Run: chmod 600 %s", path,
                    (unsigned)is.st_mode & 0777, path);
     else
         what = read_lines(file, path, out);
@@ -185,7 +185,7 @@ static const char *replace(const char *path, FILE *old, const struct password *o
     const int fd = mkostemp(beside, O_CLOEXEC); /* with mode 0600 */
     FILE *file = fd < 0 ? NULL : fdopen(fd, "w");
     if (!file)
-        return SAY("no file can be made beside %s: %s", path, strerror(errno));
+        return SAY("cannot create a file next to %s: %s", path, strerror(errno));
     bool is_good = keep_owner(fd, old) && write_lines(file, old, one);
     is_good = fclose(file) == 0 && is_good && rename(beside, path) == 0;
     if (!is_good) {
@@ -203,13 +203,13 @@ const char *passwords_set(const char *path, const char *user, const char *passwo
     struct password one = {0};
     const char *what;
     if (user[0] == '\0' || strlen(user) >= sizeof one.user)
-        return SAY("a user's name has 1 to %d bytes", SIP_USER_MAX - 1);
+        return SAY("a user name must have 1 to %d bytes", SIP_USER_MAX - 1);
     if (password[0] == '\0')
         return SAY("the password is empty");
     strcpy(one.user, user);
     for (int a = 0; a < DIGEST_ALGORITHMS; a++)
         if (!digest_of_password((enum digest_algorithm)a, user, password, one.digests[a]))
-            return SAY("OpenSSL has no %s here", digest_name((enum digest_algorithm)a));
+            return SAY("this OpenSSL does not provide %s", digest_name((enum digest_algorithm)a));
     if (access(path, F_OK) != 0)
         return replace(path, NULL, &one);
     if ((what = passwords_read(path, &users))) /* a damaged file is not written over */

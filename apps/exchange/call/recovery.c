@@ -56,7 +56,9 @@ static void recovery_on_crash(const char *key, es_term reason)
     const enum bug bug = bug_of_reason(reason);
     if (calls_count_crash(key) >= CRASHES_TO_DELETE) {
         es_log(ES_LOG_ERROR,
-               "call %s crashes even when it is ended: it is deleted, and its telephones must hang up", key);
+               "call %s crashes even while it is being terminated: it is deleted, and its telephones must "
+               "hang up",
+               key);
         calls_delete(key);
     }
     es_send(board, ES_TUPLE(crash, (int)bug));

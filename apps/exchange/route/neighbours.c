@@ -98,7 +98,7 @@ static es_answer neighbours_init(circle *self, es_term args)
     (void)args;
     if (!site_read_text(node, name, sizeof name) || !site_read_text(nodes, others, sizeof others) ||
         !read_others(self, others)) {
-        es_log(ES_LOG_ERROR, "the settings 'node' and 'nodes' are texts, and name at most %d nodes",
+        es_log(ES_LOG_ERROR, "the settings 'node' and 'nodes' must be strings that name at most %d nodes",
                NODES_MAX);
         return es_stop(ES_TUPLE(es_am_error, nodes));
     }

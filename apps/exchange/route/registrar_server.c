@@ -76,8 +76,7 @@ static void update_number(const char *user, const struct registrar_binding *remo
     if (handover_is_old())
         return;
     if (!saved_user_read(user, now_ms, &number))
-        es_log(ES_LOG_ERROR,
-               "what is kept of 'user %s' cannot be understood: its telephones must register again",
+        es_log(ES_LOG_ERROR, "the stored entry 'user %s' is malformed: its telephones must register again",
                sip_escape(user, escaped));
     if (remote)
         registrar_restore(&number, remote, now_ms);

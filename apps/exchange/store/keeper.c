@@ -46,7 +46,8 @@ static void keeper_complain(keeper_state *self, es_bin cause)
     if (exchange_now_ms() < self->silent_until_ms)
         return;
     self->silent_until_ms = exchange_now_ms() + COMPLAIN_MS;
-    es_log(ES_LOG_ERROR, "%.*s: a restart may forget registrations and calls until the folder can be written",
+    es_log(ES_LOG_ERROR,
+           "%.*s: a restart may forget registrations and calls until the directory can be written",
            (int)cause.size, (const char *)cause.data);
 }
 
@@ -97,7 +98,7 @@ static bool keeper_replace_file(keeper_state *self)
 
 static void keeper_on_writer_exit(keeper_state *self, es_term reason)
 {
-    es_bin cause = bytes_of("the process that writes the store has ended");
+    es_bin cause = bytes_of("the process that writes the store has exited");
     (void)!es_match(reason, ES_TUPLE(es_am_shutdown, &cause));
     if (!es_is(reason, es_am_normal))
         keeper_complain(self, cause);
@@ -272,17 +273,16 @@ const char *keeper_open(void)
     site_path("store.damaged", aside);
     const enum store_finding found = store_read(es_from_atom(exchange_store), bytes, &line);
     if (found == STORE_TORN)
-        es_log(ES_LOG_NOTICE, "%s: the last change was not written to its end, and is left out", path);
+        es_log(ES_LOG_NOTICE, "%s: the last change was only partly written, and is ignored", path);
     if (found == STORE_DAMAGED) {
         es_close(es_file_open(aside, O_WRONLY | O_CREAT, 0600)); /* the copy keeps this mode */
-        es_log(ES_LOG_ERROR, "%s: line %lld is damaged, and left out; the file as it was is %s", path,
+        es_log(ES_LOG_ERROR, "%s: line %lld is damaged, and is ignored; the original file is %s", path,
                (long long)line, es_file_write_all(aside, bytes) == ES_OK ? aside : "lost");
     }
     es_drop(all);
-    return found == STORE_FOREIGN
-               ? "the folder's file 'store' has a changed first line, or is of a later exchange: use "
-                 "that one, or move the file away"
-               : NULL;
+    return found == STORE_FOREIGN ? "the folder's file 'store' has a changed first line, or is from a newer "
+                                    "version: use that version, or move the file away"
+                                  : NULL;
 }
 
 void keeper_keep(const char *name, const char *text)
