@@ -40,7 +40,7 @@ static void check_is_deterministic(struct checker *c, const struct esi_state *st
     for (unsigned i = 0; i < state->step_count; i++) {
         const struct esi_step *step = &state->steps[i], *first = step_of(state, step->message);
         if (first != step)
-            esi_diagnose(c->report, &step->name, "'%s' leads from state '%s' to '%s' already, in line %u",
+            esi_diagnose(c->report, &step->name, "'%s' already leads from state '%s' to '%s', in line %u",
                          step->name.text, state->name.text, first->next_name.text, esi_line_of(&first->name));
     }
 }
@@ -355,11 +355,10 @@ static void report_cycle(struct checker *c, const struct esi_step *step, const u
     for (unsigned i = 0; i < c->contract->state_count; i++)
         if (mark[i] == ON_PATH && c->contract->states[i]->race_count)
             stream[0] = '\0';
-    esi_diagnose(
-        c->report, &step->name,
-        "the %s can send '%s' again and again while the %s sends nothing, so no capacity is enough for "
-        "the messages that wait: let the %s answer on the way back to '%s'%s",
-        sides[side], step->name.text, sides[!side], sides[!side], step->next_name.text, stream);
+    esi_diagnose(c->report, &step->name,
+                 "the %s can send '%s' again and again while the %s sends nothing, so no capacity is enough "
+                 "for the messages that wait: let the %s reply on the way back to '%s'%s",
+                 sides[side], step->name.text, sides[!side], sides[!side], step->next_name.text, stream);
 }
 
 /* Searches for a cycle in which `side` alone sends, and that has no stream. The number of states limits the

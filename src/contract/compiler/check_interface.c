@@ -28,7 +28,7 @@ static void check_array(const struct esi_type *type, struct esi_diagnostics *rep
                    (type->kind == ESI_TYPE_PLAIN && strcmp(type->plain->name, "u8") != 0);
     if (is_list && type->count > LIST_MAX)
         esi_diagnose(report, &type->name,
-                     "an array of an interface has at most %d values: use 'bytes' or 'term'", LIST_MAX);
+                     "an array in an interface may have at most %d values: use 'bytes' or 'term'", LIST_MAX);
 }
 
 static void check_value(const struct esi_message *request, const struct esi_field *field,
@@ -43,19 +43,20 @@ static void check_value(const struct esi_message *request, const struct esi_fiel
             "a list");
     if (type->kind == ESI_TYPE_RECORD) {
         if (type->record->field_count > ARGUMENTS_MAX)
-            esi_diagnose(report, &type->name, "a struct of an interface has at most %d fields",
+            esi_diagnose(report, &type->name, "a struct in an interface may have at most %d fields",
                          ARGUMENTS_MAX);
         for (unsigned i = 0; i < type->record->field_count; i++)
             check_array(&type->record->fields[i].type, report);
     }
     if (type->kind == ESI_TYPE_MOVED_BYTES || type->kind == ESI_TYPE_ENDPOINT)
         esi_diagnose(report, &type->name,
-                     "only objects move by an interface: use 'term' for bytes, and a contract "
-                     "for the ends of conversations");
+                     "an interface can move only objects: use 'term' for bytes, and a contract for the ends "
+                     "of conversations");
     else if (type->kind == ESI_TYPE_OBJECT && request->is_call)
-        esi_diagnose(report, &type->name, "a call copies what is sent: an object moves by a cast");
+        esi_diagnose(report, &type->name, "a call copies what is sent: use a cast to move an object");
     else if (type->kind == ESI_TYPE_OBJECT && request->field_count > 1)
-        esi_diagnose(report, &type->name, "an object moves alone: put the other arguments into its struct");
+        esi_diagnose(report, &type->name,
+                     "a moved object must be the only argument: put the other arguments into its struct");
 }
 
 /* How many values the literal of the fields has. gcc needs about 5 ms for each. */
@@ -117,15 +118,14 @@ void esi_check_interface(const struct esi_contract *interface, struct esi_diagno
         const struct esi_message *request = interface->messages[i];
         if (request->level == interface->level) {
             if (request->field_count > ARGUMENTS_MAX || request->result_count > ARGUMENTS_MAX)
-                esi_diagnose(report, &request->name, "a request has at most %d arguments and results",
+                esi_diagnose(report, &request->name, "a request may have at most %d arguments and results",
                              ARGUMENTS_MAX);
             if (values_of(request->fields, request->field_count) > VALUES_MAX ||
                 values_of(request->results, request->result_count) > VALUES_MAX)
-                esi_diagnose(
-                    report, &request->name,
-                    "a request has at most %d values, with those in its arrays and structs: use 'bytes' or "
-                    "'term'",
-                    VALUES_MAX);
+                esi_diagnose(report, &request->name,
+                             "a request may have at most %d values, with those in its arrays and structs: "
+                             "use 'bytes' or 'term'",
+                             VALUES_MAX);
             for (unsigned j = 0; j < request->field_count; j++)
                 check_value(request, &request->fields[j], report);
             for (unsigned j = 0; j < request->result_count; j++)

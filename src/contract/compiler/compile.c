@@ -26,7 +26,7 @@ static char *read_text(struct esi_compiler *compiler, const char *path, size_t *
     *cause = ferror(file) ? strerror(errno) : NULL;
     (void)fclose(file); /* it was only read */
     if (!*cause && *length > ESI_FILE_MAX)
-        *cause = "it has more than 1 MB";
+        *cause = "it is larger than 1 MB";
     if (!*cause && memchr(text, '\0', *length))
         *cause = "it is UTF-16, or no text: save it as UTF-8";
     if (!*cause && *length >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0) { /* a byte order mark */

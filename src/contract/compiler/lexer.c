@@ -45,7 +45,7 @@ static void skip_comment(struct esi_lexer *lexer)
     }
     if (!is_line) {
         struct esi_word word = lexer_word(lexer, start, start + 2);
-        esi_diagnose(lexer->report, &word, "this comment has no end: */ is missing");
+        esi_diagnose(lexer->report, &word, "unterminated comment: */ is missing");
     }
 }
 
@@ -71,7 +71,7 @@ static int lexer_string(struct esi_lexer *lexer, struct esi_word *word)
     if (lexer_peek(lexer, 0) == '"')
         lexer->at++;
     else
-        esi_diagnose(lexer->report, word, "this string has no end: \" is missing");
+        esi_diagnose(lexer->report, word, "unterminated string: \" is missing");
     word->text = esi_arena_strndup(lexer->arena, lexer->source->text + start, word->length);
     return ESI_TOKEN_STRING;
 }
@@ -88,7 +88,7 @@ static int lexer_invalid(struct esi_lexer *lexer, struct esi_word *word)
     }
     lexer->at += lexer->at == start;
     *word = lexer_word(lexer, start, lexer->at);
-    esi_diagnose(lexer->report, word, "this means nothing in a contract");
+    esi_diagnose(lexer->report, word, "unexpected character");
     return ESI_TOKEN_INVALID;
 }
 

@@ -99,10 +99,9 @@ void esi_check_moved_endpoints(const struct esi_file *file, struct esi_arena *ar
             const struct esi_message *message = file->contracts[i]->messages[j];
             for (unsigned k = 0; k < message->field_count && message->level == file->contracts[i]->level; k++)
                 if (!is_type_safe(&safety, &message->fields[k].type))
-                    esi_diagnose(
-                        report, &message->fields[k].type.state,
-                        "an endpoint that waits in '%s' could be sent into its own queue by '%s', and "
-                        "nobody could close it: let it travel in a state in which its owner sends",
-                        message->fields[k].type.state.text, message->name.text);
+                    esi_diagnose(report, &message->fields[k].type.state,
+                                 "an endpoint that waits in '%s' could be sent into its own queue by '%s', "
+                                 "and no process could close it: move it in a state in which its owner sends",
+                                 message->fields[k].type.state.text, message->name.text);
         }
 }

@@ -336,7 +336,7 @@ static bool parse_timeout(struct parser *p, struct esi_state *state)
     if (!take_time(p, &time_ms) || !parse_next(p, &next))
         return false;
     if (state->timeout.text) {
-        esi_diagnose(p->report, &word, "state '%s' has a timeout already, in line %u", state->name.text,
+        esi_diagnose(p->report, &word, "state '%s' already has a timeout, in line %u", state->name.text,
                      esi_line_of(&state->timeout));
         return true;
     }
@@ -488,7 +488,7 @@ static bool parse_request(struct parser *p, struct esi_contract *interface)
     *ESI_ADD(p->arena, interface->messages, interface->message_count) = request;
     if (p->token == ESI_TOKEN_ARROW) {
         if (!request->is_call) {
-            esi_diagnose(p->report, &p->word, "a cast has no answer: write call");
+            esi_diagnose(p->report, &p->word, "a cast has no reply: write call");
             return false;
         }
         parser_next(p);
@@ -581,7 +581,7 @@ static bool parse_enum_values(struct parser *p, struct esi_enum *e)
 {
     do {
         if (e->value_count == ENUM_VALUES_MAX) {
-            esi_diagnose(p->report, &p->word, "an enum has at most %d values", ENUM_VALUES_MAX);
+            esi_diagnose(p->report, &p->word, "an enum may have at most %d values", ENUM_VALUES_MAX);
             return false;
         }
         if (!take_name(p, ESI_ADD(p->arena, e->values, e->value_count), "the name of a value"))

@@ -92,7 +92,7 @@ static bool accept_winner(struct projection *m, const struct esi_race *race, uin
         if (won == ESI_END)
             return true;
         esi_diagnose(m->report, &race->loser_name, /* R4 */
-                     "'%s' ends the conversation, so the %s could not go on to '%s' when '%s' wins",
+                     "'%s' ends the conversation, so the %s could not continue to '%s' when '%s' wins",
                      message_name(m, race->loser), side_names[side], name_of_state(m, won),
                      message_name(m, race->winner));
         return false;

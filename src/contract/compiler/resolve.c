@@ -53,7 +53,7 @@ static void report_duplicate(struct resolver *r, const struct esi_word *word, co
         esi_diagnose(r->report, word, "'%s' is declared twice, first in line %u", word->text,
                      esi_line_of(first));
     else
-        esi_diagnose(r->report, word, "'%s' is declared in %s already", word->text, first->source->path);
+        esi_diagnose(r->report, word, "'%s' is already declared in %s", word->text, first->source->path);
 }
 
 /* ------------------------ names that C does not allow */
@@ -77,16 +77,16 @@ static void check_part(struct resolver *r, const struct esi_word *name)
 {
     size_t length = strlen(name->text);
     if (name->text[0] == '_' || name->text[length - 1] == '_')
-        esi_diagnose(r->report, name, "'%s': a name neither begins nor ends with '_'", name->text);
+        esi_diagnose(r->report, name, "'%s': a name must not begin or end with '_'", name->text);
 }
 
 /* Checks a name that becomes a C identifier unchanged. */
 static void check_c_name(struct resolver *r, const struct esi_word *name)
 {
     if (is_reserved(name->text))
-        esi_diagnose(r->report, name, "'%s' means something else in C: choose another name", name->text);
+        esi_diagnose(r->report, name, "'%s' is reserved in C: choose another name", name->text);
     else if (strncmp(name->text, "es_", 3) == 0 || strncmp(name->text, "esi_", 4) == 0)
-        esi_diagnose(r->report, name, "'%s': names of Engset begin with es_ and esi_", name->text);
+        esi_diagnose(r->report, name, "'%s': names that begin with es_ or esi_ are reserved", name->text);
     else
         check_part(r, name);
 }
@@ -254,7 +254,8 @@ static void find_bounded(struct resolver *r, struct esi_type *type)
             is_same(&r->file->bounded[i]->name, &type->name))
             return;
     if (r->file->bounded_count == DECLARED_MAX)
-        esi_diagnose(r->report, &type->name, "a file has at most %d types of bounded arrays", DECLARED_MAX);
+        esi_diagnose(r->report, &type->name, "a file may have at most %d types of bounded arrays",
+                     DECLARED_MAX);
     else
         *ESI_ADD(r->arena, r->file->bounded, r->file->bounded_count) = type;
 }
@@ -306,7 +307,7 @@ static void check_message_name(struct resolver *r, const struct esi_word *name)
                                            "NOT_SUPPORTED", "UNKNOWN", "timeout", "race"};
     for (unsigned i = 0; i < sizeof handlers / sizeof handlers[0]; i++)
         if (strcmp(name->text, handlers[i]) == 0) {
-            esi_diagnose(r->report, name, "'%s' has a meaning of its own: choose another name", name->text);
+            esi_diagnose(r->report, name, "'%s' is reserved: choose another name", name->text);
             return;
         }
     check_c_name(r, name);
@@ -371,7 +372,7 @@ static void extend_state(struct resolver *r, struct esi_state *state, const stru
         *ESI_ADD(r->arena, state->races, state->race_count) = more->races[i];
     if (more->timeout.text && state->timeout.text)
         esi_diagnose(r->report, &more->timeout,
-                     "state '%s' has a timeout already, which an extension cannot change", state->name.text);
+                     "state '%s' already has a timeout, which an extension cannot change", state->name.text);
     else if (more->timeout.text) {
         state->timeout = more->timeout;
         state->timeout_name = more->timeout_name;
@@ -515,7 +516,7 @@ static void find_in_contract(struct resolver *r, struct esi_contract *contract)
     const struct esi_contract *first = find_contract(r->file, &contract->name);
     check_c_name(r, &contract->name);
     if (strcmp(contract->name.text, "es") == 0 || strcmp(contract->name.text, "esi") == 0)
-        esi_diagnose(r->report, &contract->name, "'%s': names of Engset begin with es_ and esi_",
+        esi_diagnose(r->report, &contract->name, "'%s': names that begin with es_ or esi_ are reserved",
                      contract->name.text);
     if (first != contract)
         report_duplicate(r, &contract->name, &first->name);

@@ -23,27 +23,27 @@ static void expect_all(const struct mistake *mistakes, size_t count)
 
 TEST(test_a_declaration_that_lacks_a_part_says_which)
 {
-    EXPECT_ALL(
-        {"import ^x;", "expected the file in quotes, but found 'x'"},
-        {"import \"x\" ^" ONE, "expected ';' after the file"}, {"import \"^x;", "this string has no end"},
-        {"object ^;", "expected the name of the object's type"}, {"object o \"^o.h\";", "expected 'from'"},
-        {"object o from ^o;", "expected the header in quotes"},
-        {"object o from \"o.h\" tag ^;", "expected the field that tells which cast it is"},
-        {"object o from \"o.h\" ^" ONE, "expected ';' after the header"},
-        {"struct ^{", "expected the name of the struct"},
-        {"struct p ^;", "expected '{' after the name of the struct"},
-        {"struct p { u8 x ^}", "expected ';' after the field"},
-        {"struct p { u8 ^; }", "expected a name after the type"},
-        {"struct p { u8 x;^", "the file ends here, but '}' at the end of the struct is expected"},
-        {"contract ^{", "expected the name of the contract"},
-        {"contract t extends ^{", "expected the contract that this one extends"},
-        {"contract t version ^{", "expected the version, but found '{'"},
-        {"contract t ^;", "expected '{', 'extends' or 'version'"},
-        {"forever ^interface t { cast a(); }", "expected 'contract' after 'forever'"},
-        {"interface ^{", "expected the name of the interface"},
-        {"interface t extends ^{", "expected the interface that this one extends"},
-        {"interface t ^version 2 {", "expected '{' or 'extends'"},
-        {"interface t { cast a();^", "the file ends here, but '}' at the end of the interface"});
+    EXPECT_ALL({"import ^x;", "expected the file in quotes, but found 'x'"},
+               {"import \"x\" ^" ONE, "expected ';' after the file"}, {"import \"^x;", "unterminated string"},
+               {"object ^;", "expected the name of the object's type"},
+               {"object o \"^o.h\";", "expected 'from'"},
+               {"object o from ^o;", "expected the header in quotes"},
+               {"object o from \"o.h\" tag ^;", "expected the field that tells which cast it is"},
+               {"object o from \"o.h\" ^" ONE, "expected ';' after the header"},
+               {"struct ^{", "expected the name of the struct"},
+               {"struct p ^;", "expected '{' after the name of the struct"},
+               {"struct p { u8 x ^}", "expected ';' after the field"},
+               {"struct p { u8 ^; }", "expected a name after the type"},
+               {"struct p { u8 x;^", "the file ends here, but '}' at the end of the struct is expected"},
+               {"contract ^{", "expected the name of the contract"},
+               {"contract t extends ^{", "expected the contract that this one extends"},
+               {"contract t version ^{", "expected the version, but found '{'"},
+               {"contract t ^;", "expected '{', 'extends' or 'version'"},
+               {"forever ^interface t { cast a(); }", "expected 'contract' after 'forever'"},
+               {"interface ^{", "expected the name of the interface"},
+               {"interface t extends ^{", "expected the interface that this one extends"},
+               {"interface t ^version 2 {", "expected '{' or 'extends'"},
+               {"interface t { cast a();^", "the file ends here, but '}' at the end of the interface"});
 }
 
 TEST(test_a_message_that_lacks_a_part_says_which)
@@ -70,7 +70,7 @@ TEST(test_a_step_that_lacks_a_part_says_which)
     EXPECT_ALL({"contract t { state ^{ } }", "expected the name of the state"},
                {"contract t { state A ^; }", "expected '{' after the name of the state"},
                {STEP("X? ^end;"), "expected '->' and the next state"},
-               {STEP("X? ^- end;"), "this means nothing"},
+               {STEP("X? ^- end;"), "unexpected character"},
                {STEP("X? -> ^;"), "expected the next state, or 'end'"},
                {STEP("X? -> end^, Y! -> end;"), "expected ';' after the next state"},
                {STEP("timeout ^soon -> end;"), "expected a time, such as"},
@@ -160,7 +160,7 @@ TEST(test_one_mistake_is_one_error)
     expect_errors(
         "} " ONE,
         "1:1: expected 'contract', 'interface', 'struct', 'enum', 'object' or 'import', but found '}'\n");
-    expect_errors("$%&; " ONE, "1:1: this means nothing in a contract\n");
+    expect_errors("$%&; " ONE, "1:1: unexpected character\n");
     expect_errors("contract t { in X(); state end { X? -> end; } }",
                   "1:28: 'end' is the end of each conversation, not a state\n");
     expect_errors("contract u extends absent { state A { X? -> end; } }",
@@ -240,7 +240,7 @@ TEST(test_no_word_of_c_is_a_name)
         "alignas EOF BUFSIZ alignof static_assert thread_local nullptr constexpr typeof_unqual complex "
         "signals I";
     for (char *rest = words, *word; (word = strtok_r(rest, " ", &rest));)
-        expect_first_error(text_of(WITH("u8 ^%s"), word), text_of("'%s' means something else in C", word));
+        expect_first_error(text_of(WITH("u8 ^%s"), word), text_of("'%s' is reserved in C", word));
     expect_right(WITH("u8 sign, u8 aut, u8 ile, u8 es, u8 esi, u8 essay"));
 }
 
@@ -250,7 +250,7 @@ TEST(test_no_handler_of_a_receive_is_a_message)
                                         "NOT_SUPPORTED", "UNKNOWN", "timeout", "race"};
     for (size_t i = 0; i < COUNT(words); i++)
         expect_first_error(text_of("interface t { cast ^%s(); }", words[i]),
-                           text_of("'%s' has a meaning of its own", words[i]));
+                           text_of("'%s' is reserved: choose", words[i]));
 }
 
 TEST(test_no_request_is_a_function_of_the_system)
@@ -272,14 +272,14 @@ TEST(test_no_request_is_a_function_of_the_system)
 
 TEST(test_the_names_of_all_declarations_are_checked)
 {
-    EXPECT_ALL({"interface ^es { cast a(); }", "'es': names of Engset"},
-               {"interface ^esi { cast a(); }", "'esi': names of Engset"},
-               {"interface ^esi_x { cast a(); }", "'esi_x': names of Engset"},
-               {"interface ^int { cast a(); }", "'int' means something else"},
-               {"interface t { call a() -> (u8 ^int); }", "'int' means something else"},
-               {"contract t { in X(); state ^_A { X? -> end; } }", "'_A': a name neither"},
-               {"struct ^p_ { u8 x; } " WITH("p_ a"), "'p_': a name neither"},
-               {"struct p { u8 ^int; } " WITH("p a"), "'int' means something else"},
+    EXPECT_ALL({"interface ^es { cast a(); }", "'es': names that begin with es_"},
+               {"interface ^esi { cast a(); }", "'esi': names that begin with es_"},
+               {"interface ^esi_x { cast a(); }", "'esi_x': names that begin with es_"},
+               {"interface ^int { cast a(); }", "'int' is reserved in C"},
+               {"interface t { call a() -> (u8 ^int); }", "'int' is reserved in C"},
+               {"contract t { in X(); state ^_A { X? -> end; } }", "'_A': a name must not"},
+               {"struct ^p_ { u8 x; } " WITH("p_ a"), "'p_': a name must not"},
+               {"struct p { u8 ^int; } " WITH("p a"), "'int' is reserved in C"},
                {"struct p { u8 x; u8 y; u8 ^x; } " WITH("p a"), "'x' is declared twice"},
                {"struct p { u8 x; } struct ^p { u8 x; } " WITH("p a"), "'p' is declared twice"},
                {"struct ^p { } " WITH("p a"), "struct 'p' is empty"},
@@ -381,8 +381,8 @@ TEST(test_the_rules_of_an_interface_hold_for_results_too)
         {"interface t { cast a(u8 ^from); }", "'from' is a parameter"},
         {"interface t { call a() -> (u8 ^timeout_ms); }", "'timeout_ms' is a parameter"},
         {"interface t { call a(u8 x, u8 y) -> (u8 ^y); }", "'y' is an argument and a result"},
-        {"interface t { call a() -> (move ^bytes b); }", "only objects move"},
-        {ONE " interface u { cast a(move ^t.client@A s); }", "only objects move"},
+        {"interface t { call a() -> (move ^bytes b); }", "an interface can move only objects"},
+        {ONE " interface u { cast a(move ^t.client@A s); }", "an interface can move only objects"},
         {OBJECT "interface t { call a() -> (move object ^o x); }", "a call copies"},
         {OBJECT
          "interface t { cast a(move object o x); } interface u extends t { cast ^b(move object o x); }",

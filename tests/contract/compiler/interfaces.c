@@ -7,7 +7,7 @@ TEST(test_an_interface_has_calls_and_casts)
     expect_errors("interface t { }", "1:11: interface 't' has no call and no cast\n");
     expect_errors("interface t { in X(); cast a() -> (u8 x); state S { } call b(); }",
                   "1:15: expected 'call' or 'cast', but found 'in'\n"
-                  "1:32: a cast has no answer: write call\n"
+                  "1:32: a cast has no reply: write call\n"
                   "1:43: expected 'call' or 'cast', but found 'state'\n");
 }
 
@@ -37,9 +37,9 @@ TEST(test_an_object_moves_alone_and_by_a_cast)
     expect_errors(
         "object o from \"o.h\"; interface t { cast a(move object o x, u8 y); call b(move object o x); "
         "cast c(move bytes x); }",
-        "1:55: an object moves alone: put the other arguments into its struct\n"
-        "1:86: a call copies what is sent: an object moves by a cast\n"
-        "1:104: only objects move by an interface: use 'term' for bytes, and a contract for the ends of "
+        "1:55: a moved object must be the only argument: put the other arguments into its struct\n"
+        "1:86: a call copies what is sent: use a cast to move an object\n"
+        "1:104: an interface can move only objects: use 'term' for bytes, and a contract for the ends of "
         "conversations\n");
 }
 
@@ -59,16 +59,15 @@ TEST(test_an_array_is_a_list_of_limited_length)
 {
     expect_right("interface t { cast a(u32[32] x, bytes[1000] y, u8[1000] z); }");
     expect_errors("interface t { cast a(u32[33] x); }",
-                  "1:22: an array of an interface has at most 32 values: use 'bytes' or 'term'\n");
+                  "1:22: an array in an interface may have at most 32 values: use 'bytes' or 'term'\n");
 }
 
 TEST(test_a_request_has_a_limited_size)
 {
     expect_right("struct p { u32[31] x; } interface t { cast a(p[8] x); }");
-    expect_errors(
-        "struct p { u32[32] x; } interface t { cast a(p[9] x); }",
-        "1:44: a request has at most 256 values, with those in its arrays and structs: use 'bytes' or "
-        "'term'\n");
+    expect_errors("struct p { u32[32] x; } interface t { cast a(p[9] x); }",
+                  "1:44: a request may have at most 256 values, with those in its arrays and structs: use "
+                  "'bytes' or 'term'\n");
     expect_errors("interface t { call a() -> (bytes[16385] x); }",
                   "1:20: message 'a' has 16385 bytes: 16384 are allowed. Use 'term'\n");
 }

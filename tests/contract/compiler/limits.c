@@ -81,12 +81,12 @@ TEST(test_a_request_has_31_arguments_and_31_results_of_31_fields)
     expect_right(text_of("interface t { call a(%s u8 y) -> (%s u8 z); }", repeated("u8 a#,", 30),
                          repeated("u8 r#,", 30)));
     expect_first_error(text_of("interface t { call ^a(%s u8 y); }", repeated("u8 a#,", 31)),
-                       "a request has at most 31");
+                       "a request may have at most 31");
     expect_first_error(text_of("interface t { call ^a() -> (%s u8 y); }", repeated("u8 a#,", 31)),
-                       "a request has at most 31");
+                       "a request may have at most 31");
     expect_right(text_of("struct p { %s } interface t { cast a(p x); }", repeated("u8 a#;", 31)));
     expect_first_error(text_of("struct p { %s } interface t { cast a(^p x); }", repeated("u8 a#;", 32)),
-                       "a struct of an interface has at most 31");
+                       "a struct in an interface may have at most 31");
 }
 
 TEST(test_a_request_has_256_values_in_lists_of_32)
@@ -94,12 +94,12 @@ TEST(test_a_request_has_256_values_in_lists_of_32)
     expect_right("struct p { u16[32] x; } interface t { call a(p[8] x) -> (p[8] y); }");
     expect_right("struct p { u8[99] x; string[99] y; bytes[99] z; } interface t { cast a(p[32] x); }");
     expect_first_error("struct p { u16[32] x; } interface t { call ^a(p[8] x, u8 y); }",
-                       "a request has at most 256");
+                       "a request may have at most 256");
     expect_first_error("struct p { u16[32] x; } interface t { call ^a() -> (u8 y, p[8] x); }",
-                       "a request has at most 256");
-    expect_first_error("struct p { ^i8[33] x; } interface t { cast a(p x); }", "an array of an interface");
+                       "a request may have at most 256");
+    expect_first_error("struct p { ^i8[33] x; } interface t { cast a(p x); }", "an array in an interface");
     expect_first_error("struct p { u8 x; } interface t { call a() -> (^p[33] x); }",
-                       "an array of an interface");
+                       "an array in an interface");
 }
 
 TEST(test_each_type_counts_with_its_size)
@@ -172,7 +172,7 @@ TEST(test_a_file_has_one_megabyte)
     memset(text + strlen(ONE), ' ', (1 << 20) - strlen(ONE));
     expect_of_file(put("large", text), NULL);
     text[1 << 20] = ' ';
-    expect_of_file(put("large", text), "it has more than 1 MB");
+    expect_of_file(put("large", text), "it is larger than 1 MB");
 }
 
 /* ------------------------ imports */
@@ -199,7 +199,7 @@ TEST(test_what_is_wrong_with_an_import_is_told)
                    "f:1:9: error: nothing here names a contract of this file");
     expect_of_file(put("f", "import \"base\"; contract u extends bsae { }"), "did you mean 'base'?");
     expect_of_file(put("f", "import \"base\"; contract u extends base { in X(); }"),
-                   text_of("'X' is declared in %s/base already", folder));
+                   text_of("'X' is already declared in %s/base", folder));
     expect_of_file(
         put("f", "import \"base\"; interface base_client { cast A(); } contract u extends base { }"),
         "would both be 'base_client_A' in C");

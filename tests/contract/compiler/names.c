@@ -52,11 +52,11 @@ TEST(test_a_name_that_means_something_in_c_is_refused)
 {
     expect_errors("contract t { in int(u8 while, u8 es_x, u8 x_); in TIMEOUT(); state A { int? -> end; "
                   "TIMEOUT? -> end; } }",
-                  "1:17: 'int' means something else in C: choose another name\n"
-                  "1:24: 'while' means something else in C: choose another name\n"
-                  "1:34: 'es_x': names of Engset begin with es_ and esi_\n"
-                  "1:43: 'x_': a name neither begins nor ends with '_'\n"
-                  "1:51: 'TIMEOUT' has a meaning of its own: choose another name\n");
+                  "1:17: 'int' is reserved in C: choose another name\n"
+                  "1:24: 'while' is reserved in C: choose another name\n"
+                  "1:34: 'es_x': names that begin with es_ or esi_ are reserved\n"
+                  "1:43: 'x_': a name must not begin or end with '_'\n"
+                  "1:51: 'TIMEOUT' is reserved: choose another name\n");
 }
 
 TEST(test_two_names_that_are_one_in_c_are_refused)
@@ -85,7 +85,7 @@ TEST(test_an_extension_has_the_messages_and_states_of_its_base)
     expect_errors("contract old { in X(); state A { X? -> end;  timeout 1s -> end; } }\n"
                   "contract young extends old { in X(); state A { timeout 2s -> end; } }\n",
                   "2:33: 'X' is declared twice, first in line 1\n"
-                  "2:48: state 'A' has a timeout already, which an extension cannot change\n");
+                  "2:48: state 'A' already has a timeout, which an extension cannot change\n");
 }
 
 TEST(test_a_struct_has_plain_values)

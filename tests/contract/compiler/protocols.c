@@ -71,7 +71,8 @@ TEST(test_wrong_enums_and_bounded_arrays_are_refused)
     expect_first_error("enum e { Up, ^up }" WITH("e"), "'up' and 'Up' would both be");
     expect_first_error("enum ^e { P }" WITH("u8"), "no message has the enum");
     expect_first_error("struct e { u8 a; } enum ^e { P }" WITH("e"), "'e' is declared twice");
-    expect_first_error(text_of("enum e { %s ^Q }" WITH("e"), repeated("P#,", 1000)), "an enum has at most");
+    expect_first_error(text_of("enum e { %s ^Q }" WITH("e"), repeated("P#,", 1000)),
+                       "an enum may have at most");
     expect_first_error("struct s { ^s[..2] a; }" WITH("s"), "a struct has numbers");
     expect_first_error(WITH("^string[..2]"), "write string[64]");
     expect_first_error("contract t { in ^X(u64[..2048] x); state A { X? -> end; } }",

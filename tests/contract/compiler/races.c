@@ -52,10 +52,9 @@ TEST(test_the_loser_waits_until_it_knows)
                   "3:105: 'Done' leads to 'Cancelling', where the server sends again before it can know that "
                   "'Cancel' has "
                   "won: let it wait there\n");
-    expect_errors(
-        RACE(CANCEL_WINS, "Cancelling", "end"),
-        "3:98: 'Done' ends the conversation, so the server could not go on to 'Cancelling' when 'Cancel' "
-        "wins\n");
+    expect_errors(RACE(CANCEL_WINS, "Cancelling", "end"),
+                  "3:98: 'Done' ends the conversation, so the server could not continue to 'Cancelling' when "
+                  "'Cancel' wins\n");
     expect_right("contract t { in A(); out B(); state S { A? -> end; B! -> end; race A? | B! : A wins -> "
                  "drain B; } }");
 }

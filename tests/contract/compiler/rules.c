@@ -4,7 +4,7 @@
 TEST(test_a_message_leads_to_one_state)
 {
     expect_errors("contract t { in X(); in Y(); state A { X? -> end; X? -> B; } state B { Y? -> end; } }",
-                  "1:51: 'X' leads from state 'A' to 'end' already, in line 1\n");
+                  "1:51: 'X' already leads from state 'A' to 'end', in line 1\n");
 }
 
 TEST(test_in_a_state_one_side_sends)
@@ -19,19 +19,16 @@ TEST(test_no_side_sends_without_end_alone)
 {
     expect_right(
         "contract t { in X(); out Y(); in Z(); state A { X? -> B; Z? -> end; } state B { Y! -> A; } }");
-    expect_errors(
-        "contract t { in X(); in Z(); state A { X? -> A; Z? -> end; } }",
-        "1:40: the client can send 'X' again and again while the server sends nothing, so no capacity is "
-        "enough "
-        "for the messages that wait: let the server answer on the way back to 'A', or give a bound at which "
-        "the client waits: X? -> A stream 64;\n");
+    expect_errors("contract t { in X(); in Z(); state A { X? -> A; Z? -> end; } }",
+                  "1:40: the client can send 'X' again and again while the server sends nothing, so no "
+                  "capacity is enough for the messages that wait: let the server reply on the way back to "
+                  "'A', or give a bound at which the client waits: X? -> A stream 64;\n");
     expect_errors(
         "contract t { in X(); out Y(); out Z(); state A { X? -> B; } state B { Y! -> C; Z! -> end; } state C "
         "{ Y! -> B; } }",
         "1:103: the server can send 'Y' again and again while the client sends nothing, so no capacity is "
-        "enough "
-        "for the messages that wait: let the client answer on the way back to 'B', or give a bound at which "
-        "the server waits: Y! -> B stream 64;\n");
+        "enough for the messages that wait: let the client reply on the way back to 'B', or give a bound at "
+        "which the server waits: Y! -> B stream 64;\n");
 }
 
 TEST(test_each_state_is_reached)
@@ -57,7 +54,7 @@ TEST(test_a_timeout_changes_no_state)
     expect_right("contract t { in X(); state A { X? -> end; timeout 1h -> A; } }");
     expect_errors("contract t { in X(); state A { X? -> B; timeout 5min -> B; } state B { X? -> end; timeout "
                   "1s -> end; timeout 2s -> end; } }",
-                  "1:102: state 'B' has a timeout already, in line 1\n");
+                  "1:102: state 'B' already has a timeout, in line 1\n");
     expect_errors(
         "contract t { in X(); state A { X? -> B; timeout 5min -> B; } state B { X? -> end; } }",
         "1:57: one side alone sees a timeout, and the other one would not know of 'B': a timeout leads to "
@@ -89,17 +86,15 @@ TEST(test_what_follows_an_optional_message_leads_to_the_same_state_without_it)
 TEST(test_no_endpoint_gets_into_its_own_queue)
 {
     expect_right("contract t { in X(move t.client@A s); state A { X? -> end; } }");
-    expect_errors(
-        "contract t { in X(move t.server@A s); state A { X? -> end; } }",
-        "1:33: an endpoint that waits in 'A' could be sent into its own queue by 'X', and nobody could close "
-        "it: let it travel in a state in which its owner sends\n");
-    expect_errors(
-        "contract t { in X(move u.server@A s); state A { X? -> end; } }\n"
-        "contract u { in Y(move t.server@A s); state A { Y? -> end; } }\n",
-        "1:33: an endpoint that waits in 'A' could be sent into its own queue by 'X', and nobody could close "
-        "it: let it travel in a state in which its owner sends\n"
-        "2:33: an endpoint that waits in 'A' could be sent into its own queue by 'Y', and nobody could close "
-        "it: let it travel in a state in which its owner sends\n");
+    expect_errors("contract t { in X(move t.server@A s); state A { X? -> end; } }",
+                  "1:33: an endpoint that waits in 'A' could be sent into its own queue by 'X', and no "
+                  "process could close it: move it in a state in which its owner sends\n");
+    expect_errors("contract t { in X(move u.server@A s); state A { X? -> end; } }\n"
+                  "contract u { in Y(move t.server@A s); state A { Y? -> end; } }\n",
+                  "1:33: an endpoint that waits in 'A' could be sent into its own queue by 'X', and no "
+                  "process could close it: move it in a state in which its owner sends\n"
+                  "2:33: an endpoint that waits in 'A' could be sent into its own queue by 'Y', and no "
+                  "process could close it: move it in a state in which its owner sends\n");
 }
 
 TEST(test_the_capacity_is_the_longest_run_of_messages)

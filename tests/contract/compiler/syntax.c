@@ -14,7 +14,7 @@ TEST(test_comments_are_blanks)
 {
     expect_right("// a line\rcontract t { in X(); " STATES);
     expect_right("// a line\ncontract /* { */ t { in X(); /* two\nlines */ " STATES);
-    expect_errors("contract t { in X(); " STATES " /* ", "1:47: this comment has no end: */ is missing\n");
+    expect_errors("contract t { in X(); " STATES " /* ", "1:47: unterminated comment: */ is missing\n");
 }
 
 TEST(test_an_error_shows_its_line_and_marks_the_word)
@@ -49,7 +49,7 @@ TEST(test_one_run_reports_several_errors)
         "5:15: expected '?' (the server receives it) or '!' (the server sends it), but found '->'\n"
         "5:23: expected a message, 'timeout' or 'race', but found 'timeot': did you mean 'timeout'?\n"
         "5:49: this is not a time: use a whole number with ms, s, min or h after it, such as 30s\n"
-        "5:62: this means nothing in a contract\n");
+        "5:62: unexpected character\n");
 }
 
 TEST(test_a_file_that_ends_early_says_what_is_missing)
