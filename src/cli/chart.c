@@ -272,7 +272,7 @@ static void mermaid_check_size(const struct chart *chart, const char *text)
     }
     if (*text)
         fprintf(stderr,
-                "warning: Mermaid refuses a chart of over 50,000 characters, and only %zu of these %zu "
+                "warning: Mermaid rejects a chart of over 50,000 characters, and only %zu of these %zu "
                 "events fit.\n"
                 "Record fewer events, use the format svg, or raise Mermaid's maxTextSize.\n",
                 lines > heading_lines ? lines - heading_lines : 0, chart->count);

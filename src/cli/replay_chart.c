@@ -27,7 +27,7 @@ static bool replay_chart_format_of(const char *path, enum esi_chart_format *out)
             return true;
         }
     }
-    fprintf(stderr, "error: --chart wants a file that ends in .svg, .mmd, .json or .txt, not '%s'\n", path);
+    fprintf(stderr, "error: --chart needs a file that ends in .svg, .mmd, .json or .txt, not '%s'\n", path);
     return false;
 }
 

@@ -8,37 +8,37 @@
 
 /* clang-format off */
 #define ESI_SUBCOMMANDS(LOCAL, NODE) \
-    NODE(admit, "admit a peer again that was refused for too many atoms", 0, "NODE PEER", \
-         "Lets NODE accept PEER again, after refusing it because it sent too many new\n" \
+    NODE(admit, "readmit a peer that was rejected for too many atoms", 0, "NODE PEER", \
+         "Lets NODE accept PEER again, after rejecting it because it sent too many new\n" \
          "atoms. The atoms stay, and PEER may send as many again.") \
-    LOCAL(certs, "make the certificates of nodes with encrypted connections") \
+    LOCAL(certs, "create certificates for encrypted connections") \
     LOCAL(contract, "write the C files of a contract between two processes") \
-    NODE(load, "check a version of a node's release folder, and load it", ES_RELEASE_LOAD, "NODE VERSION", \
-         "Checks a version in the node's release folder, and loads it. Nothing runs it yet.") \
-    LOCAL(new, "make a project: a supervised server with its test and Makefile") \
-    NODE(promote, "make the version that a node runs its known good one", ES_RELEASE_PROMOTE, \
+    NODE(load, "check and load a version from a node's release directory", ES_RELEASE_LOAD, "NODE VERSION", \
+         "Checks a version in the release directory, and loads it. Nothing runs it yet.") \
+    LOCAL(new, "create a project: a supervised server with its test and Makefile") \
+    NODE(promote, "mark a node's running version as known good", ES_RELEASE_PROMOTE, \
          "NODE [VERSION]", \
-         "Ends the trial: the version that runs is the known good one, in which the node starts.") \
+         "Ends the trial: the running version becomes known good, and the node starts in it.") \
     NODE(purge, "unload a node's old versions, or list what uses them", ES_RELEASE_PURGE, "NODE [VERSION]", \
          "Unloads old and retired versions, or lists what still uses them. Make sure that no thread,\n" \
-         "signal handler, library or memory of malloc() still refers to their code or variables.") \
-    NODE(rollback, "take a node back to its known good version", ES_RELEASE_ROLLBACK, "NODE [VERSION]", \
-         "Takes the node back to its known good version, or from that to the one before. The version that\n" \
+         "signal handler, library or malloc() block still refers to their code or variables.") \
+    NODE(rollback, "roll a node back to its known good version", ES_RELEASE_ROLLBACK, "NODE [VERSION]", \
+         "Rolls the node back to its known good version, or from that to the one before. The version that\n" \
          "it leaves is refused from then on. With VERSION it leaves only that one: if another one runs,\n" \
          "that one stays, and the status is 0.") \
-    NODE(run, "start an application from its release folder", 0, "FOLDER", \
-         "Starts the application of a release folder in its known good version. Each version is a folder\n" \
+    NODE(run, "start an application from its release directory", 0, "FOLDER", \
+         "Starts the application of a release in its known good version. Each version is a directory\n" \
          "in FOLDER, with its module and a file SHA256SUMS:\n\n" \
          "  cc -o release/1/app.so app.c $(pkg-config --cflags --libs engset-module)\n" \
          "  (cd release/1 && sha256sum app.so > SHA256SUMS)\n\n" \
-         "If there is no cookie and none can be made, the node joins no cluster; with peers it fails.") \
+         "If there is no cookie and none can be created, the node joins no cluster; with peers it fails.") \
     NODE(status, "show the versions of a node", ES_RELEASE_STATUS, "NODE", \
          "Shows which versions the node has loaded, and which are good or refused.") \
     LOCAL(test, "run a program under many seeds, and find the faults that break it") \
     NODE(upgrade, "change a node to another version while it runs", ES_RELEASE_UPGRADE, "NODE VERSION", \
-         "Changes the node to a version in its release folder: all processes, or none. The version is on\n" \
-         "trial then: if it crashes, hangs or fails its health check, the node goes back by itself.\n\n" \
-         "With --all it checks on each node first, changes them one by one, and takes all back if one\n" \
+         "Changes all processes, or none, to a version in the node's release directory. The version is on\n" \
+         "trial then: if it crashes, hangs or fails its health check, the node rolls back by itself.\n\n" \
+         "With --all it checks on each node first, changes them one by one, and rolls all back if one\n" \
          "fails. It ends with the version of each node. No node promotes the version before all run it.")
 
 /* X(name, summary, operands, example, help): esi_run_NAME() runs it, in engset-observe. Its options are in
@@ -111,7 +111,7 @@
       "4711 --for 10s > stacks.folded", \
       "Samples the processes that use the processor, and prints folded stacks with the\n" \
       "process as their root. PROCESS is a registered name, or a pid such as 0.5.1.") \
-    X(metrics, "print figures for Prometheus", "NODE", \
+    X(metrics, "print metrics for Prometheus", "NODE", \
       "4711 > engset.prom", \
       "Prints the node's counters and limits in the text format of Prometheus.")
 
@@ -131,7 +131,7 @@
     X(loglevel, "show the log level, or change it for a time", "NODE [LEVEL]", \
       "4711 debug --for 5m", \
       "Sets the node's log level: debug, info, notice, warning, error, critical, alert\n" \
-      "or emergency. The node returns to its own level after the time, or at once if\n" \
+      "or emergency. The node returns to its own level after that time, or when\n" \
       "LEVEL is reset. Without LEVEL it only prints the level.") \
     X(drain, "move all services and entities away from a node", "NODE", \
       "4711", \

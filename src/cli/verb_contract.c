@@ -21,7 +21,7 @@ static const char usage[] =
     "of the conversation, so that a message in a wrong state does not compile. For an interface there is a\n"
     "function for each request, and a request without a handler does not compile.";
 static const char notes[] =
-    "Exit status: 0 done, 1 a contract has errors or a file could not be written, 2 misuse.";
+    "Exit status: 0 success, 1 a contract has errors or a file could not be written, 2 usage error.";
 
 struct options {
     const char *folder;
@@ -75,7 +75,7 @@ static bool write_file(const char *folder, const char *stem, const char *ending,
 {
     char path[PATH], other[PATH + 4];
     if (snprintf(path, sizeof path, "%s/%s.%s", folder, stem, ending) >= (int)sizeof path) {
-        esi_diagnostic_line(stderr, "error: the name of the folder is too long: %s", folder);
+        esi_diagnostic_line(stderr, "error: the directory name is too long: %s", folder);
         return false;
     }
     if (!is_written_by_us(path)) {
@@ -175,7 +175,7 @@ static bool compile_one(const struct options *options, const char *path)
     if (file && options->is_check)
         print_rooms(file);
     else if (file && !stem_of(path, stem)) {
-        esi_diagnostic_line(stderr, "error: the name of the file is too long: %s", path);
+        esi_diagnostic_line(stderr, "error: the file name is too long: %s", path);
         is_done = false;
     } else if (file)
         is_done = write_all(options, file, stem);

@@ -20,7 +20,7 @@ static int pass_on(const char *program, char **argv)
     if (setenv("ES_PROGRAM", start, 1) ==
         0)                            /* a restart goes through this program, and so through its links */
         (void)execvp(path, argv - 1); /* it returns only after a failure */
-    fprintf(stderr, "error: %s cannot be started: %s. Install Engset again.\n", path, strerror(errno));
+    fprintf(stderr, "error: %s cannot be started: %s. Reinstall Engset.\n", path, strerror(errno));
     return ESI_FAILED;
 }
 

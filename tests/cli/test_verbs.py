@@ -188,7 +188,7 @@ class Contract(InFolder):
         for length in 199, 200:
             (self.folder / ('n' * length + '.contract')).write_text(CONTRACT)
             self.engset(length - 199, 'contract', '-o', 'out', 'n' * length + '.contract')
-        self.assertIn('folder is too long', self.engset(1, 'contract', '-o', './' * 2046, 'a.b.contract')[1])
+        self.assertIn('directory name is too long', self.engset(1, 'contract', '-o', './' * 2046, 'a.b.contract')[1])
 
 
 class Seeds(InFolder):

@@ -5,7 +5,7 @@ int esi_run_observe(const struct esi_observe_options *options, struct esi_target
 {
     const struct esi_target_error error = {
         .status = ESI_FAILED,
-        .text = "this Engset has no dashboard: install libmicrohttpd-dev, and build it again"};
+        .text = "this Engset has no dashboard: install libmicrohttpd-dev, and rebuild Engset"};
     (void)target;
     return esi_show_error(options, &error);
 }

@@ -46,7 +46,7 @@ int esi_run_observe(const struct esi_observe_options *options, struct esi_target
     const char *cause = esi_token_init(&server.token, options->token_file);
     (void)target;
     if (cause) {
-        snprintf(error.text, sizeof error.text, "%s: %s", options->token_file ?: "cannot make a token",
+        snprintf(error.text, sizeof error.text, "%s: %s", options->token_file ?: "cannot generate a token",
                  cause);
         return esi_show_error(options, &error);
     }

@@ -81,7 +81,7 @@ unsigned esi_peers_answer(struct esi_peers *peers, struct esi_routes *watched, c
         return esi_routes_answer(watched, request);
     if (!peer_is_connected(watched, name))
         return esi_http_refuse(request, MHD_HTTP_NOT_FOUND,
-                               "The watched node is lost, or has no connected peer of this name.");
+                               "The node is unreachable, or has no connected peer of this name.");
     pthread_mutex_lock(&peers->lock);
     routes = peers_find(peers, name); /* another thread may have added it */
     if (!routes)

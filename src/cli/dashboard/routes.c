@@ -99,7 +99,7 @@ static unsigned route_record(struct esi_routes *routes, const struct route *rout
     (void)route;
     if (pthread_mutex_trylock(&routes->tracer.lock) != 0)
         return esi_http_refuse(request, MHD_HTTP_CONFLICT,
-                               "Another trace is running. Try again when it has ended.");
+                               "Another trace is running. Try again when it has finished.");
     struct esi_target_error error = NO_MEMORY;
     json_t *trace = esi_source_ask(&routes->tracer, "trace", request->arguments, &error);
     json_t *summary = NULL;

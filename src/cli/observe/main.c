@@ -94,6 +94,6 @@ int main(int argc, char **argv)
     if (fflush(stdout) == 0 && !ferror(stdout))
         return status;
     esi_print_note(
-        "error: the output could not be written as a whole: is the disk full, or its reader gone?");
+        "error: the output could not be written completely: the disk may be full, or the pipe closed.");
     return ESI_FAILED;
 }

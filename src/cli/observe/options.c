@@ -88,7 +88,7 @@ static const struct esi_option options[] = {
      .help = "skips a rule, and may be repeated: " ESI_DOCTOR_KINDS},
     {"--all", NULL, OF(doctor), esi_read_flag, AT(is_all), .help = "examines the connected nodes too"},
     {"--by-function", NULL, OF(ps), esi_read_flag, AT(is_by_function),
-     .help = "counts processes by the function that they began with"},
+     .help = "counts processes by their initial function"},
     {"--sort", "KEY", OF(ps), text_read, AT(sort), "the order (mailbox; with --by-function count)",
      .choices = "mailbox, memory, cpu, reductions, pid, count"},
     {"--sort", "KEY", OF(tables), text_read, AT(sort), "the order", "memory", .choices = "memory, size"},
@@ -132,7 +132,7 @@ static const struct esi_option options[] = {
     {"--pending", NULL, OF(entities), esi_read_flag, AT(is_pending),
      .help = "lists the entities that have an alarm or unsent messages"},
     {"--resume", "SERVICE", OF(entities), text_read, AT(peer),
-     .help = "resumes delivery although that service's store is from another time"},
+     .help = "resumes delivery although that service's store is from a different time"},
     {"--undo", NULL, OF(drain), esi_read_flag, AT(undoes), .help = "lets the node hold services again"},
     {"--timeout", "TIME", OF(drain), time_read, AT(target.timeout_ms),
      "how long it waits for the moves (60s)", .min = 1, .max = HOUR_MS},
@@ -141,17 +141,17 @@ static const struct esi_option options[] = {
     {"--actions", NULL, OF(observe), esi_read_flag, AT(has_actions), .help = "lets the page kill a process"},
     {"--token-file", "FILE", OF(observe), text_read, AT(token_file), .help = "a fixed token (a random one)"},
     {"--pid-file", "FILE", OF(observe), text_read, AT(pid_file),
-     .help = "in place of NODE: follows the pid in FILE"},
+     .help = "instead of NODE: follows the pid in FILE"},
 
     {"--json", NULL, ESI_ALL, esi_read_flag, AT(is_json),
      .help = "prints JSON, with the version of its schema"},
     {"--timeout", "TIME", ~(OF(services) | OF(drain)), time_read, AT(target.timeout_ms),
-     "how long it waits for an answer", "10s", .min = 1, .max = HOUR_MS},
+     "how long it waits for a reply", "10s", .min = 1, .max = HOUR_MS},
     {"--name", "NAME", ESI_ALL, text_read, AT(target.name), "this command's name as a node",
      .is_dependent = true, .heading = "NODE is the pid of an OS process, or a node's name. With a name:"},
     {"--cookie-file", "FILE", ESI_ALL, text_read, AT(target.cookie_file),
      "the cluster's cookie (~/.erlang.cookie)", .is_dependent = true},
-    {"--certs", "FOLDER", ESI_ALL, text_read, AT(target.certs), "encrypts, with the files of engset certs",
+    {"--certs", "FOLDER", ESI_ALL, text_read, AT(target.certs), "uses TLS, with the files from engset certs",
      .is_dependent = true},
     {"--insecure-cleartext", NULL, ESI_ALL, esi_read_flag, AT(target.insecure_cleartext),
      "connects to another host without encryption", .is_dependent = true},
@@ -208,7 +208,7 @@ void esi_observe_options_read(int argc, char **argv, struct esi_observe_options 
     const int count = given.count;
     out->operands = operands + (count > 0);
     if (out->format && out->is_json)
-        esi_syntax_refuse("give --format or --json, not both");
+        esi_syntax_refuse("use --format or --json, not both");
     out->peers = out->target;
     out->peers.port = 0;
     if ((out->is_all || out->subcommand == ESI_IS_observe) && !out->target.port &&
@@ -217,7 +217,7 @@ void esi_observe_options_read(int argc, char **argv, struct esi_observe_options 
         for_name = NULL; /* those options are for the peers */
     }
     if (out->pid_file && (count > 0 || for_name))
-        esi_syntax_refuse("give --pid-file or %s, not both", count > 0 ? "NODE" : for_name->name);
+        esi_syntax_refuse("use --pid-file or %s, not both", count > 0 ? "NODE" : for_name->name);
     if (count == 0)
         return;
     esi_syntax_check_count(&given);

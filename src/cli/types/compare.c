@@ -454,7 +454,7 @@ static bool compare_fields(struct walk *w, struct path path, struct esi_entry ol
         const struct path here = path_member(path, a->name);
         if (!b) {
             walk_print(w, "warning", here,
-                       "is dropped, and is 0 after a way back: the newer version has no such member");
+                       "is dropped, and is 0 after a rollback: the newer version has no such member");
         } else if ((a->union_bits < 0) != (b->union_bits < 0)) {
             is_same = DIFFERS(w, here, "moves into or out of a union");
         } else if (a->union_bits >= 0 &&

@@ -25,7 +25,7 @@ static int module_receive(void)
     struct msghdr message = {
         .msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
     if (recvmsg(STDIN_FILENO, &message, MSG_CMSG_CLOEXEC) != sizeof byte || !CMSG_FIRSTHDR(&message))
-        errx(1, "no descriptor has come on the standard input");
+        errx(1, "no descriptor was received on standard input");
     memcpy(&fd, CMSG_DATA(&control.header), sizeof fd);
     return fd;
 }

@@ -19,9 +19,9 @@ const PLOTS = [
     { title: 'Processor time', colour: '#6366f1', unit: format.percent, value: rate('cpu_ns', NS_OF_ONE_PERCENT) },
     { title: 'Resident memory', colour: '#0ea5e9', unit: format.bytes, value: gauge('resident_bytes') },
     { title: 'Processes', colour: '#10b981', unit: format.shortCount, value: gauge('processes') },
-    { title: 'Spawns a second', colour: '#a855f7', unit: format.shortCount, value: rate('spawns') },
+    { title: 'Spawns per second', colour: '#a855f7', unit: format.shortCount, value: rate('spawns') },
     { title: 'Run queue', colour: '#f59e0b', unit: format.shortCount, value: gauge('run_queue') },
-    { title: 'Restarts a second', colour: '#f43f5e', unit: format.shortCount, value: rate('restarts') },
+    { title: 'Restarts per second', colour: '#f43f5e', unit: format.shortCount, value: rate('restarts') },
 ];
 
 const Finding = ({ kind, text, hint, processes }, node, isNote) => html`

@@ -79,21 +79,33 @@ function Details({ process, mayKill }) {
             Reductions: format.shortCount(process.reductions),
             'In this state': format.duration(process.state_ms),
             Behaviour: Behaviour(process),
-        }} />
-        ${process.has_stack === false
-            ? html`<${Lines} title="Stack" empty="None: it is in no callback." />`
-            : html`<${Lines} title="Stack" lines=${(process.stack || []).map(Frame)} empty="The stack cannot be read now." />`}
+        }
+        } />
+        ${
+            process.has_stack === false
+            ? html`<${Lines} title="Stack" empty="None: it is not in a callback." />`
+            : html`<${Lines} title="Stack" lines=${
+                  (process.stack || []).map(Frame)} empty="The stack cannot be read now." />`}
         <div class="grid">
-            <${Lines} title="State" lines=${process.behaviour_state && [indent(process.behaviour_state)]}
-                empty=${hidden || (process.behaviour ? 'Not readable. Describe its fields by .state.' : undefined)} />
+            <${Lines} title="State" lines=${process.behaviour_state && [ indent(process.behaviour_state) ]}
+                empty=${
+            hidden ||
+            (process.behaviour ? 'Not readable. Describe its fields by .state.' : undefined)} />
             <${Lines} title="First messages" lines=${process.first_messages} empty=${hidden} />
         </div>
         <div class="grid">
-            <${Card} title="Related processes"><ul class="list">${Object.entries(relations).map(Relation)}</ul><//>
-            <${Lines} title="Descriptors" lines=${(process.descriptors || []).map(({ fd, description }) => `${fd}: ${description}`)} />
-            <${Memory} memory=${process.memory || {}} />
+            <${Card} title="Related processes"><ul class="list">${
+            Object.entries(relations).map(Relation)}</ul><//>
+            <${Lines} title="Descriptors" lines=${
+            (process.descriptors || []).map(({fd, description}) => `${fd}: ${description}`)} />
+            <${Memory} memory=${process.memory ||
+        {
+        }
+        } />
         </div>
-        ${process.table_count > 0 && html`<${Tables} tables=${process.tables} total=${process.table_count} />`}`;
+        ${
+            process.table_count > 0 &&
+            html`<${Tables} tables=${process.tables} total=${process.table_count} />`}`;
 }
 
 export function Process({ node, args: { process = '' } }) {

@@ -34,7 +34,7 @@ static void finding_print(const json_t *finding, bool is_note)
     const int column = esi_print_text(stdout, is_note ? "note" : kind, TEXT_COLUMN - 1);
     esi_print_style(stdout, ESI_PLAIN);
     if (is_note)
-        paragraph_print(column, esi_format("Only suspect, by the rule %s:", kind).text);
+        paragraph_print(column, esi_format("Only suspected, by the rule %s:", kind).text);
     paragraph_print(is_note ? 0 : column, esi_field_text(finding, "text", ""));
     paragraph_print(0, next ? esi_format("%.*s", (int)(next - hint), hint).text : hint);
     if (next)

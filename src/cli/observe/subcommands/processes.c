@@ -84,7 +84,7 @@ static void details_print_stack(FILE *out, const json_t *process)
     const json_t *frame;
     size_t i;
     if (json_is_false(json_object_get(process, "has_stack"))) {
-        detail_print(out, "stack", "none: it is in no callback");
+        detail_print(out, "stack", "none: it is not in a callback");
         frame = json_array_get(json_object_get(process, "stack"), 0);
         detail_print(out, "callback", esi_format_frame(frame).text);
         return;
@@ -168,7 +168,7 @@ void esi_show_process(FILE *out, const json_t *process)
     esi_print_wrapped(out, 0, VALUE_COLUMN, title.text);
     esi_print_style(out, ESI_PLAIN);
     if (!esi_field_is_true(process, "is_complete"))
-        detail_print(out, "incomplete", "It ends, or could not be paused: the lists are missing.");
+        detail_print(out, "incomplete", "It is exiting, or could not be paused: the lists are missing.");
     if (esi_field_is_true(process, "is_sensitive"))
         detail_print(out, "sensitive", "Its state and its messages are not shown.");
     if (esi_field_text(process, "name", NULL))

@@ -242,7 +242,7 @@ void esi_top_draw(struct esi_top_view *view)
     line_draw(1, ESI_PLAIN, head_load(view).text);
     if (view->error.is_lost)
         line_draw(2, ESI_RED,
-                  esi_format("The node is lost. These figures are from %s. Trying again.",
+                  esi_format("The node is lost. This data is from %s. Trying again.",
                              esi_format_time(view->answered_ms).text)
                       .text);
     else

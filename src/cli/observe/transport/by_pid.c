@@ -106,7 +106,7 @@ static bool pid_request_listener(struct esi_os_process *process, struct esi_targ
         return esi_target_lost(error, "OS process %d belongs to user %u: only that user and root may attach",
                                pid, process->user);
     if (process->is_stopped)
-        return esi_target_lost(error, "OS process %d is stopped: continue it by kill -CONT %d", pid, pid);
+        return esi_target_lost(error, "OS process %d is stopped: resume it with kill -CONT %d", pid, pid);
     if (*process->listener || process->is_signal_pending || esi_os_process_signal(process) || errno == ESRCH)
         return true;
     return esi_target_lost(error, "cannot signal OS process %d: %s", pid, strerror(errno));
