@@ -71,7 +71,7 @@ es_err esi_tls_certificate_check_host(es_term certificate, const char *host)
 {
     struct host_check check = {.host = host, .error = ES_ENOMEM, .reason = "no memory for its certificate"};
     if (!es_get_bin(certificate, &check.der))
-        return es_fail(ES_EAUTH, "it has shown no certificate");
+        return es_fail(ES_EAUTH, "it presented no certificate");
     const es_err error = es_uninterrupted(ESI_TLS_STACK, certificate_step_check_host, &check);
     return error == ES_OK && check.error != ES_OK ? es_fail(check.error, "%s", check.reason) : error;
 }

@@ -222,7 +222,7 @@ static int64_t encrypt(int fd, const char *host, int64_t deadline_ns, es_term *c
             }
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY)) {
                 result = ES_ECLOSED;
-                (void)snprintf(detail, sizeof detail, "tls: the connection has ended");
+                (void)snprintf(detail, sizeof detail, "tls: the connection was closed");
             }
         }
     es_unalias(alias);
@@ -283,8 +283,7 @@ es_err es_tls_node_join(const char *name, const es_join_options *options, const 
     wanted.has_key_password = tls->key_password != NULL;
     wanted.min_version = tls->min_version;
     if (tls->ca_directory || tls->alpn || tls->verify == ES_TLS_VERIFY_NONE)
-        es_log(ES_LOG_WARNING,
-               "tls_node_join: .ca_directory, .alpn and .verify have no effect: a node checks "
-               "each other one by .ca_file");
+        es_log(ES_LOG_WARNING, "tls_node_join: .ca_directory, .alpn and .verify have no effect: a node "
+                               "verifies its peers with .ca_file");
     return esi_join_encrypted(name, options, &hooks);
 }

@@ -24,6 +24,6 @@ const char *esi_tls_other_form(const char *path)
     if (memcmp(start, "\xff\xfe", 2) == 0 || memcmp(start, "\xfe\xff", 2) == 0)
         return "it is UTF-16: save it as UTF-8";
     if (start[0] == 0x30 && start[1] >= 0x80) /* a sequence of ASN.1 */
-        return "it is DER or PKCS #12: make PEM of it, with openssl x509, pkey or pkcs12";
+        return "it is DER or PKCS #12: convert it to PEM with openssl x509, pkey or pkcs12";
     return NULL;
 }

@@ -51,7 +51,7 @@ static int warnings, notices;
 static void count_lines(int level, const char *line, size_t length)
 {
     (void)level;
-    warnings += memmem(line, length, "the nodes that are known stay", 29) != NULL;
+    warnings += memmem(line, length, "the known nodes are kept", 24) != NULL;
     notices += memmem(line, length, "can be read again", 17) != NULL;
 }
 

@@ -353,11 +353,11 @@ SHORT_STORY(a_node_may_make_100000_atoms_and_the_log_warns_once_before)
 {
     keep_log();
     esi_atom_quota_use(peer_name, 79999);
-    EXPECT(esi_atom_quota_left(peer_name) == 20001 && times_logged("has made") == 0);
+    EXPECT(esi_atom_quota_left(peer_name) == 20001 && times_logged("has created") == 0);
     esi_atom_quota_use(peer_name, 1);
-    EXPECT(times_logged("peer@127.0.0.1 has made 80000 of the 100000 atoms") == 1);
+    EXPECT(times_logged("peer@127.0.0.1 has created 80000 of the 100000 atoms") == 1);
     esi_atom_quota_use(peer_name, 19999);
-    EXPECT(esi_atom_quota_left(peer_name) == 1 && times_logged("has made") == 1);
+    EXPECT(esi_atom_quota_left(peer_name) == 1 && times_logged("has created") == 1);
     esi_atom_quota_use(peer_name, 2);
     es_admit_node(other_name);
     EXPECT(esi_atom_quota_left(peer_name) == 0 && esi_atom_quota_left(other_name) == 100000);

@@ -328,7 +328,7 @@ REAL_STORY(a_caller_needs_a_certificate_for_the_host_in_its_name, 1, "")
         story_expect(is_admitted(callers[i].name, callers[i].identity, "127.0.0.1") == callers[i].is_admitted,
                      callers[i].name, __FILE__, __LINE__);
     EXPECT(
-        is_logged("refused the connection from l@127.0.0.1: wrong host: the certificate is for elsewhere."));
+        is_logged("rejected the connection from l@127.0.0.1: wrong host: the certificate is for elsewhere."));
     leave();
 }
 
@@ -375,7 +375,7 @@ REAL_STORY(a_health_check_is_not_logged, 1, "")
     es_shutdown(fd, SHUT_WR);
     EXPECT(is_closed_within(fd, STORY_PATIENCE_MS));
     leave();
-    EXPECT(!is_logged_within("refused", 0));
+    EXPECT(!is_logged_within("rejected", 0));
 }
 
 /* The node calls itself. */

@@ -311,7 +311,7 @@ static void forward_to_alias(es_term to, es_term message)
 static void report_child(struct esi_peer *peer, const char *what)
 {
     if (!peer->is_reported)
-        es_log(ES_LOG_WARNING, "%s %s; further refusals are not logged", es_atom_text(peer->node), what);
+        es_log(ES_LOG_WARNING, "%s %s; further rejections are not logged", es_atom_text(peer->node), what);
     peer->is_reported = true;
 }
 
@@ -501,7 +501,7 @@ static const char *read_control(struct esi_peer *peer, const uint8_t *bytes, siz
 
 /* ---- frames ---- */
 
-static const char other_version[] = "a frame of another version of Erlang's protocol";
+static const char other_version[] = "a frame from a different version of Erlang's protocol";
 
 /* A frame without a list of atoms: each term has its version byte. */
 static const char *dispatch_plain(struct esi_peer *peer, const uint8_t *frame, size_t size)

@@ -178,7 +178,7 @@ static void take_challenge(struct esi_handshake *h, const uint8_t *message, size
     h->peer_challenge = (uint32_t)number_at(message + 9, 4);
     h->peer_creation = (uint32_t)number_at(message + 13, 4);
     if (strcmp(h->peer_name, h->wanted) != 0) {
-        handshake_fail(h, "another node has answered at this address");
+        handshake_fail(h, "a different node responded at this address");
         return;
     }
     if (!has_demanded(h->peer_flags)) {
@@ -186,7 +186,7 @@ static void take_challenge(struct esi_handshake *h, const uint8_t *message, size
         return;
     }
     if ((h->local_flags & ESI_NODE_IS_URGENT) && !(h->peer_flags & ESI_NODE_TAKES_URGENT)) {
-        handshake_fail(h, "the other node would take it for its main connection");
+        handshake_fail(h, "the other node would mistake it for its main connection");
         return;
     }
     digest_of(h->cookie, h->peer_challenge, digest);
@@ -301,8 +301,8 @@ void esi_handshake_admit(struct esi_handshake *h, enum esi_handshake_status stat
         handshake_set_state(h, ESI_HANDSHAKE_ALIVE);
     } else {
         h->is_refused_as_busy = status == ESI_HANDSHAKE_NOK;
-        handshake_fail(h, h->is_refused_as_busy ? "this node's own call to the other one goes on"
-                                                : "the calling node is refused");
+        handshake_fail(h, h->is_refused_as_busy ? "this node is already connecting to the other one"
+                                                : "the calling node is rejected");
     }
 }
 
@@ -313,7 +313,7 @@ static void take_alive(struct esi_handshake *h, const uint8_t *message, size_t s
         return;
     }
     h->is_refused_as_busy = true;
-    handshake_fail(h, "the two nodes are connected already");
+    handshake_fail(h, "the two nodes are already connected");
 }
 
 static void take_reply(struct esi_handshake *h, const uint8_t *message, size_t size)
@@ -352,7 +352,7 @@ void esi_handshake_take(struct esi_handshake *h, const uint8_t *message, size_t 
     esi_assert(h->state != ESI_HANDSHAKE_NEW);
     h->out_size = 0;
     if (h->state > ESI_HANDSHAKE_REPLY || size == 0 || message[0] != (uint8_t)steps[h->state].tag)
-        handshake_fail(h, "a message that the handshake does not have at this point");
+        handshake_fail(h, "unexpected message during the handshake");
     else
         steps[h->state].take(h, message, size);
 }

@@ -284,7 +284,7 @@ void esi_read_frames(es_term about)
     if (!peer.child && (reason != closed || (peer.flags & ESI_NODE_PUBLISHED)))
         esi_failure_history_add(es_atom_text(peer.node), reason);
     if (reason != closed)
-        es_log(ES_LOG_WARNING, "the connection to %s ends: %s", es_atom_text(peer.node), reason);
+        es_log(ES_LOG_WARNING, "the connection to %s is closed: %s", es_atom_text(peer.node), reason);
     es_exit(ES_TUPLE(connection, reason));
 }
 

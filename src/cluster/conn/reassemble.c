@@ -133,7 +133,7 @@ const char *esi_reassembly_add(struct esi_reassembly *parts, uint64_t sequence, 
     bool is_first = !es_is_none(control);
     whole->control = es_none();
     if (is_first == !!part || left == 0 || (part && left != part->left - 1))
-        return "the fragments of a message are not in their order";
+        return "the fragments of a message are out of order";
     if (parts->bytes + size > PARTS_MAX)
         return "more than 1 GiB of messages are unfinished";
     if (!part) {

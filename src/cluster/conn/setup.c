@@ -41,7 +41,7 @@
 ES_ATOMS(go, take, none, net_sup);
 
 static const char too_many_atoms[] =
-    "it has made too many atoms; engset admit, or es_admit_node(), admits it again";
+    "it has created too many atoms; engset admit, or es_admit_node(), admits it again";
 static const char gone[] = "the other node does not answer, or has another cookie";
 static const char health_check[] = "the caller has closed the connection without a message";
 static const char superseded[] = "the other node has connected to this one, and that connection is lost";
@@ -474,7 +474,7 @@ int esi_connection_open_urgent(es_atom node, int64_t patience_ms)
         error = urgent_dial(&c, patience_ms);
     if (!error)
         return c.fd;
-    es_log(ES_LOG_DEBUG, "cannot make a connection for votes to %s: %s", es_atom_text(node), error);
+    es_log(ES_LOG_DEBUG, "cannot open a connection for votes to %s: %s", es_atom_text(node), error);
     return -1;
 }
 
@@ -551,7 +551,7 @@ static bool accept_encrypted(struct connection *c, esi_encrypt encryption)
     if (result < 0) {
         (void)snprintf(c->refusal, sizeof c->refusal, "%s", es_last_detail());
         esi_failure_history_add("", c->refusal);
-        es_log(ES_LOG_WARNING, "refused a connection: %s", c->refusal);
+        es_log(ES_LOG_WARNING, "rejected a connection: %s", c->refusal);
         return false;
     }
     c->fd = (int)result;
@@ -577,7 +577,7 @@ static void accept_main(es_term unused)
         return;
     const bool is_authenticated = !error;
     if (!error && es_atom_make(c.handshake.peer_name, strlen(c.handshake.peer_name), &c.node) != ES_OK)
-        error = "the table of atoms is full";
+        error = "the atom table is full";
     if (!error && esi_atom_quota_is_spent(c.node))
         error = too_many_atoms;
     if (error && !c.handshake.is_refused_as_busy)
@@ -590,7 +590,7 @@ static void accept_main(es_term unused)
         connection_use(&c);
     else
         es_log(c.handshake.is_refused_as_busy ? ES_LOG_INFO : ES_LOG_WARNING,
-               "refused the connection from %s: %s",
+               "rejected the connection from %s: %s",
                c.handshake.peer_name[0] ? c.handshake.peer_name : "a node", error);
 }
 

@@ -57,5 +57,5 @@ void esi_urgent_read(int fd, es_atom node, uint32_t local_creation)
         error = length ? urgent_read_message(fd, &peer, be32toh(length)) : urgent_answer_probe(fd, node);
     }
     if (error != closed)
-        es_log(ES_LOG_WARNING, "the connection for the votes of %s ends: %s", es_atom_text(node), error);
+        es_log(ES_LOG_WARNING, "the connection for the votes of %s is closed: %s", es_atom_text(node), error);
 }

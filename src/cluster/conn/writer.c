@@ -235,7 +235,7 @@ static void log_if_busy(struct writer *w)
     if ((!has_bytes && messages < ESI_WRITER_CAPACITY) || es_now_ns() - w->logged_ns < LOG_AGAIN_NS)
         return;
     w->logged_ns = es_now_ns();
-    es_log(ES_LOG_WARNING, "%lld %s wait for the connection to %s, and processes that send there wait, too",
+    es_log(ES_LOG_WARNING, "%lld %s wait for the connection to %s, and processes that send to it are blocked",
            (long long)(has_bytes ? bytes : messages), has_bytes ? "bytes" : "messages",
            es_atom_text(w->node));
 }
@@ -397,7 +397,7 @@ static void write_report_end(const struct writer *w, uint64_t flags)
     static const char overloaded[] = "there is no memory, or 1,000,000 signals wait for it";
     const char *node = es_atom_text(w->node);
     if (esi_conn_table_has_failed(es_self().id)) {
-        es_log(ES_LOG_WARNING, "the connection to %s ends: %s", node, overloaded);
+        es_log(ES_LOG_WARNING, "the connection to %s is closed: %s", node, overloaded);
         esi_failure_history_add(node, overloaded);
     } else if (!w->is_lost && (flags & ESI_NODE_PUBLISHED)) {
         esi_failure_history_add(node, w->is_cut ? "the other node has closed it, or does not read"

@@ -94,7 +94,7 @@ static void note_source(const char *what, es_err error, es_err *logged)
     char detail[256];
     snprintf(detail, sizeof detail, "%s", es_last_detail());
     if (error != ES_OK && *logged == ES_OK)
-        es_log(ES_LOG_WARNING, "discover: %s: %s; the nodes that are known stay", what, detail);
+        es_log(ES_LOG_WARNING, "discover: %s: %s; the known nodes are kept", what, detail);
     else if (error == ES_OK && *logged != ES_OK)
         es_log(ES_LOG_NOTICE, "discover: %s can be read again", what);
     *logged = error;

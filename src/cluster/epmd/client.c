@@ -68,7 +68,7 @@ int64_t esi_epmd_register(const char *name, uint16_t port, bool is_hidden, uint3
     if (error == ES_ETAKEN)
         return es_fail(ES_ETAKEN, "another node of this host has the name %s", name);
     if (got == 0)
-        return es_fail(ES_ECLOSED, "the port mapper has closed the connection without an answer");
+        return es_fail(ES_ECLOSED, "the port mapper has closed the connection without a reply");
     return got < 0 ? mapper_fail(&mapper, got) : es_fail(ES_EPROTO, "%s", no_mapper);
 }
 

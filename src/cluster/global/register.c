@@ -112,8 +112,8 @@ static es_err ask(es_atom server, es_term request, int64_t deadline_ns, bool *ma
                                                         : 1;
     es_err error = es_try_ask(server, ES_TUPLE(request, deadline_ns), timeout_ms, may);
     if (error == ES_ETIMEOUT)
-        return es_fail(error, "global names: another node has not answered in time, or holds the lock");
-    return error == ES_ECLOSED ? es_fail(ES_ECLOSED, "global names: this node is in no cluster") : error;
+        return es_fail(error, "global names: another node did not respond in time, or holds the lock");
+    return error == ES_ECLOSED ? es_fail(ES_ECLOSED, "global names: this node is not in a cluster") : error;
 }
 
 es_err es_global_sync(int64_t timeout_ms)

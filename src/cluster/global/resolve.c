@@ -133,7 +133,8 @@ static es_term resolve(es_term arguments)
     } else {
         char text[128];
         es_print(text, sizeof text, name);
-        es_log(ES_LOG_WARNING, "two parts of the cluster have the global name %s: one process ends", text);
+        es_log(ES_LOG_WARNING, "two parts of the cluster have the global name %s: one process is killed",
+               text);
         es_send_exit(loser, es_am_kill);
     }
     return es_keep(winner);

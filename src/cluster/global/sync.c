@@ -446,7 +446,8 @@ static bool loss_note(struct esi_sync *s, es_atom reporter, es_term life, int64_
 
 static void log_disconnect(es_atom node)
 {
-    es_log(ES_LOG_WARNING, "disconnects from %s, which other nodes have lost: a node is in one cluster only",
+    es_log(ES_LOG_WARNING,
+           "disconnects from %s, which other nodes have lost: a node can be in only one cluster",
            es_atom_text(node));
 }
 

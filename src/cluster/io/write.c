@@ -25,7 +25,7 @@ es_err es_io_write(const char *text)
             es_case(ES_TUPLE(io_reply, ref, ES_ANY))
                 error = es_fail(ES_EOS, "io_write: the group leader could not write the text");
             es_case(ES_TUPLE(es_am_DOWN, ref, ES_ANY, ES_ANY, ES_ANY))
-                error = es_fail(ES_ECLOSED, "io_write: the group leader has ended, or its node is lost");
+                error = es_fail(ES_ECLOSED, "io_write: the group leader has exited, or its node is lost");
         }
     es_demonitor(ref, ES_DEMONITOR_FLUSH);
     return error;

@@ -173,7 +173,7 @@ static void wait_for_end_of_stdin(es_term unused)
     for (char c; !is_stopped && read_one(&c);)
         is_stopped = c == STOP_BYTE && client_token();
     if (!is_stopped)
-        es_log(ES_LOG_NOTICE, "the standard input is closed: the program ends");
+        es_log(ES_LOG_NOTICE, "the standard input is closed: the program exits");
     (void)kill(getpid(), SIGTERM); /* a program may always signal itself */
 }
 
@@ -227,7 +227,7 @@ static void join_keep_private(es_join_options *o)
 /* Applies the options that need no new membership, and warns of the others. */
 static void join_apply_live(const es_join_options *o)
 {
-    static const char reason[] = "the node has joined already, by ENGSET_NODE";
+    static const char reason[] = "the node has already joined, through ENGSET_NODE";
     const struct esi_self *self = esi_self();
     const uint32_t before = esi_uninterrupted_begin();
     if (o->messages_only)

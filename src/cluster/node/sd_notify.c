@@ -47,7 +47,7 @@ static es_err notify_by_file(bool is_ready)
                    : es_fail(ES_EOS, "ready: cannot remove the file %s of ENGSET_READY_FILE", path);
     int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
     if (fd < 0)
-        return es_fail(ES_EOS, "ready: cannot make the file %s of ENGSET_READY_FILE", path);
+        return es_fail(ES_EOS, "ready: cannot create the file %s of ENGSET_READY_FILE", path);
     close(fd);
     return ES_OK;
 }

@@ -131,7 +131,7 @@ es_err esi_pg_join(es_atom scope, es_term group, es_pid pid)
 {
     es_term answer = es_none();
     if (pid.node || esi_process_has_exited(pid.id))
-        return es_fail(ES_ENOPROC, "pg: the process has ended, or belongs to another node");
+        return es_fail(ES_ENOPROC, "pg: the process has exited, or belongs to another node");
     es_err error = ask(scope, ES_TUPLE(join_local, group, pid), &answer);
     es_drop(answer);
     return error;

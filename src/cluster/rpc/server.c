@@ -200,7 +200,7 @@ es_err esi_spawn_at(es_atom node, es_atom module, es_atom function, es_term argu
     es_err error =
         esi_rpc(node, erlang, spawn, es_lend(ES_LIST(module, function, arguments)), SPAWN_MS, &result);
     if (error == ES_OK && !es_get_pid(result, out))
-        error = es_fail(ES_EPROTO, "spawn_at: %s has started no process", es_atom_text(node));
+        error = es_fail(ES_EPROTO, "spawn_at: %s did not start a process", es_atom_text(node));
     es_drop(result);
     return error;
 }

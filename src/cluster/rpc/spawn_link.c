@@ -58,8 +58,8 @@ es_err esi_spawn_link_at(es_atom node, es_atom module, es_atom function, es_term
             es_case(ES_TUPLE(spawn_reply, request, out)) {
             }
             es_case(ES_TUPLE(spawn_reply, request, &reason))
-                error = es_fail(ES_ECLOSED, "spawn_link_at: %s starts no process: %s", es_atom_text(node),
-                                es_atom_text(reason));
+                error = es_fail(ES_ECLOSED, "spawn_link_at: %s did not start a process: %s",
+                                es_atom_text(node), es_atom_text(reason));
             es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
                 spawn_link_fail(node, out);
         }

@@ -73,12 +73,13 @@ void esi_atom_quota_use(es_atom node, uint32_t count)
     }
     esi_uninterrupted_unlock(&lock, before);
     if (used >= WARN_AT && used - count < WARN_AT)
-        es_log(ES_LOG_WARNING, "%s has made %u of the %d atoms that a node may make here", es_atom_text(node),
-               used, ESI_ATOMS_PER_NODE);
+        es_log(ES_LOG_WARNING, "%s has created %u of the %d atoms that a node may create here",
+               es_atom_text(node), used, ESI_ATOMS_PER_NODE);
     if (total >= warn_at_total && total - count < warn_at_total)
-        es_log(ES_LOG_WARNING,
-               "all nodes together have made %u of the %u atoms that they may make here; %s has made %u",
-               total, all, es_atom_text(node), used);
+        es_log(
+            ES_LOG_WARNING,
+            "all nodes together have created %u of the %u atoms that they may create here; %s has created %u",
+            total, all, es_atom_text(node), used);
 }
 
 void es_admit_node(es_atom node)

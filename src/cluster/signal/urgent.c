@@ -96,7 +96,7 @@ static void sender_check_main(struct sender *s, uint64_t read_bytes)
     if (read_bytes >= s->main_written_bytes || read_bytes != s->main_read_bytes) {
         s->main_written_bytes = 0;
     } else if (s->probe_ns - s->up_ns >= (esi_tick_back_off_max_ms() + PROBE_MAX_MS) * ESI_NS_PER_MS) {
-        es_log(ES_LOG_WARNING, "the connection to %s ends: %s", es_atom_text(s->node), reason);
+        es_log(ES_LOG_WARNING, "the connection to %s is closed: %s", es_atom_text(s->node), reason);
         esi_failure_history_add(es_atom_text(s->node), reason);
         es_send_exit(s->conn, es_am_kill); /* it may be blocked in a write */
     }

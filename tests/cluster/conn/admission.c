@@ -167,7 +167,7 @@ SHORT_STORY(the_log_warns_before_the_quota_of_all_is_spent_and_an_operator_gets_
     esi_atom_quota_use(absent_name, max - 1);
     EXPECT(times_logged("all nodes together") == 0);
     esi_atom_quota_use(other_name, 1);
-    EXPECT(times_logged("may make here; other@127.0.0.1 has made 1") == 1);
+    EXPECT(times_logged("may create here; other@127.0.0.1 has created 1") == 1);
     esi_atom_quota_use(other_name, all - max);
     EXPECT(times_logged("all nodes together") == 1 && is_closed_within(connect_as(other_name, 0), 100));
     const int fd = connect_as(peer_name, 0);

@@ -109,7 +109,7 @@ SHORT_STORY(a_call_that_fails_is_told_with_its_cause)
             EXPECT(!is_closed_within(fd, 6900));
         EXPECT(is_closed_within(fd, 200) && times_notified(es_am_nodedown, peer_name) == 1);
     }
-    EXPECT(times_logged("another node has answered") == 1 && times_logged("does not allow this one") == 1);
+    EXPECT(times_logged("a different node responded") == 1 && times_logged("does not allow this one") == 1);
     EXPECT(times_logged("does not answer") == 1);
 }
 

@@ -204,7 +204,7 @@ SHORT_STORY(a_node_ticks_four_times_in_the_minute_after_which_a_silent_one_is_do
     for (int i = 0; i < 3; i++)
         EXPECT(!ticks_within(fd, 14900) && ticks_within(fd, 200));
     EXPECT(!is_closed_within(fd, 14900) && is_closed_within(fd, 200));
-    EXPECT(times_logged("the connection to peer@127.0.0.1 ends: it was silent") == 1);
+    EXPECT(times_logged("the connection to peer@127.0.0.1 is closed: it was silent") == 1);
 }
 
 SHORT_STORY(a_tick_is_answered_if_nothing_was_written_since_the_one_before)

@@ -269,7 +269,7 @@ CASE(a_way_that_fails_is_an_error_and_the_other_one_is_still_used, 1, "")
 {
     const int fd = manager_at(socket_path);
     setenv("ENGSET_READY_FILE", home, 1);
-    assert_true(es_ready(true) == ES_EOS && strstr(es_last_detail(), "cannot make") &&
+    assert_true(es_ready(true) == ES_EOS && strstr(es_last_detail(), "cannot create") &&
                 es_ready(false) == ES_EOS);
     assert_notified(fd, "READY=1");
     close(fd);

@@ -31,7 +31,7 @@ SHORT_STORY(the_name_of_a_caller_without_the_cookie_makes_no_atom)
     static const char name[] = "unproved@127.0.0.1";
     es_atom atom;
     join();
-    EXPECT(meet(name, "another") == -1 && times_logged("refused the connection from unproved@") == 1);
+    EXPECT(meet(name, "another") == -1 && times_logged("rejected the connection from unproved@") == 1);
     EXPECT(es_atom_find(name, strlen(name), &atom) != ES_OK);
 }
 
@@ -39,11 +39,11 @@ SHORT_STORY(a_health_check_is_not_logged_but_a_cut_handshake_is)
 {
     join();
     es_close((int)call_node());
-    EXPECT(times_logged("refused") == 0);
+    EXPECT(times_logged("rejected") == 0);
     const int fd = (int)call_node();
     EXPECT(es_write(fd, "\0\20N", 3, in_ms(5000)) == 3);
     es_close(fd);
-    EXPECT(times_logged("refused") == 1);
+    EXPECT(times_logged("rejected") == 1);
 }
 
 SHORT_STORY(the_cookie_is_never_sent)
@@ -126,7 +126,7 @@ SHORT_STORY(the_log_names_a_node_that_sends_malformed_data)
 {
     const int fd = join_and_meet();
     write_frame(fd, "p\x83\xff", 3);
-    EXPECT(is_closed_within(fd, 10) && times_logged("the connection to peer@127.0.0.1 ends: ") == 1);
+    EXPECT(is_closed_within(fd, 10) && times_logged("the connection to peer@127.0.0.1 is closed: ") == 1);
 }
 
 SHORT_STORY(memory_for_a_message_is_taken_as_its_bytes_arrive)

@@ -328,7 +328,8 @@ SHORT_STORY(a_node_that_starts_no_linked_process_says_why)
                  ES_TUPLE(29, &ref, pid, es_whereis(user), ES_TUPLE(tested, twice, 1), ES_LIST(es_am_link)),
                  ES_LIST(1)));
     say_only(fd, ES_TUPLE(31, ref, pid, 0, notsup));
-    EXPECT(there_is(ES_TUPLE((int)ES_ECLOSED, "spawn_link_at: peer@127.0.0.1 starts no process: notsup")));
+    EXPECT(
+        there_is(ES_TUPLE((int)ES_ECLOSED, "spawn_link_at: peer@127.0.0.1 did not start a process: notsup")));
     es_close(fd);
     wait_for_end(pid);
 }
