@@ -32,8 +32,7 @@ static void watch_log(struct esi_cycle **cycles)
     for (; cycle && esi_log_limit_admits(&log_limit, CYCLES_A_SECOND, &suppressed); cycle = cycle->next)
         esi_describe_cycle(NULL, cycle, true);
     if (cycle)
-        esi_log_limited(1, ESI_LOG_ERROR,
-                        "deadlock: more than %d cycles in a second; the others are left out",
+        esi_log_limited(1, ESI_LOG_ERROR, "deadlock: more than %d cycles in a second; the others are omitted",
                         CYCLES_A_SECOND);
     esi_cycles_free(cycles);
 }

@@ -118,7 +118,7 @@ void esi_describe_wait(struct esi_text *out, const char *indent, const struct es
     static const char *const doubts[] = {
         [ESI_DOUBT_NONE] = "",
         [ESI_DOUBT_OWN] = "",
-        [ESI_DOUBT_UNUSED] = ", which has made the other end; no process has used it",
+        [ESI_DOUBT_UNUSED] = ", which created the other end; no process has used it",
         [ESI_DOUBT_SHARED] = "; the other end is shared",
     };
     const enum esi_wait_kind kind = wait->awaited.kind;
@@ -156,5 +156,5 @@ void esi_describe_cycle(struct esi_text *out, const struct esi_cycle *cycle, boo
     for (uint32_t i = 0; i < cycle->shown; i++)
         esi_describe_wait(out, "  ", &cycle->waits[i]);
     if (cycle->shown < cycle->length)
-        esi_describe_line(out, "  the others are left out");
+        esi_describe_line(out, "  the others are omitted");
 }

@@ -128,7 +128,7 @@ static const char *family_get_locked(const struct esi_declaration *declared, str
     }
     const uint32_t width = declaration_width(declared);
     if (esi_series_count + width > ESI_SERIES_MAX)
-        return "the program has 20,000 series already; give the labels of other metrics fewer values";
+        return "the program already has 20,000 series; give the labels of other metrics fewer values";
     struct esi_family *family = calloc(1, sizeof *family);
     if (!family)
         return "there is no memory for it";

@@ -11,7 +11,7 @@
 static void writer_append(struct esi_etf_writer *w, const void *bytes, size_t size)
 {
     if (size > ESI_REPLY_BYTES_MAX - w->packet.size)
-        w->failure = "the reply has more than 32 MiB: ask for less";
+        w->failure = "the reply is larger than 32 MiB: request less";
     if (w->failure || size == 0)
         return;
     if (w->packet.size + size > w->capacity) {

@@ -101,7 +101,7 @@ bool esi_query_sleep(struct esi_query *q, int64_t ms)
     if (!is_gone)
         return true;
     esi_park_wake(&q->watcher->gone); /* for the next call */
-    esi_query_fail(q, "the node stops");
+    esi_query_fail(q, "the node is stopping");
     return false;
 }
 

@@ -102,7 +102,7 @@ static bool attached_receive(int fd, struct esi_etf_packet *out)
         return false;
     out->size = be32toh(head);
     if (out->size > ESI_REQUEST_BYTES_MAX) {
-        socket_refuse(fd, "the request has more than 1 MiB");
+        socket_refuse(fd, "the request is larger than 1 MiB");
         return false;
     }
     out->bytes = malloc(out->size + 1);

@@ -18,7 +18,7 @@
 #include "proc/node/attach.h"
 #include "proc/node/main_thread.h"
 
-static const char node_stops[] = "the node stops";
+static const char node_stops[] = "the node is stopping";
 
 enum session_state { IDLE, ASKED, RUNNING, ANSWERED };
 
@@ -157,8 +157,8 @@ static bool session_is_working(const struct esi_session *s)
 static const char *session_open(const char *watcher, es_pid relay, int owner_socket, struct esi_session **out)
 {
     const uint32_t before = esi_uninterrupted_lock(&sessions_lock);
-    const char *refusal =
-        is_started ? sessions_add(watcher, relay, owner_socket, out) : "the node stops, or is simulated";
+    const char *refusal = is_started ? sessions_add(watcher, relay, owner_socket, out)
+                                     : "the node is stopping, or is simulated";
     esi_uninterrupted_unlock(&sessions_lock, before);
     return refusal;
 }
@@ -178,7 +178,7 @@ void esi_session_close(struct esi_session *s)
 {
     const uint32_t before = esi_uninterrupted_lock(&sessions_lock);
     s->is_closed = true;
-    session_end(s, "the watcher has gone");
+    session_end(s, "the watcher has disconnected");
     sessions_free_unused();
     esi_uninterrupted_unlock(&sessions_lock, before);
 }
@@ -239,7 +239,7 @@ static void session_check_main_thread(struct esi_session *s)
     if (esi_main_thread_is_needed())
         session_end(s, node_stops);
     else if (s->owner_socket >= 0 && poll(&(struct pollfd){.fd = s->owner_socket}, 1, 0) > 0)
-        session_end(s, "the watcher has gone");
+        session_end(s, "the watcher has disconnected");
 }
 
 void esi_sessions_update(void)

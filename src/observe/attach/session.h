@@ -6,7 +6,7 @@
 #include "observe/etf.h"
 
 enum { ESI_WATCHERS_MAX = 16 }; /* by pid, and as many by name */
-#define ESI_TOO_MANY_WATCHERS "the node has 16 watchers already: end one of them"
+#define ESI_TOO_MANY_WATCHERS "the node already has 16 watchers: close one of them"
 
 struct esi_session;
 

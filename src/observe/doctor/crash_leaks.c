@@ -14,7 +14,7 @@ void esi_doctor_report_crash_leaks(struct esi_finding *finding)
         if (source.bytes == 0 || !esi_finding_begin_note(finding, "crash_leak"))
             continue;
         esi_finding_print(finding,
-                          "%s has leaked %" PRId64 " bytes of malloc() in %" PRId64
+                          "%s has leaked %" PRId64 " bytes from malloc() in %" PRId64
                           " %s, unless other code still uses them.",
                           source.name, source.bytes, source.exit_count,
                           source.exit_count == 1 ? "crash or kill" : "crashes or kills");

@@ -98,8 +98,8 @@ static void cycle_report(struct esi_finding *finding, const struct esi_cycle *cy
     if (count > 1)
         esi_finding_print(finding, " There are at least %zu such cycles.", count);
     esi_finding_end(finding, count,
-                    "Only a timeout or a kill ends a cycle. Let one side go on without waiting.", "inspect",
-                    finding->culprits[0].number);
+                    "Only a timeout or a kill ends a cycle. Let one side continue without waiting.",
+                    "inspect", finding->culprits[0].number);
 }
 
 static void cycles_report(struct esi_finding *finding, struct esi_cycle **cycles, size_t count)
@@ -125,10 +125,10 @@ static const struct {
         {"blocked",
          "It holds a thread. Use Engset's sockets, files and mutexes, es_cooperate() or es_blocking()."},
     [ESI_DIAGNOSIS_SPINNING] =
-        {"spinning", "Unless it is meant to compute for so long, look for a loop that does not end."},
+        {"spinning", "Unless it is meant to compute for so long, look for a loop that never ends."},
     [ESI_DIAGNOSIS_MESSAGE_LIMIT] = {"limit", "At .message_limit, its .message_limit_policy applies."},
     [ESI_DIAGNOSIS_MAILBOX_GROWS] =
-        {"mailbox", "Let it receive all that it gets, or bound the mailbox with .message_limit."},
+        {"mailbox", "Make it receive every message, or bound the mailbox with .message_limit."},
     [ESI_DIAGNOSIS_MAILBOX_UNREAD] = {"mailbox", "Look for messages that no es_case matches."},
     [ESI_DIAGNOSIS_MEMORY_LIMIT] = {"limit", "Above .memory_limit_bytes it is killed."},
     [ESI_DIAGNOSIS_MEMORY_GROWS] =
@@ -209,7 +209,7 @@ static void suspect_report(struct esi_finding *finding, const struct esi_samplin
     esi_finding_print(finding, ". It is");
     esi_finding_print_location(finding, culprits);
     if (count > 1)
-        esi_finding_print(finding, ". The same holds for %s%zu more with its function",
+        esi_finding_print(finding, ". The same applies to %s%zu more with its function",
                           sampling->is_cut ? "at least " : "", count - 1);
     for (size_t i = 1; i < finding->culprit_count; i++)
         esi_finding_print(finding, "%s %s", i == 1 ? ":" : ",", culprits[i].title);

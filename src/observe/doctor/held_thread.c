@@ -11,14 +11,14 @@ static const struct {
     const char *text, *advice;
 } causes[] = {
     [ESI_BLOCKED_IN_SECTION] = {"the call is in ES_BLOCKING, or in a callback with .blocks",
-                                "Take that away, so that it waits without a thread."},
-    [ESI_BLOCKED_FOR_LOCK] = {"it waits for a lock or a condition of pthreads", GIVE_AWAY},
-    [ESI_BLOCKED_WITH_LOCK] = {"the process holds a lock of pthreads or stdio",
-                               "If the lock is yours, unlock before the call or use es_mutex. Else begin "
-                               "ES_BLOCKING { } before the lock is taken."},
+                                "Remove that, so that it waits without a thread."},
+    [ESI_BLOCKED_FOR_LOCK] = {"it waits for a pthread lock or condition variable", GIVE_AWAY},
+    [ESI_BLOCKED_WITH_LOCK] = {"the process holds a lock (pthread or stdio)",
+                               "If the lock is yours, unlock before the call or use es_mutex. Otherwise "
+                               "begin ES_BLOCKING { } before the lock is taken."},
     [ESI_BLOCKED_RARE] = {"only the real call can wait with these flags, or for this descriptor", GIVE_AWAY},
     [ESI_BLOCKED_IN_OPENSSL] = {"OpenSSL makes the call, and keeps its errors in the thread", GIVE_AWAY},
-    [ESI_BLOCKED_IN_OTHER] = {"another library makes the call", "Name that one by es_cooperate(), too."},
+    [ESI_BLOCKED_IN_OTHER] = {"another library makes the call", "Call es_cooperate() for that one too."},
     [ESI_BLOCKED_NOT_REDIRECTED] = {"this call is not redirected", GIVE_AWAY},
 };
 

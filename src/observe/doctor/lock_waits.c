@@ -18,7 +18,7 @@ static void lock_waits_report(struct esi_finding *finding, const struct esi_lock
         return;
     esi_text_init(&end, bytes, sizeof bytes);
     esi_report_append_end(&end, waits);
-    esi_finding_print(finding, "%zu %s for a lock that an ended process may have held: %s. %s", count,
+    esi_finding_print(finding, "%zu %s for a lock that an exited process may have held: %s. %s", count,
                       count == 1 ? "process waits" : "processes wait", end.bytes,
                       esi_report_evidence_of(waits));
     for (size_t i = 0; i < count && i < ESI_CULPRITS_MAX; i++) {

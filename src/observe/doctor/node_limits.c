@@ -69,11 +69,10 @@ static void memory_check(struct esi_finding *finding, const struct esi_quota_sou
                       "The node's cgroup uses %" PRId64 " of the %" PRId64
                       " MiB that it may have, without page cache.",
                       memory.used_bytes / MIB, memory.limit_bytes / MIB);
-    esi_finding_end(
-        finding, 1,
-        "At the limit the kernel kills an OS process. Look for what holds the memory, or raise the "
-        "limit (memory.max).",
-        "top", "");
+    esi_finding_end(finding, 1,
+                    "At the limit the kernel kills an OS process. Find what holds the memory, or raise the "
+                    "limit (memory.max).",
+                    "top", "");
 }
 
 static void quota_print(struct esi_finding *finding, const char *before, int64_t millicores)
@@ -102,9 +101,9 @@ void esi_doctor_report_limits(struct esi_finding *finding)
     es_node_info node;
     es_node_info_get(&node);
     limit_check(finding, "processes", node.processes, node.process_limit,
-                "Look for processes that never end, or raise ES_PROCESS_LIMIT.", "tree");
+                "Look for processes that never exit, or raise ES_PROCESS_LIMIT.", "tree");
     limit_check(finding, "atoms", esi_atom_count(), esi_atom_limit(),
-                "Atoms are never freed: make none from input.", "metrics");
+                "Atoms are never freed: do not create them from input.", "metrics");
     limit_check(finding, "descriptors", esi_descriptors_count(), sysconf(_SC_OPEN_MAX),
                 "Look for descriptors that are never closed, or raise `ulimit -n`.", "metrics");
     limit_check(finding, "spare threads",
@@ -120,7 +119,7 @@ void esi_doctor_report_limits(struct esi_finding *finding)
     size_t guards, guards_max;
     esi_stack_guard_counts(&guards, &guards_max);
     limit_check(finding, "stack guards, which vm.max_map_count limits", (int64_t)guards, (int64_t)guards_max,
-                "A process that gets no stack ends with system_limit. Raise vm.max_map_count, or wait in "
+                "A process that gets no stack exits with system_limit. Raise vm.max_map_count, or wait in "
                 "es_react() or in a server, which keep no stack.",
                 "tree");
     const int64_t mappings = mappings_count(), mappings_max = esi_kernel_mappings_max();

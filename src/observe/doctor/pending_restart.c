@@ -20,6 +20,6 @@ void esi_doctor_report_pending_restarts(struct esi_finding *finding)
         esi_finding_print(finding, "%s needs a restart: %s still has the .%s of version %s.", first->subject,
                           culprit->title, pending[i].field, es_atom_text(first->version));
         esi_finding_end(finding, (size_t)pending[i].count,
-                        "Restart it, or give the next upgrade --restart-children.", "tree", "");
+                        "Restart it, or pass --restart-children to the next upgrade.", "tree", "");
     }
 }

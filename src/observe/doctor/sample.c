@@ -371,7 +371,7 @@ static bool sampler_step(struct sampler *sampler, struct esi_query *query, int64
         goes_on = esi_query_sleep(query, sampler_probe(sampler) ? MIN(left_ms, 1 + pause_ms / PROBES_A_SAMPLE)
                                                                 : left_ms);
     if (!goes_on || !esi_outside_enter()) {
-        esi_query_fail(query, "the node stops");
+        esi_query_fail(query, "the node is stopping");
         return false;
     }
     sampler_count_processes(sampler);

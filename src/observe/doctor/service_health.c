@@ -78,14 +78,15 @@ static void service_report(struct esi_finding *finding, const struct esi_service
         esi_finding_print(finding, " Its problem: %s.", report->problem);
 
     if (hangs)
-        esi_finding_end(finding, 1, "With .start_timeout_ms such a copy ends, and another node takes over.",
-                        "ps", "");
+        esi_finding_end(finding, 1,
+                        "With .start_timeout_ms such a copy is killed, and another node takes over.", "ps",
+                        "");
     else if (!report->has_answered)
         esi_finding_end(finding, 1, "See what its process waits for.", "inspect",
                         finding->culprits[0].number);
     else if (lacks_votes && report->votes < report->node_count)
-        esi_finding_end(finding, 1, "Stop no further node. Start or connect those that do not vote.", "nodes",
-                        "");
+        esi_finding_end(finding, 1, "Do not stop any more nodes. Start or connect those that do not vote.",
+                        "nodes", "");
     else if (lacks_votes)
         esi_finding_end(finding, 1, "A service needs three nodes to survive the loss of one.", "services",
                         "");

@@ -35,9 +35,9 @@ void esi_doctor_report_stranded(struct esi_finding *finding)
     if (!count || !esi_finding_begin(finding, "stranded"))
         return;
     if (count == 1)
-        esi_finding_print(finding, "A process was told to end, but could not be interrupted.");
+        esi_finding_print(finding, "A process was told to exit, but could not be interrupted.");
     else
-        esi_finding_print(finding, "%zu processes were told to end, but could not be interrupted.", count);
+        esi_finding_print(finding, "%zu processes were told to exit, but could not be interrupted.", count);
     for (size_t i = 0; i < count && i < ESI_CULPRITS_MAX; i++)
         stranded_print(finding, culprits[i]);
     esi_finding_end(finding, count,

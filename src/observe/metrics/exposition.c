@@ -40,9 +40,9 @@ static const struct figure {
     {"connections_accepted_total", "connections_accepted", 1, "Connections that listeners have accepted."},
     {"timers", "timers", 1, "Timers that will send a message."},
     {"tables", "tables", 1, "Tables that exist."},
-    {"call_timeouts_total", "call_timeouts", 1, "Calls that got no answer in time."},
+    {"call_timeouts_total", "call_timeouts", 1, "Calls that got no reply in time."},
     {"log_errors_total", "log_errors", 1, "Logged events of the level error, or a more severe one."},
-    {"log_dropped_total", "log_dropped", 1, "Events that a handler of the log has dropped."},
+    {"log_dropped_total", "log_dropped", 1, "Events that a log handler has dropped."},
     {"schedulers_busy_seconds_total", "schedulers_busy_ns", 1e9, "Time in which schedulers had work."},
     {0},
 };
@@ -69,7 +69,7 @@ static const struct figure service_figures[] = {
     {"service_commits_total", "commits", 1,
      "Changed states that the entities of this node have had to store."},
     {"service_commit_failures_total", "commit_failures", 1,
-     "Commits that were refused, or have an unknown outcome."},
+     "Commits that were rejected, or have an unknown outcome."},
     {"service_commit_seconds_total", "commit_us", 1e6, "Time for which entities have waited for commits."},
     {"service_unsent_messages", "unsent_messages", 1,
      "Posted messages in the outboxes of this node's shards."},
@@ -162,7 +162,7 @@ static void leaks_write(struct writer *w, struct esi_etf_reader reply)
     struct esi_reply_items leaks = esi_reply_items(esi_reply_field(reply, "leaks"));
     if (leaks.left > 0)
         runtime_begin(w, "leaked_bytes_total",
-                      "Bytes of malloc() that crashes and kills have left allocated.");
+                      "Bytes from malloc() that crashes and kills have left allocated.");
     for (struct esi_etf_reader leak; esi_reply_next(&leaks, &leak);) {
         label_add(w, "source", esi_reply_field(leak, "source"));
         runtime_sample(w, value_number(esi_reply_field(leak, "bytes")));

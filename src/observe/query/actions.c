@@ -103,7 +103,7 @@ static es_err call_run(struct esi_query *q, const struct action *action, int64_t
     if (error != ES_OK && error != ES_ETIMEOUT)
         return error;
     if (error == ES_ETIMEOUT)
-        esi_query_fail(q, "%s has not replied: the node's schedulers are stuck, or the node stops",
+        esi_query_fail(q, "%s has not replied: the node's schedulers are stuck, or the node is stopping",
                        action->process);
     else if (call->error == ES_ETIMEOUT)
         esi_query_fail(q, "%s has not replied within %lld ms: engset inspect shows what it does",
@@ -122,7 +122,7 @@ void esi_answer_call(struct esi_query *q)
     struct action action;
     const int64_t timeout_ms = esi_query_int(q, "timeout_ms", TIMEOUT_MS);
     if (timeout_ms < 0 || timeout_ms > TIMEOUT_MAX_MS) {
-        esi_query_fail(q, "the timeout of a call is between 0 and %d ms", TIMEOUT_MAX_MS);
+        esi_query_fail(q, "the timeout of a call must be between 0 and %d ms", TIMEOUT_MAX_MS);
         return;
     }
     if (!action_begin(q, "call", "term", "", &action))

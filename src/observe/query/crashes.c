@@ -62,5 +62,5 @@ void esi_answer_crashes(struct esi_query *q)
     if (id < 0 || id > total)
         esi_query_fail(q, "there is no crash %lld: the node has had %lld", (long long)id, (long long)total);
     else if (id && !shown)
-        esi_query_fail(q, "the node keeps crash %lld no longer: see its log", (long long)id);
+        esi_query_fail(q, "the node no longer keeps crash %lld: see its log", (long long)id);
 }

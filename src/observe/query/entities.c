@@ -200,8 +200,7 @@ static es_err job_ask_host(const struct job *job, const struct esi_listing *list
     if (error == ES_OK && es_match(answer, ES_TUPLE(not_done, &text)))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
     es_print(cause, sizeof cause, answer);
-    return es_fail(ES_ECLOSED, "the entity has not answered: %s",
-                   error == ES_OK ? cause : es_strerror(error));
+    return es_fail(ES_ECLOSED, "the entity did not reply: %s", error == ES_OK ? cause : es_strerror(error));
 }
 
 static int64_t map_get_int(es_term map, es_atom name)
@@ -327,7 +326,7 @@ static struct job *job_perform(struct esi_query *q, es_term operands)
     job->timeout_ms = esi_query_int(q, "timeout_ms", TIMEOUT_MS);
     job->is_restricted = esi_query_restriction(q) != NULL;
     if (job->timeout_ms < 0 || job->timeout_ms > TIMEOUT_MAX_MS)
-        esi_query_fail(q, "the timeout is between 0 and %d ms", TIMEOUT_MAX_MS);
+        esi_query_fail(q, "the timeout must be between 0 and %d ms", TIMEOUT_MAX_MS);
     if (!position_read(job, esi_query_text(q, "after", "")))
         esi_query_fail(q, "the argument after must be the `next` of an earlier reply");
     es_err error = ES_OK;
@@ -336,7 +335,7 @@ static struct job *job_perform(struct esi_query *q, es_term operands)
             q, (struct esi_delegation){job_run, job, sizeof *job, operands, job->timeout_ms, false});
     if (error == ES_ETIMEOUT)
         esi_query_fail(q, "the request was not finished: the server's format_status has crashed, or the node "
-                          "is stuck or stops. See engset crashes");
+                          "is stuck or stopping. See engset crashes");
     else if (error != ES_OK)
         esi_query_fail(q, "the request has no process: %s", es_strerror(error));
     else if (job->failure[0])

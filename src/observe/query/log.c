@@ -61,7 +61,7 @@ void esi_answer_log(struct esi_query *q)
     if (level == ESI_LOG_NOTHING)
         return;
     if (wait_ms > WAIT_MAX_MS) {
-        esi_query_fail(q, "wait_ms is at most %d", WAIT_MAX_MS);
+        esi_query_fail(q, "wait_ms must be at most %d", WAIT_MAX_MS);
         return;
     }
     if (cursor < 0)

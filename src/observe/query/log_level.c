@@ -118,7 +118,7 @@ static void log_level_set(struct esi_query *q, const char *name)
     const int64_t for_ms = esi_query_int(q, "for_ms", DEFAULT_MS);
     const int level = esi_query_level(q, name);
     if (for_ms < 1 || for_ms > MAX_MS)
-        esi_query_fail(q, "a level lasts from 1 ms to 24 hours");
+        esi_query_fail(q, "the duration must be from 1 ms to 24 hours");
     if (esi_query_has_failed(q))
         return;
     pthread_mutex_lock(&temporary_lock);

@@ -128,7 +128,7 @@ static void job_perform(struct esi_query *q, const char *peer, es_term position)
 {
     const int64_t timeout_ms = esi_query_int(q, "timeout_ms", TIMEOUT_MS);
     if (timeout_ms < 0 || timeout_ms > TIMEOUT_MAX_MS) {
-        esi_query_fail(q, "the timeout is between 0 and %d ms", TIMEOUT_MAX_MS);
+        esi_query_fail(q, "the timeout must be between 0 and %d ms", TIMEOUT_MAX_MS);
         return;
     }
     struct job *job = calloc(1, sizeof *job);

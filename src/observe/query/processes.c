@@ -179,7 +179,7 @@ static void list_collect(struct list *list, void (*add)(struct list *, const str
     int64_t total = 0, matched = 0;
     uint64_t index = 0;
     if (!esi_inspect_enter()) {
-        esi_query_fail(list->query, "the node stops");
+        esi_query_fail(list->query, "the node is stopping");
         return;
     }
     for (struct esi_process *p; (p = esi_table_next(&index));) {

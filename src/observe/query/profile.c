@@ -149,7 +149,7 @@ void esi_answer_profile(struct esi_query *query)
     const int64_t hz = esi_query_int(query, "hz", HZ_DEFAULT);
     const char *only = esi_query_text(query, "process", NULL);
     if (duration_ms < 1 || duration_ms > DURATION_MAX_MS || hz < 1 || hz > HZ_MAX) {
-        esi_query_fail(query, "a profile lasts from 1 ms to %d s, with 1 to %d samples a second",
+        esi_query_fail(query, "a profile must last from 1 ms to %d s, with 1 to %d samples per second",
                        DURATION_MAX_MS / 1000, HZ_MAX);
         return;
     }

@@ -56,7 +56,7 @@ static bool trace_add_process(struct esi_query *query, const char *name, struct 
 {
     es_pid pid;
     if (recorder->process_count == ESI_RECORDER_PROCESSES_MAX) {
-        esi_query_fail(query, "a trace follows at most %d processes, or all", ESI_RECORDER_PROCESSES_MAX);
+        esi_query_fail(query, "a trace can follow at most %d processes, or all", ESI_RECORDER_PROCESSES_MAX);
         return false;
     }
     if (!esi_query_process(query, name, &pid))
@@ -87,7 +87,7 @@ static bool trace_read_arguments(struct esi_query *query, struct esi_recorder *r
     const int64_t max = esi_query_int(query, "max", TRACE_EVENTS);
     const char *processes = esi_query_text(query, "processes", "all");
     if (duration_ms < 1 || duration_ms > TRACE_MS_MAX || max < 1 || max > TRACE_EVENTS_MAX) {
-        esi_query_fail(query, "a trace lasts from 1 ms to %d s, and has from 1 to %d events",
+        esi_query_fail(query, "a trace must last from 1 ms to %d s, and have from 1 to %d events",
                        TRACE_MS_MAX / 1000, TRACE_EVENTS_MAX);
         return false;
     }

@@ -19,20 +19,21 @@ static const struct {
     [ESI_LEAK_PROCESSES] = {"processes", "processes",
                             "Give their wait a timeout, or let them monitor the process that they work for."},
     [ESI_LEAK_TIMERS] = {"timers", "timers",
-                         "Call es_cancel_timer() when the work is done, and before a timer is started anew."},
+                         "Call es_cancel_timer() when the work is done, and before a timer is restarted."},
     [ESI_LEAK_MONITORS] = {"monitors", "monitors",
                            "Call es_demonitor() when the work is done, or monitor each process once."},
     [ESI_LEAK_ENTRIES] =
         {"table", "entries",
          "Delete old entries. The owner of a cache that fills calls es_doctor_expect(\"table\")."},
     [ESI_LEAK_TABLES] = {"table", "tables",
-                         "A table stays as long as its owner. Call es_table_free() when the work is done."},
-    [ESI_LEAK_DESCRIPTORS] = {"descriptors", "descriptors", "Close them on each path, also after an error."},
+                         "A table lives as long as its owner. Call es_table_free() when the work is done."},
+    [ESI_LEAK_DESCRIPTORS] = {"descriptors", "descriptors",
+                              "Close them on every path, including error paths."},
     [ESI_LEAK_ATOMS] = {"atoms", "atoms",
                         "Atoms are never freed. Keep input in binaries, or use es_atom_find()."},
     [ESI_LEAK_THREADS] =
         {"threads", "threads outside the runtime",
-         "Let them end, or use es_blocking(). In gdb, `thread apply all bt` shows where they are."},
+         "Make them exit, or use es_blocking(). In gdb, `thread apply all bt` shows where they are."},
     [ESI_LEAK_MALLOC] = {"malloc", "KiB of heap",
                          "Look for malloc() without free(): run the program under heaptrack, or under "
                          "valgrind --leak-check=full."},
@@ -106,7 +107,7 @@ static void holder_print(struct esi_finding *finding, const struct esi_leak_case
 {
     const struct esi_account *account = leak->account;
     if (account->is_shared) {
-        esi_finding_print(finding, "The processes that began with ");
+        esi_finding_print(finding, "The processes that started in ");
         function_print(finding, account);
         esi_finding_print(finding, " hold");
         amount_print(finding, leak);
@@ -140,7 +141,7 @@ static void candidates_print(struct esi_finding *finding, const struct esi_leak_
         candidates[count++] = work->process;
     }
     for (size_t i = 0; i < count; i++)
-        process_print(finding, i ? " and " : " Each rise came with work of ", candidates[i]);
+        process_print(finding, i ? " and " : " Each rise coincided with work of ", candidates[i]);
     if (count)
         esi_finding_print(finding, ".");
 }
@@ -163,7 +164,7 @@ static void atom_maker_print(struct esi_finding *finding, const struct esi_ledge
     if (!maker)
         return;
     if (!maker->process || esi_process_has_ended(maker->process)) {
-        esi_finding_print(finding, " They come from processes that began with ");
+        esi_finding_print(finding, " They come from processes that started in ");
         function_print(finding, maker);
     } else {
         process_print(finding, " They come from ", maker->process);
@@ -238,7 +239,7 @@ void esi_leak_report(struct esi_finding *finding, const struct esi_leak_case *le
 
     if (is_note) {
         esi_finding_print(finding, " %s.", doubts[leak->verdict]);
-        esi_finding_end(finding, 1, "A longer time tells more.", "doctor",
+        esi_finding_end(finding, 1, "Watch for longer to be sure.", "doctor",
                         leak->ledger->times_ms[ESI_TREND_LAST] < ESI_TREND_LONG_MS ? "--for 1m"
                                                                                    : "--for 10m");
     } else if (finding->culprit_count) {

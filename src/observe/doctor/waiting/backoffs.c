@@ -58,7 +58,7 @@ static void down_report(struct esi_wait_report *report, const struct history *hi
     if (down->count > 1)
         esi_finding_print(finding, " %zu of its children wait for a restart.", down->count);
     esi_finding_end(finding, down->count,
-                    "Calls to it fail until its restart. Remove the cause of its end, or shorten .backoff.",
+                    "Calls to it fail until its restart. Remove the cause of its exit, or shorten .backoff.",
                     crash ? "crashes" : "tree", "");
 }
 

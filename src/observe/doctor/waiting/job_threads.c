@@ -19,7 +19,7 @@ void esi_job_threads_report(struct esi_wait_report *report, enum esi_job_kind ki
     if (!esi_wait_report_begin(report, "pool", severity, usage.holder))
         return;
     esi_wait_report_name(report, usage.holder);
-    esi_finding_print(finding, " has kept a thread for %.1f s, and all %d threads for %s are used up.",
+    esi_finding_print(finding, " has kept a thread for %.1f s, and all %d threads for %s are busy.",
                       (double)usage.longest_run_ms / 1000, usage.running, kinds[kind].purpose);
     finding->waiters = usage.queued;
     esi_finding_print(finding, " %d %s for one, the longest for %.1f s: ", usage.queued,

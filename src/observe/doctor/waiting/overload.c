@@ -121,8 +121,8 @@ void esi_overload_report(struct esi_wait_report *report, struct esi_overload_sam
     finding->waiters = runnable;
     esi_finding_print(finding,
                       " and others with its function run most, and the schedulers cannot keep up. %lld "
-                      "processes wait for a turn, some for more than %d ms.",
+                      "processes wait to run, some for more than %d ms.",
                       (long long)runnable, ESI_TURN_DELAY_MS);
-    esi_finding_end(finding, 1, "Take less work at a time, or give the node more processor time.", "profile",
-                    "");
+    esi_finding_end(finding, 1, "Accept less work at a time, or give the node more processor time.",
+                    "profile", "");
 }

@@ -28,20 +28,20 @@ struct queues {
 static const struct {
     const char *kind, *text, *advice;
 } causes[] = {
-    [ESI_CAUSE_INIT] = {"init", "keeps a start from ending",
+    [ESI_CAUSE_INIT] = {"init", "delays a process's start",
                         "A supervisor does nothing else while a child is in its init. Give that wait a "
                         "timeout, or move it to the callback .continued."},
-    [ESI_CAUSE_POOL] = {"pool", "keeps a worker of a pool that is used up",
+    [ESI_CAUSE_POOL] = {"pool", "holds a worker of an exhausted pool",
                         "Look for es_pool_take() without es_pool_give(). If the workers are only slow, raise "
                         "the pool's .size or .most."},
-    [ESI_CAUSE_STUCK] = {"no_reply", "serves nobody",
+    [ESI_CAUSE_STUCK] = {"no_reply", "serves no requests",
                          "Give its wait a timeout, or let another process do the long work."},
     [ESI_CAUSE_FULL] = {"no_reply", "takes nothing from a full channel or mailbox",
                         "Let it receive, or close a channel that it no longer reads. A sender that runs "
                         "ahead by design calls es_doctor_expect(\"no_reply\")."},
     [ESI_CAUSE_SLOW] =
         {"bottleneck", "is a bottleneck",
-         "It serves one at a time. Make that faster, spread the work over a pool, or refuse some of it."},
+         "It serves one at a time. Make that faster, spread the work over a pool, or reject some of it."},
     [ESI_CAUSE_DROPPED] = {"no_reply", "has dropped a call without a reply",
                            "Look for a path that neither replies nor keeps `from` with es_keep()."},
     [ESI_CAUSE_DEFERRED] = {"no_reply", "keeps calls without a timeout, and has replied to none",
