@@ -166,7 +166,7 @@ static void say_used(const struct module *module, const struct users *users)
     char first[48];
     es_print(first, sizeof first, es_lend(users->pids[0]));
     esi_log(ESI_LOG_ERROR,
-            "%s is closed while processes run its code (%lld, %s first): they are killed; end them before "
+            "%s is closed while processes run its code (%lld, %s first): they are killed; stop them before "
             "dlclose()",
             module->name, (long long)users->count, first);
 }

@@ -74,7 +74,7 @@ es_err esi_interface_call(es_term to, es_term request, int64_t timeout_ms,
     if (error == ES_ECLOSED && is_unknown_request(answer, request))
         error = esi_fail_why(ES_ENOTFOUND, request, "call: the server does not know the request");
     else if (error == ES_OK && read_answer(results, count, answer, out) != ES_OK)
-        error = esi_fail_why(ES_EPROTO, answer, "call: the answer is not as the interface says");
+        error = esi_fail_why(ES_EPROTO, answer, "call: the reply does not match the interface");
     else if (error == ES_OK)
         keep_terms(results, count, out);
     es_drop(answer);

@@ -48,9 +48,8 @@ void esi_begins(constructor *place, int count, char **arguments, char **environm
         return;
     /* Whoever starts a program with more rights than his own must not choose what it runs. */
     if (getauxval(AT_SECURE)) {
-        esi_last_printf(
-            "engset: an isolated child cannot start with more rights than its user (set-user-ID, file "
-            "capabilities, seteuid() in the node)\n");
+        esi_last_printf("engset: an isolated child cannot start with more privileges than its user "
+                        "(set-user-ID, file capabilities, seteuid() in the node)\n");
         _exit(ESI_ISOLATED_STATUS);
     }
     while (++at < own.count)
@@ -63,7 +62,8 @@ const char *esi_isolated_why_not(void)
     if (!esi_isolated_hooks.outside)
         return "isolated: a program with libengset.a also needs -Wl,-u,esi_isolated_is_wanted";
     if (getauxval(AT_SECURE))
-        return "isolated: not in a program with more rights than its user (set-user-ID, file capabilities)";
+        return "isolated: not in a program with more privileges than its user (set-user-ID, file "
+               "capabilities)";
     if (!has_begun)
         return "isolated: the program itself defines no supervisor or server, only its shared libraries do";
     return NULL;

@@ -33,8 +33,9 @@ static es_err result(es_err error, es_term request, es_term got, es_term *out)
         return error;
     es_term value;
     if (is_refusal(request, got, &value))
-        error = es_is(value, es_am_system_limit) ? es_fail(ES_ENOMEM, "sys: the process found no memory")
-                                                 : esi_fail_why(ES_EINVAL, value, "sys: the process refused");
+        error = es_is(value, es_am_system_limit)
+                    ? es_fail(ES_ENOMEM, "sys: the process ran out of memory")
+                    : esi_fail_why(ES_EINVAL, value, "sys: the process rejected the request");
     if (error == ES_OK && out)
         *out = got;
     else
@@ -71,7 +72,7 @@ static es_err get(es_term to, es_term request, es_term *result)
     if (error == ES_OK && es_match(got, ES_TUPLE(es_am_ok, &value)))
         *result = es_keep(value);
     else if (error == ES_OK)
-        error = esi_fail_why(ES_EINVAL, got, "sys: the process refused");
+        error = esi_fail_why(ES_EINVAL, got, "sys: the process rejected the request");
     es_drop(got);
     return error;
 }
@@ -82,7 +83,7 @@ static es_err change(es_term to, es_term request)
     es_term got = es_none();
     es_err error = esi_sys_ask(to, request, &got);
     if (error == ES_OK && !es_is(got, es_am_ok))
-        error = esi_fail_why(ES_EINVAL, got, "sys: the process refused");
+        error = esi_fail_why(ES_EINVAL, got, "sys: the process rejected the request");
     es_drop(got);
     return error;
 }
@@ -132,11 +133,11 @@ static es_err wait_for_end(es_ref monitor, es_term wanted, int64_t timeout_ms)
             if (!es_equal(reason, wanted)) {
                 char text[96];
                 es_print(text, sizeof text, reason);
-                error = es_fail(ES_ECLOSED, "stop: it ended with %s", text);
+                error = es_fail(ES_ECLOSED, "stop: it exited with %s", text);
             }
         es_after(timeout_ms) {
             es_demonitor(monitor, ES_DEMONITOR_FLUSH);
-            error = es_fail(ES_ETIMEOUT, "stop: it is still there");
+            error = es_fail(ES_ETIMEOUT, "stop: it is still running");
         }
     }
     return error;
@@ -157,10 +158,11 @@ es_err esi_stop_process(es_term to, es_term reason, int64_t timeout_ms)
 {
     es_pid pid;
     if (es_pid_is_none(es_self()))
-        return es_fail(ES_ENOPROC, "stop: only a process may wait for another to end");
+        return es_fail(ES_ENOPROC, "stop: only a process may wait for another to exit");
     if (esi_router_of(to))
-        return es_fail(ES_EINVAL,
-                       "stop: the name of a service or entity names no single process; pass a pid");
+        return es_fail(
+            ES_EINVAL,
+            "stop: the name of a service or entity does not identify a single process; pass a pid");
     if (!es_get_pid(to, &pid)) {
         pid = esi_receiver_pid(to);
         if (es_pid_is_none(pid))

@@ -12,8 +12,8 @@ void esi_misuse_not_owner(struct esi_process *self, int end)
     char name[96];
     esi_print_whom(name, sizeof name, esi_from_local_pid(self->id));
     esi_log(ESI_LOG_WARNING,
-            "%s ends with not_owner: another process waits at the same end of its channel. "
-            "Several %s need es_chan_share()",
+            "%s exits with not_owner: another process waits at the same end of its channel. Several %s need "
+            "es_chan_share()",
             name, end == ESI_CHAN_IN ? "receivers" : "senders");
     esi_end_with(self, es_from_atom(es_am_not_owner));
 }
@@ -35,9 +35,9 @@ void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *
     esi_print_whom(name, sizeof name, esi_from_local_pid(self->id));
     if (end == ESI_CHAN_IN)
         esi_log(ESI_LOG_WARNING,
-                "%s receives no more values: its shared end was closed when the process that had it ended. "
-                "That process must outlive the receivers: start them in es_par, or call es_chan_share() "
-                "in the process that made the channel",
+                "%s receives no more values: its shared end was closed when the process that held it exited. "
+                "That process must outlive the receivers: start them in es_par, or call es_chan_share() in "
+                "the process that created the channel",
                 name);
     else
         esi_log(
@@ -45,7 +45,7 @@ void esi_misuse_explain_closed(const struct esi_process *self, struct esi_chan *
             was_left_to_senders
                 ? "after its last sender. Start each sender with es_out() of the channel, between "
                   "es_chan_share() and es_chan_close_after_senders()"
-                : "when the process that had the sending end ended. Several senders need es_chan_share()");
+                : "when the process that held the sending end exited. Several senders need es_chan_share()");
 }
 
 struct esi_process *esi_chan_enter(const void *handle, const char *function)

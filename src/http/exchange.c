@@ -15,7 +15,8 @@ es_err esi_http_fail_closed(const es_http *r)
 {
     assert(r->state == ESI_HTTP_ENDED);
     if (r->status == ESI_HTTP_STATUS_CLIENT_GONE)
-        return es_fail(ES_ECLOSED, "http: the client is lost, is too slow, or has sent invalid chunks");
+        return es_fail(ES_ECLOSED,
+                       "http: the client has disconnected, is too slow, or has sent invalid chunks");
     return es_fail(ES_ECLOSED, "http: the request has ended with status %d", r->status);
 }
 

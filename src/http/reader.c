@@ -9,7 +9,7 @@
 #include <sys/param.h>
 #include "http/text.h"
 
-static const char invalid_url[] = "the URL is not valid: percent-encode what is not printable ASCII";
+static const char invalid_url[] = "the URL is not valid: percent-encode anything that is not printable ASCII";
 
 /* The first rejection counts. */
 static __attribute__((cold)) void reader_reject(struct esi_http_reader *r, int status, const char *error)
@@ -143,7 +143,7 @@ static void reader_check_line(struct esi_http_reader *r, const struct esi_http_h
             r, 400,
             "the request line must be a method, a URL and a version, with single spaces (RFC 9112, 3)");
     else if (!esi_http_equals(version, "HTTP/1.1\r") && !r->is_http_1_0)
-        reader_reject(r, 505, "the version of HTTP must be 1.1 or 1.0");
+        reader_reject(r, 505, "the HTTP version must be 1.1 or 1.0");
     else if (esi_http_is(head->method, "CONNECT"))
         reader_reject(r, 501, "the server does not know this method");
     else if (head->path.size == 0 || (head->path.data[0] != '/' && !is_asterisk))

@@ -282,7 +282,7 @@ es_err esi_http_begin(es_http *r, int status, const char *type, int64_t body_byt
 {
     type = response_decide_typed(r, status, type);
     if (!type)
-        return es_fail(ES_ECLOSED, "http: the request has another response, with status %d", r->status);
+        return es_fail(ES_ECLOSED, "http: the request already has a response, with status %d", r->status);
     if (body_bytes != ESI_HTTP_UNKNOWN_LENGTH)
         r->length = body_bytes;
     if (!esi_http_status_has_body(status) || esi_http_is(r->head.method, "HEAD")) {

@@ -342,7 +342,7 @@ static void proxy_main(es_term about)
     p.creation = 1 + atomic_fetch_add_explicit(&creations, 1, memory_order_relaxed) % INT32_MAX;
     snprintf(text, sizeof text, "isolated-%llu", (unsigned long long)esi_process_place(es_self().id));
     if (es_atom_make(text, strlen(text), &p.node) != ES_OK)
-        not_started("the table of atoms is full");
+        not_started("the atom table is full");
     if (start_program(&p) != ES_OK) {
         snprintf(text, sizeof text, "%s", es_last_detail());
         not_started(text);

@@ -123,9 +123,8 @@ static ESI_BARE int thread_restrict_self(void *rules)
 
 /* ---- all of it ---- */
 
-static const char no_landlock[] =
-    "landlock is refused: a confined child needs Linux 5.13 with landlock enabled, "
-    "and a filter of system calls must allow landlock_*";
+static const char no_landlock[] = "landlock is refused: a confined child needs Linux 5.13 with landlock "
+                                  "enabled, and a system call filter must allow landlock_*";
 
 static const char *rules_enforce(int rules)
 {
@@ -147,7 +146,7 @@ const char *esi_isolated_confine(void)
     const char *error = rules_enforce(rules);
     close(rules);
     if (!error && !esi_isolated_filter())
-        return "seccomp is refused: a confined child needs it for all threads, and a filter of system calls "
-               "must allow seccomp";
+        return "seccomp is refused: a confined child needs it for all threads, and a system call filter must "
+               "allow seccomp";
     return error;
 }

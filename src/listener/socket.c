@@ -88,7 +88,7 @@ static es_err settings_read(struct settings *s, const es_listener_spec *spec)
     if (es_is_map(value) ? !settings_take_map(s, value, spec->tls) : !settings_take_address(s, value))
         error = esi_fail_why(
             ES_EINVAL, value,
-            "the setting %s.%s must be a port, an address as text, or a map with address, max_connections%s",
+            "the setting %s.%s must be a port, an address string, or a map with address, max_connections%s",
             es_atom_text(application), spec->setting,
             spec->tls ? ", certificate_file, key_file, ca_file" : "");
     es_drop(value);

@@ -392,9 +392,8 @@ es_err esi_connection_write(const esi_piece *pieces, size_t count)
             continue;
         copies[copy_count] = esi_keep(pieces[i].term);
         if (!es_get_bin(copies[copy_count++], &bytes[i]))
-            esi_misuse(
-                "connection_write",
-                "a term among the pieces is not a binary. Write it by es_connection_printf() or ES_BINARY()");
+            esi_misuse("connection_write", "a term among the chunks is not a binary. Write it with "
+                                           "es_connection_printf() or ES_BINARY()");
     }
     const es_err error = es_connection_writev(count ? bytes : NULL, count);
     while (copy_count > 0)

@@ -152,7 +152,7 @@ static void leave_log(void *handler)
     esi_handler_give(o);
     esi_leave();
     if (!was_asked && !esi_node_is_over())
-        es_log(ES_LOG_ERROR, "the log's handler %s ended and is removed", id);
+        es_log(ES_LOG_ERROR, "the log's handler %s exited and is removed", id);
 }
 
 /* The process gets one message when events wait. It then takes all of them, one by one. */
@@ -177,7 +177,7 @@ static void handler_main(struct esi_log_handler *handler)
             error = handler_public_handle(handler);
     }
     if (error != ES_OK)
-        es_log(ES_LOG_ERROR, "the log's handler %s gave %s", handler->id, es_strerror(error));
+        es_log(ES_LOG_ERROR, "the log's handler %s returned %s", handler->id, es_strerror(error));
 }
 
 es_err es_log_add_handler(const char *id, es_log_level level,

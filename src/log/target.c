@@ -79,11 +79,10 @@ static void tell_stuck(struct esi_log_handler *o, int error)
     if (o->told_of_path)
         return;
     o->told_of_path = true;
-    int length =
-        snprintf(text, sizeof text,
-                 "the log's handler %s cannot open %s again: %s; it goes on writing to the file that was "
-                 "there, and trying",
-                 o->id, o->target.path, strerrordesc_np(error));
+    int length = snprintf(
+        text, sizeof text,
+        "the log's handler %s cannot open %s again: %s; it keeps writing to the old file, and will retry",
+        o->id, o->target.path, strerrordesc_np(error));
     struct esi_log_event event = {
         .ns = esi_log_now_ns(), .level = ESI_LOG_ERROR, .message = text, .message_length = (size_t)length};
     esi_handlers_put(&event, o);

@@ -166,9 +166,8 @@ static void child_servers_after_threads(void)
         else
             server_reap(s);
         if (s->has_left_one)
-            esi_log(ESI_LOG_WARNING,
-                    "a child program was left: it has become another user's, and the node may not "
-                    "signal it (CAP_KILL)");
+            esi_log(ESI_LOG_WARNING, "a child program was left running: it now belongs to another user, and "
+                                     "the node may not signal it (CAP_KILL)");
         esi_free(s);
     }
 }

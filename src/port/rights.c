@@ -30,11 +30,10 @@ static es_err rights_report(struct esi_process *self, es_err error,
             "in_all_threads: the thread %d takes no signal: make the call before that thread starts",
             (int)result->tid);
     case ES_ELIMIT:
-        return esi_fail(
-            self, error,
-            "in_all_threads: a signal cannot be sent (%s): allow rt_tgsigqueueinfo in the filter of "
-            "system calls, and check ulimit -i",
-            reason);
+        return esi_fail(self, error,
+                        "in_all_threads: a signal cannot be sent (%s): allow rt_tgsigqueueinfo in the system "
+                        "call filter, and check ulimit -i",
+                        reason);
     default:
         return esi_fail(self, error, "in_all_threads: %s", es_strerror(error));
     }

@@ -104,11 +104,11 @@ es_err esi_store_put(const char *name, const char *tag, int fd)
     char copy[ESI_STORE_NAME_BYTES], reason[96];
     struct stat file;
     if (!name_copy(name, copy))
-        return es_fail(ES_EINVAL, "socket_store: a name has 1 to 255 printable ASCII characters");
+        return es_fail(ES_EINVAL, "socket_store: a name must have 1 to 255 printable ASCII characters");
     if (esi_platform_is_sim())
         return es_fail(ES_EINVAL, "socket_store: a simulated world stores no sockets: bind an address there");
     if (fstat(fd, &file) != 0 || !S_ISSOCK(file.st_mode))
-        return es_fail(ES_EINVAL, "socket_store: descriptor %d is no socket", fd);
+        return es_fail(ES_EINVAL, "socket_store: descriptor %d is not a socket", fd);
     const uint32_t before = esi_uninterrupted_lock(&lock);
     const int code = store_replace(copy, tag, fd);
     esi_uninterrupted_unlock(&lock, before);

@@ -88,7 +88,7 @@ static int status_of(int machine, int waited)
 {
     if (WIFEXITED(waited))
         return WEXITSTATUS(waited);
-    fprintf(stderr, "simulation: machine %d was ended by signal %d\n", machine, WTERMSIG(waited));
+    fprintf(stderr, "simulation: machine %d was killed by signal %d\n", machine, WTERMSIG(waited));
     return 128 + WTERMSIG(waited);
 }
 
@@ -133,7 +133,7 @@ static uint64_t seed_of(const es_simulation *how)
 int es_simulate_cluster(int machines, void (*first)(void *), size_t shared_bytes, const es_simulation *how)
 {
     if (machines < 1 || machines > ESI_SIM_MACHINES_MOST || esi_sim_machines() > 0) {
-        fprintf(stderr, "engset: simulate: a cluster has 1 to %d machines, and no cluster in it\n",
+        fprintf(stderr, "engset: simulate: a cluster must have 1 to %d machines, and cannot be nested\n",
                 ESI_SIM_MACHINES_MOST);
         return MISUSED;
     }

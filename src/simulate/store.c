@@ -342,7 +342,7 @@ static es_err store_transmit(int64_t deadline_ns)
     if (left_ms > 0)
         es_sleep(delay_ms < left_ms ? delay_ms : left_ms);
     if (delay_ms > left_ms)
-        return es_fail(ES_ETIMEOUT, "the simulated store has not answered in time");
+        return es_fail(ES_ETIMEOUT, "the simulated store did not respond in time");
     if (!esi_injections(ESI_INJECTION_DISK))
         return ES_OK;
     if (esi_random_u64() % OUTAGE_ONE_IN == 0)

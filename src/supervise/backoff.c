@@ -127,10 +127,10 @@ static void could_not(struct esi_gen *gen, struct esi_supervisor *s, struct esi_
     }
     enum esi_lack lack = esi_sup_lack_of(why);
     if (!lack)
-        esi_sup_say(s, child, "could not be started again", why);
+        esi_sup_say(s, child, "could not be restarted", why);
     else if (es_now_ns() >= s->says_short_ns) {
         s->says_short_ns = es_now_ns() + ROOM_SAID_NS;
-        esi_sup_say(s, child, "cannot be started again just now and waits for room", why);
+        esi_sup_say(s, child, "cannot be restarted yet, and waits for resources", why);
     }
     es_drop(why);
     esi_child_go(&s->children, child, ESI_CHILD_RESTARTING, ES_NO_PID);
@@ -152,7 +152,7 @@ static bool is_started_again(struct esi_gen *gen, struct esi_supervisor *s, stru
 {
     es_term why = es_none();
     if (esi_child_is_closed(child)) {
-        esi_sup_say(s, child, "is not started again; es_delete_child() comes before dlclose()",
+        esi_sup_say(s, child, "is not restarted; call es_delete_child() before dlclose()",
                     es_from_atom(module_closed));
         esi_child_go(&s->children, child, ESI_CHILD_DOWN, ES_NO_PID);
         return true;
@@ -228,7 +228,7 @@ static ES_NORETURN void too_often(struct esi_gen *gen, struct esi_supervisor *s,
 {
     if (ended)
         esi_sup_decided(s, child, ended,
-                        "given up: it would be more than %lld restart%s within %lld s; the supervisor ends",
+                        "given up: it would be more than %lld restart%s within %lld s; the supervisor exits",
                         (long long)s->intensity.limit, s->intensity.limit == 1 ? "" : "s",
                         (long long)(s->intensity.period_ns / 1000000000));
     else
@@ -315,19 +315,18 @@ static void backoff_announce(struct esi_supervisor *s, const struct esi_child *c
     const long long limit = then.limit, period_s = then.period_ns / NS_PER_S;
     const char *plural = limit == 1 ? "" : "s";
     if (!is_admitted)
-        esi_sup_decided(
-            s, child, ended,
-            "given up in %lld ms: it would be more than %lld restart%s within %lld s; the supervisor "
-            "then ends",
-            (long long)wait_ms, limit, plural, period_s);
+        esi_sup_decided(s, child, ended,
+                        "given up in %lld ms: it would be more than %lld restart%s within %lld s; the "
+                        "supervisor then exits",
+                        (long long)wait_ms, limit, plural, period_s);
     else if (then.count + s->children.restarting > limit)
         esi_sup_decided(s, child, ended,
                         "waits %lld ms; the supervisor may give up, as %lld children wait and it allows %lld "
                         "restart%s within %lld s",
                         (long long)wait_ms, (long long)s->children.restarting, limit, plural, period_s);
     else
-        esi_sup_decided(s, child, ended, "is restarted in %lld ms (try %lld in a row)", (long long)wait_ms,
-                        (long long)child->tries);
+        esi_sup_decided(s, child, ended, "is restarted in %lld ms (attempt %lld in a row)",
+                        (long long)wait_ms, (long long)child->tries);
 }
 
 void esi_sup_child_ended(struct esi_gen *gen, struct esi_supervisor *s, struct esi_child *child,

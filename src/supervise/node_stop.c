@@ -125,8 +125,8 @@ static void stall_check(struct stall *stall, es_pid pid, int64_t limit_ms, const
         return;
     char text[48];
     es_print(text, sizeof text, es_lend(pid));
-    ESI_SAY(ESI_LOG_WARNING, "supervisor %s %s, so the remaining processes stop in no order: %s", text,
-            problem, hint);
+    ESI_SAY(ESI_LOG_WARNING, "supervisor %s %s, so the remaining processes stop in no particular order: %s",
+            text, problem, hint);
     es_exit(es_am_shutdown);
 }
 
@@ -134,7 +134,7 @@ static void stall_check(struct stall *stall, es_pid pid, int64_t limit_ms, const
 static void stop_check_progress(struct stop *stop)
 {
     stall_check(&stop->unresponsive, esi_sup_find_unresponsive(), UNRESPONSIVE_MS,
-                "does not react to the shutdown", "it is suspended, or a start function does not return");
+                "does not respond to the shutdown", "it is suspended, or a start function does not return");
     if (stop->deadline_ns == ES_INFINITY)
         stall_check(&stop->unlimited, esi_sup_find_unlimited(), UNLIMITED_MS,
                     "still waits for a worker without a shutdown time",
@@ -143,9 +143,8 @@ static void stop_check_progress(struct stop *stop)
 
 static ES_NORETURN void stop_time_out(void)
 {
-    ESI_SAY(ESI_LOG_WARNING,
-            "the supervision trees did not stop in time, so the remaining processes stop in no "
-            "order: raise ES_STOP_MS, or the timeout of es_node_stop()");
+    ESI_SAY(ESI_LOG_WARNING, "the supervision trees did not stop in time, so the remaining processes stop in "
+                             "no particular order: raise ES_STOP_MS, or the timeout of es_node_stop()");
     es_exit(es_am_shutdown);
 }
 

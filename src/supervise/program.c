@@ -78,7 +78,8 @@ void esi_program_main(void *argument)
     esi_stop_begin();
     end_starter(starter);
     if (es_application_stop_all(esi_application_stop_ms()) != ES_OK)
-        esi_last_printf("engset: the applications did not stop in time; the rest is ended\n");
+        esi_last_printf(
+            "engset: the applications did not stop in time; the remaining processes are killed\n");
     if (status)
         es_exit(es_am_error);
 }

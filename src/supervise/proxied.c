@@ -117,7 +117,7 @@ es_err esi_proxied_begin(es_pid service, struct esi_proxied *out)
         es_try_ask(info.parent, ES_TUPLE(proxy, begin, service), ANSWER_MS, ES_TUPLE(es_am_ok, &out->id)) !=
             ES_OK)
         return es_fail(ES_EINVAL,
-                       "it is no child of a supervisor with a .name and ES_START() in its specification");
+                       "it is not a child of a supervisor with a .name and ES_START() in its specification");
     out->supervisor = info.parent;
     return ES_OK;
 }
@@ -125,7 +125,7 @@ es_err esi_proxied_begin(es_pid service, struct esi_proxied *out)
 es_err esi_proxied_pid(struct esi_proxied child, es_pid *out)
 {
     es_err error = es_try_ask(child.supervisor, ES_TUPLE(proxy, pid_of, child.id), ANSWER_MS, out);
-    return error == ES_EPROTO ? es_fail(ES_EBUSY, "it does not run") : error;
+    return error == ES_EPROTO ? es_fail(ES_EBUSY, "it is not running") : error;
 }
 
 es_err esi_proxied_canary(struct esi_proxied child, const es_child_spec *spec, es_pid *out)

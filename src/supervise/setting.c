@@ -247,8 +247,8 @@ es_err esi_setting_find_database(const char *reader, const char *name, const cha
     char *address = database_new_address(&setting);
     char *misnamed = database_find_misnamed(&setting, address);
     if (es_is(setting.value, es_am_none))
-        es_log(ES_LOG_WARNING, "%s.%s: using an SQLite file named \"none\". If that is meant, write ./none",
-               name, key);
+        es_log(ES_LOG_WARNING,
+               "%s.%s: using an SQLite file named \"none\". If that is intended, write ./none", name, key);
     es_drop(setting.owner);
     if (misnamed) {
         const int length = (int)esi_setting_line_length(misnamed);

@@ -142,7 +142,7 @@ static es_term value_parse(const struct reader *r, const struct assignment *a)
     if (error == ES_ENOMEM)
         reader_fail(r, a);
     if (error == ES_OK && es_is_none(value))
-        es_fail(ES_ESYNTAX, "expected a term or a text");
+        es_fail(ES_ESYNTAX, "expected a term or a string");
     return value;
 }
 
@@ -158,7 +158,7 @@ static void value_set(struct reader *r, const struct assignment *a)
         return;
     }
     if (!must_be_term && strchr(a->text, '%'))
-        reader_warn(r, "%s.%s: %% begins a comment: put a text that has one into quotes", a->application,
+        reader_warn(r, "%s.%s: %% begins a comment: quote a string that contains one", a->application,
                     es_atom_text(a->key));
     reader_set(r, a, value);
     es_drop(value);
@@ -344,7 +344,7 @@ static es_term config_parse(const struct reader *r)
     if (length == 0) /* a failed export leaves such a file */
         reader_warn(r, "the file is empty, and changes no setting");
     else if (es_is_none(all))
-        reader_warn(r, "the file has only blanks and comments, and changes no setting%s",
+        reader_warn(r, "the file has only whitespace and comments, and changes no setting%s",
                     strstr(text, "%{") ? ": a map begins with #{, not with Elixir's %{" : "");
     es_free(text);
     return all;
@@ -531,7 +531,7 @@ static es_atom assignment_read_name(const struct reader *r, const char *text, co
     if (!memchr(at, '%', length) && settings_parse(at, length, &term) == ES_OK && es_get_atom(term, &name))
         return name;
     if (es_atom_make(at, length, &name) != ES_OK) {
-        es_fail(ES_EINVAL, "'%.40s': NAME and KEY are atoms, of at most 255 characters in UTF-8", text);
+        es_fail(ES_EINVAL, "'%.40s': NAME and KEY must be atoms of at most 255 characters in UTF-8", text);
         esi_program_fail(r->source);
     }
     return name;
@@ -596,7 +596,7 @@ static bool option_read(struct reader *r, const char *argument, const char *next
         r->source = options[i].name;
         r->form = options[i].form;
         if (!value || !*value) {
-            es_fail(ES_EINVAL, "%s is missing behind it", r->form);
+            es_fail(ES_EINVAL, "%s is missing after it", r->form);
             esi_program_fail(r->source);
         }
         options[i].read(r, value);

@@ -18,7 +18,7 @@
 enum { ESI_SHARD_UNCOUNTED_BYTES = 1024 };
 
 #define ESI_TABLE_IS_MISSING \
-    "does not exist. A table ends with its owner, unless it has .heir or .survives_restart"
+    "does not exist. A table is deleted when its owner exits, unless it has .heir or .survives_restart"
 
 struct esi_table_op {
     const char *function; /* the public name */

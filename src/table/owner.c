@@ -193,8 +193,8 @@ static es_err table_take_back(struct esi_process *self, const es_table_options *
         return esi_fail(self, ES_ETAKEN, "the table %s exists; its owner is <0.%u.%llu>", name,
                         esi_pid_number(owner), (unsigned long long)esi_pid_serial(owner));
     if (table->kind != options->kind)
-        return esi_fail(self, ES_EINVAL, "the table %s has survived with another .kind; choose another name",
-                        name);
+        return esi_fail(self, ES_EINVAL,
+                        "the table %s has survived with a different .kind; choose another name", name);
     shards_lock(table);
     table->access = options->access;
     shards_unlock(table);
@@ -277,7 +277,7 @@ static struct esi_term_table *table_enter(const char *function, es_table handle,
 static const char *options_refusal(const es_table_options *options, bool has_out, bool has_parent)
 {
     if ((unsigned)options->kind > ES_TABLE_BAG || (unsigned)options->access > ES_TABLE_PRIVATE)
-        return ".kind or .access is none of its constants";
+        return ".kind or .access is not a valid constant";
     if (options->name.w && !es_is_atom(es_from_atom(options->name)))
         return ".name is not an atom";
     if (options->heir.node)

@@ -507,7 +507,7 @@ bool esi_table_cursor_next(struct esi_table_cursor *cursor, es_term key_pattern,
         cursor_start(cursor, &reader);
     if (cursor->id != reader.op.id)
         esi_table_refuse(reader.op.function, cursor->table,
-                         "has ended during the loop, and another has its name");
+                         "was deleted during the loop, and another table has its name");
     for (bool is_done = false; !is_done;) {
         const es_term last = cursor->entry;
         is_done = cursor->loop == ESI_TABLE_VALUES

@@ -173,7 +173,7 @@ static const char *segment_float_mistake(const esi_segment *segment)
 {
     double real;
     if (segment->bits != 32 && segment->bits != 64)
-        return "a float has 32 or 64 bits";
+        return "a float must have 32 or 64 bits";
     const bool binds =
         (segment->kind & ESI_SEGMENT_BINDS_FLOAT) || literal_binds(segment->value, ESI_BIND_DOUBLE);
     if (binds || segment->value.w == ESI_ANY_WORD || literal_get_real(segment->value, &real))
@@ -194,11 +194,11 @@ static const char *segment_mistake(const esi_segment *segment, uint64_t bit_offs
             return "ES_VARINT must begin at a whole byte";
     } else if (segment_has_number(segment)) {
         if (segment->bits < 0 || segment->bits > 64)
-            return "an integer has 0 to 64 bits";
+            return "an integer must have 0 to 64 bits";
         bit_offset += (uint64_t)segment->bits;
     }
     if (!segment_has_bytes(segment))
-        return is_any || literal_is_integer(segment->value) ? NULL : "the value is not an integer of 64 bits";
+        return is_any || literal_is_integer(segment->value) ? NULL : "the value is not a 64-bit integer";
     if (bit_offset % 8 != 0)
         return "bytes must begin at a whole byte";
     if (segment_type(segment) == ESI_SEGMENT_BYTES && !literal_is_integer(segment->count))

@@ -523,9 +523,9 @@ CASE(arguments_that_make_no_sense_are_told_on_stderr, 1, "")
     assert_int_equal(refused(said, sizeof said, (char *[]){"told", "--set", "db=x://u:sesame@h", NULL}), 1);
     assert_string_equal(said, "engset: --set: 'db=x...' is not NAME.KEY=TERM\n");
     assert_int_equal(refused(said, sizeof said, (char *[]){"told", "--set", NULL}), 1);
-    assert_string_equal(said, "engset: --set: NAME.KEY=TERM is missing behind it\n");
+    assert_string_equal(said, "engset: --set: NAME.KEY=TERM is missing after it\n");
     assert_int_equal(refused(said, sizeof said, (char *[]){"told", "--config", NULL}), 1);
-    assert_string_equal(said, "engset: --config: a file is missing behind it\n");
+    assert_string_equal(said, "engset: --config: a file is missing after it\n");
     assert_int_equal(refused(said, sizeof said, (char *[]){"told", "--config", "/not/there", NULL}), 1);
     assert_non_null(strstr(said, "/not/there cannot be read"));
     config_is_refused("#{told =>\n  #{a => }}",

@@ -202,9 +202,9 @@ REAL_STORY(a_process_that_forgets_its_answers_is_told_once_where, 1, "")
     es_pid p = es_spawn(server);
     EXPECT(reports_of(forgets_all_answers, p) == 1);
     EXPECT(text_has(said, "warning[E0122]: process <0."));
-    EXPECT(text_has(said, " (forgets_all_answers) holds 10000 answers that it did not drop\n"));
+    EXPECT(text_has(said, " (forgets_all_answers) holds 10000 replies that it did not drop\n"));
     EXPECT(text_has(said, "\n  at              forgets_all_answers+0x"));
-    EXPECT(text_has(said, "\n  hint            es_ask() drops the answer itself"));
+    EXPECT(text_has(said, "\n  hint            es_ask() drops the reply itself"));
     EXPECT(reports_of(drops_all_answers, p) == 0);
 }
 

@@ -74,9 +74,9 @@ static void nest(es_literal inner, int depth)
     m(ES_BINARY(ES_INT(8, -129)), "segment 1: -129 does not fit into 8 signed bits") \
     m(ES_BINARY(ES_UINT(7, 0), ES_SIZED(1, "ab")), "segment 2: the length 2 does not fit into 1 unsigned bits") \
     m(ES_BINARY(ES_BYTES(3, "ab")), "segment 1: the value has 2 bytes, not 3") \
-    m(ES_BINARY(ES_UINT(72, 0)), "segment 1: an integer has 0 to 64 bits") \
+    m(ES_BINARY(ES_UINT(72, 0)), "segment 1: an integer must have 0 to 64 bits") \
     m(ES_BINARY(ES_INT(0, -1)), "segment 1: -1 does not fit into 0 signed bits") \
-    m(ES_BINARY(ES_FLOAT(16, 1.0)), "segment 1: a float has 32 or 64 bits") \
+    m(ES_BINARY(ES_FLOAT(16, 1.0)), "segment 1: a float must have 32 or 64 bits") \
     m(ES_BINARY(ES_FLOAT(32, 1e39)), "segment 1: the value is not a finite float of 32 bits") \
     m(ES_BINARY(ES_FLOAT(64, ES_NIL)), "segment 1: the value is not a number") \
     m(ES_BINARY(ES_UINT(5, 0)), "the segments need 3 more bits to end at a whole byte") \
@@ -84,7 +84,7 @@ static void nest(es_literal inner, int depth)
     m(ES_BINARY(ES_INT(ES_VARINT, 0)), "segment 1: ES_VARINT is for ES_UINT() and ES_SIZED()") \
     m(ES_BINARY(ES_REST(&bytes), "a"), "segment 1: only the last segment may have no size") \
     m(ES_BINARY(ES_BYTES(ES_ANY, &bytes)), "segment 1: the count is not an integer") \
-    m(ES_BINARY(ES_UINT(8, ES_NIL)), "segment 1: the value is not an integer of 64 bits") \
+    m(ES_BINARY(ES_UINT(8, ES_NIL)), "segment 1: the value is not a 64-bit integer") \
     m(ES_BINARY(es_none()), "segment 1: the value is not a binary") \
     m(nest(ES_T("a"), 17), "ES_BINARY() is nested more than 16 deep") \
     m(!es_pack(NULL, 0, ES_REST(&bytes)), "es_pack() takes values, not ES_ANY or the address of a variable") \

@@ -316,7 +316,7 @@ static void test_a_report_says_only_what_is_known_of_the_address(void **state)
     assert_not_reported("touched");
 #endif
     assert_ends_as(write_far_below_an_array, "{signal,sigsegv,<<\"", "write_far_below_an_array+0x");
-    assert_reported("hint            the address lies below the process's stack, which is not used up");
+    assert_reported("hint            the address lies below the process's stack, which is not exhausted");
 }
 
 static void many_crashes(void *count)

@@ -126,7 +126,7 @@ static __attribute__((noinline)) void heap_overrun(void)
 /* With clang the innermost place may be a function of glibc's headers. */
 #define REFUSED(name)                                                          \
     (assert_ends_as(name, "{signal,sigabrt,<<\"", ""), assert_reported(#name), \
-     assert_reported("_FORTIFY_SOURCE refused"))
+     assert_reported("_FORTIFY_SOURCE rejected"))
 
 TEST(test_a_check_that_fails_with_no_lock_held_ends_the_process)
 {

@@ -149,7 +149,7 @@ CASE(a_second_start_and_a_stop_from_a_process_are_refused, 1, "")
     assert_int_equal(es_node_stop(0), ES_ECLOSED);
     assert_started(NULL);
     assert_int_equal(es_node_start(NULL), ES_EEXIST);
-    assert_non_null(strstr(es_last_detail(), "a node runs already"));
+    assert_non_null(strstr(es_last_detail(), "a node is already running"));
     es_pid pid = es_spawn(starts_and_stops_in_a_process);
     es_err waited = es_wait_process(pid, soon(), &reason);
     assert_true(waited == ES_OK || waited == ES_ENOPROC);

@@ -69,8 +69,8 @@ STORY(a_handler_that_gives_an_error_is_removed_with_a_line, "")
     open_file(ES_LOG_ERROR, ES_LOG_TEXT);
     EXPECT(es_log_add_handler("function", ES_LOG_ERROR, tells_boss, content) == ES_OK);
     es_log(ES_LOG_CRITICAL, "too much for it");
-    EXPECT(comes("the log's handler function ended and is removed\n"));
-    EXPECT(has("the log's handler function gave "));
+    EXPECT(comes("the log's handler function exited and is removed\n"));
+    EXPECT(has("the log's handler function returned "));
     EXPECT(es_log_remove_handler("function") == ES_ENOTFOUND);
     close_file();
 }
@@ -88,7 +88,7 @@ STORY(a_handler_that_crashes_is_removed_and_nothing_else_stops, "")
     open_file(ES_LOG_ERROR, ES_LOG_TEXT);
     EXPECT(es_log_add_handler("function", ES_LOG_ERROR, faults, NULL) == ES_OK);
     es_log(ES_LOG_ERROR, "its end");
-    EXPECT(comes("the log's handler function ended and is removed\n"));
+    EXPECT(comes("the log's handler function exited and is removed\n"));
     es_log(ES_LOG_ERROR, "others go on");
     written();
     EXPECT(has("its end\n") && has("others go on\n"));

@@ -125,7 +125,7 @@ STORY(an_exit_for_a_reason_of_its_own_is_reported_in_the_same_way, "SYS-10")
     es_cast(child, quit);
     EXPECT(comes("decision"));
     EXPECT(has("(worker) exited: {bad_luck,7}\n"));
-    EXPECT(has("no_restarts: given up: it would be more than 0 restarts within 5 s; the supervisor ends\n"));
+    EXPECT(has("no_restarts: given up: it would be more than 0 restarts within 5 s; the supervisor exits\n"));
     EXPECT(got_exit(supervisor, es_am_shutdown));
     EXPECT(times("E0101") == 1 && times("ended") == 0);
     end_supervisor(supervisor);
@@ -154,7 +154,7 @@ STORY(the_decision_says_why_a_child_stays_away, "")
     end_supervisor(supervisor);
     supervisor = supervisor_with_child(&backs_off, 0, &child);
     es_cast(child, crash);
-    EXPECT(comes("decision        backs_off: is restarted in 200 ms (try 1 in a row)\n"));
+    EXPECT(comes("decision        backs_off: is restarted in 200 ms (attempt 1 in a row)\n"));
     end_supervisor(supervisor);
     supervisor = supervisor_with_child(&all, 1, &child);
     es_cast(child, crash);

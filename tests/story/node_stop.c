@@ -232,7 +232,7 @@ static void leaves_a_stuck_supervisor(void)
 CASE(a_supervisor_that_does_not_react_does_not_hold_up_the_node, 1, "RES-15")
 {
     run_simulated(leaves_a_stuck_supervisor, 0, "");
-    assert_int_equal(text_count(log_text, "does not react to the shutdown"), 1);
+    assert_int_equal(text_count(log_text, "does not respond to the shutdown"), 1);
 }
 
 static void joiner_terminate(char *self, es_term reason)

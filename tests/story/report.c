@@ -100,7 +100,7 @@ static void test_a_report_of_misuse_says_where_it_was(void **state)
     assert_said("crashed: {double_free,");
     assert_said("\n  at              put_back_twice+0x");
     assert_said("\n  called by       has_put_back_twice+0x");
-    assert_said("\n  hint            the memory was given back twice\n");
+    assert_said("\n  hint            the memory was freed twice\n");
     told_of(keep_a_pattern, NULL);
     assert_said("crashed: {badarg,keep}\n  at              keep_a_pattern+0x");
     told_of(call_with_a_pattern, NULL);

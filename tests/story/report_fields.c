@@ -224,7 +224,7 @@ static void fails_an_assertion(void)
 REPORTED(each_misuse_has_its_hint)
 {
     crash(es_spawn(crashes_when_told));
-    EXPECT_FIELD("hint", "an argument that makes no sense: see the function in the manual");
+    EXPECT_FIELD("hint", "an argument is invalid: see the function in the manual");
     wait_for_end(es_spawn(frees, es_new(parcel)));
     EXPECT_FIELD("hint", "the memory is lent, belongs to another process, or was given away with es_give()");
     wait_for_end(es_spawn(frees_its_gift));
@@ -251,7 +251,7 @@ REPORTED(an_answer_that_does_not_match_is_reported_with_the_server)
     let_all_run();
     EXPECT_IN(said, "crashed: {badmatch,pong}\n");
     EXPECT_FIELD("detail", "ask: the pattern does not match the answer of a_name");
-    EXPECT_IN(said, "es_ask() got an answer that its pattern does not match");
+    EXPECT_IN(said, "es_ask() got a reply that its pattern does not match");
 }
 
 static void aborts(void)
@@ -397,7 +397,7 @@ REPORTED(the_report_of_a_long_run_says_what_moved_and_what_stands_still)
     esi_report_long_run(&run);
     EXPECT_IN(said, "warning[E0120]: process a_name <0.7.0> ran 100 ms");
     EXPECT_IN(said, "\n  at              aborts");
-    EXPECT_IN(said, "the simulated world and its clock stand still");
+    EXPECT_IN(said, "the simulated world and its clock stall");
     EXPECT_NO_FIELD("moved");
     run.moved_count = 1;
     run.spare_count = 2;

@@ -172,7 +172,7 @@ SIMULATED_STORY(a_callback_that_is_left_runs_what_it_deferred_and_terminate_cann
     es_pid p = started();
     es_cast(p, early);
     EXPECT(got(deferred) && is_quiet());
-    EXPECT(es_stop_process(p, r, 100) == ES_ECLOSED && detail_has("it ended with {badarg,answer}"));
+    EXPECT(es_stop_process(p, r, 100) == ES_ECLOSED && detail_has("it exited with {badarg,answer}"));
     EXPECT(has_ended_with("r") && is_quiet());
 }
 

@@ -197,7 +197,7 @@ LOGGED_STORY(the_log_counts_the_restarts_and_says_who_is_restarted_too)
     EXPECT(is_logged(
         "all_sup: child b ended: killed; is being restarted with all others (1 of 2 restarts within 7 s)"));
     EXPECT(is_logged("(2 of 2 restarts within 7 s)"));
-    EXPECT(is_logged("killed; given up: it would be more than 2 restarts within 7 s; the supervisor ends"));
+    EXPECT(is_logged("killed; given up: it would be more than 2 restarts within 7 s; the supervisor exits"));
     kill_child(up_with(&rest_sup), a);
     EXPECT(is_logged("is being restarted with those started after it (1 of 1 restart within 5 s)"));
     EXPECT(times_logged("did not end as it was asked") == 0);
@@ -215,8 +215,8 @@ LOGGED_STORY(the_log_tells_a_delay_and_why_a_child_is_not_restarted)
         kill_child(sup, a);
         es_sleep(1000);
     }
-    EXPECT(is_logged("is restarted in 100 ms (try 1 in a row)") &&
-           is_logged("is restarted in 200 ms (try 2 in a row)"));
+    EXPECT(is_logged("is restarted in 100 ms (attempt 1 in a row)") &&
+           is_logged("is restarted in 200 ms (attempt 2 in a row)"));
     es_cast(pid_of(sup, b), ES_TUPLE(leave, es_am_normal));
     kill_child(sup, c);
     EXPECT(is_logged("child c ended: killed; is not restarted, as it is temporary") &&
@@ -270,7 +270,7 @@ LOGGED_STORY(the_log_tells_each_start_that_fails)
     es_pid sup = up_with(&all_sup);
     atomic_store(&fails_to_come[1], 9);
     kill_child(sup, b);
-    EXPECT(times_logged("child b could not be started again: r") == 2);
+    EXPECT(times_logged("child b could not be restarted: r") == 2);
     EXPECT(is_logged("child b has been restarted too often; the supervisor gives up"));
 }
 

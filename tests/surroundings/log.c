@@ -62,7 +62,7 @@ static void may_not_open_it_again(void *unused)
     es_log(ES_LOG_NOTICE, "one");
     es_log(ES_LOG_NOTICE, "two");
     EXPECT(ends_with(at("roots/app.log.1"), 2, "two"));
-    EXPECT(ends_with(at("other.log"), 1, "it goes on writing to the file that was there, and trying"));
+    EXPECT(ends_with(at("other.log"), 1, "it keeps writing to the old file, and will retry"));
 }
 
 /* This runs first, while there is one thread: see tests/surroundings/file.c. */
@@ -83,7 +83,7 @@ STORY(a_log_that_was_opened_again_reports_the_next_failure_too, "")
         EXPECT(rename(at("app.log"), at("app.log.1")) == 0 && mkdir(at("app.log"), 0700) == 0);
         es_log(ES_LOG_NOTICE, "stuck");
         EXPECT(ends_with(at("app.log.1"), failures, "stuck"));
-        EXPECT(ends_with(at("errors.log"), failures, "the file that was there, and trying"));
+        EXPECT(ends_with(at("errors.log"), failures, "the old file, and will retry"));
         EXPECT(rmdir(at("app.log")) == 0);
         es_log(ES_LOG_NOTICE, "free");
         EXPECT(ends_with(at("app.log"), 1, "free"));

@@ -173,7 +173,7 @@ static void takes_back_as_a_bag(void)
 {
     es_table_options options = {.name = stock, .kind = ES_TABLE_BAG, .survives_restart = true};
     EXPECT_INT(es_table_new(&options, NULL), ES_EINVAL);
-    EXPECT_IN(es_last_detail(), "another .kind");
+    EXPECT_IN(es_last_detail(), "a different .kind");
     options.heir = es_self();
     EXPECT_INT(es_table_new(&options, NULL), ES_EINVAL);
     EXPECT_IN(es_last_detail(), "excludes .heir");

@@ -49,7 +49,7 @@ static const char *library_refusal(const struct esi_dso *dso)
     if (esi_dso_holds(dso, gnu_get_libc_version()) || dso->base == getauxval(AT_BASE))
         return "libc waits without calling its own functions. Use ES_BLOCKING";
     if (esi_dso_holds(dso, &fork_layer))
-        return "it contains Engset, which waits without a thread already";
+        return "it contains Engset, which already waits without a thread";
     return NULL;
 }
 
@@ -82,10 +82,10 @@ static es_err cooperate_name(const char *name, const char **cause)
     if (!search.is_found || !esi_libc_calls_find())
         return ES_ENOTFOUND;
     const es_err error = esi_module_kinds_add_cooperating(name);
-    *cause = error == ES_ELIMIT ? "32 libraries are named already" : "no memory";
+    *cause = error == ES_ELIMIT ? "32 libraries are already named" : "no memory";
     if (error != ES_OK)
         return error;
-    *cause = "mprotect(2) was refused, so its calls cannot be redirected";
+    *cause = "mprotect(2) was denied, so its calls cannot be redirected";
     return esi_layers_apply() ? ES_OK : ES_EOS;
 }
 
@@ -116,9 +116,9 @@ static const char *module_cooperate(const void *address)
     if (!esi_dso_at(address, &dso) || !esi_libc_calls_find())
         return "the program is linked with -static. Link it with the shared libc";
     if (esi_dso_holds(&dso, (const void *)esi_libc.read))
-        return "the module defines read() itself, as a sanitizer does that is linked statically";
+        return "the module defines read() itself, as a statically linked sanitizer does";
     cooperate_register();
-    return esi_libc_redirect(&dso, ESI_SCOPE_BIT(ESI_SCOPE_COOPERATING)) ? NULL : "mprotect(2) was refused";
+    return esi_libc_redirect(&dso, ESI_SCOPE_BIT(ESI_SCOPE_COOPERATING)) ? NULL : "mprotect(2) was denied";
 }
 
 void esi_module_cooperate(const void *address)

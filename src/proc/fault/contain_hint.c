@@ -80,5 +80,5 @@ void esi_contain_hint_append(struct esi_text *text, uintptr_t pc)
     }
     esi_text_str(text, "; hint: call es_contain(\"");
     esi_text_printable(text, module->name, strcspn(module->name, "@")); /* a version's is SONAME@VERSION */
-    esi_text_str(text, "\") if that library has no lock and no shared state, and only the process ends");
+    esi_text_str(text, "\") if that library has no lock and no shared state, and only the process exits");
 }

@@ -202,11 +202,10 @@ static void cxx_find_in(void *module, const char *path)
     if (cxx_add(&r))
         cxx_keep_loaded(&r);
     else
-        esi_log(
-            ESI_LOG_WARNING,
-            "%s brings another C++ runtime, and %d are the limit: its code must not wait while it handles an "
-            "exception. Link it without -static-libstdc++.",
-            path, ESI_CXX_RUNTIMES_MAX);
+        esi_log(ESI_LOG_WARNING,
+                "%s loads another C++ runtime, and the limit is %d: its code must not wait while it handles "
+                "an exception. Link it without -static-libstdc++.",
+                path, ESI_CXX_RUNTIMES_MAX);
 }
 
 static bool cxx_is_libgcc(const struct esi_dso *dso, void *unused)

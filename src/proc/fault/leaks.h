@@ -8,7 +8,7 @@
 
 enum { ESI_LEAK_SOURCES = 32, ESI_LEAK_NAME_BYTES = 128 };
 
-#define ESI_LEAK_ADVICE "A crash frees only memory of es_alloc(), and what was passed to es_own()"
+#define ESI_LEAK_ADVICE "A crash frees only memory from es_alloc(), and what was passed to es_own()"
 
 struct esi_leak_source {
     char name[ESI_LEAK_NAME_BYTES]; /* the route of a request, or the function of another process */

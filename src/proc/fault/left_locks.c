@@ -185,7 +185,7 @@ static void left_lock_report(const struct esi_left_lock *left)
     esi_report_text_say(report, "effect", lock_consequence(left->kind));
     esi_report_text_say(
         report, "hint",
-        "unlock on every path, also before a call that exits; or use es_mutex, which an exit releases");
+        "unlock on every path, including before a call that exits; or use es_mutex, which an exit releases");
     esi_report_text_publish(report);
 }
 

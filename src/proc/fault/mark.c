@@ -50,8 +50,8 @@ void esi_mark_redirect(const void *address, unsigned scopes)
     esi_layers_register();
     if (!esi_libc_redirect(&dso, scopes))
         esi_log(ESI_LOG_WARNING,
-                "mprotect(2) was refused for %s: its locks are not counted, and some of its bugs in calls of "
-                "libc will end the node, and not only their process",
+                "mprotect(2) was denied for %s: its locks are not counted, and some of its bugs in calls of "
+                "libc will crash the node, not only their process",
                 dso.is_executable ? "the program" : dso.path);
     esi_uninterrupted_end(before);
 }
@@ -93,8 +93,8 @@ void esi_module_mark(const void *address, unsigned flags)
     const uint32_t before = esi_uninterrupted_begin();
     esi_audited_distrust();
     esi_uninterrupted_end(before);
-    esi_log(ESI_LOG_WARNING, "mprotect(2) was refused for a library: its locks are not counted, and "
-                             "es_cooperate() does not hold for it");
+    esi_log(ESI_LOG_WARNING, "mprotect(2) was denied for a library: its locks are not counted, and "
+                             "es_cooperate() does not apply to it");
 }
 
 void esi_module_unmark(const void *address)

@@ -221,9 +221,9 @@ static void warn_of_sanitizer(void)
          is_tsan = !ESI_TSAN && __tsan_create_fiber;
     if (!is_warned && (is_asan || is_tsan))
         esi_log(ESI_LOG_WARNING,
-                "this program was built with %s and libengset was not: it will report errors that are none, "
-                "at the latest after a crash that was contained. Build Engset with it, too: "
-                "meson setup build-checked -Db_sanitize=%s -Db_lundef=false",
+                "this program was built with %s and libengset was not: it will report false errors, at the "
+                "latest after a crash that was contained. Build Engset with it, too: meson setup "
+                "build-checked -Db_sanitize=%s -Db_lundef=false",
                 is_asan ? "AddressSanitizer" : "ThreadSanitizer", is_asan ? "address" : "thread");
     if (!is_warned && esi_shadow_is_on() && !esi_shadow.has_guarded_code())
         esi_log(ESI_LOG_NOTICE,

@@ -403,7 +403,7 @@ static const char *hint_for_address(const struct esi_process *p, const struct es
     if (touch == ESI_TOUCH_ADDRESS && !is_bus && fault->address < 4096)
         return "a NULL pointer was used";
     if (touch == ESI_TOUCH_ADDRESS && p->fiber.stack && esi_stack_guard_holds(p->fiber.stack, fault->address))
-        return "the address lies below the process's stack, which is not used up";
+        return "the address lies below the process's stack, which is not exhausted";
     if (touch == ESI_TOUCH_ADDRESS && p->fiber.stack &&
         esi_stack_upper_guard_holds(p->fiber.stack, fault->address))
         return "the address lies above the process's stack: a local array may have been overrun";
@@ -441,7 +441,7 @@ static bool add_gift(struct esi_report_text *r, const struct esi_fault *fault)
     }
     esi_report_text_say(r, "hint",
                         place ? "es_give() made it the receiver's: keep what is needed before"
-                              : "the memory was freed: es_free() is the last use");
+                              : "the memory was freed: do not use it after es_free()");
     return true;
 }
 
@@ -505,11 +505,11 @@ static const char *hint_for_kind(enum esi_fault_kind kind)
     case ESI_FAULT_WRONG_FREE:
         return "free() got memory of es_new() or es_alloc(): use es_free()";
     case ESI_FAULT_FORTIFY:
-        return "_FORTIFY_SOURCE refused the call: a buffer is too small, or an argument is invalid";
+        return "_FORTIFY_SOURCE rejected the call: a buffer is too small, or an argument is invalid";
     case ESI_FAULT_PROTECTOR:
         return "the stack protector found that a local array of this function was overrun";
     case ESI_FAULT_FREE_OF_STACK:
-        return "free() or realloc() got the address of a local variable, and not one of malloc()";
+        return "free() or realloc() got the address of a local variable, not one from malloc()";
     case ESI_FAULT_NO_STREAM:
         return "the FILE * is no open stream: it was closed before, or never opened";
     default:
@@ -551,7 +551,7 @@ static void add_leak(struct esi_report_text *r, const struct esi_process *p, boo
         return;
     struct esi_text *text = esi_report_text_field(r);
     esi_text_i64(text, bytes);
-    esi_text_str(text, " bytes of malloc(), ");
+    esi_text_str(text, " bytes from malloc(), ");
     esi_text_str(text, will_clean_up ? "less what its cleanup code frees or other code still uses. "
                                      : "unless other code still uses them. ");
     esi_text_str(text, ESI_LEAK_ADVICE);
@@ -619,13 +619,13 @@ static const char *report_hint_for(es_term reason)
 {
     es_term head = es_is_tuple(reason) ? es_tuple_get(reason, 0) : reason;
     if (es_is(head, es_am_badarg))
-        return "an argument that makes no sense: see the function in the manual";
+        return "an argument is invalid: see the function in the manual";
     if (es_is(head, es_am_badmatch))
-        return "es_ask() got an answer that its pattern does not match: a type that differs, or a missing &?";
+        return "es_ask() got a reply that its pattern does not match: a type that differs, or a missing &?";
     if (es_is(head, es_am_nocatch))
         return "a C++ exception was not caught, or left a noexcept function: catch it before it reaches C";
     if (es_is(head, es_am_double_free))
-        return "the memory was given back twice";
+        return "the memory was freed twice";
     if (es_is(head, es_am_use_after_give))
         return "es_give() made it the receiver's: keep what is needed before";
     if (es_is(head, es_am_not_owner))
@@ -729,10 +729,11 @@ void esi_report_held(struct esi_process *p, int64_t count)
     esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, " holds ");
     esi_text_i64(&r->heading, count);
-    esi_text_str(&r->heading, " answers that it did not drop");
+    esi_text_str(&r->heading, " replies that it did not drop");
     add_frames(r, p, frames, esi_error_trace_of_user(p, frames));
-    esi_report_text_say(r, "hint",
-                        "es_ask() drops the answer itself; what es_call() and its like give needs es_drop()");
+    esi_report_text_say(
+        r, "hint",
+        "es_ask() drops the reply itself; the result of es_call() and similar calls needs es_drop()");
     esi_report_text_publish(r);
 }
 
@@ -746,10 +747,10 @@ void esi_report_below_library(struct esi_process *p, uintptr_t library, es_term 
     if (!r)
         return;
     esi_report_append_process(&r->heading, p);
-    esi_text_str(&r->heading, " ends in a callback of a library: ");
+    esi_text_str(&r->heading, " exits in a library's callback: ");
     esi_print_short(&r->heading, reason);
     add_library(r, library);
-    esi_report_text_say(r, "hint", "let the callback return, and end the process after the library's call");
+    esi_report_text_say(r, "hint", "let the callback return, and exit the process after the library's call");
     esi_report_text_publish(r);
 }
 
@@ -761,10 +762,10 @@ void esi_report_exit_call(struct esi_process *p, int status, const uintptr_t *fr
     esi_report_append_process(&r->heading, p);
     esi_text_str(&r->heading, " called exit(");
     esi_text_i64(&r->heading, status);
-    esi_text_str(&r->heading, "), which ends the program");
+    esi_text_str(&r->heading, "), which terminates the program");
     add_frames(r, p, frames, count);
-    esi_report_text_say(r, "hint",
-                        "es_exit() ends only the process; an isolated child contains a library's exit()");
+    esi_report_text_say(
+        r, "hint", "es_exit() terminates only the process; an isolated child contains a library's exit()");
     esi_report_text_publish(r);
 }
 
@@ -791,13 +792,11 @@ static void add_whereabouts(struct esi_report_text *r, const struct esi_long_run
 static const char *long_run_hint(const struct esi_long_run *run)
 {
     if (esi_node.is_sim)
-        return "the simulated world and its clock stand still for it; es_sleep(), es_wait_fd() and their "
-               "like "
-               "take no real time";
+        return "the simulated world and its clock stall while it runs; es_sleep(), es_wait_fd() and similar "
+               "calls take no real time";
     if (esi_node.is_driven)
-        return "the program's loop and all processes wait for it; es_yield(), es_wait_fd() and their like "
-               "let "
-               "them run";
+        return "the program's loop and all processes wait for it; es_yield(), es_wait_fd() and similar calls "
+               "let them run";
     const enum esi_no_thread shortage = esi_no_thread_now();
     if (shortage == ESI_NO_THREAD_SPARE_LIMIT)
         return "no thread is left for other processes; use ES_COOPERATE or es_cooperate(), or raise "
@@ -811,10 +810,10 @@ static const char *long_run_hint(const struct esi_long_run *run)
         return "processes that share its thread wait for it; raise ES_DEDICATED_THREADS, or put ES_BLOCKING "
                "{ } around this code";
     if (run->place && run->place[0])
-        return "nothing is broken; es_wait_fd() and its like wait without a thread";
+        return "nothing is broken; es_wait_fd() and similar calls wait without a thread";
     if (run->pc)
         return "nothing is broken; es_yield() in the loop keeps it on one thread";
-    return "nothing is broken; whether it computes or is blocked is not known";
+    return "nothing is broken; it is not known whether it is computing or blocked";
 }
 
 void esi_report_long_run(const struct esi_long_run *run)
@@ -856,9 +855,9 @@ void esi_report_stranded(const struct esi_long_run *run)
     esi_text_i64(&r->heading, run->ran_ms);
     esi_text_str(&r->heading, " ms and counts as ended");
     add_whereabouts(r, run);
-    esi_report_text_say(r, "its thread", "serves again when the call returns; the destructors run then");
+    esi_report_text_say(r, "its thread", "is reused when the call returns; the destructors run then");
     esi_report_text_say(
-        r, "hint", "code that cannot be interrupted needs a time-out of its own, or a program of its own");
+        r, "hint", "code that cannot be interrupted needs a timeout of its own, or a program of its own");
     esi_report_text_publish(r);
 }
 
@@ -921,7 +920,7 @@ void esi_report_lock_waits(const struct esi_lock_wait *waits, size_t count)
         return;
     esi_text_u64(&r->heading, count);
     esi_text_str(&r->heading, count == 1 ? " process waits" : " processes wait");
-    esi_text_str(&r->heading, " for a lock that an ended process may have held");
+    esi_text_str(&r->heading, " for a lock that an exited process may have held");
     struct esi_text *text = esi_report_text_field(r);
     for (size_t i = 0; i < count && i < WAITERS_SHOWN; i++) {
         char label[ESI_LABEL_BYTES];

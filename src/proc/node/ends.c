@@ -45,8 +45,8 @@ static void ends_log_give_up(int status)
     if (has_first && status == 0)
         esi_log(ESI_LOG_ERROR,
                 "the first process ended because a supervisor gave up, and the node with it. The exit status "
-                "is 0, which a service manager takes for a success: for status 1, start the supervisor in an "
-                "application, with ES_APPLICATION_MAIN() in place of ES_MAIN()");
+                "is 0, which a service manager treats as success: for status 1, start the supervisor in an "
+                "application, with ES_APPLICATION_MAIN() instead of ES_MAIN()");
 }
 
 /* The order of events after the end of the first process depends on the thread that ends the others: it is
@@ -125,7 +125,7 @@ void esi_node_stuck(void)
         ends_pause();
         return;
     }
-    esi_log(ESI_LOG_ERROR, "simulation: %lld processes wait for ever and no timer runs; the node ends",
+    esi_log(ESI_LOG_ERROR, "simulation: %lld processes wait forever and no timer runs; the node stops",
             (long long)esi_table_count());
     if (esi_stuck_hook)
         esi_stuck_hook();

@@ -87,9 +87,9 @@ void esi_fork_start(void)
 
 void esi_fork_check(void)
 {
-    static const char message[] = "engset: a process's code called fork() and then the runtime, in the copy, "
-                                  "which has no schedulers. Between fork() and "
-                                  "exec only system calls may be made; es_child_start() starts a program.\n";
+    static const char message[] =
+        "engset: a process's code called fork() and then the runtime, in the child, which has no schedulers. "
+        "Between fork() and exec only system calls may be made; es_child_start() starts a program.\n";
     if (!esi_fork_is_copy())
         return;
     esi_last_write(message, sizeof message - 1);

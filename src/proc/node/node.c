@@ -490,7 +490,7 @@ static bool node_stop(int64_t polite_ms)
         end_everybody(es_am_kill);
         const bool have_ended = is_alone ? wait_until_nobody(STOP_ALONE_MS) : node_wait_for_killed();
         if (!have_ended)
-            esi_log(ESI_LOG_WARNING, "%lld processes did not end when the node stopped",
+            esi_log(ESI_LOG_WARNING, "%lld processes did not exit when the node stopped",
                     (long long)esi_table_count());
     }
     esi_watchdog_stop();
@@ -539,7 +539,7 @@ static const char *why_not(uint32_t state)
 {
     return state == ESI_NODE_FORKED ? "this OS process was forked from one in which a node ran: exec "
                                       "something, or fork before the node starts"
-                                    : "a node runs already in this OS process, or starts or stops just now; "
+                                    : "a node is already running, starting or stopping in this OS process; "
                                       "spawn into that one instead";
 }
 
@@ -726,7 +726,7 @@ static bool may_run(const es_options *options)
 static es_err check_options(const es_options *options)
 {
     if (options && options->is_driven && options->schedulers > 1)
-        return esi_fail(NULL, ES_EINVAL, "start: a node that is driven has one scheduler");
+        return esi_fail(NULL, ES_EINVAL, "start: a driven node must have one scheduler");
     if (options && options->hibernate_after_ms < 0)
         return esi_fail(NULL, ES_EINVAL, "start: hibernate_after_ms is negative; 0 means never");
     return ES_OK;
@@ -743,7 +743,7 @@ es_err es_node_start(const es_options *options)
 {
     struct esi_process *self = esi_enter();
     if (self)
-        return node_refuse_process(self, "start", "a node runs already");
+        return node_refuse_process(self, "start", "a node is already running");
     es_err error = check_options(options);
     if (error == ES_OK)
         error = claim("start");
@@ -769,7 +769,7 @@ static es_err claim_stop(void)
     const uint32_t state = atomic_load(&esi_node.state);
     if (atomic_load_explicit(&run.has_first, memory_order_relaxed) && state == ESI_NODE_UP)
         return esi_fail(NULL, ES_EINVAL,
-                        "stop: es_run() runs this node: it stops when its first process ends");
+                        "stop: es_run() runs this node: it stops when its first process exits");
     if (esi_loop_is_driven_elsewhere())
         return esi_fail(NULL, ES_EINVAL, "stop: only the thread that drives this node can stop it");
     if (state == ESI_NODE_UP && atomic_exchange(&run.may_stop, false))
@@ -799,9 +799,9 @@ es_err es_node_stop(int64_t timeout_ms)
     struct esi_process *self = esi_enter();
     if (self)
         return node_refuse_process(self, "stop",
-                                   "it would wait for itself; end it by es_halt(), or tell a thread to stop");
+                                   "it would wait for itself; use es_halt(), or stop it from another thread");
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
-        return esi_fail(NULL, ES_EINVAL, "stop: the time-out is negative");
+        return esi_fail(NULL, ES_EINVAL, "stop: the timeout is negative");
     es_err error = claim_stop();
     if (error != ES_OK)
         return error;
@@ -813,7 +813,7 @@ es_err es_node_stop(int64_t timeout_ms)
     if (was_enough)
         return ES_OK;
     return esi_fail(NULL, ES_ETIMEOUT,
-                    "stop: not all processes ended in time by `shutdown`: they were killed");
+                    "stop: not all processes exited in time after `shutdown`: they were killed");
 }
 
 static int run_any(void (*first)(void *), void *argument, const es_options *options, bool stops_itself)

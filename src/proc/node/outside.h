@@ -26,6 +26,6 @@ void esi_outside_close(void);
 void esi_outside_forget(void);
 
 /* The error text of all functions for which esi_outside_enter() failed. */
-#define ESI_NO_NODE "no node runs in this OS process, or it is ending"
+#define ESI_NO_NODE "no node runs in this OS process, or it is stopping"
 
 #endif

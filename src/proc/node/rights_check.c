@@ -69,9 +69,8 @@ static pid_t rights_check_find(const struct esi_rights *own)
 static void rights_check_log(pid_t tid, unsigned kinds)
 {
     esi_log(ESI_LOG_ERROR,
-            "the node's threads differ in their rights (thread %d:%s%s%s), so a process gets back what it "
-            "has given "
-            "up: make the change by es_in_all_threads(), or in main() before the node starts",
+            "the node's threads differ in their rights (thread %d:%s%s%s), so a process can regain dropped "
+            "privileges: make the change with es_in_all_threads(), or in main() before the node starts",
             (int)tid, kinds & 1u << ESI_RIGHTS_CAPABILITIES ? " capabilities" : "",
             kinds & 1u << ESI_RIGHTS_SECCOMP ? " seccomp" : "",
             kinds & 1u << ESI_RIGHTS_NO_NEW_PRIVS ? " no_new_privs" : "");

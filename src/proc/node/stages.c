@@ -51,7 +51,7 @@ es_term esi_stop_noproc_reason(const struct esi_process *self, es_term peer)
     es_print(name, sizeof name, peer);
     esi_log_limited(
         1, ESI_LOG_NOTICE,
-        "process %s exits with shutdown: the node is stopping, and %s does not run any more%s", pid, name,
+        "process %s exits with shutdown: the node is stopping, and %s is no longer running%s", pid, name,
         esi_stopper_is_running() ? ". To signal all processes at the same time, set .stops_together" : "");
     return es_from_atom(es_am_shutdown);
 }

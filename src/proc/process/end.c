@@ -215,7 +215,7 @@ ES_NORETURN void esi_exit(es_term reason)
 {
     struct esi_process *self = esi_enter_here();
     if (!self) {
-        esi_last_printf("engset: es_exit() was called in a thread that is no process\n");
+        esi_last_printf("engset: es_exit() was called in a thread outside the runtime\n");
         esi_abort_node();
     }
     size_t words;

@@ -12,7 +12,7 @@ void es_react(es_next (*handler)(void *state, es_term message), void *state)
 {
     struct esi_process *self = esi_enter();
     if (!self) {
-        esi_last_printf("engset: es_react() was called in a thread that is no process\n");
+        esi_last_printf("engset: es_react() was called in a thread outside the runtime\n");
         esi_abort_node();
     }
     if (!handler)

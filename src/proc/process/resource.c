@@ -116,7 +116,7 @@ es_err es_close(int fd)
         return ES_ENOPROC;
     es_err error = ES_OK;
     if (!esi_disown_fd(self, fd))
-        error = esi_fail(self, ES_ENOTFOUND, "close: descriptor %d is not this process's", fd);
+        error = esi_fail(self, ES_ENOTFOUND, "close: descriptor %d is not owned by this process", fd);
     else if (esi_close_fd(fd) != 0)
         error = esi_fail(self, ES_EOS, "close: descriptor %d: %s", fd, strerror(*es_errno()));
     esi_leave();

@@ -340,7 +340,7 @@ static es_pid spawn(struct esi_process *self, const es_spawn_options *o, void (*
         return spawn_refuse(self, ES_ENOMEM, "no memory or address space (ulimit -v) for another process");
     if (!p)
         return spawn_refuse(self, ES_ELIMIT,
-                            "as many processes exist as may (es_options.process_limit, ES_PROCESS_LIMIT)");
+                            "the process limit is reached (es_options.process_limit, ES_PROCESS_LIMIT)");
     init(p, function, 0);
     spawn_apply_kind(p, argument.kind);
     argument.kind = (uint8_t)argument.kind;
@@ -411,7 +411,7 @@ static __attribute__((noinline)) es_pid spawn_from_outside(const es_spawn_option
         return spawn_refuse(NULL, ES_EINVAL, negative_time);
     if (options && !are_valid(options, false))
         return spawn_refuse(NULL, ES_EINVAL,
-                            "an option makes no sense, or only in a process (link, monitor)");
+                            "an option is invalid, or needs a calling process (link, monitor)");
     if (!esi_outside_enter())
         return spawn_refuse(NULL, ES_ECLOSED, no_node);
     es_pid pid = spawn(NULL, options, function, argument, NULL);

@@ -57,8 +57,7 @@ static bool is_on_own_stack(uintptr_t address)
 static ES_NORETURN void end_user_of_literal(void)
 {
     end_user(es_am_use_after_return,
-             "the literal's function has returned: that one must return es_keep(...), "
-             "which makes a copy");
+             "the literal's function has returned: it must return es_keep(...), which makes a copy");
 }
 
 /* Ends the caller if `word` points below the caller's frame on the stack that the caller runs on: only
@@ -76,7 +75,7 @@ static void freed(uint64_t word)
     if (is_on_own_stack((uintptr_t)word))
         end_user_of_literal();
     end_user(es_am_use_after_free, "the term was freed with its message at the end of the receive block: "
-                                   "es_keep() makes a copy that stays");
+                                   "es_keep() makes a lasting copy");
 }
 
 static void binary_misused(const char *reason)
