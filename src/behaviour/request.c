@@ -19,11 +19,11 @@
 
 enum { PROXY_CHECK_MS = 100 };
 
-/* A request has no remark for its error, since the deadlock detector follows only calls. */
-static void request_report_timeout(struct esi_timeout timeout)
+static const char *request_report_timeout(struct esi_timeout timeout)
 {
-    esi_timeout_report(esi_enter(), timeout);
+    const char *remark = esi_timeout_report(esi_enter(), timeout);
     esi_leave();
+    return remark;
 }
 
 static void proxy_call(es_term argument)
@@ -130,18 +130,20 @@ es_request esi_send_request(es_term to, es_term request)
 }
 
 /* Only the proxy of a request knows its router, so that reports the timeout. */
-void esi_request_abandon(es_request request, int64_t waited_ms, bool is_excused)
+const char *esi_request_abandon(es_request request, int64_t waited_ms, bool is_excused)
 {
     const es_pid server = {.id = esi_monitor_target(request.ref)};
     es_info info;
     const bool is_proxy = es_process_info(server, &info) && (uintptr_t)info.function == (uintptr_t)proxy_main;
+    const char *remark = "";
     if (is_proxy && waited_ms != 0)
         es_send(server,
                 ES_TUPLE(es_am_timeout, waited_ms, is_excused)); /* without memory it is not counted */
     else
-        request_report_timeout(
+        remark = request_report_timeout(
             (struct esi_timeout){.server = server.id, .is_poll = waited_ms == 0, .is_excused = is_excused});
     es_demonitor(request.ref, ES_DEMONITOR_FLUSH);
+    return remark;
 }
 
 /* An answer to the alias has removed the monitor. One to the pid, as erl_interface sends it, has not. */
@@ -196,8 +198,9 @@ static es_err request_receive(es_request request, int64_t timeout_ms, bool is_ex
     es_err error = es_wait_response(request, timeout_ms, out);
     if (error != ES_ETIMEOUT)
         return error;
-    esi_request_abandon(request, timeout_ms, is_excused);
-    return wait(request, 0, out); /* the answer may have come just now */
+    const char *remark = esi_request_abandon(request, timeout_ms, is_excused);
+    error = wait(request, 0, out); /* the answer may have come just now */
+    return error == ES_ETIMEOUT ? es_fail(error, "response: no answer in time%s", remark) : error;
 }
 
 es_err es_receive_response(es_request request, int64_t timeout_ms, es_term *out)

@@ -145,17 +145,23 @@ static void flush(es_requests *set)
         }
 }
 
-/* One wait counts against a version once, for the first request to a process of this node. */
-static void requests_abandon(es_requests *set, int64_t waited_ms)
+/* Abandons all requests, and returns the first remark on them. One wait counts against a version once, for the first
+ * request to a process of this node. */
+static const char *requests_abandon(es_requests *set, int64_t waited_ms)
 {
+    const char *first_remark = "";
     bool has_counted = false;
     for (struct esi_map_node *node = esi_map_first(&set->members); node;
          node = esi_map_next_after(&set->members, node->key)) {
         const struct member *member = member_at(node);
         const bool is_local = esi_monitor_target(member->request.ref) != 0;
-        esi_request_abandon(member->request, member->is_answered ? 0 : waited_ms, has_counted);
+        const char *remark =
+            esi_request_abandon(member->request, member->is_answered ? 0 : waited_ms, has_counted);
+        if (!*first_remark)
+            first_remark = remark;
         has_counted |= is_local && !member->is_answered;
     }
+    return first_remark;
 }
 
 es_err es_requests_receive(es_requests *set, int64_t timeout_ms, bool is_delete, es_response *out)
@@ -163,9 +169,9 @@ es_err es_requests_receive(es_requests *set, int64_t timeout_ms, bool is_delete,
     es_err error = es_requests_wait(set, timeout_ms, is_delete, out);
     if (error != ES_ETIMEOUT)
         return error;
-    requests_abandon(set, timeout_ms);
+    const char *remark = requests_abandon(set, timeout_ms);
     flush(set);
     while (set->count)
         drop_member(set, member_at(esi_map_first(&set->members)));
-    return error;
+    return es_fail(ES_ETIMEOUT, "response: no answer in time%s", remark);
 }
