@@ -59,7 +59,8 @@ es_err esi_steps_start_for_canary(struct esi_upgrade_plan *plan)
     return error;
 }
 
-/* The supervisor rejects the request while the child runs. A start that fails may be due to an outage. */
+/* Tries to start each permanent guest, which its supervisor rejects while the child runs. Only successful starts count
+ * as restarts, since a failed one may be due to an outage. */
 es_err esi_steps_renew_guests(struct esi_upgrade_plan *plan)
 {
     enum { RESTARTS_MAX = 5 };
