@@ -370,6 +370,33 @@ SIMULATED_RELEASE_STORY(errors_that_begin_at_the_last_step_are_confirmed_at_the_
     EXPECT(PRINTS("the versions are compared again"));
 }
 
+/* 17 errors are less than 1 % of the canary's calls, but more than the allowance of a minute. */
+static void has_errors_after_many_good_calls(void)
+{
+    EXPECT(opens());
+    begin_proxy((es_release_proxy){.steps = half, .step_ms = 100000, .at_random = true});
+    es_sleep(101000);
+    for (int i = 0; i < 1400; i++)
+        (void)visit();
+    es_sleep(100000);
+    EXPECT(PRINTS("proxy: 100 %"));
+    shop_switches()->errs_in = 2;
+    for (int i = 0; i < 17; i++) {
+        (void)visit();
+        es_sleep(10);
+    }
+    EXPECT(PRINTS("the versions are compared again, because it has had"));
+    EXPECT(es_release_do(&(es_release_command){.verb = ES_RELEASE_ROLLBACK}) == ES_OK);
+    EXPECT(got(ES_TUPLE(told, (int)ES_EPROTO)));
+}
+
+TEST(many_good_calls_do_not_hide_excess_errors_at_the_last_step)
+{
+    folder_make();
+    (void)story_trace(has_errors_after_many_good_calls, 1);
+    remove_all(folder);
+}
+
 SIMULATED_RELEASE_STORY(errors_that_cease_after_the_last_step_reject_nothing, "")
 {
     begin_proxy((es_release_proxy){.steps = half, .step_calls = 100});
@@ -676,35 +703,36 @@ SIMULATED_RELEASE_STORY(a_call_goes_past_the_proxy_unless_that_has_a_message_of_
 }
 
 /* One caller, so that the proxy's process sees only the first call. */
-static bool calls_until_refused(int64_t timeout_ms, const char *reason)
+static bool calls_until_suspected(int64_t timeout_ms, const char *reason)
 {
-    int result = 1;
-    for (int i = 0; i < 5000 && !there_is(ES_TUPLE(told, &result)); i++) {
+    for (int i = 0; i < 5000 && !PRINTS("the versions are compared again"); i++) {
         (void)!es_try_ask(till, i % 4 == 3 ? es_lend(ES_TUPLE(add, 1)) : es_lend(edition), timeout_ms,
                           ES_ANY);
         es_sleep(i % 4 == 3 ? 6 : 0);
     }
-    return result == ES_EPROTO && PRINTS(reason);
+    const bool is_suspected = PRINTS(reason);
+    roll_back_proxy();
+    return is_suspected;
 }
 
 SIMULATED_RELEASE_STORY(errors_and_late_answers_count_in_a_long_conversation, "")
 {
     begin_last_step((es_release_proxy){0});
     shop_switches()->errs_in = 2;
-    EXPECT(calls_until_refused(ES_INFINITY, "of its answers are errors"));
+    EXPECT(calls_until_suspected(ES_INFINITY, "of its answers are errors"));
     shop_switches()->errs_in = 0;
     begin_last_step((es_release_proxy){0});
     for (int i = 0; i < 1100; i++) /* from now on only a sample is timed */
         EXPECT(ANSWERS(till, edition, 2));
     shop_switches()->is_slow_in = 2;
-    EXPECT(calls_until_refused(ES_INFINITY, "it answers in"));
+    EXPECT(calls_until_suspected(ES_INFINITY, "it answers in"));
 }
 
 SIMULATED_RELEASE_STORY(an_answer_counts_with_its_whole_time_when_its_caller_does_not_wait, "")
 {
     begin_last_step((es_release_proxy){0});
     shop_switches()->is_slow_in = 2;
-    EXPECT(calls_until_refused(1, "it answers in"));
+    EXPECT(calls_until_suspected(1, "it answers in"));
 }
 
 static void crashes_on_request(es_term boss)
@@ -797,6 +825,72 @@ REAL_RELEASE_STORY(callers_and_the_proxy_may_end_at_any_moment, "")
         for (int i = 0; i < 3; i++)
             es_send_exit(callers[i], es_am_kill);
     }
+}
+
+/* ---- no step below 100 % ---- */
+
+static void begin_only_step(int64_t step_calls)
+{
+    begin_proxy((es_release_proxy){.steps = all, .step_calls = step_calls, .at_random = true});
+    visit_until_all_go_to_the_new_version();
+}
+
+SIMULATED_RELEASE_STORY(an_outage_rejects_no_canary_that_has_only_the_last_step, "")
+{
+    begin_only_step(300);
+    shop_switches()->errs_in = ALL_VERSIONS;
+    for (int i = 0; i < 150; i++)
+        (void)visit();
+    shop_switches()->errs_in = 0;
+    EXPECT(visit_until_it_ends() == ES_OK);
+    EXPECT(PRINTS("proxy: 50 %"));
+}
+
+SIMULATED_RELEASE_STORY(errors_at_the_only_step_reject_a_canary_once_a_control_confirms_them, "")
+{
+    begin_only_step(300);
+    shop_switches()->errs_in = 2;
+    EXPECT(visit_until_it_ends() == ES_EPROTO);
+    EXPECT(PRINTS("proxy: 50 %"));
+    EXPECT(PRINTS("of its answers are errors"));
+}
+
+SIMULATED_RELEASE_STORY(crashes_at_the_only_step_reject_a_canary_without_a_control, "")
+{
+    begin_only_step(300);
+    shop_switches()->crashes_in = 2;
+    EXPECT(visit_until_it_ends() == ES_EPROTO);
+    EXPECT(!PRINTS("proxy: 50 %"));
+    EXPECT(PRINTS("has crashed"));
+}
+
+static void calls_and_hangs(void)
+{
+    (void)ANSWERS(till, slow, ES_ANY);
+}
+
+static void hangs_without_a_control(void)
+{
+    EXPECT(opens());
+    by_proxy = (es_release_command){.verb = ES_RELEASE_UPGRADE,
+                                    .version = "2",
+                                    .timeout_ms = 7000,
+                                    .proxy = {.service = "till", .steps = all, .step_ms = 20}};
+    command_output[0] = '\0';
+    es_spawn_link(upgrades, es_self());
+    visit_until_all_go_to_the_new_version();
+    es_spawn(calls_and_hangs);
+    es_sleep(10000);
+    EXPECT(got(ES_TUPLE(told, (int)ES_ETIMEOUT)));
+    EXPECT(PRINTS("has not answered 1 calls"));
+    EXPECT(UPGRADE("2") == ES_OK);
+}
+
+TEST(an_unanswered_call_without_a_control_fails_a_canary_but_does_not_refuse_it)
+{
+    folder_make();
+    (void)story_trace(hangs_without_a_control, 1);
+    remove_all(folder);
 }
 
 /* ---- under faults ---- */

@@ -1,6 +1,7 @@
 /* server.c - tries a version on a share of one server's conversations, with a proxy and a second process. */
 #include <engset/link.h>
 #include <engset/table.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 #include "behaviour/retry.h"
@@ -26,8 +27,9 @@ enum { ANSWERS_MS = 1000, PROXIES_MAX = 64, PERCENT = 100 };
 static struct {
     bool runs;
     es_atom name;
-    int64_t earlier_calls; /* of the new version, which do not count for this step */
-    es_term via;           /* the canary's name in a registry after its promotion, or none */
+    int64_t earlier_calls;  /* of the new version, which do not count for this step */
+    int64_t earlier_errors; /* likewise */
+    es_term via;            /* the canary's name in a registry after its promotion, or none */
     struct esi_proxied child;
     const es_child_spec *spec; /* of the canary, during esi_canary_run() */
     es_pid proxy, pids[ESI_SIDES];
@@ -188,15 +190,40 @@ static es_err trial_renew(enum esi_side side)
                                                           : es_fail(ES_ECLOSED, "its supervisor has ended");
 }
 
-/* Below 100 % the control must confirm what the totals show, unless that is the violation of a contract. */
+static bool trial_has_violation(void)
+{
+    return version_of(ESI_NEW)->violations > 0 && version_of(ESI_OLD)->violations == 0;
+}
+
+/* Does an excess of errors continue in this step? The totals would hide one that follows many good calls. */
+static bool trial_has_excess(char reason[static ESI_REFUSAL_BYTES])
+{
+    const struct esi_errors new = errors_of(ESI_NEW), old = errors_of(ESI_OLD);
+    if (!trial.excess.is_present || new.errors <= trial.earlier_errors)
+        return false;
+    snprintf(reason, ESI_REFUSAL_BYTES, "it has had %lld errors in %lld calls, the old version %lld in %lld",
+             (long long)new.errors, (long long)new.calls, (long long)old.errors, (long long)old.calls);
+    return true;
+}
+
+/* Compares the totals. Below 100 % the control must confirm them, unless they show the violation of a contract. */
 static bool trial_is_worse(char reason[static ESI_REFUSAL_BYTES])
 {
     const struct esi_figures new = figures_of(ESI_NEW), old = figures_of(ESI_OLD);
-    if (!esi_verdict_is_worse(&new, &old, reason, ESI_REFUSAL_BYTES))
+    const bool seems_worse = esi_verdict_is_worse(&new, &old, reason, ESI_REFUSAL_BYTES);
+    if (trial.share == PERCENT)
+        return seems_worse || trial_has_excess(reason);
+    if (!seems_worse)
         return false;
-    if (trial.share == PERCENT || (new.violations > 0 && old.violations == 0))
-        return true;
-    return esi_control_confirms(&trial.control);
+    return trial_has_violation() || esi_control_confirms(&trial.control);
+}
+
+/* Crashes need no control: they would also end the trial that follows. */
+static bool trial_suspects_outage(void)
+{
+    if (trial_has_violation())
+        return false;
+    return !esi_verdict_crashes_too_often(figures_of(ESI_NEW).crashes, figures_of(ESI_OLD).crashes);
 }
 
 static es_err trial_poll(void)
@@ -240,6 +267,7 @@ static void trial_begin_step(int share)
     }
     trial.share = share;
     trial.earlier_calls = counts_of(ESI_NEW).calls + MIN(replaced, REPLACED_MAX);
+    trial.earlier_errors = errors_of(ESI_NEW).errors;
     esi_routing_table_set_share(share);
     esi_release_log("proxy: %d %% of the new conversations go to version %s", share,
                     esi_version_candidate->name);
@@ -251,6 +279,7 @@ static struct esi_canary_progress trial_progress(void)
     const bool hangs_alone = trial_seems_to_hang() && counts_of(ESI_OLD).timeouts == 0;
     return (struct esi_canary_progress){.calls = counts.calls - trial.earlier_calls,
                                         .unanswered = hangs_alone ? counts.unanswered : 0,
+                                        .lacks_control = trial.control.sums[ESI_NEW].timeouts == 0,
                                         .total = errors_of(ESI_NEW)};
 }
 
@@ -327,6 +356,7 @@ const struct esi_canary_subject esi_canary_server = {
     .open = trial_open,
     .begin_step = trial_begin_step,
     .poll = trial_poll,
+    .suspects_outage = trial_suspects_outage,
     .progress = trial_progress,
     .end_step = trial_end_step,
     .old_conversations = trial_old_conversations,

@@ -11,7 +11,7 @@
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 
-enum { POLL_MS = 5, GUEST_POLLS = 20, DRAIN_MS = 600000, PERCENT = 100 };
+enum { POLL_MS = 5, GUEST_POLLS = 20, DRAIN_MS = 600000, PERCENT = 100, HALF_PERCENT = 50 };
 
 static const struct esi_canary_subject *subject; /* NULL: no trial runs */
 
@@ -66,6 +66,16 @@ es_err esi_canary_check(const struct esi_release_request *request, struct esi_up
 
 /* ---- the steps ---- */
 
+/* Does a verdict against the version have to be confirmed at a lower share? */
+static bool trial_needs_control(const struct trial *t)
+{
+    if (t->share < PERCENT)
+        return false;
+    if (t->lower_share > 0)
+        return true;
+    return subject->suspects_outage && subject->suspects_outage();
+}
+
 /* Waits a moment, and checks whether the trial may continue. */
 static es_err trial_poll(struct trial *t)
 {
@@ -82,7 +92,7 @@ static es_err trial_poll(struct trial *t)
     if (error != ES_OK)
         return error;
     const es_err verdict = subject->poll();
-    t->needs_control = verdict == ES_EPROTO && t->share == PERCENT && t->lower_share > 0;
+    t->needs_control = verdict == ES_EPROTO && trial_needs_control(t);
     return verdict;
 }
 
@@ -102,6 +112,11 @@ static bool trial_awaits_rate(const struct trial *t, struct esi_errors sample)
 
 static es_err trial_fail_overdue(const struct trial *t, struct esi_canary_progress progress)
 {
+    if (progress.unanswered > 0 && progress.lacks_control)
+        return es_fail(
+            ES_ETIMEOUT,
+            "the new version has not answered %lld calls, and the old one has had none to compare with",
+            (long long)progress.unanswered);
     if (progress.unanswered > 0)
         return es_fail(ES_EPROTO, "it has not answered %lld calls", (long long)progress.unanswered);
     if (progress.calls < t->options->step_calls)
@@ -173,18 +188,19 @@ static es_err trial_finish(struct trial *t)
     return error == ES_OK && subject->old_conversations ? trial_drain(t) : error;
 }
 
-/* As trial_finish(), but alternates with the step before it while the version seems worse. */
+/* As trial_finish(), but alternates with a lower share while the version seems worse. */
 static es_err trial_finish_with_control(struct trial *t)
 {
+    const int control_share = t->lower_share ?: HALF_PERCENT;
     es_err error = trial_finish(t);
     const int64_t begun_ns = esi_active_now_ns();
     while (t->needs_control) {
         if (time_since_ms(begun_ns) >= t->limit_ms)
             return esi_fail_within(ES_ETIMEOUT, "too few clients confirm at %d %% what shows at 100 %%",
-                                   t->lower_share);
+                                   control_share);
         esi_release_log("proxy: the versions are compared again, because %s", es_last_detail());
         t->needs_control = false;
-        error = trial_step(t, t->lower_share);
+        error = trial_step(t, control_share);
         if (error == ES_OK)
             error = trial_finish(t);
     }

@@ -12,6 +12,7 @@
 struct esi_canary_progress {
     int64_t calls;           /* in this step */
     int64_t unanswered;      /* 0, unless only the new version has had timeouts */
+    bool lacks_control;      /* the old version has had no calls at the time of those timeouts */
     struct esi_errors total; /* of all steps */
 };
 
@@ -24,6 +25,9 @@ struct esi_canary_subject {
     void (*begin_step)(int share);
     /* At 100 %, a version that is worse returns to the previous share, if that is above 0. */
     es_err (*poll)(void);
+    /* There is no such share. Could an outage explain the last verdict? The versions are then compared at 50 %.
+     * NULL: the subject reaches no such verdict. */
+    bool (*suspects_outage)(void);
     struct esi_canary_progress (*progress)(void);
     /* Prints both versions. ES_EBUSY: not yet, so call it again. ES_ETIMEOUT: the step has to be repeated. */
     es_err (*end_step)(void);
