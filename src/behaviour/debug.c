@@ -13,14 +13,12 @@
 
 ES_ATOMS(in, out, print, statistics, no_debug, no_statistics, unknown_debug, start_time, current_time,
          messages_in, messages_out);
-ES_ATOM(watch_replies, "$watch_replies");
 
 enum { LOG_DEFAULT = 10, LOG_MOST = 1000000 };
 
 struct esi_debug {
     bool is_traced, is_counted;
     bool is_watched;         /* reply_watch.h */
-    bool has_open_call;      /* the watch has seen no reply to the last call */
     int64_t log_size;        /* 0: no log */
     int64_t log_count, next; /* next: the place in the ring for the next event */
     es_term *events;         /* the ring; each event is a copy of its own */
@@ -140,22 +138,6 @@ static void debug_count(struct esi_gen *gen, bool on)
 
 /* ------------------------------------------------------------ reply_watch.h */
 
-static _Atomic(uint64_t) watched_server; /* 0: none */
-static void (*_Atomic watch_count)(bool is_error);
-
-es_err esi_reply_watch_begin(es_pid server, void (*count)(bool is_error))
-{
-    watch_count = count;
-    watched_server = server.id;
-    const es_literal from = ES_TUPLE(es_self(), watch_replies);
-    return es_send(server, ES_TUPLE(es_am_system, from, ES_TUPLE(es_am_debug, watch_replies)));
-}
-
-void esi_reply_watch_end(void)
-{
-    watched_server = 0;
-}
-
 /* The program has not asked for the watch, so a lack of memory must not end its server. */
 static void watch_turn_on(struct esi_gen *gen)
 {
@@ -167,24 +149,11 @@ static void watch_turn_on(struct esi_gen *gen)
     esi_gen_less(gen);
 }
 
-static void watch_report(struct esi_debug *debug, bool is_error)
-{
-    debug->has_open_call = false;
-    if (watched_server == es_self().id)
-        watch_count(is_error);
-}
-
 /* May free `debug`. */
 static void watch_in(struct esi_gen *gen, struct esi_debug *debug, es_term message)
 {
-    if (watched_server != es_self().id) {
-        debug->is_watched = debug->has_open_call = false;
-        turn_off_unused(gen);
-    } else if (es_match(message, ES_TUPLE(es_am_gen_call, ES_ANY, ES_ANY))) {
-        if (debug->has_open_call)
-            watch_report(debug, false);
-        debug->has_open_call = true;
-    }
+    debug->is_watched = esi_reply_watch_note(message);
+    turn_off_unused(gen);
 }
 
 /* ------------------------------------------------------------ events */
@@ -238,8 +207,6 @@ void esi_debug_out(struct esi_gen *gen, es_term reply, es_from to)
 {
     struct esi_debug *debug = gen->more->debug;
     debug->messages_out++;
-    if (debug->is_watched)
-        watch_report(debug, esi_reply_is_error(reply));
     if (esi_is_sensitive(es_self()))
         return;
     if (debug->is_traced)
@@ -332,7 +299,7 @@ void esi_debug_ask(struct esi_gen *gen, es_from from, es_term what)
         reply_log(gen, from);
     } else if (es_match(what, ES_TUPLE(statistics, es_am_get))) {
         reply_statistics(debug_of(gen), from);
-    } else if (es_is(what, watch_replies)) {
+    } else if (esi_reply_watch_is_request(what)) {
         watch_turn_on(gen); /* the sender expects no reply */
     } else {
         es_atom done = debug_set(gen, what);

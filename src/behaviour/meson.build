@@ -14,6 +14,7 @@ module_sources = files(
   'part.c',
   'phase.c',
   'pool.c',
+  'reply_watch.c',
   'request.c',
   'requests.c',
   'server.c',

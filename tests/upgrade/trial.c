@@ -504,6 +504,27 @@ TEST(error_replies_after_a_canary_postpone_the_promotion_until_they_cease)
     remove_all(folder);
 }
 
+static void counts_each_error_once(void)
+{
+    long long errors = 0;
+    has_errors_after_its_canary();
+    es_sleep(2000);
+    EXPECT(DO(STATUS) == ES_OK);
+    const char *line = strstr(command_output, "excess errors:");
+    EXPECT(line && sscanf(line, "excess errors: %lld", &errors) == 1);
+    EXPECT(errors == 800);
+}
+
+TEST(the_trial_counts_an_error_reply_whichever_way_it_is_sent)
+{
+    for (int replier = REPLIES_ON_RETURN; replier <= REPLIES_BY_HELPER; replier++) {
+        folder_make();
+        shop_switches()->replier = replier;
+        (void)story_trace(counts_each_error_once, 1);
+        remove_all(folder);
+    }
+}
+
 static void is_promoted_despite_its_errors(void)
 {
     has_errors_after_its_canary();

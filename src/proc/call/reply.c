@@ -1,6 +1,7 @@
 /* reply.c - es_reply_to(): the server answers a call. answer.c sends the answer. */
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
+#include "proc/call/reply_hook.h"
 #include "proc/process/misuse.h"
 #include "proc/process/signalled.h"
 #include "proc/schedule/enter.h"
@@ -32,6 +33,7 @@ static bool is_passed_on(es_pid caller, es_ref ref)
 }
 
 es_err (*esi_deferred_reply_hook)(es_pid server, es_term from, es_term answer, bool is_refusal);
+_Atomic(esi_reply_observer *) esi_reply_hook;
 
 /* ES_ENOTFOUND: `tag` is not that of deferred.h. */
 static __attribute__((noinline)) es_err reply_defer(es_term tag, es_term answer, bool is_refusal)
@@ -70,7 +72,7 @@ es_err esi_refuse_call(es_term from, es_term reason)
 /* This function must be inline. In a static link a crash report would name it as the program's own function:
  * see error_trace.c. */
 static inline __attribute__((always_inline)) es_err reply_reply(struct esi_process *self, es_term from,
-                                                                es_term term)
+                                                                es_term term, bool *may_have_left)
 {
     es_pid pid;
     es_ref ref;
@@ -78,9 +80,10 @@ static inline __attribute__((always_inline)) es_err reply_reply(struct esi_proce
     if (is_from_call(from, &pid, &ref)) {
         if (self)
             esi_note_signal(self);
-        return ref.node || is_passed_on(pid, ref)
-                   ? esi_send_ref(ref, es_lend(ES_TUPLE(es_tuple_get(from, 1), term)))
-                   : esi_call_answer(self, pid.id, ref.id, term, false);
+        if (ref.node || is_passed_on(pid, ref))
+            return esi_send_ref(ref, es_lend(ES_TUPLE(es_tuple_get(from, 1), term)));
+        *may_have_left = false;
+        return esi_call_answer(self, pid.id, ref.id, term, false);
     }
     if (!es_match(from, ES_TUPLE(&pid, &tag)))
         return ES_EINVAL;
@@ -100,15 +103,21 @@ static inline __attribute__((always_inline)) es_err reply_reply(struct esi_proce
 
 es_err esi_reply_to(es_term from, es_term term)
 {
+    /* relaxed: an observer orders its own data. */
+    esi_reply_observer *observer = atomic_load_explicit(&esi_reply_hook, memory_order_relaxed);
+    if (__builtin_expect(observer != NULL, 0))
+        observer(from, term);
     struct esi_process *self = esi_enter_here();
     if (!self && !esi_outside_enter())
         return esi_fail(NULL, ES_ECLOSED, "reply_to: " ESI_NO_NODE);
-    es_err error = reply_reply(self, from, term);
+    bool may_have_left = true;
+    es_err error = reply_reply(self, from, term, &may_have_left);
     if (!self) {
         esi_outside_leave();
         return error;
     }
-    esi_enter_here(); /* es_send() has left the runtime */
+    if (may_have_left) /* es_send() leaves the runtime */
+        esi_enter_here();
     if (error == ES_EINVAL)
         esi_misuse_badarg(self, "reply_to",
                           "`from` is not that of a call, or the answer is not a valid term. "

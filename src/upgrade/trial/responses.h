@@ -23,7 +23,7 @@ void esi_responses_unwatch(void);
 /* Returns the listener that is watched, or NULL. Any thread. */
 const es_listener_spec *esi_responses_listener(void);
 
-/* Counts a response of that listener, or a reply of that server. Any process. */
+/* Counts a response of that listener, or a reply to a call of that server. Any thread. */
 void esi_responses_count(bool is_error);
 
 /* Updates the note. True: the version has excess errors. */
