@@ -10,8 +10,7 @@
 #include "sql/migrate.h"
 #include "sql/pool.h"
 
-ES_ATOMS(sql, describe, prepared, ping, read_migrations);
-ES_ATOM(migrations_reply, "migrations");
+ES_ATOMS(sql, describe, prepared, ping);
 
 enum { SIZE = 16, QUEUE_LIMIT = 1000, IDLE_MS = 15000, RESULT_BYTES_MAX = 64 << 20, MIGRATION_MS = 600000 };
 enum { OPEN_MS = 30000, READ_MS = 5000 };

@@ -20,6 +20,7 @@ enum {
     NOTICE_MS = 3000,
     LONG_NOTICE_MS = 60000,
     SHUTDOWN_MS = 5000,
+    UNREACHABLE_MS = 5000, /* so long a failed login shows the state of the server */
     SHOWN_SQL_BYTES = 300,
 };
 
@@ -51,6 +52,7 @@ typedef struct {
     int64_t relax_ns, widen_ns; /* when the shedder may relax; when a window without progress grows */
     int64_t timed_out_ns;       /* when a running statement last did */
     int64_t slowest_ms, slowest_until_ns;
+    int64_t unreachable_until_ns;
     bool has_tick;
     struct esi_sql_metrics metrics;
 } pool;
@@ -108,14 +110,31 @@ static void pool_on_slow(pool *self, int64_t time_ms, es_bin sql)
                       (const char *)sql.data);
 }
 
-static void pool_on_connected(const pool *self, es_term failure)
+static void pool_on_connected(pool *self, es_term failure)
 {
     es_bin text = esi_sql_bytes("");
     const bool has_failed = es_get_bin(failure, &text);
+    self->unreachable_until_ns = has_failed ? self->now_ns + NS(UNREACHABLE_MS) : 0;
     esi_doctor_notice(es_self(), "database", 0, has_failed ? LONG_NOTICE_MS : 0,
                       "Check its server, and the address that the node has.",
                       "The database %s cannot be reached: %.*s.", es_atom_text(self->database),
                       (int)text.size, (const char *)text.data);
+}
+
+/* ---- the release handler ---- */
+
+static bool pool_is_unreachable(const pool *self)
+{
+    const bool only_logs_in = self->overdue_count > 0 && self->overdue_count == self->busy_count;
+    return only_logs_in || self->now_ns < self->unreachable_until_ns;
+}
+
+/* Passes the request on to the database's process. If the database is unreachable, the handler need not wait for that. */
+static void pool_on_read_migrations(const pool *self, es_pid handler, int64_t serial)
+{
+    es_send(self->database, ES_TUPLE(read_migrations, handler, self->database, serial));
+    if (pool_is_unreachable(self))
+        es_send(handler, ES_TUPLE(migrations_reply, self->database, serial, es_am_error));
 }
 
 /* ---- requests ---- */
@@ -444,6 +463,8 @@ static es_answer pool_handle(pool *self, es_term message)
         pool_on_exit(self, pid, failure);
     else if (es_match(message, ES_TUPLE(overdue, &index, &number, &from)) && index < self->size)
         pool_on_overdue(self, &self->slots[index], number, from);
+    else if (es_match(message, ES_TUPLE(read_migrations, &pid, &number)))
+        pool_on_read_migrations(self, pid, number);
     else if (es_is(message, read_only))
         pool_on_read_only(self);
     else if (es_is(message, es_am_tick))

@@ -8,6 +8,8 @@
  *     cast  {abandon, Caller}         it has got no reply, so its worker hangs
  *     cast  {idle, Slot, Turn, HasTimedOut}, {slow, Ms, Sql}, {connected, Detail | []}   from a worker
  *     cast  read_only                 from a worker: the servers may have changed their roles
+ *     send  {read_migrations, Pid, Serial}   from the release handler. Pid gets the reply of database.c, and
+ *               an error before that if the pool knows that the database is unreachable
  *     timer {overdue, Slot, Turn, From}   of a worker that is still logging in at its caller's deadline
  *     exit  {shutdown, Turn}          of a worker whose transaction was idle: it has not run any later query
  *   to a worker
@@ -23,7 +25,8 @@
 
 #include "sql/connection.h"
 
-ES_ATOMS(query, abandon, slow, connected, read_only, overdue);
+ES_ATOMS(query, abandon, slow, connected, read_only, overdue, read_migrations);
+ES_ATOM(migrations_reply, "migrations");
 
 /* Its argument is {NameOfTheDatabase, Pool, Slot}. */
 extern const es_behaviour esi_sql_worker;

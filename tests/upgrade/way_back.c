@@ -3,8 +3,10 @@
  * and a .setup that sets a shared hook and may create a table. */
 #include <engset/sql.h>
 #include "forest_model.h"
+#include "platform/clock.h"
 #include "upgrade/load/objects.h"
 #include "upgrade/release/alarm.h"
+#include "upgrade/release/databases.h"
 #include "upgrade/release/state.h"
 
 enum { NUMBERS = 5, ACTIONS = 10 };
@@ -279,13 +281,18 @@ static void world_play(void (*body)(void), int version, unsigned long seed)
     (void)story_trace(body, seed);
 }
 
-TEST(each_way_back_matches_a_fresh_start_or_has_said_what_differs)
+static void folder_make_forests(void)
 {
-    const unsigned long count = (unsigned long)rounds(5000);
     folder_make_empty();
     put("1", "forest.so", "forest_sql_1.so");
     put("2", "forest.so", "forest_sql_2.so");
     put("3", "forest.so", "forest_sql_3.so");
+}
+
+TEST(each_way_back_matches_a_fresh_start_or_has_said_what_differs)
+{
+    const unsigned long count = (unsigned long)rounds(5000);
+    folder_make_forests();
     for (unsigned long seed = test_seed_or(1); seed <= test_seed_or(count); seed++) {
         memset(&model, 0, sizeof model);
         versions_generate(seed);
@@ -294,6 +301,50 @@ TEST(each_way_back_matches_a_fresh_start_or_has_said_what_differs)
         world_play(takes_a_picture, 2, seed);
         world_play(each_action_leaves_a_fresh_start, 0, seed);
     }
+    remove_all(folder);
+}
+
+/* ---- an unreachable database ---- */
+
+/* Returns the virtual time that the command takes. */
+static int64_t command_time_ms(es_release_command command)
+{
+    const int64_t begun_ns = es_now_ns();
+    EXPECT_INT(give(command), ES_OK);
+    return (es_now_ns() - begun_ns) / ESI_NS_PER_MS;
+}
+
+/* While the database's process is suspended, no worker can connect, and no table is read. */
+static void commands_meet_an_outage(void)
+{
+    es_release_command dry_run = upgrade_to(2);
+    dry_run.dry_run = true;
+    if (!node_starts())
+        return;
+    EXPECT_INT(give(upgrade_to(1)), ES_OK);
+    const es_behaviour *database = esi_objects_find(esi_version_current->objects, "database");
+    const es_pid process = es_whereis(named("database"));
+    EXPECT_INT(es_suspend(process), ES_OK);
+    EXPECT(command_time_ms(dry_run) >= ESI_DATABASE_PLAN_MS); /* the pool does not know yet */
+
+    EXPECT_INT(es_sql_query(database, 10, NULL, "SELECT 1"), ES_EBUSY);
+    EXPECT(command_time_ms(dry_run) < ESI_DATABASE_NOTE_MS);
+    EXPECT(PRINTS("cannot be read now"));
+    EXPECT(command_time_ms((es_release_command){.verb = ES_RELEASE_STATUS}) < ESI_DATABASE_NOTE_MS);
+    const es_release_command rollback = {.verb = ES_RELEASE_ROLLBACK, .restart_children = true};
+    EXPECT(command_time_ms(rollback) < ESI_DATABASE_NOTE_MS);
+
+    EXPECT_INT(es_resume(process), ES_OK);
+    es_sleep(6000); /* no query tells the pool that the outage is over */
+    EXPECT_INT(give(dry_run), ES_OK);
+    EXPECT(!PRINTS("cannot be read now"));
+}
+
+TEST(no_command_waits_for_a_database_that_its_pool_cannot_reach)
+{
+    folder_make_forests();
+    versions_generate(1);
+    world_play(commands_meet_an_outage, 0, 1);
     remove_all(folder);
 }
 

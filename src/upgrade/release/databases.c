@@ -85,7 +85,7 @@ static void database_update_note(const struct database *database)
 
 /* ---- requests and replies ---- */
 
-/* Replies come from several processes, so they may overtake each other. */
+/* Replies come from several processes, so they may overtake each other. A reading may follow the pool's error. */
 void esi_databases_take(es_term message)
 {
     es_atom name;
@@ -95,7 +95,7 @@ void esi_databases_take(es_term message)
     if (!es_match(message, ES_TUPLE(migrations, &name, &request, &result)))
         return;
     struct database *database = database_find(es_atom_text(name));
-    if (!database || request <= database->answered)
+    if (!database || request < database->answered)
         return;
     database->answered = request;
     if (!es_match(result, ES_TUPLE(&is_postgres, &rows)))
@@ -107,11 +107,22 @@ void esi_databases_take(es_term message)
     database_update_note(database);
 }
 
-/* A database that has never run has no atom. One beyond the limit is not read. */
+/* Returns the process with the name of esi_sql_pool_name(); ES_NO_PID: the database does not run. */
+static es_pid database_find_pool(const char *name)
+{
+    char text[256];
+    es_atom atom;
+    snprintf(text, sizeof text, "%.250s/pool", name);
+    return es_atom_find(text, strlen(text), &atom) == ES_OK ? es_whereis(atom) : ES_NO_PID;
+}
+
+/* Asks through the pool, since the database's own process may be waiting for the server. One beyond the limit is not
+ * read. */
 static void database_ask(const char *name)
 {
     es_atom atom;
-    if (es_atom_find(name, strlen(name), &atom) != ES_OK || es_pid_is_none(es_whereis(atom)))
+    const es_pid pool = database_find_pool(name);
+    if (es_pid_is_none(pool) || es_atom_find(name, strlen(name), &atom) != ES_OK)
         return;
     struct database *database = database_find(name);
     if (!database && database_count == ESI_NOTED_DATABASES_MAX)
@@ -120,7 +131,7 @@ static void database_ask(const char *name)
         database = &databases[database_count++];
         *database = (struct database){.name = atom, .reading.rows = es_none()};
     }
-    if (es_send(atom, ES_TUPLE(read_migrations, es_self(), atom, ++serial)) == ES_OK)
+    if (es_send(pool, ES_TUPLE(read_migrations, es_self(), ++serial)) == ES_OK)
         database->asked = serial;
 }
 

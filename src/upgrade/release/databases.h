@@ -2,7 +2,7 @@
  * Call from: the release handler.
  *
  * The process of an ES_SQL() reads the table on request (sql/database.c), and replies when it can. No function here
- * waits longer than it is told to, so an unreachable database delays no command, and leaves the last reading in place. */
+ * waits longer than it is told to, or for a database that its pool cannot reach. The last reading then stays. */
 #ifndef UPGRADE_RELEASE_DATABASES_H
 #define UPGRADE_RELEASE_DATABASES_H
 
