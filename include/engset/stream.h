@@ -167,6 +167,20 @@ ES_API int64_t es_wait_fd(int fd, int events, int64_t deadline_ns);
 /* For Engset's other libraries: as es_wait_fd(), without its two calls of poll(2). ES_OK: `fd` may be ready. Process only. */
 ES_API es_err esi_wait_fd_unchecked(int fd, int events, int64_t deadline_ns);
 
+/* For a socket that a library such as libpq owns. It stays in the poller, so a wait needs no system call.
+ * `*mark` is 0 at first. ES_OK: input may have arrived since the last call that returned ES_OK, or the peer
+ * has closed. Input that was left unread before that call is not reported again. Process only. */
+ES_API es_err esi_wait_fd_input(int fd, uint64_t *mark, int64_t deadline_ns);
+
+/* Removes such a socket from the poller. Its library may have closed it already. Never waits. */
+ES_API void esi_unwatch_fd(int fd, uint64_t mark);
+
+/* Makes the shared library that holds `address` call `wrapper` instead of its import `name`. The library must
+ * have called `name` before. `*original` is NULL at first, and gets the function that `wrapper` must call. A
+ * further call changes nothing. False: that is impossible, as in a static link. Any thread. */
+ES_API bool esi_wrap_import(const void *address, const char *name, void (*wrapper)(void),
+                            void (**original)(void));
+
 /* Waits until one of `count` descriptors is ready, as poll(2) does. The `events` of each entry are POLLIN, POLLOUT
  * or both, and an entry with a negative `fd` is left out. Sets each `revents`, and returns how many of them are
  * not 0. A descriptor that is not open, or that es_close() has closed, has POLLNVAL.

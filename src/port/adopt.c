@@ -51,6 +51,8 @@ static void adopt_track(struct esi_descriptor *d)
 static void adopt_as(struct esi_descriptor *d, enum esi_descriptor_kind kind)
 {
     pthread_mutex_lock(&d->lock);
+    if (d->tracking == ESI_UNTRACKED && d->is_watched) /* library_socket.c */
+        (void)!esi_descriptor_watch_once(d); /* after an error the first wait asks the poller again */
     d->kind = (uint8_t)kind;
     if (d->tracking == ESI_UNTRACKED) {
         adopt_check_stream(d);

@@ -314,6 +314,18 @@ void esi_descriptor_closing(int fd)
     pthread_mutex_unlock(&d->lock);
 }
 
+/* The generation stays: a process may be about to wait for a new file with this number. */
+void esi_descriptor_unwatch(struct esi_descriptor *d, uint32_t generation)
+{
+    pthread_mutex_lock(&d->lock);
+    if (d->generation == generation && d->is_watched) {
+        esi_poller_remove(esi_node.poller, d->fd);
+        descriptor_note_unwatched(d);
+        d->waiter[ESI_IN] = NULL; /* it was killed */
+    }
+    pthread_mutex_unlock(&d->lock);
+}
+
 /* The number that this thread closes, from the one hook to the other. A process does not change its thread in
  * between. */
 static __thread int closing_fd __attribute__((tls_model("initial-exec")));

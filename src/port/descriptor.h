@@ -115,6 +115,10 @@ ES_CHECKED es_err esi_descriptor_open(struct esi_process *self, int fd, enum esi
  * from: any thread. */
 void esi_descriptor_closing(int fd);
 
+/* Undoes esi_edge_watch() for an untracked descriptor, unless its record has served another file since
+ * `generation`. */
+void esi_descriptor_unwatch(struct esi_descriptor *d, uint32_t generation);
+
 /* Asks the poller for the events that the processes in the list still need. The poller forgets a descriptor
  * when other code closes it, and a new node has a new poller. So this does not remember whether the poller
  * has `d`, but tries. For an edge-triggered descriptor, the poller checks it again. The caller holds the

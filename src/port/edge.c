@@ -92,14 +92,15 @@ static es_err wait_in_list(struct esi_process *self, struct esi_descriptor *d, e
     return closed_if_refused(esi_descriptor_wait(self, d, edge.generation, wanted, deadline_ns));
 }
 
-es_err esi_edge_wait(struct esi_process *self, struct esi_descriptor *d, enum esi_direction direction,
-                     struct esi_edge edge, int64_t deadline_ns)
+static inline __attribute__((always_inline)) es_err
+edge_wait(struct esi_process *self, struct esi_descriptor *d, enum esi_direction direction,
+          struct esi_edge edge, int64_t deadline_ns, bool needs_tracking)
 {
     uint64_t until = esi_fd_until(deadline_ns);
     if (self->is_ending || (until != ESI_NO_DEADLINE && until <= esi_clock_now_ns()))
         return ES_ETIMEOUT;
     const uint8_t tracking = atomic_load_explicit(&d->tracking, memory_order_relaxed);
-    if (tracking != ESI_TRACKED)
+    if (needs_tracking && tracking != ESI_TRACKED)
         return tracking == ESI_TRACKING_LOST ? ES_ECLOSED
                                              : wait_in_list(self, d, direction, edge, deadline_ns);
     es_err state = closed_if_refused(esi_edge_watch(d));
@@ -118,4 +119,16 @@ es_err esi_edge_wait(struct esi_process *self, struct esi_descriptor *d, enum es
         }
         esi_wait_since(self, until, since);
     }
+}
+
+es_err esi_edge_wait(struct esi_process *self, struct esi_descriptor *d, enum esi_direction direction,
+                     struct esi_edge edge, int64_t deadline_ns)
+{
+    return edge_wait(self, d, direction, edge, deadline_ns, true);
+}
+
+es_err esi_edge_wait_untracked(struct esi_process *self, struct esi_descriptor *d, struct esi_edge edge,
+                               int64_t deadline_ns)
+{
+    return edge_wait(self, d, ESI_IN, edge, deadline_ns, false);
 }

@@ -32,6 +32,10 @@ static inline struct esi_edge esi_edge_look(struct esi_descriptor *d, enum esi_d
 ES_CHECKED es_err esi_edge_wait(struct esi_process *self, struct esi_descriptor *d,
                                 enum esi_direction direction, struct esi_edge edge, int64_t deadline_ns);
 
+/* The same for input of a descriptor that is not tracked, after esi_edge_watch(). */
+ES_CHECKED es_err esi_edge_wait_untracked(struct esi_process *self, struct esi_descriptor *d,
+                                          struct esi_edge edge, int64_t deadline_ns);
+
 /* Adds `d` to the poller, if the poller does not have it yet. esi_edge_watch_locked(): the caller holds the
  * lock of `d`. */
 ES_CHECKED es_err esi_edge_watch(struct esi_descriptor *d);

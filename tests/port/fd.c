@@ -230,6 +230,60 @@ static void test_a_busy_scheduler_looks_at_the_poller_too(void **state)
     story_check(status, "one scheduler", 0);
 }
 
+/* ---- a socket that a library owns ---- */
+
+REAL_STORY(a_library_learns_once_of_each_input_and_always_of_the_end, 1, "")
+{
+    int pair[2];
+    uint64_t mark = 0;
+    EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+    for (int i = 0; i < 2; i++) { /* the first byte precedes the watch */
+        EXPECT(write(pair[1], "x", 1) == 1);
+        EXPECT(esi_wait_fd_input(pair[0], &mark, ES_INFINITY) == ES_OK);
+        EXPECT(esi_wait_fd_input(pair[0], &mark, 0) == ES_ETIMEOUT);
+    }
+    close(pair[1]);
+    for (int i = 0; i < 2; i++)
+        EXPECT(esi_wait_fd_input(pair[0], &mark, ES_INFINITY) == ES_OK);
+    esi_unwatch_fd(pair[0], mark);
+    close(pair[0]);
+}
+
+/* As waits_for(), but it owns the descriptor, and sends the number of bytes that it has read. */
+static void reads_a_byte(es_term argument)
+{
+    es_pid parent;
+    int fd = -1;
+    EXPECT(es_match(argument, ES_TUPLE(&parent, &fd)));
+    EXPECT(es_own_fd(fd) == ES_OK);
+    es_send(parent, ES_TUPLE(ready, es_self(), es_read(fd, &(char){0}, 1, ES_INFINITY)));
+}
+
+REAL_STORY(the_next_file_with_the_number_of_a_librarys_socket_gets_its_events, 1, "")
+{
+    for (int is_owned = 0; is_owned < 2; is_owned++) {
+        int old[2], pair[2];
+        uint64_t mark = 0;
+        EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, old) == 0);
+        EXPECT(socketpair(AF_UNIX, SOCK_STREAM, 0, pair) == 0);
+        const int fd = old[0];
+        EXPECT(esi_wait_fd_input(fd, &mark, 0) == ES_ETIMEOUT);
+        EXPECT(dup2(pair[0], fd) == fd);
+        const es_pid pid =
+            is_owned ? es_spawn(reads_a_byte, ES_TUPLE(es_self(), fd)) : waiting_for(fd, POLLIN);
+        until_it_waits(pid);
+        esi_unwatch_fd(fd, mark);
+        EXPECT(write(pair[1], "x", 1) == 1);
+        EXPECT(got(ES_TUPLE(ready, pid, is_owned ? 1 : POLLIN)));
+        wait_for_end(pid);
+        if (!is_owned)
+            close(fd);
+        close(old[1]);
+        close(pair[0]);
+        close(pair[1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -245,6 +299,8 @@ int main(void)
         cmocka_unit_test(what_makes_no_sense_is_refused),
         cmocka_unit_test(a_crowd_at_one_descriptor_is_woken_or_killed_and_nothing_is_left),
         cmocka_unit_test(test_a_busy_scheduler_looks_at_the_poller_too),
+        cmocka_unit_test(a_library_learns_once_of_each_input_and_always_of_the_end),
+        cmocka_unit_test(the_next_file_with_the_number_of_a_librarys_socket_gets_its_events),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

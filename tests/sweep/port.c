@@ -360,6 +360,32 @@ SWEEP(esi_wait_fd_unchecked, REAL)
         EXPECT(esi_wait_fd_unchecked(pair[0], POLLIN, soon()) == ES_OK);
 }
 
+SWEEP(esi_wait_fd_input, REAL | TAKES_NOTHING)
+{
+    int pair[2];
+    uint64_t mark = 0;
+    a_pair(pair);
+    EXPECT(es_write(pair[1], "x", 1, soon()) == 1);
+    EXPECT(TRY(esi_wait_fd_input(pair[0], &mark, soon())) == ES_OK);
+    esi_unwatch_fd(pair[0], mark);
+}
+
+SWEEP(esi_unwatch_fd, REAL | TAKES_NOTHING)
+{
+    int pair[2];
+    uint64_t mark = 0;
+    a_pair(pair);
+    EXPECT(esi_wait_fd_input(pair[0], &mark, 0) == ES_ETIMEOUT);
+    TRY_VOID(esi_unwatch_fd(pair[0], mark));
+}
+
+SWEEP(esi_wrap_import, TAKES_NOTHING)
+{
+    void (*original)(void) = NULL;
+    EXPECT(!TRY(esi_wrap_import(&sweep_now, "recv", abort, &original))); /* the executable is no library */
+    EXPECT(!original);
+}
+
 SWEEP(es_wait_fds, REAL)
 {
     int pair[2];
