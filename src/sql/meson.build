@@ -8,8 +8,8 @@ if has_sql
   libengset_sql = both_libraries('engset-sql',
     files(
       'cache.c', 'column.c', 'connection.c', 'database.c', 'driver.c', 'json.c', 'metrics.c', 'migrate.c', 'pool.c',
-      'postgres/cancel.c', 'postgres/client.c', 'postgres/driver.c', 'postgres/execute.c', 'postgres/prepared.c', 'postgres/text.c',
-      'postgres/value.c', 'query.c', 'rows.c', 'shed.c',
+      'postgres/cancel.c', 'postgres/client.c', 'postgres/driver.c', 'postgres/execute.c', 'postgres/meter.c', 'postgres/prepared.c',
+      'postgres/tap.c', 'postgres/text.c', 'postgres/value.c', 'query.c', 'rows.c', 'shed.c',
       'sqlite/driver.c', 'sqlite/error.c', 'sqlite/simulated.c', 'sqlite/value.c', 'statement.c', 'to_json.c', 'value.c',
       'worker.c',
       '../base/utf8.c', '../stores/postgres_hosts.c', '../stores/postgres_session.c', '../stores/postgres_uri.c'),

@@ -3,37 +3,100 @@
 #include "sql/rows.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
-enum { FIRST_VALUES = 16, CONS_WORDS = 2 };
+enum { FIRST_VALUES = 16, CONS_WORDS = 2, LENT_BINARY_WORDS = 3 };
 
-void esi_sql_rows_add_column(struct esi_sql_rows *rows, const char *name)
+struct esi_sql_column {
+    const char *name;
+    size_t index; /* in a row of `values` */
+    uint64_t literal[LENT_BINARY_WORDS];
+    es_term kept; /* a long name, which the rows share; otherwise none */
+};
+
+/* ---- columns ---- */
+
+/* As the keys of a map are ordered. Of two equal names the later column comes first. */
+static int column_compare(const void *left, const void *right)
 {
-    assert(rows->value_count == 0);
-    if (!rows->builder) {
-        rows->builder = es_builder_new();
-        es_build_list(rows->builder);
-        es_build_map(rows->builder);
+    const struct esi_sql_column *a = left, *b = right;
+    return strcmp(a->name, b->name) ?: (a->index < b->index) - (a->index > b->index);
+}
+
+void esi_sql_rows_set_columns(struct esi_sql_rows *rows, int count, esi_sql_column_namer *name_of,
+                              void *source)
+{
+    assert(rows->value_count == 0 && !rows->columns);
+    size_t bytes = (size_t)count * sizeof *rows->columns;
+    for (int i = 0; i < count; i++)
+        bytes += strlen(name_of(source, i)) + 1;
+    rows->columns = es_alloc(bytes);
+    rows->column_count = (size_t)count;
+    char *at = (char *)(rows->columns + count);
+    for (int i = 0; i < count; i++) {
+        rows->columns[i] = (struct esi_sql_column){.name = at, .index = (size_t)i, .kept = es_none()};
+        at = stpcpy(at, name_of(source, i)) + 1;
     }
-    es_build(rows->builder, name);
-    es_build(rows->builder, rows->column_count);
-    rows->column_count++;
+}
+
+static void column_make_key(struct esi_sql_column *column)
+{
+    const es_bin name = esi_sql_bytes(column->name);
+    column->literal[0] = ESI_HEADER(ESI_BIN_LENT, 0);
+    column->literal[1] = 8 * name.size;
+    column->literal[2] = (uintptr_t)name.data;
+    if (name.size > ESI_BIN_INLINE_MAX)
+        column->kept = es_keep(name);
+}
+
+/* Moves the columns that a row has as its keys to the front, in their order. Returns their number. */
+static size_t rows_make_keys(struct esi_sql_rows *rows)
+{
+    struct esi_sql_column *columns = rows->columns;
+    size_t count = 0;
+    if (rows->column_count > 1)
+        qsort(columns, rows->column_count, sizeof *columns, column_compare);
+    for (size_t i = 0; i < rows->column_count; i++) {
+        if (count > 0 && strcmp(columns[i].name, columns[count - 1].name) == 0)
+            continue;
+        columns[count] = columns[i];
+        column_make_key(&columns[count]);
+        count++;
+    }
+    return count;
+}
+
+/* ---- values ---- */
+
+void esi_sql_rows_reserve(struct esi_sql_rows *rows, size_t count)
+{
+    if (rows->value_count + count <= rows->capacity)
+        return;
+    rows->capacity = MAX(rows->value_count + count, 2 * rows->capacity + FIRST_VALUES);
+    rows->values = es_realloc(rows->values, rows->capacity * sizeof *rows->values);
 }
 
 static void rows_add(struct esi_sql_rows *rows, es_term value)
 {
-    if (rows->value_count == 0 && rows->builder)
-        es_build_end(rows->builder); /* of the names */
-    if (rows->value_count == rows->capacity) {
-        rows->capacity = 2 * rows->capacity + FIRST_VALUES;
-        rows->values = es_realloc(rows->values, rows->capacity * sizeof *rows->values);
-    }
+    if (rows->value_count == rows->capacity)
+        esi_sql_rows_reserve(rows, 1);
     rows->values[rows->value_count++] = value;
 }
 
 es_builder *esi_sql_rows_add_other(struct esi_sql_rows *rows)
 {
+    if (!rows->builder) {
+        rows->builder = es_builder_new();
+        es_build_list(rows->builder);
+    }
     rows_add(rows, es_none());
     return rows->builder;
+}
+
+void esi_sql_rows_add_atom(struct esi_sql_rows *rows, es_term atom)
+{
+    assert(es_is_atom(atom));
+    rows_add(rows, atom);
 }
 
 void esi_sql_rows_add_integer(struct esi_sql_rows *rows, int64_t value)
@@ -44,31 +107,31 @@ void esi_sql_rows_add_integer(struct esi_sql_rows *rows, int64_t value)
         es_build(esi_sql_rows_add_other(rows), value);
 }
 
-/* Replaces each placeholder by its value. Returns the map of the names. */
-static es_term rows_resolve(struct esi_sql_rows *rows)
+/* ---- the list ---- */
+
+/* Replaces each placeholder by its value. */
+static void rows_resolve(struct esi_sql_rows *rows)
 {
-    es_term names = es_none(), rest = es_nil();
     if (!rows->builder)
-        return names;
+        return;
     es_build_end(rows->builder);
     rows->built = es_builder_finish(rows->builder);
     rows->builder = NULL;
-    es_get_cons(rows->built, &names, &rest);
+    es_term rest = rows->built;
     for (size_t i = 0; i < rows->value_count; i++) {
         if (es_is_none(rows->values[i]))
             es_get_cons(rest, &rows->values[i], &rest);
     }
     assert(es_is_nil(rest));
-    return names;
 }
 
 es_term esi_sql_rows_finish(struct esi_sql_rows *rows)
 {
     if (rows->value_count == 0)
         return es_nil();
-    const es_term names = rows_resolve(rows);
+    rows_resolve(rows);
     const size_t width = rows->column_count ? rows->column_count : 1, row_count = rows->value_count / width;
-    const size_t key_count = es_map_size(names), row_words = CONS_WORDS + 1 + 2 * key_count;
+    const size_t key_count = rows_make_keys(rows), row_words = CONS_WORDS + 1 + 2 * key_count;
     assert(rows->value_count % width == 0);
     rows->words = es_alloc(row_count * row_words * sizeof *rows->words);
     for (size_t row = 0; row < row_count; row++) {
@@ -76,12 +139,10 @@ es_term esi_sql_rows_finish(struct esi_sql_rows *rows)
         cons[0] = esi_word_of_box(map);
         cons[1] = row + 1 < row_count ? esi_word_of_cons(cons + row_words) : ESI_NIL_WORD;
         map[0] = ESI_HEADER(ESI_MAP, key_count);
-        es_term name, index;
-        for (size_t i = 0; es_map_at(names, i, &name, &index); i++) {
-            int64_t column = 0;
-            es_get_int64(index, &column);
-            map[1 + i] = name.w;
-            map[1 + key_count + i] = rows->values[row * width + (size_t)column].w;
+        for (size_t i = 0; i < key_count; i++) {
+            const struct esi_sql_column *column = &rows->columns[i];
+            map[1 + i] = es_is_none(column->kept) ? esi_word_of_box(column->literal) : column->kept.w;
+            map[1 + key_count + i] = rows->values[row * width + column->index].w;
         }
     }
     return (es_term){esi_word_of_cons(rows->words)};
@@ -89,6 +150,11 @@ es_term esi_sql_rows_finish(struct esi_sql_rows *rows)
 
 void esi_sql_rows_fini(struct esi_sql_rows *rows)
 {
+    for (size_t i = 0; i < rows->column_count; i++) {
+        if (!es_is_none(rows->columns[i].kept))
+            es_drop(rows->columns[i].kept);
+    }
+    es_free(rows->columns);
     es_builder_free(rows->builder);
     es_drop(rows->built);
     es_free(rows->values);

@@ -7,15 +7,24 @@
 /* All zero at first. */
 struct esi_sql_rows {
     size_t column_count, value_count, capacity;
-    es_term *values;     /* row after row; none stands for the next term of `builder` */
-    es_builder *builder; /* [#{Name => Column} | values that are no small integers] */
+    struct esi_sql_column *columns; /* one block has them and their names */
+    es_term *values;                /* row after row; none stands for the next term of `builder` */
+    es_builder *builder;            /* a list of the values that need more than a word; NULL: there is none */
     es_term built;
     uint64_t *words; /* of the list and its maps */
 };
 
-/* Add all columns first, and then the values. For a row without columns, add any one integer. */
-void esi_sql_rows_add_column(struct esi_sql_rows *rows, const char *name);
+/* Returns a column's name, which is lent until the next call. */
+typedef const char *esi_sql_column_namer(void *source, int column);
+
+/* Set the columns first, and then add the values. For a row without columns, add any one integer. */
+void esi_sql_rows_set_columns(struct esi_sql_rows *rows, int count, esi_sql_column_namer *name_of,
+                              void *source);
 void esi_sql_rows_add_integer(struct esi_sql_rows *rows, int64_t value);
+void esi_sql_rows_add_atom(struct esi_sql_rows *rows, es_term atom);
+
+/* Allocates space for `count` further values in one step. */
+void esi_sql_rows_reserve(struct esi_sql_rows *rows, size_t count);
 
 /* Returns a builder, to which the caller adds one value. */
 es_builder *esi_sql_rows_add_other(struct esi_sql_rows *rows);

@@ -6,6 +6,8 @@
 const char *esi_sql_skip_blanks(const char *sql)
 {
     for (;;) {
+        if (*sql > '/') /* the usual case: neither a blank nor a comment */
+            return sql;
         sql += strspn(sql, " \t\r\n\f");
         const char *end = strncmp(sql, "/*", 2) == 0 ? strstr(sql + 2, "*/") : NULL;
         if (end)

@@ -9,7 +9,7 @@
 #include <engset/blocking.h>
 #include <engset/stream.h>
 
-enum { SILENCE_CHECK_MS = 250, NS_PER_MS = 1000000 };
+enum { SILENCE_CHECK_MS = 250, NS_PER_MS = 1000000, FRESH_NS = NS_PER_MS };
 
 /* Of the OpenSSL that libpq has loaded. NULL: libpq has none. */
 extern int SSL_pending(const void *ssl) __attribute__((weak));
@@ -29,9 +29,25 @@ static bool session_has_decrypted_input(const struct esi_pq_session *session)
     return ssl && SSL_pending(ssl) > 0;
 }
 
-static es_err session_wait(const struct esi_pq_session *session, int events, int64_t deadline_ns)
+/* Only the first wait for a response can rely on new input: libpq does not say whether a read has left any.
+ * False: an ordinary wait must follow. */
+static bool session_await_response(struct esi_pq_session *session, int64_t deadline_ns)
+{
+    session->expects_response = false;
+    if (PQstatus(session->connection) != CONNECTION_OK)
+        return false;
+    session->watched_fd = PQsocket(session->connection);
+    if (esi_wait_fd_input(session->watched_fd, &session->mark, deadline_ns) != ES_OK)
+        return false;
+    session->responded_ns = es_now_ns();
+    return true;
+}
+
+static es_err session_wait(struct esi_pq_session *session, int events, int64_t deadline_ns)
 {
     if ((events & POLLIN) && session_has_decrypted_input(session))
+        return ES_OK;
+    if (events == POLLIN && session->expects_response && session_await_response(session, deadline_ns))
         return ES_OK;
     const int fd = PQsocket(session->connection);
     /* PQconnectPoll() needs a socket that is ready. */
@@ -142,18 +158,30 @@ void esi_pq_fini(struct esi_pq_session *session)
 {
     PQclear(session->result);
     PQclear(session->held);
+    esi_unwatch_fd(session->watched_fd, session->mark);
     PQfinish(session->connection);
     *session = (struct esi_pq_session){0};
 }
 
 /* ---- statements ---- */
 
+/* The poller may be behind. So its silence counts only directly after a response, where a close would be as
+ * likely to cross the next statement on the network. */
+static bool session_is_fresh(struct esi_pq_session *session)
+{
+    if (!session->mark || esi_wait_fd_input(session->watched_fd, &session->mark, 0) != ES_ETIMEOUT)
+        return false;
+    return es_now_ns() - session->responded_ns < FRESH_NS;
+}
+
 /* A server that has closed the connection reads nothing more. To notice that first saves an unknown
  * outcome. */
-bool esi_pq_is_closed(const struct esi_pq_session *session)
+bool esi_pq_is_closed(struct esi_pq_session *session)
 {
     struct pollfd socket = {.fd = PQsocket(session->connection), .events = POLLRDHUP};
-    return socket.fd < 0 || poll(&socket, 1, 0) > 0;
+    if (socket.fd < 0)
+        return true;
+    return !session_is_fresh(session) && poll(&socket, 1, 0) > 0;
 }
 
 static bool session_send(const struct esi_pq_session *session, const char *sql, const es_bin *parameters,
@@ -172,22 +200,28 @@ static bool session_send(const struct esi_pq_session *session, const char *sql, 
     return PQsendQueryParams(session->connection, sql, count, NULL, values, sizes, formats, BINARY);
 }
 
+es_err esi_pq_advance(struct esi_pq_session *session, int64_t deadline_ns)
+{
+    const int unsent = PQflush(session->connection);
+    if (unsent < 0)
+        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+    if (!unsent && !PQisBusy(session->connection))
+        return ES_OK;
+    const es_err error = session_wait_while_alive(session, unsent ? POLLIN | POLLOUT : POLLIN, deadline_ns);
+    if (error != ES_OK)
+        return error;
+    if (!PQconsumeInput(session->connection))
+        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+    return ES_EEXIST;
+}
+
 es_err esi_pq_await_result(struct esi_pq_session *session, int64_t deadline_ns)
 {
-    for (;;) {
-        const int unsent = PQflush(session->connection);
-        if (unsent < 0)
-            break;
-        if (!unsent && !PQisBusy(session->connection))
-            return ES_OK;
-        const es_err error =
-            session_wait_while_alive(session, unsent ? POLLIN | POLLOUT : POLLIN, deadline_ns);
-        if (error != ES_OK)
-            return error;
-        if (!PQconsumeInput(session->connection))
-            break;
-    }
-    return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+    es_err error;
+    do
+        error = esi_pq_advance(session, deadline_ns);
+    while (error == ES_EEXIST);
+    return error;
 }
 
 /* A cancel or a shutdown may also come behind the COMMIT of a procedure. The errors of this table cannot. */

@@ -33,6 +33,13 @@ struct esi_pq_session {
     enum esi_pq_target target;
     unsigned silence_ms;     /* how long the host may leave data unacknowledged; 0: no limit */
     int64_t silent_since_ns; /* 0: it was not seen to do so */
+
+    /* The user may set this when it sends a statement. The first wait for the response then needs no system
+     * call, and neither does an esi_pq_is_closed() directly after that response. */
+    bool expects_response;
+    int watched_fd;
+    uint64_t mark;        /* of esi_wait_fd_input() */
+    int64_t responded_ns; /* when such a wait has last ended */
 };
 
 /* Makes one attempt to connect with these options of libpq. Call esi_pq_fini() also after an error. */
@@ -41,10 +48,13 @@ ES_CHECKED es_err esi_pq_open(struct esi_pq_session *session, const char *const 
 void esi_pq_fini(struct esi_pq_session *session);
 
 /* Returns whether the server has closed the connection. Does not wait. */
-bool esi_pq_is_closed(const struct esi_pq_session *session);
+bool esi_pq_is_closed(struct esi_pq_session *session);
 
 /* Sends what libpq holds, and waits until PQgetResult() would not wait. ES_ETIMEOUT, ES_ECLOSED. */
 ES_CHECKED es_err esi_pq_await_result(struct esi_pq_session *session, int64_t deadline_ns);
+
+/* The same, but it reads at most once. ES_EEXIST: it has read, and libpq has not parsed that input yet. */
+ES_CHECKED es_err esi_pq_advance(struct esi_pq_session *session, int64_t deadline_ns);
 
 /* Runs `sql` in one round trip. With parameters, they and the result are binary; without, `sql` may be several
  * statements, which are one transaction. After ES_OK a commit is as durable as the server's settings ask.

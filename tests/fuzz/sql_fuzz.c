@@ -1,8 +1,9 @@
 /* sql_fuzz.c - reads bytes as the text of a column of each type: JSON, a decimal, a time, a number. The result is a
- * valid parameter, and its JSON is valid and spells the same value.
+ * valid parameter, and its JSON is valid and spells the same value. It also reads them as the messages of a server.
  *
  * The readers need a process, so the fuzzer's thread drives a node. */
 #include <signal.h>
+#include "sql/postgres/meter.h"
 #include "sql/postgres/text.h"
 #include "sql/json.h"
 #include "sql/value.h"
@@ -72,11 +73,29 @@ static void column_check(enum esi_sql_type type, es_bin text)
         decimal_check(text, json);
 }
 
+/* The count does not depend on the chunks. The bytes follow the description of a text and a blob. */
+static void meter_check(es_bin bytes)
+{
+    static const char description[] = "T\0\0\0\56\0\2"
+                                      "a\0......\0\0\0\31........"
+                                      "b\0......\0\0\0\21........";
+    struct esi_pq_meter whole = {0};
+    esi_pq_meter_add(&whole, (const uint8_t *)description, sizeof description - 1);
+    require(whole.has_blob);
+    struct esi_pq_meter bytewise = whole;
+    if (bytes.size > 0)
+        esi_pq_meter_add(&whole, bytes.data, bytes.size);
+    for (size_t i = 0; i < bytes.size; i++)
+        esi_pq_meter_add(&bytewise, bytes.data + i, 1);
+    require(whole.bytes == bytewise.bytes);
+}
+
 static void input_check(void)
 {
     static const enum esi_sql_type types[] = {ESI_SQL_INTEGER, ESI_SQL_FLOAT, ESI_SQL_TEXT,
                                               ESI_SQL_DECIMAL, ESI_SQL_TIME,  ESI_SQL_JSON};
     json_check(input);
+    meter_check(input);
     esi_pq_text_is_stable(esi_sql_string(input), ESI_PQ_PREPARED_PARAMETERS_MAX, &(uint32_t){0});
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         column_check(types[i], input);

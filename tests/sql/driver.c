@@ -3,8 +3,8 @@
  *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, NoCache, [{Number, Sql}]}
  *     {prepare, ...}     with the same elements: what an upgrade to that description does
  *     {kill, Name}
- *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {ping, Timeout}, exit, is_open,
- *                        status, begin_and_give or delay_pool
+ *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {count, Timeout, Sql},
+ *                        {ping, Timeout}, exit, is_open, status, begin_and_give or delay_pool
  *
  * After an error the detail stands in place of the term. In SQLite the function end_worker() ends its process. */
 #include <engset.h>
@@ -12,6 +12,7 @@
 #include <sqlite3.h>
 
 ES_ATOMS(status, ping, prepare, begin_and_give, delay_pool);
+ES_ATOM(count_rows, "count");
 ES_ATOM(pool, "database/pool");
 
 static es_mutex lock = ES_MUTEX_INIT; /* of the standard output */
@@ -95,6 +96,11 @@ static void session_run(es_atom who, es_term command)
         session_delay_pool(who);
     } else if (es_is(command, begin_and_give)) {
         report(who, session_begin_and_give(), es_nil(), "[]");
+    } else if (es_match(command, ES_TUPLE(count_rows, &timeout_ms, &sql))) {
+        const es_err error = es_sql_run(&database, timeout_ms, text_of(sql), es_nil(), &rows);
+        const es_term length = es_lend(error == ES_OK ? es_list_length(rows) : 0);
+        report(who, error, error == ES_OK ? length : es_none(), "[]");
+        es_drop(rows);
     } else if (es_match(command, ES_TUPLE(&timeout_ms, &sql, &parameters))) {
         const es_err error = es_sql_run(&database, timeout_ms, text_of(sql), parameters, &rows);
         report(who, error, rows, error == ES_OK ? es_sql_to_json(rows) : "");

@@ -7,6 +7,10 @@ foreach name : ['cache', 'connections']
   test('sql/' + name, import('python').find_installation(), args: [files('test_' + name + '.py'), sql_driver],
     suite: 'sql', env: test_env, timeout: 1200)
 endforeach
+sql_untapped = executable('sql_untapped', 'untapped.c', objects: sql_driver.extract_objects('driver.c'),
+  dependencies: [engset_sql_dep, sql_needs[0]], override_options: unoptimized)
+test('sql/limit', import('python').find_installation(), args: [files('test_limit.py'), sql_driver, sql_untapped, get_option('b_sanitize')],
+  suite: 'sql', env: test_env, timeout: 600)
 if jansson.found()
   sql_storm = executable('sql_storm', 'storm.c', dependencies: engset_sql_dep, override_options: unoptimized)
   foreach name : ['Sqlite', 'Direct', 'Pooled']

@@ -1,5 +1,5 @@
-/* client.c - waits for the results of a statement, and gives each error its meaning. Rows arrive one by one,
- * so that their limit holds. */
+/* client.c - waits for the results of a statement, and gives each error its meaning. The tap enforces the
+ * limit of the rows while libpq collects them. On a connection without one, libpq returns them one by one. */
 #include "sql/postgres/client.h"
 
 #include <assert.h>
@@ -63,6 +63,12 @@ static es_err client_lose(struct esi_pq_client *c, es_err error, const char *tex
     return esi_sql_fail(&c->common, error, "", text);
 }
 
+static es_err client_fail_too_large(struct esi_pq_client *c)
+{
+    esi_sql_set_state(&c->common, ESI_SQL_LOST);
+    return esi_sql_fail_too_large(&c->common);
+}
+
 /* Whatever the server then reports, the outcome counts as unknown: it reports success for a commit whose wait
  * for a standby was cancelled. */
 static es_err client_cancel(struct esi_pq_client *c)
@@ -75,12 +81,27 @@ static es_err client_cancel(struct esi_pq_client *c)
 
 /* ---- waiting ---- */
 
+/* As esi_pq_await_result(), but it also stops at the limit, and at the deadline while input keeps arriving. */
+static es_err client_read(struct esi_pq_client *c, int64_t deadline_ns)
+{
+    enum { READS_BETWEEN_CHECKS = 8 };
+    for (size_t count = 1;; count++) {
+        const es_err error = esi_pq_advance(&c->session, deadline_ns);
+        if (esi_pq_tap_is_over_limit(&c->tap))
+            return client_fail_too_large(c);
+        if (error != ES_EEXIST)
+            return error;
+        if (count % READS_BETWEEN_CHECKS == 0 && es_now_ns() >= deadline_ns)
+            return ES_ETIMEOUT;
+    }
+}
+
 static es_err client_await_result(struct esi_pq_client *c, int64_t deadline_ns)
 {
     const bool watches = !es_pid_is_none(c->common.watched);
     for (;;) {
         const int64_t check_ns = watches ? es_deadline_in_ms(ESI_SQL_WATCH_MS) : deadline_ns;
-        const es_err error = esi_pq_await_result(&c->session, MIN(check_ns, deadline_ns));
+        const es_err error = client_read(c, MIN(check_ns, deadline_ns));
         if (error == ES_ECLOSED)
             esi_sql_set_state(&c->common, ESI_SQL_LOST);
         if (error != ES_ETIMEOUT)
@@ -102,7 +123,7 @@ static int64_t result_count_changes(PGresult *result)
     return count;
 }
 
-/* For a result that is no row of the caller's. The session holds the last one that has succeeded. */
+/* For a result that is not a single row of the caller's. That of a query may be large, and is not held. */
 static es_err client_on_result(struct esi_pq_client *c, bool is_query)
 {
     struct esi_pq_session *session = &c->session;
@@ -115,25 +136,48 @@ static es_err client_on_result(struct esi_pq_client *c, bool is_query)
         return client_lose(c, ES_EINVAL, "COPY cannot use the connection");
     PGresult *last = session->result;
     c->common.status.changed_rows = result_count_changes(last);
+    if (is_query)
+        return ES_OK;
     session->result = session->held;
     session->held = last;
+    return ES_OK;
+}
+
+/* Adds the rows of the session's result, if it has any. `*bytes` and `*count` are totals of the statement. */
+static es_err client_add_rows(struct esi_pq_client *c, struct esi_sql_rows *rows, size_t *bytes,
+                              size_t *count, int64_t deadline_ns)
+{
+    enum { ROWS_BETWEEN_CHECKS = 256 };
+    PGresult *result = c->session.result;
+    const int row_count = PQntuples(result);
+    for (int row = 0; row < row_count; row++) {
+        *bytes += esi_pq_row_add(rows, result, row);
+        if (*bytes > c->common.options.result_bytes_max)
+            return client_fail_too_large(c);
+        *count += 1;
+        if (*count % ROWS_BETWEEN_CHECKS != 0)
+            continue;
+        if (esi_sql_is_due(deadline_ns, es_now_ns()) || esi_sql_is_abandoned(&c->common))
+            return client_cancel(c);
+    }
     return ES_OK;
 }
 
 es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t deadline_ns,
                              struct esi_sql_rows *rows)
 {
-    enum { ROWS_BETWEEN_CHECKS = 256 };
     struct esi_pq_session *session = &c->session;
     PGconn *handle = session->connection;
+    const bool needs_single_rows = rows && !c->tap.is_attached;
     es_err error = ES_OK;
+    size_t bytes = 0, row_count = 0;
     bool holds_row = false; /* a pipeline can inherit the single-row mode of the statement before it */
     assert(c->common.state == ESI_SQL_RUNNING);
     session->has_missed_standby = c->is_stale = false;
-    if (!is_sent || (rows && !PQsetSingleRowMode(handle)))
+    if (!is_sent || (needs_single_rows && !PQsetSingleRowMode(handle)))
         return client_lose(c, PQstatus(handle) == CONNECTION_OK ? ES_EINVAL : ES_ECLOSED,
                            PQerrorMessage(handle));
-    for (size_t bytes = 0, count = 1; c->common.state != ESI_SQL_LOST; count++) {
+    while (c->common.state != ESI_SQL_LOST) {
         const es_err wait_error = client_await_result(c, deadline_ns);
         if (wait_error != ES_OK)
             return wait_error;
@@ -142,20 +186,15 @@ es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t dead
             return client_lose(c, ES_ECLOSED, NO_STANDBY);
         if (!session->result)
             break;
+        const es_err rows_error = rows ? client_add_rows(c, rows, &bytes, &row_count, deadline_ns) : ES_OK;
+        if (rows_error != ES_OK)
+            return rows_error;
         const ExecStatusType status = PQresultStatus(session->result);
+        const bool is_callers_row = rows && status == PGRES_SINGLE_TUPLE;
         const bool ends_held_row = holds_row && status == PGRES_TUPLES_OK;
         holds_row = !rows && status == PGRES_SINGLE_TUPLE;
-        if (rows && status == PGRES_SINGLE_TUPLE)
-            bytes += esi_pq_row_add(rows, session->result);
-        else if (error == ES_OK && !ends_held_row)
+        if (error == ES_OK && !is_callers_row && !ends_held_row)
             error = client_on_result(c, rows);
-        if (bytes > c->common.options.result_bytes_max) {
-            esi_sql_set_state(&c->common, ESI_SQL_LOST);
-            return esi_sql_fail_too_large(&c->common);
-        }
-        if (error == ES_OK && count % ROWS_BETWEEN_CHECKS == 0 &&
-            (esi_sql_is_due(deadline_ns, es_now_ns()) || esi_sql_is_abandoned(&c->common)))
-            return client_cancel(c);
     }
     return error;
 }

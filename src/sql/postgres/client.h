@@ -6,10 +6,12 @@
 #include "sql/driver.h"
 #include "sql/postgres/pipeline.h"
 #include "sql/postgres/prepared.h"
+#include "sql/postgres/tap.h"
 
 struct esi_pq_client {
     struct esi_sql_connection common;
     struct esi_pq_session session;
+    struct esi_pq_tap tap;
     bool is_stale; /* the last error says that a prepared statement has not run */
 
     /* For execute.c. */
@@ -20,8 +22,8 @@ struct esi_pq_client {
     struct esi_pq_prepared prepared[ESI_SQL_CACHE_SLOTS];
 };
 
-/* Reads all results of a statement. `is_sent` is what libpq has returned for it. `rows` may be NULL. The
- * session then holds the last result that has succeeded. */
+/* Reads all results of a statement. `is_sent` is what libpq has returned for it. If `rows` is NULL, the
+ * session holds the last result that has succeeded. */
 ES_CHECKED es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t deadline_ns,
                                         struct esi_sql_rows *rows);
 

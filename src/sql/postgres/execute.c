@@ -136,6 +136,7 @@ static es_err execution_run_reading_path(const struct execution *e)
     const bool adds_check = !c->has_path_check;
     const char *read_path = adds_check ? SQL_READ_PATH SQL_READ_PLAN_MODE : SQL_READ_PATH;
     c->has_path_check = true; /* perhaps, after a cancel */
+    c->tap.meter.skips_next_row = true;
     const bool is_sent =
         esi_pq_begin_pipeline(&c->session) &&
         (!adds_check || PQsendPrepare(c->session.connection, PATH_CHECK, "SELECT " SENDS_NOTICE, 0, NULL)) &&
@@ -144,6 +145,7 @@ static es_err execution_run_reading_path(const struct execution *e)
     es_err error = adds_check ? execution_receive_command(e, is_sent) : ES_OK;
     if (error == ES_OK)
         error = execution_receive_command(e, is_sent);
+    c->tap.meter.skips_next_row = false;
     if (error != ES_OK) {
         c->may_prepare = error == ES_ETIMEOUT;
         return execution_abandon(e, error);
@@ -211,7 +213,8 @@ static es_err execution_run_prepared(const struct execution *e)
     const bool is_sent = esi_pq_begin_pipeline(&c->session) && execution_send_prepared(e);
     const es_err error = execution_finish_prepared(e, execution_receive_rows(e, is_sent));
     const bool is_rejected = error == ES_EINVAL || error == ES_ERANGE;
-    return is_rejected && c->is_stale && e->rows->value_count == 0 ? ES_ENOTFOUND : error;
+    const bool has_rows = e->rows->value_count > 0 || c->tap.meter.bytes > 0;
+    return is_rejected && c->is_stale && !has_rows ? ES_ENOTFOUND : error;
 }
 
 /* ---- the choice ---- */

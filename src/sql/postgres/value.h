@@ -7,21 +7,22 @@
 #include "sql/rows.h"
 
 /* From PostgreSQL's table pg_type. */
-enum { ESI_PQ_BOOL = 16, ESI_PQ_INT8 = 20, ESI_PQ_INT2 = 21, ESI_PQ_INT4 = 23 };
+enum { ESI_PQ_BOOL = 16, ESI_PQ_BYTEA = 17, ESI_PQ_INT8 = 20, ESI_PQ_INT2 = 21, ESI_PQ_INT4 = 23 };
 
 struct esi_pq_parameters {
     int count;
-    struct esi_sql_value *values; /* one block of es_alloc() has all five arrays */
+    struct esi_sql_value *values; /* one block of es_alloc() has all six arrays */
     char **texts;
     Oid *types;
     int *sizes, *formats;
+    char (*short_texts)[ESI_SQL_TIME_BYTES];
 };
 
 /* `list` is valid, and outlives `p`. */
 void esi_pq_parameters_init(struct esi_pq_parameters *p, es_term list);
 void esi_pq_parameters_fini(struct esi_pq_parameters *p);
 
-/* Adds the one row of `result`. Returns what it counts for in the limit. */
-size_t esi_pq_row_add(struct esi_sql_rows *rows, const PGresult *result);
+/* Adds a row of `result`. Returns what it counts for in the limit; meter.c has the same rule. */
+size_t esi_pq_row_add(struct esi_sql_rows *rows, PGresult *result, int row);
 
 #endif

@@ -161,16 +161,21 @@ static void value_build(es_builder *builder, enum esi_sql_type type, int stored,
     }
 }
 
+static const char *column_name(void *statement, int column)
+{
+    const char *name = sqlite3_column_name(statement, column);
+    if (!name)
+        es_exit(es_am_system_limit);
+    return name;
+}
+
 void esi_sqlite_rows_add(struct esi_sql_rows *rows, sqlite3_stmt *statement, sqlite3_value **values,
                          size_t count)
 {
     const int columns = sqlite3_column_count(statement);
-    for (int column = 0; column < columns && count > 0; column++) {
-        const char *name = sqlite3_column_name(statement, column);
-        if (!name)
-            es_exit(es_am_system_limit);
-        esi_sql_rows_add_column(rows, name);
-    }
+    if (count > 0)
+        esi_sql_rows_set_columns(rows, columns, column_name, statement);
+    esi_sql_rows_reserve(rows, count);
     for (size_t i = 0; i < count; i++) {
         const int column = (int)(i % (size_t)columns), stored = column_storage(statement, column, values[i]);
         const enum esi_sql_type type = column_type(statement, column);
