@@ -365,8 +365,9 @@ SWEEP(esi_wait_fd_input, REAL | TAKES_NOTHING)
     int pair[2];
     uint64_t mark = 0;
     a_pair(pair);
+    EXPECT(TRY(esi_wait_fd_input(pair[0], &mark, 0)) == ES_ETIMEOUT);
     EXPECT(es_write(pair[1], "x", 1, soon()) == 1);
-    EXPECT(TRY(esi_wait_fd_input(pair[0], &mark, soon())) == ES_OK);
+    EXPECT(esi_wait_fd_input(pair[0], &mark, soon()) == ES_OK);
     esi_unwatch_fd(pair[0], mark);
 }
 
