@@ -4,7 +4,7 @@
 
 #include <sys/param.h>
 #include "sql/driver.h"
-#include "sql/postgres/value.h"
+#include "sql/postgres/types.h"
 
 /* The field that comes next. */
 enum step { HEADER, COLUMN_COUNT, COLUMN_NAME, COLUMN_TYPE, VALUE_LENGTH };

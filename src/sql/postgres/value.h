@@ -4,10 +4,8 @@
 #define SQL_POSTGRES_VALUE_H
 
 #include <libpq-fe.h>
+#include "sql/postgres/types.h"
 #include "sql/rows.h"
-
-/* From PostgreSQL's table pg_type. */
-enum { ESI_PQ_BOOL = 16, ESI_PQ_BYTEA = 17, ESI_PQ_INT8 = 20, ESI_PQ_INT2 = 21, ESI_PQ_INT4 = 23 };
 
 struct esi_pq_parameters {
     int count;
