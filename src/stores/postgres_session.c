@@ -6,10 +6,11 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <engset/blocking.h>
 #include <engset/stream.h>
 
-enum { SILENCE_CHECK_MS = 250, NS_PER_MS = 1000000, FRESH_NS = NS_PER_MS };
+enum { SILENCE_CHECK_MS = 250, NEW_INPUT_MS = 10, NS_PER_MS = 1000000, FRESH_NS = NS_PER_MS };
 
 /* Of the OpenSSL that libpq has loaded. NULL: libpq has none. */
 extern int SSL_pending(const void *ssl) __attribute__((weak));
@@ -30,6 +31,7 @@ static bool session_has_decrypted_input(const struct esi_pq_session *session)
 }
 
 /* Only the first wait for a response can rely on new input: libpq does not say whether a read has left any.
+ * Even that wait must be short. Unread notifications may fill the socket, and the server then sends nothing.
  * False: an ordinary wait must follow. */
 static bool session_await_response(struct esi_pq_session *session, int64_t deadline_ns)
 {
@@ -37,7 +39,9 @@ static bool session_await_response(struct esi_pq_session *session, int64_t deadl
     if (PQstatus(session->connection) != CONNECTION_OK)
         return false;
     session->watched_fd = PQsocket(session->connection);
-    if (esi_wait_fd_input(session->watched_fd, &session->mark, deadline_ns) != ES_OK)
+    const int64_t soon_ns = es_deadline_in_ms(NEW_INPUT_MS);
+    const int64_t end_ns = deadline_ns == ES_INFINITY ? soon_ns : MIN(soon_ns, deadline_ns);
+    if (esi_wait_fd_input(session->watched_fd, &session->mark, end_ns) != ES_OK)
         return false;
     session->responded_ns = es_now_ns();
     return true;

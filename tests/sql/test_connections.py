@@ -34,7 +34,9 @@ class Connections(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.server = cls.enterClassContext(postgres.Server())
+        server = postgres.Server()
+        server.options = ['-k', server.folder]
+        cls.server = cls.enterClassContext(server)
         cls.standby = cls.enterClassContext(postgres.Standby(cls.server))
         cls.address = cls.server.uri + PATIENT
 
@@ -175,6 +177,13 @@ class Connections(unittest.TestCase):
         node = self.start([], self.relay(tls=tls).uri + PATIENT + '&sslmode=require', size=1)
         for size in range(3000, 8000, 100):
             self.assertEqual(len(node.rows("SELECT repeat('x', $1) FROM generate_series(1, 5)", size)), 5)
+
+    def test_a_response_arrives_after_notifications_have_filled_the_socket(self):
+        node = self.start([], f'{self.address}&host={self.server.folder}', size=1)
+        node.rows('LISTEN news')
+        self.server.ask("SELECT count(pg_notify('news', repeat('x', 7000) || n)) FROM generate_series(1, 200) AS n")
+        self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'", '1')
+        self.assertEqual(node.rows('SELECT 1 AS n'), [{'n': 1}])
 
     def test_the_cache_adds_no_round_trip(self):
         relay = self.relay()
