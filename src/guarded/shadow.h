@@ -10,15 +10,8 @@
 #define GUARDED_SHADOW_H
 
 #include <string.h>
+#include "base/shadow_address.h"
 #include "guarded/runtime.h"
-
-#if defined(__x86_64__)
-#define ESI_SHADOW_OFFSET ((uintptr_t)0x7fff8000)
-#elif defined(__aarch64__)
-#define ESI_SHADOW_OFFSET ((uintptr_t)1 << 36)
-#endif
-
-enum { ESI_GRANULE = 8 };
 
 enum esi_poison {
     ESI_POISON_ALLOCA_LEFT = 0xca,
@@ -52,11 +45,6 @@ extern struct esi_high_memory {
  * that needs malloc(). */
 void esi_shadow_map(void);
 
-ESI_CHECK_INLINE uint8_t *esi_shadow_of(uintptr_t address)
-{
-    return (uint8_t *)(address / ESI_GRANULE + ESI_SHADOW_OFFSET);
-}
-
 ESI_CHECK_INLINE uintptr_t esi_granule_up(uintptr_t value)
 {
     return (value + ESI_GRANULE - 1) & ~(uintptr_t)(ESI_GRANULE - 1);
@@ -70,19 +58,42 @@ ESI_CHECK_INLINE size_t esi_shadow_reach(uintptr_t address)
     return address < ESI_SHADOW_OFFSET && esi_address_end ? ESI_SHADOW_OFFSET - address : 0;
 }
 
+/* Returns eight bytes of the shadow, the first as the lowest. */
+ESI_CHECK_INLINE uint64_t esi_shadow_word(const uint8_t *at)
+{
+    _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "the first byte is the lowest");
+    uint64_t word;
+    __builtin_memcpy(&word, at, sizeof word);
+    return word;
+}
+
+/* Returns the first byte of the shadow in [start, end) that is not 0, or else `end`. */
+ESI_CHECK_INLINE const uint8_t *esi_shadow_skip_zeros(const uint8_t *start, const uint8_t *end)
+{
+    typedef uint64_t pair __attribute__((vector_size(16), aligned(1), may_alias));
+    const ptrdiff_t word_bytes = sizeof(uint64_t);
+    const uint8_t *at = start;
+    for (; end - at >= 4 * (ptrdiff_t)sizeof(pair); at += 4 * sizeof(pair)) {
+        const pair *pairs = (const pair *)at;
+        const pair all = pairs[0] | pairs[1] | pairs[2] | pairs[3];
+        if (all[0] | all[1])
+            break;
+    }
+    while (end - at >= word_bytes && esi_shadow_word(at) == 0)
+        at += word_bytes;
+    if (end - at < word_bytes && at > start && esi_shadow_word(end - word_bytes) == 0)
+        return end;
+    while (at < end && *at == 0)
+        at++;
+    return at;
+}
+
 /* Returns how many of the `bytes` at `address` may be used, before the first that may not. All are in reach. */
 ESI_CHECK_INLINE size_t esi_shadow_allowed(uintptr_t address, size_t bytes)
 {
     if (bytes == 0)
         return 0;
-    const uint8_t *at = esi_shadow_of(address), *last = esi_shadow_of(address + bytes - 1);
-    for (uint64_t words[4]; last - at >= (ptrdiff_t)sizeof words; at += sizeof words) {
-        __builtin_memcpy(words, at, sizeof words);
-        if (words[0] | words[1] | words[2] | words[3])
-            break;
-    }
-    while (at < last && *at == 0)
-        at++;
+    const uint8_t *at = esi_shadow_skip_zeros(esi_shadow_of(address), esi_shadow_of(address + bytes - 1));
     const int8_t value = (int8_t)*at;
     if (value == 0)
         return bytes;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/fail.h"
 #include "base/shadow.h"
+#include "base/shadow_address.h"
 #include "platform/advise.h"
 #include "platform/stack_abandoned.h"
 #include "platform/stack_announce.h"
@@ -28,6 +29,8 @@
 #define COLOUR_BYTES 128u
 
 #define CACHE_MAX 64
+
+#define RED_ZONE_FACTOR 4
 
 _Static_assert(ESI_STACK_MIN << (ESI_STACK_CLASSES - 1) == ESI_STACK_MAX,
                "the classes end at the largest stack");
@@ -49,16 +52,22 @@ static uint32_t between(size_t value, uint32_t least, uint32_t most)
     return value < least ? least : value > most ? most : (uint32_t)value;
 }
 
+/* The frames of a guarded build are larger, and so are its stacks. */
+static size_t with_red_zones(size_t size_bytes)
+{
+    return esi_shadow_is_on() ? RED_ZONE_FACTOR * size_bytes : size_bytes;
+}
+
 /* How many warm stacks a cache and a pool may hold: limited in number for small stacks, in bytes for large
  * ones. */
 static uint32_t cache_limit(unsigned size_class)
 {
-    return between(((size_t)4 << 20) / esi_slab_stack_bytes(size_class), 2, CACHE_MAX);
+    return between(with_red_zones((size_t)4 << 20) / esi_slab_stack_bytes(size_class), 2, CACHE_MAX);
 }
 
 static uint32_t pool_limit(unsigned size_class)
 {
-    return between(((size_t)64 << 20) / esi_slab_stack_bytes(size_class), 2, 1024);
+    return between(with_red_zones((size_t)64 << 20) / esi_slab_stack_bytes(size_class), 2, 1024);
 }
 
 unsigned esi_stack_class_for(size_t size_bytes)
@@ -70,10 +79,11 @@ unsigned esi_stack_class_for(size_t size_bytes)
     return size_class;
 }
 
-/* The frames of a guarded build are larger. */
-static size_t size_with_red_zones(size_t size_bytes)
+unsigned esi_stack_class_to_open(size_t size_bytes)
 {
-    return between(4 * size_bytes, 2 * ESI_STACK_DEFAULT, ESI_STACK_MAX);
+    if (esi_shadow_is_on())
+        size_bytes = between(with_red_zones(size_bytes), 2 * ESI_STACK_DEFAULT, ESI_STACK_MAX);
+    return esi_stack_class_for(size_bytes);
 }
 
 /* ---- warm and cold ---- */
@@ -109,14 +119,19 @@ static struct esi_stack *stack_describe(struct esi_stack_slab *slab, unsigned sl
     return stack;
 }
 
-/* Gets the uppermost page of each stack in `chain` by one system call, in place of a page fault for each. */
+/* Gets the uppermost page of each stack in `chain`, and of its shadow, by one system call instead of a page fault
+ * for each. */
 static void stack_populate(const struct esi_stack *chain)
 {
-    const size_t page = (size_t)getpagesize();
-    struct iovec ranges[ESI_SLAB_SLOTS_MAX];
+    const uintptr_t page = (uintptr_t)getpagesize();
+    struct iovec ranges[2 * ESI_SLAB_SLOTS_MAX];
     size_t count = 0;
-    for (; chain; chain = chain->next)
-        ranges[count++] = (struct iovec){chain->low + esi_slab_stack_bytes(chain->size_class) - page, page};
+    for (const struct esi_stack *s = chain; s; s = s->next)
+        ranges[count++] = (struct iovec){s->low + esi_slab_stack_bytes(s->size_class) - page, page};
+    for (const struct esi_stack *s = chain; s && esi_shadow_is_on(); s = s->next) {
+        const uintptr_t top = (uintptr_t)esi_shadow_of((uintptr_t)s->high - 1);
+        ranges[count++] = (struct iovec){(void *)(top & ~(page - 1)), page};
+    }
     (void)esi_advise_ranges(ranges, count, MADV_POPULATE_WRITE); /* else the pages come by faults */
 }
 
@@ -332,8 +347,7 @@ es_err esi_stack_open(struct esi_stack_cache *cache, size_t size_bytes, struct e
         return ES_EINVAL;
     if (esi_fail_is_armed() && esi_fail_injection())
         return ES_ENOMEM;
-    unsigned size_class =
-        esi_stack_class_for(esi_shadow_is_on() ? size_with_red_zones(size_bytes) : size_bytes);
+    unsigned size_class = esi_stack_class_to_open(size_bytes);
     struct esi_stack *stack = cache ? cache_take(cache, size_class) : NULL;
     if (!stack) {
         es_err err = stack_take_batch(cache, size_class, &stack);

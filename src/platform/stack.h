@@ -94,6 +94,9 @@ void esi_stack_cache_flush(struct esi_stack_cache *cache);
 /* Returns the smallest class whose stacks have `size_bytes`, which is at most ESI_STACK_MAX. Any thread. */
 unsigned esi_stack_class_for(size_t size_bytes);
 
+/* Returns the class that esi_stack_open() chooses, which is larger in a guarded build. Any thread. */
+unsigned esi_stack_class_to_open(size_t size_bytes);
+
 /* Opens a stack of `size_bytes`, rounded up to a class, less at most 2 KiB at its top (an offset that
  * spreads stacks over the lines of the caches). On ES_OK the caller owns `*out`; the memory is
  * not cleared. On an error `*out` is unchanged.

@@ -107,8 +107,6 @@ static inline void esi_stack_announce_closed(struct esi_stack *stack)
 static inline void esi_stack_announce_cooled(struct esi_stack *stack)
 {
     esi_stack_announce_fresh(stack);
-    if (esi_shadow_is_on())
-        esi_shadow.release((uintptr_t)stack->guard_low, (uintptr_t)stack->high);
 #if ESI_TSAN
     if (stack->tsan_fiber)
         __tsan_destroy_fiber(stack->tsan_fiber);

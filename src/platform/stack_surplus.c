@@ -9,6 +9,7 @@
 #include "platform/advise.h"
 #include "platform/clock.h"
 #include "platform/stack_announce.h"
+#include "platform/stack_shadow.h"
 #include "platform/stack_slab.h"
 
 enum { SURPLUS_CLASSES = 9 };
@@ -25,6 +26,11 @@ static struct {
 
 /* ---- at once ---- */
 
+static bool stacks_are_adjacent(const struct esi_stack *lower, const struct esi_stack *upper)
+{
+    return upper->slab == lower->slab && upper->slot == lower->slot + 1;
+}
+
 /* Gives the pages of `count` stacks, sorted by address, back to the kernel, and their slots to the slabs.
  * Each system call interrupts all other cores of the node, so neighbours are one range. The guards in it
  * stay. */
@@ -32,13 +38,14 @@ static void surplus_release_sorted(struct esi_stack *const *stacks, size_t count
 {
     struct iovec ranges[ESI_SLAB_SLOTS_MAX];
     size_t range_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        const size_t bytes = esi_slab_stack_bytes(stacks[i]->size_class);
+    for (size_t i = 0, first = 0; i < count; i++) {
         esi_stack_announce_cooled(stacks[i]);
-        if (i > 0 && stacks[i]->slab == stacks[i - 1]->slab && stacks[i]->slot == stacks[i - 1]->slot + 1)
-            ranges[range_count - 1].iov_len += ESI_STACK_GUARD + bytes;
-        else
-            ranges[range_count++] = (struct iovec){stacks[i]->low, bytes};
+        if (i + 1 < count && stacks_are_adjacent(stacks[i], stacks[i + 1]))
+            continue;
+        const char *end = stacks[i]->low + esi_slab_stack_bytes(stacks[i]->size_class);
+        ranges[range_count++] = (struct iovec){stacks[first]->low, (size_t)(end - stacks[first]->low)};
+        esi_stack_shadow_release(stacks[first], stacks[i]);
+        first = i + 1;
     }
     if (range_count < 2 || !esi_advise_ranges(ranges, range_count, MADV_DONTNEED))
         for (size_t i = 0; i < range_count; i++)

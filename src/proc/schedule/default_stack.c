@@ -3,7 +3,6 @@
 
 #include <pthread.h>
 #include "base/assert.h"
-#include "base/shadow.h"
 #include "base/uninterrupted.h"
 
 enum { NO_CLASS = UINT8_MAX };
@@ -17,8 +16,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static void default_stack_set(size_t size_bytes)
 {
     esi_assert(size_bytes <= ESI_STACK_MAX);
-    /* A guarded build must see each stack being opened and closed. */
-    const unsigned size_class = esi_shadow_is_on() ? NO_CLASS : esi_stack_class_for(size_bytes);
+    const unsigned size_class = esi_stack_class_to_open(size_bytes);
     atomic_store_explicit(&default_bytes, size_bytes, memory_order_relaxed);
     atomic_store_explicit(&esi_default_stack_class, (uint8_t)size_class, memory_order_relaxed);
 }

@@ -2,10 +2,12 @@
 #include "proc/schedule/hibernate.h"
 
 #include <sched.h>
+#include <string.h>
 #include "base/layout.h"
 #include "base/log.h"
 #include "platform/context.h"
 #include "platform/stack_protect.h"
+#include "platform/stack_shadow.h"
 #include "platform/valgrind.h"
 #include "proc/affinity/affinity.h"
 #include "proc/affinity/callers.h"
@@ -35,7 +37,9 @@ static struct {
  * addresses near an earlier one. So a kept word is stored as its XOR with one of the BASES latest kept words: a
  * byte with `index of the base << 4 | length`, and so many bytes of the XOR, the lowest first. The bases are
  * zero at first, and kept word N replaces base N % BASES. Base number BASES stays zero.
- * src/gdb/engset_gdb/stacks.py reads this too. */
+ * src/gdb/engset_gdb/stacks.py reads this too.
+ *
+ * In a guarded build the copy of a stack ends with a pointer to the copy of its shadow, or with NULL. */
 enum { BASES = 15 };
 struct frozen {
     void *sp; /* the address of the first word */
@@ -130,21 +134,20 @@ static uint8_t how(const struct esi_process *p)
     return atomic_load_explicit(&p->is_hibernated, memory_order_relaxed);
 }
 
-/* NULL: the copy would be too large, or there is no memory. */
-static struct frozen *freeze(struct esi_process *p, size_t word_count)
+/* The copy ends with `spare_bytes` of zeros. NULL: it would be too large, or there is no memory. */
+static struct frozen *freeze(void *start, size_t word_count, size_t spare_bytes)
 {
-    const uint64_t *words = (const uint64_t *)(void *)p->fiber.sp;
+    const uint64_t *words = start;
     esi_valgrind_make_defined(words, word_count * sizeof *words);
     const size_t kept_count = count_kept(words, word_count);
     if (kept_count * sizeof *words > COPY_MAX)
         return NULL;
-    size_t bytes =
-        sizeof(struct frozen) + bitmap_words(word_count) * sizeof *words + pack(words, word_count, NULL);
+    const size_t bytes = sizeof(struct frozen) + bitmap_words(word_count) * sizeof *words +
+                         pack(words, word_count, NULL) + spare_bytes;
     struct frozen *frozen = esi_block_alloc_zeroed(bytes);
     if (!frozen)
         return NULL;
-    *frozen =
-        (struct frozen){.sp = p->fiber.sp, .word_count = (uint32_t)word_count, .bytes = (uint32_t)bytes};
+    *frozen = (struct frozen){.sp = start, .word_count = (uint32_t)word_count, .bytes = (uint32_t)bytes};
     pack(words, word_count, frozen->packed);
     return frozen;
 }
@@ -164,6 +167,26 @@ static void frozen_put_back(const struct esi_process *p, struct frozen *frozen)
     if (!hibernate_unpack(frozen))
         hibernate_log_lost_write(p);
     esi_block_free(frozen, frozen->bytes);
+}
+
+/* The shadow of a discarded stack would keep a page, and is not needed: each access to the stack faults. */
+static void shadow_freeze(const struct esi_stack *stack, struct frozen *frozen)
+{
+    const uintptr_t low = (uintptr_t)esi_shadow_of((uintptr_t)frozen->sp) & ~(sizeof(uint64_t) - 1);
+    const uintptr_t high = (uintptr_t)esi_shadow_of((uintptr_t)stack->high);
+    esi_assert(high % sizeof(uint64_t) == 0);
+    const void *copy = freeze((void *)low, (high - low) / sizeof(uint64_t), 0);
+    memcpy((char *)frozen + frozen->bytes - sizeof copy, (const void *)&copy, sizeof copy);
+    if (copy)
+        esi_stack_shadow_release(stack, stack);
+}
+
+static void shadow_put_back(const struct esi_process *p, const struct frozen *frozen)
+{
+    void *copy;
+    memcpy((void *)&copy, (const char *)frozen + frozen->bytes - sizeof copy, sizeof copy);
+    if (copy)
+        frozen_put_back(p, copy);
 }
 
 static void search_include(const struct esi_stack *stack)
@@ -218,7 +241,8 @@ void esi_hibernate_stack(struct esi_process *p)
     /* Otherwise a write of another thread between the copy and the guard would be lost. */
     if (!esi_stack_forbid_writes(stack, sp))
         return;
-    struct frozen *frozen = freeze(p, bytes / sizeof(uint64_t));
+    struct frozen *frozen =
+        freeze(p->fiber.sp, bytes / sizeof(uint64_t), esi_shadow_is_on() ? sizeof(void *) : 0);
     if (!frozen) {
         esi_stack_allow_writes(stack, sp);
         return;
@@ -227,6 +251,8 @@ void esi_hibernate_stack(struct esi_process *p)
         frozen_put_back(p, frozen);
         return;
     }
+    if (esi_shadow_is_on())
+        shadow_freeze(stack, frozen);
     p->fiber.sp = (void *)frozen;
     atomic_store_explicit(&p->is_hibernated, ESI_HIBERNATED, memory_order_release);
 }
@@ -237,6 +263,8 @@ static __attribute__((noinline)) void hibernate_wake(struct esi_process *p)
     if (how(p) == ESI_HIBERNATED) {
         struct frozen *frozen = (struct frozen *)(void *)p->fiber.sp;
         p->fiber.sp = frozen->sp;
+        if (esi_shadow_is_on())
+            shadow_put_back(p, frozen);
         esi_stack_reopen(p->fiber.stack, frozen->sp);
         frozen_put_back(p, frozen);
     }
