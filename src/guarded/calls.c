@@ -282,10 +282,30 @@ ESI_CHECK_INLINE void found(word address, word match, size_t match_bytes)
         text(address, 1, SIZE_MAX);
 }
 
-/* A comparison reads up to the first difference. */
-static ESI_CHECK_CODE void compares(word left, word right, size_t length_max, bool ignores_case)
+/* Returns a number of bytes, in whole words, in which two strings neither differ nor end. It may read past their
+ * ends, but not into another page. */
+ESI_CHECK_INLINE size_t equal_words(word left, word right, size_t length_max)
 {
+    enum { PAGE_BYTES_MIN = 4096 };
+    const uint64_t ones = UINT64_C(0x0101010101010101);
+    const size_t in_pages =
+        least(PAGE_BYTES_MIN - left % PAGE_BYTES_MIN, PAGE_BYTES_MIN - right % PAGE_BYTES_MIN);
+    const size_t limit = least(length_max, in_pages);
     size_t count = 0;
+    for (uint64_t l, r; count + sizeof l <= limit; count += sizeof l) {
+        __builtin_memcpy(&l, (const void *)(left + count), sizeof l);
+        __builtin_memcpy(&r, (const void *)(right + count), sizeof r);
+        const bool has_zero_byte = (l - ones) & ~l & ones << 7;
+        if (l != r || has_zero_byte)
+            break;
+    }
+    return count;
+}
+
+/* A comparison reads up to the first difference. */
+ESI_CHECK_INLINE void compares(word left, word right, size_t length_max, bool ignores_case)
+{
+    size_t count = equal_words(left, right, length_max);
     while (count < length_max) {
         const int l = ((const uint8_t *)left)[count], r = ((const uint8_t *)right)[count];
         count++;
