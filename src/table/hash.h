@@ -78,6 +78,13 @@ ESI_INLINE uint64_t esi_hash_bytes(es_bin key, const uint64_t secret[2])
     return esi_hash_fold(a ^ secret[0], b ^ state) + (key.size << 3);
 }
 
+/* Compares the first and the last `width` of `size` bytes. */
+ESI_INLINE bool esi_hash_ends_are_equal(const uint8_t *a, const uint8_t *b, size_t size, size_t width)
+{
+    return esi_hash_load(a, width) == esi_hash_load(b, width) &&
+           esi_hash_load(a + size - width, width) == esi_hash_load(b + size - width, width);
+}
+
 ESI_INLINE bool esi_hash_has_key(const struct esi_entry *entry, struct esi_search *search)
 {
     if (!search->bytes.data)
@@ -86,10 +93,13 @@ ESI_INLINE bool esi_hash_has_key(const struct esi_entry *entry, struct esi_searc
     const size_t size = search->bytes.size;
     if (entry->words[0] != ESI_HEADER(ESI_BIN, (size + 7) / 8) || entry->words[1] != 8 * size)
         return false;
-    if (size < 8 || size > 16)
-        return memcmp(own, other, size) == 0;
-    return esi_hash_load(own, 8) == esi_hash_load(other, 8) &&
-           esi_hash_load(own + size - 8, 8) == esi_hash_load(other + size - 8, 8);
+    if (size >= 8 && size <= 16)
+        return esi_hash_ends_are_equal(own, other, size, 8);
+    if (size >= 4 && size < 8)
+        return esi_hash_ends_are_equal(own, other, size, 4);
+    if (size >= 2 && size < 4)
+        return esi_hash_ends_are_equal(own, other, size, 2);
+    return memcmp(own, other, size) == 0;
 }
 
 ESI_INLINE struct esi_entry *esi_hash_slot_entry(const struct esi_hash_slot *slot)

@@ -263,7 +263,8 @@ static es_err write_increment(struct esi_table_op *op, int64_t amount, int64_t *
     return error != ES_OK || value ? error : write_put_if(op, es_none(), es_lend(*sum));
 }
 
-es_err esi_table_increment(es_table table, es_term key, int64_t amount, int64_t *out)
+static __attribute__((noinline)) es_err increment_any(es_table table, es_term key, int64_t amount,
+                                                      int64_t *out)
 {
     struct esi_table_op op;
     write_begin(&op, "es_table_increment", table, key);
@@ -278,6 +279,60 @@ es_err esi_table_increment(es_table table, es_term key, int64_t amount, int64_t 
     if (error == ES_OK && out)
         *out = sum;
     return error;
+}
+
+/* The key was missing just now. */
+static __attribute__((noinline)) es_err increment_new(es_table table, es_term key, int64_t amount,
+                                                      int64_t *out)
+{
+    struct esi_table_op op;
+    write_begin(&op, "es_table_increment", table, key);
+    write_refuse_bag(&op); /* another table may have got the name */
+    const es_err error = write_put_if(&op, es_none(), es_lend(amount));
+    if (error == ES_EEXIST)
+        return increment_any(table, key, amount, out);
+    if (error == ES_OK && out)
+        *out = amount;
+    return error;
+}
+
+/* The fast path: a set has a small counter under a word or a short binary, and the sum is small too. */
+ESI_INLINE es_err increment_as(es_table table, es_term key, enum esi_key_form form, es_bin bytes,
+                               int64_t amount, int64_t *out)
+{
+    struct esi_table_op op;
+    esi_table_op_begin(&op, "es_table_increment", table);
+    if (op.kind != ES_TABLE_SET)
+        return increment_any(table, key, amount, out);
+    esi_table_op_hash_key(&op, key, form, bytes);
+    esi_table_op_enter(&op);
+    esi_table_op_lock(&op, NULL);
+    es_term *counter = esi_table_op_find(&op);
+    const bool is_small = counter && esi_tag(counter->w) == ESI_TAG_INT && esi_fits_small(amount);
+    const int64_t sum = is_small ? esi_small(counter->w) + amount : amount;
+    const bool is_done = is_small && esi_fits_small(sum);
+    if (is_done)
+        counter->w = esi_word_of_small(sum);
+    esi_table_op_unlock(&op);
+    esi_table_op_leave(&op);
+    if (!counter)
+        return increment_new(table, key, amount, out);
+    if (!is_done)
+        return increment_any(table, key, amount, out);
+    if (out)
+        *out = sum;
+    return ES_OK;
+}
+
+es_err esi_table_increment(es_table table, es_term key, int64_t amount, int64_t *out)
+{
+    es_bin bytes = {0};
+    const enum esi_key_form form = esi_key_form(key, &bytes);
+    if (form == ESI_KEY_WORD)
+        return increment_as(table, key, ESI_KEY_WORD, bytes, amount, out);
+    if (form == ESI_KEY_BYTES && bytes.data)
+        return increment_as(table, key, ESI_KEY_BYTES, bytes, amount, out);
+    return increment_any(table, key, amount, out);
 }
 
 /* Sets a field to `value`. If `number` is given, it adds that instead, and writes the sum there. */

@@ -24,6 +24,24 @@ TABLE_STORY(a_literal_and_its_copy_are_one_key, play)
     }
 }
 
+TABLE_STORY(a_counter_is_found_under_each_short_key_and_grows_past_a_word, play)
+{
+    static const char text[] = "abcdefghijklmnopqrstuvwxyz";
+    es_table table = new_table(.kind = ES_TABLE_SET);
+    for (size_t size = 0; size < sizeof text; size++) {
+        const es_term key = es_keep(es_bytes(text, size));
+        const int64_t amounts[] = {ESI_SMALL_MAX - 1, 1, 1, -2, INT64_MIN, INT64_MAX};
+        int64_t expected = 0, sum = 0;
+        for (size_t i = 0; i < sizeof amounts / sizeof *amounts; i++) {
+            expected += amounts[i];
+            EXPECT_INT(es_table_increment(table, es_bytes(text, size), amounts[i], &sum), ES_OK);
+            EXPECT_INT(sum, expected);
+            EXPECT(es_table_lookup(table, key, expected));
+        }
+    }
+    EXPECT_INT(es_table_size(table), sizeof text);
+}
+
 TABLE_STORY(patterns_choose_among_entries_and_take_leaves_the_others, play)
 {
     es_table table = new_table(.kind = ES_TABLE_BAG);
