@@ -1,13 +1,19 @@
 /* runq.c - see runq.h. */
 #include "proc/schedule/runq.h"
 
+#include <sys/param.h>
 #include "base/assert.h"
+#include "base/shadow.h"
+#include "base/shadow_address.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker.h"
 
 /* YOUTH is in units of `since`, about a millisecond each. A new process that has waited so long goes to the
  * line of its priority; otherwise later new processes would run before it for ever. */
 enum { LOW_EVERY = 8, YOUTH = 4 };
+
+/* In a longer queue, a process has left the cache when its turn comes. */
+enum { CACHED_LENGTH_MAX = 256 };
 
 void esi_runq_init(struct esi_runq *q)
 {
@@ -151,7 +157,7 @@ static struct esi_list *out_of_line(struct esi_runq *q, const struct esi_list *l
     return node;
 }
 
-static struct esi_list *pop_line(struct esi_runq *q)
+static inline __attribute__((always_inline)) struct esi_list *pop_line(struct esi_runq *q)
 {
     struct esi_list *line = choose(q);
     return out_of_line(q, line, esi_list_pop_front(line));
@@ -199,6 +205,51 @@ static __attribute__((noinline)) struct esi_list *take_or_go_on(struct esi_runq 
     return node;
 }
 
+ESI_INLINE void prefetch_lines(uintptr_t start, size_t bytes)
+{
+    enum { LINE_BYTES = 64 };
+    for (size_t at = 0; at < bytes; at += LINE_BYTES)
+        __builtin_prefetch((const void *)(start + at), 1);
+}
+
+/* `p` runs after the process that was just taken. Fetches what its turn begins with, and the control block of the
+ * one after it. A thief may run `p` meanwhile: its fields are only hints, and control blocks stay mapped. */
+static __attribute__((noinline, no_sanitize("thread"))) void
+runq_prefetch(const volatile struct esi_process *p)
+{
+    enum { FRAME_BYTES = 2 * ESI_WAIT_FRAMES, MESSAGE_BYTES = 192, PAGE_BYTES_MIN = 4096 };
+    const uintptr_t after = (uintptr_t)p->in_queue.next - offsetof(struct esi_process, in_queue);
+    const uintptr_t sp = p->fiber.stack ? (uintptr_t)p->fiber.sp : 0;
+    const uintptr_t pushed = atomic_load_explicit(&p->inbox, memory_order_relaxed);
+    const uintptr_t message = pushed > ESI_INBOX_WAITING ? pushed : (uintptr_t)p->mailbox.messages.next;
+    const uintptr_t spent = (uintptr_t)p->spent;
+    /* The page after the top of a stack is a guard. */
+    const size_t frame_bytes = MIN((size_t)FRAME_BYTES, PAGE_BYTES_MIN - sp % PAGE_BYTES_MIN);
+    /* First one line of each page, so that the walks of the page tables overlap. */
+    prefetch_lines(sp, sp ? 1 : 0);
+    prefetch_lines(after, 1);
+    if (sp && esi_shadow_is_on())
+        prefetch_lines((uintptr_t)esi_shadow_of(sp), FRAME_BYTES / ESI_GRANULE);
+    prefetch_lines(message, MESSAGE_BYTES);
+    prefetch_lines(spent ? spent : message, MESSAGE_BYTES);
+    prefetch_lines(after, offsetof(struct esi_process, call));
+    prefetch_lines(sp, sp ? frame_bytes : 0);
+}
+
+/* Completes esi_runq_take() for a long queue without new processes, and releases the lock. */
+static __attribute__((noinline)) struct esi_process *runq_take_ahead(struct esi_runq *q)
+{
+    struct esi_list *line = choose(q);
+    struct esi_list *node = out_of_line(q, line, esi_list_pop_front(line));
+    const struct esi_process *next = runq_process_of(esi_list_first(line));
+    if (node)
+        runq_count(q, -1);
+    esi_spin_unlock(&q->lock);
+    if (next)
+        runq_prefetch(next);
+    return runq_process_of(node);
+}
+
 struct esi_process *esi_runq_take(struct esi_runq *q, bool *goes_on)
 {
     int32_t length = atomic_load_explicit(&q->length, memory_order_relaxed);
@@ -212,6 +263,8 @@ struct esi_process *esi_runq_take(struct esi_runq *q, bool *goes_on)
         node = take_or_go_on(q, goes_on);
     } else {
         *goes_on = false;
+        if (__builtin_expect(length > CACHED_LENGTH_MAX, 0))
+            return runq_take_ahead(q);
         node = pop_line(q);
     }
     if (node)
