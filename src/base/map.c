@@ -251,3 +251,26 @@ struct esi_map_node *esi_map_next_after(const struct esi_map *map, struct esi_ke
     }
     return best;
 }
+
+int esi_map_list_after(const struct esi_map *map, struct esi_key key, struct esi_map_node **nodes,
+                       int count_max)
+{
+    struct esi_map_node *pending[MOST_DEPTH]; /* each comes before its right side; the last one is next */
+    int depth = 0, count = 0;
+    for (struct esi_map_node *node = map->root; count < count_max;) {
+        if (!node && depth == 0)
+            break;
+        if (!node) {
+            nodes[count] = pending[--depth];
+            node = nodes[count++]->right;
+        } else if (map_compare(node->key, key) > 0) {
+            esi_assert(depth < MOST_DEPTH);
+            __builtin_prefetch(node->right);
+            pending[depth++] = node;
+            node = node->left;
+        } else {
+            node = node->right;
+        }
+    }
+    return count;
+}

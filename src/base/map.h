@@ -52,4 +52,9 @@ struct esi_map_node *esi_map_first(const struct esi_map *map);
  * steps. */
 struct esi_map_node *esi_map_next_after(const struct esi_map *map, struct esi_key key);
 
+/* Writes the first `count_max` nodes with keys greater than `key` to `nodes`, in order, and returns how many
+ * there are. It descends from the root only once. */
+int esi_map_list_after(const struct esi_map *map, struct esi_key key, struct esi_map_node **nodes,
+                       int count_max);
+
 #endif

@@ -257,3 +257,21 @@ release:
     esi_offheap_release_until(chain, before);
     return es_none();
 }
+
+/* All pointers of the terms lead into the block, so they move with it. */
+es_term esi_term_clone(const struct esi_term_block *from, uint64_t *to, struct esi_offheap **chain)
+{
+    const uintptr_t distance = (uintptr_t)to - (uintptr_t)from->words; /* it may wrap */
+    const uint64_t *end = to + from->word_count;
+    memcpy(to, from->words, from->word_count * sizeof *to);
+    for (uint64_t *at = to; at < end; at++) {
+        if (esi_tag(*at) == ESI_TAG_HEADER)
+            at += esi_box_body(*at) - esi_box_terms(*at);
+        else if (is_pointer(*at))
+            *at += distance;
+    }
+    *chain = from->chain;
+    for (struct esi_offheap **link = chain; *link; link = &(*link)->next)
+        *link = (struct esi_offheap *)((uintptr_t)*link + distance);
+    return (es_term){from->term.w + distance};
+}

@@ -94,6 +94,21 @@ size_t esi_term_find_invalid(es_term term);
  * Then it returns "no term" and leaves `*chain` unchanged. */
 es_term esi_term_copy(es_term term, uint64_t *to, struct esi_offheap **chain);
 
+/* What esi_term_copy() has made of a term that is more than one word, with a chain that was empty. */
+struct esi_term_block {
+    es_term term;
+    const uint64_t *words;
+    size_t word_count;
+    struct esi_offheap *chain;
+};
+
+/* Duplicates such a block, faster than esi_term_copy() would. Returns the term in the words at `to`, and writes
+ * their chain to `*chain`. The clone takes over a reference to each binary from esi_offheap_add_references(). */
+es_term esi_term_clone(const struct esi_term_block *from, uint64_t *to, struct esi_offheap **chain);
+
+/* Adds `count` references to each shared binary of a chain. A negative count returns those that were not used. */
+void esi_offheap_add_references(const struct esi_offheap *chain, int64_t count);
+
 /* Releases the references of all shared binaries of a chain. NULL has no effect. Does not free the words that
  * contain them. */
 void esi_offheap_release(struct esi_offheap *chain);

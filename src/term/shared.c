@@ -149,6 +149,13 @@ size_t esi_offheap_bytes(const struct esi_offheap *chain, const struct esi_offhe
     return bytes;
 }
 
+/* relaxed: the chain keeps its own reference, so no count reaches 0. */
+void esi_offheap_add_references(const struct esi_offheap *chain, int64_t count)
+{
+    for (; chain && count != 0; chain = chain->next)
+        atomic_fetch_add_explicit(&chain->shared->count, (uint64_t)count, memory_order_relaxed);
+}
+
 void esi_offheap_release_until(struct esi_offheap **chain, const struct esi_offheap *before)
 {
     while (*chain != before) {

@@ -26,6 +26,20 @@ static size_t check(const struct esi_map_node *node, const struct esi_key *low, 
     return check(node->left, low, &node->key) + check(node->right, &node->key, high) + 1;
 }
 
+static void assert_listed(const struct esi_map *map, uint64_t number, int count_max)
+{
+    struct esi_map_node *listed[NUMBERS];
+    const int count = esi_map_list_after(map, key_of(number), listed, count_max);
+    const struct esi_map_node *node = esi_map_next_after(map, key_of(number));
+    assert_in_range(count, 0, count_max);
+    for (int i = 0; i < count; i++) {
+        assert_ptr_equal(listed[i], node);
+        node = esi_map_next_after(map, listed[i]->key);
+    }
+    if (count < count_max)
+        assert_null(node);
+}
+
 static void assert_same(struct esi_map *map, struct esi_map_node *nodes, const bool *is_in)
 {
     int count = 0;
@@ -41,6 +55,8 @@ static void assert_same(struct esi_map *map, struct esi_map_node *nodes, const b
         node = esi_map_next_after(map, node->key);
     }
     assert_null(node);
+    for (uint64_t i = 0; i < NUMBERS; i += 23)
+        assert_listed(map, i, (int)(i % 40));
 }
 
 static void test_random_changes_agree_with_a_plain_array(void **state)

@@ -223,7 +223,7 @@ SHORT_STORY(a_read_right_after_the_end_of_the_scope_finds_the_members)
 
 SHORT_STORY(the_members_of_a_group_share_the_bytes_of_a_literal)
 {
-    enum { JOINS = 10 };
+    enum { JOINS = 70 }; /* more than two batches of a broadcast */
     static const char bytes[16384];
     for (int i = 0; i < JOINS; i++)
         EXPECT(es_pg_join(scope, red, es_self()) == ES_OK);

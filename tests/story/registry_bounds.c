@@ -1,5 +1,6 @@
 /* registry_bounds.c - registries and groups bound the work of a step, the waits for starts, and memory. */
 #include <engset.h>
+#include "bounds.h"
 #include "link/step.h"
 #include "proc/process/charge.h"
 #include "quiet.h"
@@ -223,6 +224,107 @@ REGISTRY_STORY(a_process_that_is_killed_at_any_step_of_a_listing_leaves_nothing,
     for (int i = 0; i < MANY; i++)
         kill_and_wait(es_registry_whereis(rooms, i));
     EXPECT_INT(esi_shared_live(), binaries);
+}
+
+/* ---- broadcasts ---- */
+
+/* More than a batch of the broadcast, and more than a run queue that is still in the cache. */
+enum { LISTENERS = 300 };
+
+/* Returns each message to `test`. */
+static void listens(es_term test)
+{
+    es_term said;
+    EXPECT_INT(es_registry_join(rooms, "all", 0), ES_OK);
+    es_send(test, joined);
+    for (;;)
+        es_receive
+            es_case(&said)
+                es_send(test, ES_TUPLE(es_self(), said));
+}
+
+static void listeners_start(es_pid pids[LISTENERS])
+{
+    for (int i = 0; i < LISTENERS; i++) {
+        pids[i] = es_spawn(listens, es_self());
+        EXPECT(got(joined));
+    }
+}
+
+static void expect_heard(es_pid listener, es_term expected)
+{
+    es_term said;
+    es_receive
+        es_case(ES_TUPLE(listener, &said))
+            EXPECT_EQUAL(said, expected);
+}
+
+REGISTRY_STORY(each_member_gets_whole_copies_in_the_order_of_the_sends, play)
+{
+    static es_pid pids[LISTENERS];
+    const es_ref ref = es_make_ref();
+    const es_term nested = es_lend(ES_TUPLE(news, LONG_TEXT, ES_LIST(1.5, "short", ES_CONS(INT64_MAX, ref)),
+                                            ES_MAP(1, es_bytes(long_text, 99), 2, ES_TUPLE(es_self()))));
+    const int64_t live_before = esi_shared_live();
+    listeners_start(pids);
+    EXPECT_INT(es_registry_send(rooms, "all", nested), LISTENERS);
+    EXPECT_INT(esi_shared_live(), live_before + 2);
+    es_send(pids[0], result);
+    EXPECT_INT(es_registry_send_except(rooms, "all", pids[0], ES_TUPLE(news, 2)), LISTENERS - 1);
+    for (int i = 0; i < LISTENERS; i++) {
+        expect_heard(pids[i], nested);
+        expect_heard(pids[i], i == 0 ? es_lend(result) : es_lend(ES_TUPLE(news, 2)));
+        kill_and_wait(pids[i]);
+    }
+    EXPECT(is_quiet());
+    REPEAT_UNTIL(esi_shared_live() == live_before, es_sleep(1));
+}
+
+static void joins_and_sleeps(es_term test)
+{
+    EXPECT_INT(es_registry_join(rooms, "all", 0), ES_OK);
+    es_send(test, joined);
+    es_sleep(ES_INFINITY);
+}
+
+REGISTRY_STORY(a_broadcast_applies_the_message_limit_of_each_member, play)
+{
+    es_ref monitor;
+    const es_pid limited =
+        es_spawn_opt(ES_WITH(.message_limit = 1, .monitor = &monitor), joins_and_sleeps, es_self());
+    EXPECT(got(joined));
+    const es_pid other = es_spawn(listens, es_self());
+    EXPECT(got(joined));
+    for (int i = 0; i < 2; i++) {
+        EXPECT_INT(es_registry_send(rooms, "all", ES_TUPLE(i, LONG_TEXT)), 2);
+        expect_heard(other, es_lend(ES_TUPLE(i, LONG_TEXT)));
+    }
+    EXPECT(got_down(monitor, limited, es_am_message_limit));
+}
+
+static void publishes(es_term test)
+{
+    es_send(test, go);
+    for (;;)
+        EXPECT_INT(es_registry_send(rooms, "all", ES_TUPLE(news, LONG_TEXT)), LISTENERS);
+}
+
+REGISTRY_STORY(a_process_that_is_killed_in_a_broadcast_leaves_no_copy, play_in_ten_worlds)
+{
+    static es_pid pids[LISTENERS];
+    const int64_t live_before = esi_shared_live();
+    for (int i = 0; i < LISTENERS; i++) {
+        pids[i] = es_spawn(joins_and_sleeps, es_self());
+        EXPECT(got(joined));
+    }
+    const es_pid publisher = es_spawn(publishes, es_self());
+    EXPECT(got(go));
+    while (esi_shared_live() == live_before)
+        es_yield();
+    kill_and_wait(publisher);
+    for (int i = 0; i < LISTENERS; i++)
+        kill_and_wait(pids[i]);
+    REPEAT_UNTIL(esi_shared_live() == live_before, es_sleep(1));
 }
 
 /* ---- waits for starts ---- */

@@ -199,9 +199,10 @@ SWEEP(esi_pg_members, 0)
 SWEEP(esi_pg_send, 0)
 {
     static const char bytes[1000];
-    EXPECT(es_pg_join(sweep, nothing, es_self()) == ES_OK);
+    for (int i = 0; i < 2; i++) /* two members get clones */
+        EXPECT(es_pg_join(sweep, nothing, es_self()) == ES_OK);
     const int64_t sent = TRY(es_pg_send(sweep, nothing, es_bytes(bytes, sizeof bytes), 0));
-    if (went_well(sent == 1 ? ES_OK : (es_err)sent))
+    if (went_well(sent == 2 ? ES_OK : (es_err)sent))
         EXPECT(got(ES_T(es_bytes(bytes, sizeof bytes))));
     end_scope();
 }

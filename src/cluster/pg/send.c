@@ -7,6 +7,7 @@
 #include <engset/process.h>
 #include "cluster/pg/pg.h"
 #include "cluster/signal/send.h"
+#include "proc/mailbox/broadcast.h"
 #include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
@@ -41,15 +42,46 @@ static es_term members_skip_node(es_term members)
     return members;
 }
 
+/* Moves a batch of local members from the front of `*members` to `ids`, and returns their number. */
+static int members_take_local(es_term *members, uint64_t ids[ESI_BROADCAST_BATCH])
+{
+    int count = 0;
+    es_term head, tail;
+    for (es_pid pid; count < ESI_BROADCAST_BATCH && es_get_cons(*members, &head, &tail); *members = tail) {
+        if (!es_get_pid(head, &pid) || pid.node)
+            break;
+        ids[count++] = pid.id;
+    }
+    return count;
+}
+
+/* Sends to the local members, with which the list begins. */
+static es_err broadcast_locally(struct broadcast *b, es_term members)
+{
+    uint64_t ids[ESI_BROADCAST_BATCH];
+    struct esi_broadcast local;
+    es_err error = ES_OK;
+    int count = members_take_local(&members, ids);
+    esi_broadcast_init(&local, b->message, count > 1);
+    for (; count > 0 && error == ES_OK; count = members_take_local(&members, ids)) {
+        error = esi_broadcast_send(&local, ids, count);
+        b->count += count;
+    }
+    esi_broadcast_fini(&local);
+    return error;
+}
+
 /* Sends to the members of the first node in the list. ES_EBUSY: none has got the message. */
 static es_err broadcast_to_node(struct broadcast *b, es_term members, int64_t timeout_ms)
 {
     const uint32_t node = members_first(members).node;
+    if (!node)
+        return broadcast_locally(b, members);
     es_term member;
     for (bool is_first = true; !es_is_nil(members) && members_first(members).node == node; is_first = false) {
         es_get_cons(members, &member, &members);
-        const es_err error = node && is_first ? esi_remote_hooks.send(member, b->message, timeout_ms)
-                                              : esi_send_exempt(member, b->message);
+        const es_err error = is_first ? esi_remote_hooks.send(member, b->message, timeout_ms)
+                                      : esi_send_exempt(member, b->message);
         if (error != ES_OK)
             return error == ES_ETIMEOUT ? ES_EBUSY : error;
         b->count++;

@@ -1,13 +1,11 @@
 /* lookup.c - finds the process of a name, reads the counts, and sends to the members of a group. */
-#include <engset/memory.h>
 #include <engset/registry.h>
+#include <sys/param.h>
 #include "base/uninterrupted.h"
-#include "link/known.h"
 #include "link/registry.h"
 #include "link/registry/store.h"
+#include "proc/mailbox/broadcast.h"
 #include "proc/node/hooks.h"
-#include "proc/process/memory.h"
-#include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "term/copy.h"
 
@@ -70,90 +68,47 @@ int64_t esi_registry_member_count(es_atom registry, es_term key)
 
 /* ---- sending ---- */
 
-enum { BATCH_MEMBERS = 32 };
-
 /* The members of a group, which a send reads in batches. */
 struct recipients {
     struct esi_key key_id;
     uint64_t cursor, last; /* serials; a newer member than `last` is left out */
     es_pid except;
     int count;
-    uint64_t ids[BATCH_MEMBERS];
+    uint64_t ids[ESI_BROADCAST_BATCH];
 };
 
-/* Reads the next batch. With the lock. */
+/* Reads the next batch. After the last one the cursor is at `last`. With the lock. */
 static void recipients_read(struct recipients *r, const struct esi_registry_key *key)
 {
-    for (r->count = 0; r->count < BATCH_MEMBERS; r->count++) {
-        const struct esi_registry_entry *entry = esi_registry_entry_next(key, &r->cursor);
-        if (!entry || r->cursor > r->last)
-            return;
-        r->ids[r->count] = esi_registry_entry_process(entry);
+    struct esi_map_node *nodes[ESI_BROADCAST_BATCH];
+    const struct esi_key after = {0, r->cursor};
+    const int found = key ? esi_map_list_after(&key->entries, after, nodes, ESI_BROADCAST_BATCH) : 0;
+    r->count = 0;
+    for (int i = 0; i < found && nodes[i]->key.b <= r->last; i++) {
+        const struct esi_registry_entry *entry =
+            ESI_CONTAINER_OF(nodes[i], struct esi_registry_entry, by_key);
+        const es_pid pid = {.id = esi_registry_entry_process(entry)};
+        if (!es_pid_equal(pid, r->except))
+            r->ids[r->count++] = pid.id;
     }
+    r->cursor = found == ESI_BROADCAST_BATCH ? MIN(nodes[found - 1]->key.b, r->last) : r->last;
 }
 
 /* Holds no lock while it sends, so the caller may yield or be killed between two members. Outside the runtime. */
 static int64_t group_send(struct recipients *r, es_term message)
 {
-    for (int64_t count = 0;;) {
-        for (int i = 0; i < r->count; i++) {
-            const es_pid to = {.id = r->ids[i]};
-            if (es_pid_equal(to, r->except) || !esi_known_is_alive(to.id))
-                continue;
-            const es_err error = esi_send_pid(to, message);
-            if (error != ES_OK)
-                return error;
-            count++;
-        }
-        if (r->count < BATCH_MEMBERS)
-            return count;
+    struct esi_broadcast broadcast;
+    esi_broadcast_init(&broadcast, message, r->count > 1);
+    es_err error = esi_broadcast_send(&broadcast, r->ids, r->count);
+    while (error == ES_OK && r->cursor < r->last) {
         const uint32_t before = esi_uninterrupted_begin();
         recipients_read(r, esi_registries_lock_id(r->key_id));
         esi_registries_unlock(r->key_id.a);
         esi_uninterrupted_end(before);
+        error = esi_broadcast_send(&broadcast, r->ids, r->count);
     }
-}
-
-static void copy_free(void *copy)
-{
-    esi_enter();
-    esi_message_free(copy);
-    esi_leave();
-}
-
-/* Returns a copy of `message`, in which the long binaries of a literal have become shared ones. Unlike that of
- * es_keep(), it does not count against the caller's memory limit. NULL: no memory. */
-static struct esi_message *copy_new(struct esi_process *self, es_term message)
-{
-    struct esi_message *copy = NULL;
-    if (esi_message_copy(message, &copy) != ES_OK)
-        return NULL;
-    if (esi_own(self, copy, copy_free) == ES_OK)
-        return copy;
-    esi_message_free(copy);
-    return NULL;
-}
-
-/* As group_send(), but copies the bytes of a literal once for all members, if there is memory for that. */
-static int64_t group_send_shared(struct recipients *r, es_term message)
-{
-    struct esi_process *self = esi_enter();
-    if (!self) {
-        es_term kept = es_none();
-        const bool is_kept = esi_keep_try(message, &kept) == ES_OK;
-        const int64_t count = group_send(r, is_kept ? kept : message);
-        es_drop(kept);
-        return count;
-    }
-    struct esi_message *copy = copy_new(self, message);
-    esi_leave();
-    const int64_t count = group_send(r, copy ? copy->term : message);
-    if (copy) {
-        esi_disown(esi_enter(), copy, copy_free);
-        esi_message_free(copy);
-        esi_leave();
-    }
-    return count;
+    esi_broadcast_fini(&broadcast);
+    return error == ES_OK ? broadcast.count : error;
 }
 
 int64_t esi_registry_send_except(es_atom registry, es_term key, es_pid except, es_term message)
@@ -175,9 +130,6 @@ int64_t esi_registry_send_except(es_atom registry, es_term key, es_pid except, e
     recipients_read(&r, lookup.key);
     esi_registries_unlock(lookup.hash);
     esi_registry_return(self, "registry_send", ES_OK);
-
-    if (r.count > 1 && words >= ESI_SHARED_WORDS)
-        return group_send_shared(&r, message);
     return group_send(&r, message);
 }
 
