@@ -12,7 +12,7 @@ typedef double benchmark(int64_t count);
 /* Waiting in a function, as a thread would; and without a stack, as es_react() does. */
 benchmark ring100k, ring100k_react, count8, call, call_react;                            /* messages.c */
 benchmark spawn_seq, spawn, crash_restart, exit_restart, fault_restart, monitor_restart; /* processes.c */
-benchmark skynet, big;                                                                   /* crowd.c */
+benchmark skynet, big, broadcast;                                                        /* crowd.c */
 benchmark selective10k, selective10k_ref, selective0_ref;                                /* selective.c */
 benchmark timers, wakeup_p99, idle;                                                      /* clock.c */
 benchmark memory, memory_react, memory_burst, memory_hibernated, first_message, first_message_react,

@@ -1,7 +1,8 @@
-/* crowd.c - many processes that all talk: a tree of them, and all to all. */
+/* crowd.c - many processes that all talk: a tree of them, all to all, and one to all. */
+#include <string.h>
 #include "bench.h"
 
-ES_ATOMS(sum, begin, ping, pong, ready, stop, done);
+ES_ATOMS(sum, begin, ping, pong, ready, stop, done, topics, event);
 
 static es_pid starter;
 
@@ -108,4 +109,53 @@ double big(int64_t count)
     }
     expect(total == CROWD * pings);
     return figure;
+}
+
+/* --------------------------------------------------------------- broadcast */
+
+enum { SUBSCRIBERS = 10000, BODY_BYTES = 200, EVENTS_A_ROUND = 10 };
+
+/* Adds the number and one byte of each event, and reports the sum after each round. */
+static void subscriber(es_term argument)
+{
+    int64_t rounds, number;
+    es_bin body;
+    expect(es_match(argument, &rounds));
+    expect(es_registry_join(topics, event, ES_NIL) == ES_OK);
+    es_send(starter, ready);
+    for (; rounds > 0; rounds--) {
+        int64_t total = 0;
+        for (int i = 0; i < EVENTS_A_ROUND; i++)
+            es_receive
+                es_case(ES_TUPLE(event, &number, &body))
+                    total += number + body.data[number];
+        es_send(starter, ES_TUPLE(done, total));
+    }
+}
+
+double broadcast(int64_t count)
+{
+    const int64_t rounds = count / SUBSCRIBERS / EVENTS_A_ROUND;
+    uint8_t body[BODY_BYTES];
+    int64_t total = 0;
+    starter = es_self();
+    for (int i = 0; i < SUBSCRIBERS; i++) {
+        es_spawn(subscriber, rounds);
+        es_receive
+            es_case(ready) {
+            }
+    }
+    const int64_t start_ns = es_now_ns();
+    for (int64_t round = 0; round < rounds; round++) {
+        for (int number = 0; number < EVENTS_A_ROUND; number++) {
+            memset(body, number, sizeof body);
+            const es_bin bytes = es_bytes(body, sizeof body);
+            expect(es_registry_send(topics, event, ES_TUPLE(event, number, bytes)) == SUBSCRIBERS);
+        }
+        for (int i = 0; i < SUBSCRIBERS; i++)
+            es_receive
+                es_case(ES_TUPLE(done, &total))
+                    expect(total == (int64_t)EVENTS_A_ROUND * (EVENTS_A_ROUND - 1));
+    }
+    return since(start_ns, count);
 }

@@ -67,6 +67,7 @@ static const struct {
     {"spawn", 1000000, 50000, spawn, NULL, NS, false},
     {"skynet", 1000000, 100000, skynet, NULL, NS, false},
     {"big", 2000000, 100000, big, NULL, NS, false},
+    {"broadcast", 2000000, 100000, broadcast, NULL, NS, false},
     {"call", 500000, 25000, call, call_react, NS, false},
     {"selective10k", 20000, 1000, selective10k, NULL, NS, false},
     {"selective10k_ref", 500000, 25000, selective10k_ref, NULL, NS, false},

@@ -33,6 +33,7 @@ benchmarks() ->
      {"spawn",           1000000,   50000, fun spawn_all/1},
      {"skynet",          1000000,  100000, fun skynet/1},
      {"big",             2000000,  100000, fun big/1},
+     {"broadcast",       2000000,  100000, fun broadcast/1},
      {"call",             500000,   25000, fun call/1},
      {"selective10k",      20000,    1000, fun selective10k/1},
      {"selective10k_ref", 500000,   25000, fun(Count) -> selective_ref(?JUNK, Count) end},
@@ -239,6 +240,47 @@ big_serve(Main, Served) ->
     receive
         {ping, From} -> From ! pong, big_serve(Main, Served + 1);
         stop -> Main ! {done, Served}
+    end.
+
+%% broadcast: events go to 10,000 subscribers, which report after each round of ten. One operation is one
+%% event for one subscriber.
+-define(SUBSCRIBERS, 10000).
+-define(EVENTS_A_ROUND, 10).
+
+broadcast(Count) ->
+    Rounds = Count div ?SUBSCRIBERS div ?EVENTS_A_ROUND,
+    Main = self(),
+    Topics = ets:new(topics, [duplicate_bag, public]),
+    lists:foreach(fun(_) ->
+                          spawn(fun() ->
+                                        ets:insert(Topics, {event, self()}),
+                                        Main ! ready,
+                                        subscriber(Main, Rounds, ?EVENTS_A_ROUND, 0)
+                                end),
+                          receive ready -> ok end
+                  end, lists:seq(1, ?SUBSCRIBERS)),
+    Start = now_ns(),
+    lists:foreach(fun(_) -> broadcast_round(Topics) end, lists:seq(1, Rounds)),
+    Result = since(Start, Count),
+    ets:delete(Topics),
+    Result.
+
+broadcast_round(Topics) ->
+    lists:foreach(fun(Number) ->
+                          Event = {event, Number, binary:copy(<<Number>>, 200)},
+                          lists:foreach(fun(Pid) -> Pid ! Event end, ets:lookup_element(Topics, event, 2))
+                  end, lists:seq(0, ?EVENTS_A_ROUND - 1)),
+    Total = ?EVENTS_A_ROUND * (?EVENTS_A_ROUND - 1),
+    lists:foreach(fun(_) -> receive {done, Got} -> Total = Got end end, lists:seq(1, ?SUBSCRIBERS)).
+
+subscriber(_, 0, _, _) ->
+    ok;
+subscriber(Main, Rounds, 0, Total) ->
+    Main ! {done, Total},
+    subscriber(Main, Rounds - 1, ?EVENTS_A_ROUND, 0);
+subscriber(Main, Rounds, Left, Total) ->
+    receive
+        {event, Number, Body} -> subscriber(Main, Rounds, Left - 1, Total + Number + binary:at(Body, Number))
     end.
 
 %% terms_encode, terms_decode: an order as a shop would send it, to bytes and back.

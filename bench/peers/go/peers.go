@@ -10,6 +10,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"flag"
 	"fmt"
 	"net"
@@ -74,6 +75,7 @@ var benchmarks = []benchmark{
 	{"spawn", 1000000, 50000, spawnAll},
 	{"skynet", 1000000, 100000, skynet},
 	{"big", 2000000, 100000, big},
+	{"broadcast", 2000000, 100000, broadcast},
 	{"call", 500000, 25000, call},
 	{"rendezvous", 2000000, 100000, func(count int) result { return thereAndBack(count, 0) }},
 	{"channel_call", 2000000, 100000, func(count int) result { return thereAndBack(count, 1) }},
@@ -264,6 +266,53 @@ func big(count int) result {
 	}
 	check(total == crowd*pings, "big: wrong total")
 	return took
+}
+
+// broadcast: events go to 10,000 subscribers, which report after each round of ten. One operation is one event
+// for one subscriber. The channels hold a whole round.
+func broadcast(count int) result {
+	const subscribers, bodyBytes, eventsARound = 10000, 200, 10
+	type event struct {
+		number int
+		body   []byte
+	}
+	rounds := count / subscribers / eventsARound
+	var lock sync.RWMutex
+	var members []chan event
+	reports := make(chan int, subscribers)
+	for i := 0; i < subscribers; i++ {
+		go func() {
+			inbox := make(chan event, eventsARound)
+			lock.Lock()
+			members = append(members, inbox)
+			lock.Unlock()
+			reports <- 0
+			for round := 0; round < rounds; round++ {
+				total := 0
+				for i := 0; i < eventsARound; i++ {
+					e := <-inbox
+					total += e.number + int(e.body[e.number])
+				}
+				reports <- total
+			}
+		}()
+		<-reports
+	}
+	start := time.Now()
+	for round := 0; round < rounds; round++ {
+		for number := 0; number < eventsARound; number++ {
+			e := event{number, bytes.Repeat([]byte{byte(number)}, bodyBytes)}
+			lock.RLock()
+			for _, inbox := range members {
+				inbox <- e
+			}
+			lock.RUnlock()
+		}
+		for i := 0; i < subscribers; i++ {
+			check(<-reports == eventsARound*(eventsARound-1), "broadcast: wrong total")
+		}
+	}
+	return since(start, count)
 }
 
 // rendezvous, channel_call: a number goes to another goroutine through a channel with `room`, and comes back
