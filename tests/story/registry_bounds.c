@@ -1,8 +1,12 @@
 /* registry_bounds.c - registries and groups bound the work of a step, the waits for starts, and memory. */
 #include <engset.h>
+#include <pthread.h>
+#include "base/probe.h"
 #include "bounds.h"
 #include "link/step.h"
 #include "proc/process/charge.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/worker.h"
 #include "quiet.h"
 #include "registry_story.h"
 #include "term/copy.h"
@@ -324,6 +328,86 @@ REGISTRY_STORY(a_process_that_is_killed_in_a_broadcast_leaves_no_copy, play_in_t
     kill_and_wait(publisher);
     for (int i = 0; i < LISTENERS; i++)
         kill_and_wait(pids[i]);
+    REPEAT_UNTIL(esi_shared_live() == live_before, es_sleep(1));
+}
+
+static uint64_t borrowed_box[2];
+
+static void publishes_borrowed(es_term test)
+{
+    es_send(test, go);
+    for (;;)
+        EXPECT_INT(es_registry_send(rooms, "all", (es_term){esi_word_of_box(borrowed_box)}), MANY);
+}
+
+REGISTRY_STORY(a_message_that_is_freed_during_its_broadcast_ends_only_the_sender, play_on_one_scheduler)
+{
+    borrowed_box[0] = ESI_HEADER(ESI_TUPLE, 1);
+    borrowed_box[1] = news.w;
+    for (int i = 0; i < MANY; i++)
+        es_start(&member, i);
+    const es_pid publisher = es_spawn(publishes_borrowed, es_self());
+    EXPECT(got(go));
+    esi_enter(); /* so the publisher is between two steps */
+    borrowed_box[0] = ESI_FREED;
+    esi_leave();
+    REPEAT_UNTIL(!es_is_alive(publisher), es_yield()); /* a monitor's signal would end the gathering */
+    esi_enter();
+    const bool is_gathering = esi_node.schedulers[0].is_gathering;
+    esi_leave();
+    EXPECT(!is_gathering);
+    EXPECT_INT(count_by_sending(), MANY);
+}
+
+static _Atomic(uint64_t) traced_id;
+static _Atomic(int) traced_count;
+
+static void count_sends(enum esi_probe_kind kind, uint64_t from, uint64_t to, uint64_t block)
+{
+    (void)to, (void)block;
+    if (kind == ESI_PROBE_SEND && from == traced_id)
+        traced_count++;
+}
+
+/* A limit gives a member another path. An entity asks for `has_signalled` before it says "not done". */
+REGISTRY_STORY(a_broadcast_counts_as_one_send_to_each_member, play_real)
+{
+    enum { MEMBERS = 3 };
+    struct esi_process *self = esi_process_slot(es_self().id);
+    for (int i = 0; i < MEMBERS; i++) {
+        es_spawn_opt(ES_WITH(.message_limit = i), joins_and_sleeps, es_self());
+        EXPECT(got(joined));
+    }
+    self->has_signalled = false;
+    traced_id = es_self().id;
+    traced_count = 0;
+    esi_tap_function *before = atomic_exchange(&esi_tap, count_sends);
+    EXPECT_INT(es_registry_send(rooms, "all", ES_TUPLE(news, LONG_TEXT)), MEMBERS);
+    esi_tap = before;
+    EXPECT_INT(traced_count, MEMBERS);
+    EXPECT(self->has_signalled);
+}
+
+static void *publishes_from_thread(void *unused)
+{
+    EXPECT_INT(es_registry_send(rooms, "all", ES_TUPLE(news, LONG_TEXT)), LISTENERS);
+    return unused;
+}
+
+REGISTRY_STORY(a_thread_outside_the_runtime_broadcasts_one_copy_of_the_bytes, play_real)
+{
+    static es_pid pids[LISTENERS];
+    const int64_t live_before = esi_shared_live();
+    pthread_t thread;
+    listeners_start(pids);
+    EXPECT_INT(pthread_create(&thread, NULL, publishes_from_thread, NULL), 0);
+    EXPECT_INT(pthread_join(thread, NULL), 0);
+    EXPECT_INT(esi_shared_live(), live_before + 1);
+    for (int i = 0; i < LISTENERS; i++) {
+        expect_heard(pids[i], es_lend(ES_TUPLE(news, LONG_TEXT)));
+        kill_and_wait(pids[i]);
+    }
+    EXPECT(is_quiet());
     REPEAT_UNTIL(esi_shared_live() == live_before, es_sleep(1));
 }
 

@@ -38,10 +38,15 @@ static void broadcast_prepare(struct esi_broadcast *b, struct esi_process *self)
     b->prepared = copy;
 }
 
+static bool message_is_flat(es_term message)
+{
+    return esi_term_is_word(message) || esi_term_flat_words(message);
+}
+
 void esi_broadcast_init(struct esi_broadcast *b, es_term message, bool is_for_many)
 {
     *b = (struct esi_broadcast){.message = message, .kept = es_none()};
-    if (!is_for_many || esi_term_is_word(message) || esi_term_flat_words(message))
+    if (!is_for_many || message_is_flat(message))
         return;
     struct esi_process *self = esi_enter();
     if (self) {
@@ -137,10 +142,14 @@ static es_err broadcast_step(struct esi_broadcast *b, struct esi_process *self, 
                              const uint64_t *end)
 {
     const int64_t count_before = b->count, count_max = end - *next;
+    /* The copy of any other message ends the caller if it finds a term that was freed since the last step. */
+    const bool may_gather = b->prepared || message_is_flat(b->message);
     esi_offheap_add_references(b->block.chain, count_max);
-    esi_woken_gather();
+    if (may_gather)
+        esi_woken_gather();
     const es_err error = receivers_serve(b, self, next, end);
-    esi_woken_queue();
+    if (may_gather)
+        esi_woken_queue();
     const int64_t sent = b->count - count_before;
     esi_offheap_add_references(b->block.chain, sent - count_max);
     if (sent > 0)
