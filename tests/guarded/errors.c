@@ -140,6 +140,21 @@ REAL_STORY(a_range_is_checked_to_the_byte_at_each_offset, 1, "")
     }
 }
 
+/* The bytes after the terminator are equal too. */
+static void compares_with_itself(void)
+{
+    const char *volatile same = block;
+    memset(block, 'a', length);
+    ((char *)block)[length] = '\0';
+    EXPECT_INT(strcmp(block, same), 0);
+}
+
+REAL_STORY(a_comparison_is_checked_only_up_to_the_terminator, 1, "")
+{
+    for (length = 0; length <= (size_t)3 * ESI_GRANULE; length++)
+        EXPECT(returns_with(length + 1, compares_with_itself));
+}
+
 static void fills_two_variables(void)
 {
     char first[8], second[8];

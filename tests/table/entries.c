@@ -2,6 +2,7 @@
 #include <engset/binary.h>
 #include "support.h"
 #include "table/catalog.h"
+#include "term/build.h"
 
 TABLE_STORY(a_literal_and_its_copy_are_one_key, play)
 {
@@ -40,6 +41,24 @@ TABLE_STORY(a_counter_is_found_under_each_short_key_and_grows_past_a_word, play)
         }
     }
     EXPECT_INT(es_table_size(table), sizeof text);
+}
+
+/* Only keys whose digests collide reach this comparison. */
+TABLE_STORY(short_keys_that_differ_in_any_byte_are_not_equal, play_real)
+{
+    uint8_t bytes[24] = {0};
+    for (size_t size = 1; size <= sizeof bytes; size++) {
+        struct esi_search search = {.bytes = es_bytes(bytes, size)};
+        struct esi_entry *entry =
+            esi_entry_new(0, es_lend(es_bytes(bytes, size)), esi_bits_words(8 * size), es_nil(), 0);
+        EXPECT(esi_hash_has_key(entry, &search));
+        for (size_t i = 0; i < size; i++) {
+            bytes[i] = 1;
+            EXPECT(!esi_hash_has_key(entry, &search));
+            bytes[i] = 0;
+        }
+        esi_entry_free(entry);
+    }
 }
 
 TABLE_STORY(patterns_choose_among_entries_and_take_leaves_the_others, play)
