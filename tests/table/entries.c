@@ -2,6 +2,7 @@
 #include <engset/binary.h>
 #include "support.h"
 #include "table/catalog.h"
+#include "term/build.h"
 
 TABLE_STORY(a_literal_and_its_copy_are_one_key, play)
 {
@@ -21,6 +22,42 @@ TABLE_STORY(a_literal_and_its_copy_are_one_key, play)
         put(table, segments, segments);
         EXPECT(es_table_lookup(table, es_bytes(bytes, size), es_bytes(bytes, size)));
         EXPECT(es_table_take(table, segments, ES_BINARY(ES_BYTES(size, ES_ANY))));
+    }
+}
+
+TABLE_STORY(a_counter_is_found_under_each_short_key_and_grows_past_a_word, play)
+{
+    static const char text[] = "abcdefghijklmnopqrstuvwxyz";
+    es_table table = new_table(.kind = ES_TABLE_SET);
+    for (size_t size = 0; size < sizeof text; size++) {
+        const es_term key = es_keep(es_bytes(text, size));
+        const int64_t amounts[] = {ESI_SMALL_MAX - 1, 1, 1, -2, INT64_MIN, INT64_MAX};
+        int64_t expected = 0, sum = 0;
+        for (size_t i = 0; i < sizeof amounts / sizeof *amounts; i++) {
+            expected += amounts[i];
+            EXPECT_INT(es_table_increment(table, es_bytes(text, size), amounts[i], &sum), ES_OK);
+            EXPECT_INT(sum, expected);
+            EXPECT(es_table_lookup(table, key, expected));
+        }
+    }
+    EXPECT_INT(es_table_size(table), sizeof text);
+}
+
+/* Only keys whose digests collide reach this comparison. */
+TABLE_STORY(short_keys_that_differ_in_any_byte_are_not_equal, play_real)
+{
+    uint8_t bytes[24] = {0};
+    for (size_t size = 1; size <= sizeof bytes; size++) {
+        struct esi_search search = {.bytes = es_bytes(bytes, size)};
+        struct esi_entry *entry =
+            esi_entry_new(0, es_lend(es_bytes(bytes, size)), esi_bits_words(8 * size), es_nil(), 0);
+        EXPECT(esi_hash_has_key(entry, &search));
+        for (size_t i = 0; i < size; i++) {
+            bytes[i] = 1;
+            EXPECT(!esi_hash_has_key(entry, &search));
+            bytes[i] = 0;
+        }
+        esi_entry_free(entry);
     }
 }
 
