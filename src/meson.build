@@ -95,7 +95,7 @@ if has_guarded
       'guarded/globals.c', 'guarded/heap.c', 'guarded/messages.c', 'guarded/opening_calls.c', 'guarded/owner.c',
       'guarded/print_calls.c', 'guarded/quarantine.c', 'guarded/runtime.c',
       'guarded/scan_calls.c', 'guarded/shadow.c', 'guarded/stacks.c', 'guarded/start.c', 'guarded/violation.c',
-      'guarded/deepbind.c', 'guarded/regions.c', 'guarded/released.c', 'guarded/roots.c',
+      'guarded/chunks.c', 'guarded/deepbind.c', 'guarded/regions.c', 'guarded/released.c', 'guarded/roots.c',
       'platform/dso.c', 'platform/imports.c', 'platform/spin.c'),
     include_directories: [public_include, source_include],
     c_args: ['-U_FORTIFY_SOURCE', '-fno-builtin-malloc', '-fno-builtin-realloc', '-fno-builtin-free'] + fixed_args,

@@ -72,6 +72,9 @@ enum {
 /* Matches any term with any pattern, for the cases that are not done inline. Any thread. */
 ES_API bool esi_match_any(uint64_t term, uint64_t pattern);
 
+/* As esi_match_any(). Sets `*has_lent` if a variable may get a pointer into the term. Any thread. */
+ES_API bool esi_match_lending(uint64_t term, uint64_t pattern, bool *has_lent);
+
 /* Stores `term` in `variable`, of the type that `kind` says, if it is of that kind and fits. Any thread. */
 ES_API bool esi_bind(uint64_t term, uint64_t kind, void *variable);
 
@@ -100,6 +103,14 @@ ES_END_DECLS
 
 /* ------------------------ from C values to literals */
 
+/* Where the frame of the caller begins. (clang keeps the return address and the saved frame pointer just
+ * below.) */
+#if defined(__clang__)
+#define ESI_CALLERS_FRAME ((const char *)__builtin_frame_address(0) + 2 * sizeof(void *))
+#else
+#define ESI_CALLERS_FRAME __builtin_dwarf_cfa()
+#endif
+
 /* In a guarded build, what a literal hands to the runtime is checked here: the runtime's code has no checks. An
  * integer may be a descriptor that is handed to another process. */
 #ifdef ES_GUARDED
@@ -107,10 +118,84 @@ ES_BEGIN_DECLS
 ES_API void esi_guarded_access(uintptr_t address, size_t bytes, bool is_write);
 ES_API void esi_guarded_bytes(const void *bytes, size_t size);
 ES_API void esi_guarded_integer(uint64_t value);
+/* The same as functions that write no memory of the program: the compiler still knows a pattern after them. */
+ES_API __attribute__((pure, nothrow)) int esi_guarded_access_pure(uintptr_t address, size_t bytes,
+                                                                  bool is_write);
+ES_API __attribute__((pure, nothrow)) int esi_guarded_bytes_pure(const void *bytes, size_t size);
+ES_API __attribute__((pure, nothrow)) int esi_guarded_integer_pure(uint64_t value);
+ES_API extern uint64_t esi_guarded_fd_limit; /* no descriptor from this number on is watched */
 ES_END_DECLS
 #define ESI_GUARDED(statement) statement
 #else
 #define ESI_GUARDED(statement)
+#endif
+
+/* With optimisation the usual case of a check is inline. */
+#if defined(ES_GUARDED) && defined(__OPTIMIZE__) && !defined(ES_ANALYZE) && !defined(__clang_analyzer__) && \
+    (defined(__x86_64__) || defined(__aarch64__))
+#define ESI_CHECKS_INLINE 1
+
+/* Returns the shadow of 32 bytes: a byte for each 8, the first one lowest. A load in C would be checked itself. */
+ESI_INLINE uint32_t esi_shadow_load(uintptr_t address)
+{
+    uint32_t shadow;
+#if defined(__x86_64__)
+    __asm__ volatile("{movl 0x7fff8000(%1), %0|mov %0, [%1 + 0x7fff8000]}"
+                     : "=r"(shadow)
+                     : "r"(address >> 3));
+#else
+    __asm__ volatile("ldr %w0, [%1, %2]" : "=r"(shadow) : "r"(address >> 3), "r"((uintptr_t)1 << 36));
+#endif
+    return shadow;
+}
+
+/* `bytes` is 1, 2, 4, or a multiple of 8 up to 32. A shadow of 1 to 7 allows so many bytes. */
+ESI_INLINE void esi_guarded_check_access(uintptr_t address, size_t bytes, bool is_write)
+{
+    const uint32_t shadow = esi_shadow_load(address);
+    const int8_t first = (int8_t)shadow;
+    const bool is_allowed =
+        bytes >= 8 ? ((shadow & UINT32_MAX >> (32 - bytes)) | (address & 7)) == 0
+                   : (address & (bytes - 1)) == 0 && (first == 0 || first >= (int)((address & 7) + bytes));
+    if (__builtin_expect(!is_allowed, 0))
+        __asm__ volatile("" : : "r"(esi_guarded_access_pure(address, bytes, is_write)));
+}
+
+/* A local variable of this function that is large enough needs no check. That spares most receives the shadow of their
+ * stack, which is another page. The compiler also knows the size of some blocks of malloc(), but those may be freed. */
+ESI_INLINE void esi_guarded_check_variable(void *variable, size_t bytes)
+{
+    enum { ESI_FRAME_BYTES = 65536 };
+    const uintptr_t address = (uintptr_t)variable;
+    if (__builtin_object_size(variable, 2) < bytes)
+        esi_guarded_check_access(address, bytes, true);
+    else if (__builtin_expect((uintptr_t)ESI_CALLERS_FRAME - address >= ESI_FRAME_BYTES, 0))
+        __asm__ volatile("" : : "r"(esi_guarded_access_pure(address, bytes, true)));
+}
+
+ESI_INLINE void esi_guarded_check_bytes(const void *bytes, size_t size)
+{
+    __asm__ volatile("" : : "r"(esi_guarded_bytes_pure(bytes, size)));
+}
+
+/* Only a descriptor that is watched matters, or an address. */
+ESI_INLINE void esi_guarded_check_integer(uint64_t value)
+{
+    uint64_t limit;
+#if defined(__x86_64__)
+    __asm__ volatile("{movq %1, %0|mov %0, %1}" : "=r"(limit) : "m"(esi_guarded_fd_limit));
+#else
+    __asm__ volatile("ldr %0, %1" : "=r"(limit) : "Q"(esi_guarded_fd_limit));
+#endif
+    if (__builtin_expect(value < limit || value > UINT32_MAX, 0))
+        __asm__ volatile("" : : "r"(esi_guarded_integer_pure(value)));
+}
+#else
+#define ESI_CHECKS_INLINE                           0
+#define esi_guarded_check_access                    esi_guarded_access
+#define esi_guarded_check_variable(variable, bytes) esi_guarded_access((uintptr_t)(variable), bytes, true)
+#define esi_guarded_check_bytes                     esi_guarded_bytes
+#define esi_guarded_check_integer                   esi_guarded_integer
 #endif
 
 /* Static analysers cannot follow a binder, because it passes through an integer. For them (clang defines a
@@ -121,14 +206,14 @@ ES_END_DECLS
     typedef type *name##_t;          \
     ES_API es_literal name(esi_cell *cell, type *variable);
 #else
-#define ESI_BINDER(name, type, kind)                                                  \
-    typedef type *name##_t;                                                           \
-    ESI_INLINE es_literal name(esi_cell *cell, type *variable)                        \
-    {                                                                                 \
-        ESI_GUARDED(esi_guarded_access((uintptr_t)variable, sizeof *variable, true)); \
-        cell->w[0] = kind;                                                            \
-        cell->w[1] = (uint64_t)(uintptr_t)variable;                                   \
-        return ESI_LITERAL(esi_word_of_box(cell->w) + ESI_TAG_BINDER);                \
+#define ESI_BINDER(name, type, kind)                                         \
+    typedef type *name##_t;                                                  \
+    ESI_INLINE es_literal name(esi_cell *cell, type *variable)               \
+    {                                                                        \
+        ESI_GUARDED(esi_guarded_check_variable(variable, sizeof *variable)); \
+        cell->w[0] = kind;                                                   \
+        cell->w[1] = (uint64_t)(uintptr_t)variable;                          \
+        return ESI_LITERAL(esi_word_of_box(cell->w) + ESI_TAG_BINDER);       \
     }
 #endif
 #define ESI_LITERAL(word) ((es_literal){word})
@@ -167,7 +252,7 @@ ESI_BINDER(esi_bM, unsigned long long, ESI_BIND_U64)
 
 ESI_INLINE es_literal esi_ti(esi_cell *cell, int64_t value)
 {
-    ESI_GUARDED(esi_guarded_integer((uint64_t)value));
+    ESI_GUARDED(esi_guarded_check_integer((uint64_t)value));
     if (esi_fits_small(value))
         return ESI_LITERAL(esi_word_of_small(value));
     cell->w[0] = value < 0 ? ESI_HEADER(ESI_BIG_MINUS, 1) : ESI_HEADER(ESI_BIG_PLUS, 1);
@@ -177,7 +262,7 @@ ESI_INLINE es_literal esi_ti(esi_cell *cell, int64_t value)
 
 ESI_INLINE es_literal esi_tu(esi_cell *cell, uint64_t value)
 {
-    ESI_GUARDED(esi_guarded_integer(value));
+    ESI_GUARDED(esi_guarded_check_integer(value));
     if (value <= (uint64_t)ESI_SMALL_MAX)
         return ESI_LITERAL(esi_word_of_small((int64_t)value));
     cell->w[0] = ESI_HEADER(ESI_BIG_PLUS, 1);
@@ -246,14 +331,6 @@ ESI_INLINE void esi_check_word(uint64_t word)
 #endif
 }
 
-/* Where the frame of the caller begins. (clang keeps the return address and the saved frame pointer just
- * below.) */
-#if defined(__clang__)
-#define ESI_CALLERS_FRAME ((const char *)__builtin_frame_address(0) + 2 * sizeof(void *))
-#else
-#define ESI_CALLERS_FRAME __builtin_dwarf_cfa()
-#endif
-
 /* Without optimisation the program checks each literal, in a function that is not inline. A report then shows
  * the program's line and not one of these. */
 #if defined(__OPTIMIZE__) || defined(ESI_RUNTIME)
@@ -270,7 +347,7 @@ ESI_CHECKS es_literal esi_tt(esi_cell *cell, es_term value)
 {
     (void)cell;
     ESI_GUARDED(if (esi_tag(value.w) == ESI_TAG_BOX || esi_tag(value.w) == ESI_TAG_CONS)
-                    esi_guarded_access(value.w & ~UINT64_C(7), sizeof value.w, false));
+                    esi_guarded_check_access(value.w & ~UINT64_C(7), sizeof value.w, false));
     ESI_CHECK(value.w);
     return ESI_LITERAL(value.w);
 }
@@ -311,7 +388,7 @@ ESI_INLINE es_literal esi_to(esi_cell *cell, es_port value)
 
 ESI_INLINE es_literal esi_ty(esi_cell *cell, es_bin value)
 {
-    ESI_GUARDED(esi_guarded_bytes(value.data, value.size));
+    ESI_GUARDED(esi_guarded_check_bytes(value.data, value.size));
     cell->w[0] = ESI_HEADER(ESI_BIN_LENT, 0);
     cell->w[1] = (uint64_t)value.size * 8;
     cell->w[2] = (uint64_t)(uintptr_t)value.data;
@@ -358,6 +435,21 @@ ESI_INLINE es_term esi_lend(es_literal literal)
 }
 
 /* ------------------------ matching */
+
+ESI_INLINE bool esi_word_is_pointer(uint64_t word)
+{
+    return esi_tag(word) == ESI_TAG_BOX || esi_tag(word) == ESI_TAG_CONS;
+}
+
+/* May a binder of that kind get a pointer into the block of `term`? The bytes of a shared binary lie elsewhere. */
+ESI_INLINE bool esi_binder_may_lend(uint64_t term, uint64_t kind)
+{
+    if (kind != ESI_BIND_TERM && kind < ESI_BIND_BIN)
+        return false;
+    if (kind == ESI_BIND_BIN && esi_is_box(term, ESI_BIN_SHARED))
+        return false;
+    return esi_word_is_pointer(term);
+}
 
 /* Returns whether `term` matches. es_match() calls it with its pattern. */
 #if defined(ES_ANALYZE) || defined(__clang_analyzer__)

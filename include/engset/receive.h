@@ -44,7 +44,8 @@ struct esi_rx {
     uint32_t epoch, looked; /* looked: messages that matched no clause */
     uint32_t number;        /* counts the receives that the process has begun */
     uint32_t tags[ESI_RX_TAGS];
-    ESI_RESERVED(20); /* not zeroed */
+    bool has_lent;    /* with ESI_CHECKS_INLINE: a clause may have bound a pointer into a message */
+    ESI_RESERVED(19); /* not zeroed */
 };
 
 /* The value of `cur` for a typed message as long as no clause has asked for its tuple. */
@@ -52,11 +53,63 @@ struct esi_rx {
 
 ES_API bool esi_rx_next(struct esi_rx *rx);
 ES_API void esi_rx_end(struct esi_rx *rx);
+ES_API void esi_rx_end_guarded(struct esi_rx *rx); /* the same, if `has_lent` is valid */
 ES_API void esi_rx_take_shown(struct esi_rx *rx);
 ES_API void esi_rx_note(struct esi_rx *rx, es_literal pattern);
 ES_API bool esi_rx_arm(struct esi_rx *rx, int64_t timeout_ms);
 ES_API void esi_rx_as_tuple(struct esi_rx *rx);
 ES_API void *esi_rx_struct(struct esi_rx *rx, const struct es_struct_descriptor *type);
+
+#if ESI_CHECKS_INLINE
+#define ESI_RX_END esi_rx_end_guarded
+
+/* As esi_match_element(). A guarded build quarantines a message only if the program has had a pointer into it, so
+ * this notes each one. */
+ESI_INLINE bool esi_rx_match_element(struct esi_rx *rx, uint64_t term, struct esi_wanted wanted)
+{
+    if (esi_word_is_pointer(wanted.word))
+        return esi_match_lending(term, wanted.word, &rx->has_lent);
+    if (esi_tag(wanted.word) != ESI_TAG_BINDER)
+        return wanted.word == ESI_ANY_WORD || term == wanted.word;
+    if (esi_binder_may_lend(term, wanted.kind))
+        rx->has_lent = true;
+    return esi_bind_inline(term, wanted.kind, wanted.variable);
+}
+
+/* As es_match_literal(), for the current message. */
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Warray-bounds"
+ESI_INLINE bool esi_rx_match(struct esi_rx *rx, es_literal pattern)
+{
+    const uint64_t term = rx->cur.w, *want = esi_box(pattern.w), *have = esi_box(term);
+    uint64_t count;
+    if (esi_tag(pattern.w) != ESI_TAG_BOX || want == NULL || esi_header_kind(want[0]) != ESI_TUPLE)
+        return esi_rx_match_element(rx, term, esi_wanted(pattern.w));
+    if (esi_tag(term) != ESI_TAG_BOX || have[0] != want[0])
+        return false;
+    count = esi_header_count(want[0]);
+#if !defined(__clang__)
+    if (count <= 4) {
+        const struct esi_wanted nothing = {0, 0, NULL};
+        struct esi_wanted a = count > 0 ? esi_wanted(want[1]) : nothing;
+        struct esi_wanted b = count > 1 ? esi_wanted(want[2]) : nothing;
+        struct esi_wanted c = count > 2 ? esi_wanted(want[3]) : nothing;
+        struct esi_wanted d = count > 3 ? esi_wanted(want[4]) : nothing;
+        return (count < 1 || esi_rx_match_element(rx, have[1], a)) &&
+               (count < 2 || esi_rx_match_element(rx, have[2], b)) &&
+               (count < 3 || esi_rx_match_element(rx, have[3], c)) &&
+               (count < 4 || esi_rx_match_element(rx, have[4], d));
+    }
+#endif
+    if (count > 0 && esi_tag(want[1]) == ESI_TAG_ATOM && have[1] != want[1])
+        return false;
+    return esi_match_lending(term, pattern.w, &rx->has_lent);
+}
+#pragma GCC diagnostic pop
+#else
+#define ESI_RX_END                esi_rx_end
+#define esi_rx_match(rx, pattern) es_match_literal((rx)->cur, pattern)
+#endif
 
 /* Sets single fields. An initialiser would clear the whole struct by a `rep stos`, which alone takes 10 ns a
  * receive. The first esi_rx_next() writes the other fields. */
@@ -68,6 +121,7 @@ ESI_INLINE struct esi_rx *esi_rx_begin(struct esi_rx *rx)
     rx->armed = rx->is_noted = rx->has_no_reference = rx->is_out = false;
     rx->looked = 0;
     rx->reference = 0;
+    ESI_GUARDED(rx->has_lent = false);
     return rx;
 }
 
@@ -82,7 +136,7 @@ ESI_INLINE void esi_rx_untype(struct esi_rx *rx)
 ESI_INLINE bool esi_rx_case(struct esi_rx *rx, es_literal pattern)
 {
     if (rx->cur.w)
-        return es_match_literal(rx->cur, pattern);
+        return esi_rx_match(rx, pattern);
     if (rx->pass == ESI_RX_NOTE)
         esi_rx_note(rx, pattern);
     return false;
@@ -119,7 +173,7 @@ ESI_INLINE bool esi_rx_take(struct esi_rx *rx)
 
 /* Waits for a message that matches one of the clauses in the block that follows: see above. */
 #define es_receive                                                      \
-    for (struct esi_rx ESI_RX __attribute__((cleanup(esi_rx_end))),     \
+    for (struct esi_rx ESI_RX __attribute__((cleanup(ESI_RX_END))),     \
          *esi_rx_begun __attribute__((unused)) = esi_rx_begin(&ESI_RX); \
          ESI_RX.pass != ESI_RX_DONE && esi_rx_next(&ESI_RX);)
 

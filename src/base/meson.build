@@ -11,6 +11,7 @@ module_sources = files(
   'map.c',
   'memstream.c',
   'pool.c',
+  'pool_quarantine.c',
   'pool_trim.c',
   'probe.c',
   'shadow.c',

@@ -108,6 +108,9 @@ static bool add_chunk(struct esi_pool_centre *centre, size_t block_bytes)
     if (!chunk)
         return false;
     chunk->block_count = (uint32_t)((CHUNK_BYTES - CHUNK_HEAD) / block_bytes);
+    chunk->class_bytes = centre->class_bytes;
+    if (esi_pool_guard.open_chunk)
+        esi_pool_guard.open_chunk(chunk);
     esi_list_init(&chunk->in_gathered);
     esi_list_push_back(&centre->chunks, &chunk->in_chunks);
     centre->chunk_count++;
@@ -197,7 +200,7 @@ static uint32_t pool_take_batch(struct esi_pool_centre *centre, unsigned class_,
     if (batch) {
         count = want;
     } else {
-        count = chain(centre, esi_pool_class_bytes(class_), want, &batch);
+        count = chain(centre, centre->block_bytes, want, &batch);
     }
     centre->out_count += count;
     *out = batch;
@@ -208,7 +211,9 @@ es_err esi_pool_init(struct esi_pool *pool)
 {
     memset(pool, 0, sizeof *pool);
     const char *wish = getenv("ES_POOL");
-    pool->is_malloc = IS_ASAN || esi_shadow_is_on() || (wish && strcmp(wish, "malloc") == 0);
+    const bool wants_malloc = IS_ASAN || (wish && strcmp(wish, "malloc") == 0);
+    pool->is_malloc = wants_malloc || esi_shadow_is_on();
+    pool->is_guarded = !wants_malloc && esi_shadow_is_on();
     pthread_mutexattr_t adaptive;
     if (pthread_mutexattr_init(&adaptive) != 0)
         return ES_EOS;
@@ -218,10 +223,15 @@ es_err esi_pool_init(struct esi_pool *pool)
     for (unsigned class_ = 0; !error && class_ < ESI_POOL_CLASSES; class_++) {
         struct esi_pool_centre *centre = &pool->centres[class_];
         error = pthread_mutex_init(&centre->lock, &adaptive);
+        centre->class_bytes = centre->block_bytes = (uint32_t)esi_pool_class_bytes(class_);
+        if (pool->is_guarded)
+            centre->block_bytes += (uint32_t)esi_pool_trailer_bytes(class_);
         esi_list_init(&centre->chunks);
         esi_list_init(&centre->gathered);
         esi_list_init(&centre->released);
     }
+    if (!error)
+        error = pthread_mutex_init(&pool->quarantine_lock, &adaptive);
     pthread_mutexattr_destroy(&adaptive);
     return error ? ES_EOS : ES_OK;
 }
@@ -231,8 +241,23 @@ void esi_pool_fini(struct esi_pool *pool)
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
         struct esi_pool_centre *centre = &pool->centres[class_];
         for (struct esi_list *node; (node = esi_list_pop_front(&centre->chunks));)
-            esi_unmap(ESI_CONTAINER_OF(node, struct esi_pool_chunk, in_chunks), CHUNK_BYTES);
+            chunk_unmap(ESI_CONTAINER_OF(node, struct esi_pool_chunk, in_chunks));
         pthread_mutex_destroy(&centre->lock);
+    }
+    pthread_mutex_destroy(&pool->quarantine_lock);
+}
+
+/* The cache serves the blocks of pool_guard.h. */
+static void cache_init_pooled(struct esi_pool_cache *cache)
+{
+    enum { EMPTY_CLASS = ESI_POOL_CLASSES - 1 };
+    cache->pooled_bytes_max = 16 * ESI_POOL_SIXTEENS;
+    for (unsigned i = 0; i < ESI_POOL_SIXTEENS; i++) {
+        const unsigned class_ = esi_pool_class_of_sixteens[i];
+        esi_assert(esi_pool_capacity(16 * i + 1) == esi_pool_class_bytes(class_) || class_ == 0);
+        cache->bins[class_].hot_limit = batch_blocks(class_);
+        if (class_ > 0)
+            cache->peek_classes[i] = EMPTY_CLASS;
     }
 }
 
@@ -245,6 +270,11 @@ void esi_pool_cache_init(struct esi_pool_cache *cache, struct esi_pool *pool)
     cache->is_guarded = esi_shadow_is_on() && number < MIN((unsigned)ESI_POOL_HOMES, ESI_SHADOW_CACHES);
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++)
         cache->bins[class_].hot_limit = pool->is_malloc ? 0 : batch_blocks(class_);
+    cache->largest = pool->is_malloc ? 0 : ESI_POOL_LARGEST;
+    for (unsigned i = 0; i < ESI_POOL_SIXTEENS; i++)
+        cache->peek_classes[i] = esi_pool_class_of_sixteens[i];
+    if (cache->is_guarded && pool->is_guarded)
+        cache_init_pooled(cache);
 }
 
 /* Adds the blocks of a chain to the loose ones. The caller holds the lock. */
@@ -329,6 +359,13 @@ struct esi_pool_stats esi_pool_stats(struct esi_pool *pool)
         stats.used_count += centre->out_count;
         centre_unlock(centre);
     }
+    /* relaxed: statistics. A block may have entered a quarantine since its class was read. */
+    for (unsigned i = 0; pool->is_guarded && i <= ESI_POOL_HOMES; i++) {
+        const uint64_t bytes = atomic_load_explicit(&pool->quarantines[i].bytes, memory_order_relaxed);
+        const uint64_t count = atomic_load_explicit(&pool->quarantines[i].count, memory_order_relaxed);
+        stats.used_bytes -= MIN(bytes, stats.used_bytes);
+        stats.used_count -= MIN(count, stats.used_count);
+    }
     return stats;
 }
 
@@ -343,8 +380,8 @@ void *esi_pool_alloc_foreign(struct esi_pool *pool, size_t bytes)
     centre_lock(centre);
     if (!centre->loose && (centre->loose = take_whole_batch(centre, 0)))
         centre->loose_count = batch_blocks(class_);
-    find_loose(centre, esi_pool_class_bytes(class_));
-    struct esi_pool_block *block = take_single(centre, esi_pool_class_bytes(class_));
+    find_loose(centre, centre->block_bytes);
+    struct esi_pool_block *block = take_single(centre, centre->block_bytes);
     if (block)
         centre->out_count++;
     centre_unlock(centre);
@@ -358,7 +395,9 @@ void *esi_pool_alloc_large_zeroed(struct esi_pool *pool, size_t bytes)
 
 void esi_pool_free_foreign(struct esi_pool *pool, void *block, size_t bytes)
 {
-    if (pool->is_malloc || !is_small(bytes)) {
+    if (pool->is_guarded && esi_pool_is_pooled(block)) {
+        esi_pool_remove_red_zones(block, bytes);
+    } else if (pool->is_malloc || !is_small(bytes)) {
         free_malloc_block(pool, 0, block, bytes);
         return;
     }
@@ -371,12 +410,8 @@ void esi_pool_free_foreign(struct esi_pool *pool, void *block, size_t bytes)
     centre_unlock(centre);
 }
 
-static __attribute__((noinline)) void *cache_alloc_refilling(struct esi_pool_cache *cache, size_t bytes)
+void *esi_pool_refill(struct esi_pool_cache *cache, size_t bytes)
 {
-    if (esi_fail_is_armed() && esi_fail_injection())
-        return NULL;
-    if (cache->pool->is_malloc || !is_small(bytes))
-        return malloc_block(cache->pool, cache->home, bytes, false);
     unsigned class_ = esi_pool_class(bytes);
     struct esi_pool_bin *bin = &cache->bins[class_];
     if (!bin->hot && bin->cold) {
@@ -402,6 +437,15 @@ static __attribute__((noinline)) void *cache_alloc_refilling(struct esi_pool_cac
     return block;
 }
 
+static __attribute__((noinline)) void *cache_alloc_refilling(struct esi_pool_cache *cache, size_t bytes)
+{
+    if (esi_fail_is_armed() && esi_fail_injection())
+        return NULL;
+    if (cache->pool->is_malloc || !is_small(bytes))
+        return malloc_block(cache->pool, cache->home, bytes, false);
+    return esi_pool_refill(cache, bytes);
+}
+
 void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
 {
     if (cache->is_guarded && !esi_fail_is_armed())
@@ -409,13 +453,8 @@ void *esi_pool_alloc_slow(struct esi_pool_cache *cache, size_t bytes)
     return cache_alloc_refilling(cache, bytes);
 }
 
-static __attribute__((noinline)) void cache_free_spilling(struct esi_pool_cache *cache, void *memory,
-                                                          size_t bytes)
+void esi_pool_spill(struct esi_pool_cache *cache, void *memory, size_t bytes)
 {
-    if (cache->pool->is_malloc || !is_small(bytes)) {
-        free_malloc_block(cache->pool, cache->home, memory, bytes);
-        return;
-    }
     unsigned class_ = esi_pool_class(bytes);
     struct esi_pool_bin *bin = &cache->bins[class_];
     /* `hot` is full: it becomes `cold`, and the old `cold` becomes a spare or goes to the centre. */
@@ -439,10 +478,31 @@ static __attribute__((noinline)) void cache_free_spilling(struct esi_pool_cache 
     centre_unlock(centre);
 }
 
+static __attribute__((noinline)) void cache_free_with_red_zones(struct esi_pool_cache *cache, void *memory,
+                                                                size_t bytes)
+{
+    esi_pool_remove_red_zones(memory, bytes);
+    esi_pool_free_pooled(cache, memory, bytes);
+}
+
+static inline void cache_free_pooled(struct esi_pool_cache *cache, void *memory, size_t bytes)
+{
+    if (bytes > cache->pooled_bytes_max) /* it serves no such blocks */
+        esi_pool_free_foreign(cache->pool, memory, bytes);
+    else if (esi_pool_has_red_zones(memory))
+        cache_free_with_red_zones(cache, memory, bytes);
+    else
+        esi_pool_free_pooled(cache, memory, bytes);
+}
+
 void esi_pool_free_slow(struct esi_pool_cache *cache, void *memory, size_t bytes)
 {
-    if (cache->is_guarded)
+    if (bytes - 1 < cache->largest)
+        esi_pool_spill(cache, memory, bytes);
+    else if (esi_shadow_is_on() && esi_pool_is_pooled(memory))
+        cache_free_pooled(cache, memory, bytes);
+    else if (cache->is_guarded)
         cache_free_guarded(cache, memory, bytes);
     else
-        cache_free_spilling(cache, memory, bytes);
+        free_malloc_block(cache->pool, cache->home, memory, bytes);
 }

@@ -11,7 +11,8 @@
  *
  * The caller that frees a block gives the size that was requested. Blocks are aligned to 16 bytes. Their
  * contents are undefined. Under AddressSanitizer, in a guarded build, and with ES_POOL=malloc in the environment
- * when the pool is opened, every block comes from malloc, so that memory checkers see each one.
+ * when the pool is opened, every block comes from malloc, so that memory checkers see each one. The small messages
+ * of a guarded build are the exception: pool_guard.h.
  *
  * Not for the memory that a process owns, nor for stacks. */
 #ifndef BASE_POOL_H
@@ -27,7 +28,10 @@
 
 enum {
     ESI_POOL_CLASSES = 25,
+    ESI_POOL_SMALLEST = 64,  /* bytes of the first class */
     ESI_POOL_LARGEST = 4096, /* bytes; larger blocks come from malloc */
+    ESI_POOL_SIXTEENS = 32,  /* tables give the classes of sizes up to so many times 16 bytes */
+    ESI_POOL_CHUNK_BYTES = 256 * 1024,
     /* Each cache has a home: its own part of the centre. Further caches share the homes. Threads without a
      * cache use home 0. */
     ESI_POOL_HOMES = 64,
@@ -50,15 +54,23 @@ struct esi_pool_centre {
     char *backed_end;        /* the kernel was asked for the pages up to here */
     struct esi_list chunks;  /* all chunks of this class */
     size_t chunk_count;
-    size_t out_count;   /* blocks that are in use or in a cache */
-    size_t batch_count; /* of `batches` */
-    size_t batch_low;   /* the minimum of batch_count since the last trim: these batches were not needed */
+    uint32_t class_bytes, block_bytes; /* without and with the trailer of pool_guard.h; fixed after init */
+    size_t out_count;                  /* blocks that are in use or in a cache */
+    size_t batch_count;                /* of `batches` */
+    size_t batch_low; /* the minimum of batch_count since the last trim: these batches were not needed */
     /* The state of a trim (pool_trim.c): */
     struct esi_list gathered; /* chunks with gathered blocks, whose free pages it has yet to release */
     struct esi_list released; /* the other chunks with gathered blocks */
     size_t gather_left;       /* batches that it still has to gather; only the thread that trims uses it */
     /* for each home a stack of the batches that it gave, through next_batch */
     struct esi_pool_block *batches[ESI_POOL_HOMES];
+};
+
+/* Freed blocks of a guarded build, through `next`. */
+struct esi_pool_quarantine {
+    _Alignas(64) struct esi_pool_block *oldest;
+    struct esi_pool_block *newest;
+    _Atomic size_t bytes, count;
 };
 
 /* One for each node. All fields are private to pool.c. */
@@ -73,12 +85,17 @@ struct esi_pool {
         _Atomic uint64_t count;
         _Atomic uint64_t own_bytes, own_count; /* the part of its first cache, in a guarded build */
     } from_malloc[ESI_POOL_HOMES];
+    bool
+        is_guarded; /* its chunks hold the blocks of pool_guard.h, although `is_malloc` is set; fixed after init */
+    pthread_mutex_t
+        quarantine_lock; /* guards the last quarantine; the locks of the centres are taken under it */
+    struct esi_pool_quarantine quarantines[ESI_POOL_HOMES + 1];
 };
 
 struct esi_pool_bin {
     struct esi_pool_block *hot; /* blocks are taken from here and returned here */
     uint32_t hot_count;         /* at most hot_limit */
-    /* the batch size of this class; 0 in malloc mode, so that every call takes the slow path */
+    /* the batch size of this class; 0 if its blocks come from malloc */
     uint32_t hot_limit;
     struct esi_pool_block *cold; /* NULL or exactly one full batch */
 };
@@ -86,7 +103,11 @@ struct esi_pool_bin {
 /* One for each scheduler. Only one thread at a time uses it; handing a scheduler to another thread
  * synchronises the two. */
 struct esi_pool_cache {
+    size_t largest; /* that esi_pool_alloc() takes from a bin; 0 in malloc mode */
     struct esi_pool_bin bins[ESI_POOL_CLASSES];
+    /* The bin of esi_pool_peek() for each 16 bytes. In a guarded build it is an empty one for a size with a trailer. */
+    uint16_t peek_classes[ESI_POOL_SIXTEENS];
+    uint32_t pooled_bytes_max; /* for pool_guard.h; 0: it serves no such blocks */
     struct esi_pool *pool;
     unsigned home;
     bool is_guarded; /* it has the cache of libengset-guarded with the number `home`: shadow.h */
@@ -162,7 +183,6 @@ static inline unsigned esi_pool_class_of_any(size_t bytes)
 }
 
 /* The same for small sizes, from a table with an entry for each 16 bytes: every message needs it twice. */
-enum { ESI_POOL_SIXTEENS = 32 };
 extern const uint8_t esi_pool_class_of_sixteens[ESI_POOL_SIXTEENS];
 
 static inline unsigned esi_pool_class(size_t bytes)
@@ -179,18 +199,25 @@ static inline size_t esi_pool_class_bytes(unsigned class_)
     return class_ == 0 ? 64 : base + (base / 4) * ((class_ + 3) % 4 + 1);
 }
 
+static inline struct esi_pool_bin *esi_pool_peek_bin(struct esi_pool_cache *cache, size_t bytes)
+{
+    size_t sixteens = (bytes - 1) / 16;
+    return &cache->bins[__builtin_expect(sixteens < ESI_POOL_SIXTEENS, 1) ? cache->peek_classes[sixteens]
+                                                                          : esi_pool_class_of_any(bytes)];
+}
+
 /* Returns the block that esi_pool_alloc() would take from the cache for 1..ESI_POOL_LARGEST bytes, and leaves
- * it there; NULL: that call would do more. The caller may write behind the block's struct esi_pool_block. The
- * cache's owner only. */
+ * it there; NULL: that call would do more. The caller may write behind the block's struct esi_pool_block. Only for
+ * messages: a guarded build returns a pooled block for a mere header. The cache's owner only. */
 static inline void *esi_pool_peek(struct esi_pool_cache *cache, size_t bytes)
 {
-    return __builtin_expect(esi_fail_is_armed(), 0) ? NULL : cache->bins[esi_pool_class(bytes)].hot;
+    return __builtin_expect(esi_fail_is_armed(), 0) ? NULL : esi_pool_peek_bin(cache, bytes)->hot;
 }
 
 /* Allocates `block`, which esi_pool_peek() has just returned for `bytes`. The cache's owner only. */
 static inline void esi_pool_take_peeked(struct esi_pool_cache *cache, size_t bytes, void *block)
 {
-    struct esi_pool_bin *bin = &cache->bins[esi_pool_class(bytes)];
+    struct esi_pool_bin *bin = esi_pool_peek_bin(cache, bytes);
     bin->hot = ((struct esi_pool_block *)block)->next;
     bin->hot_count--;
 }
@@ -199,7 +226,7 @@ static inline void esi_pool_take_peeked(struct esi_pool_cache *cache, size_t byt
  * this or any other cache of the same pool. NULL if there is no memory. The cache's owner only. */
 ES_CHECKED static inline void *esi_pool_alloc(struct esi_pool_cache *cache, size_t bytes)
 {
-    if (__builtin_expect(bytes - 1 < ESI_POOL_LARGEST && !esi_fail_is_armed(), 1)) {
+    if (__builtin_expect(bytes - 1 < cache->largest && !esi_fail_is_armed(), 1)) {
         struct esi_pool_bin *bin = &cache->bins[esi_pool_class(bytes)];
         struct esi_pool_block *block = bin->hot;
         if (__builtin_expect(block != NULL, 1)) {
@@ -214,7 +241,7 @@ ES_CHECKED static inline void *esi_pool_alloc(struct esi_pool_cache *cache, size
 /* Frees a block; `bytes` is the size that was requested. The cache's owner only. */
 static inline void esi_pool_free(struct esi_pool_cache *cache, void *memory, size_t bytes)
 {
-    if (__builtin_expect(bytes - 1 < ESI_POOL_LARGEST, 1)) {
+    if (__builtin_expect(bytes - 1 < cache->largest, 1)) {
         struct esi_pool_bin *bin = &cache->bins[esi_pool_class(bytes)];
         if (__builtin_expect(bin->hot_count < bin->hot_limit, 1)) {
             struct esi_pool_block *block = memory;

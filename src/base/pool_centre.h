@@ -1,4 +1,4 @@
-/* base/pool_centre.h - the layout of free memory in the centre of a pool. For pool.c and pool_trim.c only.
+/* base/pool_centre.h - the layout of free memory in the centre of a pool. For the pool's files and guarded/chunks.c.
  *
  * P1  Each block of a chunk is in exactly one place: fresh (never allocated), in the centre (in a batch,
  *     loose, or gathered by a trim), in a cache, or in use. out_count counts the last two.
@@ -12,10 +12,12 @@
 #define BASE_POOL_CENTRE_H
 
 #include "base/assert.h"
-#include "base/pool.h"
+#include "base/pool_guard.h"
+#include "base/unmap.h"
 
 enum {
-    CHUNK_BYTES = 256 * 1024, /* also its alignment, so that the address of a block gives its chunk */
+    CHUNK_BYTES =
+        ESI_POOL_CHUNK_BYTES, /* also its alignment, so that the address of a block gives its chunk */
     BATCH_BYTES = 16 * 1024,  /* approximate size of a batch */
     /* how much memory is requested from the kernel at a time; a divisor of CHUNK_BYTES */
     BACK_BYTES = 32 * 1024,
@@ -27,6 +29,7 @@ struct esi_pool_chunk {
     struct esi_list in_gathered; /* while blocks of it are gathered */
     uint32_t block_count;        /* how many blocks it has in all */
     uint32_t gathered_count;
+    uint32_t class_bytes;
     bool is_released;         /* in which list in_gathered is */
     uint64_t filled_words;    /* a bit for each word of is_gathered that is not 0 */
     uint64_t is_gathered[64]; /* a bit for each block */
@@ -61,6 +64,13 @@ static inline void centre_unlock(struct esi_pool_centre *centre)
 static inline struct esi_pool_chunk *chunk_of(const void *block)
 {
     return (struct esi_pool_chunk *)((uintptr_t)block & ~(uintptr_t)(CHUNK_BYTES - 1));
+}
+
+static inline void chunk_unmap(struct esi_pool_chunk *chunk)
+{
+    if (esi_pool_guard.close_chunk)
+        esi_pool_guard.close_chunk(chunk);
+    esi_unmap(chunk, CHUNK_BYTES);
 }
 
 /* Adds a whole batch to the stack of `home`. The caller holds the lock. */

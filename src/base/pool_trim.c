@@ -106,7 +106,7 @@ static bool release_one(struct esi_pool_centre *centre, size_t block_bytes, size
         esi_list_remove(&chunk->in_chunks);
         centre->chunk_count--;
         centre_unlock(centre);
-        esi_unmap(chunk, CHUNK_BYTES);
+        chunk_unmap(chunk);
         *given_back += CHUNK_BYTES;
     } else {
         chunk_release_pages(chunk, block_bytes);
@@ -119,12 +119,12 @@ static bool release_one(struct esi_pool_centre *centre, size_t block_bytes, size
 }
 
 /* One step of a pass over a class. False: the pass is complete. */
-static bool step_class(struct esi_pool_centre *centre, unsigned class_, size_t *given_back)
+static bool step_class(struct esi_pool_centre *centre, size_t *given_back)
 {
     if (!centre->gather_left)
-        return release_one(centre, esi_pool_class_bytes(class_), given_back);
+        return release_one(centre, centre->block_bytes, given_back);
     centre_lock(centre);
-    gather_some(centre, esi_pool_class_bytes(class_));
+    gather_some(centre, centre->block_bytes);
     centre_unlock(centre);
     return true;
 }
@@ -145,8 +145,7 @@ size_t esi_pool_trim_begin(struct esi_pool *pool)
         centre_lock(centre);
         if (is_worth_a_pass(centre)) {
             centre->gather_left = centre->batch_count + 1;
-            most_bytes +=
-                centre->chunk_count * CHUNK_BYTES - centre->out_count * esi_pool_class_bytes(class_);
+            most_bytes += centre->chunk_count * CHUNK_BYTES - centre->out_count * centre->block_bytes;
         }
         centre->batch_low = centre->batch_count;
         centre_unlock(centre);
@@ -158,7 +157,7 @@ size_t esi_pool_trim_begin(struct esi_pool *pool)
 bool esi_pool_trim_step(struct esi_pool *pool, size_t *given_back)
 {
     if (pool->trimmed_class < ESI_POOL_CLASSES &&
-        !step_class(&pool->centres[pool->trimmed_class], pool->trimmed_class, given_back))
+        !step_class(&pool->centres[pool->trimmed_class], given_back))
         pool->trimmed_class++;
     return pool->trimmed_class < ESI_POOL_CLASSES;
 }
@@ -168,7 +167,7 @@ size_t esi_pool_trim(struct esi_pool *pool)
     size_t given_back = 0;
     for (unsigned class_ = 0; class_ < ESI_POOL_CLASSES; class_++) {
         pool->centres[class_].gather_left = SIZE_MAX;
-        while (step_class(&pool->centres[class_], class_, &given_back))
+        while (step_class(&pool->centres[class_], &given_back))
             continue;
     }
     return given_back;

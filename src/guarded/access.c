@@ -33,6 +33,23 @@ ESI_CHECK_CODE void esi_guarded_bytes(const void *bytes, size_t size)
     esi_descriptors_may_be_in((uintptr_t)bytes, size);
 }
 
+/* The same two, as the header's `pure` functions. The result means nothing. */
+ESI_EXPORTED int esi_guarded_access_pure(uintptr_t address, size_t bytes, bool is_write);
+ESI_CHECK_CODE int esi_guarded_access_pure(uintptr_t address, size_t bytes, bool is_write)
+{
+    esi_access_check(address, bytes, is_write);
+    return 0;
+}
+
+ESI_EXPORTED int esi_guarded_bytes_pure(const void *bytes, size_t size);
+ESI_CHECK_CODE int esi_guarded_bytes_pure(const void *bytes, size_t size)
+{
+    esi_access_check((uintptr_t)bytes, size, false);
+    if (size % sizeof(int) == 0)
+        esi_descriptors_may_be_in((uintptr_t)bytes, size);
+    return 0;
+}
+
 ESI_CHECK_CODE size_t esi_access_room(uintptr_t address, size_t bytes_max)
 {
     const size_t reach = esi_shadow_reach(address);

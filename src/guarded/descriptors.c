@@ -29,6 +29,19 @@ static struct record {
 
 static _Atomic(unsigned) pass_counts[PASS_COUNTS]; /* processes may share one */
 
+/* For engset/match.h: no descriptor from this number on has had an opener. It only grows. An opener raises it itself, so
+ * the only process whose integers matter sees the new value. */
+ESI_EXPORTED extern _Atomic(uint64_t) esi_guarded_fd_limit;
+_Atomic(uint64_t) esi_guarded_fd_limit;
+
+static void fd_limit_raise(uint64_t limit)
+{
+    uint64_t old = LOAD(esi_guarded_fd_limit);
+    while (old < limit && !atomic_compare_exchange_weak_explicit(&esi_guarded_fd_limit, &old, limit,
+                                                                 memory_order_relaxed, memory_order_relaxed))
+        continue;
+}
+
 static struct record *record_of(int64_t fd)
 {
     return fd >= 0 && fd < NUMBERS ? &records[fd] : NULL;
@@ -57,6 +70,7 @@ void esi_descriptor_opened(int64_t fd, uintptr_t pc)
     if (!record || LOAD(record->close_count) == 0)
         return;
     const uint64_t self = esi_runtime.process();
+    fd_limit_raise((uint64_t)fd + 1);
     STORE(record->opener_passes, LOAD(pass_counts[self % PASS_COUNTS]));
     STORE(record->opener.pc, pc);
     STORE(record->opener.process, self);
@@ -99,6 +113,14 @@ ESI_CHECK_CODE void esi_guarded_integer(uint64_t value)
         STORE(records[value].opener.process, 0);
     else if (value - esi_high_memory.start < esi_high_memory.bytes)
         esi_descriptors_may_pass();
+}
+
+/* The same as a `pure` function. The result means nothing. */
+ESI_EXPORTED int esi_guarded_integer_pure(uint64_t value);
+ESI_CHECK_CODE int esi_guarded_integer_pure(uint64_t value)
+{
+    esi_guarded_integer(value);
+    return 0;
 }
 
 ESI_CHECK_CODE void esi_descriptors_may_be_in(uintptr_t address, size_t bytes)

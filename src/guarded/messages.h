@@ -1,4 +1,5 @@
-/* guarded/messages.h - allocates and frees the pool's blocks for the schedulers, without a lock.
+/* guarded/messages.h - allocates and frees the pool's blocks for the schedulers, without a lock. Small messages do not
+ * come here: base/pool_guard.h.
  *
  * Each scheduler has a quarantine of its own. Small blocks that leave it are used again directly, and stay poisoned
  * until then. */

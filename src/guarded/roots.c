@@ -1,9 +1,10 @@
-/* guarded/roots.c - finds the writable segments by the loader's list, and the live blocks by the shadow. */
+/* guarded/roots.c - finds the writable segments by the loader's list, and the live blocks and the pool's chunks by the
+ * shadow. */
 #include "guarded/roots.h"
 
 #include <fcntl.h>
 #include <sys/param.h>
-#include "guarded/heap.h"
+#include "guarded/chunks.h"
 #include "guarded/regions.h"
 #include "platform/bare.h"
 #include "platform/dso.h"
@@ -115,10 +116,21 @@ static void search_region(struct esi_search *search, uintptr_t low)
     }
 }
 
+/* A chunk may be unmapped at any time, but so large a range is read through the pipe. */
+static void search_chunks(struct esi_search *search, uintptr_t low)
+{
+    const uintptr_t high = low + MIN((size_t)1 << ESI_REGION_BITS, esi_shadow_reach(low));
+    for (uintptr_t at = low; at < high; at += ESI_POOL_CHUNK_BYTES)
+        if (esi_chunk_begins_at(at))
+            esi_roots_visit_range(search, at, at + ESI_POOL_CHUNK_BYTES);
+}
+
 void esi_roots_visit(struct esi_search *search)
 {
     esi_dso_find(search_module, search, NULL);
     for (uintptr_t low = 0; esi_regions_find(&low) && search_continues(search);
-         low += (uintptr_t)1 << ESI_REGION_BITS)
+         low += (uintptr_t)1 << ESI_REGION_BITS) {
         search_region(search, low);
+        search_chunks(search, low);
+    }
 }

@@ -6,6 +6,7 @@
 #include <engset/mark.h>
 #include "guarded/access.h"
 #include "guarded/calls.h"
+#include "guarded/chunks.h"
 #include "guarded/deepbind.h"
 #include "guarded/descriptors.h"
 #include "guarded/violation.h"
@@ -109,6 +110,7 @@ __attribute__((constructor)) static void guarded_start(void)
     if (!runtime)
         esi_guarded_refuse("libengset-guarded and libengset are of different versions: install both of one");
     esi_runtime = *runtime;
+    esi_chunks_start();
     runtime->add_layer(&defined_layer);
     runtime->add_layer(&esi_opening_layer);
     runtime->add_layer(&esi_keeping_layer);

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include "guarded/heap.h"
+#include "guarded/chunks.h"
 #include "guarded/stacks.h"
 
 /* A text that is too long is cut. */
@@ -13,6 +13,11 @@
 static const char *plural(size_t count)
 {
     return count == 1 ? "" : "s";
+}
+
+static bool violation_find_block(uintptr_t address, struct esi_heap_block *out)
+{
+    return esi_chunks_find(address, out) || esi_heap_find(address, out);
 }
 
 /* "3 bytes past the end of a block of malloc(), of 24 bytes at 0x..." */
@@ -98,7 +103,7 @@ static void violation_refused(struct esi_violation *out, uintptr_t address)
         out->error = "global buffer overflow";
         if (esi_globals_find(address, &variable))
             violation_variable(out, address, "global", &variable);
-    } else if (esi_heap_find(address, &block)) {
+    } else if (violation_find_block(address, &block)) {
         violation_heap_access(out, address, &block);
     }
 }
@@ -128,7 +133,7 @@ void esi_violation_of_free(const char *function, uintptr_t address, struct esi_v
         WRITE(out->object, "a local variable");
     } else if (esi_globals_find(address, &variable)) {
         violation_variable(out, address, "global", &variable);
-    } else if (esi_heap_find(address, &block)) {
+    } else if (violation_find_block(address, &block)) {
         violation_block(out, address, &block);
         if (block.kind == ESI_KIND_OWNED)
             out->hint = "free() got memory of es_new() or es_alloc(): use es_free()";
@@ -141,7 +146,7 @@ bool esi_violation_of_block(uintptr_t address, struct esi_violation *out)
 {
     struct esi_heap_block block;
     out->events[0].name = out->events[1].name = NULL;
-    if (!esi_heap_find(address, &block))
+    if (!violation_find_block(address, &block))
         return false;
     violation_block(out, address, &block);
     return true;

@@ -11,6 +11,7 @@ module_sources = files(
   'decimal.c',
   'decode.c',
   'encode.c',
+  'lending.c',
   'match.c',
   'parse.c',
   'print.c',

@@ -35,23 +35,33 @@ def program(build: faults.Build, *sources: str) -> pathlib.Path:
     return build.compile(pathlib.Path(sources[0]).stem, *(HERE / source for source in sources), *build.library, *faults.shared(str(plain)))
 
 
-def check_bugs(build: faults.Build, names: Sequence[str] = (), *arguments: str) -> list[str]:
-    bugs = program(build, 'bugs.c', 'main.c')
-    events = {name.upper(): event(name, 'case', 'bugs.c') for name in ('allocated', 'freed', 'given', 'closed')}
-    events['OPENED'] = event('opened', 'neighbour', 'main.c')
-    patterns = dict(re.findall(r'^BUG\((\w+), "(.*?)", ', (HERE / 'bugs.c').read_text(), re.M))
-    assert len(patterns) > 50
+def unreported(build: faults.Build, source: str, events: dict[str, str], names: Sequence[str], *arguments: str) -> list[str]:
+    """The bugs of that file whose reports do not match. Each key of `events` stands for its value in a pattern."""
+    bugs = program(build, source, 'main.c')
+    patterns = dict(re.findall(r'^BUG\((\w+), "(.*?)", ', (HERE / source).read_text(), re.M))
+    assert len(patterns) > 40
 
     def check(name: str) -> str:
         done = build.run(bugs, name, *arguments, ES_REPORTS='1')
         report = ' | '.join(' '.join(line.split()) for line in done.stderr.split('error[E0101]')[1:2] for line in line.splitlines())
         pattern = re.sub('|'.join(events), lambda word: events[word[0]], patterns[name])
-        place = rf'\| (at|called by) [^|]*bugs\.c:{line_of("bugs.c", f"BUG({name},")}\)'
+        place = rf'\| (at|called by) [^|]*{source}:{line_of(source, f"BUG({name},")}\)'
         if done.stdout == 'ended\n' and re.search(pattern, report) and re.search(place, report):
             return ''
         return f'{name}: not "ended", with {pattern} and {place}:\n{done.stdout}{done.stderr[:1500]}'
 
     return [fault for fault in source_tree.in_parallel(check, list(names or patterns)) if fault]
+
+
+def check_bugs(build: faults.Build, names: Sequence[str] = (), *arguments: str) -> list[str]:
+    events = {name.upper(): event(name, 'case', 'bugs.c') for name in ('allocated', 'freed', 'given', 'closed')}
+    events['OPENED'] = event('opened', 'neighbour', 'main.c')
+    return unreported(build, 'bugs.c', events, names, *arguments)
+
+
+def check_loans(build: faults.Build, names: Sequence[str] = ()) -> list[str]:
+    allocated = rf'allocated by process [^|]*? at post[^|]*?loans\.c:{line_of("loans.c", "/* allocated */")}\)'
+    return unreported(build, 'loans.c', {'ALLOCATED': allocated, 'STALE': 'use after free.*a message.*' + allocated}, names)
 
 
 def check_correct(build: faults.Build) -> list[str]:

@@ -15,7 +15,7 @@ import guarded
 from guarded import faults, source_tree
 import runner
 
-IN_EACH_WAY = 'bugs', 'correct', 'cooperating'
+IN_EACH_WAY = 'bugs', 'loans', 'correct', 'cooperating'
 ALONE = ('exceptions',)  # a way of its own, since it may be skipped; the way `surroundings` runs all others
 WAYS = {
     'optimised': [],

@@ -772,6 +772,14 @@ SWEEP(esi_rx_end, TAKES_NOTHING)
     TRY_VOID(esi_rx_end(&rx));
 }
 
+SWEEP(esi_rx_end_guarded, TAKES_NOTHING)
+{
+    EXPECT(es_send(es_self(), LETTER) == ES_OK);
+    esi_rx_begin(&rx);
+    EXPECT(esi_rx_next(&rx) && esi_rx_case(&rx, LETTER) && esi_rx_take(&rx));
+    TRY_VOID(esi_rx_end_guarded(&rx));
+}
+
 SWEEP(esi_rx_take_shown, TAKES_NOTHING)
 {
     EXPECT(es_send(es_self(), another) == ES_OK && es_send(es_self(), LETTER) == ES_OK);

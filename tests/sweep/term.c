@@ -186,6 +186,14 @@ SWEEP(esi_match_any, MAY_END)
     EXPECT(esi_match_any(a.w, b.w));
 }
 
+SWEEP(esi_match_lending, MAY_END)
+{
+    es_term a = deep_term(), b = deep_term();
+    bool has_lent = false;
+    bool matches = TRY(esi_match_lending(a.w, b.w, &has_lent));
+    EXPECT(matches);
+}
+
 SWEEP(es_match_literal, MAY_END)
 {
     es_term a = deep_term(), b = deep_term();

@@ -7,6 +7,7 @@
 
 #include "base/layout.h"
 #include "base/probe.h"
+#include "base/shadow.h"
 #include "proc/call/deferred.h"
 #include "proc/node/hooks.h"
 #include "proc/mailbox/block.h"
@@ -77,11 +78,27 @@ static void answer_arrive(struct esi_process *self, struct esi_message *block)
         esi_memory_check(self);
 }
 
+/* As esi_message_copy_behind(). The program gets no pointer into an answer of one word. */
+static inline es_err answer_copy(es_term term, struct esi_message **out)
+{
+    const size_t size = sizeof(struct esi_message) + sizeof(struct answer);
+    *out = esi_message_copy_flat(sizeof(struct answer), term);
+    if (*out)
+        return ES_OK;
+    if (!esi_shadow_is_on() || !esi_term_is_word(term))
+        return esi_message_copy_behind(sizeof(struct answer), term, out);
+    *out = esi_block_alloc_private(size);
+    if (!*out)
+        return ES_ENOMEM;
+    **out = (struct esi_message){.term = term, .size_bytes = size, .state = ESI_BLOCK_SENT};
+    return ES_OK;
+}
+
 /* A public function may jump here. The prefix keeps this frame out of crash reports: fault/error_trace.c. */
 static es_err esi_send_answer(uint64_t asker, uint64_t reference, uint64_t from, int kind, es_term term)
 {
     struct esi_message *block;
-    es_err error = esi_message_copy_behind_here(sizeof(struct answer), term, &block);
+    es_err error = answer_copy(term, &block);
     if (error != ES_OK)
         return error;
     *(struct answer *)block->words = (struct answer){reference, from, (uint64_t)kind};
@@ -178,7 +195,7 @@ static void caller_ended(struct esi_process *self, struct esi_attachment *attach
 {
     struct caller_attachment *caller = (struct caller_attachment *)attachment;
     answer_tell_end(caller->caller, attachment->node.key.b, self->id, reason);
-    esi_attachment_free(caller, sizeof *caller);
+    esi_block_free(caller, sizeof *caller);
 }
 
 static const struct esi_attachment_kind caller_kind = {"caller", ESI_ATTACHMENT_CALLER, caller_ended};
@@ -200,7 +217,7 @@ static void call_arrive(struct esi_process *self, struct esi_message *block)
         esi_deliver(self, block);
         return;
     }
-    struct caller_attachment *attachment = esi_attachment_new(sizeof *attachment);
+    struct caller_attachment *attachment = esi_block_alloc_private(sizeof *attachment);
     if (!attachment) {
         refuse_call(block, self->id, es_am_system_limit);
         return;
@@ -218,7 +235,7 @@ es_err esi_call_serve(struct esi_process *self, uint64_t caller, uint64_t refere
         self->serving.reference = reference;
         return ES_OK;
     }
-    struct caller_attachment *attachment = esi_attachment_new(sizeof *attachment);
+    struct caller_attachment *attachment = esi_block_alloc_private(sizeof *attachment);
     if (!attachment)
         return ES_ENOMEM;
     attachment->caller = caller;
@@ -262,7 +279,7 @@ static void answer_forget(struct esi_process *self, uint64_t reference)
     if (!attachment)
         return;
     esi_attachment_remove(self, attachment);
-    esi_attachment_free(attachment, sizeof(struct caller_attachment));
+    esi_block_free(attachment, sizeof(struct caller_attachment));
 }
 
 /* words: the reference. */

@@ -147,13 +147,13 @@ static ES_NORETURN __attribute__((noinline)) void end_unmatched(es_term to, es_t
 
 /* ---- the calls ---- */
 
-/* As es_drop(), without the search for the block. */
+/* As es_drop(), without the search for the block. The pattern has bound no pointer, so it needs no quarantine. */
 static void ask_drop(struct esi_message *block)
 {
     struct esi_process *self = esi_enter_here();
     esi_held_remove(self, block);
     esi_memory_unhang(self, block);
-    esi_message_end_here(block);
+    esi_message_free_here(block);
     esi_leave_here();
 }
 

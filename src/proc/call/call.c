@@ -100,7 +100,7 @@ static void release_answer(struct esi_process *self, struct esi_call *call)
     esi_assert(call->block->state == ESI_BLOCK_OWNED);
     esi_list_remove(&call->block->in_list);
     self->memory_bytes -= (int64_t)call->block->size_bytes;
-    esi_message_free(call->block);
+    esi_message_free_here(call->block); /* the program has had no pointer into it */
 }
 
 es_err esi_ask_until(struct esi_process *self, uint64_t to, struct esi_message *request, uint64_t reference,

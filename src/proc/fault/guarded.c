@@ -8,6 +8,7 @@
 #include "base/abort.h"
 #include "base/last_message.h"
 #include "base/log.h"
+#include "base/pool_guard.h"
 #include "proc/affinity/callers.h"
 #include "proc/fault/call_site.h"
 #include "proc/fault/facts.h"
@@ -114,6 +115,11 @@ static __attribute__((noinline, noreturn)) void guarded_fail(const struct esi_vi
     guarded_end_node(violation, at, esi_worker_self()->in_runtime ? ESI_RULE_RUNTIME : ESI_RULE_LOADER);
 }
 
+static void guarded_guard_pool(const struct esi_pool_guard *guard)
+{
+    esi_pool_guard = *guard;
+}
+
 const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *shadow, int version)
 {
     static const struct esi_guarded_runtime runtime = {
@@ -135,6 +141,7 @@ const struct esi_guarded_runtime *esi_guarded_attach(const struct esi_shadow *sh
         .tolerate_free = guarded_tolerate_free,
         .add_layer = esi_libc_register,
         .redirect = esi_mark_redirect,
+        .guard_pool = guarded_guard_pool,
         .check_printf = esi_check_printf,
         .check_stream = esi_check_stream,
     };

@@ -8,6 +8,8 @@
 #include "base/shadow.h"
 #include "proc/libc/registry.h"
 
+struct esi_pool_guard;
+
 /* Any thread may call these. */
 struct esi_guarded_runtime {
     struct esi_allocations *(*find_site)(const void *frame, struct esi_call_site *out); /* call_site.h */
@@ -41,6 +43,7 @@ struct esi_guarded_runtime {
     bool (*tolerate_free)(const struct esi_call_site *allocated);
     void (*add_layer)(const struct esi_layer *layer);       /* libc/registry.h */
     void (*redirect)(const void *address, unsigned scopes); /* mark.h */
+    void (*guard_pool)(const struct esi_pool_guard *guard); /* base/pool_guard.h; before there is a node */
     /* The checks of proc/libc. */
     void (*check_printf)(const void *format, size_t unit, va_list *arguments);
     void (*check_stream)(const void *stream);

@@ -73,6 +73,7 @@ struct esi_message {
     uint8_t was_typed : 1;    /* the tuple of a typed message: typed.h */
     uint8_t has_terms : 1;    /* a typed message with its terms behind the struct: typed.h */
     uint8_t has_binaries : 1; /* see esi_message_count_binaries() */
+    uint8_t is_back : 1;      /* it is SENT again, so the program may have a pointer into it */
     uint32_t tag;             /* esi_term_tag() of the term */
     uint64_t words[];
 };
@@ -101,6 +102,8 @@ static inline void esi_block_become(struct esi_message *block, enum esi_block_st
 {
     esi_check(esi_block_may_become(block->state, state));
     block->state = (uint16_t)state;
+    if (state == ESI_BLOCK_SENT)
+        block->is_back = true;
 }
 
 /* Allocates `bytes` from the node's pools, for blocks and for small objects of the runtime; NULL: no memory.
@@ -109,9 +112,20 @@ void *esi_block_alloc(size_t bytes);
 void *esi_block_alloc_zeroed(size_t bytes);
 void esi_block_free(void *block, size_t bytes);
 
+/* As esi_block_alloc(), for a block to which the program never gets a pointer, and which holds none of the program's
+ * pointers. A guarded build then spends no check on it. */
+void *esi_block_alloc_private(size_t bytes);
+
 /* Returns a block with room for `payload_bytes`. The header is initialised, the payload is not. NULL: no
  * memory. Any thread. */
 struct esi_message *esi_message_new(size_t payload_bytes);
+
+/* As esi_message_new(), for whole words that will hold terms. The block must not become a typed one. */
+struct esi_message *esi_message_new_for_terms(size_t payload_bytes);
+
+/* The same for a clone of `model`, a copy of a term whose block has that payload. In a guarded build the clone has the
+ * model's call site, which saves the search for it. */
+struct esi_message *esi_message_new_like(const struct esi_message *model, size_t payload_bytes);
 
 /* As esi_message_new(), with a payload of zeros. */
 struct esi_message *esi_message_new_zeroed(size_t payload_bytes);

@@ -5,7 +5,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include "base/shadow.h"
+#include "base/pool_guard.h"
+#include "proc/fault/call_site.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/trap.h"
 
@@ -42,6 +43,25 @@ static void poison(struct esi_message *block)
 
 _Static_assert(sizeof(struct esi_message) == ESI_OWNED_HEADER_BYTES, "the shadow hides the header");
 
+_Static_assert(sizeof(struct esi_message) == ESI_POOL_SMALLEST, "base/pool_guard.h, G1");
+_Static_assert(offsetof(struct esi_message, term) >= sizeof(void *) + sizeof(struct esi_call_site),
+               "the site of a free leaves the fields by which es_drop() finds a second one");
+
+/* As poison(), for a pooled block, whose capacity is an even number of words. */
+static inline void poison_pairs(struct esi_message *block)
+{
+    const uint64_t pair[2] = {ESI_FREED, ESI_FREED};
+    const char *end = (char *)block + block->size_bytes;
+    for (char *at = (char *)block->words; at < end; at += sizeof pair)
+        memcpy(at, pair, sizeof pair);
+}
+
+/* Does the block wait in the pool's quarantine? A mere header needs none: base/pool_guard.h. */
+static inline bool guarded_needs_pool(const struct esi_message *block)
+{
+    return block->size_bytes > sizeof *block && esi_pool_is_pooled(block);
+}
+
 /* Its allocator has the queue. The runtime's own reads have no checks, so terms are still overwritten. */
 static void guarded_put(struct esi_message *block)
 {
@@ -50,6 +70,21 @@ static void guarded_put(struct esi_message *block)
     if (block->is_typed ? block->has_terms : !es_is_nil(block->term)) /* with nil it is a buffer */
         poison(block);
     esi_block_free_here(block, block->size_bytes);
+}
+
+/* The same for the pool's queue, if the caller has written the site of the free. */
+static inline __attribute__((always_inline)) void guarded_put_pooled(struct esi_message *block)
+{
+    esi_message_release_binaries(block);
+    esi_block_become(block, ESI_BLOCK_FREED);
+    poison_pairs(block);
+    esi_pool_quarantine(&esi_node.pool, esi_own_cache_here(), block, block->size_bytes);
+}
+
+static __attribute__((noinline)) void guarded_put_at_call(struct esi_message *block)
+{
+    esi_call_site_find(__builtin_frame_address(0), esi_pool_freed_site(block));
+    guarded_put_pooled(block);
 }
 
 /* The old block stays ESI_BLOCK_SENT, so that es_free() of it is a use_after_give. */
@@ -83,7 +118,10 @@ void esi_quarantine_put(struct esi_message *block)
 {
     esi_check(!esi_block_is_listed(block));
     if (esi_shadow_is_on()) {
-        guarded_put(block);
+        if (guarded_needs_pool(block))
+            guarded_put_at_call(block);
+        else
+            guarded_put(block);
         return;
     }
     if (block->is_trapped) {
@@ -102,6 +140,16 @@ void esi_quarantine_put(struct esi_message *block)
     while (quarantine.block_count > BLOCKS_MOST || quarantine.bytes > BYTES_MOST)
         release_oldest();
     pthread_mutex_unlock(&quarantine.lock);
+}
+
+void esi_quarantine_put_handled(struct esi_message *block, uint64_t process)
+{
+    if (!esi_shadow_is_on() || !guarded_needs_pool(block)) {
+        esi_quarantine_put(block);
+        return;
+    }
+    *esi_pool_freed_site(block) = (struct esi_call_site){.process = process};
+    guarded_put_pooled(block);
 }
 
 void esi_quarantine_empty(void)

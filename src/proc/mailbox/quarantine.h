@@ -27,6 +27,9 @@ struct esi_message *esi_quarantine_give(struct esi_message *block, uintptr_t pla
 /* Takes a freed block. Any thread. */
 void esi_quarantine_put(struct esi_message *block);
 
+/* The same after a handler of `process` has returned: no call of the program is on the stack, so none is searched for. */
+void esi_quarantine_put_handled(struct esi_message *block, uint64_t process);
+
 /* Frees all blocks. The node stops, and its pool is freed next. */
 void esi_quarantine_empty(void);
 

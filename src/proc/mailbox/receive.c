@@ -14,6 +14,7 @@
 #include "base/abort.h"
 #include "base/last_message.h"
 #include "base/assert.h"
+#include "base/pool_guard.h"
 #include "platform/clock.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/process/end.h"
@@ -576,6 +577,30 @@ void esi_rx_end(struct esi_rx *rx)
         self->spent = message;
     else
         end_in_runtime(rx);
+}
+
+static __attribute__((noinline)) void esi_rx_end_unlent(struct esi_message *message)
+{
+    struct esi_process *self = esi_enter_here();
+    esi_message_take_off(self, message);
+    esi_message_free_here(message);
+    esi_leave_here();
+}
+
+/* A message into which the program has had no pointer needs no quarantine: base/pool_guard.h. An earlier receive may have
+ * bound a part of one that it has put back. A spent message goes straight into a bin, so it has no red zones. */
+void esi_rx_end_guarded(struct esi_rx *rx)
+{
+    struct esi_message *message = rx->message;
+    struct esi_process *self = rx->process;
+    if (!message)
+        return;
+    if (!esi_shadow_is_on() || rx->pass != ESI_RX_DONE || rx->has_lent || message->is_back)
+        end_in_runtime(rx);
+    else if (!self->spent && esi_pool_is_pooled(message) && !esi_pool_has_red_zones(message))
+        self->spent = message;
+    else
+        esi_rx_end_unlent(message);
 }
 
 /* Ends the block of the receive that has `message`, if the jump leaves it. Without sanitizers: after a jump that was

@@ -69,7 +69,11 @@ static inline void react_release(struct esi_process *self)
         return;
     }
     self->hand = NULL;
-    esi_message_release(self, message);
+    esi_message_take_off(self, message);
+    if (__builtin_expect(esi_quarantine_is_on, 0))
+        esi_quarantine_put_handled(message, self->id);
+    else
+        esi_message_free_here(message);
 }
 
 /* Passes one message to the handler of a process that waits without a stack. */
