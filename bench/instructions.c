@@ -18,13 +18,15 @@
  *   child     es_start_child of a server under a simple_one_for_one, and es_terminate_child
  *   channel   a number through an unbuffered channel to another process, and back through a second one
  *   choice    es_alt receives from one of eight channels, at each of which a process waits to send
+ *   broadcast es_registry_send of {item, I, 200 bytes} to 100 processes, for each one that receives it
+ *   guarded   `server` in a guarded build: the program engset-instructions-guarded
  *   switch    two processes that es_yield to each other N times, so 2 N switches */
 #include <engset.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-ES_ATOMS(item, add, ok, done, begin);
+ES_ATOMS(item, add, ok, done, begin, topics);
 
 static int64_t count;
 static es_pid starter;
@@ -246,6 +248,39 @@ static void child_path(void)
             es_halt(1);
 }
 
+/* ---------------------------------------------------------------- broadcast */
+
+enum { SUBSCRIBERS = 100, EVENT_BYTES = 200 };
+
+static void subscriber(void)
+{
+    int64_t number;
+    es_bin body;
+    if (es_registry_join(topics, item, ES_NIL) != ES_OK)
+        es_halt(1);
+    es_send(starter, begin);
+    for (;;)
+        es_receive
+            es_case(ES_TUPLE(item, &number, &body))
+                heard += body.size == EVENT_BYTES;
+}
+
+static void broadcast_path(void)
+{
+    static const char body[EVENT_BYTES] = "";
+    for (int i = 0; i < SUBSCRIBERS; i++) {
+        es_spawn(subscriber);
+        wait_for(begin);
+    }
+    for (int64_t sent = 0; sent < count;) {
+        if (es_registry_send(topics, item, ES_TUPLE(item, sent, es_bytes(body, sizeof body))) != SUBSCRIBERS)
+            es_halt(1);
+        sent += SUBSCRIBERS;
+        while (heard < sent)
+            es_yield();
+    }
+}
+
 /* ------------------------------------------------------------------- switch */
 
 static void yields(void)
@@ -321,10 +356,14 @@ static const struct {
     const char *name;
     void (*run)(void);
 } paths[] = {
-    {"send", send_path},     {"receive", receive_path}, {"spawn", spawn_path},     {"call", call_path},
-    {"server", server_path}, {"cast", cast_path},       {"statem", statem_path},   {"restart", restart_path},
-    {"child", child_path},   {"switch", switch_path},   {"channel", channel_path}, {"choice", choice_path},
-    {"crash", crash_path},
+    {"send", send_path},      {"receive", receive_path},     {"spawn", spawn_path},
+    {"call", call_path},      {"server", server_path},       {"cast", cast_path},
+    {"statem", statem_path},  {"restart", restart_path},     {"child", child_path},
+    {"switch", switch_path},  {"channel", channel_path},     {"choice", choice_path},
+    {"crash", crash_path},    {"broadcast", broadcast_path},
+#ifdef ES_GUARDED
+    {"guarded", server_path},
+#endif
 };
 
 static void first(void *path)

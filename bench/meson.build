@@ -29,6 +29,9 @@ endif
 instructions = executable('engset-instructions', 'instructions.c', 'harness/clock_ahead.c', dependencies: engset_dep)
 more_instructions = [executable('engset-instructions-ordinary', 'features/ordinary.c', 'harness/clock_ahead.c', dependencies: engset_dep,
   link_with: shared_library('ordinary', 'features/ordinary_library.c'))]
+if has_guarded
+  more_instructions += executable('engset-instructions-guarded', 'instructions.c', 'harness/clock_ahead.c', dependencies: engset_guarded_dep)
+endif
 if has_http and has_guarded
   more_instructions += executable('engset-instructions-request', 'http/request.c', 'harness/clock_ahead.c',
     dependencies: [engset_guarded_dep, engset_http_dep])
