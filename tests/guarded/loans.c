@@ -104,6 +104,20 @@ static void await_exit(es_ref watch)
     TAKE(ES_TUPLE(es_am_DOWN, watch, ES_ANY, ES_ANY, ES_ANY));
 }
 
+static void listens(es_term parent)
+{
+    es_must(es_registry_join(add, 1, ES_NIL));
+    es_send(parent, done);
+    TAKE(ES_ANY);
+}
+
+static APART void join_with_another(void)
+{
+    es_must(es_registry_join(add, 1, ES_NIL));
+    es_spawn(listens, es_self());
+    TAKE(done);
+}
+
 static es_next handle(void *state, es_term message)
 {
     (void)state;
@@ -254,6 +268,8 @@ BUG(failed_match, "STALE", post(ES_TUPLE(ES_TUPLE(1), add)); bound_by_a_failed_m
 BUG(earlier_receive, "STALE", post(ES_TUPLE(add, 1)); left_in_the_mailbox(); TAKE(ES_TUPLE(add, &number)); use_term())
 BUG(earlier_receive_of_a_second, "STALE", post(ES_T(done)); post(ES_TUPLE(add, 1)); left_in_the_mailbox(); TAKE(ES_TUPLE(add, &number)); TAKE(done); use_term())
 BUG(jump, "STALE", post(ES_TUPLE(add, 1)); left_by_a_jump(); use_term())
+BUG(broadcast, "use after free.*allocated by process[^|]* at broadcast", join_with_another(); es_registry_send(add, 1, ES_TUPLE(add, 1)); TAKE(&term); use_term())
+BUG(past_a_broadcast, "heap buffer overflow.*0 bytes past the end of a message", join_with_another(); es_registry_send(add, 1, ES_TUPLE(add, "12345678")); es_receive { es_case(ES_TUPLE(add, &bytes)) sink = bytes.data[8]; })
 BUG(react_handler, "STALE", es_ref watch; es_spawn_monitor(&watch, reacts); await_exit(watch); use_term())
 BUG(cast, "use after free.*allocated by process[^|]* at cast", es_pid server = es_start(&keeper, 0); es_cast(server, ES_TUPLE(add, 1)); await_idle(server); use_term())
 BUG(request, "use after free.*allocated by process[^|]* at request", es_pid server = es_start(&keeper, 0); es_ask(server, ES_TUPLE(add, 1), ES_INFINITY, ES_ANY); await_idle(server); use_term())

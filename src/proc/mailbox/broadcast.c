@@ -4,6 +4,7 @@
 #include <engset/memory.h>
 #include <engset/send.h>
 #include "base/probe.h"
+#include "base/shadow.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/send.h"
 #include "proc/process/exited.h"
@@ -46,7 +47,10 @@ static bool message_is_flat(es_term message)
 void esi_broadcast_init(struct esi_broadcast *b, es_term message, bool is_for_many)
 {
     *b = (struct esi_broadcast){.message = message, .kept = es_none()};
-    if (!is_for_many || message_is_flat(message))
+    if (!is_for_many || esi_term_is_word(message))
+        return;
+    /* A flat term is copied as fast as it is cloned, but in a guarded build each copy searches for its call site. */
+    if (!esi_shadow_is_on() && esi_term_flat_words(message))
         return;
     struct esi_process *self = esi_enter();
     if (self) {
@@ -72,7 +76,9 @@ static es_err broadcast_copy(const struct esi_broadcast *b, struct esi_message *
 {
     if (!b->prepared)
         return esi_message_copy_here(b->message, out);
-    struct esi_message *clone = esi_message_new_here(b->block.word_count * sizeof *clone->words);
+    const size_t bytes = b->block.word_count * sizeof(uint64_t);
+    struct esi_message *clone =
+        esi_shadow_is_on() ? esi_message_new_like(b->prepared, bytes) : esi_message_new_here(bytes);
     if (!clone)
         return ES_ENOMEM;
     clone->term = esi_term_clone(&b->block, clone->words, &clone->offheap);
