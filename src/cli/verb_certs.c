@@ -22,7 +22,8 @@ enum { PATH = 1024, NODE_MOST = 255 };
 static const char usage[] =
     "Usage: engset certs [--folder FOLDER] NODE...\n"
     "       engset certs exchange@10.0.0.1 web@10.0.0.2\n\n"
-    "Makes what nodes need for encrypted connections: a private authority, and for each NODE, name@host, a\n"
+    "Creates what nodes need for encrypted connections: a private authority, and for each NODE, name@host, "
+    "a\n"
     "certificate that only this authority signs. The authority is kept, so that nodes can be added later.\n"
     "With a host such as *.nodes.example, one certificate serves each host of that domain. Give each node\n"
     "links to the two files, named after that node.";
@@ -31,7 +32,7 @@ static const char notes[] =
     "  FOLDER/ca.key              its key: no node needs it, keep it elsewhere\n"
     "  FOLDER/NODE.pem, NODE.key  for es_tls_node_join() on that node\n"
     "  FOLDER/NODE.ssl_dist.conf  for Erlang: erl -proto_dist inet_tls -ssl_dist_optfile FILE\n\n"
-    "Exit status: 0 done, 1 a file could not be made, 2 misuse.";
+    "Exit status: 0 success, 1 a file could not be created, 2 usage error.";
 
 struct options {
     const char *folder, *days;
@@ -91,7 +92,7 @@ static bool can_read_authority(const char *path)
 {
     if (access(path, R_OK) == 0)
         return true;
-    fprintf(stderr, "error: cannot read %s: %s. Put it back, or use another folder for a new authority.\n",
+    fprintf(stderr, "error: cannot read %s: %s. Put it back, or use another directory for a new authority.\n",
             path, strerror(errno));
     return false;
 }
@@ -207,7 +208,7 @@ int esi_verb_certs(int argc, char **argv)
         node_check(given.operands[i]);
     umask(077); /* keys are for their owner alone */
     if (mkdir(folder, 0700) != 0 && errno != EEXIST) {
-        fprintf(stderr, "error: cannot make the folder %s: %s\n", folder, strerror(errno));
+        fprintf(stderr, "error: cannot create the directory %s: %s\n", folder, strerror(errno));
         return ESI_FAILED;
     }
     snprintf(authority, sizeof authority, "%s/ca.pem", folder);

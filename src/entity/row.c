@@ -108,7 +108,7 @@ es_err esi_row_check_change(const struct es_struct_descriptor *older,
         const struct es_struct_field *old = field->is_transient ? NULL : field_find(older, field->name);
         if (old && old->kind != field->kind)
             error = es_fail(ES_EINVAL,
-                            "the stored field %s.%s has another type: give it a new name, and fill it in "
+                            "the stored field %s.%s has a different type: give it a new name, and fill it in "
                             "code_change",
                             newer->name, field->name);
         else if (old && field_length(field) < field_length(old))
@@ -263,7 +263,7 @@ static es_err row_parse(es_bin row, es_term *term, int32_t *version, es_term *fi
     if (used == ES_ENOMEM || used == ES_ELIMIT)
         return (es_err)used;
     if (used != (int64_t)row.size || !es_get_int64(es_tuple_get(*term, 0), &format))
-        return es_fail(ES_EINVAL, "the row is damaged: its %zu bytes are no stored state", row.size);
+        return es_fail(ES_EINVAL, "the row is damaged: its %zu bytes are not a stored state", row.size);
     if (format != ESI_ROW_PLAIN && format != ESI_ROW_WITH_EXTRA)
         return es_fail(ES_EINVAL, "the row has the format %lld, which needs a later Engset",
                        (long long)format);
@@ -422,7 +422,7 @@ static es_err field_check(struct check *check, const struct es_struct_descriptor
         const size_t length = strnlen(bytes, field->size);
         check->size += length;
         if (length == field->size)
-            error = es_fail(ES_EINVAL, "the text in %s.%s has no NUL at its end", type->name, field->name);
+            error = es_fail(ES_EINVAL, "the string in %s.%s is not NUL-terminated", type->name, field->name);
     } else {
         check->size += field_length(field);
     }

@@ -149,8 +149,7 @@ static __attribute__((noinline)) bool descriptor_is_stale(int fd, struct esi_vio
     *out = (struct esi_violation){
         .error = "second close()",
         .object = "a descriptor of another process",
-        .hint =
-            "set the variable to -1 after close(); if the descriptor was handed over, es_own_fd() says so",
+        .hint = "set the variable to -1 after close(); if the descriptor was handed over, call es_own_fd()",
         .events = {{"closed", {self, {LOAD(closer->pc)}}, 0},
                    {"opened", {opener, {LOAD(record->opener.pc)}}, 0}},
     };

@@ -15,9 +15,9 @@ struct esi_high_memory esi_high_memory;
 static __attribute__((noreturn)) void shadow_refuse(size_t bytes, int error)
 {
     struct rlimit limit;
-    const char *cause = "the kernel refuses that: set vm.overcommit_memory to 0 or 1";
+    const char *cause = "the kernel denies that: set vm.overcommit_memory to 0 or 1";
     if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY)
-        cause = "`ulimit -v` allows less: limit the memory by a cgroup (MemoryMax=) in its place";
+        cause = "`ulimit -v` allows less: limit the memory with a cgroup (MemoryMax=) instead";
     else if (error == EEXIST || error == EINVAL)
         cause = "these addresses are taken: run it without valgrind and without a sanitizer";
     esi_guarded_refuse("a guarded build reserves %zu GiB of address space, and %s, or use the plain build",

@@ -108,7 +108,7 @@ __attribute__((constructor)) static void guarded_start(void)
     esi_stacks_start();
     const struct esi_guarded_runtime *runtime = esi_guarded_attach(&shadow, ES_VERSION_NUMBER);
     if (!runtime)
-        esi_guarded_refuse("libengset-guarded and libengset are of different versions: install both of one");
+        esi_guarded_refuse("libengset-guarded and libengset have different versions: install matching ones");
     esi_runtime = *runtime;
     esi_chunks_start();
     runtime->add_layer(&defined_layer);

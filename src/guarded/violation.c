@@ -78,7 +78,7 @@ static void violation_heap_access(struct esi_violation *out, uintptr_t address,
     out->error = block->is_freed ? "use after free" : "heap buffer overflow";
     if (block->is_freed && block->kind == ESI_KIND_GIVEN) {
         out->error = "use after es_give()";
-        out->hint = "es_give() made it the receiver's: keep what is needed before";
+        out->hint = "the receiver owns it after es_give(): copy what you need first";
     } else if (block->is_freed && block->kind == ESI_KIND_RUNTIME) {
         out->hint =
             "what a pattern binds is only lent: copy the bytes, or es_keep() the term and es_drop() it last";
@@ -127,7 +127,7 @@ void esi_violation_of_free(const char *function, uintptr_t address, struct esi_v
     const struct esi_stack_span stack = esi_runtime.stack();
     struct esi_heap_block block;
     struct esi_variable variable;
-    *out = (struct esi_violation){.error = "invalid free", .object = "no block of malloc()"};
+    *out = (struct esi_violation){.error = "invalid free", .object = "not a block from malloc()"};
     WRITE(out->access, "%s() of 0x%" PRIxPTR, function, address);
     if (address >= stack.low && address < stack.high) {
         WRITE(out->object, "a local variable");
@@ -136,7 +136,7 @@ void esi_violation_of_free(const char *function, uintptr_t address, struct esi_v
     } else if (violation_find_block(address, &block)) {
         violation_block(out, address, &block);
         if (block.kind == ESI_KIND_OWNED)
-            out->hint = "free() got memory of es_new() or es_alloc(): use es_free()";
+            out->hint = "free() got memory from es_new() or es_alloc(): use es_free()";
         else if (block.is_freed && block.start == address)
             out->error = "double free";
     }

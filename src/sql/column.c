@@ -15,7 +15,7 @@ static struct esi_sql_value column_read(es_term row, const char *name)
     struct esi_sql_value value = {.type = ESI_SQL_FLOAT};
     es_term term;
     if (!es_is_map(row))
-        column_reject(name, "this is no row: pass an element of the list of rows");
+        column_reject(name, "this is not a row: pass an element of the list of rows");
     if (!es_match(row, ES_MAP(name, &term)))
         column_reject(name, "the row has no such column");
     if (es_is(term, not_a_number))
@@ -25,7 +25,7 @@ static struct esi_sql_value column_read(es_term row, const char *name)
     else if (es_match(term, ES_SQL_DECIMAL(&value.bytes))) /* it may be NaN, unlike a parameter */
         value.type = ESI_SQL_DECIMAL;
     else if (esi_sql_value_read(term, &value) != ES_OK)
-        column_reject(name, "it has no value of engset/sql.h");
+        column_reject(name, "it is not a value type of engset/sql.h");
     return value;
 }
 
@@ -60,7 +60,7 @@ int64_t es_sql_int(es_term row, const char *name, int64_t if_null)
         return value.integer;
     char *text = esi_sql_string(value.bytes);
     if (value.type != ESI_SQL_DECIMAL || !esi_sql_integer_parse(text, &value.integer))
-        column_reject(name, "it is no integer");
+        column_reject(name, "it is not an integer");
     es_free(text);
     return value.integer;
 }
@@ -76,7 +76,7 @@ double es_sql_double(es_term row, const char *name, double if_null)
         return value.real;
     char *text = esi_sql_string(value.bytes);
     if (value.type != ESI_SQL_DECIMAL || !esi_sql_float_parse(text, &value.real))
-        column_reject(name, "it is no number");
+        column_reject(name, "it is not a number");
     es_free(text);
     return value.real;
 }

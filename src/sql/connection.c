@@ -59,11 +59,11 @@ void esi_sql_close(struct esi_sql_connection *connection)
 static es_err parameters_check(es_term parameters)
 {
     static const char *const rules[] = {
-        [ESI_SQL_NULL] = "an integer has at most 64 bits",
-        [ESI_SQL_TEXT] = "a text is UTF-8 without a zero byte; use ES_SQL_BLOB() for other bytes",
-        [ESI_SQL_DECIMAL] = "a decimal is a text such as -19.99",
-        [ESI_SQL_TIME] = "a time is in the years 1 to 9999",
-        [ESI_SQL_JSON] = "the text is not JSON",
+        [ESI_SQL_NULL] = "an integer must fit in 64 bits",
+        [ESI_SQL_TEXT] = "a string must be UTF-8 without a zero byte; use ES_SQL_BLOB() for other bytes",
+        [ESI_SQL_DECIMAL] = "a decimal must be a string such as -19.99",
+        [ESI_SQL_TIME] = "a time must be in the years 1 to 9999",
+        [ESI_SQL_JSON] = "the string is not JSON",
     };
     int number = 1;
     for (es_term term; es_get_cons(parameters, &term, &parameters); number++) {
@@ -71,9 +71,9 @@ static es_err parameters_check(es_term parameters)
         const es_err error = esi_sql_value_read(term, &value);
         if (error != ES_OK)
             return es_fail(error, "$%d is invalid: %s", number,
-                           error == ES_ERANGE ? rules[value.type] : "it is no value of engset/sql.h");
+                           error == ES_ERANGE ? rules[value.type] : "it is not a value type of engset/sql.h");
     }
-    return es_is_nil(parameters) ? ES_OK : es_fail(ES_EINVAL, "the parameters are no list");
+    return es_is_nil(parameters) ? ES_OK : es_fail(ES_EINVAL, "the parameters are not a list");
 }
 
 static es_err statement_begin(struct esi_sql_connection *connection)
@@ -81,7 +81,7 @@ static es_err statement_begin(struct esi_sql_connection *connection)
     connection->status = (es_sql_status){0};
     connection->error_line = 0;
     if (connection->state == ESI_SQL_LOST)
-        return es_fail(ES_ECLOSED, "the connection to the database has ended");
+        return es_fail(ES_ECLOSED, "the connection to the database was closed");
     esi_sql_set_state(connection, ESI_SQL_RUNNING);
     return ES_OK;
 }

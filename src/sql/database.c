@@ -83,7 +83,7 @@ static es_err job_run(struct location *location, es_term work, int64_t timeout_m
             if (error != ES_OK)
                 es_fail((es_err)error, "%.*s", (int)detail.size, (const char *)detail.data);
         es_case(ES_TUPLE(es_am_EXIT, job, ES_ANY))
-            error = es_fail(ES_ECLOSED, "the process with the connection has ended");
+            error = es_fail(ES_ECLOSED, "the process with the connection has exited");
     }
     es_unlink(job);
     es_receive { /* for a caller that traps exits */
@@ -144,7 +144,7 @@ static es_err spec_list_migrations(const es_sql_spec *spec, const char *address,
         const char *own = is_sqlite ? migration->sqlite : migration->postgres;
         const char *fault = own || migration->sql ? NULL : "has no statements for this database";
         if (migration->number <= (i > 0 ? migration[-1].number : 0))
-            fault = "must have a positive number, and a greater one than the one before";
+            fault = "must have a positive number, greater than the previous one";
         if (fault) {
             es_builder_free(list);
             return es_fail(ES_EINVAL, "migration %lld %s", (long long)migration->number, fault);

@@ -136,7 +136,7 @@ static inline es_err esi_sql_fail_too_large(const struct esi_sql_connection *con
 
 static inline es_err esi_sql_fail_ends_transaction(void)
 {
-    return es_fail(ES_EINVAL, "it is one transaction already: remove COMMIT, ROLLBACK and BEGIN");
+    return es_fail(ES_EINVAL, "it already runs in one transaction: remove COMMIT, ROLLBACK and BEGIN");
 }
 
 #endif

@@ -22,7 +22,7 @@ struct esi_sql_metrics esi_sql_metrics_of(const char *database)
         .size = SERIES(GAUGE, "connections_max", "The size of the pool."),
         .busy = SERIES(GAUGE, "connections_busy", "Connections with a statement or a transaction."),
         .waiting = SERIES(GAUGE, "waiting", "Queries that wait for a connection."),
-        .rejections = SERIES(COUNTER, "rejections_total", "Queries that have got no connection."),
+        .rejections = SERIES(COUNTER, "rejections_total", "Queries that did not get a connection."),
         .connects = SERIES(COUNTER, "connects_total", "Attempts to open a connection."),
         .errors = SERIES(COUNTER, "errors_total", "Statements that have failed."),
         .timeouts = SERIES(COUNTER, "timeouts_total", "Statements that were cancelled."),

@@ -209,10 +209,11 @@ static void session_apply_in_transaction(struct session *s, const struct migrati
     const es_term violations =
         driver->find_violation ? session_query(s, driver->find_violation, ES_NIL) : es_nil();
     if (es_match(violations, ES_LIST(ES_MAP("table", &table))))
-        s->error = es_fail(ES_EEXIST,
-                           "a row of the table %.*s violates a foreign key, perhaps since before: see PRAGMA "
-                           "foreign_key_check",
-                           (int)table.size, (const char *)table.data);
+        s->error = es_fail(
+            ES_EEXIST,
+            "a row of the table %.*s violates a foreign key, perhaps from before the migration: see PRAGMA "
+            "foreign_key_check",
+            (int)table.size, (const char *)table.data);
     es_drop(violations);
     session_read_tables(s, driver);
     if (session_lacks(s, m))

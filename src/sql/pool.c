@@ -262,7 +262,8 @@ static void pool_start(pool *self, struct request *request)
     struct slot *slot = ESI_CONTAINER_OF(self->idle.next, struct slot, in_idle);
     assert(!slot->request);
     if (es_pid_is_none(slot->worker) && pool_spawn_worker(self, slot) != ES_OK) {
-        pool_reject(self, request, es_fail(ES_EBUSY, "the connection gets no process: %s", es_last_detail()));
+        pool_reject(self, request,
+                    es_fail(ES_EBUSY, "cannot start a process for the connection: %s", es_last_detail()));
         return;
     }
     esi_list_remove(&slot->in_idle);
@@ -368,7 +369,7 @@ static void pool_on_exit(pool *self, es_pid worker, es_term reason)
             slot_send(slot);
         } else if (slot->request) {
             if (!slot->request->is_overdue)
-                request_fail(slot->request, es_fail(ES_ECLOSED, "the connection to the database has ended"));
+                request_fail(slot->request, es_fail(ES_ECLOSED, "the connection to the database was closed"));
             pool_release(self, slot);
         }
     }

@@ -111,7 +111,7 @@ static es_err loan_on_no_reply(struct loan *loan, es_err error)
     if (error != ES_ECLOSED)
         return error;
     if (had_worker)
-        return es_fail(error, "the connection to the database has ended");
+        return es_fail(error, "the connection to the database was closed");
     return es_fail(error, "%.*s does not run: start it before its first query", (int)strcspn(name, "/"),
                    name);
 }
@@ -178,7 +178,7 @@ static es_err query_in_transaction(struct loan *loan, const char *sql, es_term p
         error = es_fail(ES_EINVAL, "an earlier statement of the transaction has failed: %s",
                         verb == ESI_SQL_COMMIT ? "it is rolled back" : "end it with ROLLBACK");
     else if (verb == ESI_SQL_BEGIN)
-        error = es_fail(ES_EINVAL, "a transaction is open already: use SAVEPOINT inside it");
+        error = es_fail(ES_EINVAL, "a transaction is already open: use SAVEPOINT inside it");
     else if (verb != ESI_SQL_ROLLBACK)
         error = loan_call(loan, sql, parameters, deadline_ns, rows);
     else if (rows)

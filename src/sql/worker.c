@@ -88,7 +88,7 @@ static es_err worker_connect(worker *self, struct statement *s)
     if (error == ES_OK)
         error = worker_open(self, s, answer, deadline_ns);
     else if (error == ES_ETIMEOUT)
-        error = es_fail(ES_EBUSY, "the process of the database has not answered: it may run migrations");
+        error = es_fail(ES_EBUSY, "the process of the database did not reply: it may be running migrations");
     es_drop(answer);
     if (error != ES_OK && !self->was_unreachable)
         es_log(ES_LOG_WARNING, "sql: %s is not available: %s", es_atom_text(self->database),
@@ -173,7 +173,7 @@ static es_err worker_run(worker *self, struct statement *s)
         return error;
     const int64_t begin_ns = es_now_ns();
     if (s->is_overdue || esi_sql_is_due(s->deadline_ns, begin_ns) || !self->connection)
-        return es_fail(ES_ETIMEOUT, "the time was over before the statement began");
+        return es_fail(ES_ETIMEOUT, "the timeout expired before the statement began");
     if (worker_has_transaction(self) && esi_sql_verb_of(s->sql) != ESI_SQL_COMMIT)
         self->connection->watched = self->caller;
     error = esi_sql_execute(self->connection, s->sql, s->parameters, s->deadline_ns, &s->rows, &s->result);

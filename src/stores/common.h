@@ -60,10 +60,9 @@ static inline es_err store_check_format(const char *database, int64_t format)
 {
     if (format == STORE_FORMAT)
         return ES_OK;
-    return es_fail(
-        ES_EINVAL,
-        "%.120s has the format %lld, and this Engset reads %d: run the version that has written it", database,
-        (long long)format, STORE_FORMAT);
+    return es_fail(ES_EINVAL,
+                   "%.120s has the format %lld, and this Engset reads %d: run the version that wrote it",
+                   database, (long long)format, STORE_FORMAT);
 }
 
 static inline es_err store_check_shards(const char *database, int64_t stored, int32_t shards)

@@ -204,7 +204,7 @@ static es_err postgres_commit(void *connection, es_store_row *rows, size_t count
     for (size_t i = 0; i < count && i < letters.size; i++)
         rows[i].result = result_of_letter(letters.data[i], is_locked);
     if (refusal.size)
-        es_fail(ES_EINVAL, "the database refuses the row: %s", (const char *)refusal.data);
+        es_fail(ES_EINVAL, "the database rejects the row: %s", (const char *)refusal.data);
     return esi_pq_check_size(letters.size, count);
 }
 

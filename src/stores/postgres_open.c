@@ -67,9 +67,10 @@ es_err esi_pq_check_size(size_t size, size_t expected)
 {
     return size == expected
                ? ES_OK
-               : es_fail(ES_EPROTO,
-                         "PostgreSQL: an answer has the size %zu, not %zu: was a procedure engset_* changed?",
-                         size, expected);
+               : es_fail(
+                     ES_EPROTO,
+                     "PostgreSQL: a response has the size %zu, not %zu: was a procedure engset_* changed?",
+                     size, expected);
 }
 
 char *esi_pq_put_hex(char *out, es_bin bytes)

@@ -168,7 +168,7 @@ static es_err sqlite_commit(void *connection, es_store_row *rows, size_t count, 
         return code == SQLITE_BUSY ? store_fail_locked(rows, count) : error;
     }
     if (c->error[0])
-        es_fail(ES_EINVAL, "the database refuses the row: %s", c->error);
+        es_fail(ES_EINVAL, "the database rejects the row: %s", c->error);
     return ES_OK;
 }
 

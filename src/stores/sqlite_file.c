@@ -118,7 +118,7 @@ static es_err lock_take(struct esi_sqlite_file *file, int64_t deadline_ns)
         if (result == LOCK_HELD_HERE)
             return es_fail(ES_ETAKEN, "an earlier writer of this service still has %.160s", file->path);
         if (es_release_predecessor().w)
-            return es_fail(ES_ETAKEN, "the OS process before this one still has %.160s", file->path);
+            return es_fail(ES_ETAKEN, "the previous OS process still has %.160s", file->path);
         if (es_now_ns() >= until_ns || es_now_ns() >= deadline_ns)
             return es_fail(
                 ES_EINVAL,
@@ -177,7 +177,7 @@ es_err esi_sqlite_file_open(struct esi_sqlite_file *file, const char *path, cons
         const bool may_pass = code == EMFILE || code == ENFILE || code == ENOMEM || code == ENOSPC ||
                               code == EDQUOT || code == EIO || code == EINTR;
         return es_fail(may_pass ? ES_EOS : ES_EINVAL,
-                       "cannot open %.140s: %s. `database` names a file in a writable folder", path,
+                       "cannot open %.140s: %s. `database` must name a file in a writable directory", path,
                        strerror(code));
     }
     file->lock_offset = (off_t)(text_hash(service) >> 2);

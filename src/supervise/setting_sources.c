@@ -280,10 +280,11 @@ static void secret_warn_of_blank(const struct reader *r, const struct assignment
     const uint8_t *last = secret.data + secret.size - 1;
     const bool is_no_break_space = secret.size > 1 && last[-1] == 0xc2 && *last == 0xa0;
     if (*last == ' ' || *last == '\t' || is_no_break_space)
-        reader_warn(r,
-                    "%s.%s: %s has a blank after the secret, which counts as part of it: remove it if it is "
-                    "a mistake",
-                    a->application, es_atom_text(a->key), a->text);
+        reader_warn(
+            r,
+            "%s.%s: %s has whitespace after the secret, which counts as part of it: remove it if it is "
+            "a mistake",
+            a->application, es_atom_text(a->key), a->text);
 }
 
 /* a->text is the path. */

@@ -78,7 +78,7 @@ class OddForms(InFolder):
         self.expect(0, {'contract a --c': '3 states', 'contract --check -': '3 states', 'contract --check -- --dot': '3 states',
                         'certs --h --nothing': 'Usage', 'new --t tcp b': 'connection.c', 'new c --template= --temp=tcp --': 'connection.c'})
         self.expect(1, {'contract -ox a': 'write x/a.h', 'contract a -o=x': 'write =x/a.h', 'contract -o -- a': 'write --/a.h',
-                        'contract -o --help a': 'write --help/a.h', 'certs a@b --f=x/y=z --d 0 --days 1x': 'folder x/y=z:'})
+                        'contract -o --help a': 'write --help/a.h', 'certs a@b --f=x/y=z --d 0 --days 1x': 'directory x/y=z:'})
         self.expect(2, {'contract --e a': '--elixir', 'contract --dot= a': '--dot', 'contract --o x a': '--o', 'new d --=tcp': 'option',
                         'certs --help=x': '--help', 'certs a@b --days': '--days'})
         self.environment['POSIXLY_CORRECT'] = '1'
@@ -130,7 +130,7 @@ class Node(InFolder):
 
     def test_steps_rise_from_1_to_100(self) -> None:
         for steps in '0', '101', '10,10', '10,30,20', '10,', '10;20', ','.join(map(str, range(1, 66))):
-            self.refuses(f"upgrade --steps '{steps}'", '--steps needs rising numbers')
+            self.refuses(f"upgrade --steps '{steps}'", '--steps needs increasing numbers')
 
     def test_the_options_of_a_proxy_need_its_service(self) -> None:
         for option in '--steps 1', '--step-seconds 1', '--step-calls 1', '--key 1', '--random', '--idle-seconds 1':
@@ -322,7 +322,7 @@ class Certificates(InFolder):
             line = next(line for line in node.stderr or () if 'takes commands' in line or 'OpenSSL' in line)
             if 'OpenSSL' in line:
                 self.skipTest('this build has no OpenSSL')
-            self.assertIn(r'"a\u001bb\u007f\u202e\u009bü" is no version',
+            self.assertIn(r'"a\u001bb\u007f\u202e\u009bü" is not a version',
                           self.engset(1, 'load', 'app', 'a\x1bb\x7f\u202e\x9bü', '--name', 'me', '--certs', 'certs')[1])
             self.assertIn('certs/other@127.0.0.1.pem: No such file',
                           self.engset(1, 'status', 'app', '--name', 'other', '--certs', 'certs')[1])
@@ -340,7 +340,7 @@ class Certificates(InFolder):
         self.assertEqual(self.files(), [])
 
     def test_a_failure_is_told_with_its_cause(self) -> None:
-        self.assertIn('cannot make the folder x/y', self.engset(1, 'certs', '--folder', 'x/y', 'a@b')[1])
+        self.assertIn('cannot create the directory x/y', self.engset(1, 'certs', '--folder', 'x/y', 'a@b')[1])
         for name in 'ca.pem', 'ca.key':
             (self.folder / name).write_text('damaged')
         out, err = self.engset(1, 'certs', '--folder', '.', 'A-z_0.9@b')

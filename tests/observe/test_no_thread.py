@@ -14,7 +14,7 @@ import runner
 
 ENGSET, BLOCKERS = map(os.path.abspath, sys.argv[1:3])
 LONG_MS = 600000  # far more than the test may take
-ERROR = 'no thread is left, so a scheduler stands still'
+ERROR = 'no thread is left, so a scheduler is stalled'
 
 
 class NoThread(unittest.TestCase):

@@ -96,7 +96,7 @@ STORY(trying_to_ask_gives_the_failure_back, "")
     EXPECT(es_try_ask(p, silent, 5, ES_ANY) == ES_ETIMEOUT);
     EXPECT(es_try_ask(p, crash, STORY_PATIENCE_MS, ES_ANY) == ES_ECLOSED);
     EXPECT(es_try_ask(nobody, all, STORY_PATIENCE_MS, ES_ANY) == ES_ECLOSED);
-    EXPECT(strcmp(es_last_detail(), "call: nobody: no such process, or it has ended") == 0);
+    EXPECT(strcmp(es_last_detail(), "call: nobody: no such process, or it has exited") == 0);
     EXPECT(own_memory() - before < 1000); /* the text of es_last_detail() */
 }
 
@@ -317,7 +317,7 @@ REAL_STORY(the_report_of_a_failed_call_names_the_process_that_was_called, 1, "")
     setenv("ES_REPORTS", "all", 1);
     esi_report_configure();
     EXPECT(reports_of(calls_a_free_name, p) == 1 && text_has(said, " exited: noproc\n"));
-    EXPECT(text_has(said, "\n  detail          call: nobody: no such process, or it has ended\n"));
+    EXPECT(text_has(said, "\n  detail          call: nobody: no such process, or it has exited\n"));
     EXPECT(reports_of(fails_again_at_its_end, p) == 1 && text_has(said, "  call: nobody: no such process"));
     EXPECT(reports_of(calls_itself, p) == 1 && text_has(said, " exited: calling_self\n") &&
            text_has(said, " is the caller itself\n"));
@@ -325,11 +325,11 @@ REAL_STORY(the_report_of_a_failed_call_names_the_process_that_was_called, 1, "")
     EXPECT(text_has(said, "\n  detail          call: a_server <0.") &&
            text_has(said, ">: no answer in time\n"));
     EXPECT(reports_of(asks_for_another_answer, p) == 1 && text_has(said, " crashed: {badmatch,{ok,5}}\n"));
-    EXPECT(text_has(said, "\n  detail          ask: the pattern does not match the answer of a_server <0."));
+    EXPECT(text_has(said, "\n  detail          ask: the pattern does not match the reply from a_server <0."));
     EXPECT(reports_of(awaits_a_task_in_vain, p) == 1 && text_has(said, " exited: timeout\n"));
     EXPECT(text_has(said, "\n  detail          task: it has no result yet\n"));
     EXPECT(reports_of(calls_a_server_that_crashes, p) == 2 &&
-           text_has(said, "> ended and had not answered: boom\n"));
+           text_has(said, "> exited before it replied: boom\n"));
     unsetenv("ES_REPORTS");
     esi_report_configure();
 }
@@ -353,7 +353,7 @@ TEST(the_line_about_the_first_processs_end_names_the_process_that_was_called)
     esi_log_set_sink(quiet_line);
     assert_int_equal(status, 1);
     assert_true(
-        text_has(said, "and the node with it: noproc (call: nobody: no such process, or it has ended)\n"));
+        text_has(said, "and the node with it: noproc (call: nobody: no such process, or it has exited)\n"));
 }
 
 int main(void)

@@ -290,9 +290,9 @@ static void a_thread_is_told_why_a_call_failed(void **state)
     assert_started(NULL);
     es_pid pid = es_spawn(ends_when_asked);
     assert_int_equal(es_send_wait(pid, ping, 0), ES_ENOPROC);
-    assert_non_null(strstr(es_last_detail(), "send_wait: called in a thread that is no process"));
+    assert_non_null(strstr(es_last_detail(), "send_wait: called in a thread outside the runtime"));
     assert_int_equal(es_try_call(pid, crash_now, PATIENCE_MS, &answer), ES_ECLOSED);
-    assert_non_null(strstr(es_last_detail(), "ended and had not answered"));
+    assert_non_null(strstr(es_last_detail(), "exited before it replied"));
     es_drop(answer);
     assert_stopped();
 }
@@ -431,7 +431,7 @@ CASE(a_call_under_way_gives_the_servers_reason_when_the_node_stops, 20, "")
     for (int i = 0; i < 20; i++) {
         struct wait wait = called_at_the_stop(is_asked_and_waits, PATIENCE_MS);
         assert_true(es_is(wait.reason, es_am_shutdown));
-        assert_non_null(strstr(wait.detail, "ended and had not answered: shutdown"));
+        assert_non_null(strstr(wait.detail, "exited before it replied: shutdown"));
         wait = called_at_the_stop(is_asked_and_drains, PATIENCE_MS);
         assert_true(es_match(wait.reason, ES_TUPLE(drained, 3)));
         es_drop(wait.reason);
@@ -449,7 +449,7 @@ CASE(a_call_that_fails_names_the_process_and_the_cause, 1, "")
     es_pid pid = es_spawn_opt(ES_WITH(.name = "never_answers"), never_answers);
     assert_int_equal(es_try_call(nobody_at_all, ping, 10, &answer), ES_ECLOSED);
     assert_true(es_is(answer, es_am_noproc));
-    assert_string_equal(es_last_detail(), "call: nobody_at_all: no such process, or it has ended");
+    assert_string_equal(es_last_detail(), "call: nobody_at_all: no such process, or it has exited");
     assert_int_equal(es_try_call(pid, ping, 10, &answer), ES_ETIMEOUT);
     assert_true(strncmp(es_last_detail(), "call: never_answers <", 21) == 0);
     assert_non_null(strstr(es_last_detail(), ">: no answer in time"));

@@ -196,7 +196,7 @@ CASE(a_write_that_the_restore_overwrites_is_logged, 1, "")
 {
     run_disturbed(WRITE_AFTER_GUARD);
     assert_has(outcome.said, "a write through a pointer is lost");
-    assert_has(outcome.said, "call no es_hibernate() in it");
+    assert_has(outcome.said, "do not call es_hibernate() in it");
 }
 
 static int set_up(void **state)

@@ -53,11 +53,11 @@ SHORT_STORY(a_wait_for_room_that_fails_names_receiver_and_cause)
     spawn_limited(1, ES_LIMIT_DROP_NEWEST);
     EXPECT(es_send_wait(a_name, ping, 0) == ES_OK);
     EXPECT(es_send_wait(a_name, ping, 0) == ES_ETIMEOUT && es_last_error() == ES_ETIMEOUT);
-    EXPECT_IN(es_last_detail(), "send_wait: a_name: it had no room in time");
+    EXPECT_IN(es_last_detail(), "send_wait: a_name: its mailbox stayed full until the timeout");
     EXPECT(es_send_wait(nobody, ping, 0) == ES_ENAME);
     EXPECT_IN(es_last_detail(), "send_wait: nobody: no process has that name");
     EXPECT(es_send_wait(dead_pid(), ping, 0) == ES_ECLOSED);
-    EXPECT_IN(es_last_detail(), "no such process, or it has ended");
+    EXPECT_IN(es_last_detail(), "no such process, or it has exited");
 }
 
 static void waits_with_a_pattern(void)
@@ -180,9 +180,9 @@ SHORT_STORY(a_call_that_fails_names_server_and_cause)
     EXPECT_IN(es_last_detail(), ">: no answer in time");
     EXPECT(es_try_call(p, ES_ANY, 10, &answer) == ES_EINVAL && es_is(answer, filler));
     EXPECT(es_try_ask(a_name, ping, 10, r) == ES_EPROTO && es_last_error() == ES_EPROTO);
-    EXPECT_IN(es_last_detail(), "the answer of a_name: pong");
+    EXPECT_IN(es_last_detail(), "the reply from a_name: pong");
     EXPECT(es_try_call(a_name, r, 10, &answer) == ES_ECLOSED && es_match(answer, ES_TUPLE(r, 1)));
-    EXPECT_IN(es_last_detail(), "call: a_name ended and had not answered: {r,1}");
+    EXPECT_IN(es_last_detail(), "call: a_name exited before it replied: {r,1}");
     EXPECT(es_try_call(p, ping, 10, &answer) == ES_ECLOSED && es_is(answer, es_am_noproc));
     EXPECT_IN(es_last_detail(), "no such process");
     EXPECT(es_register(a_name, es_self()) == ES_OK);

@@ -229,7 +229,7 @@ REPORTED(each_misuse_has_its_hint)
     EXPECT_FIELD("hint", "the memory is lent, belongs to another process, or was given away with es_give()");
     wait_for_end(es_spawn(frees_its_gift));
     EXPECT_IN(said, "crashed: {use_after_give,");
-    EXPECT_FIELD("hint", "es_give() made it the receiver's: keep what is needed before");
+    EXPECT_FIELD("hint", "the receiver owns it after es_give(): copy what you need first");
     es_pid p = es_spawn_opt(ES_WITH(.message_limit = 1), waits);
     es_send(p, ping);
     es_send(p, ping);
@@ -250,7 +250,7 @@ REPORTED(an_answer_that_does_not_match_is_reported_with_the_server)
     }
     let_all_run();
     EXPECT_IN(said, "crashed: {badmatch,pong}\n");
-    EXPECT_FIELD("detail", "ask: the pattern does not match the answer of a_name");
+    EXPECT_FIELD("detail", "ask: the pattern does not match the reply from a_name");
     EXPECT_IN(said, "es_ask() got a reply that its pattern does not match");
 }
 

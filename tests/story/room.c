@@ -332,9 +332,9 @@ STORY(waiting_for_room_has_an_end, "")
     int64_t start_ns = es_now_ns();
     EXPECT(es_send_wait(p, filler, 30) == ES_ETIMEOUT);
     EXPECT(es_now_ns() - start_ns >= 30 * INT64_C(1000000));
-    EXPECT(says("it had no room in time"));
+    EXPECT(says("its mailbox stayed full until the timeout"));
     EXPECT(es_send_wait(dead_pid(), filler, 30) == ES_ECLOSED);
-    EXPECT(says("no such process, or it has ended"));
+    EXPECT(says("no such process, or it has exited"));
     EXPECT(es_send_wait(nobody_at_all, filler, 30) == ES_ENAME);
     EXPECT(says("send_wait: nobody_at_all: no process has that name"));
     EXPECT(es_send_wait(es_spawn(waits), filler, 0) == ES_OK); /* that process has no limit */
@@ -526,7 +526,7 @@ CASE(waiting_for_room_is_for_processes, 1, "")
     es_err error = ES_OK;
     asks_from_a_thread(&error);
     assert_int_equal(error, ES_ENOPROC);
-    assert_true(says("send_wait: called in a thread that is no process: es_try_call()"));
+    assert_true(says("send_wait: called in a thread outside the runtime: es_try_call()"));
 }
 
 int main(void)

@@ -377,7 +377,7 @@ CASE(the_log_has_the_failed_call_that_ended_the_first_process, 1, "")
     int status = es_run_simulated(1, calls_a_free_name, NULL, NULL, NULL);
     esi_log_set_sink(quiet_line);
     assert_int_equal(status, 1);
-    assert_non_null(strstr(logged, "noproc (call: a_name: no such process, or it has ended)"));
+    assert_non_null(strstr(logged, "noproc (call: a_name: no such process, or it has exited)"));
 }
 
 int main(void)

@@ -22,7 +22,7 @@ static void put_odd(const char *built)
 
 REAL_RELEASE_STORY(a_missing_version_or_file_is_found_before_anything_changes, "REL-09")
 {
-    EXPECT(UPGRADE("7") == ES_ENOTFOUND && UPGRADE("../2") == ES_ENOTFOUND && PRINTS("is no version") &&
+    EXPECT(UPGRADE("7") == ES_ENOTFOUND && UPGRADE("../2") == ES_ENOTFOUND && PRINTS("is not a version") &&
            DO(UPGRADE) == ES_EINVAL);
     EXPECT(remove(path_in("2", "shop.so")) == 0 && UPGRADE("2") == ES_ENOTFOUND && PRINTS("2/shop.so"));
     EXPECT(UPGRADE("3") == ES_ENOTFOUND && PRINTS("by way of another version"));
@@ -201,7 +201,7 @@ static void tries_constructor(void)
     esi_release_options.probe_ms = how == 'l' ? 300 : 0; /* the first version may take longer */
     EXPECT(UPGRADE("9") == (how == 'l' ? ES_ETIMEOUT : ES_EINVAL) && is_untouched());
     EXPECT(PRINTS(how == 'l'   ? "has not returned within 300 ms"
-                  : how == 'e' ? "ends the program with status 0"
+                  : how == 'e' ? "exits the program with status 0"
                                : "a constructor"));
 }
 
@@ -330,7 +330,7 @@ RELEASE_STORY(a_state_a_contract_and_a_child_specification_hold_the_version, "RE
     EXPECT(ANSWERS(porter, pointer, ES_ANY) && ANSWERS(till, ES_TUPLE(start, converse), true));
     EXPECT(ANSWERS(till, ES_TUPLE(start, guest), true) && UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
     EXPECT(DO(PURGE) == ES_EBUSY && PRINTS("porter <") && PRINTS("one of its contracts") && PRINTS("root <"));
-    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && PRINTS("that were not ended") && es_is_alive(top));
+    EXPECT(DO(PURGE, .kill = true) == ES_EBUSY && PRINTS("that were not terminated") && es_is_alive(top));
     EXPECT(es_delete_child(root, guest) == ES_OK && SOON(DO(PURGE) == ES_OK) && !is_mapped("1"));
 }
 

@@ -46,7 +46,7 @@ RETIRING_STORY(the_exports_and_the_application_of_a_retired_version_are_forgotte
     EXPECT(es_application_stop("shop", ES_INFINITY) == ES_OK && es_application_unload("shop") == ES_OK);
     EXPECT(es_application_start("shop", ES_START_TEMPORARY, ES_INFINITY, NULL) == ES_OK &&
            ANSWERS(till, edition, 1));
-    EXPECT(DO(PURGE, .version = "2") == ES_OK && PRINTS("you vouch") && !is_mapped("2"));
+    EXPECT(DO(PURGE, .version = "2") == ES_OK && PRINTS("you guarantee") && !is_mapped("2"));
     EXPECT(DO(PURGE, .version = "2") == ES_ENOTFOUND && DO(STATUS) == ES_OK && !PRINTS("retired"));
 }
 

@@ -297,7 +297,7 @@ class Http(Template, Node):
         self.launch('--trial-seconds', 1, '--trial-reductions', 10000)
         command = self.begin(50, '--steps', 50)
         self.soon(lambda: self.sample(20) and 'version 2 runs' in self.log())  # too little work for a promotion
-        self.assertRegex(command.communicate(timeout=PATIENCE_S)[0], r'excludes an error rate above [\d.]+ %')
+        self.assertRegex(command.communicate(timeout=PATIENCE_S)[0], r'rules out an error rate above [\d.]+ %')
         with self.fault('error2'):
             self.sample(1100)
             self.soon(lambda: 'excess errors' in self.engset('status', 'app'))

@@ -108,7 +108,7 @@ class Commands(Node):
     def test_only_the_nodes_on_the_list_give_commands(self) -> None:
         self.start('--operator', 'admin')
         self.assertIn('may not give commands', self.engset('upgrade', 'app', '2', status=1))
-        self.assertIn('is no version', self.engset('load', 'app', '../app/2', '--name', 'admin', status=1))
+        self.assertIn('is not a version', self.engset('load', 'app', '../app/2', '--name', 'admin', status=1))
         self.assertIn('version 2 is loaded', self.engset('load', 'app', '2', '--name', 'admin'))
 
     def test_pid_1_of_a_container_upgrades_and_refuses_a_restart(self) -> None:
@@ -123,7 +123,7 @@ class Commands(Node):
         self.assertIn('version 2 runs', self.engset('upgrade', 'app', '2'))
 
     def test_mistakes_are_reported_with_the_way_out(self) -> None:
-        self.assertIn('name one by --version', self.engset('run', 'app', status=1))
+        self.assertIn('choose one with --version', self.engset('run', 'app', status=1))
         self.assertIn('No such file', self.engset('run', 'nowhere', status=1))
         self.assertIn('cannot be reached', self.engset('status', 'app', status=1))
         self.assertIn('needs NODE VERSION', self.engset('upgrade', 'app', status=2))

@@ -147,7 +147,7 @@ class Settings(unittest.TestCase):
     def test_a_blank_after_a_secret_stays_and_gets_a_warning(self) -> None:
         for secret, warnings in ('sesame ', 1), ('sesame\t', 1), ('sesame\u00a0', 1), ('ses ame', 0), ('sesameà', 0):
             self.assertEqual(self.read(SHOP_NAME_FILE=saved(secret + '\r\n')), secret.encode())
-            self.assertEqual(self.stderr.count(b'has a blank after the secret'), warnings, secret)
+            self.assertEqual(self.stderr.count(b'has whitespace after the secret'), warnings, secret)
             self.assertNotIn(b'sesame', self.stderr)
 
     def test_a_wrong_secret_is_refused(self) -> None:

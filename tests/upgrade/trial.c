@@ -574,7 +574,7 @@ RELEASE_STORY(the_proxy_goes_back_for_crashes, "")
 
 RELEASE_STORY(the_proxy_goes_back_for_errors, "")
 {
-    is_refused_by_the_proxy(&shop_switches()->errs_in, "of its answers are errors");
+    is_refused_by_the_proxy(&shop_switches()->errs_in, "of its replies are errors");
 }
 
 SIMULATED_RELEASE_STORY(the_proxy_goes_back_for_slow_answers, "")
@@ -740,7 +740,7 @@ SIMULATED_RELEASE_STORY(errors_and_late_answers_count_in_a_long_conversation, ""
 {
     begin_last_step((es_release_proxy){0});
     shop_switches()->errs_in = 2;
-    EXPECT(calls_until_suspected(ES_INFINITY, "of its answers are errors"));
+    EXPECT(calls_until_suspected(ES_INFINITY, "of its replies are errors"));
     shop_switches()->errs_in = 0;
     begin_last_step((es_release_proxy){0});
     for (int i = 0; i < 1100; i++) /* from now on only a sample is timed */
@@ -873,7 +873,7 @@ SIMULATED_RELEASE_STORY(errors_at_the_only_step_reject_a_canary_once_a_control_c
     shop_switches()->errs_in = 2;
     EXPECT(visit_until_it_ends() == ES_EPROTO);
     EXPECT(PRINTS("proxy: 50 %"));
-    EXPECT(PRINTS("of its answers are errors"));
+    EXPECT(PRINTS("of its replies are errors"));
 }
 
 SIMULATED_RELEASE_STORY(crashes_at_the_only_step_reject_a_canary_without_a_control, "")

@@ -19,9 +19,9 @@ enum { NAME_LENGTH_MAX = 40, FILE_PATH_MAX = 64 };
 static const char usage[] =
     "Usage: engset new NAME [--template server|tcp|http|chat|entities|elixir]\n"
     "       engset new shop --template tcp\n\n"
-    "Makes the folder NAME with a supervised server, its test, a README, and a Makefile with the targets "
+    "Creates the directory NAME with a supervised server, its test, a README, and a Makefile with targets "
     "run,\n"
-    "test and release. The folder must not exist. NAME may be a path. Its last part is a letter and up to "
+    "test and release. NAME may be a path, and must not exist yet. Its last part is a letter and up to "
     "39\n"
     "letters, digits, - or _. In lower case, and with _ for -, it names the application and its node.";
 static const char notes[] =
@@ -31,7 +31,7 @@ static const char notes[] =
     "  chat      rooms in a browser, by WebSocket, on one node or several\n"
     "  entities  a stateful service with webhooks, from one node to Kubernetes\n"
     "  elixir    the server below the supervisor of a Mix project, which calls it\n\n"
-    "Exit status: 0 done, 1 the folder exists or cannot be written, 2 misuse.";
+    "Exit status: 0 success, 1 NAME exists or cannot be written, 2 usage error.";
 
 struct project {
     const char *folder, *template_name;
@@ -92,7 +92,7 @@ static void name_read(struct project *project)
         esi_syntax_refuse(
             "a name begins with a letter from a to z, and has only such letters, digits, - and _");
     if (strlen(name) > NAME_LENGTH_MAX)
-        esi_syntax_refuse("a name has at most %d characters", NAME_LENGTH_MAX);
+        esi_syntax_refuse("a name may have at most %d characters", NAME_LENGTH_MAX);
     char *camel = project->camel;
     for (size_t i = 0; name[i]; i++) {
         const int character = name[i] == '-' ? '_' : (unsigned char)name[i];
@@ -183,7 +183,7 @@ static void project_remove(const struct project *project)
 static bool project_write(const struct project *project)
 {
     if (mkdir(project->folder, 0777) != 0) {
-        fprintf(stderr, "error: cannot make the folder %s: %s\n", project->folder,
+        fprintf(stderr, "error: cannot create the directory %s: %s\n", project->folder,
                 errno == EEXIST ? "it exists, and is left as it is. Choose another name." : strerror(errno));
         return false;
     }
@@ -203,11 +203,11 @@ static bool project_write(const struct project *project)
 static void project_print(const struct project *project)
 {
     char path[PATH_MAX];
-    printf("The application %s is in the folder %s:\n", project->lower, project->folder);
+    printf("The application %s is in the directory %s:\n", project->lower, project->folder);
     for (const struct esi_template_file *file = NULL; (file = file_next(project, file));)
         printf("  %s\n", file_path(project, file, path) + strlen(project->folder) + 1);
     const bool uses_mix = strcmp(project->template_name, "elixir") == 0;
-    printf("In that folder, `%s` tests it and `%s` starts it. README.md has the next steps.\n",
+    printf("In that directory, `%s` tests it and `%s` starts it. README.md has the next steps.\n",
            uses_mix ? "mix test" : "make test", uses_mix ? "iex -S mix" : "make run");
 }
 

@@ -199,15 +199,15 @@ static int release_run(void)
         return es_release_run(&given.release, given.settings, &given.node_options);
     }
     if (has_peers()) {
-        fputs("engset: there is no cookie, and the peers need one: give the cluster's by --cookie-file\n",
+        fputs("engset: there is no cookie, and the peers need one: pass the cluster's with --cookie-file\n",
               stderr);
         return ESI_FAILED;
     }
     if (!given.has_no_cluster)
-        fputs(
-            "engset: there is no cookie, so this node joins no cluster and takes no command such as upgrade: "
-            "give --cookie-file, or --no-cluster\n",
-            stderr);
+        fputs("engset: there is no cookie, so this node joins no cluster and accepts no command such as "
+              "upgrade: "
+              "use --cookie-file, or --no-cluster\n",
+              stderr);
     (void)unsetenv("ENGSET_NODE"); /* it would make the node join */
     return es_release_run(&given.release, given.settings, &given.node_options);
 }

@@ -153,7 +153,7 @@ static es_err seen_add_peers(struct seen *seen, const struct esi_cluster_member 
     if (error == ES_OK)
         error = es_rpc(member->node, engset, services, es_nil(), ANSWER_MS, &answer);
     if (error != ES_OK || !es_match(answer, ES_TUPLE(ES_ANY, &listed)))
-        error = es_fail(ES_ECLOSED, "%s has not named its peers", member->name);
+        error = es_fail(ES_ECLOSED, "%s did not list its peers", member->name);
     if (error == ES_OK)
         error = seen_add(seen, connected, false);
     if (error == ES_OK)
@@ -175,7 +175,7 @@ static es_err members_consider(struct esi_cluster_members *members, es_atom node
         const es_err error =
             es_release_do(&(es_release_command){.verb = ES_RELEASE_STATUS, .node = member.name});
         if (error != ES_ECLOSED)
-            return es_fail(ES_EINVAL, "the Engset of %s is too old for --all: give each node its command",
+            return es_fail(ES_EINVAL, "the Engset of %s is too old for --all: run the command for each node",
                            member.name);
         if (is_first)
             return error;

@@ -63,7 +63,7 @@ static void steps_read(const struct esi_option *option, const char *text, void *
         const long share = strtol(text, &end, 10);
         if (i == ESI_LIST_MAX || share < 1 || share > 100 || (*end && *end != ',') ||
             (i > 0 && share <= w->steps[i - 1]))
-            esi_syntax_refuse("%s needs rising numbers from 1 to 100, as in 10,50,100", option->name);
+            esi_syntax_refuse("%s needs increasing numbers from 1 to 100, as in 10,50,100", option->name);
         w->steps[i] = (int)share;
     }
     w->command.proxy.steps = w->steps;
@@ -135,11 +135,11 @@ static void loss_read(const struct esi_option *option, const char *name, void *f
 /* The dependent options need --proxy. The application reads the options of settings. */
 static const struct esi_option options[] = {
     {"--name", "NAME", ESI_ALL, name_read, AT(name),
-     .help = "the name of this node (run: the folder's; otherwise engset_PID)"},
+     .help = "the name of this node (run: FOLDER's name; otherwise engset_PID)"},
     {"--cookie-file", "FILE", ESI_ALL, esi_read_text, AT(join.cookie_file),
      .help = "the cluster's cookie (~/.erlang.cookie)"},
     {"--certs", "FOLDER", ESI_ALL, esi_read_text, AT(certs),
-     .help = "encrypts, with the files of engset certs for NAME, or else for NODE"},
+     .help = "uses TLS, with the files from engset certs for NAME, or else for NODE"},
     {"--insecure-cleartext", NULL, ESI_ALL, esi_read_flag, AT(join.insecure_cleartext),
      .help = "lets other hosts connect without encryption"},
     {"--listen", "ADDRESS", ESI_ALL, esi_read_text, AT(join.listen_address),
@@ -150,11 +150,11 @@ static const struct esi_option options[] = {
     {"--peers-dns", "NAME@HOST", OF(run), esi_read_text, AT(discovery.dns),
      .help = "stays connected to NAME@ADDRESS, for each address of HOST"},
     {"--no-cluster", NULL, OF(run), esi_read_flag, AT(has_no_cluster),
-     .help = "needs no cookie and opens no port; takes no command such as upgrade"},
+     .help = "needs no cookie and opens no port; accepts no command such as upgrade"},
     {"--version", "VERSION", OF(run), esi_read_text, AT(release.version),
      .help = "the version for the first start, or if the known good one cannot be loaded"},
     {"--operator", "NODE", OF(run), operator_read,
-     .help = "a node that may give commands; may be repeated (nodes with this host in their name)"},
+     .help = "a node that may send commands; may be repeated (nodes with this host in their name)"},
     {"--trial-seconds", "N|never", OF(run), seconds_read, AT(release.trial_ms),
      .help = "the minimum time until a version is known good (600)"},
     {"--trial-reductions", "N", OF(run), count_read, AT(release.trial_reductions),
@@ -164,13 +164,13 @@ static const struct esi_option options[] = {
     {"--auto-purge", NULL, OF(run), esi_read_flag, AT(release.auto_purge),
      .help = "unloads old versions; no thread or library may still refer to them"},
     {"--hibernate-seconds", "N", OF(run), seconds_read, AT(node_options.hibernate_after_ms),
-     .help = "a process that waits this long gives back its stack's memory (never)"},
+     .help = "a process that waits this long releases its stack memory (never)"},
     {"--set", "APP.KEY=TERM", OF(run), NULL, AT(settings),
-     .help = "a setting of an application; a text needs no quotes"},
+     .help = "an application setting; a string needs no quotes"},
     {"--set-env", "APP.KEY=VAR", OF(run), NULL, AT(settings),
      .help = "a setting from an environment variable"},
     {"--set-secret", "APP.KEY=FILE", OF(run), NULL, AT(settings),
-     .help = "a setting that is the text of a file, and is never shown"},
+     .help = "a setting read from a file; it is never shown"},
     {"--config", "FILE", OF(run), NULL, AT(settings),
      .help = "a file with settings: a map, or Erlang's sys.config"},
     {"--all", NULL, CHANGES | OF(promote) | OF(status), esi_read_flag, AT(is_for_all),
@@ -204,14 +204,14 @@ static const struct esi_option options[] = {
      .help = "starts a new OS process; the old one drains"},
     {"--proxy", "SERVICE", UPGRADE, esi_read_text, AT(command.proxy.service),
      .help = "first tries the version on a share of the clients of this listener or server"},
-    {"--steps", "N,N,...", UPGRADE, steps_read, .help = "the proxy's shares in per cent (10,50,100)",
+    {"--steps", "N,N,...", UPGRADE, steps_read, .help = "the proxy's shares in percent (10,50,100)",
      .is_dependent = true},
     {"--step-seconds", "N", UPGRADE, seconds_read, AT(command.proxy.step_ms),
      .help = "the minimum time of a step (10)", .is_dependent = true},
     {"--step-calls", "N", UPGRADE, count_read, AT(command.proxy.step_calls),
      .help = "the minimum number of calls to the new version in a step (20)", .is_dependent = true},
     {"--max-error-percent", "N", UPGRADE, percent_read, AT(command.proxy.max_error_percent),
-     .help = "continues the canary until its calls exclude this error rate", .is_dependent = true},
+     .help = "continues the canary until its calls rule out this error rate", .is_dependent = true},
     {"--key", "N", UPGRADE, int_read, AT(command.proxy.key),
      .help = "identifies a session by element N of a request (by its caller)", .is_dependent = true},
     {"--random", NULL, UPGRADE, esi_read_flag, AT(command.proxy.at_random),
@@ -223,7 +223,7 @@ static const struct esi_option options[] = {
     {"--sticky-header", "NAME", UPGRADE, esi_read_text, AT(command.proxy.sticky_header),
      .help = "likewise for a header", .is_dependent = true},
     {"--kill", NULL, OF(purge) | OF(rollback), esi_read_flag, AT(command.kill),
-     .help = "ends the processes that use the version"},
+     .help = "kills the processes that use the version"},
     {0},
 };
 
@@ -269,11 +269,11 @@ void esi_command_line_read(int argc, char **argv, struct esi_command_line *w)
     if (w->is_for_all && subcommand == IS_rollback && !operands[1])
         esi_syntax_refuse("--all needs the VERSION to leave, since some nodes may have left it already");
     if (w->is_for_all && subcommand == IS_promote && w->command.unchecked)
-        esi_syntax_refuse("give --all or --unchecked, not both");
+        esi_syntax_refuse("use --all or --unchecked, not both");
     if (w->is_for_all && w->command.restart && w->command.dry_run)
         esi_syntax_refuse("a restart has no dry run");
     if (w->has_no_cluster && (w->discovery.nodes || w->discovery.dns))
-        esi_syntax_refuse("give --no-cluster or peers, not both");
+        esi_syntax_refuse("use --no-cluster or peers, not both");
     w->is_run = subcommand == IS_run;
     w->release.folder = operands[0];
     w->command.brief = !w->is_verbose;

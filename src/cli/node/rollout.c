@@ -91,8 +91,7 @@ static es_err member_check(const struct esi_cluster_member *member)
 {
     es_release_command check = given;
     if (member->last.is_refused && !given.again)
-        return es_fail(ES_EINVAL,
-                       "%s refuses version %s: engset status shows why, and --again tries it once more",
+        return es_fail(ES_EINVAL, "%s refuses version %s: engset status shows why, and --again retries it",
                        member->name, given.version);
     if (!given.restart) {
         check.dry_run = true;
@@ -243,7 +242,7 @@ static void rollout_main(void)
     snprintf(failure, sizeof failure, "%s", error == ES_OK ? "" : es_last_detail());
     if (error == ES_OK || !members.all[0].was_asked)
         return;
-    rollout_print("the nodes go back: %s", failure);
+    rollout_print("rolling back the nodes: %s", failure);
     for (int i = members.count - 1; i >= 0; i--)
         if (members.all[i].was_asked && !state_runs_version(&members.all[i].before))
             member_take_back(&members.all[i]);
@@ -264,8 +263,9 @@ static void rollout_report(void)
         return;
     if (may_be_changed) {
         rollout_print("no node promotes version %s before all run it", given.version);
-        rollout_print("to go on, repeat this command with --again; to go back: engset rollback %s %s --all",
-                      given.node, given.version);
+        rollout_print(
+            "to continue, repeat this command with --again; to roll back: engset rollback %s %s --all",
+            given.node, given.version);
     } else {
         rollout_print("%s", members.all[0].was_asked ? "each node that was changed is back"
                                                      : "no node was changed");

@@ -51,18 +51,17 @@ static es_err loaded_read_row(struct loaded *loaded, int shard_count, es_term te
     int64_t version;
     int row;
     if (!es_match(term, ES_TUPLE(&row, &version, &bytes)) || row < 0 || row >= ESI_MEMBER_ROWS)
-        return es_fail(ES_EINVAL, "its store has returned another row than it was asked for");
+        return es_fail(ES_EINVAL, "its store returned a row that was not requested");
     const bool is_valid = row == ESI_MAP_ROW ? esi_shard_map_decode(version, bytes, shard_count, &loaded->map)
                                              : esi_seat_decode(version, bytes, &loaded->seats[row]);
     if (is_valid)
         return ES_OK;
     esi_member_row_key(row, key);
     if (bytes.size > 0 && bytes.data[0] > ESI_ROWS_FORMAT)
-        return es_fail(
-            ES_EINVAL,
-            "the row %s of its members has the format %d, and this Engset reads %d: run the version that has "
-            "written it",
-            key, bytes.data[0], ESI_ROWS_FORMAT);
+        return es_fail(ES_EINVAL,
+                       "the row %s of its members has the format %d, and this Engset reads %d: run the "
+                       "version that wrote it",
+                       key, bytes.data[0], ESI_ROWS_FORMAT);
     return es_fail(ES_EINVAL, "the row %s of its members is damaged: stop all nodes, and delete that row",
                    key);
 }

@@ -99,7 +99,7 @@ static void problem_describe(const struct esi_elastic *e, enum problem problem, 
         break;
     case SPLIT:
         snprintf(text, size,
-                 "two database servers confirm commits: %.100s uses another one than this node. Stop the "
+                 "two database servers confirm commits: %.100s and this node use different ones. Stop the "
                  "former primary",
                  es_atom_text(esi_elastic_node(e, m->split_seat)));
         break;
@@ -116,7 +116,7 @@ static void problem_describe(const struct esi_elastic *e, enum problem problem, 
         problem_describe_superior(m, now_ns, text, size);
         break;
     case NO_MEMBER:
-        snprintf(text, size, "no member answers this client: connect the node to one");
+        snprintf(text, size, "no member responds to this client: connect the node to one");
         break;
     case NO_PROBLEM:
         break;

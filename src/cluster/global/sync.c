@@ -220,10 +220,10 @@ void esi_sync_process_ended(struct esi_sync *s, es_ref monitor, es_term reason)
             !es_is_none(p->local_ops))
             continue;
         es_print(text, sizeof text, reason);
-        es_log(ES_LOG_WARNING,
-               "the process that compares the global names with those of %s has ended with %s; it is started "
-               "again",
-               es_atom_text(p->node), text);
+        es_log(
+            ES_LOG_WARNING,
+            "the process that compares the global names with those of %s has exited with %s; it is restarted",
+            es_atom_text(p->node), text);
         if (es_is(reason, es_am_system_limit)) /* the next one would end at once, too */
             es_sleep(RESOLVER_PAUSE_MS);
         partner_resolve(s, p);

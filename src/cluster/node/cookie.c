@@ -41,13 +41,13 @@ static es_err cookie_create(const char *path)
     snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
     int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
-        return es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
+        return es_fail(ES_EOS, "join: %s cannot be created: %s", path, strerror(errno));
     es_err error = ES_OK;
     if (!cookie_write_new(fd))
         error = es_fail(ES_EOS, "join: %s cannot be written", path);
     else if (link(temporary, path) != 0 && errno != EEXIST && /* NFS has only this call, FAT only the next */
              renameat2(AT_FDCWD, temporary, AT_FDCWD, path, RENAME_NOREPLACE) != 0 && errno != EEXIST)
-        error = es_fail(ES_EOS, "join: %s cannot be made: %s", path, strerror(errno));
+        error = es_fail(ES_EOS, "join: %s cannot be created: %s", path, strerror(errno));
     (void)unlink(temporary); /* it is gone after a rename */
     return error;
 }
@@ -105,12 +105,12 @@ static const char *cookie_difference(const char *text, size_t size, size_t lengt
     if (end == size)
         return printable == length
                    ? NULL
-                   : "has a blank after the cookie, which counts for Erlang and not for this node: remove it";
+                   : "has whitespace after the cookie, which Erlang keeps and this node ignores: remove it";
     if (size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        return "begins with a byte order mark, so Erlang refuses it: save it as ASCII, on all nodes";
+        return "begins with a byte order mark, so Erlang rejects it: save it as ASCII, on all nodes";
     if (end > printable && end < length)
-        return "has a second line, so Erlang refuses it: keep only the first, on all nodes";
-    return "has a character that Erlang refuses: use only printable ASCII, on all nodes";
+        return "has a second line, so Erlang rejects it: keep only the first, on all nodes";
+    return "has a character that Erlang rejects: use only printable ASCII, on all nodes";
 }
 
 /* `text` has the `size` bytes of the file, and becomes the cookie. */

@@ -48,7 +48,7 @@ static bool keyring_has_weak_cookie(const struct esi_keyring *ring)
 static es_err check_cookie(void)
 {
     static const char detail[] =
-        "the cookie is easy to guess, and other machines reach this node: make one for all nodes by "
+        "the cookie is easy to guess, and other machines reach this node: generate one for all nodes with "
         "openssl rand -hex 32";
     const char *strict = getenv("ES_STRICT");
     if (!keyring_has_weak_cookie(&esi_self()->keyring))
@@ -166,7 +166,7 @@ static void membership_ended(void *unused)
     (void)unused;
     if (esi_is_member)
         es_log(ES_LOG_ERROR,
-               "%s is no longer in the cluster, since its process net_sup has ended: call es_node_join() "
+               "%s is no longer in the cluster, since its process net_sup has exited: call es_node_join() "
                "again",
                esi_self()->name);
     forget_membership();
@@ -355,7 +355,7 @@ es_err esi_node_join(const char *name, const es_join_options *options, esi_encry
         esi_self_set_next_cookie(cookie);
     explicit_bzero(cookie, sizeof cookie);
     if (es_pid_is_none(supervisor))
-        return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "join: this node has joined already")
+        return es_last_error() == ES_ETAKEN ? es_fail(ES_EEXIST, "join: this node has already joined")
                                             : es_last_error();
     int64_t ticktime_ms = o->ticktime_ms ? o->ticktime_ms : ESI_TICK_MS;
     const bool follows_file = overlap_ms && o->cookie_file;

@@ -117,7 +117,8 @@ static es_err rotation_apply(struct esi_self *self, const char *cookie, uint64_t
         self->rotation.changes++;
     esi_uninterrupted_unlock(&lock, before);
     if (is_rejected)
-        return es_fail(ES_EAUTH, "%s has a cookie that is easy to guess: make one by openssl rand -hex 32",
+        return es_fail(ES_EAUTH,
+                       "%s has a cookie that is easy to guess: generate one with openssl rand -hex 32",
                        self->rotation.path);
     return ES_OK;
 }

@@ -157,7 +157,7 @@ bool esi_services_note_end(es_pid pid, es_term reason)
     pids[service] = ES_NO_PID;
     es_print(text, sizeof text, reason);
     if (esi_node_is_up()) /* otherwise the program ends */
-        es_log(ES_LOG_WARNING, "the process %s of %s has ended with %s; it is started again%s",
+        es_log(ES_LOG_WARNING, "the process %s of %s has exited with %s; it is restarted%s",
                service_names[service < ACCEPTOR ? service : ACCEPTOR], esi_self()->name, text,
                service == NAMES ? ", and the global names of this node are lost" : "");
     return true;

@@ -70,7 +70,7 @@ static void keeper(es_term argument)
             es_case(ES_TUPLE(es_am_EXIT, scope, &reason)) {
                 if (es_is(reason, es_am_shutdown))
                     return;
-                es_log(ES_LOG_WARNING, "the process of the scope %s has ended; it is started again",
+                es_log(ES_LOG_WARNING, "the process of the scope %s has exited; it is restarted",
                        es_atom_text(name));
                 while (scope_start(name, &groups, &scope) != ES_OK)
                     es_sleep(PAUSE_MS);

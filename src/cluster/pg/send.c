@@ -110,7 +110,7 @@ static es_err broadcast_await_busy(struct broadcast *b, uint64_t deadline_ns)
         es_term *members = &b->busy[turn % b->busy_count];
         int64_t wait_ms = esi_ms_until(deadline_ns);
         if (wait_ms == 0)
-            return es_fail(ES_ETIMEOUT, "pg: the connection to %s is busy, so its members are left out",
+            return es_fail(ES_ETIMEOUT, "pg: the connection to %s is busy, so its members are skipped",
                            es_atom_text(esi_atom_of_index(members_first(*members).node)));
         if (b->busy_count > 1 && (wait_ms == ES_INFINITY || wait_ms > TURN_MS))
             wait_ms = TURN_MS;

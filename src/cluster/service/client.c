@@ -17,7 +17,7 @@ static es_err client_call(const char *service, es_literal request, es_term *out)
     es_bin text;
     int code;
     if (es_pid_is_none(es_self()))
-        return es_fail(ES_ENOPROC, "service %s: only a process may ask this", service);
+        return es_fail(ES_ENOPROC, "service %s: only a process may call this", service);
     if (es_pid_is_none(process))
         return es_fail(ES_ECLOSED, "service %s: it is not started on this node", service);
     es_err error = es_try_call(process, request, ES_INFINITY, &answer);
@@ -36,7 +36,7 @@ static es_err client_ask(const char *service, es_literal request, es_literal pat
     es_term answer = es_none();
     es_err error = client_call(service, request, &answer);
     if (error == ES_OK && !es_match_literal(es_tuple_get(answer, 1), pattern))
-        error = es_fail(ES_ENOTFOUND, "service %s: this node knows of no copy that runs", service);
+        error = es_fail(ES_ENOTFOUND, "service %s: this node knows of no running copy", service);
     es_drop(answer);
     return error;
 }

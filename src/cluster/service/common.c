@@ -41,7 +41,7 @@ es_term esi_service_refusal(const char *name, es_err error)
 void esi_service_log_undone_drain(const char *name)
 {
     es_log(ES_LOG_WARNING,
-           "service %s: the drain of %s is undone: each other node is down, cut off or drained", name,
+           "service %s: the drain of %s is undone: every other node is down, unreachable or drained", name,
            es_atom_text(es_node_name()));
 }
 

@@ -174,7 +174,7 @@ static void guard_check_heartbeat(struct guard *g)
         esi_timeout_hook(pid.id, false);
         esi_leave();
     }
-    guard_kill(g, "it has not answered within .heartbeat_ms",
+    guard_kill(g, "it did not respond within .heartbeat_ms",
                ES_TUPLE(es_am_shutdown, ES_TUPLE(ended, es_am_killed)));
 }
 
@@ -219,7 +219,7 @@ static void guard_wait(struct guard *g)
             es_exit(is_stopping ? es_from_atom(es_am_shutdown) : term);
         }
         es_case(ES_TUPLE(es_am_EXIT, g->service, ES_ANY))
-            guard_kill(g, "the service's process has ended", ES_T(es_am_shutdown));
+            guard_kill(g, "the service's process has exited", ES_T(es_am_shutdown));
         es_case(ES_ANY) {
         }
         es_after(deadline_ns == INT64_MAX ? ES_INFINITY : esi_ms_until((uint64_t)deadline_ns))

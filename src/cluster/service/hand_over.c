@@ -48,7 +48,7 @@ void esi_hand_over_on_ended(struct esi_service *s, es_term reason, int64_t now_n
         return;
     }
     if (!has_left)
-        esi_hand_over_drop(s, "the copy that got it has ended, and may have served");
+        esi_hand_over_drop(s, "the copy that received it has exited, and may have served requests");
     hand_over_keep(s, s->state.left, esi_source_view(s, now_ns).self);
     s->state.left = es_none();
     esi_source_on_stopped(s, has_left, now_ns);

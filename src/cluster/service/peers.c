@@ -108,7 +108,7 @@ static void peers_on_mismatch(struct esi_service *s, es_atom node, es_term confi
     s->peers.warn_ns = now_ns + ESI_SERVICE_REPEAT_LEASES * esi_service_lease_ns(s);
     es_print(text, sizeof text, config);
     ESI_SERVICE_LOG(s, ES_LOG_ERROR,
-                    "%s has other nodes or another lease, %s, and gets no vote: give all nodes the same",
+                    "%s has a different node list or lease, %s, and gets no vote: configure all nodes alike",
                     es_atom_text(node), text);
 }
 

@@ -34,19 +34,19 @@ static void problem_of_nodes(const struct esi_service *s, char text[TEXT_BYTES])
     if (s->config.lacks_nodes && settings && !es_atom_equal(es_node_name(), es_am_nonode_nohost))
         snprintf(text, TEXT_BYTES,
                  "%s.nodes is not set, so each node runs a copy of its own: set it to elastic, to the list "
-                 "of nodes, or to [] if that is meant",
+                 "of nodes, or to [] if that is intended",
                  settings);
 }
 
 static void problem_of_disk(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
 {
     const struct esi_reservation *r = &s->reservation;
-    const char *effect = s->lease.awaits_disk ? "votes for no new holder" : "votes for some more minutes";
+    const char *effect = s->lease.awaits_disk ? "votes for no new holder" : "votes for a few more minutes";
     if (r->error[0])
         snprintf(text, TEXT_BYTES, "its number cannot be stored, so this node %s: %s", effect, r->error);
     else if (r->writing && now_ns - r->began_ns >= esi_service_lease_ns(s) / 4)
         snprintf(text, TEXT_BYTES,
-                 "the disk is slow: a write of %s has not ended after %lld ms; meanwhile this node %s",
+                 "the disk is slow: a write of %s has not finished after %lld ms; meanwhile this node %s",
                  s->config.number_file, (long long)((now_ns - r->began_ns) / ESI_NS_PER_MS), effect);
 }
 
@@ -76,10 +76,10 @@ static void problem_of_member_move(const struct esi_service *s, int64_t now_ns, 
 static void problem_of_list(const struct esi_service *s, int64_t now_ns, char text[TEXT_BYTES])
 {
     if (!s->lease.count && !report_find_holder(s, now_ns).w)
-        snprintf(text, TEXT_BYTES, "%s is not one of its nodes, and knows of no copy that runs",
+        snprintf(text, TEXT_BYTES, "%s is not one of its nodes, and knows of no running copy",
                  es_atom_text(es_node_name()));
     else if (now_ns < s->peers.mismatch_until_ns)
-        snprintf(text, TEXT_BYTES, "%s has other nodes or another lease: give all nodes the same",
+        snprintf(text, TEXT_BYTES, "%s has a different node list or lease: configure all nodes alike",
                  es_atom_text(s->peers.mismatch));
 }
 
@@ -95,7 +95,7 @@ static void warn_of_majority(struct esi_service *s, int64_t now_ns)
         return;
     s->report.warn_ns = INT64_MAX;
     ESI_SERVICE_LOG(s, ES_LOG_WARNING, "cannot run here: %s %s", es_atom_text(es_node_name()),
-                    l->count ? "reaches no majority of its nodes" : "is not one of its nodes");
+                    l->count ? "cannot reach a majority of its nodes" : "is not one of its nodes");
 }
 
 static void warn_of_nodes(struct esi_service *s)
@@ -133,7 +133,7 @@ static void warn_of_move(struct esi_service *s, int64_t now_ns)
         ESI_SERVICE_LOG(s, ES_LOG_WARNING, "%s", text);
     if (s->lease.is_state_delivered)
         ESI_SERVICE_LOG(s, ES_LOG_WARNING,
-                        "the state was dropped: %s has got it, and its copy may have served",
+                        "the state was dropped: %s received it, and its copy may have served",
                         es_atom_text(esi_service_node(s, s->lease.move.node)));
 }
 
@@ -173,7 +173,7 @@ const char *esi_service_unready_cause(const struct esi_service *s, char *text, s
     if (s->elastic)
         return esi_elastic_is_ready(s->elastic, text, size) ? NULL : text;
     if (!l->count)
-        return es_pid_is_none(es_global_whereis(s->config.name)) ? "this node knows of no copy that runs"
+        return es_pid_is_none(es_global_whereis(s->config.name)) ? "this node knows of no running copy"
                                                                  : NULL;
     if (!esi_lease_node_has(l, l->self, ESI_STATUS_VOTES, now_ns))
         return "this node does not vote yet";

@@ -36,7 +36,7 @@ static void request_hand_over(struct esi_service *s, bool has_successor, es_term
         return;
     }
     if (!es_is_none(s->state.left)) {
-        request_refuse(from, ES_EEXIST, "this copy has left a state already");
+        request_refuse(from, ES_EEXIST, "this copy has already handed over a state");
         return;
     }
     const es_err error = esi_keep_try(term, &s->state.left);
@@ -50,7 +50,7 @@ static void request_take_state(struct esi_service *s, es_from from)
 {
     es_pid caller;
     if (es_is_none(s->state.kept) || s->state.is_taken) {
-        request_refuse(from, ES_ENOTFOUND, "no state was handed over, or it was taken already");
+        request_refuse(from, ES_ENOTFOUND, "no state was handed over, or it was already taken");
         return;
     }
     s->state.is_taken = true;
@@ -91,7 +91,7 @@ static void request_drain(struct esi_service *s, const struct esi_source_view *l
     if (begins && esi_service_is_alone(s)) {
         request_refuse(from, ES_EINVAL, "it runs on this node alone");
     } else if (begins && !esi_source_has_successor(s, es_now_ns())) {
-        request_refuse(from, ES_EBUSY, "no other node could take over: each is down, cut off or drained");
+        request_refuse(from, ES_EBUSY, "no other node could take over: each is down, unreachable or drained");
     } else {
         esi_source_drain(s, is_drained);
         request_reply(from, ES_T(es_am_ok));

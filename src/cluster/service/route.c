@@ -38,7 +38,7 @@ static es_err route_init(struct route *r, es_term name, int64_t timeout_ms)
     *r = (struct route){.deadline_ns = esi_deadline_in_ms(timeout_ms), .answer_ms = ANSWER_MS};
     if (!es_get_bin(es_tuple_get(name, 1), &text) || !text.size || text.size > NAME_BYTES_MAX ||
         memchr(text.data, 0, text.size))
-        return es_fail(ES_EINVAL, "the name of a service is a text of 1 to %d bytes", NAME_BYTES_MAX);
+        return es_fail(ES_EINVAL, "a service name must be a string of 1 to %d bytes", NAME_BYTES_MAX);
     memcpy(r->service, text.data, text.size);
     snprintf(r->process, sizeof r->process, "service/%s", r->service);
     return ES_OK;
@@ -76,7 +76,7 @@ static es_err route_find(struct route *r, es_pid *out)
         if (error != ES_ECLOSED)
             return error;
     } else if (es_atom_equal(es_node_name(), es_am_nonode_nohost)) {
-        return es_fail(ES_EINVAL, "service %s: it was not started on this node, which is in no cluster",
+        return es_fail(ES_EINVAL, "service %s: it was not started on this node, which is not in a cluster",
                        r->service);
     }
     *out = es_atom_find(r->service, strlen(r->service), &name) == ES_OK ? es_global_whereis(name) : ES_NO_PID;
@@ -128,7 +128,7 @@ static es_err route_call_once(struct route *r, es_term label, es_term request, e
     if (error == ES_OK || error == ES_ECLOSED)
         *out = answer;
     if (error == ES_ECLOSED || error == ES_ETIMEOUT)
-        return es_fail(error, "service %s: the request may have been carried out: %s", r->service,
+        return es_fail(error, "service %s: the request may have been executed: %s", r->service,
                        es_last_detail());
     return error;
 }
@@ -160,7 +160,7 @@ static es_err route_send(es_term name, es_term message)
     if (error == ES_OK)
         error = route_find(&r, &pid);
     if (error == ES_EBUSY)
-        return es_fail(ES_ENAME, "service %s: this node knows of no copy that runs", r.service);
+        return es_fail(ES_ENAME, "service %s: this node knows of no running copy", r.service);
     return error == ES_OK ? es_send(pid, message) : error;
 }
 

@@ -314,7 +314,7 @@ static es_err service_open(struct esi_service *s)
     es_info info;
     if (spec->application &&
         es_process_info(esi_application_master_of(esi_service_atom(spec->application)), &info))
-        return es_fail(ES_EEXIST, "the application %s runs already: only the service may start it",
+        return es_fail(ES_EEXIST, "the application %s is already running: only the service may start it",
                        spec->application);
     if (s->config.mode != ESI_MODE_LIST)
         return esi_service_member_start(s);

@@ -26,7 +26,7 @@ es_err es_store_check_id(const char *address, int64_t id, const char *location)
     }
     if (!id || id != known)
         return es_fail(ES_ENOTFOUND,
-                       "%.130s is %s: bring back the store that the service has used, or restart the node to "
+                       "%.130s is %s: restore the store that the service has used, or restart the node to "
                        "accept this one",
                        location, id ? "another store" : "empty or gone");
     identity->may_create = false;

@@ -37,10 +37,9 @@ static __attribute__((noinline)) void waker_report(const struct esi_entities *se
     snprintf(copy, sizeof copy, "%s", cause);
     const es_term term = esi_entity_key_decode(key);
     es_print(name, sizeof name, term);
-    snprintf(
-        text, sizeof text,
-        "the entity %s cannot be woken for its alarm or its messages, and is tried again. The cause: %.200s",
-        name, copy);
+    snprintf(text, sizeof text,
+             "the entity %s cannot be woken for its alarm or its messages, and is retried. The cause: %.200s",
+             name, copy);
     es_drop(term);
     esi_health_note_repeated(esi_writers_health(service), waker_report_hash(key), text);
 }

@@ -300,7 +300,7 @@ static void relay_main(es_term start)
     }
     if (r.cause[0] && r.attempts >= REPORTED_ATTEMPTS) {
         char state[NAME_BYTES];
-        snprintf(state, sizeof state, "has failed %lld times, and is repeated", (long long)r.attempts);
+        snprintf(state, sizeof state, "has failed %lld times, and is retried", (long long)r.attempts);
         task_report(task, state, r.cause, true);
     }
     es_exit(ES_TUPLE(es_am_shutdown, outcome == ESI_RELAY_YIELDED ? yielded : failed));

@@ -199,7 +199,7 @@ static void entity_leave_pending(struct esi_gen *gen)
     esi_enter();
     esi_log_limited(
         1, ESI_LOG_WARNING,
-        "service %s: an entity does not know %s, so that is kept for a later version and repeated. To "
+        "service %s: an entity does not know %s, so it is kept for a later version and retried. To "
         "discard it, set .ignores_unknown in ES_ENTITIES()",
         es_atom_text(e->stored.service->name), e->is_ringing ? "its alarm" : "a posted message");
     esi_leave();
@@ -489,7 +489,7 @@ static __attribute__((noinline)) void entity_note_repeated_alarm(const struct en
     char key[ESI_REPEATED_KEY_BYTES], text[ESI_REPEATED_TEXT_BYTES];
     es_print(key, sizeof key, e->entry->key->term);
     snprintf(text, sizeof text,
-             "the alarm of the entity %s has failed %lld times, and is repeated: its .info crashes, or does "
+             "the alarm of the entity %s has failed %lld times, and is retried: its .info crashes, or does "
              "not know `alarm`. To discard an unknown alarm, set .ignores_unknown in ES_ENTITIES()",
              key, (long long)e->stored.extra->alarm_retry.attempts);
     esi_health_note_repeated(esi_writers_health(e->stored.service), esi_stored_hash(&e->stored), text);

@@ -63,7 +63,7 @@ static es_err receiver_check(es_term to)
     if (!spec || !spec->stored_version)
         return es_fail(ES_EINVAL, "es_entity_post(): \"%.*s\" %s", (int)name.size, (const char *)name.data,
                        spec ? "has no .stored_version, and so cannot recognize a duplicate"
-                            : "is no service of entities on this node: start its ES_ENTITIES() first");
+                            : "is not a service of entities on this node: start its ES_ENTITIES() first");
     return esi_entity_key_encode(es_tuple_get(to, 2), key) < 0 ? ES_EINVAL : ES_OK;
 }
 

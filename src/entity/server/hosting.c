@@ -156,7 +156,7 @@ void esi_hosting_log_kills(struct esi_entities *service)
 {
     static const char *const causes[ESI_KILL_CAUSES] = {
         [ESI_KILLED_AT_LEASE_END] =
-            "their leases have ended. Check the network and the load, or raise lease_ms",
+            "their leases have expired. Check the network and the load, or raise lease_ms",
         [ESI_KILLED_WITHOUT_PROGRESS] =
             "they did not stop, and made no progress. Shorten their callbacks, or raise "
             ".shutdown_ms of ES_ENTITIES()",

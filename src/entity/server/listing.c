@@ -76,8 +76,7 @@ static es_err fetch_ask(es_literal to, es_literal request, int64_t timeout_ms, e
     es_bin text;
     es_err error = es_try_call(to, request, timeout_ms, &answer);
     if (error != ES_OK)
-        es_fail(error, "%s",
-                error == ES_ETIMEOUT ? "its store has not answered in time" : es_strerror(error));
+        es_fail(error, "%s", error == ES_ETIMEOUT ? "its store did not respond in time" : es_strerror(error));
     else if (es_match(answer, ES_TUPLE(es_am_ok, &page)) && es_list_length(page) >= 0)
         *out = es_keep(page);
     else if (es_match(answer, ES_TUPLE(not_done, ESI_UNKNOWN_HOST_CALL)))
@@ -142,7 +141,7 @@ static es_err fetch_there(const struct fetch *f, es_term *out)
             return error;
         attempt_ms = FIRST_ATTEMPT_MS + (int64_t)(esi_clock_now_ns() - begin_ns) / ESI_NS_PER_MS;
     } while (fetch_pause(f));
-    return es_fail(ES_ETIMEOUT, "no listed node has answered in time: see `engset services`");
+    return es_fail(ES_ETIMEOUT, "no listed node responded in time: see `engset services`");
 }
 
 es_err esi_listing_fetch(struct esi_entities *service, es_bin after, int count, int64_t timeout_ms,

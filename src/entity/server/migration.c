@@ -58,7 +58,7 @@ static es_err migration_ask_writer(const struct esi_stored *stored, es_literal r
     es_bin text;
     es_err error = es_try_call(esi_writer_of(stored->service, stored->shard), request, ES_INFINITY, &answer);
     if (error != ES_OK)
-        error = es_fail(ES_EBUSY, "the writer of the store has ended");
+        error = es_fail(ES_EBUSY, "the writer of the store has exited");
     else if (es_match(answer, ES_TUPLE(ES_ANY, &text)))
         error = es_fail(es_is(es_tuple_get(answer, 0), locked) ? ES_ETAKEN : ES_EBUSY, "%.*s", (int)text.size,
                         (const char *)text.data);

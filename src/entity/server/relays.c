@@ -77,9 +77,9 @@ void esi_relays_start(struct esi_relays *relays, es_term from, es_term request)
     if (relays_spawn(relays, from, request))
         return;
     if (!relays_are_refused(relays->service->directory))
-        es_reply_to(from, ES_TUPLE(not_done, "the entity's node has too many calls under way"));
+        es_reply_to(from, ES_TUPLE(not_done, "the entity's node has too many calls in progress"));
     else if (es_is(es_tuple_get(request, 0), es_am_call))
-        es_reply_to(from, ES_TUPLE(not_done, "this node stops: call another one"));
+        es_reply_to(from, ES_TUPLE(not_done, "this node is stopping: call another one"));
     else
         es_reply_to(from, moved);
 }

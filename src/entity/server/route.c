@@ -177,8 +177,8 @@ call_abandon(const struct call *call, const struct esi_entity_receipt *receipt, 
         return call_fail_late(call, timeout, ES_ETIMEOUT, "no answer in time");
     return call_fail_late(call, timeout, ES_EBUSY,
                           cycle_mark
-                              ? "it has not taken the request in time"
-                              : "it has not taken the request in time: it is busy, or waits for its store");
+                              ? "it did not accept the request in time"
+                              : "it did not accept the request in time: it is busy, or waits for its store");
 }
 
 /* `*may_leave`: the shard is not open here, and no earlier message for the key waits here. */
@@ -498,7 +498,7 @@ static es_err call_anywhere(const struct call *call, es_term *out)
         if (error != ES_ENOTFOUND)
             return error;
         if (call->is_relayed && call->to.directory->is_stopping)
-            return address_fail(&call->to, ES_EBUSY, "this node stops: call another one");
+            return address_fail(&call->to, ES_EBUSY, "this node is stopping: call another one");
         const int64_t left_ms = call_left_ms(call);
         const bool is_last = left_ms != ES_INFINITY && left_ms <= pause_ms;
         es_sleep(is_last ? left_ms : pause_ms);
@@ -516,7 +516,7 @@ static es_err route_call(es_term name, es_term label, es_term request, int64_t t
                         .timeout_ms = timeout_ms,
                         .deadline_ns = esi_deadline_in_ms(timeout_ms)};
     if (es_is_none(request))
-        return es_fail(ES_EINVAL, "call: the request is no term");
+        return es_fail(ES_EINVAL, "call: the request is not a term");
     es_err error = address_parse(&call.to, name);
     if (error != ES_OK)
         return error;

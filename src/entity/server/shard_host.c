@@ -381,7 +381,7 @@ static bool reason_describe(es_term reason, char text[ESI_DETAIL_BYTES])
         snprintf(text, ESI_DETAIL_BYTES, "%.*s", (int)cause.size, (const char *)cause.data);
         return true;
     }
-    const int length = snprintf(text, ESI_DETAIL_BYTES, "it has ended at its start: ");
+    const int length = snprintf(text, ESI_DETAIL_BYTES, "it exited during its start: ");
     es_print(text + length, ESI_DETAIL_BYTES - (size_t)length, reason);
     return false;
 }

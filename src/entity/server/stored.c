@@ -27,7 +27,7 @@ static es_err stored_ask_once(const struct esi_stored *stored, es_literal reques
     *answer = es_none();
     es_err error = es_try_call(esi_writer_of(stored->service, stored->shard), request, ES_INFINITY, answer);
     if (error == ES_ECLOSED) {
-        error = es_fail(ES_ETIMEOUT, "the writer of the store has ended");
+        error = es_fail(ES_ETIMEOUT, "the writer of the store has exited");
     } else if (error == ES_OK && es_match(*answer, ES_TUPLE(&outcome, &text))) {
         error = ES_ETIMEOUT;
         if (es_atom_equal(outcome, not_done))
@@ -167,7 +167,7 @@ static es_err stored_verify(struct esi_stored *stored, uint64_t deadline_ns)
         (!stored->row_version || es_equal(stored->row, row)) && binary_is_same(stored->record, record))
         stored->timeline = timeline;
     else
-        error = es_fail(ES_EEXIST, "the stored row has another version: the store has gone back in time");
+        error = es_fail(ES_EEXIST, "the stored row has a different version: the store has gone back in time");
     es_drop(reply);
     return error;
 }

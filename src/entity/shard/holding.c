@@ -104,7 +104,7 @@ bool esi_holding_is_cut_off(const struct esi_holding *h, char *text, size_t size
     }
     snprintf(
         text, size,
-        "the link to %s seems to be cut while other nodes reach it, so calls from here fail for %d shards. "
+        "the link to %s seems to be down while other nodes reach it, so calls from here fail for %d shards. "
         "Repair the network between the two",
         names, h->unheld);
     return names[0] != '\0';
@@ -377,7 +377,7 @@ static void holding_note_mismatch(struct esi_holding *h, es_atom node, es_term s
     es_print(ours, sizeof ours, es_lend(SETTINGS(h)));
     snprintf(
         h->mismatch, sizeof h->mismatch,
-        "%.64s gets no vote: its nodes, lease_ms and shards are %s, and here %s. Give all nodes the same",
+        "%.64s gets no vote: its nodes, lease_ms and shards are %s, and here %s. Configure all nodes alike",
         es_atom_text(node), theirs, ours);
     h->mismatch_until_ns = now_ns + 2 * h->leases.lease_ns;
     if (now_ns < h->mismatch_log_ns)

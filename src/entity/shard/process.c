@@ -109,7 +109,7 @@ static bool entities_lack_nodes(const struct entities *s, char *text, size_t siz
         return false;
     snprintf(text, size,
              "%s.nodes is not set, so each node runs all entities by itself: set it to elastic, to the list "
-             "of nodes, or to [] if that is meant",
+             "of nodes, or to [] if that is intended",
              settings);
     return true;
 }

@@ -74,7 +74,7 @@ es_err esi_entities_open(const char *name, int32_t shard_count, struct esi_entit
     if (error == ES_OK)
         error = record_name("service/", name, "/host", &head.host);
     if (error != ES_OK)
-        return es_fail(error, "its names cannot be made: %s", es_strerror(error));
+        return es_fail(error, "its names cannot be created: %s", es_strerror(error));
     esi_enter();
     struct esi_entities *record = record_add(&head, es_bytes(name, strlen(name)));
     esi_leave();

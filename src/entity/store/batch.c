@@ -267,7 +267,7 @@ static void request_on_replaced(struct esi_store_batch *batch, struct request *r
         "or a node that uses it is not in `nodes`",
         es_atom_text(batch->service->name));
     esi_fences_suspect(batch->fences);
-    request_refuse(batch, request, "the stored row has another version");
+    request_refuse(batch, request, "the stored row has a different version");
 }
 
 static void request_on_result(struct esi_store_batch *batch, struct request *request, es_err result,
@@ -327,7 +327,7 @@ static es_err batch_commit(struct esi_store_batch *batch, size_t count,
                            struct esi_store_connection connection, char *cause)
 {
     batch_announce_times(batch, count);
-    (void)es_fail(ES_EINVAL, "the database refuses the row"); /* unless the store says more */
+    (void)es_fail(ES_EINVAL, "the database rejects the row"); /* unless the store says more */
     const es_err error = connection.store->commit(connection.handle, batch->rows, count,
                                                   es_deadline_in_ms(ESI_STORE_TIMEOUT_MS));
     esi_store_cause(error == ES_OK ? ES_EINVAL : error, cause);

@@ -505,7 +505,7 @@ static void writer_report_losses(struct writer *w)
         return;
     es_log(ES_LOG_ERROR,
            "service %s: its store has gone back in time, as after a failover or a restore, and may have lost "
-           "answered writes: the entities of %d shard%s load again",
+           "acknowledged writes: the entities of %d shard%s load again",
            es_atom_text(w->shared->service->name), count, count == 1 ? "" : "s");
     w->must_check = w->must_warn_rest = true;
 }

@@ -63,7 +63,7 @@ static bool box_binds_parts(uint64_t word, int depth)
 }
 
 static const char binds_parts_text[] =
-    "ask: the pattern binds an es_term or es_bin, which would be gone with the answer: use es_call()";
+    "ask: the pattern binds an es_term or es_bin, which would be freed with the reply: use es_call()";
 
 /* ---- an integer in place of a bool ---- */
 
@@ -138,7 +138,7 @@ static ES_NORETURN __attribute__((noinline)) void end_unmatched(es_term to, es_t
     char whom[96];
     struct esi_process *self = enter_caller();
     esi_print_whom(whom, sizeof whom, to);
-    esi_fail(self, ES_EPROTO, "ask: the pattern does not match the answer of %s%s", whom, hint);
+    esi_fail(self, ES_EPROTO, "ask: the pattern does not match the reply from %s%s", whom, hint);
     esi_explain_end(self);
     self->is_faulted = true;
     esi_error_trace_note(self);
@@ -183,7 +183,7 @@ es_err esi_try_call_match(es_term to, es_term request, int64_t timeout_ms, es_li
     if (error == ES_OK && !esi_match_any(answer.w, pattern.w)) {
         esi_print_whom(whom, sizeof whom, to);
         es_print(text, sizeof text, answer);
-        error = es_fail(ES_EPROTO, "ask: the pattern does not match the answer of %s: %s%s", whom, text,
+        error = es_fail(ES_EPROTO, "ask: the pattern does not match the reply from %s: %s%s", whom, text,
                         answer_hint(answer, pattern));
     }
     es_drop(answer);

@@ -313,9 +313,9 @@ static void say_ended(struct esi_process *self, const char *whom, const struct e
     else if (es_tuple_size(call->answer) == 2 && es_is(es_tuple_get(call->answer, 0), es_am_nodedown))
         esi_fail(self, ES_ECLOSED, "call: %s: its node cannot be reached, or the connection was lost", whom);
     else if (call->server && !es_is(call->answer, es_am_noproc))
-        esi_fail(self, ES_ECLOSED, "call: %s ended and had not answered: %s", whom, why);
+        esi_fail(self, ES_ECLOSED, "call: %s exited before it replied: %s", whom, why);
     else
-        esi_fail(self, ES_ECLOSED, "call: %s: no such process, or it has ended", whom);
+        esi_fail(self, ES_ECLOSED, "call: %s: no such process, or it has exited", whom);
 }
 
 /* Sets the text for es_last_detail(), and reports a timeout. */
@@ -422,7 +422,7 @@ es_err esi_try_call_as(es_term label, es_term to, es_term request, int64_t timeo
 {
     struct esi_process *self = esi_enter_here();
     if (!self)
-        return esi_fail(NULL, ES_ENOPROC, "call: only a process may ask this");
+        return esi_fail(NULL, ES_ENOPROC, "call: only a process may call this");
     uint32_t tag = es_is_atom(label) ? esi_tuple_tag(3, (es_atom){label.w}) : ESI_TAG_OTHER;
     return esi_try_call_entered(self, label, tag, to, request, timeout_ms, out);
 }

@@ -120,7 +120,7 @@ es_err esi_reply_to(es_term from, es_term term)
         esi_enter_here();
     if (error == ES_EINVAL)
         esi_misuse_badarg(self, "reply_to",
-                          "`from` is not that of a call, or the answer is not a valid term. "
+                          "`from` is not that of a call, or the reply is not a valid term. "
                           "Write a uint8_t buffer as es_bytes(data, size)");
     esi_charge(self, 1);
     esi_leave_here();

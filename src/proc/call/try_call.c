@@ -34,13 +34,13 @@ static void foreign_call_main(void *argument)
 static es_err try_call_foreign(es_term to, es_term request, int64_t timeout_ms, es_term *out)
 {
     if (timeout_ms < 0 && timeout_ms != ES_INFINITY)
-        return esi_fail(NULL, ES_EINVAL, "call: the time-out is negative");
+        return esi_fail(NULL, ES_EINVAL, "call: the timeout is negative");
     struct foreign_call foreign = {.to = to,
                                    .request = request,
                                    .timeout_ms = timeout_ms,
                                    .error = ES_ECLOSED,
                                    .answer = es_from_atom(es_am_killed),
-                                   .detail = "call: the node went down, and killed those who were left"};
+                                   .detail = "call: the node stopped, and killed the remaining processes"};
     es_err error = esi_waiter_run(foreign_call_main, &foreign);
     if (error == ES_ECLOSED)
         *out = es_from_atom(es_am_noproc);

@@ -440,7 +440,7 @@ static bool add_gift(struct esi_report_text *r, const struct esi_fault *fault)
         esi_report_text_finish(r, "given at");
     }
     esi_report_text_say(r, "hint",
-                        place ? "es_give() made it the receiver's: keep what is needed before"
+                        place ? "the receiver owns it after es_give(): copy what you need first"
                               : "the memory was freed: do not use it after es_free()");
     return true;
 }
@@ -503,7 +503,7 @@ static const char *hint_for_kind(enum esi_fault_kind kind)
 {
     switch (kind) {
     case ESI_FAULT_WRONG_FREE:
-        return "free() got memory of es_new() or es_alloc(): use es_free()";
+        return "free() got memory from es_new() or es_alloc(): use es_free()";
     case ESI_FAULT_FORTIFY:
         return "_FORTIFY_SOURCE rejected the call: a buffer is too small, or an argument is invalid";
     case ESI_FAULT_PROTECTOR:
@@ -627,7 +627,7 @@ static const char *report_hint_for(es_term reason)
     if (es_is(head, es_am_double_free))
         return "the memory was freed twice";
     if (es_is(head, es_am_use_after_give))
-        return "es_give() made it the receiver's: keep what is needed before";
+        return "the receiver owns it after es_give(): copy what you need first";
     if (es_is(head, es_am_not_owner))
         return "the memory is lent, belongs to another process, or was given away with es_give()";
     if (es_is(head, es_am_protocol))

@@ -155,13 +155,13 @@ static const char *why(es_err error)
 {
     switch (error) {
     case ES_ECLOSED:
-        return "no such process, or it has ended";
+        return "no such process, or it has exited";
     case ES_ENAME:
         return "no process has that name";
     case ES_ETIMEOUT:
-        return "it had no room in time (message_limit)";
+        return "its mailbox stayed full until the timeout (message_limit)";
     case ES_EDEADLK:
-        return "it waits for room itself, and in the end for the caller's";
+        return "it is itself blocked on a full mailbox, in a cycle with the caller";
     default:
         return es_strerror(error);
     }
@@ -190,8 +190,8 @@ es_err esi_send_wait(es_term to, es_term message, int64_t timeout_ms)
     struct esi_process *self = esi_enter();
     if (!self)
         return esi_fail(NULL, ES_ENOPROC,
-                        "send_wait: called in a thread that is no process: es_try_call() waits there until "
-                        "the receiver has come to it");
+                        "send_wait: called in a thread outside the runtime: es_try_call() waits there until "
+                        "the receiver has handled the request");
     const es_err error = esi_send_wait_local(self, to, message, timeout_ms);
     esi_charge(self, ESI_REDUCTIONS_A_SEND_WAIT);
     esi_leave();

@@ -304,8 +304,9 @@ uint64_t esi_hibernate_owner_of(uintptr_t address)
 
 void esi_hibernate_hint_append(struct esi_text *text, uint64_t owner)
 {
-    esi_text_str(text, "the address lies in the stack of ");
+    esi_text_str(text, "the address is in the stack of ");
     esi_print_short(text, esi_from_local_pid(owner));
-    esi_text_str(text, ", which hibernates: make the variable static or take it from es_new(); or spawn that "
-                       "process with .hibernate_after_ms = ES_INFINITY, and call no es_hibernate() in it");
+    esi_text_str(text,
+                 ", which hibernates: make the variable static or allocate it with es_new(); or spawn that "
+                 "process with .hibernate_after_ms = ES_INFINITY, and do not call es_hibernate() in it");
 }

@@ -35,12 +35,12 @@ __attribute__((noinline)) void esi_locked_wait_report(const struct esi_process *
     esi_text_str(&text, " waits at ");
     esi_symbol_find_mapped(place, &symbol);
     esi_symbol_text_and_line(&symbol, place, &text);
-    esi_log(
-        ESI_LOG_WARNING,
-        "process %s while it holds a lock of pthreads or stdio. That lock belongs to the thread, which now "
-        "runs other processes because %s: it may let them in, or block them for good. Unlock before the "
-        "wait, or use "
-        "es_mutex",
-        bytes,
-        esi_node_has_one_thread() ? "the node has no other" : "the limit of dedicated threads is reached");
+    esi_log(ESI_LOG_WARNING,
+            "process %s while it holds a lock (pthread or stdio). That lock belongs to the thread, which now "
+            "runs other processes because %s: they may acquire it too, or block forever. Unlock before the "
+            "wait, or use "
+            "es_mutex",
+            bytes,
+            esi_node_has_one_thread() ? "the node has no other"
+                                      : "the limit of dedicated threads is reached");
 }

@@ -30,7 +30,7 @@ void esi_no_stack_check_guards(void)
         return;
     esi_log(ESI_LOG_WARNING,
             "the node uses %zu of the %zu stack guards that vm.max_map_count allows; beyond them a process "
-            "gets no stack, and ends with system_limit. " WAY_OUT,
+            "gets no stack, and exits with system_limit. " WAY_OUT,
             used, limit);
 }
 

@@ -11,8 +11,8 @@
 #define LASTS_NS  ESI_NS_PER_S
 #define REPEAT_NS (60 * ESI_NS_PER_S)
 
-#define CURES                                                                                             \
-    "Let calls for sockets wait without a thread: ES_COOPERATE; in the program's source, es_cooperate() " \
+#define CURES                                                                                        \
+    "Let socket calls wait without a thread: ES_COOPERATE; in the program's source, es_cooperate() " \
     "for a library. engset doctor names the calls that block. Or raise "
 
 static struct {
@@ -38,13 +38,13 @@ void esi_no_thread_report(enum esi_no_thread cause)
     shortage.log_at_ns[cause] = now + REPEAT_NS;
     if (cause == ESI_NO_THREAD_SPARE_LIMIT)
         esi_log(ESI_LOG_ERROR,
-                "no thread is left, so a scheduler stands still: processes that block or compute have all %d "
+                "no thread is left, so a scheduler is stalled: processes that block or compute occupy all %d "
                 "spare "
                 "threads. " CURES "ES_SPARE_THREADS",
                 esi_node_options.spare_thread_limit);
     else
         esi_log(ESI_LOG_ERROR,
-                "no thread is left, so a scheduler stands still: the node has %d worker threads, and the OS "
+                "no thread is left, so a scheduler is stalled: the node has %d worker threads, and the OS "
                 "refuses "
                 "another: " ESI_NO_THREAD_OS_LIMITS ". " CURES "that limit",
                 (int)esi_node.worker_count);

@@ -53,7 +53,7 @@ static bool route_pass_on_retiring(struct esi_worker *w, struct esi_successor wa
     }
     if (!has_failed_before)
         esi_log(ESI_LOG_WARNING,
-                "a thread that may own a library's lock goes on running processes until another one "
+                "a thread that may own a library's lock keeps running processes until another one "
                 "can be started: see RLIMIT_NPROC (ulimit -u), pids.max and `engset doctor`");
     w->retire_retry_ns = esi_clock_now_ns() + RETRY_NS;
     return false;

@@ -206,7 +206,7 @@ es_err esi_pq_client_end_pipeline(struct esi_pq_client *c, es_err error, int64_t
     for (int count = 0; c->common.state != ESI_SQL_LOST && esi_pq_is_in_pipeline(session); count++) {
         if (count == RESULTS_MAX) {
             esi_sql_set_state(&c->common, ESI_SQL_LOST);
-            return error != ES_OK ? error : client_lose(c, ES_ECLOSED, "the response has no end");
+            return error != ES_OK ? error : client_lose(c, ES_ECLOSED, "the response is incomplete");
         }
         const es_err wait_error = client_await_result(c, deadline_ns);
         if (wait_error != ES_OK)

@@ -100,9 +100,8 @@ static bool connection_has_lost_file(const struct connection *c)
 static es_err connection_fail_on_lost_file(struct connection *c, es_err error)
 {
     esi_sql_set_state(&c->common, ESI_SQL_LOST);
-    return esi_sql_fail(
-        &c->common, error, "58P01",
-        "the file or its log has been removed or replaced: bring it back, or restart the node");
+    return esi_sql_fail(&c->common, error, "58P01",
+                        "the file or its log has been removed or replaced: restore it, or restart the node");
 }
 
 /* ---- a statement ---- */

@@ -231,8 +231,8 @@ static void listener_close(bool takes_new)
     }
     esi_version_set_candidate(NULL); /* a connection that is still in its handshake starts the old server */
     if (listener_take_back(trial.version) != ES_OK)
-        es_log(ES_LOG_ERROR, "release: the connections of version %s cannot go back: %s", trial.version->name,
-               es_last_detail());
+        es_log(ES_LOG_ERROR, "release: the connections of version %s cannot be rolled back: %s",
+               trial.version->name, es_last_detail());
     listener_stop_rest(trial.version);
 }
 

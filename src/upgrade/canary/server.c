@@ -169,7 +169,7 @@ static es_err trial_open(es_pid old, const struct esi_release_request *request, 
         return es_last_error();
     esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, ESI_OLD, old);
     esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, ESI_NEW, trial.pids[ESI_NEW]);
-    return esi_name_move(name, trial.proxy) == ES_OK ? ES_OK : es_fail(ES_ECLOSED, "the proxy has ended");
+    return esi_name_move(name, trial.proxy) == ES_OK ? ES_OK : es_fail(ES_ECLOSED, "the proxy has exited");
 }
 
 /* ---- the steps ---- */
@@ -187,7 +187,7 @@ static es_err trial_renew(enum esi_side side)
         esi_proxy_control(trial.proxy, ESI_PROXY_SIDE, side, pid);
     }
     return es_process_info(trial.child.supervisor, &info) ? ES_OK
-                                                          : es_fail(ES_ECLOSED, "its supervisor has ended");
+                                                          : es_fail(ES_ECLOSED, "its supervisor has exited");
 }
 
 static bool trial_has_violation(void)
@@ -235,7 +235,7 @@ static es_err trial_poll(void)
     if (trial_is_worse(reason))
         return es_fail(ES_EPROTO, "%s", reason);
     if (!es_process_info(trial.proxy, &info))
-        return es_fail(ES_ECLOSED, "the proxy has ended");
+        return es_fail(ES_ECLOSED, "the proxy has exited");
     es_err error = trial_renew(ESI_OLD);
     return error == ES_OK ? trial_renew(ESI_NEW) : error;
 }

@@ -83,7 +83,7 @@ static es_err trial_poll(struct trial *t)
     if (esi_release_alarm() == ESI_ALARM_ASKED)
         return es_fail(ES_EPROTO, "it was rolled back by command");
     if (esi_release_alarm_is_raised())
-        return es_fail(ES_ECLOSED, "the node goes back to its known good version");
+        return es_fail(ES_ECLOSED, "the node is rolling back to its known good version");
     if (esi_release_has_spared_supervisor())
         return es_fail(ES_ECLOSED,
                        "a supervisor would have given up, perhaps because of the canary: see the log");
@@ -176,7 +176,7 @@ static es_err trial_drain(struct trial *t)
     while (error == ES_OK && subject->old_conversations() > 0 && es_now_ns() < deadline_ns)
         error = trial_poll(t);
     if (error == ES_OK && subject->old_conversations() > 0)
-        esi_release_log("proxy: the time is over: %lld old conversations go on with the new version",
+        esi_release_log("proxy: the time is over: %lld old conversations continue with the new version",
                         (long long)subject->old_conversations());
     return error;
 }
@@ -210,10 +210,11 @@ static es_err trial_finish_with_control(struct trial *t)
 static void trial_report_rate(void)
 {
     const struct esi_errors sample = subject->progress().total;
-    esi_release_log("proxy: version %s has had %lld errors in %lld calls, which excludes an error rate above "
-                    "%.3g %% with 95 %% confidence",
-                    esi_version_candidate->name, (long long)sample.errors, (long long)sample.calls,
-                    PERCENT * esi_verdict_excluded_rate(sample));
+    esi_release_log(
+        "proxy: version %s has had %lld errors in %lld calls, which rules out an error rate above "
+        "%.3g %% with 95 %% confidence",
+        esi_version_candidate->name, (long long)sample.errors, (long long)sample.calls,
+        PERCENT * esi_verdict_excluded_rate(sample));
 }
 
 es_err esi_canary_run(const struct esi_release_request *request, struct esi_upgrade_plan *plan)

@@ -48,7 +48,7 @@ void esi_change_version_refuse(const char *version, const char *reason)
     esi_record_refuse(&esi_release_record, version, reason);
     if (esi_release_save() != ES_OK)
         es_log(ES_LOG_ERROR,
-               "release: version %s is refused only until the node ends: the record cannot be written",
+               "release: version %s is refused only until the node stops: the record cannot be written",
                version);
 }
 
@@ -234,7 +234,7 @@ static void change_report(const struct esi_transition *t, es_release_verb verb)
     }
     esi_release_reply("%lld more change over when their callback has returned", (long long)change->late);
     if (verb == ES_RELEASE_ROLLBACK)
-        esi_release_reply("if they hang, engset rollback NODE %s --kill ends them", from->name);
+        esi_release_reply("if they hang, engset rollback NODE %s --kill terminates them", from->name);
 }
 
 es_err esi_change_version_by_request(struct esi_version *to, const struct esi_release_request *request,

@@ -66,7 +66,7 @@ es_err es_release_do(const es_release_command *c)
     es_atom node = es_node_name();
     es_term map;
     if (es_pid_is_none(es_self()))
-        return es_fail(ES_ENOPROC, "release_do: only a process may ask this");
+        return es_fail(ES_ENOPROC, "release_do: only a process may call this");
     es_err error = c->node ? es_atom_make(c->node, strlen(c->node), &node) : ES_OK;
     if (error != ES_OK)
         return es_fail(error, "the name of the node cannot be an atom");

@@ -95,8 +95,8 @@ void esi_upgrade_fall_back(void)
                reason);
     } else {
         esi_release_end_alarm(ESI_ALARM_STUCK);
-        es_log(ES_LOG_ERROR, "release: version %s is refused: %s. Only a restart leads back: %s", bad->name,
-               reason, cause);
+        es_log(ES_LOG_ERROR, "release: version %s is refused: %s. Rolling back needs a restart: %s",
+               bad->name, reason, cause);
     }
     esi_change_version_refuse(bad->name, reason);
     esi_changeover_kill_late(bad, ESI_CHANGE_VERSION_MS);

@@ -20,7 +20,7 @@ static const char *const hold_texts[] = {
     [ESI_HOLD_POINTS] = "has a pointer to its code or data",
     [ESI_HOLD_CONTRACT] = "has a conversation by one of its contracts",
     [ESI_HOLD_BLOCKING] = "runs one of its functions for es_blocking()",
-    [ESI_HOLD_UNKNOWN] = "has not answered yet",
+    [ESI_HOLD_UNKNOWN] = "has not replied yet",
 };
 
 static bool purge_is_in_use(const struct esi_version *version)
@@ -106,10 +106,10 @@ static es_err purge_check_stranded(const char *name, struct esi_span span)
 static const char *purge_advice(const struct purge *p, int64_t holders)
 {
     if (p->kills)
-        return " that were not ended";
+        return " that were not terminated";
     if (p->pointing == holders)
         return ", which only point to it. That costs its memory, but prevents no upgrade";
-    return "; --kill ends the processes among them";
+    return "; --kill terminates the processes among them";
 }
 
 /* A process that is starting or ending needs a moment, so there are several rounds. The last round lists the
@@ -179,7 +179,7 @@ static bool purge_selects(const struct esi_release_request *request, const char 
     if (request->command.version && strcmp(request->version, name) != 0)
         return false;
     if (++*count == 1)
-        esi_release_reply("you vouch that no thread, signal handler, library or memory of malloc() refers to "
+        esi_release_reply("you guarantee that no thread, signal handler, library or malloc() block refers to "
                           "what is purged");
     return true;
 }

@@ -18,7 +18,7 @@ enum { STEP_MS = 10000, STEP_CALLS = 20, PERCENT_MAX = 100 };
 
 static es_err request_bad_steps(void)
 {
-    return es_fail(ES_EINVAL, "the steps are at most %d rising numbers from 1 to 100", ESI_STEPS_MAX);
+    return es_fail(ES_EINVAL, "the steps must be at most %d increasing numbers from 1 to 100", ESI_STEPS_MAX);
 }
 
 static bool error_percent_is_valid(double percent)
@@ -28,7 +28,7 @@ static bool error_percent_is_valid(double percent)
 
 static es_err request_bad_error_percent(void)
 {
-    return es_fail(ES_EINVAL, "the maximum error rate is a percentage from 0.0001 to below 100");
+    return es_fail(ES_EINVAL, "the maximum error rate must be a percentage from 0.0001 to below 100");
 }
 
 /* Adds the keys and values in the tuple `pairs`. The map has too many for one literal. */
@@ -213,11 +213,12 @@ es_err esi_release_request_read(es_term map, struct esi_release_request *out)
                        ESI_STICKY_BYTES - 1);
     if ((c->proxy.sticky_cookie && c->proxy.sticky_header) ||
         ((c->proxy.sticky_cookie || c->proxy.sticky_header) && is_on(map, at_random)))
-        return es_fail(ES_EINVAL, "give only one of --sticky-cookie, --sticky-header and --random");
+        return es_fail(ES_EINVAL, "use only one of --sticky-cookie, --sticky-header and --random");
     if (!read_peers(map, &out->peers))
         return es_fail(ES_EINVAL, "the list of peers is too long, or is not a string");
     if (!read_losses(map, &out->accepted_losses))
-        return es_fail(ES_EINVAL, "the accepted losses are a string with at most %d names", ESI_ACCEPTED_MAX);
+        return es_fail(ES_EINVAL, "the accepted losses must be a string with at most %d names",
+                       ESI_ACCEPTED_MAX);
     if (!read_error_percent(map, &c->proxy.max_error_percent))
         return request_bad_error_percent();
     if (!read_steps(map, out->steps))

@@ -67,12 +67,13 @@ es_err esi_command_rollback(const struct esi_release_request *request)
     const char *name = esi_record_good(&esi_release_record, esi_release_is_on_trial() ? 0 : 1);
     struct esi_version *to;
     if (request->command.kill && request->command.skip_busy)
-        return es_fail(ES_EINVAL,
-                       "--kill ends busy processes, and --skip-busy lets them go on: give one of them");
+        return es_fail(
+            ES_EINVAL,
+            "--kill terminates busy processes, and --skip-busy lets them continue: give one of them");
     if (request->command.version && strcmp(request->version, from->name) != 0)
         return rollback_nothing(request);
     if (!name)
-        return es_fail(ES_ENOTFOUND, "no version was good before %s: name another one by upgrade",
+        return es_fail(ES_ENOTFOUND, "no version was good before %s: use upgrade to choose another one",
                        from->name);
     es_err error = rollback_check_intent(request, name);
     if (error == ES_OK)

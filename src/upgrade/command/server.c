@@ -99,8 +99,8 @@ static es_err session_run_while_busy(es_pid client, es_ref tag, const struct esi
         es_case(ES_TUPLE(es_am_DOWN, other, ES_ANY, ES_ANY, ES_ANY)) {
         }
     if (!es_atom_equal(before, es_release_version()))
-        return es_fail(ES_EBUSY, "the upgrade has just ended: give the command again");
-    session_reply(client, tag, "the proxy has gone back");
+        return es_fail(ES_EBUSY, "the upgrade has just finished: repeat the command");
+    session_reply(client, tag, "the proxy was rolled back");
     return ES_OK;
 }
 

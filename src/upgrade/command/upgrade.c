@@ -58,9 +58,10 @@ static es_err upgrade_check(struct esi_version *to, bool is_unchecked)
         return es_fail(ES_EEXIST, "version %s runs already", to->name);
     for (const char *const *need = to->application->needs; need && *need; need++)
         if (!es_application_runs(*need))
-            return es_fail(ES_EINVAL,
-                           "version %s needs the application %s, which does not run: upgrade with --restart",
-                           to->name, *need);
+            return es_fail(
+                ES_EINVAL,
+                "version %s needs the application %s, which is not running: upgrade with --restart", to->name,
+                *need);
     es_err error = to->application->env ? es_parse_term(to->application->env, &settings) : ES_OK;
     if (error == ES_OK && to->application->env && !es_is_map(settings))
         error = es_fail(ES_ESYNTAX, "expected a map, #{Key => Value}");
@@ -119,7 +120,7 @@ static es_err upgrade_execute(const struct esi_release_request *request)
     if (command->restart && (command->dry_run || command->proxy.service))
         return es_fail(ES_EINVAL, "a restart has no dry run and no proxy");
     if (command->restart && (command->skip_busy || command->unchecked))
-        return es_fail(ES_EINVAL, "a restart changes no process over: leave out --skip-busy and --unchecked");
+        return es_fail(ES_EINVAL, "a restart converts no process: leave out --skip-busy and --unchecked");
     if (command->restart && (command->restart_children || command->strict))
         return es_fail(ES_EINVAL,
                        "a restart starts all children again: leave out --restart-children and --strict");
@@ -152,8 +153,8 @@ es_err esi_command_upgrade(const struct esi_release_request *request)
     if (error != ES_OK)
         return error;
     if (refusal && !request->command.again && !request->command.dry_run)
-        return es_fail(ES_EINVAL, "version %s is refused: %.150s. --again tries it once more",
-                       request->version, refusal);
+        return es_fail(ES_EINVAL, "version %s is refused: %.150s. --again retries it", request->version,
+                       refusal);
     snprintf(before, sizeof before, "%s", refusal ? refusal : "");
     if (request->peers.size > 0 && strcmp(request->version, esi_version_current->name) == 0)
         esi_release_reply("version %s runs already", request->version);

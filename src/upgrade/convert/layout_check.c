@@ -138,7 +138,7 @@ static es_err layout_run(const char *program, const struct esi_version *older,
     if (error == ES_ENOMEM || waited == ES_ENOMEM)
         return es_fail(ES_ENOMEM, "there is no memory");
     if (error != ES_OK)
-        return es_fail(ES_EINVAL, "engset-types has not ended within %d s", RUN_S);
+        return es_fail(ES_EINVAL, "engset-types did not finish within %d s", RUN_S);
     return status == 0 ? ES_OK : es_fail(ES_EINVAL, "engset-types has ended with status %d", status);
 }
 

@@ -77,16 +77,15 @@ es_err esi_files_parse(const char *text, size_t size, struct esi_files *out)
         if (out->count == ESI_FILES_MAX)
             return es_fail(ES_ELIMIT, "%s names more than %d files", sums_name, ESI_FILES_MAX);
         if (!files_parse_line(line, length, &out->all[out->count]))
-            return es_fail(
-                ES_ESYNTAX,
-                "%s, line %d: expected a hash and the name of a file in the same folder: write it there "
-                "by sha256sum",
-                sums_name, number);
+            return es_fail(ES_ESYNTAX,
+                           "%s, line %d: expected a hash and the name of a file in the same directory: "
+                           "generate it there with sha256sum",
+                           sums_name, number);
         /* A second `sha256sum * > SHA256SUMS` lists that file, too. */
         out->count += strcmp(out->all[out->count].name, sums_name) != 0;
     }
     if (out->count == 0)
-        return es_fail(ES_ESYNTAX, "%s names no file: write it by sha256sum", sums_name);
+        return es_fail(ES_ESYNTAX, "%s names no file: generate it with sha256sum", sums_name);
     files_hash_all(out);
     return ES_OK;
 }
@@ -142,7 +141,8 @@ static es_err files_read_list(const struct file *in, bool is_insecure, struct es
     struct file sums;
     es_err error = file_open(in, sums_name, false, is_insecure, &sums);
     if (error == ES_ENOTFOUND)
-        return es_fail(error, "%s is missing: write it there by sha256sum, with the module last", sums.path);
+        return es_fail(error, "%s is missing: generate it there with sha256sum, with the module last",
+                       sums.path);
     if (error != ES_OK)
         return error;
     ssize_t size = read(sums.fd, text, sizeof text);
@@ -207,7 +207,7 @@ static es_err copy_open(struct esi_copy *copy, const struct file *in, const char
         return error;
     snprintf(name, sizeof name, "%s@%s", copy->name, version); /* /proc/PID/maps shows it */
     if (file.status.st_size > FILE_MAX_BYTES) {
-        error = es_fail(ES_ELIMIT, "%s has more than 1 GiB", file.path);
+        error = es_fail(ES_ELIMIT, "%s is larger than 1 GiB", file.path);
     } else {
         copy->fd = memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);
         error = copy->fd < 0 ? file_failed(file.path) : copy_fill(copy, &file);
@@ -222,7 +222,8 @@ es_err esi_files_open(const char *folder, const char *version, bool is_insecure,
     out->count = 0;
     if (!esi_version_name_is_valid(version))
         return es_fail(ES_ENOTFOUND,
-                       "\"%.60s\" is no version: give the name of a folder in the release folder", version);
+                       "\"%.60s\" is not a version: give the name of a subdirectory of the release directory",
+                       version);
     es_err error = file_open(NULL, folder, true, is_insecure, &release_folder);
     if (error != ES_OK)
         return error;
@@ -265,7 +266,7 @@ es_err esi_folder_highest(const char *folder, const char *below, char out[static
     }
     closedir(list);
     memcpy(out, best, sizeof best);
-    return *best
-               ? ES_OK
-               : es_fail(ES_ENOTFOUND, "%s has no version: no folder there has a file %s", folder, sums_name);
+    return *best ? ES_OK
+                 : es_fail(ES_ENOTFOUND, "%s has no version: no directory there has a file %s", folder,
+                           sums_name);
 }

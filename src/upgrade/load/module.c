@@ -128,7 +128,7 @@ static es_err module_explain(const char *name, const char *path)
         needed += strlen(symbol_version);
         return es_fail(ES_EINVAL,
                        "%s needs Engset %.*s, and this node has %d.%d: install that one (then upgrade with "
-                       "--restart), or compile it again",
+                       "--restart), or recompile it",
                        name, (int)strspn(needed, "0123456789."), needed, ES_VERSION_MAJOR, ES_VERSION_MINOR);
     }
     /* The loader takes back the space for static thread-locals only from the object that it has loaded

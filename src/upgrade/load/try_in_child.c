@@ -34,7 +34,7 @@ es_err esi_probe_application(const struct esi_loaded *loaded, const char *versio
     if (!application)
         return es_fail(
             ES_EINVAL,
-            "%s is no module: it has no ES_APPLICATION(), or another copy of libengset than the program",
+            "%s is no module: it has no ES_APPLICATION(), or a different copy of libengset than the program",
             module->name);
     if (!application->version || strcmp(application->version, version) != 0)
         return es_fail(ES_EINVAL,
@@ -73,7 +73,7 @@ static bool objects_find_unchecked(const struct esi_dso *dso, void *argument)
         return false;
     objects->error = es_fail(
         ES_EINVAL,
-        "it uses %s, which is not checked: put that into its folder and its SHA256SUMS, before the module",
+        "it uses %s, which is not checked: put that into its directory and its SHA256SUMS, before the module",
         path + length + 1);
     return true;
 }
@@ -93,7 +93,7 @@ static es_err probe_try(const char *variable)
     int folder_at = 0;
     if (getauxval(AT_SECURE)) /* whoever has set the variable must not choose what this program loads */
         return es_fail(ES_EINVAL,
-                       "the program has more rights than its user (set-user-ID, file capabilities, "
+                       "the program has more privileges than its user (set-user-ID, file capabilities, "
                        "seteuid() in the node), so it cannot try a version");
     if (sscanf(variable, "%64[^/]/%47[^/]/%n", hash, version, &folder_at) != 2 || folder_at == 0)
         return es_fail(ES_EINVAL, "ES_PROBE is set: unset it");
@@ -161,7 +161,7 @@ static es_err probe_check_status(int status, const char *output)
     if (status >= ES_CHILD_SIGNALED(0))
         return es_fail(ES_EINVAL, "a constructor or destructor crashes (signal %d, %s)",
                        status - ES_CHILD_SIGNALED(0), strsignal(status - ES_CHILD_SIGNALED(0)));
-    return es_fail(ES_EINVAL, "a constructor or destructor ends the program with status %d", status);
+    return es_fail(ES_EINVAL, "a constructor or destructor exits the program with status %d", status);
 }
 
 static es_err probe_once(const es_release_options *release, const char *version, const char *hash,

@@ -299,7 +299,7 @@ static void settings_compare(struct comparison *c)
         const char *key = es_atom_text((es_atom){read.key});
         if (node->child->fate != ESI_FATE_REMOVED && !esi_plan_tree_is_below_stop(&c->tree, read.owner))
             esi_plan_add(c->plan, node->stops ? ESI_PLAN_RESTART : ESI_PLAN_NOTE, node->path, key, 1,
-                         "its init has read another value of the setting %s.%s", read.subject, key);
+                         "its init has read a different value of the setting %s.%s", read.subject, key);
     }
 }
 

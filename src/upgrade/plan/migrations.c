@@ -36,7 +36,8 @@ static void migrations_compare_with_table(struct esi_upgrade_plan *plan, const c
         const long long number = migration->number;
         if (!rows_advance_to(&reading.rows, number, &checksum))
             esi_plan_add(plan, ESI_PLAN_UPDATE, name, "migrations", 0,
-                         "the database gets migration %lld; that outlasts a rollback or a rejection", number);
+                         "the database gets migration %lld; a rollback or a rejection does not undo that",
+                         number);
         else if (es_get_int64(checksum, &stored) &&
                  stored != migration_checksum(migration, reading.is_postgres))
             esi_plan_add(plan, ESI_PLAN_WARNING, name, "migrations", 0,
@@ -58,8 +59,8 @@ static void migrations_compare_with_version(struct esi_upgrade_plan *plan, const
             index++;
         if (index == old_count || old->migrations[index].number != number)
             esi_plan_add(plan, ESI_PLAN_UPDATE, name, "migrations", 0,
-                         "the database in use gets migration %lld unless it has it already; "
-                         "that outlasts a rollback or a rejection",
+                         "the database in use gets migration %lld unless it already has it; a rollback or a "
+                         "rejection does not undo that",
                          (long long)number);
     }
 }

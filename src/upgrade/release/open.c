@@ -34,7 +34,7 @@
 
 ES_ATOMS(opened);
 
-static const char *const opened_already = "release_open: this node has opened a release already";
+static const char *const opened_already = "release_open: this node has already opened a release";
 
 static _Atomic(bool) is_open;
 
@@ -71,7 +71,7 @@ static es_err open_choose_first(char name[static ESI_VERSION_BYTES])
     es_err error = esi_version_highest(o, NULL, name);
     if (error == ES_OK && esi_version_highest(o, name, lower) == ES_OK)
         return es_fail(ES_EINVAL,
-                       "%s has several versions, and no record of a good one: name one by --version",
+                       "%s has several versions, and no record of a good one: choose one with --version",
                        o->folder);
     return error;
 }
@@ -303,7 +303,7 @@ static es_err open_and_await(const es_release_options *options)
             return es_fail((es_err)code, "%.*s", (int)reason.size, (const char *)reason.data);
         es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
             return es_fail(ES_ENOMEM,
-                           "release_open: its process has ended: there is no memory, or it was killed");
+                           "release_open: its process has exited: there is no memory, or it was killed");
     }
     return ES_OK;
 }
@@ -312,7 +312,7 @@ es_err es_release_open(const es_release_options *options)
 {
     struct esi_process *self = esi_enter();
     if (!self)
-        return es_fail(ES_ENOPROC, "release_open: only a process may ask this");
+        return es_fail(ES_ENOPROC, "release_open: only a process may call this");
     /* Another process reads the strings of the options, which may lie on the caller's stack. */
     const int32_t hibernate_after_ms = esi_hibernate_time_set(self, ES_INFINITY);
     esi_leave();

@@ -33,7 +33,8 @@ static void record_io_open_crashes(void)
         open(record_io_path("crashes", path), O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0644);
     const int before = crashes_fd;
     if (fd < 0 || (before >= 0 && dup3(fd, before, O_CLOEXEC) < 0))
-        es_log(ES_LOG_WARNING, "release: %s cannot be written: crashes of the node refuse no version", path);
+        es_log(ES_LOG_WARNING,
+               "release: %s cannot be written: a version that crashes the node will not be refused", path);
     if (before < 0)
         crashes_fd = fd;
     else if (fd >= 0)
@@ -47,7 +48,7 @@ void esi_release_follow_link(void)
         return;
     is_recorded = false;
     record_io_open_crashes();
-    esi_release_log("the release folder is %s now", esi_release_options.folder);
+    esi_release_log("the release directory is %s now", esi_release_options.folder);
     const struct esi_version *good = esi_version_named(esi_release_good());
     if (!(good && good->is_builtin) && access(record_io_path(esi_release_good(), path), F_OK) != 0)
         esi_release_log("warning: the next start needs the known good version %s: copy it there",
@@ -143,7 +144,7 @@ es_err esi_release_read(void)
     if (error == ES_OK && es_get_bin(text, &bytes)) {
         error = esi_record_parse((const char *)bytes.data, bytes.size, &esi_release_record);
         if (error != ES_OK)
-            esi_fail_within(error, "%s is damaged, or of a later version of Engset; correct or remove it",
+            esi_fail_within(error, "%s is damaged, or from a later version of Engset; correct or remove it",
                             path);
     }
     es_drop(text);

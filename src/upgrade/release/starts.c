@@ -98,7 +98,7 @@ bool esi_starts_try_older(void)
     struct esi_version *version = esi_version_current;
     fprintf(
         stderr,
-        "engset: version %s has never started in this folder: the node tries the good version before it\n",
+        "engset: version %s has never started in this directory: the node tries the good version before it\n",
         version->name);
     memcpy(failed[failed_count++], version->name, ESI_VERSION_BYTES);
     version->may_retire = true;

@@ -266,7 +266,7 @@ static void drain_check_successor(void)
         return;
     drain.successor = 0;
     if (status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM)) {
-        esi_release_log("the new OS process %d has stopped; this one drains, and then ends", (int)pid);
+        esi_release_log("the new OS process %d has stopped; this one drains, and then exits", (int)pid);
         esi_registration_allow_mapper(true);
         return;
     }
@@ -274,7 +274,8 @@ static void drain_check_successor(void)
            WIFSIGNALED(status) ? "by signal" : "with status",
            WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     if (drain.has_fallen_back || !drain_fall_back()) {
-        es_log(ES_LOG_ERROR, "release: no OS process takes new work, so this one ends: start the node again");
+        es_log(ES_LOG_ERROR,
+               "release: no OS process accepts new work, so this one exits: start the node again");
         es_halt(1);
     }
 }
@@ -300,7 +301,8 @@ bool esi_restart_drains(void)
         return true;
     const bool is_late = es_now_ns() >= drain.deadline_ns;
     if (is_late || (!es_pid_is_none(drain.process) && !es_process_info(drain.process, &info))) {
-        esi_release_log("this OS process ends: %s", is_late ? "its time to drain is over" : "it has drained");
+        esi_release_log("this OS process ends: %s",
+                        is_late ? "its drain timeout has expired" : "it has drained");
         drain.is_over = kill(getpid(), SIGTERM) == 0;
     } else if (es_pid_is_none(drain.process)) {
         drain.process = esi_spawn_unmarked(NULL, drain_main);
@@ -314,20 +316,21 @@ static es_err restart_check(const struct esi_release_request *request)
 {
     if (getpid() == 1)
         return es_fail(ES_EINVAL,
-                       "this node is PID 1: its container would end with it, and the new OS process too. "
+                       "this node is PID 1: its container would stop with it, and the new OS process too. "
                        "Start a new container instead");
     if (!esi_release_options.node || esi_node_is_simulated())
-        return es_fail(ES_EINVAL, "this node cannot pass on its name: start it by engset run, or with .node "
-                                  "in its release options");
+        return es_fail(ES_EINVAL,
+                       "this node cannot pass on its name: start it with engset run, or with .node "
+                       "in its release options");
     if (start_has_name_from_stdin())
         return es_fail(ES_EINVAL,
                        "with ENGSET_NODE=stdin this node belongs to the program that has started it: "
                        "let that program start it again");
     if (es_release_predecessor().w)
-        return es_fail(ES_EBUSY, "the OS process before this one still drains");
+        return es_fail(ES_EBUSY, "the previous OS process still drains");
     return esi_version_name_is_valid(request->version)
                ? ES_OK
-               : es_fail(ES_ENOTFOUND, "\"%s\" is no version", request->version);
+               : es_fail(ES_ENOTFOUND, "\"%s\" is not a version", request->version);
 }
 
 /* The connection to the client has ended with the name. The client may not be in the port mapper for a

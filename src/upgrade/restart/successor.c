@@ -94,14 +94,14 @@ static bool is_listener_name(const char *name)
 es_err es_release_pass_fd(const char *name, int fd)
 {
     if (!is_valid_name(name))
-        return es_fail(ES_EINVAL, "release_pass_fd: a name has 1 to %d letters, digits and _",
+        return es_fail(ES_EINVAL, "release_pass_fd: a name must have 1 to %d letters, digits and _",
                        NAME_BYTES - 1);
     uint32_t before = esi_uninterrupted_lock(&lock);
     (void)descriptors_take(&to_pass, name);
     const bool fits = fd < 0 || descriptors_add(&to_pass, name, fd);
     esi_uninterrupted_unlock(&lock, before);
     return fits ? ES_OK
-                : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors are passed on", FDS_MAX);
+                : es_fail(ES_ELIMIT, "release_pass_fd: at most %d descriptors can be passed on", FDS_MAX);
 }
 
 /* Returns -1 if there is none, or it has been closed. */
@@ -402,7 +402,7 @@ es_err esi_successor_await_name(const char *application)
     snprintf(loaded, sizeof loaded, "%c%s", ESI_SUCCESSOR_LOADED, application);
     successor_send(loaded);
     if (esi_successor_read(old_socket, &byte, 1, ES_INFINITY) != 1 || byte != ESI_SUCCESSOR_GO)
-        return es_fail(ES_ECLOSED, "the OS process before this one has given up the restart");
+        return es_fail(ES_ECLOSED, "the previous OS process has abandoned the restart");
     predecessor = node.w;
     return es_pid_is_none(es_spawn(successor_await_end)) ? es_last_error() : ES_OK;
 }

@@ -126,7 +126,7 @@ static void check_late(enum esi_member_state state, bool follows)
             continue;
         }
         if (member->is_needed && !member->is_lazy && change->phase == ESI_CHANGE_PREPARED)
-            esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
+            esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor exited during the change");
         esi_member_set_state(member, ESI_MEMBER_DONE);
     }
     unlock();
@@ -259,7 +259,7 @@ static void fail_for_ended_supervisors(void)
 {
     for (const struct esi_member *member = change->newest; member; member = member->older)
         if (member->is_needed && !member->is_lazy && member_has_ended(member))
-            esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor has ended during the change");
+            esi_member_fail(esi_member_id(member), ES_ECLOSED, "this supervisor exited during the change");
 }
 
 /* Returns with the lock held, when all members that are not lazy are suspended or done, or one has failed. */
@@ -600,7 +600,7 @@ static es_err changeover_finish_last(const struct esi_changeover *next)
     if (left_version != next->to && next->kills && (next->skips || esi_clock_now_ns() >= overdue_ns))
         late_act(LATE_KILL, ": killed");
     else if (left_version != next->to)
-        late_act(LATE_LIST, ", and stays there until it ends");
+        late_act(LATE_LIST, ", and stays there until it exits");
     return changeover_try_to_settle(true);
 }
 

@@ -104,7 +104,7 @@ bool esi_verdict_is_worse(const struct esi_figures *new, const struct esi_figure
         snprintf(reason, size, "it has not answered %lld calls within %d ms, the old version %lld",
                  (long long)new->timeouts, ESI_TRIAL_TIMEOUT_MS, (long long)old->timeouts);
     else if (new->calls >= CALLS_MIN &&new->errors >= ERRORS_MIN && errors > 2 * old_errors + 0.01)
-        snprintf(reason, size, "%.1f %% of its answers are errors, of the old version's %.1f %%",
+        snprintf(reason, size, "%.1f %% of its replies are errors, against %.1f %% for the old version",
                  100 * errors, 100 * old_errors);
     else if (are_comparable && latency_ns > LATENCY_FACTOR * old_ns + ESI_NS_PER_MS)
         snprintf(reason, size, "it answers in %.2f ms, the old version in %.2f ms",

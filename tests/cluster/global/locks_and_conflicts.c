@@ -414,13 +414,13 @@ static void resolver_ends_and_runs_again(es_atom reason, int64_t pause_ms)
 SHORT_STORY(a_resolver_that_is_killed_is_logged_and_runs_again)
 {
     resolver_ends_and_runs_again(es_am_killed, 0);
-    EXPECT_COMPARE(times_logged("has ended with killed; it is started again"), ==, 1);
+    EXPECT_COMPARE(times_logged("has exited with killed; it is restarted"), ==, 1);
 }
 
 SHORT_STORY(a_resolver_that_got_no_stack_runs_again_after_a_pause)
 {
     resolver_ends_and_runs_again(es_am_system_limit, 100);
-    EXPECT_COMPARE(times_logged("has ended with system_limit; it is started again"), ==, 1);
+    EXPECT_COMPARE(times_logged("has exited with system_limit; it is restarted"), ==, 1);
 }
 
 SHORT_STORY(an_exchange_begins_again_if_the_two_nodes_mean_different_ones)

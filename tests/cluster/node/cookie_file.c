@@ -94,11 +94,11 @@ CASE(the_log_warns_where_erlang_reads_another_cookie_or_none, 1, "")
         {"abc\r\n", "abc", NULL},
         {"abc\n \n", "abc", NULL},
         {"  \n", "  ", NULL},
-        {"abc \r\n", "abc", "has a blank after the cookie"},
+        {"abc \r\n", "abc", "has whitespace after the cookie"},
         {"\357\273\277abc\n", "\357\273\277abc", "begins with a byte order mark"},
         {"abc\ndef\n", "abc\ndef", "has a second line"},
-        {"abc\t\n", "abc", "has a character that Erlang refuses"},
-        {"a\303\244c", "a\303\244c", "has a character that Erlang refuses"},
+        {"abc\t\n", "abc", "has a character that Erlang rejects"},
+        {"a\303\244c", "a\303\244c", "has a character that Erlang rejects"},
     };
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         put("odd", files[i].text);

@@ -238,12 +238,13 @@ SHORT_STORY(each_process_of_the_cluster_is_logged_and_started_again)
         const es_pid before = es_whereis(atom_of(names[i]));
         es_send_exit(before, es_am_kill);
         es_sleep(1000);
-        (void)snprintf(line, sizeof line, "the process %s of node@127.0.0.1 has ended with killed", names[i]);
+        (void)snprintf(line, sizeof line, "the process %s of node@127.0.0.1 has exited with killed",
+                       names[i]);
         EXPECT(!es_is_alive(before) && es_is_alive(es_whereis(atom_of(names[i]))) && times_logged(line) == 1);
     }
     EXPECT(es_discover(NULL) == ES_OK);
     es_sleep(1000);
-    EXPECT(es_pid_is_none(es_whereis(atom_of("node_discovery"))) && times_logged("has ended") == 5);
+    EXPECT(es_pid_is_none(es_whereis(atom_of("node_discovery"))) && times_logged("has exited") == 5);
 }
 
 /* Reads fragments until the connection ends, and sends the number of those that are the last of a message. */

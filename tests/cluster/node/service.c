@@ -78,7 +78,7 @@ CASE(without_a_home_there_is_no_cookie, 1, "")
     setenv("HOME", ready_path, 1); /* it does not exist */
     const es_err missing = esi_cookie_read(NULL, cookie);
     setenv("HOME", home, 1);
-    assert_true(without == ES_EOS && missing == ES_EOS && strstr(es_last_detail(), "cannot be made"));
+    assert_true(without == ES_EOS && missing == ES_EOS && strstr(es_last_detail(), "cannot be created"));
 }
 
 CASE(a_cookie_is_weak_if_it_is_short_or_as_erlang_makes_it, 1, "")

@@ -231,7 +231,7 @@ SIMULATED_STORY(an_application_that_was_stopped_stays_stopped, "")
     EXPECT(!got_within(ES_ANY, 60000));
     stop(service);
     EXPECT_INT(es_application_start("inner", ES_START_TEMPORARY, ES_INFINITY, NULL), ES_OK);
-    EXPECT(is_refused(&whole, "runs already"));
+    EXPECT(is_refused(&whole, "is already running"));
     es_application_stop("inner", ES_INFINITY);
 }
 

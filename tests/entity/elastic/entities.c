@@ -358,7 +358,7 @@ SCRIPT(a_client_follows_the_members_after_the_first_one_has_gone, 4)
     on(4, lists_keys, 0);
     stop(3);
     WITHIN(2 * (int64_t)L, !w->pods[4].is_ready);
-    REQUIRE_TEXT(on(4, reads_status, 0), "no member answers this client");
+    REQUIRE_TEXT(on(4, reads_status, 0), "no member responds to this client");
 }
 
 /* ---- modes and settings ---- */

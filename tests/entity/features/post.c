@@ -117,7 +117,7 @@ SIMULATED_STORY(a_full_outbox_and_a_wrong_receiver_are_refused, "")
     EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(1), es_bytes(large, sizeof large))), ES_EFULL);
     EXPECT_IN(world.detail, "the outbox is full");
     EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, ES_ENTITY("nobody", 1), 1)), ES_EINVAL);
-    EXPECT_IN(world.detail, "\"nobody\" is no service");
+    EXPECT_IN(world.detail, "\"nobody\" is not a service");
     EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, PAYEE(1.5), 1)), ES_EINVAL);
     EXPECT_INT(DO(PAYER(1), ES_TUPLE(post, es_self(), 1)), ES_EINVAL);
     EXPECT(!stored_of("payers", ES_T(1)).has_extra);

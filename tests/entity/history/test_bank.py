@@ -143,7 +143,7 @@ class TwoAddresses(Bank):
         self.database.start()
         self.assertEqual(self.database.ask(SPOIL_MARK), 'UPDATE 1')
         self.start_payments()
-        self.soon(lambda: re.search('is repeated.*from different times', self.log()))
+        self.soon(lambda: re.search('is retried.*from different times', self.log()))
         self.engset('entities', 'a@127.0.0.1', 'left', '--resume', 'right', '--timeout', '60s', *AS_OPERATOR)
         self.assertEqual(self.final_sum(), 0)
 

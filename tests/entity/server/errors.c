@@ -183,7 +183,7 @@ SHORT_STORY(a_write_to_a_row_that_another_has_changed_is_not_done)
     memset(rows, 0, sizeof rows);
     es_start(&contested, 0);
     EXPECT_INT(es_try_ask(ES_ENTITY("contested", 1), add, LONG_MS, ES_ANY), ES_EBUSY);
-    EXPECT_IN(es_last_detail(), "has another version");
+    EXPECT_IN(es_last_detail(), "has a different version");
     EXPECT_INT(number_of(ES_ENTITY("contested", 1), get), 0);
 }
 

@@ -29,7 +29,7 @@ STORY(a_bad_name_and_a_failed_start_are_explained, "")
     EXPECT_INT(es_try_ask(ES_ENTITY("bank", es_self()), get, 0, ES_ANY), ES_EINVAL);
     EXPECT_INT(es_try_ask(ES_ENTITY("bunk", 1), get, 0, ES_ANY), ES_EINVAL);
     EXPECT_INT(es_try_ask(ES_ENTITY("bank", refuses), get, ES_INFINITY, ES_ANY), ES_EBUSY);
-    EXPECT(strstr(es_last_detail(), "at its start: {shutdown,refuses}"));
+    EXPECT(strstr(es_last_detail(), "during its start: {shutdown,refuses}"));
     EXPECT_INT(es_try_ask(ES_ENTITY("bank", es_am_idle), get, ES_INFINITY, ES_ANY), ES_EBUSY);
 }
 

@@ -278,7 +278,7 @@ SIMULATED_STORY(a_row_that_is_refused_fails_alone, "")
     const es_request bad = send_write(REFUSED_KEY, 0), stale = send_write(0, 0);
     EXPECT_WRITTEN(send_write(4, 0));
     EXPECT_NOT_DONE(bad, "a bad row");
-    EXPECT_NOT_DONE(stale, "the stored row has another version");
+    EXPECT_NOT_DONE(stale, "the stored row has a different version");
     EXPECT_CALLS("r1 c3 l1 r1 "); /* another version makes it check the store */
 }
 
@@ -478,7 +478,7 @@ SIMULATED_STORY(a_store_that_goes_back_under_an_open_connection_is_noticed_at_a_
     EXPECT_WRITTEN(send_write(0, 0));
     EXPECT_WRITTEN(send_write(1, 0));
     mock.versions[0] = mock.versions[1] = 0;
-    EXPECT_NOT_DONE(send_write(0, 1), "the stored row has another version");
+    EXPECT_NOT_DONE(send_write(0, 1), "the stored row has a different version");
     es_sleep(1);
     EXPECT_INT(take_reloads(), 1 << 0 | 1 << 1);
 }
