@@ -2,30 +2,32 @@
  *
  *     int64_t got = es_read(fd, buffer, sizeof buffer, es_deadline_in_ms(5000));
  *     if (got <= 0)
- *         …                                     // 0: the other side sends no more; < 0: an es_err
+ *         …                                     // 0: end of stream; < 0: an es_err
  *
- * es_connect() and es_accept() make connections (engset/socket.h), es_pipe() makes a pipe, and
- * es_child_start() the pipes of a child program (engset/child.h). A call blocks only the process that makes
- * it.
+ * es_connect() and es_accept() create connections (engset/socket.h), es_pipe() creates a pipe, and
+ * es_child_start() creates the pipes of a child program (engset/child.h). A call blocks only the process that
+ * makes it.
  *
- * A descriptor belongs to the process that opened it, and is closed when that process ends, whatever the
+ * A descriptor belongs to the process that opened it, and is closed when that process exits, whatever the
  * cause. es_close() closes it earlier (engset/memory.h), and es_fd_give() gives it to another process.
  * Processes other than the owner may also read and write it. It is a real descriptor: getsockopt(2),
- * sendfile(2) and the like work on it. So does close(2), which also wakes the processes that wait for the
- * descriptor. Programs that are started by exec do not inherit it. In a simulated world the descriptor belongs to
- * the simulated machine: the functions of the library know it, and direct system calls fail with EBADF.
+ * sendfile(2) and similar functions work on it. So does close(2), which also wakes the processes that wait
+ * for the descriptor. Programs that are started by exec do not inherit it. In a simulated world the
+ * descriptor belongs to the simulated machine: the functions of the library know it, and direct system calls
+ * fail with EBADF.
  *
- * A stream may also be a stream socket or a pipe that the program has made itself, whether it blocks or not. The
- * flags of a socket never change. A pipe that blocks gets O_NONBLOCK for the moment of a read or write, if it is a
- * FIFO or Linux is older than 6.4. es_active() needs an owner (es_own_fd()). The other calls work without one, and
- * then make more system calls.
+ * A stream may also be a stream socket or a pipe that the program has created itself, whether it blocks or
+ * not. The flags of a socket never change. A pipe that blocks gets O_NONBLOCK for the moment of a read or
+ * write, if it is a FIFO or Linux is older than 6.4. es_active() needs an owner (es_own_fd()). The other
+ * calls work without one, and then make more system calls.
  *
  * A descriptor, or the error in its place, fits an int, and needs no cast in C.
  *
- * Deadlines are times, as of es_deadline_in_ms() (ES_INFINITY: no limit; 0 or any past time: try once). A loop
- * that retries therefore does not get more time. While a call waits, exit signals end the process as usual.
- * The functions handle EINTR, short reads and short writes. When a call fails, es_last_detail() gives the
- * address and the cause, and *es_errno() the error number of the system. */
+ * Deadlines are absolute times, as es_deadline_in_ms() returns them (ES_INFINITY: no limit; 0 or any past
+ * time: try once). A loop that retries therefore does not get more time. While a call waits, exit signals
+ * terminate the process as usual. The functions handle EINTR, short reads and short writes. When a call
+ * fails, es_last_detail() returns the address and the cause, and *es_errno() the error number of the
+ * system. */
 #ifndef ENGSET_STREAM_H
 #define ENGSET_STREAM_H
 
@@ -38,8 +40,8 @@ struct pollfd;
 
 /* ------------------------ bytes */
 
-/* Waits for data, reads at most `size` bytes (not 0) and returns their number. 0: the other side sends no
- * more. Data that are available are read even if the deadline has passed.
+/* Waits for data, reads at most `size` bytes (not 0) and returns their number. 0: the other side has finished
+ * sending. Data that are available are read even if the deadline has passed.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  the connection was reset (ECONNRESET), or es_close() closed it
  *   ES_EINVAL   `fd` is not a stream; the stream is in active mode; `size` is 0
@@ -48,14 +50,14 @@ struct pollfd;
  * Process only. Source: gen_tcp:recv/3. */
 ES_API int64_t es_read(int fd, void *buffer, size_t size, int64_t deadline_ns);
 
-/* As es_read(), but waits for all `size` bytes and returns `size`. 0: the other side ended before the first
- * byte. ES_ECLOSED: it ended later. After ES_ECLOSED and ES_ETIMEOUT es_last_detail() gives the number of
- * bytes that were read: they are in `buffer`, and no longer in the stream. Process only. */
+/* As es_read(), but waits for all `size` bytes and returns `size`. 0: the stream ended before the first byte.
+ * ES_ECLOSED: it ended later. After ES_ECLOSED and ES_ETIMEOUT es_last_detail() returns the number of bytes
+ * that were read: they are in `buffer`, and no longer in the stream. Process only. */
 ES_API int64_t es_read_exactly(int fd, void *buffer, size_t size, int64_t deadline_ns);
 
-/* Writes all of `data`, waits for room until `deadline_ns`, and returns `size`. After an error
- * es_last_detail() gives the number of bytes that were written, if there were any. If two processes write to
- * one stream at the same time, their bytes may be mixed. Never raises SIGPIPE.
+/* Writes all of `data`, waits for buffer space until `deadline_ns`, and returns `size`. After an error
+ * es_last_detail() returns the number of bytes that were written, if there were any. If two processes write
+ * to one stream at the same time, their bytes may be interleaved. Never raises SIGPIPE.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  the other side has closed the connection (EPIPE, ECONNRESET), or es_close() closed it
  *   ES_EINVAL, ES_EOS
@@ -63,18 +65,17 @@ ES_API int64_t es_read_exactly(int fd, void *buffer, size_t size, int64_t deadli
  * Process only. Source: gen_tcp:send/2. */
 ES_API int64_t es_write(int fd, const void *data, size_t size, int64_t deadline_ns);
 
-/* Ends one direction of a connection or both. `how` is SHUT_WR (the other side reads all earlier data and
- * then the end of the stream), SHUT_RD or SHUT_RDWR. The descriptor stays open.
- * ES_ECLOSED: it is not connected any more. ES_EINVAL: `fd` is not a stream. ES_EOS. Process
- * only. Source: gen_tcp:shutdown/2. */
+/* Shuts down one or both directions of a connection. `how` is SHUT_WR (the other side reads all earlier data
+ * and then the end of the stream), SHUT_RD or SHUT_RDWR. The descriptor stays open. ES_ECLOSED: it is not
+ * connected any more. ES_EINVAL: `fd` is not a stream. ES_EOS. Process only. Source: gen_tcp:shutdown/2. */
 ES_API es_err es_shutdown(int fd, int how);
 
-/* Makes a pipe: data written to fds[1] can be read from fds[0]. This process owns both. ES_EOS, ES_ELIMIT,
+/* Creates a pipe: data written to fds[1] can be read from fds[0]. This process owns both. ES_EOS, ES_ELIMIT,
  * ES_ENOMEM: `fds` is unchanged. Process only. */
 ES_API ES_CHECKED es_err es_pipe(int fds[2]);
 
-/* Makes a connection within this program: data written to one of the descriptors can be read from the other.
- * This process owns both. Errors as es_pipe(). Process only. */
+/* Creates a connection within this program: data written to one of the descriptors can be read from the
+ * other. This process owns both. The errors are those of es_pipe(). Process only. */
 ES_API ES_CHECKED es_err es_stream_pair(int fds[2]);
 
 /* ------------------------ packets */
@@ -98,8 +99,8 @@ ES_API es_err es_packet(int fd, es_packet_type type, size_t max_bytes);
 
 /* Waits for a packet until `deadline_ns`, copies it to `buffer` without its header, and returns its length,
  * which may be 0.
- *   ES_ECLOSED   the other side sends no more (*es_errno() is 0 if it ended between two packets), or the
- *                connection was reset
+ *   ES_ECLOSED   the stream has ended (*es_errno() is 0 if it ended between two packets), or the connection
+ *                was reset
  *   ES_ERANGE    the packet is longer than `max_bytes` or `size`; the connection is shut down
  *   ES_ETIMEOUT  the part that has arrived is kept, and the next call continues with it
  *   ES_EINVAL    es_packet() was not called; the stream is in active mode; `fd` is not a stream
@@ -114,21 +115,22 @@ ES_API int64_t es_write_packet(int fd, const void *data, size_t size, int64_t de
 
 /* ------------------------ active mode */
 
-/* Requests the next `count` pieces of data as messages to the owner, which must be the caller. The thread
+/* Requests the next `count` chunks of data as messages to the owner, which must be the caller. The thread
  * that polls the descriptors reads the data, so no process runs in between.
  *
  *   {tcp, Fd, Data}          Data is a binary: at most 16 KiB, or a packet
- *   {tcp_passive, Fd}        `count` messages have come: nothing is read until the owner requests more, and
- *                            the other side has to wait
- *   {tcp_closed, Fd}         the other side sends no more, or there was an error: no further message comes
+ *   {tcp_passive, Fd}        `count` messages have arrived: nothing is read until the owner requests more,
+ *                            and the other side has to wait
+ *   {tcp_closed, Fd}         the stream has ended, or there was an error: no further message follows
  *   {tcp_error, Fd, Reason}  econnreset, etimedout, emsgsize (a packet is too long) ...; tcp_closed follows
  *
  * `count` limits the number of messages, so they do not count against the owner's message limit. Only
  * messages requested with ES_INFINITY count, and a limit that drops messages then loses data.
  *
- * With ES_INFINITY messages come without an end, as fast as the data arrive: use it only for a peer that
- * waits for answers. 0 makes the descriptor passive at once, without a message. Unix sockets and pipes have
- * the same messages. Unlike in Erlang, the descriptor stays open after tcp_closed, until es_close().
+ * With ES_INFINITY messages are delivered without limit, as fast as the data arrive: use it only for a peer
+ * that waits for responses. 0 makes the descriptor passive immediately, without a message. Unix sockets and
+ * pipes have the same messages. Unlike in Erlang, the descriptor stays open after tcp_closed, until
+ * es_close().
  *   ES_ENOTFOUND  the caller does not own `fd`
  *   ES_ECLOSED    `fd` is not open, or no longer open
  *   ES_EINVAL     `count` is negative; `fd` is not a stream
@@ -140,22 +142,22 @@ ES_API es_err es_active(int fd, int64_t count);
 /* ------------------------ descriptors */
 
 /* Gives `fd`, which the caller owns, to the local process `pid`. In active mode the new owner first gets the
- * descriptor's messages that wait in the caller's mailbox, in their order. If the new owner ends during the
+ * descriptor's messages that wait in the caller's mailbox, in their order. If the new owner exits during the
  * call, the descriptor is closed.
  *
  * The new owner should wait for a message that the caller sends after this call: before that, it may find
  * that it does not own the descriptor yet.
  *   ES_ENOTFOUND  the caller does not own `fd`: nothing has changed
- *   ES_ENOPROC    the process does not exist, has ended, or belongs to another node: the caller still owns
+ *   ES_ENOPROC    the process does not exist, has exited, or belongs to another node: the caller still owns
  *                 `fd`
  *   ES_ENOMEM     the caller still owns `fd`
  *
- * Without memory for messages that must go to the new owner, the caller ends with `system_limit`. Process
- * only. Source: gen_tcp:controlling_process/2. */
+ * If there is no memory for messages that must go to the new owner, the caller exits with `system_limit`.
+ * Process only. Source: gen_tcp:controlling_process/2. */
 ES_API es_err es_fd_give(int fd, es_pid pid);
 
 /* Waits until `fd`, any descriptor that can be polled, is readable (POLLIN) or writable (POLLOUT). `events`
- * is one of them, or both. Returns the events that came, as poll(2): also POLLHUP and POLLERR.
+ * is one of them, or both. Returns the events that occurred, as poll(2) does, including POLLHUP and POLLERR.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  `fd` is not open, or es_close() closed it
  *   ES_EINVAL   `events` has another value
@@ -164,7 +166,8 @@ ES_API es_err es_fd_give(int fd, es_pid pid);
  * Process only. */
 ES_API int64_t es_wait_fd(int fd, int events, int64_t deadline_ns);
 
-/* For Engset's other libraries: as es_wait_fd(), without its two calls of poll(2). ES_OK: `fd` may be ready. Process only. */
+/* For Engset's other libraries: as es_wait_fd(), without its two calls of poll(2). ES_OK: `fd` may be ready.
+ * Process only. */
 ES_API es_err esi_wait_fd_unchecked(int fd, int events, int64_t deadline_ns);
 
 /* For a socket that a library such as libpq owns. It stays in the poller, so a wait needs no system call.
@@ -181,9 +184,9 @@ ES_API void esi_unwatch_fd(int fd, uint64_t mark);
 ES_API bool esi_wrap_import(const void *address, const char *name, void (*wrapper)(void),
                             void (**original)(void));
 
-/* Waits until one of `count` descriptors is ready, as poll(2) does. The `events` of each entry are POLLIN, POLLOUT
- * or both, and an entry with a negative `fd` is left out. Sets each `revents`, and returns how many of them are
- * not 0. A descriptor that is not open, or that es_close() has closed, has POLLNVAL.
+/* Waits until one of `count` descriptors is ready, as poll(2) does. The `events` of each entry are POLLIN,
+ * POLLOUT or both, and an entry with a negative `fd` is ignored. Sets each `revents`, and returns how many of
+ * them are not 0. A descriptor that is not open, or that es_close() has closed, has POLLNVAL.
  *   ES_ETIMEOUT
  *   ES_EINVAL    `events` has another value
  *   ES_EOS, ES_ENOMEM, ES_ELIMIT

@@ -1,4 +1,4 @@
-/* application.c - the tables, the supervision tree, and the defaults of the settings. The Makefile defines VERSION. */
+/* application.c - the tables, the supervision tree, and the default settings. Make defines VERSION. */
 #include "chat.h"
 
 /* Each migration runs once, at a start or an upgrade. To change the tables, add one with the next number. */
@@ -10,7 +10,7 @@ ES_SQL(database, .setting = "database",
                                 " text TEXT NOT NULL, sent TIMESTAMPTZ DEFAULT CURRENT_TIMESTAMP,"
                                 " PRIMARY KEY (room, number))"}));
 
-/* A wrong statement is a crash, which counts against a version on trial. An outage is not. */
+/* An invalid statement causes a crash, which counts against a version on trial. An outage does not. */
 es_err database_run(const char *sql, es_term parameters, es_term *rows)
 {
     const es_err error = es_sql_run(&database, QUERY_MS, sql, parameters, rows);

@@ -1,4 +1,4 @@
-// chat.js - shows one room, and connects again when its socket closes. What users write becomes text, never markup.
+// chat.js - shows one room, and reconnects when its socket closes. User input becomes text, never markup.
 const $ = id => document.getElementById(id);
 let socket, timer, attempts = 0, visit = 0;
 let shown = null; // the numbers of the first and the last message on the page; null until the newest page is loaded
@@ -44,7 +44,7 @@ async function loadOlder() {
     showHistory(messages);
 }
 
-// Only a confirmation removes a text from the input box. What the user has typed since then stays.
+// Only a confirmation removes a text from the input box. Anything typed since then is kept.
 function settle(isStored) {
   if (pending === null)
     return;
@@ -71,7 +71,7 @@ function showRooms(names) {
   }));
 }
 
-// The pause grows, and is random so that the users of a node do not all return at once.
+// The pause grows, and is random so that the users of a node do not all reconnect at the same time.
 function reconnect() {
   settle(false);
   showStatus('Reconnecting…', false);

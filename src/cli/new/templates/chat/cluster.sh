@@ -1,13 +1,13 @@
 #!/bin/sh
 # cluster.sh [OPTION...] - runs two nodes until Ctrl-C, on a PostgreSQL that is removed afterwards. `make cluster`
-# builds their release folders. The options go to `engset run`.
+# builds their release directories. The options go to `engset run`.
 set -eu
 
 # Debian keeps the server's programs out of PATH.
 for folder in /usr/lib/postgresql/*/bin; do PATH=$folder:$PATH; done
 command -v initdb >/dev/null || { echo 'PostgreSQL is missing: sudo apt install postgresql' >&2; exit 1; }
 
-# The server listens only at a socket in this folder. It refuses to run as root.
+# The server listens only on a socket in this directory. It cannot run as root.
 data=$(mktemp -d)
 server='' nodes='' as=''
 # shellcheck disable=SC2086 # the variables are lists
@@ -26,8 +26,8 @@ until pg_isready --quiet --dbname "$database"; do
     sleep 0.1
 done
 
-# node NAME PEER PORT OPTION... - starts the node again after kill -9, as systemd would. A second signal would cut
-# its stop short, so it has a session of its own, which Ctrl-C does not reach.
+# node NAME PEER PORT OPTION... - restarts the node after kill -9, as systemd would. A second signal would
+# interrupt its shutdown, so it runs in its own session, which Ctrl-C does not reach.
 node() {
     name=$1 peer=$2 port=$3 pid=''
     shift 3

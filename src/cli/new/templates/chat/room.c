@@ -1,7 +1,7 @@
 /* room.c - the server of one room on one node: stores its messages, and sends them to the node's sockets.
  *
  * The database numbers the messages, and a room sends only what it has read from there. So all nodes send the
- * same order, and a room that crashes loses nothing. Its sockets start it again.
+ * same order, and a room that crashes loses nothing. Its sockets restart it.
  *
  *   it receives                    and sends
  *   {fetch, Socket, After}         {page, Messages, HasMore} or `unavailable`
@@ -35,7 +35,7 @@ static bool room_run(room_state *self, const char *sql, es_term parameters, es_t
     return error == ES_OK;
 }
 
-/* Returns the page after the message `after`, until es_drop(). es_none(): the database is unavailable. */
+/* Returns the page after the message `after`, or es_none() in an outage. Free it with es_drop(). */
 static es_term room_read(room_state *self, int64_t after)
 {
     const char *next = "SELECT * FROM messages WHERE room = $1 AND number > $2 ORDER BY number LIMIT $3";
@@ -56,7 +56,7 @@ static es_term room_read(room_state *self, int64_t after)
     return es_builder_finish(messages);
 }
 
-/* Returns the messages of the newest page after the message `after`, until es_drop(). */
+/* Returns the messages of the newest page after the message `after`. Free them with es_drop(). */
 static es_term room_recent(const room_state *self, int64_t after)
 {
     const int64_t first = self->last < PAGE_MESSAGES ? 1 : self->last - PAGE_MESSAGES + 1;
@@ -147,7 +147,7 @@ roll_back:
     return 0;
 }
 
-/* This room gets `changed` too, after the requests that already wait. So a busy room pushes in batches. */
+/* This room gets `changed` too, after the pending requests. So a busy room pushes in batches. */
 static void room_store(room_state *self, es_pid socket, es_term token, es_term text)
 {
     const int64_t number = room_insert(self, token, text);

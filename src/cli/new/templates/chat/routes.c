@@ -1,12 +1,12 @@
 /* routes.c - the page, the login, the rooms, health and metrics.
  *
- * A route is ordinary C, in a process of its own: it frees what it allocates, and returns after an error. A
- * function here that returns false has responded with that error. A crash leaks what the route has from malloc()
- * or fopen(), unless it has passed that to es_own(). */
+ * A route is ordinary C, in its own process: it frees what it allocates, and returns after an error. A
+ * function here that returns false has responded with that error. A crash leaks what the route has from
+ * malloc() or fopen(), unless it has passed that to es_own(). */
 #include <sys/random.h>
 #include "chat.h"
 
-/* Defines a route that answers with a file. The assembler puts the file into the module. */
+/* Defines a route that responds with a file. The assembler puts the file into the module. */
 #define FILE_ROUTE(name, path, type)                                                             \
     extern const char name##_text[] __attribute__((visibility("hidden")));                       \
     __asm__(".pushsection .rodata\n" #name "_text: .incbin \"" path "\"\n.byte 0\n.popsection"); \
@@ -21,7 +21,7 @@ FILE_ROUTE(page_get, "page/index.html", "text/html")
 FILE_ROUTE(style_get, "page/chat.css", "text/css")
 FILE_ROUTE(script_get, "page/chat.js", "text/javascript")
 
-/* Responds with an error, and is false: for `return reject(...);`. */
+/* Responds with an error, and evaluates to false: for `return reject(...);`. */
 #define reject(request, ...) (es_http_error((request), __VA_ARGS__), false)
 
 /* Runs one statement, and writes its rows unless `rows` is NULL. After an error response only ROLLBACK runs. */
@@ -63,20 +63,20 @@ static ES_CHECKED bool session_find(es_http *request, es_term *name)
     return true;
 }
 
-/* It believes each name: check a password here. The cookie has a random token, which all nodes can look up. */
+/* Accepts any name: check a password here. The cookie has a random token, which all nodes can look up. */
 static void login_post(es_http *request)
 {
     const char *name;
     if (es_http_try_form(request, "name", &name) != ES_OK)
         return;
     if (!name || !*name || character_count(name) > NAME_CHARACTERS_MAX) {
-        es_http_error(request, 400, "a name has 1 to %d characters", NAME_CHARACTERS_MAX);
+        es_http_error(request, 400, "a name must have 1 to %d characters", NAME_CHARACTERS_MAX);
         return;
     }
     unsigned long long secret[2];
     char token[2 * sizeof secret + 1];
     if (getrandom(secret, sizeof secret, 0) != sizeof secret)
-        es_exit("there are no random bytes");
+        es_exit("cannot get random bytes");
     snprintf(token, sizeof token, "%016llx%016llx", secret[0], secret[1]);
     if (!query(request, NULL, "INSERT INTO sessions VALUES ($1, $2)", token, name))
         return;
@@ -117,7 +117,7 @@ static ES_CHECKED bool room_enter(es_http *request, const char **out)
         return false;
     const char *room = es_http_param(request, "room");
     if (strlen(room) > NAME_CHARACTERS_MAX || room[strspn(room, "abcdefghijklmnopqrstuvwxyz0123456789-")])
-        return reject(request, 404, "the name of a room has up to %d of a-z, 0-9 and -", NAME_CHARACTERS_MAX);
+        return reject(request, 404, "a room name must be up to %d of a-z, 0-9 and -", NAME_CHARACTERS_MAX);
     *out = room;
     return true;
 }
@@ -158,8 +158,8 @@ static void room_get(es_http *request)
     es_http_respond_websocket(request, &socket_server, ES_TUPLE(room, token, after));
 }
 
-/* For a probe that restarts the service, as a dead lock requires. It needs no database, which a restart
- * would not repair. */
+/* For a liveness probe: only a restart frees a lock whose holder has crashed. It does not check the database,
+ * which a restart would not repair. */
 static void live_get(es_http *request)
 {
     es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
@@ -172,7 +172,7 @@ static void health_get(es_http *request)
         es_http_respond(request, 200, "application/json", es_sql_to_json(ES_MAP("status", "ok")));
 }
 
-/* For Prometheus. Each client can read it, so let the proxy in front of the service reject this path. */
+/* For Prometheus. Any client can read it, so let the proxy in front of the service reject this path. */
 static void metrics_get(es_http *request)
 {
     const char *text = es_metrics_text();
@@ -182,7 +182,7 @@ static void metrics_get(es_http *request)
         es_http_error(request, 503, "%s", es_last_detail());
 }
 
-/* A user has a WebSocket, and at times a few HTTP connections. Each needs a descriptor: see `ulimit -n`. */
+/* A user has a WebSocket, and sometimes a few HTTP connections. Each needs a descriptor: see `ulimit -n`. */
 ES_HTTP(web,
         .listener = {.address = "127.0.0.1:8080",
                      .setting = "listen",

@@ -10,14 +10,14 @@ START := $(RAISE_LIMIT); exec $(START)
 
 .PHONY: cluster cluster-release
 
-# Starts the sources as they are now on two nodes, with a PostgreSQL of their own.
+# Runs the current sources on two nodes, with a temporary PostgreSQL server.
 cluster:
-	@! engset status $(NAME)1 >/dev/null 2>&1 || { echo "the cluster runs already"; exit 1; }
+	@! engset status $(NAME)1 >/dev/null 2>&1 || { echo "the cluster is already running"; exit 1; }
 	rm -rf build/node1 build/node2
 	@$(MAKE) --no-print-directory cluster-release
 	$(RAISE_LIMIT); exec sh cluster.sh $(ARGS)
 
-# Adds a version to the release folders of both nodes.
+# Adds a version to the release directories of both nodes.
 cluster-release:
 	@$(MAKE) --no-print-directory release RELEASE=build/node1
 	mkdir -p build/node2 && cp -r "$$(ls -dt build/node1/*/ | head -n 1)" build/node2

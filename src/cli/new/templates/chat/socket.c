@@ -1,4 +1,4 @@
-/* socket.c - the server of one WebSocket. It stands between its client and its room, and runs no query.
+/* socket.c - the server of one WebSocket. It relays between its client and its room, and runs no query.
  *
  * The client gets each message as JSON, once and in order. It writes plain text, and gets {"stored":true} or
  * {"stored":false} for each. The socket fetches pages until its client has caught up, and then forwards the
@@ -11,7 +11,7 @@ enum { CLOSE_POLICY_VIOLATION = 1008 }; /* RFC 6455, 7.4.1 */
 
 enum socket_phase {
     SOCKET_FETCHING, /* waits for a page */
-    SOCKET_SENDING,  /* waits until the client has taken a page, and then fetches the next */
+    SOCKET_SENDING,  /* waits until the client has received a page, and then fetches the next */
     SOCKET_RETRYING, /* waits for its timer after a failure */
     SOCKET_LIVE,     /* forwards pushes */
 };

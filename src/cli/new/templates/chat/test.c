@@ -19,7 +19,7 @@ static void client_write(const struct client *client, const void *bytes, size_t 
     es_must(es_write(client->fd, bytes, size, es_deadline_in_ms(WAIT_MS)));
 }
 
-/* Returns what follows `text` in the input. Ends the test unless it comes, behind the text of the last call. */
+/* Returns what follows `text` in the input. Fails unless it arrives after the previous call's text. */
 static const char *expect(struct client *client, const char *text)
 {
     for (;;) {
@@ -39,7 +39,7 @@ static const char *expect(struct client *client, const char *text)
     }
 }
 
-/* Each request also asks for a WebSocket, which only a room heeds. */
+/* Each request also asks for a WebSocket, which all routes but a room's ignore. */
 static struct client *request(const char *method_and_path, const char *token, const char *form)
 {
     struct client *client = es_alloc(sizeof *client);
@@ -86,7 +86,7 @@ static void test_a_room_needs_a_login(void)
     expect(request("GET /rooms", token, ""), " 401 ");
 }
 
-/* Ends the test unless the next message has this number. */
+/* Fails the test unless the next message has this number. */
 static void expect_next(struct client *client, int expected)
 {
     const char *digits = expect(client, "\"number\":");
@@ -121,7 +121,7 @@ static void test_each_user_gets_all_messages_of_the_room_in_order(void)
     expect_numbers(request("GET /rooms/tea?after=9", token, ""), 10, MESSAGES);
 }
 
-/* It reads the messages of the test before. */
+/* It reads the messages of the previous test. */
 static void test_the_history_is_paged_from_the_newest_message(void)
 {
     const char *token = log_in("name=Ann");

@@ -1,4 +1,4 @@
-/* counter.c - the server of counter.h. Its callbacks run one after the other, so the state needs no lock. */
+/* counter.c - the server of counter.h. Its callbacks run one at a time, so the state needs no lock. */
 #include "counter.h"
 
 typedef struct {

@@ -1,4 +1,4 @@
-/* counter.h - a server that keeps a total. It is registered as `counter`, and answers these calls:
+/* counter.h - a server that keeps a total. It is registered as `counter`, and handles these calls:
  *
  *     {add, Amount}   {ok, Total}, or {error, out_of_range}
  *     get             {ok, Total}

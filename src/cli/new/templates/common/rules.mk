@@ -3,10 +3,10 @@ SOURCES = $(wildcard src/*.c)
 CFLAGS ?= -O2 -g -Wall -Wextra -Wno-unused-parameter
 # In a guarded build a heap overflow, a use after free or a double free terminates only its process. The checks cost
 # processor time and memory: see docs/how-to/guarded.md of Engset. With GUARDED ?= 0 such a bug can corrupt other
-# processes or terminate the node, and neither the memory limits nor the reports of leaks know of malloc().
+# processes or terminate the node, and neither the memory limits nor the leak reports cover malloc().
 GUARDED ?= 1
 RELEASE = build/release
-# One more than the highest number in the release folder.
+# One more than the highest number in the release directory.
 VERSION := $(shell ls "$(RELEASE)" 2>/dev/null | awk '$$0 + 0 > n { n = int($$0) } END { print n + 1 }')
 START = engset run build/release --name $(NAME) $(ARGS)
 
@@ -21,7 +21,7 @@ guarded = $(if $(lacks_guarded),$(error this Engset has no guarded build: add GU
 MODULE_PACKAGES = engset-module $(if $(filter 1,$(GUARDED)),$(guarded))
 # After each error clang would list six of Engset's macros. It still reports every error.
 BRIEF := $(if $(findstring clang,$(shell $(CC) --version 2>&1)),-fmacro-backtrace-limit=1)
-# Of two flags that contradict each other the later one wins, so yours stand behind Engset's.
+# If two flags conflict, the later one wins, so yours come after Engset's.
 compile = $(CC) $(BRIEF) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DES_CLEARS_OUT -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
 RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset))
 
@@ -34,23 +34,23 @@ build/test build/test-guarded: test/test.c $(SOURCES) $(wildcard src/*.h) Makefi
 	@mkdir -p build
 	$(call compile,$(PACKAGE)) -o $@ test/test.c $(SOURCES) $(call flags,--libs $(PACKAGE)) $(RPATH) $(LDLIBS)
 
-# Starts the sources as they are now, as version 1 of an empty release folder.
+# Runs the current sources as version 1 of an empty release directory.
 run:
 	@! engset status $(NAME) >/dev/null 2>&1 || { echo "$(NAME) runs already: engset stop $(NAME)"; exit 1; }
 	rm -rf build/release
 	@$(MAKE) --no-print-directory release RELEASE=build/release VERSION=1
 	$(START)
 
-# Adds a version to the release folder.
+# Adds a version to the release directory.
 release:
-	@test ! -e "$(RELEASE)/$(VERSION)" || { echo "version $(VERSION) exists: give another VERSION"; exit 1; }
+	@test ! -e "$(RELEASE)/$(VERSION)" || { echo "version $(VERSION) exists: choose another VERSION"; exit 1; }
 	@mkdir -p build
 	$(call compile,$(MODULE_PACKAGES)) -o build/$(NAME).so $(SOURCES) $(call flags,--libs $(MODULE_PACKAGES)) $(LDLIBS)
 	cd build && sha256sum $(NAME).so >SHA256SUMS
 	install -D -m 644 -t "$(RELEASE)/$(VERSION)" build/$(NAME).so build/SHA256SUMS
 	@echo "version $(VERSION) is in $(RELEASE)"
 
-# For editors with clangd, which rejects gcc's options: so it gets only directories, macros and warnings.
+# For editors with clangd. It rejects gcc's options, so it gets only directories, macros and warnings.
 .PHONY: compile_flags.txt
 build/test build/test-guarded release: | compile_flags.txt
 compile_flags.txt: override CC = -xc

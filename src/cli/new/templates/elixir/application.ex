@@ -1,5 +1,5 @@
 defmodule MyApp.Application do
-  @moduledoc "Runs the C code as a node of its own, and starts it again if it exits."
+  @moduledoc "Runs the C code as a separate node, and restarts it if it exits."
   use Application
 
   @impl true

@@ -6,7 +6,7 @@ defmodule MyApp.CounterTest do
     assert MyApp.Counter.add(2) == {:ok, before + 2}
   end
 
-  test "the C server refuses a negative amount" do
+  test "the C server rejects a negative amount" do
     assert MyApp.Counter.add(-1) == {:error, :out_of_range}
   end
 end

@@ -16,8 +16,8 @@ static bool starts_with(const char *text, const char *start)
     return strncmp(text, start, strlen(start)) == 0;
 }
 
-/* Gives the setting `nodes` its default. All nodes with the same PostgreSQL database share the orders. An SQLite
- * file serves this node alone. */
+/* Sets the default of `nodes`. All nodes with the same PostgreSQL database share the orders. An SQLite file
+ * serves this node alone. */
 static es_err application_choose_nodes(void)
 {
     es_term chosen;
@@ -30,14 +30,14 @@ static es_err application_choose_nodes(void)
     return es_application_set_env("my_app", nodes, es_nil());
 }
 
-/* Runs at the start, and before each change to this version. An invalid setting fails that here. */
+/* Runs at the start, and before each switch to this version. An invalid setting makes that fail. */
 static es_err application_setup(void)
 {
     es_setting_int("my_app", "report_ms", 1, INT32_MAX);
     es_must(application_choose_nodes());
     es_must(webhook_setup());
     json_object_seed(0);
-    return es_contain("libjansson.so.4"); /* a fault in it fails only its process */
+    return es_contain("libjansson.so.4"); /* a fault in it crashes only its process */
 }
 
 ES_APPLICATION(my_app, .version = VERSION, .supervisor = &root, .setup = application_setup,

@@ -89,7 +89,7 @@ spec:
   ports:
     - {name: http, port: 80, targetPort: http}
 ---
-# A drain of machines removes one pod at a time.
+# Draining machines evicts one pod at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,13 +1,13 @@
 /* order.c - an order: one entity for each id.
  *
- * An entity is a server that starts when it is called, and stops when it is idle. Its callbacks run one after
- * the other, so the state needs no lock. After each callback Engset commits the state and the alarm together,
- * and only then sends the reply. */
+ * An entity is a server that starts when it is called, and stops when it is idle. Its callbacks run one at a
+ * time, so the state needs no lock. After each callback Engset commits the state and the alarm together, and
+ * only then sends the reply. */
 #include "orders.h"
 
 ES_ATOM(alarm_message, "alarm");
 
-/* The time between two attempts of a webhook doubles from 5 s to about 10 minutes. */
+/* The time between webhook attempts doubles from 5 s to about 10 minutes. */
 enum { RETRY_FIRST_MS = 5000, RETRY_DOUBLINGS_MAX = 7 };
 
 static es_answer order_reply(const order *self)
@@ -15,7 +15,7 @@ static es_answer order_reply(const order *self)
     return es_reply(ES_TUPLE(ok, self->item, self->cents, self->is_paid, self->is_notified));
 }
 
-/* A client that has got no response may repeat its request, so the same order is no conflict. */
+/* A client that received no response may repeat its request, so an identical order is not a conflict. */
 static es_answer order_place(order *self, es_bin item, int64_t cents)
 {
     if (self->cents == 0) {

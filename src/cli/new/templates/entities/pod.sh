@@ -1,8 +1,8 @@
 #!/bin/sh
-# pod COMMAND [ARGUMENT...] - runs a command of engset for the node of this pod, such as `pod services` or
+# pod COMMAND [ARGUMENT...] - runs an engset subcommand for the node of this pod, such as `pod services` or
 # `pod doctor`. `pod run` starts the node. The image has this file as /usr/bin/pod.
 set -eu
-command=${1:?"give a command of engset, as in: pod services"}
+command=${1:?"specify an engset subcommand, as in: pod services"}
 shift
 
 # The DNS of Kubernetes resolves 10-1-2-3.NAMESPACE.pod.cluster.local to 10.1.2.3. Such a name is valid before the
@@ -12,7 +12,7 @@ set -- "$@" --cookie-file /secret/cookie --certs /data/certs
 
 [ "$command" = run ] || exec engset "$command" "$node" "$@"
 
-# --certs looks for files with the node's name. Links keep up with a change of the Secret.
+# --certs looks for files with the node's name. Symbolic links follow changes of the Secret.
 mkdir -p /data/certs
 ln -sf /secret/ca.crt /data/certs/ca.pem
 ln -sf /secret/tls.crt "/data/certs/$node.pem"

@@ -111,14 +111,14 @@ static void report_get(es_http *request)
 
 /* ---- probes ---- */
 
-/* For a probe that restarts the node. It needs no database, which a restart would not repair. */
+/* For a liveness probe. It does not check the database, which a restart would not repair. */
 static void live_get(es_http *request)
 {
     es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
 }
 
-/* For a load balancer. A node is not ready until it has joined the others, nor while it is cut off from them or
- * from the database. The failure of another node does not change that. Add each service that the routes need. */
+/* For a load balancer. A node is not ready until it has joined the others, nor while it cannot reach them or
+ * the database. Another node's failure does not change that. Add each service that the routes need. */
 static void health_get(es_http *request)
 {
     if (es_service_check("orders") == ES_OK && es_service_check("report") == ES_OK)

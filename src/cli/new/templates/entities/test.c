@@ -1,6 +1,6 @@
 /* test.c - runs the service on three simulated machines, under all faults: processes crash, memory runs out,
- * connections break, the network splits, the database fails, and machines lose their power. Each seed is another
- * run, and repeats exactly. The database is simulated too.
+ * connections break, the network splits, the database fails, and machines lose power. Each seed gives a
+ * different, reproducible run. The database is simulated too.
  *
  * No fault terminates the first process of a machine. On machine 0 that process is also the client. */
 #include "orders.h"
@@ -11,7 +11,7 @@ ES_ATOM(listen_key, "listen");
 enum { MACHINES = 3, ORDERS = 8, PATH_BYTES = 32, TEXT_BYTES = 1024 };
 enum { PAUSE_MS = 1000, WAIT_MS = 6000, PATIENCE_MS = 400000 };
 
-/* The memory that the machines share. It stands for the receiver of the webhooks. */
+/* The memory that the machines share. It represents the webhook receiver. */
 static struct receiver {
     int attempt_count[ORDERS];
 } * receiver;
@@ -81,7 +81,7 @@ static int client_try(const char *request, char response[TEXT_BYTES])
     return strchr(response, '}') ? atoi(response + strlen("HTTP/1.1")) : 0;
 }
 
-/* Repeats a request until the service has decided it. Returns the response, which lasts until the next call. */
+/* Repeats a request until it gets a final response. Returns the response, which lasts until the next call. */
 static const char *client_send(const char *method, const char *path, const char *body)
 {
     static char response[TEXT_BYTES];
@@ -110,7 +110,7 @@ static void expect_eventually(const char *path, const char *text)
     expect("GET", path, "", text);
 }
 
-/* ---- the tests, which continue one another ---- */
+/* ---- the tests, each of which builds on the previous one ---- */
 
 /* Pays the orders with even numbers. */
 static void test_each_machine_sees_what_another_has_confirmed(void)

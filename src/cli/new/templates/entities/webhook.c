@@ -1,4 +1,4 @@
-/* webhook.c - tells another service that an order is paid, with libcurl.
+/* webhook.c - notifies another service that an order is paid, with libcurl.
  *
  * A slow receiver must not delay the order's requests, so each attempt has its own process. A pool limits the
  * connections. An attempt that fails does nothing further: the order's alarm starts the next one. */
@@ -26,7 +26,7 @@ static bool request_perform(CURL *curl, const char *key)
     long status = 0;
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     if (status / 100 != 2)
-        es_log(ES_LOG_WARNING, "the webhook %s has got the status %ld", key, status);
+        es_log(ES_LOG_WARNING, "the webhook %s received the status %ld", key, status);
     return status / 100 == 2;
 }
 
@@ -74,7 +74,7 @@ static void sender_configure(sender *self)
     self->url = es_setting_text("my_app", "webhook");
 }
 
-/* The receiver recognizes a repetition by its key, so the key depends on the event alone. */
+/* The receiver recognizes a duplicate by its key, so the key depends on the event alone. */
 static es_answer sender_call(sender *self, es_term request, es_from from)
 {
     es_bin id, item;

@@ -31,7 +31,7 @@ es_term api_nullable(const char *text);
 #define api_reply(request, status, x) \
     es_http_respond((request), (status), "application/json", ES_BINARY(es_sql_to_json(x), "\n"))
 
-/* Responds with an error, as es_http_error() does, and is false: for `return api_reject(...);`. */
+/* Responds with an error, as es_http_error() does, and evaluates to false: for `return api_reject(...);`. */
 #define api_reject(request, ...) (es_http_error((request), __VA_ARGS__), false)
 
 /* For ES_HTTP(). */

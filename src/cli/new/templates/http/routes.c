@@ -1,7 +1,7 @@
 /* routes.c - the API: its tables, routes and queries. Replace them with yours.
  *
- * A route is ordinary C, in a process of its own: it frees what it allocates, and returns after an error. Its
- * rows and the values of its body end with that process, so cache a copy of them. A crash leaks what the route
+ * A route is ordinary C, in its own process: it frees what it allocates, and returns after an error. Its rows
+ * and its body's values are freed with that process, so cache a copy of them. A crash leaks what the route
  * has from malloc() or fopen(), unless it has passed that to es_own(). */
 #include "api.h"
 
@@ -47,7 +47,7 @@ static void item_reply(es_http *request, int status, es_term rows)
         es_http_error(request, 404, "there is no such item");
 }
 
-/* Responds with up to 100 items. ?after=ID gives the next ones. */
+/* Responds with up to 100 items. ?after=ID selects the next ones. */
 static void items_list(es_http *request)
 {
     int64_t after;
@@ -117,8 +117,8 @@ static void item_delete(es_http *request)
         item_reply(request, 200, rows);
 }
 
-/* For a probe that restarts the service, as a dead lock requires. It needs no database, which a restart
- * would not repair. */
+/* For a liveness probe: only a restart frees a lock whose holder has crashed. It does not check the database,
+ * which a restart would not repair. */
 static void live_get(es_http *request)
 {
     es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
@@ -132,7 +132,7 @@ static void health_get(es_http *request)
         api_reply(request, 200, ES_MAP("status", "ok"));
 }
 
-/* For Prometheus. Each client can read it, so let the proxy in front of the service refuse this path. */
+/* For Prometheus. Any client can read it, so let the proxy in front of the service reject this path. */
 static void metrics_get(es_http *request)
 {
     const char *text = es_metrics_text();
@@ -144,7 +144,7 @@ static void metrics_get(es_http *request)
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .socket_name = "web"},
         .keep_alive_ms = 75000,   /* longer than the 60 s of common load balancers */
-        .grace_ms = 2000,         /* after a timeout, for the cancel of a query and the route's cleanup */
+        .grace_ms = 2000,         /* after a timeout, to cancel a query, and for the route's cleanup */
         .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */
         .reads_settings = true, .has_json_errors = true, .after = api_after, .cleanup = api_cleanup,
         .probe = api_probe,

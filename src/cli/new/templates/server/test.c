@@ -1,4 +1,4 @@
-/* test.c - runs the application in a simulated world. Each seed gives another order of the processes. */
+/* test.c - runs the application in a simulated world. Each seed schedules the processes differently. */
 #include "counter.h"
 
 static void client(void)
@@ -6,7 +6,7 @@ static void client(void)
     es_ask(counter, ES_TUPLE(add, 10), ES_INFINITY, ES_TUPLE(ok, ES_ANY));
 }
 
-/* es_ask() ends the test if the reply does not match its last argument. */
+/* es_ask() fails the test if the reply does not match its last argument. */
 static void test_clients_lose_no_addition(void)
 {
     es_par {

@@ -1,4 +1,4 @@
-/* connection.c - the protocol: ADD NUMBER, GET and QUIT, one a line. Each client has a process of its own. */
+/* connection.c - the protocol: ADD NUMBER, GET and QUIT, one per line. Each client has its own process. */
 #include <string.h>
 #include "counter.h"
 

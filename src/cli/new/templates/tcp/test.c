@@ -1,5 +1,5 @@
-/* test.c - talks to the application over a simulated network. Each seed gives another order of the processes,
- * and delays and splits the bytes in another way. */
+/* test.c - talks to the application over a simulated network. Each seed schedules the processes differently,
+ * and delays and splits the bytes differently. */
 #include <engset.h>
 #include <string.h>
 
@@ -14,7 +14,7 @@ static int client_open(void)
     return fd;
 }
 
-/* Sends `request`, and ends the test unless the next line begins with `reply`. */
+/* Sends `request`, and fails the test unless the next line begins with `reply`. */
 static void expect(int fd, const char *request, const char *reply)
 {
     char line[100] = "";
