@@ -123,7 +123,8 @@ ES_API __attribute__((pure, nothrow)) int esi_guarded_access_pure(uintptr_t addr
                                                                   bool is_write);
 ES_API __attribute__((pure, nothrow)) int esi_guarded_bytes_pure(const void *bytes, size_t size);
 ES_API __attribute__((pure, nothrow)) int esi_guarded_integer_pure(uint64_t value);
-ES_API extern uint64_t esi_guarded_fd_limit; /* no descriptor from this number on is watched */
+/* No descriptor from this number on is watched. A pointer, since the executable may have a copy of the variable. */
+ES_API extern const uint64_t *const esi_guarded_fd_limit;
 ES_END_DECLS
 #define ESI_GUARDED(statement) statement
 #else
@@ -183,9 +184,11 @@ ESI_INLINE void esi_guarded_check_integer(uint64_t value)
 {
     uint64_t limit;
 #if defined(__x86_64__)
-    __asm__ volatile("{movq %1, %0|mov %0, %1}" : "=r"(limit) : "m"(esi_guarded_fd_limit));
+    __asm__ volatile("{movq %1, %0|mov %0, %1}\n\t{movq (%0), %0|mov %0, [%0]}"
+                     : "=r"(limit)
+                     : "m"(esi_guarded_fd_limit));
 #else
-    __asm__ volatile("ldr %0, %1" : "=r"(limit) : "Q"(esi_guarded_fd_limit));
+    __asm__ volatile("ldr %0, %1\n\tldr %0, [%0]" : "=r"(limit) : "Q"(esi_guarded_fd_limit));
 #endif
     if (__builtin_expect(value < limit || value > UINT32_MAX, 0))
         __asm__ volatile("" : : "r"(esi_guarded_integer_pure(value)));

@@ -31,14 +31,15 @@ static _Atomic(unsigned) pass_counts[PASS_COUNTS]; /* processes may share one */
 
 /* For engset/match.h: no descriptor from this number on has had an opener. It only grows. An opener raises it itself, so
  * the only process whose integers matter sees the new value. */
-ESI_EXPORTED extern _Atomic(uint64_t) esi_guarded_fd_limit;
-_Atomic(uint64_t) esi_guarded_fd_limit;
+static _Atomic(uint64_t) fd_limit;
+ESI_EXPORTED extern _Atomic(uint64_t) *const esi_guarded_fd_limit;
+_Atomic(uint64_t) *const esi_guarded_fd_limit = &fd_limit;
 
 static void fd_limit_raise(uint64_t limit)
 {
-    uint64_t old = LOAD(esi_guarded_fd_limit);
-    while (old < limit && !atomic_compare_exchange_weak_explicit(&esi_guarded_fd_limit, &old, limit,
-                                                                 memory_order_relaxed, memory_order_relaxed))
+    uint64_t old = LOAD(fd_limit);
+    while (old < limit && !atomic_compare_exchange_weak_explicit(&fd_limit, &old, limit, memory_order_relaxed,
+                                                                 memory_order_relaxed))
         continue;
 }
 

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <ucontext.h>
 #include <unistd.h>
@@ -358,6 +359,42 @@ static void *unmaps_a_coroutine(void *unused)
     return unused;
 }
 
+static void deep_coroutine(void)
+{
+    descend(8000, goes_home);
+}
+
+/* As a library of fibres does, whose calls are not redirected. The shadow keeps the red zones of the frames. */
+static void abandon_stack_unnoticed(void)
+{
+    enum { BYTES = 4 << 20 };
+    char *stack = mmap(NULL, BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    getcontext(&away);
+    away.uc_stack = (stack_t){.ss_sp = stack, .ss_size = BYTES};
+    makecontext(&away, deep_coroutine, 0);
+    swapcontext(&home, &away);
+    syscall(SYS_munmap, stack, BYTES);
+}
+
+static void reads_messages_on_an_abandoned_stack(void)
+{
+    enum { MESSAGES = 50000 };
+    static bool has_abandoned;
+    es_bin text;
+    if (!has_abandoned)
+        abandon_stack_unnoticed();
+    has_abandoned = true;
+    for (int i = 0; i < MESSAGES; i++)
+        es_send(es_self(), ES_TUPLE(i, "text"));
+    for (int i = 0; i < MESSAGES; i++) {
+        es_receive {
+            es_case(ES_TUPLE(ES_ANY, &text))
+                assert(text.data[0] == 't');
+        }
+    }
+}
+
+CASE(in_messages_where_a_stack_was, reads_messages_on_an_abandoned_stack())
 CASE(after_a_vfork, vforks())
 CASE(in_the_handler_of_a_cancelled_thread, cancels_a_thread_that_waits())
 CASE(where_the_stack_of_a_coroutine_was, in_thread(unmaps_a_coroutine))
@@ -547,6 +584,32 @@ static void closes_what_a_term_names(void)
     assert(fd == before && close(fd) == 0);
 }
 
+/* Stays until its parent has closed the descriptor. */
+static void opens_for_parent_in_module(es_term parent)
+{
+    es_pid to;
+    void *module = dlopen(getenv("MODULE"), RTLD_NOW | RTLD_DEEPBIND);
+    assert(module);
+    assert(es_match(parent, &to));
+    ((void (*)(es_pid, int))dlsym(module, "module_send"))(to, LOWEST(dup(STDERR_FILENO)));
+    es_receive {
+        es_case(done) {
+        }
+    }
+}
+
+static void closes_what_a_module_names(void)
+{
+    const int before = closed_number();
+    const es_pid opener = es_spawn(opens_for_parent_in_module, es_self());
+    int fd;
+    es_receive {
+        es_case(&fd)
+            assert(fd == before && close(fd) == 0);
+    }
+    es_send(opener, done);
+}
+
 static void closes_what_a_struct_names(void)
 {
     const int before = closed_number();
@@ -643,6 +706,7 @@ CASE(a_close_after_a_use, closes_what_it_has_used())
 CASE(a_close_after_a_hand_over_under_a_mutex, closes_what_a_mutex_has_guarded())
 CASE(a_close_after_an_open_that_is_not_seen, closes_what_fcntl_opens())
 CASE(a_close_after_a_hand_over_in_a_term, closes_what_a_term_names())
+CASE(with_a_descriptor_from_a_module_with_deepbind, closes_what_a_module_names())
 CASE(a_close_after_a_hand_over_in_a_struct, closes_what_a_struct_names())
 CASE(a_close_after_the_opener_has_ended, closes_what_a_branch_opens())
 CASE(a_second_close_that_harms_no_other_process, closes_twice())
