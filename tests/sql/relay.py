@@ -1,13 +1,12 @@
 """relay.py - stands between a client and PostgreSQL, as a gateway does. It counts, holds back or drops what passes."""
 import contextlib
-import ctypes
 import select
 import socket
 import struct
 import threading
 import time
 
-SO_ATTACH_FILTER, SO_DETACH_FILTER, BPF_RETURN = 26, 27, 6
+IP_MINTTL, TTL_MAX = 21, 255
 SSL_REQUEST, READY = struct.pack('>II', 8, 80877103), b'Z\0\0\0\5'
 
 
@@ -68,11 +67,10 @@ class Relay:
 
     @contextlib.contextmanager
     def dropping_packets(self):
-        """The kernel acknowledges nothing that the clients send meanwhile."""
-        program = ctypes.create_string_buffer(struct.pack('HBBI', BPF_RETURN, 0, 0, 0))
+        """The kernel acknowledges nothing that the clients send meanwhile: their packets have too low a TTL."""
         clients = [client for client in self.clients if client.fileno() >= 0]
         for client in clients:
-            client.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack('HP', 1, ctypes.addressof(program)))
+            client.setsockopt(socket.IPPROTO_IP, IP_MINTTL, TTL_MAX)
         yield
         for client in clients:
-            client.setsockopt(socket.SOL_SOCKET, SO_DETACH_FILTER, 0)
+            client.setsockopt(socket.IPPROTO_IP, IP_MINTTL, 0)
