@@ -68,7 +68,7 @@ SIMULATED_STORY(the_log_names_a_connection_for_which_many_messages_wait, "")
 
 SIMULATED_STORY(a_connection_ends_when_a_million_signals_wait, "")
 {
-    const int fd = stall("the connection to peer@127.0.0.1 ends");
+    const int fd = stall("the connection to peer@127.0.0.1 is closed");
     const es_ref ref = es_monitor(ES_AT(hello, peer));
     const es_pid conn = esi_conn_table_find(peer);
     struct esi_process *p = esi_process_slot(conn.id);

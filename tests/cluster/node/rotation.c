@@ -93,7 +93,7 @@ SHORT_STORY(the_time_counts_from_the_change_also_without_a_handshake_and_after_a
     for (int64_t i = es_processes(pids, 100) - 1; i >= 0; i--)
         if (es_process_info(pids[i], &info) && strcmp(info.label, "cookie rotation") == 0)
             es_send_exit(pids[i], es_am_kill);
-    EXPECT_INT(times_logged("cookie_rotation of node@127.0.0.1 has ended"), 1);
+    EXPECT_INT(times_logged("cookie_rotation of node@127.0.0.1 has exited"), 1);
     put("cookie", second);
     es_sleep(OVERLAP_MS + 2 * POLL_MS);
     EXPECT(!accepts(old));
