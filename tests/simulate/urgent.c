@@ -17,7 +17,7 @@ enum { LEASE_MS = 2000, BEAT_MS = LEASE_MS / 4, TROUBLE_FROM_MS = 10000, FAULTS_
 
 static struct scenario {
     bool is_ordinary; /* the votes take the main connection */
-    bool has_service, has_bulk, is_throttled;
+    bool has_service, has_bulk, is_throttled, has_ticks;
     uint32_t faults;
     int64_t cut_ms, after_ms; /* how long the network fails, and how long the run goes on then */
 } scenario;
@@ -109,6 +109,15 @@ static void sends_bulk(void)
             es_send(ES_AT(sink, node_of(to)), es_bytes(bytes, sizeof bytes));
 }
 
+/* The simulator may skip to a machine's next event although a process could run. On an idle machine that would
+ * stall the process for seconds, which is no delay of the network. */
+static void ticks_start(void)
+{
+    enum { TICK_MS = 100, TICKS_MS = 60000 };
+    for (int64_t ms = TICK_MS; ms < TICKS_MS; ms += TICK_MS)
+        es_send_after(ms, sink, hello);
+}
+
 static void trouble_begin(void)
 {
     for (int from = 0; from < esi_sim_machines(); from++)
@@ -141,6 +150,8 @@ static void machine_main(void *shared)
     exit_on_error(es_node_join(name_of(me), &(es_join_options){.insecure_cleartext = true}));
     if (scenario.has_service)
         es_start(&shop, 0);
+    if (scenario.has_ticks)
+        ticks_start();
     if (me > 0)
         takes_votes();
     if (!scenario.has_service)
@@ -168,9 +179,10 @@ static struct result run(uint64_t seed, struct scenario chosen)
 TEST(test_votes_and_calls_go_on_soon_after_a_long_outage)
 {
     for (uint64_t seed = test_seed_or(1); seed <= test_seed_or((uint64_t)rounds(300)); seed++) {
-        const struct result ordinary = run(seed, (struct scenario){.cut_ms = 30000, .is_ordinary = true});
-        assert_in_range(ordinary.call_ms, 15000, 30000);
-        const struct result urgent = run(seed, (struct scenario){.cut_ms = 30000});
+        struct scenario outage = {.cut_ms = 30000, .has_ticks = true, .is_ordinary = true};
+        assert_in_range(run(seed, outage).call_ms, 15000, 30000);
+        outage.is_ordinary = false;
+        const struct result urgent = run(seed, outage);
         assert_in_range(urgent.gap_ms, 0, LEASE_MS + BEAT_MS);
         assert_in_range(urgent.call_ms, 0, 10000);
     }
