@@ -61,7 +61,11 @@ def check_bugs(build: faults.Build, names: Sequence[str] = (), *arguments: str) 
 
 def check_loans(build: faults.Build, names: Sequence[str] = ()) -> list[str]:
     allocated = rf'allocated by process [^|]*? at post[^|]*?loans\.c:{line_of("loans.c", "/* allocated */")}\)'
-    return unreported(build, 'loans.c', {'ALLOCATED': allocated, 'STALE': 'use after free.*a message.*' + allocated}, names)
+    # A call site has two frames. Without optimisation, clang spends one on the function behind es_send().
+    has_wrapper = 'clang' in build.compiler and '-O0' in build.flags
+    events = {'ALLOCATED': allocated, 'STALE': 'use after free.*a message.*' + allocated,
+              'SENDERS_CALLER': '' if has_wrapper else 'called by whole_tuple'}
+    return unreported(build, 'loans.c', events, names)
 
 
 def check_correct(build: faults.Build) -> list[str]:

@@ -246,7 +246,7 @@ static const char long_text[1000] = "a text";
 
 /* clang-format off */
 #define TEXT es_bytes(long_text, 64)
-BUG(whole_tuple, "STALE.*called by whole_tuple.*freed by process[^|]* at whole_tuple", post(ES_TUPLE(add, 1)); TAKE(&term); use_term())
+BUG(whole_tuple, "STALE.*SENDERS_CALLER.*freed by process[^|]* at whole_tuple", post(ES_TUPLE(add, 1)); TAKE(&term); use_term())
 BUG(whole_float, "STALE", post(ES_T(1.5)); TAKE(&term); use_term())
 BUG(whole_with_a_shared_binary, "STALE", post(ES_TUPLE(add, es_bytes(long_text, 1000))); TAKE(&term); use_term())
 BUG(large_message, "STALE", post(ES_TUPLE(TEXT, TEXT, TEXT, TEXT, TEXT, TEXT, TEXT)); TAKE(&term); use_term())
