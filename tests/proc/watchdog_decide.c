@@ -287,8 +287,19 @@ TEST(each_stage_after_the_grace_of_a_deferred_kill_has_10_ms_of_processor_time)
     facts.is_kill_overdue = true;
     EXPECT_KILL(MS(1200), MS(20) - 1, 0);
     EXPECT_KILL(MS(1200), MS(20), ESI_ACT_INTERRUPT);
-    EXPECT_KILL(MS(1200), MS(30) - 1, ESI_ACT_INTERRUPT);
-    EXPECT_KILL(MS(1200), MS(30), ESI_ACT_STRAND);
+    EXPECT_KILL(MS(1200), MS(30), ESI_ACT_INTERRUPT);
+    EXPECT_KILL(MS(1200), MS(40) - 1, ESI_ACT_INTERRUPT);
+    EXPECT_KILL(MS(1200), MS(40), ESI_ACT_STRAND);
+}
+
+TEST(a_late_watchdog_interrupts_a_deferred_kill_twice_before_it_strands_the_process)
+{
+    facts.is_kill_deferred = true;
+    EXPECT_KILL(MS(1100), MS(1100), ESI_ACT_END_GRACE);
+    facts.is_kill_overdue = true;
+    EXPECT_KILL(MS(1200), MS(1200), ESI_ACT_INTERRUPT);
+    EXPECT_KILL(MS(1300), MS(1300), ESI_ACT_INTERRUPT);
+    EXPECT_KILL(MS(1400), MS(1400), ESI_ACT_STRAND);
 }
 
 TEST(a_deferred_kill_strands_a_blocked_thread_after_its_grace_and_any_thread_after_1500_ms)

@@ -265,8 +265,9 @@ static bool kill_lets_finish(struct decision *d, uint64_t waited_ns)
 }
 
 /* What follows the grace period of a deferred kill. Each stage lasts for KILL_AFTER_NS of processor time, so a
- * thread that only waits for a core is not interrupted under its lock. */
-enum overdue_stage { OVERDUE_AWAIT_UNLOCK, OVERDUE_INTERRUPT, OVERDUE_STRAND };
+ * thread that only waits for a core is not interrupted under its lock. A check begins at most one stage, so a late
+ * watchdog omits none. A library under a lock may pass the first signals (deferred_kill.c), so two stages send them. */
+enum overdue_stage { OVERDUE_AWAIT_UNLOCK, OVERDUE_INTERRUPT, OVERDUE_INTERRUPT_AGAIN, OVERDUE_STRAND };
 
 static enum overdue_stage kill_end_grace(struct decision *d, uint64_t waited_ns)
 {
@@ -274,13 +275,16 @@ static enum overdue_stage kill_end_grace(struct decision *d, uint64_t waited_ns)
     if (!d->sample->is_kill_deferred)
         return OVERDUE_STRAND;
     const uint64_t used_ns = decision_used_ns(d);
-    if (!d->sample->is_kill_overdue && used_ns - s->used_at_kill_ns >= KILL_AFTER_NS) {
-        d->plan.actions |= ESI_ACT_END_GRACE;
+    if (used_ns - s->used_at_kill_ns >= KILL_AFTER_NS) {
         s->used_at_kill_ns = used_ns;
+        if (d->sample->is_kill_overdue)
+            s->overdue_stage = MIN(s->overdue_stage + 1, OVERDUE_STRAND);
+        else
+            d->plan.actions |= ESI_ACT_END_GRACE;
     }
     if (waited_ns >= STRAND_AFTER_NS + STRAND_AFTER_NS / 2 || process_is_blocked(d))
         return OVERDUE_STRAND;
-    return (enum overdue_stage)MIN((used_ns - s->used_at_kill_ns) / KILL_AFTER_NS, OVERDUE_STRAND);
+    return (enum overdue_stage)s->overdue_stage;
 }
 
 static void kill_rules(struct decision *d)
@@ -294,6 +298,7 @@ static void kill_rules(struct decision *d)
         s->kill_since_ns = d->round->lived_ns;
         s->used_at_kill_ns = decision_used_ns(d);
         s->must_end = false;
+        s->overdue_stage = OVERDUE_AWAIT_UNLOCK;
         d->plan.actions |= ESI_ACT_FORGET_PLACE;
     }
     const uint64_t waited_ns = d->round->lived_ns - s->kill_since_ns;

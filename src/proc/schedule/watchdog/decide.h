@@ -76,6 +76,7 @@ struct esi_watch_state {
     uint32_t slice; /* of the last sample */
     bool is_reported;
     bool must_end; /* the signal that waits since `kill_since_ns` ends the process */
+    uint8_t overdue_stage; /* of that signal, after the grace period of a deferred kill */
     bool is_asked_for_place;
     bool has_computed; /* without /proc: the processor time had grown at `checked_at_ns` */
     uint64_t checked_at_ns, used_at_check_ns;
@@ -87,7 +88,7 @@ struct esi_watch_state {
     uint64_t used_when_seen_ns;  /* when this slice was first seen */
     uint64_t used_at_tick_ns;    /* at the last tick that counted for a turn */
     uint64_t used_when_asked_ns; /* 0: no process has asked in this slice whether this one is alive */
-    uint64_t used_at_kill_ns;    /* at the first check for a kill; if stranded, at the last signal */
+    uint64_t used_at_kill_ns;    /* when a kill's present stage began; if stranded, at the last signal */
     uint64_t used_at_place_ns;   /* when the report of a long run became due */
     uint64_t used_when_stranded_ns;
 };
