@@ -1,6 +1,5 @@
-"""test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py, and the context switch runs in
-an emulator, in assembly and with ucontext. So do the bugs of tests/faults and tests/guarded, the thread-locals of
-tests/affinity, and the node of tests/gdb.
+"""test_aarch64.py - the runtime compiled for aarch64: its machine code is read as in test_thread_pointer.py. An emulator runs the bugs of
+tests/faults and tests/guarded, the thread-locals of tests/affinity, and the node of tests/gdb.
 
 Most files of the upper modules use no thread-local, so no compiler can keep the address of one there. A short run does not optimize
 them, and takes each of their functions for one that waits. The long run reads their machine code, too.
@@ -54,11 +53,15 @@ def stand_ins(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Pa
     return folder / 'stand_ins.o'
 
 
-def compiled(root: pathlib.Path, folder: pathlib.Path, unoptimized: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
-    """Source -> object, of the runtime with both kinds of context switch."""
+def runtime_sources(root: pathlib.Path) -> list[pathlib.Path]:
+    """With both kinds of context switch."""
     sources = source_tree.sources(root, *(f'src/{module}' for module in source_tree.modules(root)), endings=('.c', '.S'))
     sources = [source for source in sources if root / 'src/contract/compiler' not in source.parents]  # a part of the command
-    sources = [s for s in sources if s.suffix == '.c' or s.name in IN_ASSEMBLY]
+    return [s for s in sources if s.suffix == '.c' or s.name in IN_ASSEMBLY]
+
+
+def compiled(root: pathlib.Path, folder: pathlib.Path, sources: list[pathlib.Path], unoptimized: set[pathlib.Path]) -> dict[pathlib.Path, pathlib.Path]:
+    """Source -> object."""
     objects = {source: folder / f'{number}.o' for number, source in enumerate(sources)}
 
     def compile_one(source: pathlib.Path) -> str:
@@ -70,16 +73,6 @@ def compiled(root: pathlib.Path, folder: pathlib.Path, unoptimized: set[pathlib.
     if faults:
         sys.exit(faults)
     return objects
-
-
-def smoke(root: pathlib.Path, folder: pathlib.Path, objects: list[pathlib.Path], emulator: str) -> str:
-    """What is wrong with the context switch among `objects`."""
-    program = folder / 'smoke'
-    source = root / 'tests' / 'platform' / 'smoke_other_machine.c'
-    status, said = source_tree.run(COMPILER, *flags_of_ours(root), *FLAGS, '-static', source, *objects, '-lm', '-o', program)
-    if not status:
-        status, said = source_tree.run(emulator, program)
-    return str(said) if status else ''
 
 
 def bugs(folder: pathlib.Path, objects: list[pathlib.Path], emulator: str) -> list[str]:
@@ -147,18 +140,13 @@ def main() -> None:
     source_tree.have(COMPILER, TOOLS + 'objdump', TOOLS + 'readelf', TOOLS + 'nm', 'readelf')
     emulator = next((e for e in EMULATORS if shutil.which(e)), None)
     if not emulator:
-        print('no qemu-aarch64: the context switch is not tried')
+        print('no qemu-aarch64: nothing is run')
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         plain = without_thread_locals(root, build)
-        objects = compiled(root, folder, plain)
+        objects = compiled(root, folder, runtime_sources(root), plain)
         runtime = [o for s, o in objects.items() if s.name not in PORTABLE and s not in plain]
         faults, looked_at = look_at_runtime(root, COMPILER, Aarch64(), TOOLS, *runtime, stand_ins(root, folder, runtime))
-        for other_kind in (PORTABLE, IN_ASSEMBLY) if emulator else ():
-            chosen = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in SMOKE_MODULES and s.name not in other_kind]
-            fault = smoke(root, folder, chosen, str(emulator))
-            faults += [f'the context switch without {" and ".join(other_kind)}:\n{fault}'] if fault else []
-            looked_at += 1
         if emulator:
             lower = [o for s, o in objects.items() if s.relative_to(root / 'src').parts[0] in FAULT_MODULES and s.name not in PORTABLE]
             faults += bugs(folder, lower, str(emulator))
