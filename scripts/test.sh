@@ -1,5 +1,5 @@
 #!/bin/bash
-# scripts/test.sh [--rest | PART...] - builds, runs the tests of each PART, and counts them in one line at the end.
+# scripts/test.sh [--rest | --ci | PART...] - builds, runs the tests of each PART, and counts them in one line at the end.
 #
 #   gcc      `make test`: every module, the examples, and one
 #            end-to-end test of each feature                   build/gcc
@@ -19,7 +19,9 @@
 #            of a line                                         build/check
 #
 # Without a PART: all but `check`, whose tests the others run too. --rest follows `make test`: it runs the other parts,
-# and counts the tests of both. The later builds are compiled with what the first one and the tests leave of the processor.
+# and counts the tests of both. --ci does the same with `tree`, `asan` and `tsan`, without the tests that tests/selection.toml
+# lists under `not_in_ci`, and with one of the surroundings.
+# The later builds are compiled with what the first one and the tests leave of the processor.
 # ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100). 1 is the long run, which has the suite `long`,
 #                   and also runs the checks whose inputs equal those of the last release (tests/selection.toml).
 # build/cases.tsv   tells afterwards which semantic case was proved by which test in which build; a case that no
@@ -29,10 +31,11 @@ set -u
 cd "$(dirname "$0")/.." || exit 1
 rounds=${ES_TEST_ROUNDS:-100}
 all=(gcc tree guarded clang asan tsan minimal)
-builds=("$@") counted=("$@")
+builds=("$@") counted=("$@") is_ci=
 case $* in
     '') builds=("${all[@]}") counted=("${all[@]}") ;;
     --rest) builds=("${all[@]:1}") counted=("${all[@]}") ;;
+    --ci) builds=(tree asan tsan) counted=(gcc tree asan tsan) is_ci=1 ;;
 esac
 packages='test'
 for name in "${builds[@]}"; do
@@ -155,6 +158,7 @@ describe() { # BUILD
     esac
     [ "$build" = tree ] && [ "$rounds" = 1 ] || select+=(--no-suite long)
     [ "$rounds" != 1 ] || select+=(--unchanged-too)
+    [ -z "$is_ci" ] || select+=(--ci "$build")
     # Many long tests mostly wait: for time, an Erlang node, telephones. In `make test` only other tests can fill the cores
     # meanwhile; later the compiler does.
     at_once=$((cores * 3 / 2 + 1))
@@ -236,7 +240,7 @@ test_build() { # BUILD
     [ "$build" != guarded ] || meson configure "build/$folder" -Dguard_examples=false >/dev/null
     [ "$build" = tree ] || return
     printf '== %s: the tests of processes, files and sockets again, as users run programs\n' "$build"
-    ES_TEST_WRAPPER=$run_test tests/surroundings/run --few "build/$folder" >>"build/log/$build.txt" 2>&1
+    ES_TEST_WRAPPER=$run_test tests/surroundings/run --few ${is_ci:+--in user} "build/$folder" >>"build/log/$build.txt" 2>&1
     [ $? -le 1 ] || echo "tests/surroundings/run --few build/$folder" >"build/log/$build.broken"
 }
 

@@ -15,6 +15,8 @@ SELECTION = r'''
 release = 'release'
 only_in_test_all = ['lat.r']
 asan_only_in_test_long = ['more']
+[not_in_ci]
+tree = ['again']
 [[inputs]]
 tests = 'check/(.*)'
 files = ['\1.patch']
@@ -62,6 +64,13 @@ class Parts(unittest.TestCase):
         self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
         os_process.run('tests/support/choose-tests', 'build/gcc', 'build/asan', '--short-asan', cwd=self.root)
         self.assertEqual(sorted((self.root / 'build/asan.tests').read_text().splitlines()), ['later', 'new one'])
+
+    def test_ci_leaves_a_listed_test_out_of_that_part_alone(self):
+        self.write('tests/meson.build', '\n'.join(f"test('{name}', find_program('true'), suite: 'all')" for name in ('again', 'once')))
+        self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
+        for part, names in (('tree', ['once']), ('asan', ['again', 'once'])):
+            os_process.run('tests/support/choose-tests', 'build/gcc', 'build/ci', '--ci', part, cwd=self.root)
+            self.assertEqual((self.root / 'build/ci.tests').read_text().splitlines(), names)
 
     def test_only_a_missed_measurement_is_repeated_and_a_hang_shows_its_stacks(self):
         self.write('tests/meson.build', '\n'.join([
