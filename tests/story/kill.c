@@ -341,7 +341,6 @@ static void hold_a_lock_of_libc(void)
     if (es_register(stuck, es_self()) != ES_OK)
         return;
     flockfile(locked_file);
-    at_work++;
     pthread_mutex_lock(&gate); /* a signal does not end this wait */
     pthread_mutex_unlock(&gate);
     funlockfile(locked_file);
@@ -389,12 +388,21 @@ static void open_gate(pthread_t opener)
     sem_destroy(&may_open);
 }
 
+/* A kill that finds the process in its own code is deferred to its last unlock instead. glibc marks a mutex
+ * for which a thread waits. */
+static void await_waiter_at_gate(void)
+{
+    enum { HAS_WAITERS = 2 };
+    while (__atomic_load_n(&gate.__data.__lock, __ATOMIC_RELAXED) != HAS_WAITERS)
+        es_yield();
+}
+
 static void strand_one(void *unused)
 {
     (void)unused;
     es_ref monitor;
     es_pid pid = es_spawn_monitor(&monitor, hold_a_lock_of_libc);
-    await_work(1);
+    await_waiter_at_gate();
     kill_and_await_down(pid, monitor);
     seen.is_name_free = es_pid_is_none(es_whereis(stuck));
     char line[100];
