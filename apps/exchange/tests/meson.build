@@ -48,7 +48,7 @@ if sipp.found()
   test('exchange/loop', executable('test_exchange_loop', 'loop.c', link_with: exchange_protocol_lib,
     include_directories: exchange_include, dependencies: [osip, openssl, cmocka, exchange_guard], override_options: unoptimized),
     args: [sipp.full_path(), meson.current_source_dir() / '../scenarios'],
-    suite: 'exchange', env: test_env, timeout: 180)
+    suite: 'exchange', env: test_env, priority: priority_long, timeout: 180)
 endif
 
 # Simulated telephones with many seeds, without and with faults. With a sanitizer a tenth of them, as of the scenarios in
