@@ -15,7 +15,7 @@ help:
 	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
 	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
 	@echo 'make coverage    the lines that no test runs; SUITES="entity table" and FOLDERS=src/entity limit it'
-	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all, in over an hour'
+	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all tables, in 45'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
 	@echo 'make package     Debian packages and a source archive, in build/package'
@@ -45,28 +45,16 @@ test-bare:
 coverage:
 	@scripts/coverage $(FOLDERS) $(addprefix --suite=,$(SUITES))
 
-# PUBLISH=1 writes each table into bench/README.md and README.md as soon as it is measured.
-publish = $(if $(filter-out 0,$(PUBLISH)),bench/readme-bench)
-
+# PUBLISH=1 writes the results into bench/README.md and README.md. They come from one run, so it implies ALL=1.
 bench:
 	@scripts/setup.sh bench
-ifeq ($(filter-out 0,$(ALL)),)
-	@scripts/bench.sh --main
-	@$(publish)
-	@$(publish) scripts/bench-http --main
+ifneq ($(filter-out 0,$(PUBLISH)),)
+	@bench/readme-bench
+else ifneq ($(filter-out 0,$(ALL)),)
+	@bench/readme-bench --print
 else
-	@scripts/bench.sh
-	@$(publish)
-	@python3 bench/report.py
-	@scripts/bench-cores
-	@$(publish) scripts/bench-entities
-	@$(publish) scripts/bench-exchange
-	@$(publish) scripts/bench-features
-	@$(publish) scripts/bench-http
-	@$(publish) scripts/bench-kv
-	@$(publish) scripts/bench-libraries
-	@$(publish) scripts/bench-upgrade
-	@scripts/moved-lines
+	@scripts/bench.sh --main
+	@scripts/bench-http --main
 endif
 
 soak:

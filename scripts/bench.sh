@@ -4,7 +4,8 @@
 #   scripts/bench.sh [--main] [--quick] [--only NAME]...
 #
 #   --main        the main rows alone, three times, as short tables and a chart (build/bench.svg); with --only,
-#                 the named rows instead. Leaves out the floor, 64 schedulers, and es_react() outside Savina
+#                 the named rows instead. Leaves out the floor, 64 schedulers, es_react() outside Savina, and
+#                 one core outside the shapes
 #   --quick       a twentieth of the operations: shows that everything works, not how fast it is
 #   --only NAME   this benchmark alone; may be given again (names: bench/method.md). 'server_*' is all whose
 #                 names begin so; those on demand run only when they are named
@@ -238,9 +239,8 @@ all=$(echo "$plan" | awk '{ floor = $1 ~ /^floor/ } !seen[$2]++ { if (floor) las
 if [ -n "$main" ]; then
     [ -n "$only" ] || only=$(python3 bench/report.py --rows)
     plan=$(echo "$plan" | awk '$1 !~ /:react$/ || $2 ~ /^savina_/')
-    # Of the main rows, only the shapes are compared with one core.
-    [ "$core_counts" = 1 ] || plan=$(echo "$plan" |
-        grep -vE ':1:.* (savina_.*|late_.*|memory.*|server_memory|spawn_seq|skynet|big|call|timers|(crash|fault|monitor)_restart)$')
+    # Only the shapes are compared with one core.
+    [ "$core_counts" = 1 ] || plan=$(echo "$plan" | awk '$1 !~ /:1:/ || $2 ~ /^shape_/')
 fi
 if [ -n "$only" ]; then
     named=
@@ -252,7 +252,6 @@ if [ -n "$only" ]; then
     done
     all=$named
 fi
-left_out=$([ -z "$engset" ] || engset_rows | grep -vxF "$(echo "$all" | tr ' ' '\n')" | sed 's/.*/"&"/' | paste -sd, -)
 
 # --- the runs ---
 
@@ -348,7 +347,7 @@ awk -v benches="$(echo "$all" | tr '\n' ' ')" -v repeat="$repeat" -v quick="${qu
     -v memory="$memory" -v system_name="${system:-unknown}" -v kernel="$(uname -sr)" -v arch="$(uname -m)" \
     -v compiler="$(${CC:-cc} --version 2>/dev/null | head -n 1)" -v commit="$commit" \
     -v load="$load_before" -v load_after="$(load_of)" -v json=build/bench.json -v markdown=build/bench.md \
-    -v main="$main" -v left_out="$left_out" -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
+    -v main="$main" -v unsteady=$unsteady -v goal_file=bench/goals.tsv '
 BEGIN {
     CONVFMT = "%.10g"
     unit_count = split("ns_per_op bytes cores_used per_second", units, " ")
@@ -614,7 +613,7 @@ END {
     for (i = 1; i <= kinds; i++)
         if (kind[i] in version)
             printf ",%s:%s", quoted(kind[i]), quoted(version[kind[i]]) > json
-    printf "},\n \"left_out\":[%s],\n \"failures\":[", left_out > json
+    printf "},\n \"unsteady\":%d,\n \"failures\":[", unsteady > json
     for (i = 1; i <= failed_count; i++)
         printf "%s%s", (i > 1 ? "," : ""), failed[i] > json
     printf "],\n \"goals\":[" > json

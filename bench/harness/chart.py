@@ -2,7 +2,7 @@
 import html
 import math
 
-WIDTH, LEFT, RIGHT, TOP, LINE = 760, 200, 730, 104, 17
+WIDTH, LEFT, RIGHT, TOP, LINE = 860, 310, 830, 104, 17
 # They differ in shape too, for readers who cannot tell the colours apart.
 MARKERS = {
     'erlang': 'fill="#d55e00" d="M-4-4h8v8h-8z"',

@@ -1,16 +1,19 @@
-"""summary.py - makes the speed table of the project's README.md from the tables of bench/README.md.
-
-It shows rounded medians and no ratios of rows: a median of ratios may disagree with the medians beside it.
-"""
+"""summary.py - makes the speed table of the project's README.md, and its claim about speed, from the tables of bench/README.md."""
 import re
+import statistics
 from typing import NamedTuple
 
-from report import NAMES, PEERS, SAVINA, Section, cells_of, cores_of, peers_of, rows_of, value_of
+from harness.samples import value_of, with_unit
+from harness.sections import COLUMNS, MAIN, PEERS
+from report import Rows, cells_of, peers_of, savina_ratios
 
-HTTP_MARK = 'bench http'
-HTTP_ROWS = {'plaintext, 1 core: requests per CPU second': 'http', '16 pipelined, 1 core: requests per CPU second': 'http_pipelined'}
+RATE = ': requests per CPU second'
+PLAINTEXT = 'plaintext, 1 core'
+QUERIES = ('one query', '20 queries', '100 rows', '20 updates')
+# The worst row is shown too.
 SHOWN = {
-    'http': 'serve a plaintext HTTP request (CPU time, one core)',
+    PLAINTEXT: 'serve an HTTP request (CPU time, one core)',
+    'one query': 'the same with one PostgreSQL query',
     'call': 'call a server, with a timeout',
     'spawn_seq': 'start a process and receive its message',
     'timers': 'start and cancel a timer',
@@ -20,14 +23,6 @@ SHOWN = {
     'memory': 'memory of an idle process with a stack, at least',
     'late_50ms': 'timer delay beside 50 ms computations, 99th percentile',
 }
-# The worst row is shown too. These are likely candidates; any other appears under its name.
-OTHERS = {
-    'http_pipelined': 'serve a pipelined HTTP request (CPU time, one core)',
-    'big': 'a message among 200 processes',
-    'late_200us': 'timer delay beside 0.2 ms computations, 99th percentile',
-}
-UNITS = {False: ('ns', 'µs', 'ms', 's'), True: ('bytes', 'KB', 'MB', 'GB')}
-WARNINGS = {'QUICK': 'QUICK: these numbers only show that everything runs.', 'INCOMPLETE': 'INCOMPLETE: some runs failed.'}
 
 
 class Result(NamedTuple):
@@ -35,74 +30,59 @@ class Result(NamedTuple):
     plain: float
     guarded: float
     peers: dict[str, float]
-    is_bytes: bool = False
+    unit: str = 'ns_per_op'
 
 
-def rounded(value: float, is_bytes: bool) -> str:
-    """Two significant digits, and a unit."""
-    if not value:
-        return '-'
-    value = float(f'{value:.2g}')
-    *smaller, largest = UNITS[is_bytes]
-    unit = largest
-    for candidate in smaller:
-        if value < 1000:
-            unit = candidate
-            break
-        value /= 1000
-    return f'{value:.{1 if value < 10 else 0}f} {unit}'
+def rounded(value: float, unit: str) -> str:
+    return with_unit(value, unit) if value else '-'
 
 
-def main_results(blocks: dict[Section, str], cores: int) -> dict[str, Result]:
+def main_results(rows: Rows) -> dict[str, Result]:
+    return {name: Result(value_of(row['engset']), value_of(row.get('guarded', '-')),
+                         {COLUMNS[peer]: value_of(row[peer]) for peer in PEERS if value_of(row.get(peer, '-'))},
+                         'bytes' if 'memory' in name else 'ns_per_op') for name, row in rows.items()}
+
+
+def http_results(tables: list[str]) -> dict[str, Result]:
     results = {}
-    for section, block in blocks.items():
-        programs = ('es_receive' if section == SAVINA else 'engset', 'guarded', *PEERS)
-        for name, row in rows_of(block).items():
-            plain, guarded, *others = (value_of(row.get(f'{program} {cores}', '-')) for program in programs)
-            peers = {NAMES[peer]: value for peer, value in zip(PEERS, others) if value}
-            results[name] = Result(plain, guarded, peers, row['benchmark'].endswith('bytes'))
-    return results
-
-
-def http_results(block: str) -> dict[str, Result]:
-    headings, _rule, *rows = cells_of(block)
-    results = {}
-    for label, *cells in rows:
-        if label in HTTP_ROWS:
-            times_ns = {heading.split()[0]: 1e9 / value_of(cell) for heading, cell in zip(headings[1:], cells)
-                        if 'ratio' not in heading and value_of(cell)}
-            plain, guarded = times_ns.pop('Engset'), times_ns.pop('guarded', 0)
-            results[HTTP_ROWS[label]] = Result(plain, guarded, times_ns)
+    for table in tables:
+        headings, _rule, *rows = cells_of(table)
+        for label, *cells in rows:
+            if label.endswith(RATE):
+                times_ns = {heading.split()[0]: 1e9 / value_of(cell) for heading, cell in zip(headings[1:], cells)
+                            if 'ratio' not in heading and value_of(cell)}
+                plain, guarded = times_ns.pop('Engset'), times_ns.pop('guarded')
+                results[label.removesuffix(RATE)] = Result(plain, guarded, times_ns)
     return results
 
 
 def row_of(label: str, result: Result) -> str:
-    peers = ', '.join(f'{peer} {rounded(result.peers[peer], result.is_bytes)}' for peer in sorted(result.peers, key=result.peers.__getitem__))
-    return f'| {label} | {rounded(result.plain, result.is_bytes)} | {rounded(result.guarded, result.is_bytes)} | {peers or "-"} |'
+    peers = ', '.join(f'{peer} {rounded(result.peers[peer], result.unit)}' for peer in sorted(result.peers, key=result.peers.__getitem__))
+    return f'| {label} | {rounded(result.plain, result.unit)} | {rounded(result.guarded, result.unit)} | {peers or "-"} |'
 
 
-def savina_lines(block: str) -> list[str]:
-    means = {subject: f'{float(mean):#.2g} ×' for subject, mean in re.findall(r'(es_receive|es_react|guarded)\S* (?:build )?the geometric mean is ([\d.]+\d)', block)}
-    if 'es_receive' not in means:
-        return []
-    others = [f'{means[subject]} {words}' for subject, words in (('es_react', 'with `es_react()`'), ('guarded', 'guarded')) if subject in means]
-    return ['', f'In the Savina actor benchmarks, Engset runs at {means["es_receive"]} the speed of the faster of Erlang and Go (geometric mean)'
-            + (f':\n{", and ".join(others)}.' if others else '.')]
-
-
-def summary(blocks: dict[Section, str], http_block: str) -> str:
-    text = '\n'.join(blocks.values())
-    cores = cores_of(text)
-    results = {name: result for name, result in (main_results(blocks, cores) | http_results(http_block)).items() if result.plain}
-    labels = {name: label for name, label in SHOWN.items() if name in results}
+def speed_table(rows: Rows, http_tables: list[str], stamp: str) -> str:
+    """`rows` are the main rows, and `stamp` names the peers' versions."""
+    results = main_results(rows) | http_results(http_tables)
     ratios = {name: min(result.peers.values()) / result.plain for name, result in results.items() if result.peers}
-    if ratios:
-        worst = min(ratios, key=ratios.__getitem__)
-        labels[worst] = (SHOWN | OTHERS).get(worst, f'the benchmark `{worst}`') + ' (our worst main result)'
-    peers = [*peers_of(text).values(), *re.findall(r'nginx [\d.]+', http_block)]
-    warnings = [sentence for mark, sentence in WARNINGS.items() if mark in text]
+    worst = min(ratios, key=ratios.__getitem__)
+    known = {name: f'{section.title}: {label}' for section in MAIN for name, label in section.labels.items()} | SHOWN
+    labels = SHOWN | {worst: known.get(worst, f'HTTP: {worst}') + ' (our worst main result)'}
+    versions = '\n'.join([stamp, *http_tables])
+    peers = [*peers_of(versions).values(), *re.findall(r'nginx \d[\d.]*', versions)[:1]]
+    plain, guarded = (statistics.geometric_mean(savina_ratios(rows, ours).values()) for ours in ('engset', 'guarded'))
     return '\n'.join([
-        ' '.join([f'Lower is better. These are medians on {"two cores" if cores == 2 else "one core"}, beside {", ".join(peers)}.', *warnings]), '',
+        f'Lower is better. Medians on two cores, beside {", ".join(peers)}.', '',
         '| | plain build | guarded build | others |', '|---|---:|---:|---|',
-        *(row_of(label, results[name]) for name, label in labels.items()),
-        *savina_lines(blocks[SAVINA])])
+        *(row_of(label, results[name]) for name, label in labels.items()), '',
+        f'In the Savina actor benchmarks, the guarded build is {guarded:.2f} times as fast as the faster of Erlang and Go (geometric mean);',
+        f'the plain build, {plain:.2f} times.'])
+
+
+def claim(rows: Rows, http_tables: list[str]) -> str:
+    """Speaks of the guarded build, which a new project uses."""
+    ratios = {name: result.peers['Go'] / result.guarded for name, result in http_results(http_tables).items()}
+    with_database = [ratios[name] for name in QUERIES]
+    spawn = rounded(value_of(rows['spawn_seq']['guarded']), 'ns_per_op')
+    return (f"With memory checks on, a process starts in {spawn}. HTTP runs at {ratios[PLAINTEXT]:.1f} times Go's rate, "
+            f'or {min(with_database):.1f} to {max(with_database):.1f} times with PostgreSQL.')

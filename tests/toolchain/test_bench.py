@@ -1,147 +1,290 @@
-"""test_bench.py - scripts/bench.sh and bench/readme-bench, in a copy whose programs print fixed numbers; and the checks of
-scripts/moved-lines."""
+"""test_bench.py - scripts/bench.sh and bench/readme-bench, in a copy whose programs print fixed numbers; the committed results; and
+the checks of scripts/moved-lines."""
 import contextlib
 import io
+import json
 import os
 import re
 import runpy
 import shutil
+import sys
 import xml.etree.ElementTree
 
 import source_tree
 import user_build
 
-PROGRAM = '''#!/bin/sh
+PROGRAM = """#!/bin/sh
 case $* in
-'--list --style react') printf '%%s\\n' savina_a savina_b call ;;
---list | '--list '*) printf '%%s\\n' savina_a savina_b shape_farm_1us shape_farm_10us late_200us spawn_seq skynet big call timers \\
-    radix_channels crash_restart fault_restart monitor_restart memory server_memory table_a table_b ;;
+'--list --style react') printf '%%s\\n' savina_ring savina_bank call ;;
+--list | '--list '*) printf '%%s\\n' savina_ring savina_bank shape_farm_1us shape_farm_10us broadcast call crash_restart memory choice8 ;;
 --list-more) echo memory_burst; echo memory10m ;;
 --json*)
-    case %(name)s:$3 in engset:*) ns=100 ;; guarded:*) ns=400 ;; go:savina_a) ns=50 ;; erlang:savina_b) ns=800 ;; go:big) ns=80 ;; *) ns=900 ;; esac
+    case %(name)s:$3 in engset:*) ns=100 ;; guarded:*) ns=400 ;; go:savina_ring) ns=50 ;; erlang:savina_bank) ns=800 ;; *) ns=900 ;; esac
     case $* in
-    *savina_a*react) ns=25 ;;
-    *crash_restart*direct) [ ! -e build/crashed-%(name)s$5 ] || ns=$((3 * ns)); : >build/crashed-%(name)s$5 ;;
+    *savina_ring*react) ns=25 ;;
+    *crash_restart*direct | *choice8*direct) [ ! -e build/ran-%(name)s$3 ] || ns=$((3 * ns)); : >build/ran-%(name)s$3 ;;
     esac
     case $3 in *memory*) unit=bytes ;; *) unit=ns_per_op ;; esac
     case %(name)s in guarded) style='"style":"direct",' ;; *) style= ;; esac
     printf '{"bench":"%%s","impl":"%(name)s","version":"%(version)s","cores":%%d,%%s"%%s":%%d}\\n' $3 $5 "$style" $unit $ns ;;
 esac
-'''
+"""
 VERSIONS = {'erlang': 'OTP 7 erts 1', 'go': 'go1.2.3', 'tokio': 'Tokio 1.1 rustc 1'}
 PROGRAMS = {'engset': 'build/release/bench/engset-bench', 'erlang': 'bench/peers/erlang/run.sh', 'go': 'build/peers/go-peers',
             'tokio': 'build/peers/tokio/target/release/tokio-peers', 'floor': 'build/release/bench/floor',
             'guarded': 'build/release/bench/engset-bench-guarded'}
-HTTP_TABLE = '''| | Engset | guarded | Go 1.2.3 | nginx 4.5 | ratio to Go |
-|---|---:|---:|---:|---:|---:|
-| plaintext, 1 core: requests per CPU second | 100,100 | 50,000 | 80,000 | 125,000 | 9.99 |
-'''
-README_LINES_MAX = 20
+# Replaces scripts/bench.sh. build/samples.json has the first runs of some rows; all others take 100, 200 or 300 ns.
+CANNED_ROWS = f"""#!{sys.executable}
+import json, os, pathlib, sys
+sys.path.append('bench')
+from harness.sections import PRINTED_BY
+build = pathlib.Path('build')
+names, count = sys.argv[3::2], int(os.environ.get('ES_BENCH_REPEAT', 3))
+with open('build/calls', 'a') as calls:
+    print(*names, file=calls)
+if (build / f'fail-{{names[0]}}').exists():
+    sys.exit(3)
+samples, results = json.loads((build / 'samples.json').read_text()), []
+for name in names + [row for row in PRINTED_BY if PRINTED_BY[row] in names]:
+    for program, usual in dict(engset=100, guarded=200, erlang=300, go=300, tokio=300).items():
+        left = samples.get(f'{{name}} {{program}}', [])
+        runs = [left.pop(0) if left else usual for _ in range(count)]
+        if not (build / f'without-{{program}}').exists():
+            results.append(dict(bench=name, impl=program, cores=2, style='', unit='bytes' if 'memory' in name else 'ns_per_op', runs=runs))
+(build / 'samples.json').write_text(json.dumps(samples))
+machine = dict(model='Abacus', arch='wood', cores=2, used='0,1', memory='1 GiB', system='Debian', kernel='Linux')
+(build / 'bench.json').write_text(json.dumps(dict(results=results, machine=machine, unsteady=0, versions=dict({VERSIONS}, compiler='cc 1'))))
+"""
+CANNED_HTTP = """#!/bin/sh
+echo "$1" >>build/calls
+case $1 in --main) title=HTTP ;; --bodies) title='Bodies and connections' ;; --sql) title='JSON and SQL' ;; esac
+[ ! -e build/skip$1 ] || exit 0
+[ ! -e build/load$1 ] || : >build/loaded
+printf '## %s\\n\\n| | Engset | guarded | Go 1.2.3 | ratio to Go |\\n|---|---:|---:|---:|---:|\\n' "$title"
+row() { echo "| $1: requests per CPU second | 100,000 | $2 | 40,000 | 2.50 |"; }
+[ "$1" = --sql ] || row 'plaintext, 1 core' 80,000
+[ "$1" != --sql ] || { row 'one query' 20,000; row '20 queries' 12,000; row '100 rows' 36,000; row '20 updates' 20,000; }
+"""
+CANNED_LOAD = """
+
+def busy_cores():
+    return 1.0 if pathlib.Path('build/loaded').exists() else 0.0
+"""
+GENERATED = ('README.md', 'bench/README.md', 'bench/chart.svg')
+UNITS = {'': 1, 'ns': 1, 'µs': 1e3, 'ms': 1e6, 's': 1e9, 'bytes': 1, 'KB': 1e3, 'MB': 1e6, 'GB': 1e9, '%': 1, '/s': 1}
 
 
-def copy_pages(root, temp):
+def copy_with(root, temp, scripts):
     shutil.copytree(root / 'bench', temp / 'bench')
     shutil.copy(root / 'README.md', temp)
-
-
-def measure(root, temp, *options, repeat=1):
-    copy_pages(root, temp)
-    scripts = {f'bin/{tool}': '#!/bin/sh\n' for tool in ('meson', 'ninja', 'erl', 'erlc', 'go', 'cargo', 'rustc')}
-    scripts |= {path: PROGRAM % {'name': name, 'version': VERSIONS.get(name, '1')} for name, path in PROGRAMS.items()}
-    scripts['scripts/bench.sh'] = (root / 'scripts/bench.sh').read_text()
     for path, text in scripts.items():
         (temp / path).parent.mkdir(parents=True, exist_ok=True)
         (temp / path).write_text(text)
         (temp / path).chmod(0o755)
-    status, said = source_tree.run(temp / 'scripts/bench.sh', '--quick', *options,
-                                   env=os.environ | {'PATH': f'{temp}/bin:{os.environ["PATH"]}', 'ES_BENCH_REPEAT': str(repeat)})
+
+
+def run_in(temp, *command, **variables):
+    environment = {name: value for name, value in os.environ.items() if not name.startswith(('ES_BENCH_', 'GIT_'))}
+    return source_tree.run(*command, cwd=temp, env=environment | {'PATH': f'{temp}/bin:{os.environ["PATH"]}', **variables})
+
+
+def output_in(temp, *command, **variables):
+    status, said = run_in(temp, *command, **variables)
     assert status == 0, said
     return said
 
 
-def publish(root, temp):
-    """Returns the marks of the sections that have changed."""
-    statuses = [source_tree.run(temp / 'bench/readme-bench', *options) for options in (['--check'], [], ['--check'])]
-    assert [status for status, _ in statuses] == [1, 0, 0], statuses
-    return changed_marks(root, temp)
+def copy_with_fixed_programs(root, temp):
+    scripts = {f'bin/{tool}': '#!/bin/sh\n' for tool in ('meson', 'ninja', 'erl', 'erlc', 'go', 'cargo', 'rustc')}
+    scripts |= {path: PROGRAM % {'name': name, 'version': VERSIONS.get(name, '1')} for name, path in PROGRAMS.items()}
+    copy_with(root, temp, scripts | {'scripts/bench.sh': (root / 'scripts/bench.sh').read_text(), 'build/release/bench/steady': '#!/bin/sh\n'})
 
 
-def speed_table(top):
-    return re.search(r'<!-- bench -->\n(.*)<!-- /bench -->', (top / 'README.md').read_text(), re.S)[1]
+def commit(temp):
+    output_in(temp, 'git', '-c', 'user.name=test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgsign=false',
+              'commit', '--quiet', '--no-verify', '--allow-empty', '--all', '--message=test')
+    return output_in(temp, 'git', 'rev-parse', '--short', 'HEAD').strip()
 
 
-def changed_marks(root, temp):
-    before, after = (dict(re.findall(r'<!-- (bench[a-z ]*) -->(.*?)<!-- /', (top / 'bench/README.md').read_text(), re.S))
-                     for top in (root, temp))
-    return {mark for mark in before if before[mark] != after[mark]}
+def copy_with_canned_scripts(root, temp, samples=None):
+    """Returns the commit of the copy."""
+    source_tree.have('git')
+    copy_with(root, temp, {'scripts/bench.sh': CANNED_ROWS, 'scripts/bench-http': CANNED_HTTP, 'build/samples.json': json.dumps(samples or {}),
+                           'bench/harness/machine.py': (root / 'bench/harness/machine.py').read_text() + CANNED_LOAD, 'build/calls': ''})
+    output_in(temp, 'git', 'init', '--quiet')
+    output_in(temp, 'git', 'add', 'scripts', *GENERATED)
+    return commit(temp)
 
 
-def assert_has_both_means(text, ranges=('', '')):
-    assert f'`es_receive` the geometric mean is 2.00{ranges[0]}. Engset is ahead in 1 of 2; the worst ratio is 0.50, in `savina_a`' in text, text
-    assert f'`es_react` the geometric mean is 4.00{ranges[1]}. Engset is ahead in 2 of 2; the worst ratio is 2.00, in `savina_a`' in text, text
+def calls(temp):
+    """The parts and the repeats since the last call."""
+    lines = (temp / 'build/calls').read_text().splitlines()
+    (temp / 'build/calls').write_text('')
+    return lines
 
 
-def chart_texts(temp):
-    return set(xml.etree.ElementTree.parse(temp / 'bench/chart.svg').getroot().itertext())
+def is_unchanged(root, temp):
+    return all((root / name).read_text() == (temp / name).read_text() for name in GENERATED)
 
 
-def test_the_main_run_fills_both_pages_and_the_chart(root, temp):
-    said = measure(root, temp, '--main', repeat=2)
-    assert publish(root, temp) == {'bench', 'bench savina', 'bench shapes', 'bench lateness', 'bench memory', 'bench machine'}
-    for text in (said, (temp / 'bench/README.md').read_text()):
-        assert_has_both_means(text, (' (2.00 to 2.00)', ' (4.00 to 4.00)'))
-        assert 'In the guarded build the geometric mean is 0.50' in text, text
-        assert 'QUICK' in text, text
-        assert not re.search(r'\d (met|short)\b', text), text
-    assert re.search(r'savina_a +\| +100 \| +25.0 \|.*\| +0.50 \| +2.00 \| +0\.\d\d \|$', said, re.M), said
-    assert re.search(r'crash_restart +\| +~200 \| +~800 \|.* 6.00 \| +3.00 to 9.00 \| +1.50 \|', said), said  # medians of ratios
-    table = speed_table(temp)
-    assert re.search(r'`abort\(\)`.* \| 200 ns \| 800 ns \| Erlang 900 ns, Go 900 ns', table), table
-    assert 'idle server | 100 bytes | 400 bytes | Erlang 900 bytes' in table, table
-    assert 'runs at 2.0 × the speed' in table and '4.0 × with `es_react()`, and 0.50 × guarded' in table, table
-    assert 'QUICK' in table and not re.search(r'~|NOISY|\d to \d', table), table
+def assert_rejected(root, temp, reason, **variables):
+    status, said = run_in(temp, temp / 'bench/readme-bench', **variables)
+    assert status == 1 and reason in said, said
+    assert is_unchanged(root, temp)
+
+
+def cells_of(line):
+    return [cell.strip() for cell in line.strip()[1:-1].split('|')]
+
+
+def cells_after(text, label):
+    return cells_of(next(line for line in text.splitlines() if line.startswith('|') and label in line))[1:]
+
+
+def assert_ratios_are_quotients(page):
+    """Computes each as a reader would, without the code that has written it."""
+    count = 0
+    for table in re.findall(r'(?:^\|.*\n)+', page, re.M):
+        headings, _, *rows = map(cells_of, table.splitlines())
+        for row in rows:
+            printed = {heading: cell for heading, cell in zip(headings[1:], row[1:]) if cell != '-'}
+            numbers = {re.sub(r' [\d.]+$', '', heading): float(number.replace(',', '')) * UNITS[unit]
+                       for heading, cell in printed.items() for number, _, unit in [cell.lstrip('~').partition(' ')]}
+            for heading in printed:
+                if found := re.fullmatch(r'(?:(\S+) )?ratio(?: to (\S+))?', heading):
+                    peers = [found[2]] if found[2] else ['Erlang', 'Go'] if 'es_react' in headings else ['Erlang', 'Go', 'Tokio']
+                    ours, theirs = numbers[found[1] or 'Engset'], min(numbers[peer] for peer in peers if peer in numbers)
+                    quotient = ours / theirs if row[0].endswith('per CPU second') else theirs / ours
+                    assert abs(numbers[heading] - quotient) < 0.00501, (heading, row)
+                    count += 1
+    assert count > 100, count
+
+
+def chart_texts(path):
+    return set(xml.etree.ElementTree.parse(path).getroot().itertext())
+
+
+def test_the_committed_pages_agree_with_their_medians_and_their_stamp(root, temp):
+    assert_ratios_are_quotients((root / 'bench/README.md').read_text())
+    copy_with(root, temp, {})
+    output_in(temp, temp / 'bench/readme-bench', '--refresh')
+    assert is_unchanged(root, temp), 'run bench/readme-bench --refresh'
+
+
+def test_the_main_run_prints_tables_and_draws_a_chart(root, temp):
+    copy_with_fixed_programs(root, temp)
+    only = [word for name in ('savina_*', 'shape_*', 'broadcast', 'crash_restart', 'memory*') for word in ('--only', name)]
+    said = output_in(temp, temp / 'scripts/bench.sh', '--quick', '--main', *only, ES_BENCH_REPEAT='2')
+    assert '`es_receive` the geometric mean is 2.00. Engset is ahead in 1 of 2; the worst ratio is 0.50 (ring)' in said, said
+    assert '`es_react` the geometric mean is 4.00. Engset is ahead in 2 of 2; the worst ratio is 2.00 (ring)' in said, said
+    assert 'QUICK' in said and '`memory_burst`' in said and 'memory10m' not in said, said
+    assert cells_after(said, '`broadcast`')[:2] == ['100 ns', '400 ns'], said
+    crash = cells_after(said, '`crash_restart`')
+    assert crash[:2] + crash[-2:] == ['~200 ns', '~800 ns', '4.50', '1.12'], said
     goals = (temp / 'build/bench.md').read_text()
     assert re.search('shape_farm_10us.*one core 1.6', goals) and not re.search('shape_farm_1us.*one core', goals), goals
-    assert '| memory_burst' in said and 'memory10m' not in said, said
-    assert {'Savina, es_receive', 'Savina, es_react', 'savina_b', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp)
-    assert source_tree.run(temp / 'bench/readme-bench', 'echo', f'## HTTP\n\n{HTTP_TABLE}')[0] == 0
-    table = speed_table(temp)
-    assert '`savina_a` (our worst main result) | 100 ns | 400 ns | Go 50 ns' in table and table.count('our worst') == 1, table
-    assert table.count('\n') <= README_LINES_MAX, table
+    assert {'Savina, es_receive', 'Savina, es_react', 'bank', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp / 'build/bench.svg')
 
 
-def test_one_main_section_alone_reaches_both_pages_and_the_chart(root, temp):
-    assert_has_both_means(measure(root, temp, '--only', 'savina_*'))
-    assert publish(root, temp) == {'bench savina'}
-    assert 'runs at 2.0 × the speed' in speed_table(temp), speed_table(temp)
-    if len(os.sched_getaffinity(0)) > 1:  # the other sections of the chart are for two cores
-        assert {'savina_b', 'spawn_seq'} <= chart_texts(temp)
+def test_the_publisher_reads_and_repeats_the_runs_of_the_real_script(root, temp):
+    copy_with_fixed_programs(root, temp)
+    said = output_in(temp, sys.executable, '-c', 'from harness import measure; measure.PEERS = ("erlang", "go"); '  # Tokio needs its crates
+                     'print(measure.measure_sections((measure.Section("A", {"choice8": "row"}),))["tables"]["bench a"])', PYTHONPATH='bench')
+    assert cells_after(said, 'row')[:2] == ['300 ns', '900 ns'] and 'repetition 2 of 2' in said, said
 
 
-def test_a_section_changes_only_if_all_its_rows_ran(root, temp):
-    measure(root, temp, '--only', 'table_*', '--only', 'savina_a')
-    assert publish(root, temp) == {'bench tables'}
-    assert (temp / 'README.md').read_text() == (root / 'README.md').read_text()
-
-
-def test_the_tables_of_a_script_reach_both_pages(root, temp):
-    copy_pages(root, temp)
-    (temp / 'output').write_text(f'## HTTP\n\n{HTTP_TABLE}\nA remark.\n\n## Posted messages\n\n| a |\n|---|\n')
-    status, said = source_tree.run(temp / 'bench/readme-bench', 'cat', 'output', cwd=temp, env=os.environ | {'ES_BENCH_REPEAT': '7'})
-    assert status == 0 and 'A remark.' in said, said
-    assert changed_marks(root, temp) == {'bench http', 'bench posted messages'}
-    assert f'<!-- bench http -->\n{HTTP_TABLE}\n`ES_BENCH_REPEAT=7 cat output`, ' in (temp / 'bench/README.md').read_text()
-    table = speed_table(temp)
-    assert '| 10 µs | 20 µs | nginx 8.0 µs, Go 12 µs |' in table and 'nginx 4.5.' in table, table
-
-
-def test_a_script_that_fails_or_prints_an_unknown_table_changes_nothing(root, temp):
-    copy_pages(root, temp)
-    for script, error in ((f'echo "## HTTP\n\n{HTTP_TABLE}"; exit 3', 'status 3'), ('echo skipped', 'no table'),
-                          (f'echo "## HTTP\n\n{HTTP_TABLE}\n## Other\n\n| a |"', '<!-- bench other -->')):
-        status, said = source_tree.run(temp / 'bench/readme-bench', 'sh', '-c', script)
+def test_one_run_writes_every_table_with_one_stamp(root, temp):
+    head = copy_with_canned_scripts(root, temp)
+    output_in(temp, temp / 'bench/readme-bench')
+    page, readme = ((temp / name).read_text() for name in ('bench/README.md', 'README.md'))
+    assert re.findall(r'commit ([0-9a-f]{7,})', page) == [head] and 'Abacus' in page and 'Erlang/OTP 7, Go 1.2.3, Tokio 1.1' in page, page
+    assert cells_after(page, '`broadcast`') == ['100 ns', '200 ns', '300 ns', '300 ns', '300 ns', '3.00', '1.50'], page
+    assert "starts in 200 ns. HTTP runs at 2.0 times Go's rate, or 0.3 to 0.9 times with PostgreSQL." in readme, readme
+    assert cells_after(readme, 'one PostgreSQL query') == ['10.0 µs', '50.0 µs', 'Go 25.0 µs'], readme
+    assert 'the guarded build is 1.50 times as fast' in readme and readme.count('our worst') == 1, readme
+    assert {'ping-pong', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp / 'bench/chart.svg')
+    output_in(temp, temp / 'bench/readme-bench', '--refresh')
+    for edited, error in (page.replace('300 ns', '301 ns', 1), 'not from the run'), (page + '\n| a |\n|---|\n', 'does not measure'):
+        (temp / 'bench/README.md').write_text(edited)
+        status, said = run_in(temp, temp / 'bench/readme-bench', '--refresh')
         assert status == 1 and error in said, said
-        assert not changed_marks(root, temp)
+
+
+def test_a_ratio_is_the_quotient_of_the_printed_medians(root, temp):
+    # The median of the three ratios is 1.17, and the quotient of the exact medians 1.03.
+    copy_with_canned_scripts(root, temp, {'call engset': [1004, 1200, 850], 'call go': [1200, 1036, 995],
+                                          'call erlang': [5000] * 3, 'call tokio': [5000] * 3})
+    output_in(temp, temp / 'bench/readme-bench')
+    page = (temp / 'bench/README.md').read_text()
+    assert cells_after(page, '`call`') == ['1.00 µs', '200 ns', '5.00 µs', '1.04 µs', '5.00 µs', '1.04', '5.20'], page
+    assert_ratios_are_quotients(page)
+
+
+def test_a_noisy_row_is_repeated_at_most_twice_and_then_marked(root, temp):
+    copy_with_canned_scripts(root, temp, {'call go': [300, 900, 300], 'timers engset': [100, 900, 100, 900, 100, 900, 100]})
+    output_in(temp, temp / 'bench/readme-bench')
+    page = (temp / 'bench/README.md').read_text()
+    assert [line for line in calls(temp) if line.startswith(('call', 'timers'))] == ['call timers', 'timers']
+    assert cells_after(page, '`call`')[3] == '300 ns' and cells_after(page, '`timers`')[0] == '~100 ns', page
+
+
+def test_http_repeats_and_marks_noisy_rows_and_prints_quotients(root, temp):
+    script = f"""
+import runpy
+http = runpy.run_path({str(root / 'bench/http/bench-http')!r})
+table = http['Table']('HTTP', ['Engset'])
+table.names, table.ratios = ['Engset', 'Go'], http['RATIOS'][:1]
+for label, ours in ('calm', [38, 40, 30]), ('outlier', [38, 10, 38, 38, 38]), ('noisy', [38, 10] * 4):
+    runs = http['alternate']({{'Engset': iter(ours), 'Go': iter([23, 18, 26, 23, 23, 23, 23])}}, lambda rates: [next(rates)], 3)
+    table.row(f'{{label}}, {{len(runs["Go"])}} runs', {{name: [rate for rate, in each] for name, each in runs.items()}}, is_rate=True)
+"""
+    said = output_in(temp, sys.executable, '-c', script)
+    for line in '| calm, 3 runs | 38 | 23 | 1.65 |', '| outlier, 5 runs | 38 | 23 | 1.65 |', '| noisy, 7 runs | ~38 | 23 | 1.65 |':
+        assert line in said, said
+
+
+def test_a_loaded_machine_is_rejected(root, temp):
+    copy_with_canned_scripts(root, temp)
+    (temp / 'build/loaded').touch()
+    assert_rejected(root, temp, 'the machine is loaded')
+    assert not calls(temp)
+    (temp / 'build/loaded').rename(temp / 'build/load--bodies')
+    assert_rejected(root, temp, 'the machine is loaded')
+    assert calls(temp) == ['--main', '--bodies']
+    for name in 'loaded', 'load--bodies':
+        (temp / 'build' / name).unlink()
+    output_in(temp, temp / 'bench/readme-bench')
+    assert calls(temp)[0] == '--bodies'
+    busy_cores_between = runpy.run_path(str(root / 'bench/harness/machine.py'))['busy_cores_between']
+    stat = 'cpu  {} 0 {} {} {} 0 0 0 0 0\ncpu0 1\ncpu1 1\nintr 1\n'
+    assert busy_cores_between(stat.format(10, 10, 10, 10), stat.format(70, 50, 300, 20)) == 0.5
+
+
+def test_a_changed_tree_or_an_incomplete_run_is_rejected(root, temp):
+    copy_with_canned_scripts(root, temp)
+    (temp / 'scripts/bench-http').write_text(CANNED_HTTP + '# changed\n')
+    assert_rejected(root, temp, 'scripts/bench-http')
+    commit(temp)
+    assert_rejected(root, temp, 'unset ES_BENCH_REPEAT', ES_BENCH_REPEAT='1')
+    assert not calls(temp)
+    for cause, reason in ('skip--sql', 'no table'), ('without-tokio', 'lacks tokio'), ('fail-ring100k', 'status 3'):
+        (temp / 'build' / cause).touch()
+        assert_rejected(root, temp, reason)
+        (temp / 'build' / cause).unlink()
+
+
+def test_an_interrupted_run_continues_only_on_the_same_commit(root, temp):
+    copy_with_canned_scripts(root, temp)
+    (temp / 'build/fail-ring100k').touch()
+    assert_rejected(root, temp, 'status 3')
+    parts = calls(temp)
+    commit(temp)
+    assert_rejected(root, temp, 'status 3')
+    assert calls(temp) == parts
+    (temp / 'build/fail-ring100k').unlink()
+    for expected in parts[-1:], parts:  # a finished run leaves nothing to continue
+        output_in(temp, temp / 'bench/readme-bench')
+        assert calls(temp) == expected
 
 
 def test_a_known_miss_of_moved_lines_fails_only_if_it_gets_worse(root, _):
