@@ -15,7 +15,7 @@ help:
 	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
 	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
 	@echo 'make coverage    the lines that no test runs; SUITES="entity table" and FOLDERS=src/entity limit it'
-	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all tables, in 45'
+	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all tables, in about an hour'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
 	@echo 'make package     Debian packages and a source archive, in build/package'
