@@ -68,7 +68,7 @@ class Timeouts(Node):
     def test_a_cycle_through_an_entity_that_has_started_for_the_call_is_a_deadlock(self):
         self.launch()
         self.ask('driver', 'ring')
-        self.assertRegex(self.log(), 'failed: entity 2 of tallies: .*deadlock')
+        self.soon(lambda: re.search('failed: entity 2 of tallies: .*deadlock', self.log()))
 
 
 if __name__ == '__main__':
