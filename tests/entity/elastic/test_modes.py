@@ -67,7 +67,7 @@ class Modes(Members):
         self.append_and_check('a')
         self.change_mode(ELASTIC_OFFSET)
         self.assertNotIn('{ok,', self.call('a', '{call, never_loaded, get, 3000}', 'service/lists/host'))
-        self.assertIn('another store', self.log())
+        self.soon(lambda: 'another store' in self.log())
 
 
 class SecondProcess(Members):
@@ -87,7 +87,7 @@ class SecondProcess(Members):
         self.leave('b')
         self.soon(lambda: self.call('a', '{call, 1, get, 30000}', 'service/lists/host') == both)
         self.assertIn('another OS process uses its rows', self.call('a', 'status', 'service/lists'))
-        self.assertIn('another OS process uses its rows', self.log())
+        self.soon(lambda: 'another OS process uses its rows' in self.log())
 
 
 class Released(Modes):
