@@ -8,9 +8,11 @@
 #include <sys/wait.h>
 #include <time.h>
 #include "case.h"
+#include "procfs.h"
 #include "rounds.h"
 #include <engset.h>
 #include "platform/sanitize.h"
+#include "platform/thread.h"
 #include "proc/fault/report.h"
 #include "term/atom.h"
 
@@ -291,9 +293,12 @@ static void test_only_a_signal_that_ends_it_interrupts_it(void **state)
 
 /* ---- a blocking call ---- */
 
+static _Atomic(pid_t) sleeper_thread;
+
 static UNCHECKED void sleep_long(void)
 {
     struct timespec time = {1000, 0};
+    sleeper_thread = esi_thread_id();
     at_work++;
     nanosleep(&time, NULL);
     came_back++;
@@ -308,6 +313,8 @@ static void kill_a_sleeper(void *unused)
     es_info info;
     es_pid pid = es_spawn_monitor(&monitor, sleep_long);
     await_work(1);
+    while (procfs_stat_of(sleeper_thread).state != 'S')
+        es_yield();
     es_sleep(30);
     int64_t start_ns = es_now_ns();
     if (es_process_info(pid, &info))
