@@ -515,10 +515,9 @@ static void stand_still(void)
 
 static void waits_at_the_gate(void)
 {
-    at_work++;
     pthread_mutex_lock(&gate);
+    came_back++; /* under the lock, where the kill is deferred */
     pthread_mutex_unlock(&gate);
-    came_back++;
     es_yield();
 }
 
@@ -527,7 +526,7 @@ static void kill_one_and_stand_still(void *unused)
     (void)unused;
     es_ref monitor;
     es_pid pid = es_spawn_monitor(&monitor, waits_at_the_gate);
-    await_work(1);
+    await_waiter_at_gate();
     es_send_exit(pid, es_am_kill);
     es_sleep(40);
     stand_still();
