@@ -379,10 +379,16 @@ STORY_WITH(a_mutex_that_is_overwritten_without_a_call_is_a_new_one, 1, "", play_
 
 static pthread_mutex_t gate = PTHREAD_MUTEX_INITIALIZER;
 
+/* Only a process that already waits is stranded by a kill. glibc marks a mutex for which a thread waits. */
+static bool gate_has_waiter(void)
+{
+    enum { HAS_WAITERS = 2 };
+    return __atomic_load_n(&gate.__data.__lock, __ATOMIC_RELAXED) == HAS_WAITERS;
+}
+
 static void holds_until_gate_opens(void)
 {
     locks_mutex();
-    es_send(observer, inside);
     pthread_mutex_lock(&gate);
     pthread_mutex_unlock(&gate);
     pthread_mutex_unlock(&mutex);
@@ -394,7 +400,7 @@ STORY_WITH(a_stranded_holder_may_yet_unlock, 1, "", play_on_one_scheduler)
     begin();
     pthread_mutex_lock(&gate);
     const es_pid holder = es_spawn_monitor(&ref, holds_until_gate_opens);
-    EXPECT(got(inside));
+    REPEAT_UNTIL(gate_has_waiter(), es_sleep(1));
     es_send_exit(holder, es_am_kill);
     EXPECT(got_down(ref, holder, es_am_killed));
     EXPECT_INT(node_info().stranded, 1);
