@@ -37,6 +37,12 @@ static void release(void *unused)
     released++;
 }
 
+/* glibc counts the threads that have entered a barrier in its first word. No signal takes them out of libc. */
+static int gate_count_waiters(void)
+{
+    return __atomic_load_n((const int *)(const void *)&gate, __ATOMIC_RELAXED);
+}
+
 static void wait_at_gate(void)
 {
     begun++;
@@ -67,7 +73,7 @@ static es_pid strand(void (*function)(void), int count)
     for (int i = 0; i < count; i++)
         pids[i] = es_spawn_monitor(&monitor, function);
     AWAIT(begun == count);
-    es_sleep(20); /* from the counter into the wait */
+    AWAIT(gate_count_waiters() == count);
     for (int i = 0; i < count; i++)
         es_send_exit(pids[i], es_am_kill);
     for (int i = 0; i < count; i++)
@@ -368,6 +374,7 @@ static void kill_without_scheduler(void (*function)(void))
     pthread_barrier_init(&gate, NULL, 2);
     const es_pid pid = es_spawn_monitor(&monitor, function);
     AWAIT(begun && node_info().handovers > handovers);
+    AWAIT(gate_count_waiters() == 1);
     es_sleep(20);
     es_send_exit(pid, es_am_kill);
     pthread_barrier_wait(&gate);
