@@ -143,7 +143,7 @@ class Connections(unittest.TestCase):
     def test_an_idle_connection_sends_a_keepalive_within_30_s(self):
         relay = self.relay()
         self.start([], relay.uri + PATIENT, size=1).rows('SELECT 1')
-        _, seconds, _ = soon(lambda: tcp_state(relay.port), holds=lambda state: state[0] == KEEPALIVE_TIMER)
+        _, seconds, _ = soon(lambda: tcp_state(relay.port), holds=lambda state: state and state[0] == KEEPALIVE_TIMER)
         self.assertLessEqual(seconds, 30)
 
     def test_a_lost_keepalive_breaks_no_statement(self):
