@@ -75,7 +75,7 @@ static __attribute__((noinline)) bool unlock_is_safe_point(uintptr_t caller)
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
     if (esi_fork_is_copy())
         return false;
-    if (w->may_leave_stranded && !esi_kill_is_deferred(w)) /* it may yet reach an es_own() */
+    if (w->continues_stranded && !esi_kill_is_deferred(w)) /* it may yet reach an es_own() */
         return false;
     if (esi_kill_is_deferred(w) && esi_kill_is_overdue(w))
         return !(esi_callers_find(self) & ESI_CALLER_LOCKING);

@@ -36,6 +36,7 @@ bool esi_stranded_abandon(struct esi_worker *w)
     pthread_spin_unlock(&w->pinned_lock);
     pthread_mutex_unlock(&lock);
     atomic_store_explicit(&w->may_leave_stranded, false, memory_order_relaxed);
+    atomic_store_explicit(&w->continues_stranded, false, memory_order_relaxed);
     return is_stranded;
 }
 
@@ -87,6 +88,7 @@ void esi_stranded_come_back(struct esi_worker *w)
     const bool rejoins = stranded_rejoin_node(w);
     /* relaxed: others read `lost` again under `handover`. */
     atomic_store_explicit(&w->may_leave_stranded, false, memory_order_relaxed);
+    atomic_store_explicit(&w->continues_stranded, false, memory_order_relaxed);
     if (rejoins) {
         stranded_reopen(atomic_load_explicit(&w->current, memory_order_relaxed));
         atomic_store_explicit(&w->lost, ESI_LOST_SCHEDULER, memory_order_relaxed);

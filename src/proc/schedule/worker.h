@@ -242,6 +242,8 @@ struct esi_worker {
     _Atomic(bool) may_leave_stranded; /* the kill signal may end the code of its stranded process */
     /* only the worker uses it: the last process that it picked was pinned to it */
     bool was_pinned;
+    /* As `may_leave_stranded`, but set before others learn of the end: an unlock does not end that code. */
+    _Atomic(bool) continues_stranded;
 };
 
 /* relaxed, here and below: exact for the worker itself, and under the node's lock while it is idle. Otherwise a

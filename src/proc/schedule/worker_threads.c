@@ -229,6 +229,8 @@ bool esi_worker_strand(struct esi_worker *w, uint32_t slice)
             esi_dedicated_end(w);
             esi_evict_from_stranded(w);
             bool was_first = esi_node_is_first(p);
+            /* relaxed: a thread that the end of `p` wakes is ordered by that signal. */
+            atomic_store_explicit(&w->continues_stranded, !p->is_ending, memory_order_relaxed);
             worker_end_for_others(p);
             esi_node_process_gone(was_first, 1);
             /* release: pairs with the handler of the kill signal. As ever, it does not interrupt a destructor. */
