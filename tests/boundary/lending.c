@@ -276,8 +276,7 @@ SIMULATED_STORY(a_child_that_traps_exits_just_in_time_gets_one_message_after_the
 
 static void sticks(void)
 {
-    scene.working_count++;
-    library_await(&scene.may_return);
+    library_count_and_await(&scene.working_count, &scene.may_return);
 }
 
 static void expect_zombie(void)
@@ -354,8 +353,7 @@ static _Atomic(int) parent_is_stuck, parent_may_return;
 
 static void parent_sticks(void)
 {
-    parent_is_stuck = true;
-    library_await(&parent_may_return);
+    library_count_and_await(&parent_is_stuck, &parent_may_return);
     waits();
 }
 

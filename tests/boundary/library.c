@@ -61,6 +61,12 @@ void library_await(_Atomic(int) *flag)
         nanosleep(&pause, NULL);
 }
 
+void library_count_and_await(_Atomic(int) *count, _Atomic(int) *flag)
+{
+    ++*count;
+    library_await(flag);
+}
+
 int library_read(int fd)
 {
     uint64_t word;

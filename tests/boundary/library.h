@@ -26,6 +26,9 @@ int library_accept(int fd);
 /* Returns once `*flag` is not 0, whatever signals arrive. */
 void library_await(_Atomic(int) *flag);
 
+/* The same after it has incremented `*count`. From then on a kill cannot find the caller in its own code. */
+void library_count_and_await(_Atomic(int) *count, _Atomic(int) *flag);
+
 /* Reads eight bytes. Returns 0 or errno. */
 int library_read(int fd);
 
