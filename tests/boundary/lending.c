@@ -229,6 +229,7 @@ static void starts_survivors(struct loan *loan)
 REAL_STORY(a_child_that_traps_exits_or_is_unlinked_delays_nothing, 1, "PRC-25")
 {
     scene_begin(starts_survivors, NULL, NULL);
+    EXPECT_SOON(is_waiting(scene.parent)); /* it has unlinked its child */
     es_send_exit(scene.parent, es_am_kill);
     expect_down();
     EXPECT(scene.is_released);
