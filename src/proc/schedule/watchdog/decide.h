@@ -75,7 +75,7 @@ struct esi_watch_sample {
 struct esi_watch_state {
     uint32_t slice; /* of the last sample */
     bool is_reported;
-    bool must_end; /* the signal that waits since `kill_since_ns` ends the process */
+    bool must_end;         /* the signal that waits since `kill_since_ns` ends the process */
     uint8_t overdue_stage; /* of that signal, after the grace period of a deferred kill */
     bool is_asked_for_place;
     bool has_computed; /* without /proc: the processor time had grown at `checked_at_ns` */
