@@ -15,7 +15,7 @@ help:
 	@echo 'make test-long   all with every repetition in full, and with the newest compilers'
 	@echo 'make test-bare   the commands of the README on a bare Debian 12 and 13, as an ordinary user'
 	@echo 'make coverage    the lines that no test runs; SUITES="entity table" and FOLDERS=src/entity limit it'
-	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all tables, in about an hour'
+	@echo 'make bench       compare with Erlang, Go and Tokio, in under 15 minutes; ALL=1 measures all, in over an hour'
 	@echo 'make soak        50,000 calls and twenty minutes of faults; writes build/soak.md'
 	@echo 'make install     build for release and install (PREFIX=$(PREFIX), DESTDIR=$(DESTDIR))'
 	@echo 'make package     Debian packages and a source archive, in build/package'
@@ -45,13 +45,16 @@ test-bare:
 coverage:
 	@scripts/coverage $(FOLDERS) $(addprefix --suite=,$(SUITES))
 
-# PUBLISH=1 writes the results into bench/README.md and README.md. They come from one run, so it implies ALL=1.
+# PUBLISH=1 measures the tables of bench/README.md, and writes them. They come from one run, so it never measures only some.
 bench:
 	@scripts/setup.sh bench
 ifneq ($(filter-out 0,$(PUBLISH)),)
 	@bench/readme-bench
 else ifneq ($(filter-out 0,$(ALL)),)
-	@bench/readme-bench --print
+	@scripts/bench.sh
+	@python3 bench/report.py
+	@set -e; for name in cores entities exchange features http kv libraries upgrade; do scripts/bench-$$name; done
+	@scripts/moved-lines
 else
 	@scripts/bench.sh --main
 	@scripts/bench-http --main
