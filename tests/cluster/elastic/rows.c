@@ -86,6 +86,14 @@ TEST(test_another_format_is_rejected)
     assert_false(esi_seat_decode(1, es_bytes(bytes, sizeof seat_of_format_1), &seat));
 }
 
+TEST(test_a_seat_whose_name_cannot_be_an_atom_is_rejected)
+{
+    struct esi_seat seat;
+    memcpy(bytes, seat_of_format_1, sizeof seat_of_format_1);
+    bytes[sizeof seat_of_format_1 - 1] = 0xff;
+    assert_false(esi_seat_decode(1, es_bytes(bytes, sizeof seat_of_format_1), &seat));
+}
+
 /* Each input has memory of its exact size, so that a sanitizer sees a read past its end. */
 TEST(test_bytes_that_are_read_as_a_row_are_written_back_unchanged)
 {

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include "base/utf8.h"
 
 enum { FENCE_OFFSET = 1, NO_OWNER = 255 };
 
@@ -121,7 +122,7 @@ bool esi_seat_decode(int64_t version, es_bin bytes, struct esi_seat *out)
     if (r.has_failed || r.rest.size == 0 || r.rest.size >= sizeof out->name)
         return false;
     memcpy(out->name, r.rest.data, r.rest.size);
-    return strlen(out->name) == r.rest.size;
+    return strlen(out->name) == r.rest.size && esi_utf8_is_valid(out->name, r.rest.size);
 }
 
 bool esi_shard_map_decode(int64_t version, es_bin bytes, int shard_count, struct esi_shard_map *out)
