@@ -13,10 +13,15 @@ COPIED = ['meson_options.txt', 'scripts/test.sh', *(f'tests/support/{name}' for 
 STUBS = ['scripts/setup.sh', 'tests/surroundings/run', 'tests/support/cases-missing']
 SELECTION = r'''
 release = 'release'
+passed_ci = 'passed'
 only_in_test_all = ['lat.r']
 asan_only_in_test_long = ['more']
 [not_in_ci]
 tree = ['again']
+[[in_ci_if_changed]]
+tests = 'feature/.*'
+parts = ['tree']
+files = ['feature']
 [[inputs]]
 tests = 'check/(.*)'
 files = ['\1.patch']
@@ -52,6 +57,16 @@ class Parts(unittest.TestCase):
         return os_process.output(self.root / 'scripts/test.sh', *parts, status=status, timeout=None,
                                  env={**os.environ, 'ES_TEST_ROUNDS': str(rounds), 'ES_TEST_ONLY': ''})
 
+    def commit_as(self, branch):
+        git = 'git', '-C', self.root, '-c', 'user.name=test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgsign=false'
+        self.write('.gitignore', 'build\n')
+        for arguments in (['init'], ['add', '.'], ['commit', '-m', branch], ['branch', branch]):
+            os_process.run(*git, *arguments)
+
+    def chosen(self, *options):
+        os_process.run('tests/support/choose-tests', 'build/gcc', 'build/chosen', *options, cwd=self.root)
+        return sorted((self.root / 'build/chosen.tests').read_text().splitlines())
+
     def test_make_test_builds_only_what_it_needs_and_the_rest_follows(self):
         self.write('tests/meson.build', '\n'.join([
             "test('new one', executable('new', 'program.c'), suite: 'module')",
@@ -62,15 +77,28 @@ class Parts(unittest.TestCase):
         self.assertEqual({path.name for path in self.root.glob('build/gcc/tests/*') if path.is_file()}, {'new', 'unnamed'})
         self.assertRegex(output, r'\ngcc( +\d+){4}\n(?s:.*)\n +\d+\.\d +\d+\.\d  new one  in gcc\n\n1 passed, 0 failed\n$')
         self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
-        os_process.run('tests/support/choose-tests', 'build/gcc', 'build/asan', '--short-asan', cwd=self.root)
-        self.assertEqual(sorted((self.root / 'build/asan.tests').read_text().splitlines()), ['later', 'new one'])
+        self.assertEqual(self.chosen('--short-asan'), ['later', 'new one'])
 
     def test_ci_leaves_a_listed_test_out_of_that_part_alone(self):
         self.write('tests/meson.build', '\n'.join(f"test('{name}', find_program('true'), suite: 'all')" for name in ('again', 'once')))
         self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
         for part, names in (('tree', ['once']), ('asan', ['again', 'once'])):
-            os_process.run('tests/support/choose-tests', 'build/gcc', 'build/ci', '--ci', part, cwd=self.root)
-            self.assertEqual((self.root / 'build/ci.tests').read_text().splitlines(), names)
+            self.assertEqual(self.chosen('--ci', part), names)
+
+    def test_ci_skips_the_tests_of_a_feature_only_while_its_files_are_unchanged(self):
+        both = ['feature/a', 'other']
+        self.write('tests/meson.build', '\n'.join(f"test('{name}', find_program('true'), suite: 'all')" for name in both))
+        self.write('feature/a.c', '')
+        self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
+        self.assertEqual(self.chosen('--ci', 'tree'), both)  # without a history
+        self.commit_as('passed')
+        self.write('elsewhere.c', '')
+        self.assertEqual(self.chosen('--ci', 'tree'), ['other'])
+        self.assertEqual((self.root / 'build/chosen.unchanged').read_text(), 'feature/a\n')
+        for options in [], ['--ci', 'asan'], ['--ci', 'tree', '--unchanged-too']:
+            self.assertEqual(self.chosen(*options), both)
+        self.write('feature/a.c', 'changed\n')
+        self.assertEqual(self.chosen('--ci', 'tree'), both)
 
     def test_only_a_missed_measurement_is_repeated_and_a_hang_shows_its_stacks(self):
         self.write('tests/meson.build', '\n'.join([
@@ -92,11 +120,8 @@ class Parts(unittest.TestCase):
         for name in names[:3]:
             self.write(f'{name}.patch', f'+++ b/{name}.c\n')
             self.write(f'{name}.c', '')
-        self.write('.gitignore', 'build\n')
         self.assertRegex(self.run_parts('gcc'), r'\n5 passed, 0 failed\n$')  # without a history
-        git = 'git', '-C', self.root, '-c', 'user.name=test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgsign=false'
-        for arguments in (['init'], ['add', '.'], ['commit', '-m', 'release'], ['branch', 'release']):
-            os_process.run(*git, *arguments)
+        self.commit_as('release')
         for name in ('own_change.patch', 'patched_change.c', 'new.patch'):
             self.write(name, 'changed\n')
         self.assertRegex(self.run_parts('gcc'), r'\n4 passed, 0 failed, 1 skipped\n$')
