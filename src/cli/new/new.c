@@ -25,7 +25,7 @@ static const char usage[] =
     "39\n"
     "letters, digits, - or _. In lower case, and with _ for -, it names the application and its node.";
 static const char notes[] =
-    "  server    a server that holds state and answers calls\n"
+    "  server    a server that holds state and replies to calls\n"
     "  tcp       the same behind a listener, with a line-based protocol\n"
     "  http      a JSON API on SQLite or PostgreSQL, with a process for each request\n"
     "  chat      rooms in a browser, by WebSocket, on one node or several\n"

@@ -132,8 +132,8 @@ function onSubmit(form, action) {
 }
 
 onSubmit($('login'), async form => {
-  const answer = await fetch('/login', {method: 'POST', body: new URLSearchParams(new FormData(form))});
-  $('error').textContent = await answer.text();
+  const response = await fetch('/login', {method: 'POST', body: new URLSearchParams(new FormData(form))});
+  $('error').textContent = await response.text();
   enter();
 });
 onSubmit($('join'), form => {

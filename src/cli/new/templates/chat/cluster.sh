@@ -4,7 +4,7 @@
 set -eu
 
 # Debian keeps the server's programs out of PATH.
-for folder in /usr/lib/postgresql/*/bin; do PATH=$folder:$PATH; done
+for directory in /usr/lib/postgresql/*/bin; do PATH=$directory:$PATH; done
 command -v initdb >/dev/null || { echo 'PostgreSQL is missing: sudo apt install postgresql' >&2; exit 1; }
 
 # The server listens only on a socket in this directory. It cannot run as root.

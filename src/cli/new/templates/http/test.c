@@ -83,7 +83,7 @@ static void test_a_wrong_request_gets_its_cause(void)
     expect_raw("POST /items HTTP/1.0\r\nContent-Length: 2000000\r\n\r\n", 413, "more than 1048576 bytes");
 }
 
-static void test_deep_json_is_refused(void)
+static void test_deep_json_is_rejected(void)
 {
     char body[3000] = "";
     memset(body, '[', sizeof body - 1);
@@ -117,7 +117,7 @@ ES_MAIN(args)
     test_a_body_may_begin_with_a_byte_order_mark();
     test_a_name_is_data_and_is_unique();
     test_a_wrong_request_gets_its_cause();
-    test_deep_json_is_refused();
+    test_deep_json_is_rejected();
     es_must(es_application_stop("my_app", ES_INFINITY));
     puts("all tests passed");
 }
