@@ -1,6 +1,6 @@
 #!/bin/sh
 # tests/package/templates.sh - with an installed Engset, each template of `engset new` passes its tests and makes a release.
-# Those that serve HTTP also run, as a plain and as a guarded build.
+# Those in C also run, and those that serve HTTP do so as a plain and as a guarded build.
 #
 # It installs with sudo what the projects' own pages ask for: run it on a bare Debian that you can throw away.
 set -eu
@@ -37,6 +37,24 @@ serves() {
     echo "the template $1 runs with GUARDED=$3"
 }
 
+# counts TEMPLATE [ARGS] - `make run` starts the project's counter, which replies to a call.
+counts() {
+    : >output
+    make -C "my_$1" run ARGS="${2:-}" >>output 2>&1 &
+    for _ in $(seq 1200); do
+        ! grep -q 'takes commands' output || break
+        sleep 0.1
+    done
+    reply=$(engset call "my_$1" counter '{add, 2}') || reply=
+    engset stop "my_$1" >/dev/null || reply=
+    if ! wait $! || [ "$reply" != '{ok,2}' ]; then
+        cat output >&2
+        echo "templates.sh: the counter of the template $1 should reply {ok,2}, and stop" >&2
+        exit 1
+    fi
+    echo "the template $1 runs"
+}
+
 passes server '200 seeds passed'
 passes tcp '200 seeds passed'
 passes http 'all tests passed'
@@ -47,6 +65,8 @@ port=28080
 while grep -qs ":$(printf %04X $port) " /proc/net/tcp /proc/net/tcp6; do
     port=$((port + 1))
 done
+counts server
+counts tcp "--set my_tcp.listen=127.0.0.1:$port"
 for guarded in 0 1; do
     serves http /health $guarded
     serves chat / $guarded
