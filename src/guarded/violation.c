@@ -127,7 +127,7 @@ void esi_violation_of_free(const char *function, uintptr_t address, struct esi_v
     const struct esi_stack_span stack = esi_runtime.stack();
     struct esi_heap_block block;
     struct esi_variable variable;
-    *out = (struct esi_violation){.error = "invalid free", .object = "not a block from malloc()"};
+    *out = (struct esi_violation){.error = "invalid free", .object = "no block of malloc()"};
     WRITE(out->access, "%s() of 0x%" PRIxPTR, function, address);
     if (address >= stack.low && address < stack.high) {
         WRITE(out->object, "a local variable");
