@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "quiet_watchdog.h"
 #include "waiting.h"
 #include "proc/process/own.h"
 #include "platform/bare.h"

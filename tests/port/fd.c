@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "quiet_watchdog.h"
 #include "waiting.h"
 #include "platform/poller.h"
 #include "port/descriptor.h"

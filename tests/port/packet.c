@@ -3,6 +3,7 @@
 #include <poll.h>
 #include "base/fail.h"
 #include "platform/os.h"
+#include "quiet_watchdog.h"
 #include "streams.h"
 
 ES_ATOMS(tcp, tcp_closed, tcp_error, tcp_passive, emsgsize, result);

@@ -10,6 +10,7 @@
 #include "platform/thread.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
+#include "quiet_watchdog.h"
 #include "streams.h"
 #include "platform/bare.h"
 
@@ -103,13 +104,7 @@ static void reuse(int fd)
 {
     if (fd == number)
         return;
-    /* The watchdog may have the number for a moment, to read /proc. */
-    int copy = fcntl(fd, F_DUPFD_CLOEXEC, number);
-    for (const int64_t deadline_ns = soon(); copy != number && es_now_ns() < deadline_ns;) {
-        close(copy);
-        copy = fcntl(fd, F_DUPFD_CLOEXEC, number);
-    }
-    EXPECT_INT(copy, number);
+    EXPECT_INT(fcntl(fd, F_DUPFD_CLOEXEC, number), number);
     close(fd);
 }
 
@@ -264,11 +259,8 @@ REAL_STORY(a_close_after_a_hand_over_counts_for_the_new_owner, 1, "")
 
 REAL_STORY(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered, 1, "")
 {
-    /* Mostly one number, but the watchdog may have that for a moment. */
-    uint64_t numbers = 0;
     for (int i = 0; i < 100; i++) {
         number = own_root();
-        numbers |= UINT64_C(1) << number % 64;
         close(number);
     }
     struct esi_process *self = esi_enter();
@@ -278,7 +270,7 @@ REAL_STORY(a_closed_descriptor_is_neither_given_nor_closed_nor_remembered, 1, ""
         record_count++;
     }
     esi_leave();
-    EXPECT_INT(record_count, __builtin_popcountll(numbers));
+    EXPECT_INT(record_count, 1);
     reuse(open("/", O_RDONLY | O_CLOEXEC));
     EXPECT_INT(es_fd_give(number, es_spawn(waits)), ES_ENOTFOUND);
     EXPECT_INT(es_close(number), ES_ENOTFOUND);

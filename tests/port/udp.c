@@ -6,6 +6,7 @@
 #include "base/fail.h"
 #include "descriptors.h"
 #include "platform/os.h"
+#include "quiet_watchdog.h"
 #include "waiting.h"
 
 ES_ATOMS(tick, sent, counted);

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 #include <engset/external.h>
+#include "quiet_watchdog.h"
 #include "watch.h"
 
 static struct end end;

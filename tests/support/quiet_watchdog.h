@@ -1,4 +1,5 @@
-/* tests/support/quiet_watchdog.h - keeps the watchdog from taking a descriptor in a test that counts the free ones.
+/* tests/support/quiet_watchdog.h - keeps the watchdog from taking a descriptor. It is for a test that counts the free
+ * ones, or that expects a closed number to stay free until the test opens it again.
  *
  * The watchdog reads files about a thread that seems to be blocked, which on a loaded machine can be at any time.
  * Here it finds none, as on a system without /proc. One file of a program may include this. */
