@@ -252,6 +252,7 @@ static bool is_lack(int code)
 /* Returns a descriptor, or -errno. */
 static int accept_now(int listener, es_address *peer)
 {
+    esi_spare_restore();
     for (;;) {
         peer->length = sizeof peer->storage;
         int fd = esi_os_accept4(listener, (struct sockaddr *)&peer->storage, &peer->length,

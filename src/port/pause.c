@@ -5,6 +5,7 @@
  * again after 100 ms. */
 #include "port/pause.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -71,11 +72,26 @@ void esi_pause_log(int listener)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards `spare` and `keepers` */
 static int spare = -1, keepers;
+/* No descriptor was free for `spare`. relaxed: it is written under the lock, and read without it as a hint. */
+static _Atomic(bool) is_spare_missing;
 
 static void reopen(void)
 {
-    if (spare < 0 && keepers > 0)
+    bool is_missing = false;
+    if (spare < 0 && keepers > 0) {
         spare = open("/dev/null", O_RDONLY | O_CLOEXEC);
+        is_missing = spare < 0 && (errno == EMFILE || errno == ENFILE);
+    }
+    atomic_store_explicit(&is_spare_missing, is_missing, memory_order_relaxed);
+}
+
+void esi_spare_restore(void)
+{
+    if (!atomic_load_explicit(&is_spare_missing, memory_order_relaxed))
+        return;
+    pthread_mutex_lock(&lock);
+    reopen();
+    pthread_mutex_unlock(&lock);
 }
 
 void esi_spare_keep(void)

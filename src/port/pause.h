@@ -9,6 +9,10 @@
 void esi_spare_keep(void);
 void esi_spare_release(void);
 
+/* Opens the spare descriptor if none was free before. Another thread may take its number while
+ * esi_spare_turn_away() uses it. Call this before each accept(2), which would take the next free one. */
+void esi_spare_restore(void);
+
 /* Logs that no descriptor was left for `listener`. */
 void esi_pause_log(int listener);
 

@@ -188,6 +188,7 @@ REAL_STORY(a_listener_without_descriptors_closes_new_connections_and_goes_on, 1,
     setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)next + 1, before.rlim_max});
     EXPECT_INT(rest_of(dial(listener)), 0);
     setrlimit(RLIMIT_NOFILE, &before);
+    EXPECT_INT(connections(listener), 0); /* it replies when it has stopped closing new connections */
     EXPECT_ECHO(dial(listener), "a\n");
 }
 

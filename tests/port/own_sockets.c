@@ -79,14 +79,11 @@ REAL_STORY(several_processes_accept_from_a_socket_of_the_program, 1, "")
     in_all_ways(accepts);
 }
 
-REAL_STORY(a_listener_that_blocks_turns_clients_away_when_no_descriptor_is_left, 1, "")
+/* The listener must block. Only then does es_accept() wait for another process that turns clients away. */
+static void expect_client_is_turned_away(int listener, es_address at)
 {
     struct rlimit before;
-    es_address at;
     char byte;
-    nonblocking = 0;
-    is_owned = true;
-    const int listener = own_listener(&at);
     until_it_waits(es_spawn(acceptor_main, ES_TUPLE(es_self(), listener)));
     const int next = dup(STDERR_FILENO);
     close(next);
@@ -98,6 +95,35 @@ REAL_STORY(a_listener_that_blocks_turns_clients_away_when_no_descriptor_is_left,
                ES_ETIMEOUT); /* it comes after the last one that was turned away */
     EXPECT(es_connect(&at, soon()) >= 0);
     EXPECT(got(accepted));
+}
+
+REAL_STORY(a_listener_that_blocks_turns_clients_away_when_no_descriptor_is_left, 1, "")
+{
+    es_address at;
+    nonblocking = 0;
+    is_owned = true;
+    const int listener = own_listener(&at);
+    expect_client_is_turned_away(listener, at);
+}
+
+/* The spare descriptor is closed after the first pause, and cannot be opened again, as if another thread had taken
+ * its number. */
+REAL_STORY(a_listener_that_has_lost_its_spare_descriptor_opens_another, 1, "")
+{
+    enum { THREE_PAUSES_MS = 300 };
+    struct rlimit before;
+    es_address at;
+    nonblocking = 0;
+    is_owned = true;
+    const int listener = own_listener(&at);
+    EXPECT_INT(es_accept(listener, NULL, 0), ES_ETIMEOUT); /* opens the spare descriptor */
+    EXPECT(es_connect(&at, soon()) >= 0);
+    getrlimit(RLIMIT_NOFILE, &before);
+    setrlimit(RLIMIT_NOFILE, &(struct rlimit){(rlim_t)listener, before.rlim_max});
+    EXPECT_INT(es_accept(listener, NULL, in_ms(THREE_PAUSES_MS)), ES_ETIMEOUT);
+    setrlimit(RLIMIT_NOFILE, &before);
+    EXPECT(es_accept(listener, NULL, soon()) >= 0);
+    expect_client_is_turned_away(listener, at);
 }
 
 /* ---- reading and writing ---- */
