@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
+#include "base/stdio_fd.h"
 #include "guarded/shadow.h"
 
 enum { NUMBERS = 1 << 16, CLOSERS = 3, PASS_COUNTS = 1024 };
@@ -188,7 +189,7 @@ ESI_EXPORTED int close(int fd)
 
 ESI_EXPORTED int fclose(FILE *file)
 {
-    descriptor_note_close(file->_fileno);
+    descriptor_note_close(esi_stdio_fd(file));
     return NEXT(fclose)(file);
 }
 

@@ -116,6 +116,24 @@ REAL_STORY(a_library_owns_only_after_es_contain, 1, "")
     close(fds[0]);
 }
 
+/* glibc leaves in `_fileno` what malloc() has returned. */
+static void closes_stream_in_memory(void)
+{
+    char *text;
+    size_t size;
+    fds[0] = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    FILE *file = open_memstream(&text, &size);
+    file->_fileno = fds[0];
+    EXPECT_INT(fclose(file), 0);
+    free(text);
+}
+
+REAL_STORY(fclose_of_a_stream_in_memory_leaves_each_descriptor_owned, 1, "")
+{
+    run(closes_stream_in_memory);
+    EXPECT(!is_open(fds[0]));
+}
+
 static void *thread_resizes(void *unused)
 {
     blocks[0] = realloc(blocks[0], 5000);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 #include <unistd.h>
+#include "base/stdio_fd.h"
 #include "base/uninterrupted.h"
 #include "platform/bare.h"
 #include "platform/thread.h"
@@ -93,7 +94,7 @@ static ESI_CHECK_CODE int closes_close(int fd)
 static ESI_CHECK_CODE int closes_fclose(FILE *file)
 {
     const uint32_t before = esi_uninterrupted_begin();
-    const int fd = file->_fileno;
+    const int fd = esi_stdio_fd(file);
     esi_uninterrupted_end(before);
     esi_closes_note(fd);
     return ((int (*)(FILE *))original_fclose)(file);
