@@ -1,6 +1,6 @@
 /* port/adopt.h - finds out what a descriptor is that the program has made itself, and fills in its record.
  *
- * If a process owns the descriptor, the record holds until it is closed. Otherwise nothing tells of a close, so each
+ * If a process owns the descriptor, the record holds until it is closed. Otherwise a close may go unnoticed, so each
  * call adopts the descriptor again. Call from: the process itself, in the runtime. */
 #ifndef PORT_ADOPT_H
 #define PORT_ADOPT_H

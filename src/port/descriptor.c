@@ -411,6 +411,17 @@ static void claim_closing(int fd)
         d->tracking = ESI_TRACKING_LOST;
 }
 
+static int claim_next_stream(int first, int last)
+{
+    for (int fd = first; fd <= last && fd < BLOCK_SIZE * BLOCK_COUNT;) {
+        const struct esi_descriptor *d = esi_descriptor_find(fd);
+        if (d && d->stream)
+            return fd;
+        fd += d ? 1 : BLOCK_SIZE - fd % BLOCK_SIZE;
+    }
+    return -1;
+}
+
 static void claim_owned(int fd, uint64_t process)
 {
     struct esi_descriptor *d = esi_descriptor_find(fd);
@@ -458,6 +469,7 @@ __attribute__((constructor(150))) static void descriptor_register(void)
     esi_claim_hooks = (struct esi_claim_hooks){.closing = claim_closing,
                                                .is_awaited = claim_is_awaited,
                                                .closing_awaited = claim_closing_awaited,
+                                               .next_stream = claim_next_stream,
                                                .owned = claim_owned,
                                                .unwatch = claim_unwatch,
                                                .gone = claim_gone};

@@ -31,6 +31,11 @@ static int by_closedir(int fd)
     return closedir(fdopendir(fd));
 }
 
+static int by_close_range(int fd)
+{
+    return close_range((unsigned)fd, (unsigned)fd, 0);
+}
+
 /* The runtime does not notice this one. */
 static int by_system_call(int fd)
 {
@@ -335,4 +340,71 @@ REAL_STORY(a_process_that_waits_learns_of_the_close_when_the_owner_ends, 1, "")
     owner_end(owner);
     EXPECT(got(ES_TUPLE(received, (int)ES_ECLOSED)));
     EXPECT_INT(waiters_now(), 0);
+}
+
+/* ---- streams without an owner ---- */
+
+/* Opens a FIFO without an owner, and leaves the line "b" in its buffer. */
+static int fifo_read_ahead(char path[static 64])
+{
+    char line[8];
+    snprintf(path, 64, "/tmp/engset-fifo-%d", (int)getpid());
+    EXPECT_INT(mkfifo(path, 0600), 0);
+    const int fd = open(path, O_RDWR | O_CLOEXEC);
+    EXPECT_INT(write(fd, "a\nb\n", 4), 4);
+    EXPECT_INT(es_packet(fd, ES_PACKET_LINE, 0), ES_OK);
+    EXPECT_INT(es_read_packet(fd, line, sizeof line, soon()), 2);
+    return fd;
+}
+
+/* Device and inode do not tell the two apart. A new FIFO may also get the inode of a removed one. */
+REAL_STORY(a_fifo_that_is_opened_again_has_nothing_of_the_closed_one, 1, "")
+{
+    int (*const closers[])(int) = {by_close, by_close_range};
+    for (size_t i = 0; i < sizeof closers / sizeof *closers; i++) {
+        char path[64], line[8];
+        const int fd = fifo_read_ahead(path);
+        EXPECT_INT(closers[i](fd), 0);
+        EXPECT_INT(open(path, O_RDWR | O_CLOEXEC), fd);
+        EXPECT_INT(unlink(path), 0);
+        EXPECT_INT(es_read(fd, line, sizeof line, 0), ES_ETIMEOUT);
+        EXPECT_INT(es_read_packet(fd, line, sizeof line, 0), ES_EINVAL);
+        EXPECT_INT(close(fd), 0);
+    }
+}
+
+REAL_STORY(a_stream_keeps_its_data_when_dup2_gives_it_the_same_file, 1, "")
+{
+    char path[64], line[8];
+    const int fd = fifo_read_ahead(path), copy = dup(fd);
+    EXPECT_INT(unlink(path), 0);
+    EXPECT_INT(dup2(copy, fd), fd);
+    EXPECT_INT(close(copy), 0);
+    EXPECT_INT(es_read_packet(fd, line, sizeof line, 0), 2);
+    EXPECT_INT(close(fd), 0);
+}
+
+/* ---- streams in memory ---- */
+
+/* glibc leaves in `_fileno` what malloc() has returned. */
+static void close_memory_stream(int leftover)
+{
+    char *text;
+    size_t size;
+    FILE *file = open_memstream(&text, &size);
+    file->_fileno = leftover;
+    EXPECT_INT(fclose(file), 0);
+    free(text);
+}
+
+REAL_STORY(fclose_of_a_stream_in_memory_concerns_no_descriptor, 1, "")
+{
+    char path[64], line[8];
+    const int owned = own_root(), unowned = fifo_read_ahead(path);
+    EXPECT_INT(unlink(path), 0);
+    close_memory_stream(owned);
+    close_memory_stream(unowned);
+    EXPECT_INT(es_close(owned), ES_OK);
+    EXPECT_INT(es_read_packet(unowned, line, sizeof line, 0), 2);
+    EXPECT_INT(close(unowned), 0);
 }

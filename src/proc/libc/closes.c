@@ -51,8 +51,21 @@ static bool closes_concern_waiters(int fd)
            !esi_fork_is_copy();
 }
 
+/* A stream may have no owner. Its inode does not reveal the close if a FIFO is opened again. */
+static void closes_note_streams(int first, int last)
+{
+    if (!esi_claim_hooks.next_stream)
+        return;
+    int fd = esi_claim_hooks.next_stream(first, last);
+    if (fd < 0 || !esi_closes_are_ours())
+        return;
+    for (; fd >= 0; fd = esi_claim_hooks.next_stream(fd + 1, last))
+        esi_claim_hooks.closing(fd);
+}
+
 void esi_closes_note(int fd)
 {
+    closes_note_streams(fd, fd);
     if (closes_concern_owner(fd))
         esi_fd_void_claim(fd);
     if (closes_concern_waiters(fd))
@@ -64,6 +77,7 @@ static void closes_note_range(unsigned first, unsigned last, int flags)
 {
     if (flags != 0 || first > INT_MAX)
         return;
+    closes_note_streams((int)first, (int)MIN(last, INT_MAX));
     for (int fd = esi_fd_next_claimed((int)first); fd >= 0 && (unsigned)fd <= last;
          fd = esi_fd_next_claimed(fd + 1))
         esi_closes_note(fd);

@@ -19,6 +19,9 @@ struct esi_claim_hooks {
     void (*closing)(int fd);
     bool (*is_awaited)(int fd);      /* does a process wait for it? Async-signal-safe */
     void (*closing_awaited)(int fd); /* as `closing`, for such a one that is still open */
+    /* Returns the lowest number in the range that has a framing or data that were read ahead, or -1.
+     * Async-signal-safe. */
+    int (*next_stream)(int first, int last);
     /* The others are called in the runtime. */
     void (*owned)(int fd, uint64_t process); /* by es_own_fd() */
     /* Takes `fd` out of the poller. True: the poller had this very file, so it has not been closed. */
