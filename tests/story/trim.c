@@ -279,8 +279,10 @@ REAL_STORY(an_idle_node_stops_trimming, 1, "")
 
 int main(void)
 {
-    if (ESI_ASAN)
-        return 77; /* the blocks are malloc's there */
+    if (ESI_ASAN) {
+        puts("skipped: with AddressSanitizer, the blocks come from malloc()");
+        return 77;
+    }
     esi_trim_every_ns = 20 * ESI_NS_PER_MS;
     return run_all_tests(NULL, NULL);
 }
