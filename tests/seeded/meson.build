@@ -5,6 +5,7 @@ if cc.get_id() == 'gcc' and get_option('b_sanitize') == 'none' and patch_program
     test('seeded/bugs/' + name, find_program('./run'),
       args: ['--objects', meson.project_build_root(), name], suite: 'seeded', timeout: 900)
   endforeach
+  test('seeded/copy', find_program('./test_copy.py'), depends: no_build, suite: 'seeded')
   # checks/ has bugs that an assertion of src/proc/ must stop. They need a build with all assertions on, which the long run alone makes.
   test('seeded/fits', find_program('./run'), args: '--fits', depends: no_build, suite: 'seeded')
   if get_option('rounds') == 1
