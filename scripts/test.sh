@@ -60,6 +60,9 @@ mkdir -p build/bin
 ln -sfn "$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')" build/bin/python3
 PATH=$PWD/build/bin:$PATH
 
+# Some tests copy the source tree, and fail if a file disappears meanwhile. Python writes its cache through temporary files.
+export PYTHONDONTWRITEBYTECODE=1
+
 read -ra module_suites <<<"$(sed -n "/^module_names *=/{s/.*\[//; s/[]',]//g; p}" src/meson.build) tls http sql cli story"
 
 cores=$(nproc)

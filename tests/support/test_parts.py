@@ -55,7 +55,7 @@ class Parts(unittest.TestCase):
 
     def run_parts(self, *parts, status=0, rounds=100):
         return os_process.output(self.root / 'scripts/test.sh', *parts, status=status, timeout=None,
-                                 env={**os.environ, 'ES_TEST_ROUNDS': str(rounds), 'ES_TEST_ONLY': ''})
+                                 env={**os.environ, 'ES_TEST_ROUNDS': str(rounds), 'ES_TEST_ONLY': '', 'PYTHONDONTWRITEBYTECODE': ''})
 
     def commit_as(self, branch):
         git = 'git', '-C', self.root, '-c', 'user.name=test', '-c', 'user.email=test@localhost', '-c', 'commit.gpgsign=false'
@@ -78,6 +78,13 @@ class Parts(unittest.TestCase):
         self.assertRegex(output, r'\ngcc( +\d+){4}\n(?s:.*)\n +\d+\.\d +\d+\.\d  new one  in gcc\n\n1 passed, 0 failed\n$')
         self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
         self.assertEqual(self.chosen('--short-asan'), ['later', 'new one'])
+
+    def test_python_writes_no_cache_into_the_source_tree(self):
+        self.write('tests/module.py', '')
+        self.write('tests/imports.py', '#!/usr/bin/env python3\nimport module\n')
+        self.write('tests/meson.build', "test('imports', find_program('imports.py'))")
+        self.assertRegex(self.run_parts('gcc'), r'\n1 passed, 0 failed\n$')
+        self.assertEqual(list(self.root.glob('tests/**/__pycache__')), [])
 
     def test_ci_leaves_a_listed_test_out_of_that_part_alone(self):
         self.write('tests/meson.build', '\n'.join(f"test('{name}', find_program('true'), suite: 'all')" for name in ('again', 'once')))
