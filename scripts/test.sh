@@ -99,7 +99,8 @@ configure() { # FOLDER OPTION...
     fi
     # A folder that an interrupted run left half configured is in the way.
     [ -f "build/$build/build.ninja" ] || rm -rf "build/$build"
-    meson setup "build/$build" "${source_folder[@]}" "$@"
+    # When Meson probes lld, a temporary file appears in the working directory. Tests may be copying the source tree.
+    env -C build meson setup "$build" "$PWD/$source_folder" "$@"
 }
 
 # A program of its own that has these sources as a subproject, in build/program.
@@ -116,7 +117,7 @@ asan_library() {
 
 # How a BUILD is made and tested: sets the variables below.
 describe() { # BUILD
-    build=$1 compiler=gcc source_folder=() options=(-Drounds="$rounds" -Dhouse=disabled) select=() wrap=()
+    build=$1 compiler=gcc source_folder=. options=(-Drounds="$rounds" -Dhouse=disabled) select=() wrap=()
     folder=$1 test_wrapper=
     targets=() # besides those that choose-tests finds
     case $build in
@@ -152,7 +153,7 @@ describe() { # BUILD
             select=(--only-needed --suite threads) targets=(thread_tests) wrap=("${plain_addresses[@]}") ;;
         minimal)
             write_program
-            source_folder=(build/program) options=(--wrap-mode=forcefallback -Dauto_features=disabled -Dc_args=-g0) ;;
+            source_folder=build/program options=(--wrap-mode=forcefallback -Dauto_features=disabled -Dc_args=-g0) ;;
         check)
             options+=(-Dtests=enabled -Dexamples=disabled -Doptimization=1 -Dc_args=-fno-var-tracking)
             targets=(src/libengset.a)

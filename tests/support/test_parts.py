@@ -2,6 +2,7 @@
 """test_parts.py - scripts/test.sh builds, runs, skips and repeats the right tests, here those of a small project."""
 import os
 import pathlib
+import shutil
 import tempfile
 import unittest
 
@@ -85,6 +86,13 @@ class Parts(unittest.TestCase):
         self.write('tests/meson.build', "test('imports', find_program('imports.py'))")
         self.assertRegex(self.run_parts('gcc'), r'\n1 passed, 0 failed\n$')
         self.assertEqual(list(self.root.glob('tests/**/__pycache__')), [])
+
+    def test_the_probes_of_the_compiler_write_nothing_into_the_source_tree(self):
+        self.write('build/bin/gcc', f'#!/bin/sh\n[ "$1" = -Wl,--version ] && touch probe\nexec {shutil.which("gcc")} "$@"\n')
+        (self.root / 'build/bin/gcc').chmod(0o755)
+        self.write('tests/meson.build', "test('one', find_program('true'))")
+        self.run_parts('gcc')
+        self.assertEqual(list(self.root.rglob('probe')), [self.root / 'build/probe'])
 
     def test_ci_leaves_a_listed_test_out_of_that_part_alone(self):
         self.write('tests/meson.build', '\n'.join(f"test('{name}', find_program('true'), suite: 'all')" for name in ('again', 'once')))
