@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 
 SKIPPED = 77
 
@@ -15,7 +16,7 @@ gc.disable()  # these scripts are short, and make millions of objects that live 
 
 def arguments():
     """(source root, build root) as Meson gives them."""
-    return pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2])
+    return pathlib.Path(sys.argv[1]).absolute(), pathlib.Path(sys.argv[2]).absolute()
 
 
 def modules(root):
@@ -50,6 +51,9 @@ def run(*command, **options):
     """Runs it; (status, what it said)."""
     if str(command[0]).startswith('clang'):  # with large pages for malloc() it takes a seventh less time
         options.setdefault('env', dict(os.environ, GLIBC_TUNABLES='glibc.malloc.hugetlb=1'))
+    # `meson setup` 1.0 rewrites Ninja's log in its working directory, which by default is the build that all tests share.
+    if os.path.basename(command[0]) == 'meson' and not options.get('cwd'):
+        options['cwd'] = tempfile.gettempdir()
     done = subprocess.run([str(word) for word in command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                           text=True, errors='replace', **options)
     return done.returncode, done.stdout

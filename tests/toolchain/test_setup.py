@@ -26,6 +26,13 @@ def test_another_c_library_gets_one_sentence(root: pathlib.Path, temp: pathlib.P
     return '' if status and len(errors) == 1 and 'needs Linux with glibc' in errors[0] else said
 
 
+def test_meson_does_not_run_in_the_directory_that_the_tests_share(_: pathlib.Path, temp: pathlib.Path) -> str:
+    (temp / 'meson').write_text('#!/bin/sh\npwd -P\n')
+    (temp / 'meson').chmod(0o755)
+    status, said = source_tree.run(temp / 'meson', 'setup')
+    return said if status or said == f'{pathlib.Path.cwd()}\n' else ''
+
+
 def test_the_message_of_a_failed_installation_is_shown(root: pathlib.Path, temp: pathlib.Path) -> str:
     """Here the one optional package of the build is missing, and cannot be had."""
     script = temp / 'setup.sh'
