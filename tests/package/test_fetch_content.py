@@ -40,7 +40,8 @@ install(TARGETS shared)
 
 def must(*command: object, **variables: str) -> str:
     env = {k: v for k, v in os.environ.items() if k not in ('CFLAGS', 'LDFLAGS', 'DESTDIR', 'MAKEFLAGS') and not k.startswith('GIT_')}
-    return os_process.output(*command, env={**env, **variables}, timeout=None)
+    # CMake runs `meson setup`, which must not work in the shared build directory: see run() in source_tree.py.
+    return os_process.output(*command, env={**env, **variables}, cwd=tempfile.gettempdir(), timeout=None)
 
 
 def make_repository(folder: pathlib.Path) -> None:
