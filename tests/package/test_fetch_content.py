@@ -40,7 +40,7 @@ install(TARGETS shared)
 
 def must(*command: object, **variables: str) -> str:
     env = {k: v for k, v in os.environ.items() if k not in ('CFLAGS', 'LDFLAGS', 'DESTDIR', 'MAKEFLAGS') and not k.startswith('GIT_')}
-    # CMake runs `meson setup`, which must not work in the shared build directory: see run() in source_tree.py.
+    # CMake runs `meson setup`, which rewrites Ninja's log in its working directory. Other tests may be copying that log.
     return os_process.output(*command, env={**env, **variables}, cwd=tempfile.gettempdir(), timeout=None)
 
 
