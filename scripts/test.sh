@@ -20,7 +20,7 @@
 #
 # Without a PART: all but `check`, whose tests the others run too. --rest follows `make test`: it runs the other parts,
 # and counts the tests of both. --ci does the same with `tree`, `asan` and `tsan`, without the tests that tests/selection.toml
-# lists under `not_in_ci` or, while their files are unchanged, `in_ci_if_changed`, and with one of the surroundings.
+# lists under `not_in_ci`, and with one of the surroundings.
 # The later builds are compiled with what the first one and the tests leave of the processor.
 # ES_TEST_ROUNDS=N  runs 1/N of the repetitions that the cases name (100). 1 is the long run, which has the suite `long`,
 #                   and also runs the checks whose inputs equal those of the last release (tests/selection.toml).

@@ -14,15 +14,10 @@ COPIED = ['meson_options.txt', 'scripts/test.sh', *(f'tests/support/{name}' for 
 STUBS = ['scripts/setup.sh', 'tests/surroundings/run', 'tests/support/cases-missing']
 SELECTION = r'''
 release = 'release'
-passed_ci = 'passed'
 only_in_test_all = ['lat.r']
 asan_only_in_test_long = ['more']
 [not_in_ci]
 tree = ['again']
-[[in_ci_if_changed]]
-tests = 'feature/.*'
-parts = ['tree']
-files = ['feature']
 [[inputs]]
 tests = 'check/(.*)'
 files = ['\1.patch']
@@ -100,19 +95,13 @@ class Parts(unittest.TestCase):
         for part, names in (('tree', ['once']), ('asan', ['again', 'once'])):
             self.assertEqual(self.chosen('--ci', part), names)
 
-    def test_ci_skips_the_tests_of_a_feature_only_while_its_files_are_unchanged(self):
+    def test_ci_runs_the_tests_of_a_feature_whichever_file_has_changed(self):
         both = ['feature/a', 'other']
         self.write('tests/meson.build', '\n'.join(f"test('{name}', find_program('true'), suite: 'all')" for name in both))
-        self.write('feature/a.c', '')
         self.assertRegex(self.run_parts('tree'), r'\n2 passed, 0 failed\n$')
-        self.assertEqual(self.chosen('--ci', 'tree'), both)  # without a history
-        self.commit_as('passed')
-        self.write('elsewhere.c', '')
-        self.assertEqual(self.chosen('--ci', 'tree'), ['other'])
-        self.assertEqual((self.root / 'build/chosen.unchanged').read_text(), 'feature/a\n')
-        for options in [], ['--ci', 'asan'], ['--ci', 'tree', '--unchanged-too']:
-            self.assertEqual(self.chosen(*options), both)
-        self.write('feature/a.c', 'changed\n')
+        self.commit_as('release')
+        self.assertEqual(self.chosen('--ci', 'tree'), both)
+        self.write('src/core.c', '')
         self.assertEqual(self.chosen('--ci', 'tree'), both)
 
     def test_only_a_missed_measurement_is_repeated_and_a_hang_shows_its_stacks(self):
