@@ -117,7 +117,8 @@ typedef struct es_http_spec {
      * 0.4.0. */
     bool finishes_callbacks;
     /* How long a handler may continue after its client has received 503 because of .request_ms, so that it
-     * can return from a call that times out, and free its resources. Its response is then dropped. */
+     * can finish its work, return its permits, and free its resources. Its response is then dropped.
+     * ES_INFINITY: it is never killed. A holder of a pthread lock gets up to 30 s more for its unlock. */
     int64_t grace_ms;
     /* Runs last in the process of each request, when the handler has returned. It does not run after a crash
      * or a kill. */

@@ -204,7 +204,10 @@ typedef struct es_node_info {
     int64_t handovers;     /* how often a spare thread took over from a process that blocked or computed */
     int64_t forced_kills;  /* processes that were killed while they computed */
     int dedicated_threads; /* those of `threads` that one process has to itself */
-    ESI_RESERVED(124);
+    /* The bytes from malloc() that crashed or killed processes have left, and that no code has freed since.
+     * Only a guarded build counts them. */
+    int64_t leaked_bytes;
+    ESI_RESERVED(112);
 } es_node_info;
 
 /* Writes the counters of the node to `*out`. Any thread. */

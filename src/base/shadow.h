@@ -94,6 +94,9 @@ struct esi_shadow {
     void (*clear)(uintptr_t low, uintptr_t high);
     void (*release)(uintptr_t low, uintptr_t high);
     bool (*has_coroutines)(void); /* has guarded code called makecontext()? */
+    /* Returns the lowest descriptor from `fd` on that the process has opened, and that is not known to be closed or
+     * to have another user; or -1. */
+    int (*next_opened)(uint64_t process, int fd);
     /* Allocates a block of ESI_KIND_RUNTIME, for free(). */
     void *(*alloc)(size_t bytes, bool is_zeroed);
     /* The same, and its free(), faster. Only one thread at a time passes the same `cache`, which is less than

@@ -1,4 +1,4 @@
-/* guarded/descriptors.c - records who opens and closes each descriptor, to find a second close().
+/* guarded/descriptors.c - records who opens and closes each descriptor, to find a second close() and leaks.
  *
  * All accesses are relaxed. A close is noted before its system call, and an open after its own, so the kernel orders
  * them. A hand-over is noted before the message is sent. */
@@ -27,6 +27,9 @@ static struct record {
     _Atomic(unsigned) close_count;
     struct call closers[CLOSERS];
 } records[NUMBERS];
+
+/* For the report of a leak: the process that has opened each number, until a close or a use by another process. */
+static _Atomic(uint64_t) holders[NUMBERS];
 
 static _Atomic(unsigned) pass_counts[PASS_COUNTS]; /* processes may share one */
 
@@ -69,9 +72,12 @@ static void record_forget_opener(struct record *record)
 void esi_descriptor_opened(int64_t fd, uintptr_t pc)
 {
     struct record *record = record_of(fd);
-    if (!record || LOAD(record->close_count) == 0)
+    if (!record)
         return;
     const uint64_t self = esi_runtime.process();
+    STORE(holders[fd], self);
+    if (LOAD(record->close_count) == 0)
+        return;
     fd_limit_raise((uint64_t)fd + 1);
     STORE(record->opener_passes, LOAD(pass_counts[self % PASS_COUNTS]));
     STORE(record->opener.pc, pc);
@@ -98,6 +104,18 @@ void esi_descriptor_used(int fd)
     const uint64_t opener = record ? LOAD(record->opener.process) : 0;
     if (opener && opener != esi_runtime.process())
         record_forget_opener(record);
+    const uint64_t holder = record ? LOAD(holders[fd]) : 0;
+    if (holder && holder != esi_runtime.process())
+        STORE(holders[fd], 0);
+}
+
+int esi_descriptor_next_opened(uint64_t process, int fd)
+{
+    for (; fd < NUMBERS; fd++) {
+        if (LOAD(holders[fd]) == process)
+            return fd;
+    }
+    return -1;
 }
 
 void esi_descriptors_may_pass(void)
@@ -177,7 +195,10 @@ int esi_libc_close(int fd) __asm__("__close"); /* dlsym() is not async-signal-sa
 
 static void descriptor_note_close(int fd)
 {
-    record_forget_opener(record_of(fd));
+    struct record *record = record_of(fd);
+    record_forget_opener(record);
+    if (record && LOAD(holders[fd]))
+        STORE(holders[fd], 0);
     esi_runtime.closing(fd);
 }
 

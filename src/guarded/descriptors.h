@@ -18,6 +18,9 @@ void esi_descriptor_check_close(int fd);
 /* The calling process reads, writes or sets up `fd`, and so has got it. */
 void esi_descriptor_used(int fd);
 
+/* As `next_opened` of base/shadow.h. */
+int esi_descriptor_next_opened(uint64_t process, int fd);
+
 /* The calling process passes on data in which each of its descriptors may be. */
 void esi_descriptors_may_pass(void);
 

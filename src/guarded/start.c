@@ -83,6 +83,7 @@ __attribute__((constructor)) static void guarded_start(void)
         .clear = esi_shadow_clear,
         .release = esi_shadow_release,
         .has_coroutines = esi_calls_have_made_coroutine,
+        .next_opened = esi_descriptor_next_opened,
         .alloc = esi_malloc_for_runtime,
         .alloc_cached = esi_messages_alloc,
         .free_cached = esi_messages_free,

@@ -213,10 +213,12 @@ static __attribute__((cold)) void handler_dismiss(struct connection *c, enum dis
     const int64_t grace_ms = dismissal == DISMISSED_BY_TIMEOUT ? request_site(c)->spec->grace_ms : 0;
     if (handler_ask_to_exit(c, process, dismissal))
         esi_http_limit_cleanup(&c->record, process, handler_cleanup_ms(c));
-    else if (grace_ms > 0)
+    else if (grace_ms != 0)
         esi_http_limit_cleanup(&c->record, process, grace_ms);
-    else
+    else if (dismissal == DISMISSED_BY_EXIT)
         esi_protocol_host()->kill(process);
+    else
+        esi_protocol_host()->kill_by_limit(process);
     es_unlink(process);
     es_drop(c->caller);
     c->caller = es_none();

@@ -62,15 +62,17 @@ static void http_cleanup_timer(es_term args)
         }
         es_after(limit_ms) {
             esi_http_log_timeout(&record, true, handler);
-            esi_protocol_host()->kill(handler);
+            esi_protocol_host()->kill_by_limit(handler);
         }
     }
 }
 
 void esi_http_limit_cleanup(const struct esi_http_record *record, es_pid handler, int64_t limit_ms)
 {
+    if (limit_ms == ES_INFINITY)
+        return;
     const es_pid timer =
         es_spawn(http_cleanup_timer, ES_TUPLE(es_bytes(record, sizeof *record), handler, limit_ms));
     if (es_pid_is_none(timer))
-        esi_protocol_host()->kill(handler);
+        esi_protocol_host()->kill_by_limit(handler);
 }

@@ -7,6 +7,8 @@
 #include "inspect/hold.h"
 #include "link/timer.h"
 #include "listener/location.h"
+#include "proc/process/limit_kill.h"
+#include "proc/schedule/schedule.h"
 
 /* Values of Count. Almost all connections exit before the first check. */
 enum { COUNT_NEW = -2, COUNT_IDLE = -1 };
@@ -33,6 +35,14 @@ static void sample_take(const struct esi_held *held, void *context)
         sample->count = c->extra->callback_count;
 }
 
+static es_err hangup_kill(es_pid connection)
+{
+    esi_enter();
+    const bool is_sent = esi_limit_kill_send(connection.id);
+    esi_leave();
+    return is_sent ? ES_OK : ES_ENOMEM;
+}
+
 void esi_hangup_check(es_pid connection, int64_t count)
 {
     struct sample sample = {.count = COUNT_IDLE, .limit_ms = FIRST_CHECK_MS};
@@ -51,5 +61,5 @@ void esi_hangup_check(es_pid connection, int64_t count)
            "a WebSocket or event server is killed: its client has left, and its callback has not returned "
            "for %lld ms%s. To let it finish, set .finishes_callbacks in ES_HTTP()",
            (long long)sample.limit_ms, location);
-    ESI_RETRY(es_send_exit(connection, es_am_kill));
+    ESI_RETRY(hangup_kill(connection));
 }

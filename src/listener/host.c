@@ -9,6 +9,7 @@
 #include "proc/process/allocations.h"
 #include "proc/process/defer.h"
 #include "proc/process/label.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/schedule.h"
 
 static es_pid host_listener(void)
@@ -161,6 +162,15 @@ static void host_kill(es_pid pid)
     es_send_exit(pid, es_am_kill);
 }
 
+static void host_kill_by_limit(es_pid pid)
+{
+    esi_enter();
+    const bool is_sent = esi_limit_kill_send(pid.id);
+    esi_leave();
+    if (!is_sent)
+        host_kill(pid);
+}
+
 static void host_set_route(const char *text)
 {
     struct esi_process *self = esi_enter();
@@ -214,6 +224,7 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .open_file = esi_file_open_within,
         .share_file = esi_file_share,
         .kill = host_kill,
+        .kill_by_limit = host_kill_by_limit,
         .set_route = host_set_route,
         .raise_memory_limit = host_raise_memory_limit,
     };

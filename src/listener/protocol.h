@@ -90,7 +90,8 @@ struct esi_protocol_host {
     int (*open_file)(const char *path, size_t directory_bytes);      /* as esi_file_open_within() */
     int (*share_file)(int fd, es_pid pid);                           /* as esi_file_share() */
     void (*kill)(es_pid pid); /* a local process, also in an es_defer() function after its es_exit() */
-    void (*set_route)(const char *text);       /* the caller's label, which also names its leaks */
+    void (*kill_by_limit)(es_pid pid);   /* the same, after its last unlock: proc/process/limit_kill.h */
+    void (*set_route)(const char *text); /* the caller's label, which also names its leaks */
     void (*raise_memory_limit)(int64_t bytes); /* the caller's; `bytes` may be negative */
 };
 

@@ -16,9 +16,9 @@ module_sources = files(
   'affinity/notes.c', 'affinity/pin.c', 'affinity/thread_limit.c', 'libc/ctype_cells.c', 'schedule/locked_wait.c',
   'schedule/address_wait.c', 'schedule/condition_wait.c', 'fault/frame_cache.c',
   # what an end leaves behind
-  'process/defer.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',
+  'process/defer.c', 'process/limit_kill.c', 'process/specific.c', 'process/stack_quarantine.c', 'process/borrowers.c', 'process/lender.c', 'process/owned_fd.c', 'libc/jumps.c',
   # what a crash leaks
-  'process/malloc_use.c', 'fault/leaks.c',
+  'process/malloc_use.c', 'fault/leaks.c', 'fault/leaked_bytes.c',
   # binaries of an earlier release; a stop that takes long
   'node/old_binary.c', 'node/slow_stop.c',
   # when no thread is left

@@ -106,6 +106,22 @@ void library_touch(char *address)
     *(volatile char *)address = 1;
 }
 
+/* Two functions, since a report shows a recursive call only once. */
+static __attribute__((noinline)) void library_descend(char *address, int depth)
+{
+    library_touch_deeply(address, depth - 1);
+    __asm__ volatile("" ::: "memory");
+}
+
+__attribute__((noinline)) void library_touch_deeply(char *address, int depth)
+{
+    if (depth > 0)
+        library_descend(address, depth);
+    else
+        library_touch(address);
+    __asm__ volatile("" ::: "memory");
+}
+
 const char *library_name_of(const void *function)
 {
     if (function == (const void *)fread)

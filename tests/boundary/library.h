@@ -44,6 +44,9 @@ void library_run_thread(void *(*function)(void *));
 /* Writes to `address`. */
 void library_touch(char *address);
 
+/* The same below 2 * `depth` further frames. */
+void library_touch_deeply(char *address, int depth);
+
 /* Returns the name of the function of libc that has this address, or "unknown". */
 const char *library_name_of(const void *function);
 

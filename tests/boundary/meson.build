@@ -17,10 +17,12 @@ boundary_tests = {
   'descriptors': {}, # ThreadSanitizer defines read() in the program
   'fault_handlers': {},
   'fork': {},
+  'frames': {},
   'interrupted': {},
   'jumps': {'suites': ['compiler']},
   'kills': {'suites': ['threads']},
   'lending': {'suites': ['threads']},
+  'limits': {},
   'locks': {'suites': ['compiler', 'threads'], 'args': [boundary_module]},
   'overflow': {'suites': ['compiler']},
   'quarantine': {'suites': ['threads']},

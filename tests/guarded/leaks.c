@@ -1,6 +1,8 @@
 /* leaks.c - what a crash leaves of malloc() is counted and reported, and .counts_malloc limits it. */
 #include <engset.h>
+#include <fcntl.h>
 #include <pthread.h>
+#include <unistd.h>
 #include "bounds.h"
 #include "owning_story.h"
 
@@ -12,15 +14,20 @@ static void *volatile blocks[3];
 
 static _Atomic(long) reported_bytes; /* -1: no report has come */
 
+static char reported_leak[300];
+
 static es_err reads_report(const es_log_event *event, void *state)
 {
     (void)state;
     if (!strstr(event->message, " crashed: "))
         return ES_OK;
     long bytes = 0;
+    reported_leak[0] = '\0';
     for (int64_t i = 0; i < event->field_count; i++)
         if (strcmp(event->fields[i].key, "leaked") == 0 && strstr(event->fields[i].value, "es_own()"))
-            bytes = atol(event->fields[i].value);
+            snprintf(reported_leak, sizeof reported_leak, "%s", event->fields[i].value);
+    if (strstr(reported_leak, " bytes"))
+        bytes = atol(reported_leak);
     reported_bytes = bytes;
     return ES_OK;
 }
@@ -84,6 +91,27 @@ static void misuses_a_call(void)
     es_must(es_own(NULL, NULL));
 }
 
+static int descriptors[2];
+
+static void opens_and_crashes(void)
+{
+    es_must(es_own_fd(open("/dev/null", O_RDONLY)));
+    descriptors[0] = open("/dev/null", O_RDONLY);
+    descriptors[1] = dup(descriptors[0]);
+    fclose(fopen("/dev/null", "r"));
+    abort();
+}
+
+REAL_STORY(a_crash_reports_the_descriptors_that_stay_open, 1, "")
+{
+    for (int i = 0; i < 2; i++) {
+        EXPECT_INT(leak_of(opens_and_crashes, ES_WITH(.label = "a")), 0);
+        EXPECT(strncmp(reported_leak, "2 descriptors, ", strlen("2 descriptors, ")) == 0);
+        EXPECT_INT(close(descriptors[0]), 0);
+        EXPECT_INT(close(descriptors[1]), 0);
+    }
+}
+
 /* ---- the metric ---- */
 
 static es_term leaving_reason;
@@ -127,6 +155,33 @@ REAL_STORY(the_metric_counts_errors_and_kills_but_no_orderly_exit, 1, "")
     EXPECT_INT(metric_after(es_am_shutdown), 0);
     EXPECT_INT(metric_after(es_am_badarg), 1000);
     EXPECT_INT(metric_after(es_am_kill), 2000);
+}
+
+static int64_t leaked_bytes(void)
+{
+    es_node_info info;
+    es_node_info_get(&info);
+    return info.leaked_bytes;
+}
+
+REAL_STORY(the_node_counts_leaked_bytes_until_some_code_frees_them, 1, "")
+{
+    const int64_t before = leaked_bytes();
+    void *left[3];
+    const es_atom reasons[] = {es_am_badarg, es_am_normal, es_am_kill};
+    for (int i = 0; i < 3; i++) {
+        metric_after(reasons[i]);
+        left[i] = blocks[0];
+    }
+    EXPECT_INT(leaked_bytes() - before, 2000);
+    free(left[1]);
+    EXPECT_INT(leaked_bytes() - before, 2000);
+    pthread_t thread;
+    EXPECT_INT(pthread_create(&thread, NULL, frees, left[0]), 0);
+    EXPECT_INT(pthread_join(thread, NULL), 0);
+    EXPECT_INT(leaked_bytes() - before, 1000);
+    free(realloc(left[2], 5000));
+    EXPECT_INT(leaked_bytes() - before, 0);
 }
 
 /* ---- .counts_malloc ---- */

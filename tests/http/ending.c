@@ -1,8 +1,9 @@
 /* ending.c - how a request ends: its cleanup, its own limits, and a client that leaves or reads slowly. The clock is
  * virtual. A handler has 5 s, and a client 30 s. */
+#include <pthread.h>
 #include "simulated_client.h"
 
-ES_ATOMS(responded, http_closed, cleaned, released, nap, flood);
+ES_ATOMS(responded, http_closed, cleaned, released, nap, locked_nap, flood);
 
 enum { TOTAL_BYTES = 6 << 20, FLOOD_BYTES = 4 << 20 };
 
@@ -111,6 +112,24 @@ static void sized_get(es_http *request)
         es_http_write(request, "z");
 }
 
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void sleep_under_lock(int64_t time_ms)
+{
+    pthread_mutex_lock(&mutex);
+    es_sleep(time_ms);
+    pthread_mutex_unlock(&mutex);
+    es_sleep(ES_INFINITY);
+}
+
+static void locked_get(es_http *request)
+{
+    announce();
+    if (is(request, "late"))
+        es_http_respond(request, 201, NULL, "");
+    sleep_under_lock(20 * SECOND);
+}
+
 static es_answer member_init(int *self, es_term args)
 {
     (void)self, (void)args;
@@ -127,6 +146,8 @@ static es_answer member_info(int *self, es_term message)
         return es_stop(reason);
     if (es_match(message, ES_TUPLE(nap, &time_ms)))
         es_sleep(time_ms);
+    else if (es_match(message, ES_TUPLE(locked_nap, &time_ms)))
+        sleep_under_lock(time_ms);
     else if (es_is(message, flood))
         es_websocket_binary(es_bytes(bytes, sizeof bytes));
     else
@@ -151,16 +172,14 @@ static void socket_get(es_http *request)
 }
 
 static const es_http_route routes[] = {
-    {"/cleanup", cleanup_any},
-    {"/stuck/{how}", stuck_any},
-    {"/poll/{how}", poll_get},
-    {"/rows", rows_get},
-    {"/sized/{how}", sized_get},
-    {"/socket/{how}", socket_get},
-    {NULL, NULL},
+    {"/cleanup", cleanup_any},     {"/stuck/{how}", stuck_any},
+    {"/locked/{how}", locked_get}, {"/poll/{how}", poll_get},
+    {"/rows", rows_get},           {"/sized/{how}", sized_get},
+    {"/socket/{how}", socket_get}, {NULL, NULL},
 };
 ES_HTTP(web, .listener = {.address = "127.0.0.1:0", .max_total_queued_bytes = TOTAL_BYTES}, .routes = routes,
         .keep_alive_ms = 75 * SECOND, .ping_ms = ES_INFINITY);
+ES_HTTP(patient, .listener = {.address = "127.0.0.1:0"}, .routes = routes, .grace_ms = SECOND);
 ES_HTTP(brief, .listener = {.address = "127.0.0.1:0", .linger_ms = 5 * SECOND}, .routes = routes);
 
 static es_pid process_await(void)
@@ -402,6 +421,40 @@ SIMULATED_STORY(only_a_callback_that_hangs_without_a_client_is_killed, "")
     es_sleep(150 * SECOND);
     EXPECT(got_down(monitor, socket.server, es_am_normal));
 }
+
+/* ThreadSanitizer defines the functions of pthreads in the program. */
+#if !ESI_TSAN
+static void expect_unlocked(void)
+{
+    EXPECT_INT(pthread_mutex_trylock(&mutex), 0);
+    pthread_mutex_unlock(&mutex);
+}
+
+static void expect_status_before_unlock(const char *request, int status)
+{
+    const int fd = ask(request);
+    const es_pid handler = process_await();
+    EXPECT_INT(hear_status(fd, 6 * SECOND), status);
+    expect_killed_between(handler, 13 * SECOND, 15 * SECOND);
+    expect_unlocked();
+}
+
+SIMULATED_STORY(each_time_limit_waits_for_the_unlock_and_the_client_does_not, "")
+{
+    site_start(&web);
+    expect_status_before_unlock(GET("/locked/plain"), 503);
+    expect_status_before_unlock(GET("/locked/late"), 201);
+
+    const struct stream socket = stream_open(WEBSOCKET("plain"));
+    es_send(socket.server, ES_TUPLE(locked_nap, 50 * SECOND));
+    es_close(socket.fd);
+    expect_killed_between(socket.server, 49 * SECOND, 51 * SECOND);
+    expect_unlocked();
+
+    listener = es_start(&patient, 0);
+    expect_status_before_unlock(GET("/locked/plain"), 503);
+}
+#endif
 
 static struct stream flood_open(void)
 {

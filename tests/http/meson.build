@@ -26,6 +26,17 @@ handlers_args = [meson.project_build_root(), shared_module('http_handlers', 'han
   dependencies: [engset_module_dep, engset_http_dep], override_options: unoptimized)]
 test('http/handlers', find_program('test_handlers.py'), args: handlers_args,
   depends: [engset_command, engset_node, engset_observe], suite: 'http', env: test_env, timeout: 3 * test_timeout)
+# ThreadSanitizer replaces the functions of locks.
+if libdw.found() and get_option('b_sanitize') != 'thread'
+  limits_modules = []
+  foreach version : ['1', '2']
+    limits_modules += shared_module('http_limits_' + version, 'limits.c', c_args: [test_args, outline_args, '-DVERSION=' + version],
+      dependencies: [engset_module_dep, engset_http_dep], override_options: unoptimized)
+  endforeach
+  test('http/limits', find_program('test_limits.py'), args: [meson.project_build_root(), limits_modules],
+    depends: [engset_command, engset_node, engset_types], suite: 'http',
+    env: {'ES_ROUNDS_DIVISOR': get_option('rounds').to_string()}, timeout: 3 * test_timeout)
+endif
 # It measures memory, which a sanitizer would keep.
 if get_option('b_sanitize') == 'none'
   test('http/browser', find_program('test_handlers.py'), args: handlers_args, depends: [engset_command, engset_node], suite: ['http', 'all'],

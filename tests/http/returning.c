@@ -42,6 +42,7 @@ static void cleanup(es_http *request)
     .body_bytes_max = 200, .ping_ms = ES_INFINITY, ES_ROUTES({"/{path...}", route_any})
 ES_HTTP(web, SITE);
 ES_HTTP(patient, SITE, .grace_ms = 2 * SECOND);
+ES_HTTP(endless, SITE, .grace_ms = ES_INFINITY);
 
 static int ask_for(int64_t (*function)(es_http *request), const char *request)
 {
@@ -386,4 +387,19 @@ SIMULATED_STORY(without_a_grace_period_a_handler_is_killed_at_its_limit, "")
     site_start(&web);
     EXPECT_INT(hear_status(ask_for(sleeps, GET("/?ms=5100")), 6 * SECOND), 503);
     EXPECT(!got_within(ES_TUPLE(returned, ES_ANY, ES_ANY), 10 * SECOND));
+}
+
+static int64_t takes_an_hour(es_http *request)
+{
+    es_sleep(3600 * SECOND);
+    es_http_respond(request, 200, NULL, "");
+    return 0;
+}
+
+SIMULATED_STORY(an_endless_grace_never_kills, "")
+{
+    site_start(&endless);
+    EXPECT_INT(hear_status(ask_for(takes_an_hour, GET("/")), 6 * SECOND), 503);
+    es_sleep(3590 * SECOND);
+    expect_returned(0, 200);
 }

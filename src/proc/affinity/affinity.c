@@ -6,6 +6,7 @@
 #include "proc/affinity/callers.h"
 #include "proc/affinity/errno_search.h"
 #include "proc/node/old_binary.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -113,5 +114,6 @@ void esi_affinity_resume(struct esi_worker *w, struct esi_process *p)
     esi_assert(p->last_worker == w);
     if (p->extra)
         w->use.lock_count = p->extra->lock_count;
+    esi_limit_kill_remind(w, p);
     esi_affinity_release(p, ESI_AFFINITY_FOR_WAIT);
 }

@@ -97,12 +97,31 @@ static void note_frame(struct esi_fault *fault, uintptr_t return_address)
         fault->frames[fault->frame_count++] = return_address;
 }
 
+/* The frames of libraries may fill the array. The program's first frame then replaces the last of them. */
+static void note_program_frame(struct esi_fault *fault, struct esi_frame from, struct esi_stack_span span)
+{
+    if (fault->frame_count < ESI_FAULT_FRAMES)
+        return;
+    for (int i = 0; i < ESI_FAULT_FRAMES; i++) {
+        if (esi_module_kind_of(fault->frames[i] - 1) == ESI_MODULE_MARKED)
+            return;
+    }
+    enum { STEPS_MAX = 1 << 16 }; /* damaged frames may form a cycle */
+    for (int i = 0; i < STEPS_MAX && esi_unwind_step(&from, span); i++) {
+        if (esi_module_kind_of(from.pc - 1) == ESI_MODULE_MARKED) {
+            fault->frames[ESI_FAULT_FRAMES - 1] = from.pc;
+            return;
+        }
+    }
+}
+
 /* Adds `from` and its callers. The first of all frames is a place, not a return address. */
 static void note_frames_from(struct esi_fault *fault, struct esi_frame from, struct esi_stack_span span)
 {
     const bool is_place = fault->frame_count == 0 && !from.is_call;
     const int left = ESI_FAULT_FRAMES - fault->frame_count;
     fault->frame_count += esi_unwind(from, span, fault->frames + fault->frame_count, left);
+    note_program_frame(fault, from, span);
     fault->frames[0] -= !is_place;
     fault->pc = fault->frames[0];
 }
@@ -292,7 +311,7 @@ static void leave_if_safe(struct esi_worker *w, const struct esi_process *p, con
 {
     const bool owns_allocations = p->extra && p->extra->owner;
     if (w->use.lock_count > 0 || owns_allocations)
-        w->use.is_kill_due = true;
+        esi_kill_due_set(w, ESI_KILL_DUE_SIGNAL);
     if (!esi_kill_may_leave(p, context))
         return;
     const struct esi_frame at = esi_frame_of_context(context);

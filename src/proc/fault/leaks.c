@@ -1,13 +1,17 @@
 /* proc/fault/leaks.c - keeps the sums of leaks.h in a fixed table, for the life of the OS process. */
 #include "proc/fault/leaks.h"
 
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 #include "backtrace/symbol.h"
 #include "base/shadow.h"
+#include "proc/fault/leaked_bytes.h"
 #include "proc/process/charge.h"
+#include "proc/process/fd_claim.h"
 #include "proc/process/label.h"
+#include "proc/schedule/worker.h"
 
 static struct {
     pthread_mutex_t lock; /* guards the rest. No other lock is taken under it */
@@ -20,7 +24,22 @@ static struct {
 
 int64_t esi_leaks_pending_bytes(const struct esi_process *p)
 {
-    return esi_shadow_is_on() ? esi_charged_bytes(p->id, ESI_CHARGE_UNOWNED) : 0;
+    if (!esi_shadow_is_on())
+        return 0;
+    return esi_charged_bytes(p->id, ESI_CHARGE_UNOWNED) + esi_leaked_bytes_of(p->id);
+}
+
+/* An exit closes a descriptor that has a claim. Those of a simulated world are not the kernel's. */
+int64_t esi_leaks_pending_descriptors(const struct esi_process *p)
+{
+    if (!esi_shadow_is_on() || esi_node.is_sim)
+        return 0;
+    int64_t count = 0;
+    for (int fd = esi_shadow.next_opened(p->id, 0); fd >= 0; fd = esi_shadow.next_opened(p->id, fd + 1)) {
+        if (!esi_fd_is_claimed(fd) && fcntl(fd, F_GETFD) >= 0)
+            count++;
+    }
+    return count;
 }
 
 /* Writes the name of a function's symbol. */
@@ -56,6 +75,7 @@ static struct leak_entry *leaks_find_or_add(const char name[ESI_LEAK_NAME_BYTES]
 void esi_leaks_add(const struct esi_process *p, int64_t bytes)
 {
     esi_assert(bytes > 0);
+    esi_leaked_bytes_adopt(p->id);
     char name[ESI_LEAK_NAME_BYTES] = "";
     const bool is_route = p->extra && p->extra->has_route_label;
     if (is_route)

@@ -15,8 +15,9 @@ struct esi_leak_source {
     int64_t bytes, exit_count;
 };
 
-/* Returns the bytes that `p` would leave if it crashed now. On behalf of `p`. */
+/* Return the bytes and the number of descriptors that `p` would leave if it crashed now. On behalf of `p`. */
 int64_t esi_leaks_pending_bytes(const struct esi_process *p);
+int64_t esi_leaks_pending_descriptors(const struct esi_process *p);
 
 /* Adds the `bytes` that the exit of `p` leaves. In the runtime, on behalf of `p`. */
 void esi_leaks_add(const struct esi_process *p, int64_t bytes);

@@ -13,6 +13,8 @@
 #include "base/uninterrupted.h"
 #include "proc/fault/report.h"
 #include "proc/fault/report_text.h"
+#include "proc/process/limit_kill.h"
+#include "proc/process/memory.h"
 #include "proc/schedule/retire.h"
 #include "proc/schedule/scheduler.h"
 
@@ -174,18 +176,33 @@ static const char *lock_consequence(enum esi_lock_kind kind)
     return "a process that needs the lock now waits forever, unless it inherits a recursive one";
 }
 
+static const char *left_lock_hint(const struct esi_left_lock *left)
+{
+    _Static_assert(ESI_LIMIT_KILL_WAIT_S == 30 && ESI_MEMORY_LIMIT_FACTOR == 4,
+                   "the hints have these numbers");
+    if (left->limit == ESI_NO_LIMIT)
+        return "unlock on every path, including before a call that exits; or use es_mutex, which an exit "
+               "releases";
+    if (left->kind == ESI_LOCK_ROBUST)
+        return "a limit does not wait for the unlock of a robust mutex";
+    if (left->limit == ESI_TIME_LIMIT)
+        return "the kill waits 30 s for the unlock. If the work needs longer, raise the time limit or "
+               ".grace_ms; or use es_mutex, which an exit releases";
+    return "the kill waits for the unlock, for 30 s and up to four times the limit. If the work needs more, "
+           "raise .memory_limit_bytes; or use es_mutex, which an exit releases";
+}
+
 static void left_lock_report(const struct esi_left_lock *left)
 {
     struct esi_report_text *report = esi_report_text_begin(ESI_LOG_WARNING, "E0125", left->holder);
     if (!report)
         return;
     esi_text_str(&report->heading, left->holder_text);
-    esi_text_str(&report->heading, " has exited with a lock held");
+    esi_report_append_fate(&report->heading, left);
+    esi_text_str(&report->heading, " with a lock held");
     esi_report_text_say(report, "locked at", left->site_text);
     esi_report_text_say(report, "effect", lock_consequence(left->kind));
-    esi_report_text_say(
-        report, "hint",
-        "unlock on every path, including before a call that exits; or use es_mutex, which an exit releases");
+    esi_report_text_say(report, "hint", left_lock_hint(left));
     esi_report_text_publish(report);
 }
 
@@ -217,6 +234,8 @@ static void lock_leave(struct esi_process *self, const struct esi_held_lock *hel
                                  .tid = self->last_worker->tid,
                                  .holder = held->holder,
                                  .holder_continues = continues};
+    if (self->extra && self->extra->is_killed_by_limit)
+        left.limit = self->extra->over_limit_bytes ? ESI_MEMORY_LIMIT : ESI_TIME_LIMIT;
     struct site site = {.return_address = held->site};
     struct esi_text text;
     bool must_report = false;

@@ -23,6 +23,7 @@ struct esi_left_lock {
     uint64_t holder;       /* the id of the process */
     int64_t crash_count;   /* of the processes that would have waited for it */
     bool holder_continues; /* it has only lost the frames that took the lock */
+    enum { ESI_NO_LIMIT, ESI_TIME_LIMIT, ESI_MEMORY_LIMIT } limit; /* that has killed the holder */
     /* Strings, since the holder's code may be unloaded. */
     char holder_text[112]; /* "process kv <0.5.1> (store)" */
     char site_text[192];   /* "put+0x1c in kv (src/kv.c:41)" */

@@ -103,18 +103,23 @@ static bool has_left_its_function(const uintptr_t *frames, int i)
 }
 
 /* A return address lies behind its call. The callers in a recursion are all the same, so only one is
- * shown. */
+ * shown. If libraries take all lines, the program's first frame gets a further one. */
 static void add_frames(struct esi_report_text *r, const struct esi_process *p, const uintptr_t *frames,
                        int count)
 {
     int shown = 0;
-    for (int i = 0; i < count && shown < FRAMES_SHOWN; i++) {
+    bool has_program = false;
+    for (int i = 0; i < count && (shown < FRAMES_SHOWN || !has_program); i++) {
         uintptr_t pc = i == 0 ? frames[i] : frames[i] - 1;
         bool is_repeated = i > 1 && frames[i] == frames[i - 1];
         if (shown == 0 || has_left_its_function(frames, i))
             pc = esi_place_for_people(pc, p->function);
         if (is_repeated || (i > 0 && is_of_the_runtime(pc)))
             continue;
+        const bool is_program = esi_module_kind_of(pc) == ESI_MODULE_MARKED;
+        if (shown >= FRAMES_SHOWN && !is_program)
+            continue;
+        has_program |= is_program;
         esi_report_append_place(esi_report_text_field(r), pc);
         esi_report_text_finish(r, shown++ == 0 ? "at" : "called by");
         if (is_main(pc))
@@ -547,14 +552,27 @@ static void add_ended_owner_hint(struct esi_report_text *r, uint64_t owner)
 static void add_leak(struct esi_report_text *r, const struct esi_process *p, bool will_clean_up)
 {
     const int64_t bytes = esi_leaks_pending_bytes(p);
-    if (bytes == 0)
+    const int64_t descriptors = esi_leaks_pending_descriptors(p);
+    if (bytes == 0 && descriptors == 0)
         return;
     struct esi_text *text = esi_report_text_field(r);
-    esi_text_i64(text, bytes);
-    esi_text_str(text, " bytes from malloc(), ");
-    esi_text_str(text, will_clean_up ? "less what its cleanup code frees or other code still uses. "
-                                     : "unless other code still uses them. ");
+    if (bytes) {
+        esi_text_i64(text, bytes);
+        esi_text_str(text, descriptors ? " bytes from malloc() and " : " bytes from malloc(), ");
+    }
+    if (descriptors) {
+        esi_text_i64(text, descriptors);
+        esi_text_str(text, descriptors == 1 ? " descriptor, " : " descriptors, ");
+    }
+    const bool is_one = bytes == 0 && descriptors == 1;
+    if (will_clean_up)
+        esi_text_str(text, "less what its cleanup code frees or other code still uses. ");
+    else
+        esi_text_str(text,
+                     is_one ? "unless other code still uses it. " : "unless other code still uses them. ");
     esi_text_str(text, ESI_LEAK_ADVICE);
+    if (descriptors)
+        esi_text_str(text, " or es_own_fd()");
     esi_report_text_finish(r, "leaked");
 }
 
@@ -652,7 +670,9 @@ bool esi_report_wants_exit(es_term reason)
 /* Does the process end because it exceeded its memory limit? */
 static bool was_over_its_limit(struct esi_process *p, es_term reason)
 {
-    return p->extra && p->extra->over_limit_bytes && es_is(reason, es_am_killed);
+    if (!p->extra || !p->extra->is_killed_by_limit)
+        return false;
+    return p->extra->over_limit_bytes && es_is(reason, es_am_killed);
 }
 
 static void add_limit(struct esi_report_text *r, struct esi_process *p)
@@ -861,10 +881,20 @@ void esi_report_stranded(const struct esi_long_run *run)
     esi_report_text_publish(r);
 }
 
+void esi_report_append_fate(struct esi_text *text, const struct esi_left_lock *left)
+{
+    static const char *const fates[] = {
+        [ESI_NO_LIMIT] = " has exited",
+        [ESI_TIME_LIMIT] = " was killed by its time limit",
+        [ESI_MEMORY_LIMIT] = " was killed by its memory limit",
+    };
+    esi_text_str(text, left->holder_continues ? " has crashed in a handler" : fates[left->limit]);
+}
+
 void esi_report_append_left_lock(struct esi_text *text, const struct esi_left_lock *left)
 {
     esi_text_str(text, left->holder_text);
-    esi_text_str(text, left->holder_continues ? " has crashed in a handler" : " has exited");
+    esi_report_append_fate(text, left);
     esi_text_str(text, " with the lock, which it took at ");
     esi_text_str(text, left->site_text);
 }

@@ -93,6 +93,9 @@ void esi_report_append_end(struct esi_text *text, const struct esi_lock_wait *wa
 struct esi_left_lock;
 void esi_report_append_left_lock(struct esi_text *text, const struct esi_left_lock *left);
 
+/* Appends what has become of its holder, such as " has exited". */
+void esi_report_append_fate(struct esi_text *text, const struct esi_left_lock *left);
+
 /* Append "process kv <0.5.1> (store)" and "put+0x1c in kv (src/kv.c:41)". They read files. In the runtime. */
 void esi_report_append_process(struct esi_text *text, struct esi_process *p);
 void esi_report_append_place(struct esi_text *text, uintptr_t pc);

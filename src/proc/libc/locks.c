@@ -11,6 +11,7 @@
 #include "proc/libc/check.h"
 #include "proc/libc/contended_locks.h"
 #include "proc/node/fork.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -84,11 +85,36 @@ static __attribute__((noinline)) bool unlock_is_safe_point(uintptr_t caller)
     return !esi_callers_at(&at, esi_span_of(self)).library;
 }
 
+/* Engset and libc release their locks without a wait in between, and may be inside an allocator. */
+static bool caller_is_program_or_library(uintptr_t caller)
+{
+    const enum esi_module_kind kind = esi_module_kind_of(caller - 1);
+    return kind != ESI_MODULE_RUNTIME && kind != ESI_MODULE_LIBC;
+}
+
+/* Sends the kill of a limit again. Below a library, the process then has a second to return, as after any kill.
+ * It may take a lock again and again meanwhile, so the watchdog cannot time that second. True: it is over. */
+static __attribute__((noinline)) bool unlock_resume_kill(uintptr_t caller)
+{
+    struct esi_process *self = esi_enter_in_place();
+    if (!self)
+        return false;
+    esi_limit_kill_resume(self);
+    bool is_overdue = false;
+    if (!self->is_doomed && esi_signals_must_end(self)) {
+        /* relaxed: the watchdog may have cleared the flag under the lock, and reads it again at each check. */
+        atomic_fetch_or_explicit(&self->flags, ESI_FLAG_EXIT_SENT, memory_order_relaxed);
+        is_overdue = caller_is_program_or_library(caller) && !esi_kill_grace_continues(self);
+    }
+    esi_leave();
+    return is_overdue && !(esi_callers_find(self) & ESI_CALLER_LOCKING);
+}
+
 /* Returns if the signal is no longer fatal, or a destructor is running. */
 static __attribute__((noinline)) void unlock_deliver_kill(void)
 {
     struct esi_process *self = esi_enter_unscheduled();
-    esi_worker_now()->use.is_kill_due = false;
+    esi_kill_due_clear(esi_worker_now(), ESI_KILL_DUE_SIGNAL);
     if (!self->is_doomed && esi_signals_must_end(self))
         esi_kill_deliver(self);
     if (self->is_doomed && !self->is_ending) {
@@ -102,7 +128,7 @@ static __attribute__((noinline)) void unlock_deliver_kill(void)
 __attribute__((noinline)) void esi_kill_if_due(void)
 {
     const struct esi_worker *w = lock_worker();
-    if (!w || !w->use.is_kill_due || w->use.lock_count > 0)
+    if (!w || !(w->use.kills_due & ESI_KILL_DUE_SIGNAL) || w->use.lock_count > 0)
         return;
     const struct esi_frame at = ESI_FRAME_OF_CALLER();
     if (!esi_callers_at(&at, esi_span_of(w->current)).library)
@@ -136,7 +162,10 @@ static ESI_CHECK_CODE __attribute__((noinline)) void lock_remove(const void *add
     if (w->use.lock_count == 0)
         return;
     w->use.has_lock_or_note--;
-    if (w->use.is_kill_due && w->use.lock_count == 0 && unlock_is_safe_point((uintptr_t)caller))
+    if (!w->use.kills_due || w->use.lock_count > 0)
+        return;
+    const bool is_overdue = (w->use.kills_due & ESI_KILL_DUE_LIMIT) && unlock_resume_kill((uintptr_t)caller);
+    if (is_overdue || unlock_is_safe_point((uintptr_t)caller))
         unlock_deliver_kill();
 }
 
@@ -148,11 +177,74 @@ ESI_CHECK_INLINE bool lock_remove_newest(struct esi_worker *w, const void *addre
     const size_t count = held->count;
     if (count == 0 || held->entries[count - 1].address != address)
         return false;
-    if (w->use.is_kill_due || w->use.lock_count == 0)
+    if (w->use.kills_due || w->use.lock_count == 0)
         return false;
     held->count = count - 1;
     w->use.has_lock_or_note--;
     return true;
+}
+
+/* ---- a lock after a limit has expired: process/limit_kill.h ---- */
+
+/* Has the process no other lock than the one that it has just taken, and robust mutexes? */
+static bool lock_is_outermost(const struct esi_worker *w)
+{
+    const struct esi_held_locks *held = &w->fault->held;
+    uint32_t robust_count = 0;
+    for (size_t i = 0; i < held->count; i++) {
+        if (held->entries[i].holder == w->current->id && held->entries[i].kind == ESI_LOCK_ROBUST)
+            robust_count++;
+    }
+    return w->use.lock_count == robust_count + 1;
+}
+
+/* The process is doomed or stranded, so it would exit at its next wait, with the lock. A library seldom waits under a
+ * lock that was free, and should return from the call that has failed. */
+static bool lock_must_be_returned(const struct esi_process *self, uintptr_t site, bool has_waited)
+{
+    if (!has_waited && esi_module_kind_of(site - 1) != ESI_MODULE_MARKED)
+        return false;
+    return !(esi_callers_find(self) & ESI_CALLER_LOCKING);
+}
+
+/* The process has just taken the lock at `address`. It either keeps running until its unlock, or exits here without
+ * the lock, whose data it has not touched. `release(lock)` unlocks. */
+static void lock_check_limit(void *lock, const void *address, esi_function *release, const void *site,
+                             bool has_waited)
+{
+    struct esi_worker *w = esi_worker_now();
+    if (!(w->use.kills_due & ESI_KILL_DUE_LIMIT) || !lock_is_outermost(w))
+        return;
+    if (esi_fork_is_copy() || !caller_is_program_or_library((uintptr_t)site))
+        return;
+    struct esi_process *self = w->current;
+    const bool is_stranded = !esi_enter_in_place();
+    const bool is_cleaning_up = self->is_ending || self->is_deferring;
+    const bool has_ended = is_stranded || self->is_doomed;
+    if (!is_stranded) {
+        esi_limit_kill_postpone(self);
+        esi_leave();
+    }
+    if (!has_ended || is_cleaning_up || !release)
+        return;
+    if (!lock_must_be_returned(self, (uintptr_t)site, has_waited))
+        return;
+    lock_remove_entry(w, address);
+    w->use.has_lock_or_note--;
+    ((int (*)(void *))release)(lock);
+    unlock_deliver_kill();
+}
+
+/* The function switches stacks only to exit. As a pointer it shows tests/source/test_thread_pointer.py that its callers
+ * may keep their worker. */
+static __typeof__(lock_check_limit) *const volatile check_limit = lock_check_limit;
+
+/* The watchdog sets the bit a second before it strands a process, and reads the count again when it does that. So
+ * either the watchdog sees the lock, or the process sees the bit. */
+ESI_CHECK_INLINE bool lock_needs_check(const struct esi_worker *w)
+{
+    atomic_signal_fence(memory_order_seq_cst);
+    return __builtin_expect(w->use.kills_due != 0, 0);
 }
 
 /* ---- the replacements ---- */
@@ -167,24 +259,24 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
 #define STREAM_LOCK ((const void *)((FILE *)lock)->_lock)
 
 /* clang-format off */
-/* The function, whether it has taken the lock, and the lock's address and kind. */
+/* The function, whether it has taken the lock, the lock's address and kind, and the function that releases it. */
 #define TAKING(X) \
-    X(pthread_mutex_trylock, IS_TAKEN, lock, mutex_kind(lock)) \
-    X(pthread_mutex_timedlock, IS_TAKEN, lock, mutex_kind(lock)) \
-    X(pthread_mutex_clocklock, IS_TAKEN, lock, mutex_kind(lock)) \
-    X(mtx_trylock, IS_TAKEN, lock, mutex_kind(lock)) \
-    X(mtx_timedlock, IS_TAKEN, lock, mutex_kind(lock)) \
-    X(pthread_rwlock_trywrlock, IS_TAKEN, lock, write_kind(lock)) \
-    X(pthread_rwlock_timedwrlock, IS_TAKEN, lock, write_kind(lock)) \
-    X(pthread_rwlock_clockwrlock, IS_TAKEN, lock, write_kind(lock)) \
-    X(pthread_rwlock_tryrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
-    X(pthread_rwlock_timedrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
-    X(pthread_rwlock_clockrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
-    X(pthread_spin_lock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
-    X(pthread_spin_trylock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS) \
-    X(ftrylockfile, IS_TAKEN, STREAM_LOCK, ESI_LOCK_ANONYMOUS) \
-    X(flockfile, true, STREAM_LOCK, ESI_LOCK_ANONYMOUS) \
-    X(__cxa_guard_acquire, result != 0, lock, ESI_LOCK_ANONYMOUS)
+    X(pthread_mutex_trylock, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
+    X(pthread_mutex_timedlock, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
+    X(pthread_mutex_clocklock, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
+    X(mtx_trylock, IS_TAKEN, lock, mutex_kind(lock), mtx_unlock) \
+    X(mtx_timedlock, IS_TAKEN, lock, mutex_kind(lock), mtx_unlock) \
+    X(pthread_rwlock_trywrlock, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
+    X(pthread_rwlock_timedwrlock, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
+    X(pthread_rwlock_clockwrlock, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
+    X(pthread_rwlock_tryrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
+    X(pthread_rwlock_timedrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
+    X(pthread_rwlock_clockrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
+    X(pthread_spin_lock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_spin_unlock) \
+    X(pthread_spin_trylock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_spin_unlock) \
+    X(ftrylockfile, IS_TAKEN, STREAM_LOCK, ESI_LOCK_ANONYMOUS, funlockfile) \
+    X(flockfile, true, STREAM_LOCK, ESI_LOCK_ANONYMOUS, funlockfile) \
+    X(__cxa_guard_acquire, result != 0, lock, ESI_LOCK_ANONYMOUS, __cxa_guard_abort)
 
 /* The function, whether it has released the lock, the lock's address, and whether it has only one holder. */
 #define RELEASING(X) \
@@ -205,8 +297,24 @@ RELEASING(DECLARE)
 BLOCKING(DECLARE)
 /* clang-format on */
 
-/* A kill could interrupt a call between the lock and its count, so the worker is found first. */
-#define DEFINE_TAKING(name, is_taken, address, kind)                               \
+/* A robust mutex needs no check. If its last owner has died, an unlock would even make it unusable. */
+static ESI_CHECK_CODE __attribute__((noinline)) void mutex_check_limit(void *mutex, const void *site,
+                                                                       bool has_waited)
+{
+    if (mutex_kind(mutex) != ESI_LOCK_ROBUST)
+        check_limit(mutex, mutex, original_pthread_mutex_unlock, site, has_waited);
+}
+
+ESI_CHECK_CODE void esi_mutex_regained(void *mutex, const void *site)
+{
+    const struct esi_worker *w = lock_worker();
+    if (w && lock_needs_check(w))
+        mutex_check_limit(mutex, site, true);
+}
+
+/* A kill could interrupt a call between the lock and its count, so the worker is found first. Some of these functions
+ * wait. */
+#define DEFINE_TAKING(name, is_taken, address, kind, release)                      \
     static ESI_CHECK_CODE int counted_##name(void *lock, uintptr_t b, uintptr_t c) \
     {                                                                              \
         struct esi_worker *w = lock_worker();                                      \
@@ -215,8 +323,12 @@ BLOCKING(DECLARE)
         w->use.awaited = ESI_AWAITED_LOCK;                                         \
         const int result = ((lock_function *)original_##name)(lock, b, c);         \
         w->use.awaited = ESI_AWAITED_NOTHING;                                      \
-        if (is_taken)                                                              \
-            lock_add(w, address, kind, __builtin_return_address(0));               \
+        if (!(is_taken))                                                           \
+            return result;                                                         \
+        const void *const site = __builtin_return_address(0);                      \
+        lock_add(w, address, kind, site);                                          \
+        if (lock_needs_check(w) && (kind) != ESI_LOCK_ROBUST)                      \
+            check_limit(lock, address, original_##release, site, true);            \
         return result;                                                             \
     }
 TAKING(DEFINE_TAKING)
@@ -245,6 +357,7 @@ static ESI_CHECK_CODE __attribute__((noinline)) int
 mutex_lock_slowly(struct esi_worker *w, pthread_mutex_t *mutex, esi_function *original, const void *site)
 {
     const enum esi_lock_kind kind = mutex_kind(mutex);
+    const bool has_waited = ((const volatile pthread_mutex_t *)mutex)->__data.__lock != 0;
     int result = ETIMEDOUT;
     w->use.awaited = ESI_AWAITED_LOCK;
     if (kind == ESI_LOCK_MUTEX && esi_lock_tries.mutex)
@@ -254,8 +367,11 @@ mutex_lock_slowly(struct esi_worker *w, pthread_mutex_t *mutex, esi_function *or
     if (result == ETIMEDOUT)
         result = ((int (*)(pthread_mutex_t *))original)(mutex);
     w->use.awaited = ESI_AWAITED_NOTHING;
-    if (IS_TAKEN)
-        lock_add(w, mutex, kind, site);
+    if (!IS_TAKEN)
+        return result;
+    lock_add(w, mutex, kind, site);
+    if (lock_needs_check(w))
+        mutex_check_limit(mutex, site, has_waited);
     return result;
 }
 
@@ -267,6 +383,8 @@ ESI_CHECK_INLINE int mutex_lock(pthread_mutex_t *mutex, esi_function *const *ori
     if (!esi_lock_tries.mutex || mutex_kind(mutex) != ESI_LOCK_MUTEX || esi_lock_tries.mutex(mutex) != 0)
         return mutex_lock_slowly(w, mutex, *original, site);
     lock_add(w, mutex, ESI_LOCK_MUTEX, site);
+    if (lock_needs_check(w))
+        mutex_check_limit(mutex, site, false);
     return 0;
 }
 
@@ -278,7 +396,8 @@ ESI_CHECK_INLINE int rwlock_lock(pthread_rwlock_t *rwlock, bool writes, esi_func
         return ((int (*)(pthread_rwlock_t *))original)(rwlock);
     int (*const try)(pthread_rwlock_t *) = writes ? esi_lock_tries.write : esi_lock_tries.read;
     int result = try ? try(rwlock) : ETIMEDOUT;
-    if (result != 0) {
+    const bool has_waited = result != 0;
+    if (has_waited) {
         w->use.awaited = ESI_AWAITED_LOCK;
         if (result == EBUSY)
             result = esi_lock_tries.wait_rwlock(rwlock, writes);
@@ -286,9 +405,12 @@ ESI_CHECK_INLINE int rwlock_lock(pthread_rwlock_t *rwlock, bool writes, esi_func
             result = ((int (*)(pthread_rwlock_t *))original)(rwlock);
         w->use.awaited = ESI_AWAITED_NOTHING;
     }
-    if (result == 0)
-        lock_add(w, rwlock, writes ? write_kind(rwlock) : ESI_LOCK_ANONYMOUS, site);
-    return result;
+    if (result != 0)
+        return result;
+    lock_add(w, rwlock, writes ? write_kind(rwlock) : ESI_LOCK_ANONYMOUS, site);
+    if (lock_needs_check(w))
+        check_limit(rwlock, rwlock, original_pthread_rwlock_unlock, site, has_waited);
+    return 0;
 }
 
 static ESI_CHECK_CODE int counted_pthread_mutex_lock(pthread_mutex_t *mutex)

@@ -168,20 +168,28 @@ void esi_allocations_charge(uint64_t process, int64_t bytes)
         esi_memory_credit(process, ESI_CHARGE_MALLOC, (size_t)-bytes);
 }
 
-/* A library may hold a lock while it calls back. So the process is only doomed, and may first allocate as much again.
- * False: it has no such grace. In the runtime. */
-static bool process_doom_with_grace(struct esi_process *self, int64_t free_bytes)
+/* A library may hold a lock that is not counted while it calls back. So the process, which its limit has doomed, may
+ * first allocate as much again. False: it has no such grace. In the runtime. */
+static bool process_begin_grace(struct esi_process *self, int64_t free_bytes)
 {
     struct esi_allocations *owner = self->extra->owner;
     const int64_t limit_bytes = (int64_t)self->extra->memory_limit_bytes;
-    if (owner->has_grace || -free_bytes > limit_bytes)
+    if (-free_bytes > limit_bytes)
         return false;
     if (!(owner->owns_in_callbacks ? esi_is_called_back(self) : owner->is_called_back))
         return false;
     owner->has_grace = true;
     owner->admitted_bytes = limit_bytes + free_bytes;
-    esi_memory_doom(self, limit_bytes - free_bytes);
     return true;
+}
+
+/* True: the process continues with its allocation. In the runtime. */
+static bool process_exceed_limit(struct esi_process *self, int64_t free_bytes)
+{
+    if (self->extra->owner->has_grace)
+        return false;
+    const bool is_doomed = esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
+    return !is_doomed || process_begin_grace(self, free_bytes);
 }
 
 bool esi_allocations_admit(size_t bytes, bool may_end)
@@ -193,15 +201,14 @@ bool esi_allocations_admit(size_t bytes, bool may_end)
     const bool has_used_grace = owner->has_grace && !self->is_ending;
     const int64_t free_bytes = has_used_grace ? -1 : esi_memory_free_bytes(self) - (int64_t)bytes;
     owner->admitted_bytes = MIN(free_bytes, ADMITTED_BYTES_MAX);
-    const bool is_admitted = free_bytes >= 0 || (may_end && process_doom_with_grace(self, free_bytes));
+    const bool is_admitted = free_bytes >= 0 || (may_end && process_exceed_limit(self, free_bytes));
+    const bool must_end = !is_admitted && may_end;
+    if (must_end) /* now, since a doomed process exits if esi_enter() has to wait for a scheduler */
+        self->was_interrupted = true;
     esi_leave();
-    if (is_admitted || !may_end)
-        return is_admitted;
-    self = esi_enter();
-    self->was_interrupted = true;
-    if (!has_used_grace)
-        esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
-    esi_end_now(self);
+    if (must_end)
+        esi_end_now(esi_enter());
+    return is_admitted;
 }
 
 /* ---- ES_UNOWNED ---- */

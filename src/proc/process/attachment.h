@@ -43,7 +43,8 @@ enum {
     ESI_ATTACHMENT_CHILD,    /* the key's id is the reference's */
     ESI_ATTACHMENT_SIMULATED_CHILD,
     ESI_ATTACHMENT_TIMERS,
-    ESI_ATTACHMENT_SUSPENDS, /* this process suspends another one */
+    ESI_ATTACHMENT_LIMIT_KILL, /* limit_kill.h */
+    ESI_ATTACHMENT_SUSPENDS,   /* this process suspends another one */
     ESI_ATTACHMENT_SUSPENDED_BY,
     ESI_ATTACHMENT_REMOTE_LINK, /* of a connection: a link to another node, cluster/signal/link_table.h */
     ESI_ATTACHMENT_MONITORS,    /* this process monitors another one; the key's id is the reference's */

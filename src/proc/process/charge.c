@@ -138,17 +138,17 @@ size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes)
     return 0;
 }
 
-void esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes)
+size_t esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes)
 {
     charge_word *word = charge_find(id, kind);
     if (!word)
-        return;
+        return 0;
     uint64_t old = atomic_load(word);
     for (;;) {
         const uint64_t held = charge_bytes_in(old, id);
         const uint64_t taken = bytes < held ? bytes : held;
         if (!taken || atomic_compare_exchange_weak(word, &old, old - taken))
-            return;
+            return taken;
     }
 }
 

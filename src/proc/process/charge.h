@@ -33,9 +33,10 @@ enum { ESI_MONITOR_BYTES = 248, ESI_LINK_BYTES = 96 };
 
 /* Adds `bytes` to the figure of the process `id` of this node, or takes them from it. Credit each charge, also
  * during or after the end of the process. Neither fails, waits or checks the limit, so the caller may hold
- * locks. Each costs one compare-and-swap. Not for timers. The first returns the new figure. Any thread. */
+ * locks. Each costs one compare-and-swap. Not for timers. The first returns the new figure, and the second the
+ * bytes that it has taken. Any thread. */
 size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes);
-void esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes);
+size_t esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes);
 
 /* Adds `bytes`, which may be negative, without a compare-and-swap. For loans and timers, which no other process
  * charges. On behalf of `self`. */

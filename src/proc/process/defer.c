@@ -68,7 +68,7 @@ bool esi_defers_take(struct esi_process *self, struct esi_defer *out)
     return false;
 }
 
-static void defers_abandon(struct esi_process *self)
+void esi_defers_abandon(struct esi_process *self)
 {
     esi_defers_drop_after(self, 0);
     self->is_deferring = false;
@@ -76,7 +76,7 @@ static void defers_abandon(struct esi_process *self)
 
 static void cancel_arrive(struct esi_process *self, struct esi_message *signal)
 {
-    defers_abandon(self);
+    esi_defers_abandon(self);
     esi_message_free(signal);
 }
 
@@ -109,7 +109,7 @@ bool esi_defers_take_cancel(struct esi_process *self)
     esi_signals_gather(self);
     for (const struct esi_message *block = self->taken; block; block = block->next) {
         if (block->kind == &cancel_kind && block->to == self->id) {
-            defers_abandon(self);
+            esi_defers_abandon(self);
             return true;
         }
     }

@@ -17,6 +17,9 @@ bool esi_defers_take(struct esi_process *self, struct esi_defer *out);
 /* Drops those that were added after `defer_count` of the process's extra part had that value. 0: all. */
 void esi_defers_drop_after(struct esi_process *self, uint64_t defer_count);
 
+/* Drops all, and lets a running one not return from its wait. */
+void esi_defers_abandon(struct esi_process *self);
+
 /* Sends a signal after which the es_defer() functions of `id` neither start nor return from a wait. No exit signal
  * does that after es_exit(). A kill must follow. Without memory it does nothing. Any process, in the runtime. */
 void esi_defers_cancel(uint64_t id);

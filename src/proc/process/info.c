@@ -4,6 +4,7 @@
 #include <string.h>
 #include "platform/clock.h"
 #include "proc/affinity/affinity.h"
+#include "proc/fault/leaked_bytes.h"
 #include "proc/process/charge.h"
 #include "proc/process/exited.h"
 #include "proc/process/kin.h"
@@ -175,6 +176,7 @@ void es_node_info_get(es_node_info *out)
         .crashes_contained = atomic_load_explicit(&esi_node.contained, memory_order_relaxed),
         .handovers = atomic_load_explicit(&esi_node.handovers, memory_order_relaxed),
         .forced_kills = atomic_load_explicit(&esi_node.forced_kills, memory_order_relaxed),
+        .leaked_bytes = esi_leaked_bytes_total(),
     };
     if (esi_worker_here()) {
         read_schedulers(out);

@@ -2,6 +2,7 @@
 #include "proc/process/malloc_use.h"
 
 #include "proc/fault/facts.h"
+#include "proc/fault/leaked_bytes.h"
 #include "proc/fault/panic.h"
 #include "proc/process/allocations.h"
 #include "proc/process/charge.h"
@@ -12,17 +13,18 @@
 /* The limit is checked whenever the sum passes a multiple of this, so a process can exceed it by that much. */
 enum { STEP_BYTES = 16 << 10 };
 
-/* Dooms the calling process if it exceeds its limit. If it may hold a lock, it continues as after a kill, until
- * the watchdog or an unlock finds a safe point. True: it can exit here. */
+/* Applies the limit of the calling process. If that dooms it while it may hold a lock, it continues as after a kill,
+ * until the watchdog or an unlock finds a safe point. True: it can exit here. */
 static __attribute__((noinline)) bool malloc_use_enforce(void)
 {
     struct esi_process *self = esi_enter_in_place();
     if (!self)
         return false;
     const int64_t free_bytes = esi_memory_free_bytes(self);
+    const bool is_doomed =
+        free_bytes < 0 && esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
     bool can_exit = false;
-    if (free_bytes < 0) {
-        esi_memory_doom(self, (int64_t)self->extra->memory_limit_bytes - free_bytes);
+    if (is_doomed) {
         /* relaxed: the watchdog reads it again at each check. */
         atomic_fetch_or_explicit(&self->flags, ESI_FLAG_EXIT_SENT, memory_order_relaxed);
         can_exit = esi_worker_here()->use.lock_count == 0 && !esi_is_called_back(self);
@@ -54,5 +56,7 @@ void esi_malloc_use_exit(void)
 
 void esi_malloc_use_credit(uint64_t process, size_t bytes)
 {
-    esi_memory_credit(process, ESI_CHARGE_UNOWNED, bytes);
+    const size_t taken = esi_memory_credit(process, ESI_CHARGE_UNOWNED, bytes);
+    if (taken < bytes)
+        esi_leaked_bytes_credit(process, bytes - taken);
 }

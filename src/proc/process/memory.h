@@ -45,9 +45,16 @@ void esi_memory_drop(struct esi_process *self, es_term term);
 void esi_memory_check(struct esi_process *self);
 
 /* The two steps of that check, for a process that has `extra`. The first returns what its limit leaves, which may be
- * negative; INT64_MAX: it has none, or ends already. The second dooms it for having `bytes`. */
+ * negative; INT64_MAX: it has none, or ends already. The second dooms it for having `bytes`, unless it is the
+ * holder of a lock: then it returns false. */
 int64_t esi_memory_free_bytes(const struct esi_process *self);
-void esi_memory_doom(struct esi_process *self, int64_t bytes);
+bool esi_memory_doom(struct esi_process *self, int64_t bytes);
+
+/* A holder may have so many times its limit. */
+enum { ESI_MEMORY_LIMIT_FACTOR = 4 };
+
+/* limit_kill.c sets it. `p` has exceeded its limit, now or earlier. True: its kill waits for an unlock. */
+extern bool (*esi_memory_kill_waits_hook)(struct esi_process *p, bool is_first);
 
 /* Says that `function` was called in a thread that is no process, and ends the program. For functions that
  * cannot return an error. */

@@ -16,12 +16,19 @@ int64_t esi_memory_free_bytes(const struct esi_process *self)
     return (int64_t)self->extra->memory_limit_bytes - bytes;
 }
 
-void esi_memory_doom(struct esi_process *self, int64_t bytes)
+bool (*esi_memory_kill_waits_hook)(struct esi_process *p, bool is_first);
+
+bool esi_memory_doom(struct esi_process *self, int64_t bytes)
 {
-    self->is_faulted = true;
+    const bool kill_waits = esi_memory_kill_waits_hook(self, self->extra->over_limit_bytes == 0);
     self->extra->over_limit_bytes = bytes;
+    if (kill_waits && (size_t)bytes / ESI_MEMORY_LIMIT_FACTOR < self->extra->memory_limit_bytes)
+        return false;
+    self->is_faulted = true;
+    self->extra->is_killed_by_limit = true;
     esi_error_trace_note(self);
     esi_process_doom(self, es_from_atom(es_am_killed));
+    return true;
 }
 
 static __attribute__((noinline)) void memory_check_limit(struct esi_process *self)

@@ -267,7 +267,10 @@ struct esi_process_extra {
     char *metadata;
     uint16_t metadata_size;
     uint16_t shown_count;                /* messages in its mailbox that are ESI_BLOCK_SHOWN */
-    uint8_t limit_policy : 6;            /* es_limit_policy */
+    uint8_t limit_policy : 3;            /* es_limit_policy */
+    uint8_t may_have_left_frames : 1;    /* below its stack pointer, to return to them: libc/jumps.c */
+    uint8_t has_exceeded_limit : 1;      /* of time or memory: limit_kill.h */
+    uint8_t is_killed_by_limit : 1;      /* by its memory limit if it has `over_limit_bytes` */
     uint8_t counts_malloc : 1;           /* the spawn option */
     uint8_t has_route_label : 1;         /* its label is the pattern of an HTTP route, and no client's data */
     uint8_t is_on_big_stack : 1;         /* in es_on_big_stack() or es_uninterrupted() */

@@ -14,7 +14,9 @@
 #include "proc/affinity/dedicated.h"
 #include "proc/fault/module_kind.h"
 #include "proc/libc/check.h"
+#include "proc/libc/locks.h"
 #include "proc/node/node.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/address_wait.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/route.h"
@@ -45,11 +47,16 @@ static bool wait_is_independent(const struct esi_process *self, uint32_t lock_co
 }
 
 /* A kill terminates the program's own code at a wait. It cannot do that in libc. relaxed: the flag is a hint. */
-static bool wait_must_exit(struct esi_process *self)
+static bool wait_must_exit(struct esi_process *self, bool is_independent)
 {
-    if (!(atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT) || self->is_ending)
+    const bool has_signal = atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
+    if (!has_signal && !esi_limit_has_expired(self))
         return false;
-    return !(esi_callers_find(self) & ESI_CALLER_LIBRARY) && esi_signals_must_end(self);
+    if (self->is_ending || (esi_callers_find(self) & ESI_CALLER_LIBRARY))
+        return false;
+    if (is_independent && esi_limit_has_expired(self)) /* the wait releases its last lock */
+        return true;
+    return esi_signals_must_end(self);
 }
 
 static bool wait_dedicate_thread(struct esi_worker *w, struct esi_process *self)
@@ -68,7 +75,7 @@ static bool wait_has_thread(const struct esi_worker *w, const struct esi_process
 
 static enum wait_kind wait_decide(struct esi_worker *w, struct esi_process *self, bool is_independent)
 {
-    if (!wait_must_exit(self) && (wait_dedicate_thread(w, self) || wait_has_thread(w, self)))
+    if (!wait_must_exit(self, is_independent) && (wait_dedicate_thread(w, self) || wait_has_thread(w, self)))
         return is_independent ? WAIT_KILLABLE : WAIT_DEDICATED;
     return is_independent ? WAIT_EMULATED : WAIT_PLAIN;
 }
@@ -86,7 +93,8 @@ static __attribute__((noinline)) enum wait_kind wait_choose(uint32_t lock_count,
     const enum wait_kind kind = wait_decide(w, self, wait_is_independent(self, lock_count, caller));
     w->wait_end = own_end;
     if (kind == WAIT_DEDICATED)
-        w->use.awaited = ESI_AWAITED_CONDITION;
+        w->use.awaited =
+            w->use.lock_count == lock_count ? ESI_AWAITED_CONDITION_ALONE : ESI_AWAITED_CONDITION;
     if (kind == WAIT_KILLABLE)
         w->use.awaited = ESI_AWAITED_KILLABLE_CONDITION;
     esi_errno_set(saved_errno);
@@ -110,7 +118,7 @@ ESI_CHECK_INLINE bool wait_finish_dedicated(void)
     struct esi_worker *w = esi_worker_now();
     const bool is_cut = w->use.awaited == ESI_AWAITED_KILLED_CONDITION;
     w->use.awaited = ESI_AWAITED_NOTHING;
-    w->use.is_kill_due = false;
+    esi_kill_due_clear(w, ESI_KILL_DUE_SIGNAL);
     return is_cut;
 }
 
@@ -224,12 +232,10 @@ typedef int call(void *a, void *b, void *c, void *d);
 
 #define DEFINE_WAIT(name, lock_count, deadline, killable_call, cut_result, emulation)             \
     static esi_function *original_##name;                                                         \
-    static ESI_CHECK_CODE int shared_##name(void *a, void *b, void *c, void *d)                   \
+    ESI_CHECK_INLINE int waited_##name(void *a, void *b, void *c, void *d, const void *site)      \
     {                                                                                             \
-        if (!wait_is_of_process() || ((lock_count) == 0 && semaphore_is_available(a)))            \
-            return ((call *)original_##name)(a, b, c, d);                                         \
         const struct timespec *end = (deadline);                                                  \
-        const enum wait_kind kind = wait_choose(lock_count, end, __builtin_return_address(0));    \
+        const enum wait_kind kind = wait_choose(lock_count, end, site);                           \
         int result = 0;                                                                           \
         if (kind == WAIT_KILLABLE) {                                                              \
             __attribute__((unused)) const struct timespec *own_end = &esi_worker_now()->wait_end; \
@@ -237,6 +243,8 @@ typedef int call(void *a, void *b, void *c, void *d);
             const bool is_cut = wait_finish_dedicated();                                          \
             if (!is_cut || result != (cut_result))                                                \
                 return result;                                                                    \
+            if (lock_count)                                                                       \
+                esi_mutex_regained(b, site);                                                      \
             result = 0;                                                                           \
         }                                                                                         \
         if (kind >= WAIT_KILLABLE && (emulation))                                                 \
@@ -244,6 +252,15 @@ typedef int call(void *a, void *b, void *c, void *d);
         result = ((call *)original_##name)(a, b, c, d);                                           \
         if (kind == WAIT_DEDICATED)                                                               \
             wait_finish_dedicated();                                                              \
+        return result;                                                                            \
+    }                                                                                             \
+    static ESI_CHECK_CODE int shared_##name(void *a, void *b, void *c, void *d)                   \
+    {                                                                                             \
+        if (!wait_is_of_process() || ((lock_count) == 0 && semaphore_is_available(a)))            \
+            return ((call *)original_##name)(a, b, c, d);                                         \
+        const int result = waited_##name(a, b, c, d, __builtin_return_address(0));                \
+        if (lock_count)                                                                           \
+            esi_mutex_regained(b, __builtin_return_address(0));                                   \
         return result;                                                                            \
     }
 WAITS(DEFINE_WAIT)

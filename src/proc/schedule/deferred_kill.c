@@ -62,8 +62,7 @@ static bool worker_delays_others(const struct esi_worker *w)
     return w->scheduler->turn_ticks >= ESI_TICKS_A_TURN;
 }
 
-/* Times a grace period that spans several slices. False: it is over, or there is no memory. */
-static bool grace_continues_later(struct esi_process *self)
+bool esi_kill_grace_continues(struct esi_process *self)
 {
     struct esi_process_extra *extra = esi_process_extra(self);
     if (!extra)
@@ -87,7 +86,7 @@ __attribute__((noinline)) bool esi_kill_defer_pending(struct esi_process *self)
     const bool is_over = esi_node.is_sim ? w->deferred_count > SIMULATED_CALLS_MAX : esi_kill_is_overdue(w);
     if (!is_over && !worker_delays_others(w))
         return true;
-    if (!is_over && grace_continues_later(self))
+    if (!is_over && esi_kill_grace_continues(self))
         w->deferred_slice--; /* esi_kill_defer_resume() defers it again */
     else
         esi_kill_deliver(self);

@@ -29,6 +29,10 @@ static inline bool esi_kill_is_overdue(const struct esi_worker *w)
 /* The kill signal has found interruptible code at `pc`. True: that code continues. Async-signal-safe. */
 bool esi_kill_defer_interrupt(struct esi_worker *worker, uintptr_t pc, bool is_below_library);
 
+/* Times a grace period that spans several slices, from the first call on. False: it is over, or there is no memory. The
+ * process itself, in the runtime. */
+bool esi_kill_grace_continues(struct esi_process *self);
+
 /* The slow path of the next function. */
 bool esi_kill_defer_pending(struct esi_process *self);
 

@@ -7,6 +7,7 @@
 #include "proc/fault/panic.h"
 #include "proc/node/fork.h"
 #include "proc/node/node.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/route.h"
 #include "proc/schedule/schedule.h"
@@ -24,6 +25,7 @@ static void library_note_kill(struct esi_process *self)
     const uint32_t slice = atomic_load_explicit(&w->slice, memory_order_relaxed);
     atomic_store_explicit(&w->killed_slice, slice, memory_order_relaxed);
     atomic_fetch_or_explicit(&self->flags, ESI_FLAG_EXIT_SENT, memory_order_relaxed);
+    esi_limit_kill_remind(w, self);
 }
 
 /* The watchdog sets `is_ending` for a moment while it strands the process, under `handover`. relaxed: the lock

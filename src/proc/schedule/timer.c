@@ -40,6 +40,12 @@ static void timer_wake_process(struct esi_timer *timer, struct esi_cycle **cycle
     esi_alarm_rings(timer);
 }
 
+static void timer_send_signal(struct esi_timer *timer)
+{
+    struct esi_message *signal = ESI_CONTAINER_OF(timer, struct esi_signal_timer, timer)->signal;
+    esi_signal_send(signal->to, signal);
+}
+
 void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
 {
     /* relaxed: a hint; another thread that starts an earlier timer wakes this scheduler. */
@@ -58,6 +64,8 @@ void esi_scheduler_fire_timers(struct esi_scheduler *scheduler, uint64_t now_ns)
             esi_timer_rings_hook(timer);
         else if (timer->rings == ESI_RINGS_BORROWERS)
             esi_borrowers_time_out(timer);
+        else if (timer->rings == ESI_RINGS_SIGNAL)
+            timer_send_signal(timer);
         else
             timer_wake_process(timer, &cycles);
     }

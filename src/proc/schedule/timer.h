@@ -30,6 +30,13 @@ enum esi_timer_rings {
     ESI_RINGS_PROCESS,   /* wakes the process whose `timeout` it is: esi_alarm_rings() */
     ESI_RINGS_MESSAGE,   /* sends the message whose block holds the timer: esi_timer_rings_hook() */
     ESI_RINGS_BORROWERS, /* resumes an exiting process: esi_borrowers_time_out() */
+    ESI_RINGS_SIGNAL,    /* of a struct esi_signal_timer */
+};
+
+/* When it fires, it sends `signal` to the process `signal->to`. */
+struct esi_signal_timer {
+    struct esi_timer timer;
+    struct esi_message *signal;
 };
 
 /* Makes a timer that is not armed. */

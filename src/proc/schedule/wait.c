@@ -10,6 +10,7 @@
 #include "proc/affinity/dedicated.h"
 #include "proc/fault/cxx_runtime.h"
 #include "proc/process/end.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/locked_wait.h"
@@ -95,7 +96,9 @@ static __attribute__((noinline)) void wait_switch_out_with_use(struct esi_proces
         wait_switch_out_in_cxx(self, request);
     else
         wait_switch_out(self, request);
-    esi_worker_now()->use = use;
+    w = esi_worker_now();
+    w->use = use;
+    esi_limit_kill_remind(w, self);
 }
 
 /* Returns the reasons for which `self` keeps its thread in this wait. Most processes need no examination. */

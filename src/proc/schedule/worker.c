@@ -9,7 +9,7 @@
 #include "platform/priority.h"
 #include "proc/affinity/affinity.h"
 #include "proc/affinity/dedicated.h"
-#include "proc/process/defer.h"
+#include "proc/process/limit_kill.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/end.h"
 #include "proc/process/stack_quarantine.h"
@@ -205,7 +205,7 @@ static bool make_ready(struct esi_worker *w, struct esi_process *p, struct esi_w
     if (p->taken || p->suspend_count ||
         (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS))
         worker_take_signals(w, p);
-    if (p->is_doomed && (!p->is_deferring || esi_defers_take_cancel(p))) {
+    if (p->is_doomed && (!p->is_deferring || esi_kill_cancels_defers(p))) {
         if (esi_waits_in_library(p)) /* the library's call fails, and returns */
             return esi_has_stack(w, p, process_main);
         const bool had_stack = p->fiber.stack != NULL;

@@ -145,6 +145,7 @@ enum esi_blocked_for {
     ESI_AWAITED_NOTHING,
     ESI_AWAITED_LOCK,
     ESI_AWAITED_CONDITION,          /* or a semaphore: condition_wait.h */
+    ESI_AWAITED_CONDITION_ALONE,    /* the same, and it holds no lock meanwhile, as in the next two */
     ESI_AWAITED_KILLABLE_CONDITION, /* the same, until `wait_end` */
     ESI_AWAITED_KILLED_CONDITION,   /* a kill has moved `wait_end` into the past */
 };
@@ -152,8 +153,14 @@ enum esi_blocked_for {
 /* Where an idle worker waits: idle_workers.h. */
 enum esi_idle { ESI_IDLE_NOT, ESI_IDLE_SPARE, ESI_IDLE_SHARED, ESI_IDLE_RESERVED };
 
-/* What the running process has of its thread. Only that thread writes it. It is zero when a turn begins; a
- * process with a lock or a note keeps it on its stack while it waits. */
+/* The bits of `kills_due`, below. */
+enum esi_kill_due {
+    ESI_KILL_DUE_SIGNAL = 1, /* the kill signal could not leave the code */
+    ESI_KILL_DUE_LIMIT = 2,  /* process/limit_kill.h */
+};
+
+/* What the running process has of its thread. Only that thread writes it, except for `kills_due`. It is zero when a
+ * turn begins; a process with a lock or a note keeps it on its stack while it waits. */
 struct esi_thread_use {
     union {
         struct {
@@ -164,7 +171,7 @@ struct esi_thread_use {
     };
     bool has_used_errno; /* es_errno() has returned the address */
     bool is_rare_call;   /* it is in a redirected call that needs the thread; for `engset doctor` */
-    bool is_kill_due;    /* at its next safe point: libc/locks.h */
+    uint8_t kills_due;   /* at its next safe point: libc/locks.h */
     uint8_t awaited;     /* enum esi_blocked_for */
 };
 
@@ -262,6 +269,19 @@ static inline bool esi_worker_is_dedicated(const struct esi_worker *worker)
 static inline bool esi_worker_is_shared(const struct esi_worker *worker, const struct esi_process *current)
 {
     return atomic_load_explicit(&worker->resident_count, memory_order_relaxed) > (current->affinity != 0);
+}
+
+/* Call from: the worker, its signal handler, or the watchdog while the worker is caught outside the runtime. relaxed:
+ * the worker enters the runtime before it acts on a bit. */
+static inline void esi_kill_due_set(struct esi_worker *worker, enum esi_kill_due bit)
+{
+    __atomic_fetch_or(&worker->use.kills_due, (uint8_t)bit, __ATOMIC_RELAXED);
+}
+
+static inline __attribute__((always_inline)) void esi_kill_due_clear(struct esi_worker *worker,
+                                                                     enum esi_kill_due bit)
+{
+    __atomic_fetch_and(&worker->use.kills_due, (uint8_t)~bit, __ATOMIC_RELAXED);
 }
 
 /* The process is about to wait in a function of libc. In `errno = connect_to(host)` even a file with engset.h has

@@ -22,6 +22,7 @@
 #include "proc/call/alive.h"
 #include "proc/fault/place.h"
 #include "proc/process/end.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/evict.h"
 #include "proc/schedule/idle_workers.h"
@@ -191,6 +192,12 @@ static void worker_end_for_others(struct esi_process *p)
     esi_end_for_others(p);
 }
 
+static bool process_must_end(struct esi_process *p)
+{
+    const bool is_excused = esi_limit_kill_postpone(p);
+    return !is_excused && esi_kill_is_pending(p);
+}
+
 struct end_question {
     uint32_t slice;
     bool must_end;
@@ -201,7 +208,7 @@ static void see_must_end(struct esi_worker *w, void *argument)
     struct end_question *question = argument;
     struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
     if (!p || atomic_load_explicit(&w->slice, memory_order_relaxed) != question->slice ||
-        !esi_kill_is_pending(p))
+        !process_must_end(p))
         return;
     atomic_fetch_or_explicit(&p->flags, ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
     question->must_end = true;
@@ -223,7 +230,7 @@ bool esi_worker_strand(struct esi_worker *w, uint32_t slice)
          * another one since. */
         struct esi_process *p = atomic_load_explicit(&w->current, memory_order_relaxed);
         if (p && !atomic_load_explicit(&w->holds, memory_order_relaxed) &&
-            atomic_load_explicit(&w->slice, memory_order_relaxed) == slice && esi_kill_is_pending(p)) {
+            atomic_load_explicit(&w->slice, memory_order_relaxed) == slice && process_must_end(p)) {
             atomic_fetch_add_explicit(&esi_node.stranded_count, 1, memory_order_relaxed);
             atomic_fetch_sub_explicit(&esi_node.worker_count, 1, memory_order_relaxed);
             esi_dedicated_end(w);

@@ -1,0 +1,19 @@
+/* proc/fault/leaked_bytes.h - counts the bytes from malloc() that crashed or killed processes have left, until some
+ * code frees them. A block names its process, so each such process has an entry while it has blocks. */
+#ifndef PROC_FAULT_LEAKED_BYTES_H
+#define PROC_FAULT_LEAKED_BYTES_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* Moves the charge of an exiting process here: process/malloc_use.h. Without memory it stays uncounted. In the
+ * runtime. */
+void esi_leaked_bytes_adopt(uint64_t process);
+
+/* Some code frees `bytes` for which the process has no charge any more. Any thread, as the next two. */
+void esi_leaked_bytes_credit(uint64_t process, size_t bytes);
+
+int64_t esi_leaked_bytes_of(uint64_t process);
+int64_t esi_leaked_bytes_total(void);
+
+#endif
