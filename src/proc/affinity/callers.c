@@ -218,7 +218,7 @@ __attribute__((noinline)) bool esi_callers_are_known(const struct esi_process *s
  * to them later. */
 bool esi_callers_end_at_sp(const struct esi_process *p)
 {
-    if (p->extra && p->extra->jump_targets)
+    if (p->extra && p->extra->may_have_left_frames)
         return false;
     struct esi_frame frame = {.is_call = true};
     return esi_context_place(p->fiber.sp, &frame.pc, &frame.sp, &frame.fp) &&

@@ -148,6 +148,24 @@ static void target_add(struct esi_process *self, const void *buffer, uintptr_t s
 
 /* ---- a jump ---- */
 
+/* Some libraries of coroutines call setjmp() deep in the stack, jump up, and later return to those frames. A jump that
+ * handles an error, as in Lua or libpng, goes up to the innermost target instead. */
+static bool jump_may_leave_frames(const struct esi_process *self, const struct target *target, uintptr_t sp)
+{
+    const struct esi_jump_targets *targets = self->extra->jump_targets;
+    if (!targets)
+        return false;
+    if (!target || target->sp < sp)
+        return true;
+    if (!esi_stack_holds(self->fiber.stack, sp) || !esi_stack_holds(self->fiber.stack, target->sp))
+        return true;
+    for (size_t i = 0; i < targets->count; i++) {
+        if (targets->all[i].sp < target->sp)
+            return true;
+    }
+    return false;
+}
+
 /* A defer that is dropped without need still runs at the end of its block. The other blocks are closed only if
  * the jump certainly leaves them: one between two stacks may switch coroutines, and come back. */
 static void jump_close_blocks(struct esi_process *self, const void *buffer, uintptr_t sp)
@@ -155,6 +173,8 @@ static void jump_close_blocks(struct esi_process *self, const void *buffer, uint
     const struct esi_stack *stack = self->fiber.stack;
     targets_drop_below(self->extra->jump_targets, stack, sp);
     const struct target *target = target_find(self->extra->jump_targets, buffer);
+    if (jump_may_leave_frames(self, target, sp))
+        self->extra->may_have_left_frames = true;
     esi_defers_drop_after(self, target ? target->defer_count : 0);
     if (!target || !esi_stack_holds(stack, sp) || !esi_stack_holds(stack, target->sp))
         return;
@@ -209,8 +229,8 @@ ESI_CHECK_CODE void esi_jump_before_context(const void *context, uintptr_t sp)
     if (!self)
         return;
     struct esi_process_extra *extra = esi_process_extra(self);
-    if (extra && !extra->jump_targets)
-        targets_reserve(extra);
+    if (extra)
+        extra->may_have_left_frames = true;
     esi_leave();
 }
 
