@@ -98,6 +98,8 @@ class Service(test_new.Installed):
         function, row = re.search(r'```c sketch\n(.*?)```.*?`(.*?)`', MANUAL.read_text(), re.S).groups()
         self.edit('ES_HTTP(', pathlib.Path(__file__).with_name('http_routes.c').read_text() + function + 'ES_HTTP(')
         self.edit('ES_ROUTES(', 'ES_ROUTES(' + row + ROUTES)
+        routes = self.folder / 'src/routes.c'
+        routes.write_text(routes.read_text().replace('.grace_ms = 30000', '.grace_ms = 2000'))  # or an endless loop takes a core for so long
         self.shell('make release CFLAGS=-g')
         self.node, _ = self.start(f'''engset run build/release --name web_shop --set web_shop.listen={self.port} {settings} \\
             --set web_shop.request_ms={LONG_MS} --set 'web_shop.database="{self.database}"' >log 2>&1''', lambda _: is_listening(self.port))

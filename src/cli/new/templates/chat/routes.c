@@ -158,11 +158,21 @@ static void room_get(es_http *request)
     es_http_respond_websocket(request, &socket_server, ES_TUPLE(room, token, after));
 }
 
-/* For a liveness probe: only a restart frees a lock whose holder has crashed. It does not check the database,
- * which a restart would not repair. */
+/* For a liveness probe: only a restart frees a dead lock, stuck threads and leaked memory. It does not check
+ * the database, which a restart would not repair. */
 static void live_get(es_http *request)
 {
-    es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
+    enum { STRANDED_MAX = 64, STRANDED_MS = 20000, LEAKED_BYTES_MAX = 1 << 30 };
+    _Atomic int64_t *deadline_ns = es_persistent("live", sizeof *deadline_ns); /* 0: few are stranded */
+    es_node_info node;
+    es_node_info_get(&node);
+    if (node.stranded <= STRANDED_MAX)
+        *deadline_ns = 0;
+    else if (*deadline_ns == 0)
+        *deadline_ns = es_deadline_in_ms(STRANDED_MS);
+    const bool is_stuck = es_now_ns() > (*deadline_ns ?: INT64_MAX);
+    const bool needs_restart = is_stuck || node.leaked_bytes > LEAKED_BYTES_MAX || es_node_needs_restart();
+    es_http_respond(request, needs_restart ? 503 : 204, NULL, "");
 }
 
 /* For a load balancer. The query responds with 503 if the database is unavailable. */
@@ -189,7 +199,7 @@ ES_HTTP(web,
                      .socket_name = "web",
                      .max_connections = 60000},
         .keep_alive_ms = 75000,   /* longer than the 60 s of common load balancers */
-        .grace_ms = QUERY_MS,     /* after a timeout, for the last query and the route's cleanup */
+        .grace_ms = 30000,        /* after its 503, a route may finish and release what it holds */
         .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */
         .request_ms = 2 * QUERY_MS, .body_bytes_max = TEXT_BYTES_MAX, .message_bytes_max = TEXT_BYTES_MAX,
         ES_ROUTES({"GET /", page_get}, {"GET /chat.css", style_get}, {"GET /chat.js", script_get},

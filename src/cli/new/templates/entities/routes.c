@@ -111,10 +111,21 @@ static void report_get(es_http *request)
 
 /* ---- probes ---- */
 
-/* For a liveness probe. It does not check the database, which a restart would not repair. */
+/* For a liveness probe: only a restart frees a dead lock, stuck threads and leaked memory. It does not check
+ * the database, which a restart would not repair. */
 static void live_get(es_http *request)
 {
-    es_http_respond(request, es_node_needs_restart() ? 503 : 204, NULL, "");
+    enum { STRANDED_MAX = 64, STRANDED_MS = 20000, LEAKED_BYTES_MAX = 1 << 30 };
+    _Atomic int64_t *deadline_ns = es_persistent("live", sizeof *deadline_ns); /* 0: few are stranded */
+    es_node_info node;
+    es_node_info_get(&node);
+    if (node.stranded <= STRANDED_MAX)
+        *deadline_ns = 0;
+    else if (*deadline_ns == 0)
+        *deadline_ns = es_deadline_in_ms(STRANDED_MS);
+    const bool is_stuck = es_now_ns() > (*deadline_ns ?: INT64_MAX);
+    const bool needs_restart = is_stuck || node.leaked_bytes > LEAKED_BYTES_MAX || es_node_needs_restart();
+    es_http_respond(request, needs_restart ? 503 : 204, NULL, "");
 }
 
 /* For a load balancer. A node is not ready until it has joined the others, nor while it cannot reach them or
@@ -139,7 +150,7 @@ static void metrics_get(es_http *request)
 
 ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .socket_name = "web"},
         .keep_alive_ms = 75000,   /* longer than the 60 s of common load balancers */
-        .grace_ms = 2000,         /* after a timeout, for the route's cleanup */
+        .grace_ms = 30000,        /* after its 503, a route may finish and release what it holds */
         .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */
         .reads_settings = true, .has_json_errors = true,
         ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
