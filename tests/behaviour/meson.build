@@ -1,1 +1,1 @@
-module_tests = ['machine']
+module_tests = ['machine', 'reply_watch']

@@ -6,7 +6,9 @@
 #include <engset/task.h>
 #include "story.h"
 #include "expect.h"
+#include "leftovers.h"
 #include "outcome.h"
+#include "proc/mailbox/broadcast.h"
 
 ES_ATOMS(topics, joined, other);
 
@@ -136,4 +138,23 @@ STORY(the_members_of_a_group_share_the_bytes_of_a_large_literal, "")
     EXPECT(got(ES_TUPLE(other, &first)));
     EXPECT(got(ES_TUPLE(other, &second)));
     EXPECT_INT((long long)first, (long long)second);
+}
+
+/* A member may exit between the lookup of its group and the send. */
+static void broadcasts_to_exited_receivers(void)
+{
+    static const char payload[16384];
+    const uint64_t ids[] = {dead_pid().id, dead_pid().id};
+    struct esi_broadcast broadcast;
+    const es_term message = es_keep(ES_TUPLE(other, es_bytes(payload, sizeof payload)));
+    esi_broadcast_init(&broadcast, message, true);
+    EXPECT_INT(esi_broadcast_send(&broadcast, ids, 2), ES_OK);
+    EXPECT_INT(broadcast.count, 0);
+    esi_broadcast_fini(&broadcast);
+    es_drop(message);
+}
+
+REAL_STORY(a_broadcast_that_reaches_no_receiver_releases_its_binaries, 1, "")
+{
+    EXPECT_LEAVES_NOTHING(broadcasts_to_exited_receivers);
 }

@@ -214,6 +214,10 @@ class Operator(Case):
         self.do('promote')
         self.restart()
         self.assertNotIn('still on trial', self.log())
+        self.kill()
+        shutil.copy(FIXTURES.parent / 'trial-1.txt', self.home / 'app/trial')  # as after a crash just after the promotion
+        self.start()
+        self.assertNotIn('still on trial', self.log() + self.do('status'))
 
     def test_an_interrupted_canary_says_how_to_stop_it(self):
         for number in 1, 2:
@@ -271,6 +275,21 @@ class Database(Case):
         self.assertEqual(re.findall(r'warning: db: migration (\d) was edited', plan), ['3'])
         self.do('upgrade', 3)
         self.assertNotIn('ahead', self.do('status'))
+
+    def test_only_the_text_for_the_database_in_use_counts_as_edited(self):
+        if not postgres.INITDB:
+            self.skipTest('PostgreSQL is not installed')
+        server = self.enterContext(postgres.Server())
+        for number, sqlite, other in (1, 'a', 'b'), (2, 'edited', 'b'), (3, 'a', 'edited'):
+            migration = f'{{1, .sqlite = "CREATE TABLE t ({sqlite} INTEGER)", .postgres = "CREATE TABLE t ({other} INTEGER)"}}'
+            self.version(number, f'#include <engset/sql.h>\nES_SQL(db, .setting = "db", ES_MIGRATIONS({migration}));',
+                         '{.id = "db", ES_START(db)}', package='engset-sql')
+        for database, edited in ('app.db', 2), (server.uri, 3):
+            self.start('--set', f'app.db={database}')
+            for number in 2, 3:
+                plan = self.soon(lambda: 'cannot be read' not in (text := self.do('upgrade', number, '--dry-run')) and text)
+                self.assertEqual('was edited' in plan, number == edited, plan)
+            self.kill()
 
     def test_status_and_doctor_note_a_database_that_is_ahead_after_a_fallback_and_a_restart(self):
         self.schema(1, (1, 'a'))

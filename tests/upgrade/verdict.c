@@ -261,6 +261,22 @@ TEST(the_excluded_rate_approaches_the_rate_of_the_sample)
     assert_in_range(excluded_per_mille(1000000, 20000), 20, 22);
 }
 
+TEST(a_client_that_fails_at_100_percent_still_gives_evidence_at_a_lower_share)
+{
+    static struct esi_tally tally;
+    esi_tally_init(&tally);
+    const double without = esi_tally_read(&tally).failure_evidence;
+    struct esi_split_client client = {.id = 4711, .share = 100, .is_new = true};
+    esi_tally_add(&tally, &client, ESI_SPLIT_ERROR, -1);
+    assert_true(esi_tally_read(&tally).failure_evidence == without);
+    client.share = 50;
+    esi_tally_add(&tally, &client, ESI_SPLIT_ERROR, -1);
+    const double once = esi_tally_read(&tally).failure_evidence;
+    assert_true(once > without);
+    esi_tally_add(&tally, &client, ESI_SPLIT_ERROR, -1);
+    assert_true(esi_tally_read(&tally).failure_evidence == once);
+}
+
 int main(void)
 {
     return run_all_tests(NULL, NULL);
