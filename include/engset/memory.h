@@ -152,7 +152,7 @@ ES_API void esi_unowned_end(const bool *was_suspended);
  *
  * Terms and blocks from es_alloc() still belong to the process. realloc() keeps the owner, even here. Blocks
  * nest. `break` and `continue` leave the block, not a loop around it; `return`, `goto` and longjmp() may also
- * leave it. Elsewhere it is a plain block. Any thread. See docs/how-to/own-allocations.md. */
+ * leave it. Elsewhere it is a plain block. Any thread. See docs/reference/own-allocations.md. */
 #define ES_UNOWNED ESI_UNOWNED(ESI_COUNTER)
 
 #define ESI_UNOWNED(n)                                                                \

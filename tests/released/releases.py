@@ -24,7 +24,8 @@ def number(version):
 
 def commits():
     """{version: commit} of the releases whose binaries must still run, the newest first."""
-    found = re.findall(r'^## ([\d.]+)\n\nCommit `(\w+)`', (ROOT / 'CHANGELOG.md').read_text(), re.M)
+    text = (ROOT / 'CHANGELOG.md').read_text() + (ROOT / 'docs/old-releases.md').read_text()
+    found = re.findall(r'^## ([\d.]+)\n\nCommit `(\w+)`', text, re.M)
     return {version: commit for version, commit in found if number(version) >= number(FIRST_WITH_STABLE_ABI)}
 
 

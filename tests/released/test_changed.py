@@ -4,11 +4,11 @@ import re
 import sys
 
 import case_file
-from releases import FIRST_WITH_STABLE_ABI, ROOT
+from releases import ROOT
 
 
 def changed_lines():
-    text = (ROOT / 'CHANGELOG.md').read_text().split(f'\n## {FIRST_WITH_STABLE_ABI}\n')[0]
+    text = (ROOT / 'CHANGELOG.md').read_text()
     sections = re.findall(r'^### Changed\n(.*?)(?=^#|\Z)', text, re.M | re.S)
     return [' '.join(line.split()) for section in sections for line in re.findall(r'^- (.*(?:\n  .*)*)', section, re.M)]
 
