@@ -65,6 +65,14 @@ class Pages(test_new.Installed):
                 self.assertLess(time.monotonic(), deadline, f'the log lacks: {line}\n{log}')
                 time.sleep(0.1)
 
+    def wait_for_terminal(self, command, block):
+        """The command prints exactly these lines on a terminal."""
+        pattern = r'\n'.join('.*'.join(map(re.escape, line.split('...'))) for line in block.splitlines())
+        deadline = time.monotonic() + test_new.LIMIT_S
+        while not re.fullmatch(pattern, output := self.shell(f"NO_COLOR=1 script -qec '{command}' /dev/null </dev/null").replace('\r', '').rstrip()):
+            self.assertLess(time.monotonic(), deadline, f'the page has\n{block}but the command prints\n{output}')
+            time.sleep(0.1)
+
     def start_node(self, command):
         (self.folder / 'log').write_text('')
         node, _ = self.start(f'>>log 2>&1 {command}', lambda _: True)
@@ -106,7 +114,7 @@ class Pages(test_new.Installed):
     def test_page_1_builds_hello(self):
         page = TUTORIAL[1]
         self.save_program(page, 'hello.c')
-        self.assertEqual(self.shell(page.commands('cc ')), page.blocks('text')[0])
+        self.assertEqual([self.shell(page.commands('cc '))], page.blocks('text'))
 
     def test_page_9_finds_the_race_and_its_cure_passes(self):
         page = TUTORIAL[9]
@@ -141,7 +149,7 @@ class Pages(test_new.Installed):
 
     def test_page_13_upgrades_and_remembers_the_bad_version(self):
         page = TUTORIAL[13]
-        started, dry_run, upgraded = page.blocks('text')[:3]
+        started, dry_run, upgraded, crashed, versions = page.blocks('text')
         node = self.start_node(self.build_release())
         self.wait_for_log(started)
         output = self.shell(page.commands('engset upgrade'))
@@ -151,7 +159,8 @@ class Pages(test_new.Installed):
         self.wait_for_log(upgraded)
         self.shell(page.quote('engset promote counter'))
         self.shell(page.quote('engset upgrade counter 3'))
-        self.wait_for_log(page.quote('version 3 is refused, and 2 runs again'))
+        self.wait_for_log(re.sub(r'<[\d.]+>|\+0x\w+', '...', crashed))
+        self.wait_for_terminal(page.quote('engset status counter'), re.sub(r'for \d+ s', 'for ... s', versions))
         self.stop(node)
         self.start_node(page.quote('engset run release --name counter'))
         self.wait_for_log('version 2 has counted')
