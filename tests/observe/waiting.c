@@ -53,13 +53,13 @@ TEST(test_a_backlog_neither_drains_nor_comes_in_bursts)
 {
     struct esi_suspect suspect = {.has_read = true,
                                   .messages.samples = {900, 910, 900, 890, 900, 910, 900, 890, 900}};
-    assert_true(esi_backlog_stands(&suspect));
+    assert_true(esi_backlog_persists(&suspect));
     assert_int_equal(esi_decide_backlog(&suspect.messages, 1500, 4000), ESI_TROUBLED);
     assert_int_equal(esi_decide_backlog(&suspect.messages, 1500, 900), ESI_HEALTHY);
     suspect.messages.samples[0] = 1000;
     assert_int_equal(esi_decide_backlog(&suspect.messages, 1500, 4000), ESI_SUSPECT);
     suspect.messages.samples[4] = 200;
-    assert_false(esi_backlog_stands(&suspect));
+    assert_false(esi_backlog_persists(&suspect));
 }
 
 /* The healthy programs of fixtures/waits.c: at their own pace, and on a machine that delays them. */

@@ -110,7 +110,7 @@ static es_err remote_message(uint64_t conn_id, es_literal control, es_term messa
     return error == ES_ETIMEOUT && timeout_ms == 0 ? ES_EBUSY : error;
 }
 
-/* Returns the node of a remote receiver; w 0: `to` is not a valid receiver. */
+/* Returns the node of a remote receiver, or an atom whose word is 0 if `to` is not a valid receiver. */
 static es_atom node_of(es_term to)
 {
     es_pid pid;

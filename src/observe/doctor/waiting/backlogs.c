@@ -84,7 +84,7 @@ static void backlog_report_server(struct esi_wait_report *report, const struct e
 
 static bool backlog_is_candidate(const struct esi_wait_report *report, const struct esi_suspect *suspect)
 {
-    return !suspect->diagnosis && esi_backlog_stands(suspect) &&
+    return !suspect->diagnosis && esi_backlog_persists(suspect) &&
            !esi_wait_report_has_named(report, esi_edges_end(&report->graph, suspect->id)) &&
            !esi_doctor_is_expected(suspect->id, "backlog") && !esi_doctor_is_expected(suspect->id, "mailbox");
 }

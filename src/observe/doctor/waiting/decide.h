@@ -55,7 +55,7 @@ enum esi_severity esi_decide_threads(int64_t queued_before, int64_t queued, int6
                                      int64_t idle_ms);
 
 /* Is the mailbox long all the time, although it is read? */
-bool esi_backlog_stands(const struct esi_suspect *suspect);
+bool esi_backlog_persists(const struct esi_suspect *suspect);
 
 /* A new message of such a mailbox waits for `delay_ms`. The samples cover `span_ms`. */
 enum esi_severity esi_decide_backlog(const struct esi_series *messages, int64_t span_ms, int64_t delay_ms);
