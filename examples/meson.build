@@ -4,7 +4,7 @@ example_arguments = {
   'blocking': ['30'], # seconds
 }
 example_topics = {
-  'processes': ['hello', 'ping_pong', 'ring', 'skynet', 'selective', 'counter', 'blocking'],
+  'processes': ['hello', 'ping_pong', 'ping_pong_react', 'ring', 'skynet', 'selective', 'counter', 'blocking'],
   'behaviours': ['counter_server', 'door_statem', 'alarm_event', 'pool', 'old_server', 'upgrade_proxy'],
   'faults': ['crash', 'linked', 'supervised', 'backoff', 'isolated_worker'],
   'channels': ['rendezvous', 'sieve', 'commstime', 'alt_multiplexer', 'frame_pipeline', 'dining'],
@@ -23,7 +23,7 @@ example_is_sanitized = get_option('b_sanitize') != 'none'
 # A guarded build copies what is given away.
 example_instead = get_option('guard_examples') ? {'frame_pipeline': '5 lines are drawn, and the frame was copied'} : {}
 
-foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'crash', 'blocking', 'pipeline', 'skynet', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline',
+foreach name : ['hello', 'ping_pong', 'ping_pong_react', 'counter', 'selective', 'linked', 'ring', 'crash', 'blocking', 'pipeline', 'skynet', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline',
                 'echo_server', 'http_hello', 'embed_poll', 'counter_server', 'door_statem', 'supervised', 'backoff', 'pool', 'isolated_worker',
                 'old_server', 'upgrade_proxy']
   program = executable(name, example_sources[name], dependencies: engset_dep)
@@ -47,7 +47,7 @@ foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 
 endforeach
 
 # They print the same in a simulated world, whose network and child programs are its own.
-foreach name : ['hello', 'ping_pong', 'counter', 'selective', 'linked', 'ring', 'pipeline', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline', 'echo_server', 'counter_server', 'door_statem', 'supervised',
+foreach name : ['hello', 'ping_pong', 'ping_pong_react', 'counter', 'selective', 'linked', 'ring', 'pipeline', 'alarm_event', 'sieve', 'commstime', 'alt_multiplexer', 'dining', 'rendezvous', 'frame_pipeline', 'echo_server', 'counter_server', 'door_statem', 'supervised',
                 'backoff', 'pool', 'old_server', 'upgrade_proxy']
   foreach seed : ['1', '2', '3']
     test('examples/simulated/' + name + '/' + seed, example_check,

@@ -1,13 +1,14 @@
 /* upgrade_proxy.c - upgrade by proxy: a server is replaced, and its clients notice no interruption.
  *
  * Clients know only the name `shop`, which belongs to a proxy. After the upgrade the proxy sends new sessions
- * to the new server. Open sessions finish in the old server, so no state needs to be converted.
+ * to the new server. Open sessions finish in the old server, so no state needs to be converted. The proxy
+ * then retires that server.
  *
  * `engset upgrade --proxy` does the same with a version that it loads: docs/how-to/upgrade.md. */
 #include <engset.h>
 #include <stdio.h>
 
-ES_ATOMS(shop, add, pay, upgrade, ok);
+ES_ATOMS(shop, add, pay, upgrade, ok, old);
 
 enum { ALICE, BOB, CUSTOMER_COUNT };
 
@@ -48,25 +49,40 @@ ES_SERVER(new_server, carts, .call = new_call);
 
 /* ---- the proxy ---- */
 
+/* The server first handles the calls that are in its mailbox. */
+static void retire_if_idle(es_pid server, const es_pid *sessions)
+{
+    for (int customer = 0; customer < CUSTOMER_COUNT; customer++) {
+        if (es_pid_equal(sessions[customer], server))
+            return;
+    }
+    es_stop_process(server, es_am_normal, 5000);
+}
+
 static void proxy_main(void)
 {
-    es_pid current = es_start_link(&old_server, 0);
+    es_pid current = es_start_opt(ES_WITH(.link = true, .name = "old"), &old_server, 0);
     es_pid sessions[CUSTOMER_COUNT] = {0}; /* the server of each open session */
     es_term from, action;
     int customer;
     for (;;)
         es_receive {
             es_case_call(from, upgrade) {
+                const es_pid previous = current;
                 current = es_start_link(&new_server, 0);
+                retire_if_idle(previous, sessions);
                 es_reply_to(from, ok);
             }
             es_case_call(from, ES_TUPLE(&action, &customer)) {
                 if (es_pid_is_none(sessions[customer]))
                     sessions[customer] = current;
+                const es_pid server = sessions[customer];
                 /* The call keeps its `from`, so the server replies directly to the client. */
-                es_send(sessions[customer], ES_TUPLE(es_am_gen_call, from, ES_TUPLE(action, customer)));
+                es_send(server, ES_TUPLE(es_am_gen_call, from, ES_TUPLE(action, customer)));
                 if (es_is(action, pay))
                     sessions[customer] = ES_NO_PID;
+                if (!es_pid_equal(server, current))
+                    retire_if_idle(server, sessions);
             }
         }
 }
@@ -85,13 +101,19 @@ ES_MAIN(args)
 {
     es_spawn_opt(ES_WITH(.name = "shop", .link = true), proxy_main);
     es_ask(shop, ES_TUPLE(add, ALICE), 5000, ok);
+    const es_ref monitor = es_monitor(old);
 
     es_ask(shop, upgrade, 5000, ok);
     puts("the new version lowers the price from 10 to 7");
 
     buy_and_pay("Bob", BOB);     /* a new session: one item at the new price */
     buy_and_pay("Alice", ALICE); /* her open session: two items at the old price */
-    buy_and_pay("Alice", ALICE); /* her next session. The old server is now idle, and could be stopped */
+    buy_and_pay("Alice", ALICE); /* her next session, at the new price */
+
+    es_receive {
+        es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_normal))
+            puts("the old server is retired");
+    }
 }
 
 /* Prints:
@@ -99,4 +121,5 @@ ES_MAIN(args)
  *   Bob pays 7
  *   Alice pays 20
  *   Alice pays 7
+ *   the old server is retired
  */

@@ -1,4 +1,5 @@
-/* http_hello.c - an HTTP/1.1 server: a process for each connection, requests one after the other, kept alive.
+/* http_hello.c - plain sockets, with a process for each connection. It parses a little HTTP/1.1 by hand, as an example of a protocol.
+ * A real web server should use engset/http.h.
  *
  *   http_hello        asks itself some things, and ends
  *   http_hello PORT   serves who comes

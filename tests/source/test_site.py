@@ -46,6 +46,9 @@ FIRST_RESULTS = {
     'rendezvous': 'docs/how-to/channels.html',
     'linear types': 'docs/tutorial/8-typed.html',
     'defensive programming': 'docs/explanation/supervision.html',  # the page says "program defensively"
+    'Joe Armstrong': 'docs/explanation/supervision.html',
+    'finite state machine': 'docs/how-to/state-machines.html',
+    'weak coupling': 'docs/explanation/message-passing.html',
     'circuit breaker': 'docs/explanation/supervision.html',
     'one_for_all': 'docs/explanation/supervision.html',  # the page says ES_ONE_FOR_ALL
 }
@@ -181,6 +184,12 @@ class Browser(unittest.TestCase):
         self.open(link.removeprefix('/'))
         shown = self.browser.evaluate('document.querySelector("article code").textContent')
         self.assertEqual(shown, (ROOT / 'examples/processes/hello.c').read_text())
+
+    def test_links_to_moved_pages_keep_working(self):
+        for old, heading in (('docs/how-to/own-allocations.html#hazards', 'Hazards'), ('docs/reference/port-http-project.html', 'Port an')):
+            self.open(old)
+            self.wait(f'document.querySelector(":target")?.textContent.startsWith("{heading}")')
+        self.assertIn('id="040"', (self.site / 'CHANGELOG.html').read_text())
 
     def test_no_markdown_is_left_in_the_prose(self):
         for page in self.site.rglob('*.html'):
