@@ -1,5 +1,6 @@
 /* limits.c - the kill of a time limit or a memory limit leaves no lock behind, until its bound. */
 #include <errno.h>
+#include <sys/eventfd.h>
 #include <threads.h>
 #include "boundary.h"
 #include "bounds.h"
@@ -346,6 +347,43 @@ THREAD_STORY(a_process_that_was_stranded_elsewhere_gets_no_lock_when_it_returns)
     expect_all_unlocked();
 }
 
+/* As the callbacks that libcurl has for shared connections, and the locks of jemalloc. */
+static int silent_fd;
+
+static void locks_after_a_failed_call(void)
+{
+    library_read(silent_fd);
+    if (kind == MUTEX) {
+        pthread_mutex_lock(&mutex);
+        pthread_mutex_unlock(&mutex);
+    } else {
+        library_is_unlocked();
+    }
+    has_finished = true;
+}
+
+static void waits_in_a_library(void)
+{
+    library_call(locks_after_a_failed_call);
+    waits();
+}
+
+THREAD_STORY(a_library_whose_call_has_failed_may_take_free_locks_until_it_has_returned)
+{
+    EXPECT_INT(es_cooperate("libboundary"), ES_OK);
+    silent_fd = eventfd(0, EFD_CLOEXEC);
+    for (kind = MUTEX; kind <= TIMED_MUTEX; kind++) {
+        begin();
+        const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB), waits_in_a_library);
+        EXPECT_SOON(is_waiting(pid));
+        expire(pid);
+        EXPECT_GONE(pid);
+        EXPECT(has_finished);
+        expect_all_unlocked();
+    }
+    close(silent_fd);
+}
+
 /* ---- condition variables ---- */
 
 static void awaits_condition(void)
@@ -554,6 +592,25 @@ VIRTUAL_STORY(the_kill_of_a_memory_limit_waits_30_s_too)
     begin_with_reports();
     expect_killed_at_bound(start(holds_three_times_its_limit));
     expect_report("was killed by its memory limit", false);
+}
+
+static void exceeds_its_limit_and_locks(void)
+{
+    es_send(observer, inside);
+    block = es_alloc(2 * MIB);
+    lock();
+    critical_section();
+    unlock();
+}
+
+LIMIT_STORY(a_process_above_its_memory_limit_gets_no_lock)
+{
+    for (kind = 0; kind < KINDS; kind++) {
+        begin();
+        EXPECT_GONE(start(exceeds_its_limit_and_locks));
+        EXPECT(!has_got_lock);
+        expect_all_unlocked();
+    }
 }
 
 static void allocates_forever_under_lock(void)

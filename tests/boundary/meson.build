@@ -46,3 +46,7 @@ foreach name, options : boundary_tests
   compiler_test_programs += 'compiler' in suites ? [program, arguments] : []
   test('boundary/' + name, program, args: arguments, suite: ['boundary', 'proc'] + suites, env: test_env, timeout: test_timeout)
 endforeach
+# It sets a variable that the shared library does not export.
+test('boundary/limit_bound', executable('test_boundary_limit_bound', 'limit_bound.c',
+  include_directories: [source_include, test_support_include], c_args: test_args, override_options: unoptimized,
+  dependencies: [module_dependencies[module_names[-1]], cmocka]), suite: ['boundary', 'proc'], env: test_env, timeout: test_timeout)

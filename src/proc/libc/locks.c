@@ -199,12 +199,17 @@ static bool lock_is_outermost(const struct esi_worker *w)
 }
 
 /* The process is doomed or stranded, so it would exit at its next wait, with the lock. A library seldom waits under a
- * lock that was free, and should return from the call that has failed. */
-static bool lock_must_be_returned(const struct esi_process *self, uintptr_t site, bool has_waited)
+ * lock that was free, and should return from the call that has failed. It may take that lock in a callback, as libcurl
+ * does for shared data. */
+static bool lock_must_be_returned(const struct esi_worker *w, uintptr_t site, bool has_waited)
 {
     if (!has_waited && esi_module_kind_of(site - 1) != ESI_MODULE_MARKED)
         return false;
-    return !(esi_callers_find(self) & ESI_CALLER_LOCKING);
+    const unsigned callers = esi_callers_find(w->current);
+    const bool has_failed_call = w->killed_slice == w->slice && !w->continues_stranded;
+    if (!has_waited && has_failed_call && (callers & ESI_CALLER_LIBRARY))
+        return false;
+    return !(callers & ESI_CALLER_LOCKING);
 }
 
 /* The process has just taken the lock at `address`. It either keeps running until its unlock, or exits here without
@@ -227,7 +232,7 @@ static void lock_check_limit(void *lock, const void *address, esi_function *rele
     }
     if (!has_ended || is_cleaning_up || !release)
         return;
-    if (!lock_must_be_returned(self, (uintptr_t)site, has_waited))
+    if (!lock_must_be_returned(w, (uintptr_t)site, has_waited))
         return;
     lock_remove_entry(w, address);
     w->use.has_lock_or_note--;
@@ -259,24 +264,25 @@ _Static_assert(thrd_success == 0, "the functions of C11 count as those of pthrea
 #define STREAM_LOCK ((const void *)((FILE *)lock)->_lock)
 
 /* clang-format off */
-/* The function, whether it has taken the lock, the lock's address and kind, and the function that releases it. */
+/* The function, whether it may wait, whether it has taken the lock, the lock's address and kind, and the function that
+ * releases it. */
 #define TAKING(X) \
-    X(pthread_mutex_trylock, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
-    X(pthread_mutex_timedlock, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
-    X(pthread_mutex_clocklock, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
-    X(mtx_trylock, IS_TAKEN, lock, mutex_kind(lock), mtx_unlock) \
-    X(mtx_timedlock, IS_TAKEN, lock, mutex_kind(lock), mtx_unlock) \
-    X(pthread_rwlock_trywrlock, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
-    X(pthread_rwlock_timedwrlock, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
-    X(pthread_rwlock_clockwrlock, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
-    X(pthread_rwlock_tryrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
-    X(pthread_rwlock_timedrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
-    X(pthread_rwlock_clockrdlock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
-    X(pthread_spin_lock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_spin_unlock) \
-    X(pthread_spin_trylock, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_spin_unlock) \
-    X(ftrylockfile, IS_TAKEN, STREAM_LOCK, ESI_LOCK_ANONYMOUS, funlockfile) \
-    X(flockfile, true, STREAM_LOCK, ESI_LOCK_ANONYMOUS, funlockfile) \
-    X(__cxa_guard_acquire, result != 0, lock, ESI_LOCK_ANONYMOUS, __cxa_guard_abort)
+    X(pthread_mutex_trylock, false, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
+    X(pthread_mutex_timedlock, true, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
+    X(pthread_mutex_clocklock, true, IS_TAKEN, lock, mutex_kind(lock), pthread_mutex_unlock) \
+    X(mtx_trylock, false, IS_TAKEN, lock, mutex_kind(lock), mtx_unlock) \
+    X(mtx_timedlock, true, IS_TAKEN, lock, mutex_kind(lock), mtx_unlock) \
+    X(pthread_rwlock_trywrlock, false, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
+    X(pthread_rwlock_timedwrlock, true, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
+    X(pthread_rwlock_clockwrlock, true, IS_TAKEN, lock, write_kind(lock), pthread_rwlock_unlock) \
+    X(pthread_rwlock_tryrdlock, false, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
+    X(pthread_rwlock_timedrdlock, true, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
+    X(pthread_rwlock_clockrdlock, true, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_rwlock_unlock) \
+    X(pthread_spin_lock, true, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_spin_unlock) \
+    X(pthread_spin_trylock, false, IS_TAKEN, lock, ESI_LOCK_ANONYMOUS, pthread_spin_unlock) \
+    X(ftrylockfile, false, IS_TAKEN, STREAM_LOCK, ESI_LOCK_ANONYMOUS, funlockfile) \
+    X(flockfile, true, true, STREAM_LOCK, ESI_LOCK_ANONYMOUS, funlockfile) \
+    X(__cxa_guard_acquire, true, result != 0, lock, ESI_LOCK_ANONYMOUS, __cxa_guard_abort)
 
 /* The function, whether it has released the lock, the lock's address, and whether it has only one holder. */
 #define RELEASING(X) \
@@ -314,7 +320,7 @@ ESI_CHECK_CODE void esi_mutex_regained(void *mutex, const void *site)
 
 /* A kill could interrupt a call between the lock and its count, so the worker is found first. Some of these functions
  * wait. */
-#define DEFINE_TAKING(name, is_taken, address, kind, release)                      \
+#define DEFINE_TAKING(name, may_wait, is_taken, address, kind, release)            \
     static ESI_CHECK_CODE int counted_##name(void *lock, uintptr_t b, uintptr_t c) \
     {                                                                              \
         struct esi_worker *w = lock_worker();                                      \
@@ -328,7 +334,7 @@ ESI_CHECK_CODE void esi_mutex_regained(void *mutex, const void *site)
         const void *const site = __builtin_return_address(0);                      \
         lock_add(w, address, kind, site);                                          \
         if (lock_needs_check(w) && (kind) != ESI_LOCK_ROBUST)                      \
-            check_limit(lock, address, original_##release, site, true);            \
+            check_limit(lock, address, original_##release, site, may_wait);        \
         return result;                                                             \
     }
 TAKING(DEFINE_TAKING)

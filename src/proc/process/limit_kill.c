@@ -13,9 +13,12 @@
 struct limit_kill {
     struct esi_attachment attachment;
     struct esi_signal_timer timer;
+    uint64_t sent_ns;
 };
 
 static const struct esi_signal_kind patient_kind, final_kind;
+
+_Atomic(uint64_t) esi_limit_kill_wait_ns = ESI_LIMIT_KILL_WAIT_S * ESI_NS_PER_S;
 
 static struct limit_kill *kill_of(const struct esi_message *signal)
 {
@@ -26,6 +29,13 @@ static void kill_free(struct esi_message *signal)
 {
     esi_block_free(kill_of(signal), sizeof(struct limit_kill));
     esi_message_free(signal);
+}
+
+static void kill_send(uint64_t id, struct esi_message *signal)
+{
+    kill_of(signal)->sent_ns = esi_clock_now_ns();
+    signal->kind = &patient_kind;
+    esi_signal_send(id, signal);
 }
 
 /* ---- who holds a lock ---- */
@@ -104,7 +114,7 @@ static void kill_postpone(struct esi_process *p, struct esi_message *signal)
     esi_assert(is_new);
     signal->kind = &final_kind;
     kill->timer.signal = signal;
-    esi_timer_start(&kill->timer.timer, esi_clock_now_ns() + ESI_LIMIT_KILL_WAIT_S * ESI_NS_PER_S);
+    esi_timer_start(&kill->timer.timer, esi_clock_now_ns() + esi_limit_kill_wait_ns);
 }
 
 bool esi_limit_kill_postpone(struct esi_process *p)
@@ -146,8 +156,7 @@ void esi_limit_kill_resume(struct esi_process *p)
         if (!has_signal) /* the final kill is on its way */
             return;
         esi_attachment_remove(p, found);
-        kill->timer.signal->kind = &patient_kind;
-        esi_signal_send(p->id, kill->timer.signal);
+        kill_send(p->id, kill->timer.signal);
     }
 }
 
@@ -179,10 +188,14 @@ static void patient_arrive(struct esi_process *self, struct esi_message *signal)
     kill_free(signal);
 }
 
+/* A holder whose thread another process blocks never gets to start the timer: schedule/evict.h. */
 static bool patient_must_end(struct esi_process *self, const struct esi_message *signal)
 {
-    (void)signal;
-    return !process_should_unlock(self);
+    if (!process_should_unlock(self))
+        return true;
+    if (process_is_current(self))
+        return false;
+    return esi_clock_now_ns() >= kill_of(signal)->sent_ns + esi_limit_kill_wait_ns;
 }
 
 /* The process still has the record. */
@@ -215,9 +228,17 @@ bool esi_limit_kill_send(uint64_t id)
     }
     esi_timer_init(&kill->timer.timer, ESI_RINGS_SIGNAL);
     signal->words[0] = (uintptr_t)kill;
-    signal->kind = &patient_kind;
-    esi_signal_send(id, signal);
+    kill_send(id, signal);
     return true;
+}
+
+bool esi_limit_kill_is_unhandled(const struct esi_process *p)
+{
+    for (const struct esi_message *block = p->taken; block; block = block->next) {
+        if (block->kind == &patient_kind && block->to == p->id)
+            return true;
+    }
+    return false;
 }
 
 bool esi_kill_cancels_defers(struct esi_process *p)

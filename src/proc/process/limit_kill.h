@@ -21,6 +21,9 @@
 
 enum { ESI_LIMIT_KILL_WAIT_S = 30 };
 
+/* That time. A test on real threads shortens it. */
+extern _Atomic(uint64_t) esi_limit_kill_wait_ns;
+
 /* Kills the process `id` of this node, also in an es_defer() function. The kill waits only for a process with an extra
  * part, which each connection and each process with a memory limit has. False: no memory. In the runtime. */
 ES_CHECKED bool esi_limit_kill_send(uint64_t id);
@@ -42,6 +45,9 @@ static inline void esi_limit_kill_remind(struct esi_worker *worker, const struct
 /* Postpones the kills that `p` has not handled yet, if it holds a lock. True: there was one, and no other signal
  * must end `p`. Not under a worker's `pinned_lock`, which a timer takes under its wheel's lock. */
 bool esi_limit_kill_postpone(struct esi_process *p);
+
+/* Is such a kill among the signals that `p` has gathered? It has no timer, so the watchdog must keep checking. */
+bool esi_limit_kill_is_unhandled(const struct esi_process *p);
 
 /* `p` has released its last lock: its postponed kills become signals again. */
 void esi_limit_kill_resume(struct esi_process *p);

@@ -5,6 +5,7 @@
 #include "platform/thread_clock.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/process/limit_kill.h"
 #include "proc/schedule/library_wait.h"
 
 /* The grace period in a simulated world, whose clock does not advance meanwhile. */
@@ -122,7 +123,11 @@ bool esi_kill_is_pending(struct esi_process *p)
     /* seq_cst: as in the handler of the kill signal: the flag is cleared before the inbox is read, and a
      * signal that is pushed after that sets it again. */
     atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
-    return esi_signals_must_end(p);
+    if (esi_signals_must_end(p))
+        return true;
+    if (esi_limit_kill_is_unhandled(p))
+        p->flags |= ESI_FLAG_EXIT_SENT;
+    return false;
 }
 
 void esi_kill_deliver(struct esi_process *self)

@@ -50,8 +50,8 @@ bool esi_is_preempted_below_library(const struct esi_process *p);
 /* Handles the signals of such a process before `worker` resumes it, unless one of them is fatal. */
 void esi_kill_defer_resume(struct esi_worker *worker, struct esi_process *p);
 
-/* Is `p` doomed, or does a fatal signal wait? If not, ESI_FLAG_EXIT_SENT is cleared and the next check starts afresh.
- * On behalf of `p`, or while its worker is caught outside the runtime. */
+/* Is `p` doomed, or does a fatal signal wait? If not, ESI_FLAG_EXIT_SENT is cleared and the next check starts afresh,
+ * unless the kill of a limit waits. On behalf of `p`, or while its worker is caught outside the runtime. */
 bool esi_kill_is_pending(struct esi_process *p);
 
 /* Handles the signals of `self` up to a fatal one, which dooms it. The process itself, in the runtime. */

@@ -1,0 +1,65 @@
+/* limit_bound.c - the kill of a limit has its bound even if the holder of a lock never handles a signal. It needs
+ * real threads, and so shortens that bound. */
+#include "boundary.h"
+#include "bounds.h"
+#include "expect.h"
+#include "listener/protocol.h"
+#include "proc/process/limit_kill.h"
+
+enum { BOUND_MS = 1500 }; /* longer than the second that any kill waits */
+
+static pthread_mutex_t mutex;
+static _Atomic(int) has_begun, may_continue;
+
+static void play_briefly(void (*body)(void))
+{
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer defines the functions of pthreads in the program");
+    mutex = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    has_begun = may_continue = false;
+    esi_limit_kill_wait_ns = BOUND_MS * UINT64_C(1000000);
+    play_past_limit(body);
+}
+
+static void expect_killed_at_bound(void (*holder)(void))
+{
+    const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = 1 << 20), holder);
+    const es_ref monitor = es_monitor(pid);
+    REPEAT_UNTIL(has_begun, es_sleep(1));
+    const int64_t bound_ns = es_deadline_in_ms(BOUND_MS);
+    esi_protocol_host()->kill_by_limit(pid);
+    const bool is_killed = got_down(monitor, pid, es_am_killed);
+    event_post(&may_continue);
+    EXPECT(is_killed);
+    EXPECT_COMPARE(es_now_ns(), >=, bound_ns);
+    REPEAT_UNTIL(node_info().stranded == 0, es_sleep(1));
+}
+
+static void blocks(void)
+{
+    has_begun = true;
+    event_await(&may_continue, 1);
+}
+
+static void holds_and_blocks(void)
+{
+    pthread_mutex_lock(&mutex);
+    blocks();
+}
+
+STORY_WITH(a_holder_that_blocks_forever_is_killed_at_the_bound, 1, "", play_briefly)
+{
+    expect_killed_at_bound(holds_and_blocks);
+}
+
+static void holds_beside_a_neighbour(void)
+{
+    pthread_mutex_lock(&mutex);
+    es_spawn(blocks);
+    waits();
+}
+
+STORY_WITH(so_is_one_whose_thread_another_process_blocks, 1, "", play_briefly)
+{
+    expect_killed_at_bound(holds_beside_a_neighbour);
+}
