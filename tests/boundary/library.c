@@ -67,6 +67,12 @@ void library_count_and_await(_Atomic(int) *count, _Atomic(int) *flag)
     library_await(flag);
 }
 
+void library_await_condition(pthread_cond_t *condition, pthread_mutex_t *held, _Atomic(int) *flag)
+{
+    while (!*flag)
+        pthread_cond_wait(condition, held);
+}
+
 int library_read(int fd)
 {
     uint64_t word;

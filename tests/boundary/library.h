@@ -3,6 +3,7 @@
 #define TESTS_BOUNDARY_LIBRARY_H
 
 #include <locale.h>
+#include <pthread.h>
 #include <signal.h>
 
 #pragma GCC visibility push(default)
@@ -28,6 +29,9 @@ void library_await(_Atomic(int) *flag);
 
 /* The same after it has incremented `*count`. From then on a kill cannot find the caller in its own code. */
 void library_count_and_await(_Atomic(int) *count, _Atomic(int) *flag);
+
+/* Waits for `condition` until `*flag` is not 0. */
+void library_await_condition(pthread_cond_t *condition, pthread_mutex_t *held, _Atomic(int) *flag);
 
 /* Reads eight bytes. Returns 0 or errno. */
 int library_read(int fd);

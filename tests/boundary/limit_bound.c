@@ -63,3 +63,37 @@ STORY_WITH(so_is_one_whose_thread_another_process_blocks, 1, "", play_briefly)
 {
     expect_killed_at_bound(holds_beside_a_neighbour);
 }
+
+static void *excludes(void *is_released)
+{
+    pthread_mutex_lock(&mutex);
+    event_post(&has_begun);
+    event_await(is_released, 1);
+    pthread_mutex_unlock(&mutex);
+    return NULL;
+}
+
+static void waits_for_lock(void)
+{
+    has_begun++;
+    holds_and_blocks();
+}
+
+/* If the waiter is stranded first, this proves less, but does not fail. */
+STORY_WITH(so_is_one_that_gets_its_lock_after_the_watchdog_has_seen_the_limit, 1, "", play_briefly)
+{
+    _Atomic(int) is_released = 0;
+    pthread_t thread;
+    EXPECT_INT(pthread_create(&thread, NULL, excludes, &is_released), 0);
+    event_await(&has_begun, 1);
+    const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = 1 << 20), waits_for_lock);
+    const es_ref monitor = es_monitor(pid);
+    REPEAT_UNTIL(has_begun == 2, es_sleep(1));
+    esi_protocol_host()->kill_by_limit(pid);
+    es_sleep(200); /* the watchdog sees it after 10 ms */
+    event_post(&is_released);
+    pthread_join(thread, NULL);
+    EXPECT(got_down(monitor, pid, es_am_killed));
+    event_post(&may_continue);
+    REPEAT_UNTIL(node_info().stranded == 0, es_sleep(1));
+}

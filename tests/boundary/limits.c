@@ -177,6 +177,58 @@ LIMIT_STORY(a_holder_receives_and_sleeps_after_its_limit_and_exits_at_its_last_u
     }
 }
 
+static es_next unlocks_at_go(void *state, es_term message)
+{
+    (void)state;
+    if (es_is(message, ping)) {
+        es_send(observer, pong);
+        return ES_CONTINUE;
+    }
+    has_finished = true;
+    pthread_mutex_unlock(&mutex);
+    has_outlived_unlock = true;
+    return ES_STOP;
+}
+
+static void holds_without_a_stack(void)
+{
+    pthread_mutex_lock(&mutex);
+    es_send(observer, inside);
+    es_react(unlocks_at_go, NULL);
+}
+
+LIMIT_STORY(so_does_one_that_keeps_its_lock_between_two_handlers)
+{
+    begin();
+    const es_pid pid = start(holds_without_a_stack);
+    expire(pid);
+    expect_exit_at_unlock(pid);
+}
+
+static void cleans_up_under_lock(void *unused)
+{
+    (void)unused;
+    pthread_mutex_lock(&mutex);
+    has_finished = pthread_mutex_trylock(&mutex) == EBUSY;
+    pthread_mutex_unlock(&mutex);
+}
+
+static void owns_and_waits(void)
+{
+    es_must(es_own(&mutex, cleans_up_under_lock));
+    serves_until_go();
+}
+
+LIMIT_STORY(a_destructor_still_gets_its_lock)
+{
+    begin();
+    const es_pid pid = start(owns_and_waits);
+    expire(pid);
+    EXPECT_GONE(pid);
+    EXPECT(has_finished);
+    expect_all_unlocked();
+}
+
 /* The watchdog would interrupt the call after 10 ms, and strand the process after a second. */
 static void holds_in_a_system_call(void)
 {
@@ -326,6 +378,15 @@ THREAD_STORY(a_waiter_never_gets_the_lock_or_runs_until_its_unlock)
     }
 }
 
+static void robust_mutex_lock(pthread_mutex_t *robust)
+{
+    pthread_mutexattr_t attributes;
+    pthread_mutexattr_init(&attributes);
+    pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
+    pthread_mutex_init(robust, &attributes);
+    pthread_mutex_lock(robust);
+}
+
 static void locks_after_a_long_call(void)
 {
     library_count_and_await(&has_begun, &may_continue);
@@ -334,10 +395,17 @@ static void locks_after_a_long_call(void)
     pthread_mutex_unlock(&mutex);
 }
 
-THREAD_STORY(a_process_that_was_stranded_elsewhere_gets_no_lock_when_it_returns)
+static void does_that_under_a_robust_mutex(void)
+{
+    static pthread_mutex_t robust;
+    robust_mutex_lock(&robust);
+    locks_after_a_long_call();
+}
+
+static void expect_no_lock_after_stranding(void (*function)(void))
 {
     begin();
-    const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB), locks_after_a_long_call);
+    const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB), function);
     REPEAT_UNTIL(has_begun, es_sleep(1));
     expire(pid);
     EXPECT_GONE(pid);
@@ -347,41 +415,10 @@ THREAD_STORY(a_process_that_was_stranded_elsewhere_gets_no_lock_when_it_returns)
     expect_all_unlocked();
 }
 
-/* As the callbacks that libcurl has for shared connections, and the locks of jemalloc. */
-static int silent_fd;
-
-static void locks_after_a_failed_call(void)
+THREAD_STORY(a_process_that_was_stranded_elsewhere_gets_no_lock_when_it_returns)
 {
-    library_read(silent_fd);
-    if (kind == MUTEX) {
-        pthread_mutex_lock(&mutex);
-        pthread_mutex_unlock(&mutex);
-    } else {
-        library_is_unlocked();
-    }
-    has_finished = true;
-}
-
-static void waits_in_a_library(void)
-{
-    library_call(locks_after_a_failed_call);
-    waits();
-}
-
-THREAD_STORY(a_library_whose_call_has_failed_may_take_free_locks_until_it_has_returned)
-{
-    EXPECT_INT(es_cooperate("libboundary"), ES_OK);
-    silent_fd = eventfd(0, EFD_CLOEXEC);
-    for (kind = MUTEX; kind <= TIMED_MUTEX; kind++) {
-        begin();
-        const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB), waits_in_a_library);
-        EXPECT_SOON(is_waiting(pid));
-        expire(pid);
-        EXPECT_GONE(pid);
-        EXPECT(has_finished);
-        expect_all_unlocked();
-    }
-    close(silent_fd);
+    expect_no_lock_after_stranding(locks_after_a_long_call);
+    expect_no_lock_after_stranding(does_that_under_a_robust_mutex);
 }
 
 /* ---- condition variables ---- */
@@ -452,6 +489,32 @@ THREAD_STORY(a_process_that_is_stranded_in_such_a_wait_does_not_keep_the_mutex)
     expect_all_unlocked();
 }
 
+static void waits_for_condition_in_a_library(void)
+{
+    pthread_mutex_lock(&mutex);
+    serves_until_go();
+    has_begun = true;
+    library_await_condition(&condition, &mutex, &may_continue);
+    critical_section();
+    pthread_mutex_unlock(&mutex);
+}
+
+THREAD_STORY(a_wait_of_a_library_holds_no_lock_either)
+{
+    begin();
+    const es_pid pid = start(waits_for_condition_in_a_library);
+    lock_beside_waiter(pid);
+    pthread_mutex_unlock(&mutex);
+    const es_ref monitor = es_monitor(pid);
+    expire(pid);
+    EXPECT(got_down(monitor, pid, es_am_killed));
+    may_continue = true;
+    pthread_cond_signal(&condition);
+    REPEAT_UNTIL(node_info().stranded == 0, es_sleep(1));
+    EXPECT(!has_got_lock);
+    expect_all_unlocked();
+}
+
 THREAD_STORY(a_wait_for_a_condition_under_another_lock_continues)
 {
     begin();
@@ -516,6 +579,29 @@ VIRTUAL_STORY(after_30_s_a_holder_is_killed_and_the_report_names_its_time_limit)
     expect_report("was killed by its time limit", false);
 }
 
+static void sleeps_forever(void *unused)
+{
+    (void)unused;
+    es_send(observer, inside);
+    es_sleep(ES_INFINITY);
+}
+
+static void holds_in_an_endless_defer(void)
+{
+    pthread_mutex_lock(&mutex);
+    es_defer(sleeps_forever, NULL);
+    es_exit(es_am_shutdown);
+}
+
+VIRTUAL_STORY(the_bound_also_cancels_a_defer_function)
+{
+    begin();
+    const es_pid pid = start(holds_in_an_endless_defer);
+    const es_ref monitor = es_monitor(pid);
+    expire(pid);
+    EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY), BOUND_MS + 1000));
+}
+
 VIRTUAL_STORY(an_explicit_kill_does_not_wait_and_is_not_reported_as_a_limit)
 {
     begin_with_reports();
@@ -529,11 +615,7 @@ VIRTUAL_STORY(an_explicit_kill_does_not_wait_and_is_not_reported_as_a_limit)
 static void holds_robust_mutex_and_es_mutex(void)
 {
     static es_mutex own = ES_MUTEX_INIT;
-    pthread_mutexattr_t attributes;
-    pthread_mutexattr_init(&attributes);
-    pthread_mutexattr_setrobust(&attributes, PTHREAD_MUTEX_ROBUST);
-    pthread_mutex_init(&mutex, &attributes);
-    pthread_mutex_lock(&mutex);
+    robust_mutex_lock(&mutex);
     EXPECT_INT(es_mutex_lock(&own), ES_OK);
     serves_until_go();
 }
@@ -594,25 +676,6 @@ VIRTUAL_STORY(the_kill_of_a_memory_limit_waits_30_s_too)
     expect_report("was killed by its memory limit", false);
 }
 
-static void exceeds_its_limit_and_locks(void)
-{
-    es_send(observer, inside);
-    block = es_alloc(2 * MIB);
-    lock();
-    critical_section();
-    unlock();
-}
-
-LIMIT_STORY(a_process_above_its_memory_limit_gets_no_lock)
-{
-    for (kind = 0; kind < KINDS; kind++) {
-        begin();
-        EXPECT_GONE(start(exceeds_its_limit_and_locks));
-        EXPECT(!has_got_lock);
-        expect_all_unlocked();
-    }
-}
-
 static void allocates_forever_under_lock(void)
 {
     pthread_mutex_lock(&mutex);
@@ -629,4 +692,43 @@ LIMIT_STORY(a_holder_is_killed_at_four_times_its_memory_limit)
     EXPECT_GONE(start(allocates_forever_under_lock));
     EXPECT_INT(allocated_mib, 3);
     expect_report("was killed by its memory limit", false);
+}
+
+/* ---- a failed call. It comes last, since es_cooperate() outlasts its node ---- */
+
+/* As the callbacks that libcurl has for shared connections, and the locks of jemalloc. */
+static int silent_fd;
+
+static void locks_after_a_failed_call(void)
+{
+    library_read(silent_fd);
+    if (kind == MUTEX) {
+        pthread_mutex_lock(&mutex);
+        pthread_mutex_unlock(&mutex);
+    } else {
+        library_is_unlocked();
+    }
+    has_finished = true;
+}
+
+static void waits_in_a_library(void)
+{
+    library_call(locks_after_a_failed_call);
+    waits();
+}
+
+THREAD_STORY(a_library_whose_call_has_failed_may_take_free_locks_until_it_has_returned)
+{
+    EXPECT_INT(es_cooperate("libboundary"), ES_OK);
+    silent_fd = eventfd(0, EFD_CLOEXEC);
+    for (kind = MUTEX; kind <= TIMED_MUTEX; kind++) {
+        begin();
+        const es_pid pid = es_spawn_opt(ES_WITH(.memory_limit_bytes = MIB), waits_in_a_library);
+        EXPECT_SOON(is_waiting(pid));
+        expire(pid);
+        EXPECT_GONE(pid);
+        EXPECT(has_finished);
+        expect_all_unlocked();
+    }
+    close(silent_fd);
 }

@@ -73,15 +73,17 @@ static void expect_frames_kept(void (*function)(void))
 
 /* ---- longjmp() ---- */
 
-static jmp_buf upper, lower;
+static jmp_buf upper, lower, copy;
+static bool jumps_to_copy; /* which no setjmp() has seen */
 
 /* The array is the space for the calls of the upper frame. */
 static __attribute__((noinline)) void generator_run(void)
 {
     volatile char live[2 * STACK_BYTES];
     live[0] = PATTERN;
+    memcpy(copy, upper, sizeof copy);
     if (!setjmp(lower))
-        longjmp(upper, 1);
+        longjmp(jumps_to_copy ? copy : upper, 1);
     EXPECT_INT(live[0], PATTERN);
     longjmp(upper, 2);
 }
@@ -132,6 +134,9 @@ static void coroutines_keep_frames(void)
         hibernates_itself = i == 1;
         expect_frames_kept(waits_on_heap);
         expect_frames_kept(waits_on_local_array);
+        jumps_to_copy = false;
+        expect_frames_kept(waits_above_a_generator);
+        jumps_to_copy = true;
         expect_frames_kept(waits_above_a_generator);
     }
 }
