@@ -409,6 +409,44 @@ static inline es_bin es_bytes(const void *data, size_t size)
     return bin;
 }
 
+/* Parses `text` as an optional "-" and decimal digits. Returns false, and leaves `*out` unchanged, if it is
+ * anything else or does not fit. Any thread. */
+static inline bool es_bin_to_int64(es_bin text, int64_t *out)
+{
+    const bool is_negative = text.size > 0 && text.data[0] == '-';
+    const size_t first = is_negative ? 1 : 0;
+    int64_t number = 0;
+    if (text.size == first)
+        return false;
+    for (size_t i = first; i < text.size; i++) {
+        const int digit = text.data[i] - '0';
+        if (digit < 0 || digit > 9)
+            return false;
+        if (__builtin_mul_overflow(number, 10, &number))
+            return false;
+        if (__builtin_add_overflow(number, is_negative ? -digit : digit, &number))
+            return false;
+    }
+    *out = number;
+    return true;
+}
+
+static inline int esi_ascii_lower(int byte)
+{
+    return byte >= 'A' && byte <= 'Z' ? byte - 'A' + 'a' : byte;
+}
+
+/* Returns whether `text` equals the string `word`, ignoring the case of ASCII letters. Any thread. */
+static inline bool es_bin_equal_nocase(es_bin text, const char *word)
+{
+    if (text.size != __builtin_strlen(word))
+        return false;
+    for (size_t i = 0; i < text.size; i++)
+        if (esi_ascii_lower(text.data[i]) != esi_ascii_lower((unsigned char)word[i]))
+            return false;
+    return true;
+}
+
 /* ------------------------ reading terms; any thread. These functions neither copy nor allocate
  *
  * The es_get_ functions return true and write `*out` only if the term has that type and fits. */
