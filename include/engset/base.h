@@ -36,16 +36,8 @@
 #define ES_NORETURN _Noreturn
 #endif
 
-/* In C++ these macros explain why they do not compile there. */
 #ifdef __cplusplus
-#define ESI_C_ONLY(macro)                                                                           \
-    static_assert(false, macro " is C only: write processes in C, which calls C++ by extern \"C\" " \
-                               "functions")
-#define ES_ATOMS(...)       ESI_C_ONLY("ES_ATOMS")
-#define ES_ATOM(name, text) ESI_C_ONLY("ES_ATOM")
-#define ES_MAIN(args)      \
-    ESI_C_ONLY("ES_MAIN"); \
-    static void esi_main_body(struct es_args args)
+#include <engset/c_only.h>
 #endif
 
 /* For headers: ES_API marks a function that a shared library exports, ES_CHECKED one whose result must be

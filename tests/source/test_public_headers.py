@@ -19,6 +19,7 @@ import source_tree
 STANDARDS = {'c': ('c11', 'c17', 'c2x'), 'c++': ('c++17',)}
 LEVELS = ('-O0', '-O2', f'-O0 {compilers.FORTIFIED}', f'-O2 {compilers.FORTIFIED}')
 MACROS = 'tests/compile/every_macro.c'
+C_ONLY = 'include/engset/c_only.h'
 OF_CONTRACTS = {'ES_ON'}  # needs what `engset contract` writes: test_mistakes.py compiles it
 
 OTHERS = {'c': '#include <errno.h>\n#include <pthread.h>\n',
@@ -79,6 +80,19 @@ def unused_macros(root: pathlib.Path, headers: list[str]) -> list[str]:
     return [f'{MACROS} does not use {name}()' for name in sorted(public - used - OF_CONTRACTS)]
 
 
+def silent_macros(root: pathlib.Path, headers: list[str], compiler: compilers.Compiler) -> list[str]:
+    """The public macros of C whose name C++ neither knows nor explains."""
+    def preprocessed(language: str, option: str) -> str:
+        return compiler.run('-x', language, '-E', option, '-I', root / 'include', '-', text=includes)[1]
+
+    includes = ''.join(f'#include <{name}>\n' for name in headers)
+    in_c, in_cplusplus = (set(re.findall(r'^#define ((?:es|ES)_\w+)', preprocessed(language, '-dM'), re.M)) for language in ('c', 'c++'))
+    declared = set(re.findall(r'\w+', preprocessed('c++', '-P')))
+    listed = set(re.findall(r'^#define (\w+)\S* +ESI_C_ONLY\(\1\)', (root / C_ONLY).read_text(), re.M))
+    return [f'{name} works only in C: add it to {C_ONLY}' for name in sorted(in_c - in_cplusplus - declared)] + [
+        f'{C_ONLY} has {name}, which is no macro of C' for name in sorted(listed - in_c)]
+
+
 def main() -> None:
     root, build = source_tree.arguments()
     tried = compilers.chosen(build)
@@ -86,6 +100,8 @@ def main() -> None:
     jobs = macro_jobs(tried, root) + header_jobs(tried, 'c', headers)
     jobs += header_jobs([compiler for compiler in tried if compiler.has_cplusplus], 'c++', headers)
     faults = [fault for fault in source_tree.in_parallel(lambda job: fault_of(root, job), jobs) if fault]
+    for compiler in [compiler for compiler in tried if compiler.has_cplusplus][:1]:
+        faults += silent_macros(root, headers, compiler)
     source_tree.verdict(faults + unused_macros(root, headers), len(jobs))
 
 
