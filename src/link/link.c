@@ -62,7 +62,7 @@ static const struct esi_attachment_kind link_attachment;
 
 static struct esi_message *link_new(uint64_t from)
 {
-    struct esi_message *block = esi_message_new_here(sizeof(struct link));
+    struct esi_message *block = esi_message_new_private(sizeof(struct link));
     if (block)
         *(struct link *)(void *)block->words = (struct link){.from = from};
     return block;

@@ -307,8 +307,8 @@ static inline es_err make_both(const struct wanted *wanted, struct esi_message *
                                struct esi_message **theirs)
 {
     const bool is_local_pid = !wanted->object.name.w && !wanted->object.pid.node;
-    *ours = esi_message_new_here(sizeof(struct watch));
-    *theirs = esi_message_new_here((is_local_pid ? OBJECT_AT : DOWN_WORDS) * sizeof(uint64_t));
+    *ours = esi_message_new_private(sizeof(struct watch));
+    *theirs = esi_message_new_private((is_local_pid ? OBJECT_AT : DOWN_WORDS) * sizeof(uint64_t));
     if (*ours && *theirs) {
         watch_in(*ours)->target = wanted->target;
         watch_in(*ours)->has_alias = wanted->has_alias;

@@ -4,6 +4,7 @@
 #ifndef PROC_MAILBOX_BLOCK_H
 #define PROC_MAILBOX_BLOCK_H
 
+#include "base/shadow.h"
 #include "proc/schedule/enter.h"
 #include "proc/mailbox/message.h"
 #include "proc/mailbox/quarantine.h"
@@ -43,6 +44,16 @@ static inline struct esi_message *esi_message_new_here(size_t payload_bytes)
         return NULL;
     *message = (struct esi_message){.state = ESI_BLOCK_SENT, .size_bytes = size};
     return message;
+}
+
+/* The same for a block that the runtime fills with whole words, such as a link. The program can neither overrun it nor
+ * free it, so a guarded build gives it no red zones and no call site. If it becomes a message, it is still poisoned when
+ * that is freed. */
+struct esi_message *esi_message_new_private_guarded(size_t payload_bytes);
+static inline struct esi_message *esi_message_new_private(size_t payload_bytes)
+{
+    return esi_shadow_is_on() ? esi_message_new_private_guarded(payload_bytes)
+                              : esi_message_new_here(payload_bytes);
 }
 
 /* Is the block on the memory list of a process? A block in another state is on none. */

@@ -72,6 +72,12 @@ struct esi_message *esi_message_new_for_terms(size_t payload_bytes)
     return esi_shadow_is_on() ? esi_message_new_guarded(payload_bytes) : esi_message_new_here(payload_bytes);
 }
 
+struct esi_message *esi_message_new_private_guarded(size_t payload_bytes)
+{
+    esi_check(payload_bytes % sizeof(uint64_t) == 0);
+    return message_new_guarded(payload_bytes, false, &(struct esi_call_site){0});
+}
+
 struct esi_message *esi_message_new_like(const struct esi_message *model, size_t payload_bytes)
 {
     if (!esi_shadow_is_on() || payload_bytes == 0 || !esi_pool_is_pooled(model))

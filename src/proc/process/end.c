@@ -201,6 +201,13 @@ __attribute__((noinline)) ES_NORETURN void esi_end_with(struct esi_process *self
     end_leave_frames(self);
 }
 
+void esi_end_at_return(struct esi_process *self, es_term reason)
+{
+    esi_kill_deliver_deferred(esi_worker_now(), self);
+    self->ends_itself = !self->is_doomed;
+    esi_process_doom(self, reason);
+}
+
 ES_NORETURN void esi_badarg(struct esi_process *self, const char *function)
 {
     self->is_faulted = true;

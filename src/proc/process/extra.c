@@ -13,7 +13,7 @@ struct esi_process_extra *esi_process_extra(struct esi_process *self)
 {
     if (self->extra)
         return self->extra;
-    struct esi_process_extra *extra = esi_block_alloc(sizeof *extra);
+    struct esi_process_extra *extra = esi_block_alloc_private(sizeof *extra);
     if (!extra)
         return NULL;
     esi_process_extra_init(self, extra);
