@@ -155,8 +155,10 @@ struct esi_awaited esi_waits_get(struct esi_process *p, int alternative)
         return (struct esi_awaited){.kind = ESI_WAIT_PAR, .key = key_of(par), .cycle_mark = mark};
     for (struct esi_mutex_claim claim = {0}; esi_mutex_claim_next(p, &claim);)
         if (!claim.is_granted)
-            return (struct esi_awaited){
-                .kind = ESI_WAIT_MUTEX, .key = key_of(claim.mutex), .cycle_mark = claim.cycle_mark};
+            return (struct esi_awaited){.kind = ESI_WAIT_MUTEX,
+                                        .key = key_of(claim.mutex),
+                                        .holder = claim.holder,
+                                        .cycle_mark = claim.cycle_mark};
     return (struct esi_awaited){0};
 }
 

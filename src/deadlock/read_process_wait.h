@@ -40,6 +40,7 @@ struct esi_awaited {
     enum esi_doubt doubt;
     uint64_t key;     /* 0: the wait may end without a partner. The timeout of a call does not count */
     uint64_t partner; /* the server, the receiver, or the owner of the other end; 0: unknown */
+    uint64_t holder;  /* of a mutex, as in proc/process/mutex.h */
     bool is_conversation;
     uint32_t *cycle_mark; /* proc/process/cycle.h; valid while the process is suspended */
 };

@@ -19,7 +19,7 @@ CASES = {'bottleneck': ('bottleneck', 31), 'stuck': ('no_reply', 6), 'dropped': 
          'timeouts': ('timeouts', 2), 'backlog': ('backlog', 0), 'pool': ('pool', 4), 'refusals': ('pool', 0), 'threads': ('pool', 4),
          'init': ('init', 2), 'backoff': ('backoff', 0), 'peer': ('peer', 0), 'overload': ('overload', None), 'errors': ('errors', 0),
          'blocked': ('blocked', 2), 'consumer': ('backlog', 0), 'retry': ('no_reply', 2), 'accept': ('backlog', 0),
-         'channel': ('no_reply', 1), 'full': ('backlog', 0)}
+         'channel': ('no_reply', 1), 'full': ('backlog', 0), 'holder': ('blocked', 2)}
 LONGEST_THRESHOLD_MS = 5000
 
 

@@ -225,8 +225,11 @@ static void suspect_report(struct esi_finding *finding, const struct esi_samplin
                     culprits->number);
 }
 
+/* Those for which other processes wait stand first. */
 static int suspect_compare_groups(const struct esi_suspect *a, const struct esi_suspect *b)
 {
+    if ((a->waiters > 0) != (b->waiters > 0))
+        return COMPARE(b->waiters, a->waiters);
     return a->diagnosis != b->diagnosis ? COMPARE(a->diagnosis, b->diagnosis)
                                         : COMPARE(a->function, b->function);
 }

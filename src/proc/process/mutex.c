@@ -47,6 +47,9 @@ struct claim {
     bool is_entered;     /* lock() has returned to its owner's code */
     bool is_local;       /* the mutex is on the stack of its owner */
     uint32_t cycle_mark; /* proc/process/cycle.h */
+    /* The mutex's `owner` while this claim is the first of the queue; before that 0. It lets `engset doctor` find a
+     * holder that runs, without reading a mutex that the program may have freed. relaxed: a hint. */
+    _Atomic(uint64_t) holder;
 };
 
 /* Reads and writes the mutex without a change. */
@@ -99,6 +102,14 @@ static struct claim *queue_pop(es_mutex *mutex)
     return first;
 }
 
+/* After each change of the queue or of `owner`, under the guard. */
+static void queue_note_holder(const es_mutex *mutex)
+{
+    const struct claim *last = mutex->waiters;
+    if (last)
+        atomic_store_explicit(&last->next->holder, mutex->owner, memory_order_relaxed);
+}
+
 /* ---- taking and passing on ---- */
 
 /* Takes the lock (true) or joins the queue (false). */
@@ -113,6 +124,7 @@ static bool take_or_queue(es_mutex *mutex, struct claim *claim)
         atomic_store_explicit(&claim->is_granted, true, memory_order_relaxed);
     } else {
         queue_push(mutex, claim);
+        queue_note_holder(mutex);
     }
     unguard(mutex);
     return is_free;
@@ -127,6 +139,7 @@ static void mutex_pass_on(es_mutex *mutex, bool is_abandoned)
     mutex->owner = owner;
     mutex->state = is_abandoned && !next ? ABANDONED : WHOLE;
     if (next) {
+        queue_note_holder(mutex);
         next->is_told = is_abandoned;
         /* release: the new holder sees all that was done under the lock. A thread's claim may be gone
          * after this store. Its `park` was read before the store, but is on the same stack. Therefore the
@@ -175,6 +188,7 @@ static void claim_abandoned(void *resource)
     guard(mutex);
     if (!atomic_load_explicit(&claim->is_granted, memory_order_relaxed)) {
         queue_remove(mutex, claim);
+        queue_note_holder(mutex);
         unguard(mutex);
     } else if (mutex->owner == claim->owner) {
         mutex_pass_on(mutex, claim->is_entered || claim->is_told);
@@ -231,7 +245,7 @@ static es_err unlock_in_thread(es_mutex *mutex)
 
 static es_err claim_new(struct esi_process *self, es_mutex *mutex, struct claim **out)
 {
-    struct claim *claim = esi_block_alloc(sizeof *claim);
+    struct claim *claim = esi_block_alloc_private(sizeof *claim);
     if (!claim)
         return ES_ENOMEM;
     const bool is_local = esi_stack_holds(self->fiber.stack, (uintptr_t)mutex);
@@ -332,7 +346,12 @@ bool esi_mutex_claim_next(struct esi_process *p, struct esi_mutex_claim *out)
         struct claim *claim = owned->resource;
         /* relaxed: the caller reads nothing that the mutex guards. */
         const bool is_granted = atomic_load_explicit(&claim->is_granted, memory_order_relaxed);
-        *out = (struct esi_mutex_claim){it, claim->mutex, is_granted, &claim->cycle_mark};
+        const uint64_t holder = atomic_load_explicit(&claim->holder, memory_order_relaxed);
+        *out = (struct esi_mutex_claim){.cursor = it,
+                                        .mutex = claim->mutex,
+                                        .is_granted = is_granted,
+                                        .cycle_mark = &claim->cycle_mark,
+                                        .holder = holder & THREAD_BIT ? 0 : holder};
         return true;
     }
     return false;

@@ -9,6 +9,8 @@ struct esi_mutex_claim {
     const void *mutex; /* only to be compared: the program may have freed it */
     bool is_granted;
     uint32_t *cycle_mark; /* cycle.h */
+    uint64_t
+        holder; /* the process that holds the mutex, if this claim is next in line; otherwise 0. A hint */
 };
 
 /* Moves `*out`, which is zero at first, to the next claim of `p`. False: there is none. On behalf of `p`. */

@@ -22,7 +22,7 @@ struct esi_peer_samples {
         uint64_t writer;
         uint32_t edges;
         int fd, unsent_bytes;
-        bool has_deadline;
+        bool has_deadline, is_of_listener;
     } writes[ESI_WRITERS_MAX];
     size_t queue_count;
     struct esi_accept_queue {

@@ -87,7 +87,8 @@ static void peers_choose(struct esi_peer_samples *samples)
                                            .edges = d->edges[ESI_OUT],
                                            .fd = fd,
                                            .unsent_bytes = unsent_bytes,
-                                           .has_deadline = is_watch || writer->alarm_is_set};
+                                           .has_deadline = is_watch || writer->alarm_is_set,
+                                           .is_of_listener = is_watch};
     }
 }
 
@@ -141,9 +142,11 @@ static void peer_report(struct esi_wait_report *report, const struct esi_stalled
     if (info.messages > 1)
         esi_finding_print(finding, " Its mailbox has %" PRId64 " messages.", info.messages);
     esi_finding_print_waiters(finding, waiters);
-    esi_finding_end(finding, 1,
-                    "Give the write a short deadline, and close the connection when that has passed.",
-                    "inspect", finding->culprits->number);
+    const char *advice =
+        write->is_of_listener
+            ? "Set or lower .send_timeout_ms of its listener, or .client_ms of ES_HTTP()."
+            : "Give the write a short deadline, and close the connection when that has passed.";
+    esi_finding_end(finding, 1, advice, "inspect", finding->culprits->number);
 }
 
 void esi_peers_report(struct esi_wait_report *report, const struct esi_peer_samples *samples)

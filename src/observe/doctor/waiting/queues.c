@@ -278,7 +278,7 @@ static void queue_report(struct esi_wait_report *report, const struct queue *que
 {
     struct esi_finding *finding = report->finding;
     const char *kind = causes[queue->verdict.cause].kind;
-    /* A resource does not tell its holder while that runs. */
+    /* A branch is not known while it runs, nor is a thread that holds a mutex. */
     const bool is_known = !(queue->end & ESI_KEY_RESOURCE);
     const uint64_t waiter = queue->oldest ? queue->oldest->from : queue->key;
     const int64_t all_waiters = esi_wait_report_waiters(report, queue->end);

@@ -60,7 +60,7 @@ static uint64_t process_task(struct esi_process *p)
 }
 
 /* `to` 0: it waits for no known process. A receiver at a channel is idle. */
-static struct esi_wait_edge process_edge(struct esi_process *p)
+static struct esi_wait_edge process_edge(struct reader *reader, struct esi_process *p)
 {
     struct esi_pool_usage pool;
     if (esi_pool_is_used_up(p, &pool))
@@ -88,6 +88,8 @@ static struct esi_wait_edge process_edge(struct esi_process *p)
     case ESI_WAIT_MUTEX:
         edge.kind = ESI_EDGE_MUTEX;
         edge.to = awaited.key;
+        if (awaited.holder) /* one that runs cannot be read, and so does not name what it holds */
+            reader_add_held(reader, awaited.key, awaited.holder);
         break;
     case ESI_WAIT_PAR:
     case ESI_WAIT_BARRIER:
@@ -109,7 +111,7 @@ static void reader_read(struct reader *reader, uint64_t id)
     esi_waits_lock();
     struct esi_process *p = esi_waits_suspend(id);
     if (p) {
-        edge = process_edge(p);
+        edge = process_edge(reader, p);
         edge.has_deadline = p->alarm_is_set;
         if (esi_waits_may_wait(id))
             esi_waits_each_held(p, reader_add_held, reader);
