@@ -106,7 +106,14 @@ typedef struct es_listener_spec {
     size_t max_total_queued_bytes;
     bool owns_in_callbacks; /* of each connection, as in es_spawn_options */
     bool counts_malloc;     /* likewise */
-    ESI_RESERVED(118);
+    /* Messages share a write: after one has written, its output and the next messages or packets may wait
+     * until the scheduler has nothing else to run, for at most 20 ms or 16 KiB. Any exit sends the output. A
+     * later callback that waits or computes delays it further, unless it calls es_connection_flush(). */
+    bool batches_output;
+    /* A paused connection stops with {shutdown, closed} as soon as its client closes, half-closes or resets
+     * it. In ES_HTTP() these two fields apply only to WebSocket and event servers. */
+    bool stops_with_client;
+    ESI_RESERVED(116);
 } es_listener_spec;
 
 /* The function that a listener's process runs. Process only. */
@@ -172,7 +179,8 @@ ES_API es_err es_connection_printf(const char *format, ...) __attribute__((forma
 /* Sends as much output as the socket accepts now, and returns the number of bytes that remain. ES_ECLOSED. */
 ES_API int64_t es_connection_flush(void);
 
-/* While a connection is paused, its server gets no packets, and the client has to wait. */
+/* While a connection is paused, its server gets no packets, and the client has to wait. A reset stops the
+ * server, unless input remains to be handled. See .stops_with_client. */
 ES_API void es_connection_pause(bool is_paused);
 
 /* Returns the connection's descriptor. A program that uses this function sends its server-sent events

@@ -84,12 +84,19 @@ bool esi_budget_set(struct esi_budget *budget, size_t queued_bytes)
     budget->bytes = fits ? queued_bytes : 0;
     budget->total->bytes = others + budget->bytes;
     pthread_mutex_unlock(&lock);
-    if (!fits)
-        esi_log_limited(
-            1, ESI_LOG_WARNING,
-            "a connection is closed: its %zu unsent bytes and the %zu of other connections exceed "
-            ".max_total_queued_bytes of their listener",
-            queued_bytes, others);
     esi_leave();
     return fits;
+}
+
+void esi_budget_warn(const struct esi_budget *budget, size_t queued_bytes, struct esi_client_address client)
+{
+    esi_enter();
+    pthread_mutex_lock(&lock);
+    const size_t others = budget->total->bytes;
+    pthread_mutex_unlock(&lock);
+    esi_log_limited(1, ESI_LOG_WARNING,
+                    "a connection%s is closed: its %zu unsent bytes and the %zu of other connections exceed "
+                    ".max_total_queued_bytes of their listener",
+                    client.text, queued_bytes, others);
+    esi_leave();
 }

@@ -2,7 +2,7 @@
 #ifndef LISTENER_BUDGET_H
 #define LISTENER_BUDGET_H
 
-#include <engset/base.h>
+#include "listener/client_address.h"
 
 struct esi_budget;
 
@@ -12,5 +12,8 @@ struct esi_budget *esi_budget_open(uint64_t listener, size_t limit_bytes);
 
 /* Sets the share. False: it would grow past the limit, and is 0 now. */
 bool esi_budget_set(struct esi_budget *budget, size_t queued_bytes);
+
+/* Logs that the connection is closed for that reason. */
+void esi_budget_warn(const struct esi_budget *budget, size_t queued_bytes, struct esi_client_address client);
 
 #endif

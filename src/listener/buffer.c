@@ -4,12 +4,17 @@
 #include "listener/buffer.h"
 
 #include <string.h>
+#include <sys/param.h>
 #include "base/pool.h"
 #include "proc/mailbox/block.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 
-enum { CAPACITY_MIN = ESI_POOL_LARGEST - sizeof(struct esi_message) };
+/* Most output fits the small size. Thousands of connections may hold theirs at one time: batch.h. */
+enum {
+    SMALL_CAPACITY = 1024 - sizeof(struct esi_message),
+    POOLED_CAPACITY = ESI_POOL_LARGEST - sizeof(struct esi_message),
+};
 
 static uint8_t *buffer_alloc(size_t capacity)
 {
@@ -41,7 +46,7 @@ static void buffer_replace(struct esi_buffer *b, struct esi_buffer next)
 void esi_buffer_grow(struct esi_buffer *b, size_t more)
 {
     const size_t size = esi_buffer_size(b), wanted = size + (more > size ? more : size);
-    const size_t capacity = wanted > CAPACITY_MIN ? wanted : CAPACITY_MIN;
+    const size_t capacity = wanted <= SMALL_CAPACITY ? SMALL_CAPACITY : MAX(wanted, (size_t)POOLED_CAPACITY);
     uint8_t *bytes = buffer_alloc(capacity);
     if (size)
         memcpy(bytes, b->bytes + b->start, size);

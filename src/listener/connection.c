@@ -11,6 +11,7 @@
 #include "behaviour/gen.h"
 #include "behaviour/part.h"
 #include "behaviour/say.h"
+#include "listener/batch.h"
 #include "listener/handshake.h"
 #include "port/stream.h"
 #include "proc/mailbox/deliver.h"
@@ -322,14 +323,34 @@ static __attribute__((cold)) void connection_check_progress(struct esi_connectio
     } else if (c->send_timeout_ms) {
         c->failure = send_timeout;
     } else {
+        const struct esi_client_address client = esi_connection_client(c);
         c->send_timeout_ms = ES_INFINITY;
         esi_enter();
         esi_log_limited(1, ESI_LOG_WARNING,
-                        "%s: a client has read nothing for %d s, and %zu bytes are queued for it. "
+                        "%s: a client%s has read nothing for %d s, and %zu bytes are queued for it. "
                         "Set .send_timeout_ms of the listener to close such connections",
-                        gen->behaviour->name, STALL_WARNING_MS / 1000, esi_connection_queued(c));
+                        gen->behaviour->name, client.text, STALL_WARNING_MS / 1000, esi_connection_queued(c));
         esi_leave();
     }
+}
+
+/* ---- a client that leaves during a pause ---- */
+
+/* An HTTP request runs to its end unless its route has chosen otherwise. */
+static __attribute__((noinline)) bool connection_is_abandoned(const struct esi_connection *c)
+{
+    if (!esi_connection_has_socket(c))
+        return false;
+    if (c->is_http)
+        return c->extra && c->extra->stops_at_hangup && esi_connection_has_hung_up(c);
+    return c->stops_with_client ? esi_connection_has_hung_up(c) : esi_connection_is_lost(c);
+}
+
+/* A paused connection does not read, so no read reports that. */
+static inline void connection_check_client(struct esi_connection *c)
+{
+    if (c->is_paused && c->descriptor->is_ended && !c->failure.w && connection_is_abandoned(c))
+        c->failure = closed;
 }
 
 /* ---- the behaviour ---- */
@@ -338,12 +359,12 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
                             const struct esi_connection_calls *has)
 {
     const bool reads = (has->packet || connection_protocol(c)) && !c->is_closed;
+    const bool watches = reads || c->is_closed; /* a reset may follow the end of the input */
     esi_notifier_arm(c->notifier);
-    esi_notifier_watch(c->notifier, ESI_IN, reads && esi_connection_has_socket(c));
+    esi_notifier_watch(c->notifier, ESI_IN, watches && esi_connection_has_socket(c));
     c->is_held_back = reads && !connection_receive(c, gen, has);
     c->event = 0;
-    if (c->is_paused && c->extra && c->extra->stops_at_hangup && esi_connection_has_hung_up(c))
-        c->failure = closed;
+    connection_check_client(c);
     esi_buffer_trim(&c->input);
     esi_connection_send(c);
     if (!has->sent || !connection_is_all_sent(c))
@@ -353,10 +374,11 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
     c->event = 0;
     if (c->has_written)
         esi_connection_send(c);
+    connection_check_client(c);
 }
 
 /* Deferred output waits only while the server is paused, which means that it works on the next request. */
-static void connection_send_after_message(struct esi_connection *c, struct esi_gen *gen)
+static void connection_send_after_message(struct esi_connection *c, struct esi_gen *gen, bool is_call)
 {
     if (esi_connection_defers(c) && !c->is_paused) {
         const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
@@ -365,7 +387,9 @@ static void connection_send_after_message(struct esi_connection *c, struct esi_g
         esi_buffer_trim(&c->input);
     }
     const bool may_wait = esi_connection_defers(c) && c->is_paused;
-    if (!may_wait && !c->is_blocked)
+    if (may_wait || c->is_blocked)
+        return;
+    if (!c->batches_output || c->is_http || !esi_batch_hold(c, is_call))
         esi_connection_send(c);
 }
 
@@ -379,15 +403,17 @@ static ES_NORETURN void connection_fail(const struct esi_connection *c, struct e
 {
     const bool is_logged = c->extra && c->extra->is_over_budget;
     if (c->failure.w == max_packet_bytes.w || (c->failure.w == max_queued_bytes.w && !is_logged)) {
+        const struct esi_client_address client = esi_connection_client(c);
         esi_enter();
-        esi_log_limited(1, ESI_LOG_WARNING, "%s: a connection exceeds .%s of its listener, and is closed",
-                        gen->behaviour->name, es_atom_text(c->failure));
+        esi_log_limited(1, ESI_LOG_WARNING, "%s: a connection%s exceeds .%s of its listener, and is closed",
+                        gen->behaviour->name, client.text, es_atom_text(c->failure));
         esi_leave();
     } else if (c->failure.w == send_timeout.w) {
+        const struct esi_client_address client = esi_connection_client(c);
         esi_enter();
         esi_log_limited(1, ESI_LOG_WARNING,
-                        "%s: a client has read nothing for .send_timeout_ms, so its connection is closed",
-                        gen->behaviour->name);
+                        "%s: a client%s has read nothing for .send_timeout_ms, so its connection is closed",
+                        gen->behaviour->name, client.text);
         esi_leave();
     } else if (c->failure.w == bad_packet.w) {
         esi_enter();
@@ -473,6 +499,7 @@ static es_next connection_handle(void *block, es_term message)
         const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
         connection_turn(c, gen, &has);
     } else {
+        const bool is_call = c->batches_output && es_is(es_tuple_get(message, 0), es_am_gen_call);
         connection_extend_idle_time(c, gen, message);
         struct esi_protocol *protocol = connection_protocol(c);
         if (protocol)
@@ -483,7 +510,9 @@ static es_next connection_handle(void *block, es_term message)
             connection_take_message(c, gen, message);
         if (!protocol && connection_protocol(c))
             gen = connection_change_server(gen, connection_protocol(c));
-        connection_send_after_message(c, gen);
+        connection_send_after_message(c, gen, is_call);
+        if (!c->is_http)
+            connection_check_client(c);
     }
     c->was_congested |= connection_is_congested(c, gen);
     if (c->is_blocked && !c->failure.w)
@@ -671,6 +700,9 @@ static void connection_open(const struct esi_connection_options *options)
     c->send_timeout_ms = options->send_timeout_ms;
     c->max_packet_bytes = options->max_packet_bytes;
     c->max_queued_bytes = options->max_queued_bytes;
+    c->is_http = options->is_http;
+    c->batches_output = options->batches_output;
+    c->stops_with_client = options->stops_with_client;
     c->descriptor = esi_descriptor_find(options->fd);
     if (options->split.serial)
         esi_connection_extra(c)->split = options->split;

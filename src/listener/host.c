@@ -8,6 +8,7 @@
 #include "proc/node/old_binary.h"
 #include "proc/process/allocations.h"
 #include "proc/process/defer.h"
+#include "proc/process/end.h"
 #include "proc/process/label.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/schedule.h"
@@ -29,6 +30,7 @@ static void host_become(struct esi_protocol *protocol)
     esi_assert(!c->event);
     esi_connection_extra(c)->protocol = protocol;
     c->extra->split.is_request = false;
+    c->is_http = false;
     if (!protocol->finishes_callbacks && !esi_code_is_of_0_4((uintptr_t)protocol->server->main))
         esi_hangup_watch(c, host_listener());
 }
@@ -194,6 +196,12 @@ static void host_raise_memory_limit(int64_t bytes)
     esi_leave();
 }
 
+static void host_exit_at_return(es_term reason)
+{
+    esi_end_at_return(esi_enter(), reason);
+    esi_leave();
+}
+
 const struct esi_protocol_host *esi_protocol_host(void)
 {
     static const struct esi_protocol_host host = {
@@ -227,6 +235,7 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .kill_by_limit = host_kill_by_limit,
         .set_route = host_set_route,
         .raise_memory_limit = host_raise_memory_limit,
+        .exit_at_return = host_exit_at_return,
     };
     return &host;
 }

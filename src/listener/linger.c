@@ -116,8 +116,11 @@ void esi_linger_main(es_term start)
     l.stall_ms = options.stall_ms;
     l.end_ns = linger_deadline(options.linger_ms);
     const size_t limit_bytes = options.max_total_queued_bytes;
-    if (!limit_bytes || esi_budget_set(esi_budget_open(options.listener, limit_bytes), l.output.size))
+    struct esi_budget *budget = limit_bytes ? esi_budget_open(options.listener, limit_bytes) : NULL;
+    if (!budget || esi_budget_set(budget, l.output.size))
         linger_run(&l, &options);
+    else
+        esi_budget_warn(budget, l.output.size, esi_client_address(l.fd, NULL));
     if (options.stall_ms && !l.is_shut_down) /* a plain close would make the output look complete */
         esi_progress_abort(l.fd);
 }

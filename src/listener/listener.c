@@ -223,6 +223,9 @@ static struct esi_connection_options listener_connection_options(const struct li
         .listener = es_self().id,
         .fd = fd,
         .has_proxy = l->spec->proxy_protocol,
+        .is_http = esi_listener_http_spec(spec) != NULL,
+        .batches_output = spec->batches_output,
+        .stops_with_client = spec->stops_with_client,
     };
 }
 

@@ -163,6 +163,11 @@ es_ref esi_notifier_remind(int64_t time_ms)
     return timer;
 }
 
+es_term esi_notification(void)
+{
+    return es_from_atom(notification);
+}
+
 bool esi_is_notification(es_term message)
 {
     return es_is(message, notification);

@@ -36,6 +36,8 @@ void esi_notifier_fire(struct esi_notifier *n);
 /* Sends one more message after `time_ms`, whether the notifier is armed or not. Returns its timer. */
 es_ref esi_notifier_remind(int64_t time_ms);
 
+/* The message that a notifier sends. */
+es_term esi_notification(void);
 bool esi_is_notification(es_term message);
 
 #endif

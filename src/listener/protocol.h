@@ -93,6 +93,7 @@ struct esi_protocol_host {
     void (*kill_by_limit)(es_pid pid);   /* the same, after its last unlock: proc/process/limit_kill.h */
     void (*set_route)(const char *text); /* the caller's label, which also names its leaks */
     void (*raise_memory_limit)(int64_t bytes); /* the caller's; `bytes` may be negative */
+    void (*exit_at_return)(es_term reason);    /* as esi_end_at_return() */
 };
 
 #endif

@@ -95,6 +95,27 @@ bool esi_connection_has_hung_up(const struct esi_connection *c)
     return c->descriptor->is_ended && (esi_platform_is_sim() || poll(&request, 1, 0) > 0);
 }
 
+/* After a reset the kernel still returns the input that came before it. */
+bool esi_connection_is_lost(const struct esi_connection *c)
+{
+    if (!c->descriptor->is_ended || esi_buffer_size(&c->input) > 0)
+        return false;
+    if (transfer_tls(c) && c->extra->transport->has_input(c->extra->tls))
+        return false;
+    struct pollfd request = {.fd = c->descriptor->fd};
+    char byte;
+    esi_enter();
+    const bool has_error = esi_os_poll(&request, 1, 0) > 0 && (request.revents & POLLERR);
+    const bool is_lost = has_error && esi_os_recv(request.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0;
+    esi_leave();
+    return is_lost;
+}
+
+struct esi_client_address esi_connection_client(const struct esi_connection *c)
+{
+    return esi_client_address(c->descriptor->fd, c->extra ? c->extra->proxy : NULL);
+}
+
 bool esi_connection_may_read(const struct esi_connection *c)
 {
     return !esi_stream_is_drained(c->descriptor) ||
@@ -111,7 +132,8 @@ void esi_connection_read(struct esi_connection *c)
                               : socket_read(c, space, size);
     if (count > 0) {
         c->input.end += (size_t)count;
-        c->read_bytes = (size_t)count == size || count > BATCH_BYTES ? BATCH_BYTES : (uint32_t)count;
+        const bool is_large = (size_t)count == size || count >= BATCH_BYTES;
+        c->read_bytes = is_large ? BATCH_BYTES : (uint16_t)count;
     } else if (count == 0) {
         c->is_at_end = true;
     } else if (count != ES_EEXIST) {
@@ -158,13 +180,15 @@ static void transfer_apply_budget(struct esi_connection *c)
     const size_t bytes = c->is_blocked ? esi_connection_queued(c) + c->extra->held_bytes : 0;
     if (c->failure.w || esi_budget_set(c->extra->budget, bytes))
         return;
+    esi_budget_warn(c->extra->budget, bytes, esi_connection_client(c));
     c->failure = max_queued_bytes;
     c->extra->is_over_budget = true;
 }
 
 /* Comes before a write, so that the destructor does not repeat one that a kill has interrupted. */
-static void transfer_end_deferral(const struct esi_connection *c)
+static void transfer_end_deferral(struct esi_connection *c)
 {
+    c->is_holding = false;
     if (!c->extra || !c->extra->deferral.id)
         return;
     es_cancel_timer((es_ref){.id = c->extra->deferral.id, .pid = c->extra->deferral.pid});
@@ -308,15 +332,24 @@ static es_err transfer_write(struct esi_connection *c, const es_bin *pieces, siz
     return transfer_commit(c, queue, pieces_copy(to, pieces, count));
 }
 
-/* ---- whole responses ---- */
+/* ---- output that waits to share a write ---- */
 
 /* A destructor. The descriptor and the TLS session are older resources, so they still exist. */
 static void transfer_send_deferred(void *connection)
 {
     struct esi_connection *c = connection;
-    if (c->extra->deferral.id)
+    if (c->is_holding || (c->extra && c->extra->deferral.id))
         esi_connection_send(c);
 }
+
+bool esi_connection_send_at_exit(struct esi_connection *c)
+{
+    if (!c->sends_at_exit)
+        c->sends_at_exit = esi_own_private(c, transfer_send_deferred) == ES_OK;
+    return c->sends_at_exit;
+}
+
+/* ---- whole responses ---- */
 
 /* A node that the program's loop drives has no other thread to run the timer while a process computes. */
 static bool transfer_can_defer(const struct esi_connection *c)
@@ -328,9 +361,8 @@ static bool transfer_can_defer(const struct esi_connection *c)
 static bool transfer_defer(struct esi_connection *c)
 {
     struct esi_connection_extra *extra = esi_connection_extra(c);
-    if (!extra->has_ever_deferred && esi_own_private(c, transfer_send_deferred) != ES_OK)
+    if (!esi_connection_send_at_exit(c))
         return false;
-    extra->has_ever_deferred = true;
     if (extra->deferral.id)
         return true;
     const es_ref timer = esi_notifier_remind(DEFERRED_MS);

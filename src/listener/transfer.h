@@ -6,6 +6,7 @@
 #include <engset/listener.h>
 #include "listener/budget.h"
 #include "listener/buffer.h"
+#include "listener/client_address.h"
 #include "listener/notifier.h"
 #include "listener/progress.h"
 #include "listener/protocol.h"
@@ -21,7 +22,7 @@ struct esi_connection_options {
     uint64_t listener;
     struct esi_split_client split;
     int fd;
-    bool has_proxy;
+    bool has_proxy, is_http, batches_output, stops_with_client;
     bool has_socket; /* the process owns `fd` from its start */
 };
 
@@ -44,7 +45,6 @@ struct esi_connection_extra {
     size_t held_bytes; /* output that the server has not written yet, but that counts for the budget */
     _Atomic uint32_t callback_count; /* with a protocol: hangup.h */
     bool is_over_budget : 1;
-    bool has_ever_deferred : 1;                                  /* so a destructor sends such output */
     bool awaits_close : 1, needs_reset : 1, stops_at_hangup : 1; /* see protocol.h */
 };
 _Static_assert(sizeof(struct esi_connection_extra) <= 160, "a further byte takes a block of the next size");
@@ -61,9 +61,15 @@ struct esi_connection {
     struct esi_buffer input, output;    /* `output` is for the socket, so encrypted with TLS */
     es_atom failure;                    /* the server stops with {shutdown, Failure}; w 0: none */
     const uint8_t *event_data;          /* the argument of `event`; NULL: none */
-    uint32_t event;         /* esi_atom_index() of the callback that a turn runs now, plus 1; 0: none */
-    uint32_t generation;    /* of the descriptor */
-    uint32_t read_bytes;    /* the next read has at least so much space */
+    uint32_t event;             /* esi_atom_index() of the callback that a turn runs now, plus 1; 0: none */
+    uint32_t generation;        /* of the descriptor */
+    uint32_t read_bytes : 18;   /* the next read has at least so much space */
+    uint32_t late_messages : 8; /* handled since the signal that ends a hold: batch.c */
+    bool is_http : 1;           /* it serves HTTP requests, to which the next two do not apply */
+    bool batches_output : 1, stops_with_client : 1; /* of the listener */
+    bool is_holding : 1;    /* all queued output waits for that of later messages: batch.h */
+    bool awaits_idle : 1;   /* the signal that ends a hold has not arrived yet */
+    bool sends_at_exit : 1; /* a destructor sends output that is held or deferred */
     uint16_t event_bytes;   /* of `event_data` */
     uint8_t header_bytes;   /* of each packet that is written */
     bool was_congested : 1; /* the client may still be reading output that has held the server back */
@@ -100,6 +106,11 @@ bool esi_connection_has_socket(const struct esi_connection *c);
 /* Has the client closed or reset the connection? Its input may still be unread. Any thread, while `c` is valid. */
 bool esi_connection_has_hung_up(const struct esi_connection *c);
 
+/* Has the client reset the connection, and has the server got all its input? */
+bool esi_connection_is_lost(const struct esi_connection *c);
+
+struct esi_client_address esi_connection_client(const struct esi_connection *c);
+
 /* False: a read would find nothing, and an event announces the next input. */
 bool esi_connection_may_read(const struct esi_connection *c);
 
@@ -108,6 +119,9 @@ void esi_connection_read(struct esi_connection *c);
 
 /* Sends what the socket takes, and watches it if output remains. May set `failure`. */
 void esi_connection_send(struct esi_connection *c);
+
+/* From now on, output that is held or deferred is also sent after a kill. False: there is no memory. */
+bool esi_connection_send_at_exit(struct esi_connection *c);
 
 /* As `respond` of protocol.h. */
 bool esi_connection_respond(const es_bin *pieces, size_t count, bool may_defer);

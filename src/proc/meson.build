@@ -6,7 +6,7 @@ module_sources = files(
   'node/rights_check.c', 'process/fd_claim.c', 'process/misuse.c', 'process/queue.c', 'process/charge.c', 'process/must.c',
   # who runs when, and in which thread
   'schedule/worker_threads.c', 'schedule/thread_settings.c', 'schedule/loop.c', 'schedule/placement.c', 'schedule/sharing_trial.c', 'schedule/poll.c', 'schedule/poll_spin.c', 'schedule/yield.c', 'schedule/runq.c', 'schedule/scheduler.c',
-  'schedule/busy_time.c', 'schedule/spread.c',
+  'schedule/busy_time.c', 'schedule/spread.c', 'schedule/when_idle.c',
   'schedule/deadline.c', 'schedule/timer.c', 'schedule/wait.c', 'schedule/leave.c', 'schedule/no_stack.c', 'schedule/runnable.c', 'schedule/signal_mask.c', 'schedule/state.c', 'schedule/steal.c', 'schedule/wake.c', 'schedule/watchdog.c', 'schedule/worker.c',
   'schedule/active_time.c', 'schedule/debugger.c', 'schedule/blocked_calls.c', 'schedule/default_stack.c', 'schedule/library_wait.c',
   'schedule/worker_slots.c', 'schedule/idle_workers.c', 'schedule/route.c', 'schedule/evict.c',

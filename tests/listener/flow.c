@@ -214,6 +214,40 @@ REAL_STORY(a_client_that_never_reads_gets_a_reset, 1, "")
     EXPECT_INT(es_last_error(), ES_ECLOSED);
 }
 
+/* `format` has a %s for the client's address. */
+static bool is_logged_with_client(int fd, const char *format)
+{
+    char address_text[64], expected[200];
+    es_address address;
+    EXPECT_INT(es_local_address(fd, &address), ES_OK);
+    es_address_print(&address, address_text, sizeof address_text);
+    const int prefix = (int)(strstr(format, "%s") - format);
+    snprintf(expected, sizeof expected, "%.*s%s%s", prefix, format, address_text, format + prefix + 2);
+    return is_logged(expected);
+}
+
+ES_LISTENER(shallow, .server = &line_server, LOOPBACK, .max_queued_bytes = BIG);
+ES_LISTENER(budgeted, .server = &line_server, LOOPBACK, .max_total_queued_bytes = BIG);
+
+static int flooded_client(const es_behaviour *listener)
+{
+    const int fd = dial(es_start(listener, es_self()));
+    const es_pid server = next_server();
+    EXPECT_INT(es_try_ask(server, flood, patience_ms(), ES_ANY), ES_OK);
+    EXPECT_EQUAL(end_reason(server), ES_TUPLE(es_am_shutdown, max_queued_bytes));
+    return fd;
+}
+
+LOGGED_STORY(the_warning_for_a_full_queue_names_the_client)
+{
+    EXPECT(is_logged_with_client(flooded_client(&shallow), "a connection (%s) exceeds .max_queued_bytes"));
+}
+
+LOGGED_STORY(the_warning_for_the_total_of_all_queues_names_the_client)
+{
+    EXPECT(is_logged_with_client(flooded_client(&budgeted), "a connection (%s) is closed: its"));
+}
+
 LOGGED_STORY(progress_starts_the_send_timeout_again_and_input_does_not)
 {
     const int fd = ask_for_megabytes(&strict, 16);
@@ -227,7 +261,7 @@ LOGGED_STORY(progress_starts_the_send_timeout_again_and_input_does_not)
     say(fd, "a\n");
     EXPECT_EQUAL(end_reason(server), ES_TUPLE(es_am_shutdown, send_timeout));
     EXPECT_INT(seconds_since(begin_ns), SEND_TIMEOUT_MS / 1000);
-    EXPECT(is_logged("has read nothing for .send_timeout_ms"));
+    EXPECT(is_logged_with_client(fd, "a client (%s) has read nothing for .send_timeout_ms"));
 }
 
 LOGGED_STORY(the_send_timeout_spares_a_client_that_has_read_all)

@@ -1,4 +1,5 @@
-module_tests = ['acceptors', 'connection', 'flow', 'listener', 'options', 'proxy', 'stored']
+module_tests = ['acceptors', 'batch', 'connection', 'flow', 'listener', 'options', 'pause', 'proxy', 'stored']
+module_needs = {'batch': declare_dependency(link_args: '-Wl,--wrap=esi_sim_send')}
 module_thread_tests = module_tests
 module_tests += ['idle']
 

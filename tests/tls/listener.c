@@ -9,6 +9,7 @@ ES_ATOMS(door);
 
 SESSION_SERVER(line_server, .framing = ES_PACKET_LINE);
 ES_LISTENER(lines, .server = &line_server, LOOPBACK, .handshake_ms = ES_INFINITY, .linger_ms = ES_INFINITY,
+            .batches_output = true,
             ES_LISTENER_TLS(.certificate_file = "server.pem", .key_file = "server.key"));
 ES_LISTENER(hasty, .server = &line_server, LOOPBACK, .handshake_ms = 10, .setting = "door",
             ES_LISTENER_TLS(.certificate_file = "missing.pem"));
@@ -49,6 +50,22 @@ REAL_STORY(packets_of_any_size_come_back_and_both_sides_announce_the_end, 1, "")
     EXPECT(es_tls_read_exactly(tls, back, SIZE, soon()) == SIZE && strcmp(sent, back) == 0);
     EXPECT_INT(es_tls_close(&tls, soon()), ES_OK);
     EXPECT_EQUAL(end_reason(server), es_am_normal);
+}
+
+REAL_STORY(held_output_is_encrypted_and_sent_when_the_node_is_idle_and_after_a_kill, 1, "")
+{
+    char text[8] = "";
+    es_tls *tls = connected("a\n");
+    EXPECT_INT(es_tls_read_exactly(tls, text, 2, soon()), 2);
+    for (int is_killed = 0; is_killed < 2; is_killed++) {
+        EXPECT_INT(es_try_ask(server, "b", patience_ms(), 1), ES_OK);
+        EXPECT_INT(es_try_ask(server, "c", patience_ms(), 1), ES_OK);
+        EXPECT_INT(packets_of(server), 1);
+        if (is_killed)
+            es_send_exit(server, es_am_kill);
+        EXPECT_INT(es_tls_read_exactly(tls, text, 6, soon()), 6);
+        EXPECT_TEXT(text, "<b><c>");
+    }
 }
 
 static _Atomic int hang_up_count;

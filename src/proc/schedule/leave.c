@@ -13,6 +13,7 @@
 #include "proc/schedule/slice.h"
 #include "proc/schedule/thread_settings.h"
 #include "proc/schedule/wait.h"
+#include "proc/schedule/when_idle.h"
 #include "proc/schedule/worker.h"
 
 /* Two stacks that were given back are kept for the next processes that need the default size: their tops are in
@@ -168,6 +169,14 @@ void esi_sleep_doomed(struct esi_process *p)
         esi_make_runnable(p, false);
 }
 
+/* False: `p` must go to sleep. It does not rest in the middle of its inbox, or while it is suspended. */
+static inline bool leave_to_rest(struct esi_scheduler *s, struct esi_process *p)
+{
+    if (__builtin_expect(!s || !s->when_idle.first, 1))
+        return false;
+    return !p->suspend_count && !p->taken && !p->turning && esi_when_idle_rest(s, p);
+}
+
 /* As for a spawn. Otherwise many ends would look like computing to placement.c. */
 enum { REDUCTIONS_AN_END = 20 };
 
@@ -199,7 +208,7 @@ static __attribute__((noinline)) void leave_serve(struct esi_worker *w, struct e
         give_stack_back(w, p);
         if (esi_process_may_react(p) && !p->suspend_count)
             esi_make_runnable(p, false);
-        else
+        else if (!leave_to_rest(w->scheduler, p))
             esi_go_to_sleep(p);
         break;
     case ESI_REQUEST_BEGIN:

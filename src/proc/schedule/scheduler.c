@@ -21,6 +21,7 @@
 #include "proc/schedule/quiet.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/steal.h"
+#include "proc/schedule/when_idle.h"
 
 enum {
     LOOK_ONE_IN = 4,
@@ -47,11 +48,13 @@ void esi_scheduler_init(struct esi_scheduler *s, int index, uint64_t seed)
     pthread_spin_init(&s->wheel_lock, PTHREAD_PROCESS_PRIVATE);
     esi_wheel_init(&s->wheel, esi_clock_now_ns());
     atomic_store(&s->wheel_next_ns, UINT64_MAX);
+    atomic_store(&s->when_idle.next_ns, ESI_NO_DEADLINE);
 }
 
 void esi_scheduler_fini(struct esi_scheduler *s)
 {
     esi_assert(!s->free_blocks); /* esi_table_flush() gave them back */
+    esi_when_idle_fini(s);
     pthread_spin_destroy(&s->wheel_lock);
     if (s->hot_stack)
         esi_stack_close(&s->stacks, &s->hot_stack);
@@ -112,6 +115,7 @@ static void go_on_to(struct esi_scheduler *s, uint64_t time_ns)
     esi_trace_mix(time_ns);
     esi_probe(CLOCK, time_ns, 0, 0);
     esi_scheduler_fire_timers(s, time_ns);
+    esi_when_idle_expire(s, time_ns);
     esi_sim_happen();
 }
 
@@ -167,6 +171,7 @@ static inline __attribute__((always_inline)) void look_around(struct esi_schedul
     s->slices = 0;
     atomic_store_explicit(&s->ticked, 0, memory_order_relaxed);
     uint64_t now_ns = fire_timers_now(s);
+    esi_when_idle_expire(s, now_ns);
     if (esi_node.scheduler_count > 1)
         esi_scheduler_update_placement(s, now_ns);
     if (atomic_load_explicit(&esi_node.polled, memory_order_relaxed))
@@ -207,6 +212,17 @@ static struct esi_process *pick_next(struct esi_scheduler *s)
     return p;
 }
 
+/* No process is runnable. Returns one that has waited for this; NULL: none is left (I1 of when_idle.h). */
+static __attribute__((noinline)) struct esi_process *pick_when_idle(struct esi_scheduler *s)
+{
+    struct esi_process *p = NULL;
+    while (!p && esi_when_idle_release(s)) {
+        bool goes_on = false;
+        p = esi_node.is_sim ? draw(s) : esi_runq_take(&s->runq, &goes_on);
+    }
+    return p;
+}
+
 struct esi_process *esi_scheduler_pick(struct esi_worker *w)
 {
     struct esi_scheduler *s = w->scheduler;
@@ -225,6 +241,8 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
     if (esi_node.is_sim) {
         p = draw(s);
         if (!p)
+            p = pick_when_idle(s);
+        if (!p)
             return NULL;
         let_yields_take_time(s, p);
         p->budget = 1 + (int32_t)esi_random_below(&s->random, 64);
@@ -242,7 +260,11 @@ struct esi_process *esi_scheduler_pick(struct esi_worker *w)
     s->has_given_turn = false;
     if (!p)
         p = esi_search(s);
-    if (!p && !(p = pop_pinned(w)))
+    if (!p)
+        p = pop_pinned(w);
+    if (!p)
+        p = pick_when_idle(s);
+    if (!p)
         return NULL;
 fresh:
     s->placement.turns++;
@@ -301,6 +323,7 @@ static int scheduler_wait_in_poller(struct esi_scheduler *s, uint64_t since_ns, 
 void esi_scheduler_sleep(struct esi_worker *w)
 {
     struct esi_scheduler *s = w->scheduler;
+    esi_assert(!s->when_idle.first);
     if (esi_node.is_sim) {
         sleep_simulated(s);
         return;

@@ -59,6 +59,12 @@ struct esi_placement {
     _Atomic(uint64_t) pause_ns; /* from then to its next offer */
 };
 
+/* See when_idle.h. Only the holder uses the fields, except the atomic one. */
+struct esi_when_idle {
+    struct esi_message *first, *last; /* through `next`; `last` is valid unless `first` is NULL */
+    _Atomic(uint64_t) next_ns;        /* the deadline of `first`, or ESI_NO_DEADLINE */
+};
+
 struct esi_scheduler {
     int index;
     struct esi_runq runq;
@@ -88,6 +94,7 @@ struct esi_scheduler {
     struct esi_random random;
     struct esi_placement placement;
     struct esi_poll_spin poll_spin;
+    struct esi_when_idle when_idle;
     uint64_t poll_after_ns;        /* until then its search leaves the poller out: steal.c */
     pthread_spinlock_t wheel_lock; /* guards the wheel and the tables of its timers: proc/schedule/timer.h */
     struct esi_wheel wheel;

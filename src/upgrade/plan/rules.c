@@ -116,6 +116,8 @@ const struct esi_spec_field esi_listener_fields[] = {
     FIELD(es_listener_spec, max_total_queued_bytes,      NUMBER,    FOR_NEW),
     FIELD(es_listener_spec, owns_in_callbacks,           NUMBER,    FOR_NEW),
     FIELD(es_listener_spec, counts_malloc,               NUMBER,    FOR_NEW),
+    FIELD(es_listener_spec, batches_output,              NUMBER,    FOR_NEW),
+    FIELD(es_listener_spec, stops_with_client,           NUMBER,    FOR_NEW),
     {0},
 };
 

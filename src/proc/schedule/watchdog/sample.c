@@ -5,6 +5,7 @@
  * nothing to do. */
 #include "proc/schedule/watchdog/sample.h"
 
+#include <sys/param.h>
 #include "platform/thread_clock.h"
 #include "proc/affinity/affinity.h"
 #include "proc/fault/place.h"
@@ -39,10 +40,12 @@ static void sample_take(struct esi_watch_subject *subject, uint32_t slice)
     };
     if (!scheduler || !subject->process)
         return;
+    const uint64_t timer_ns = PEEK(scheduler->wheel_next_ns);
+    const uint64_t when_idle_ns = PEEK(scheduler->when_idle.next_ns);
     subject->sample.has_waiting = esi_scheduler_waiting(scheduler) > 0;
     subject->sample.has_backlog = subject->sample.has_waiting && esi_scheduler_has_backlog(scheduler);
     subject->sample.turn_ticks = PEEK(scheduler->turn_ticks);
-    subject->sample.next_timer_ns = PEEK(scheduler->wheel_next_ns);
+    subject->sample.next_timer_ns = MIN(timer_ns, when_idle_ns);
 }
 
 void esi_watch_sample_begin(struct esi_watch_subject *subject, struct esi_worker *worker)

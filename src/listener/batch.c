@@ -1,0 +1,70 @@
+/* batch.c - decides whether a connection's output waits for that of later messages: batch.h. */
+#include "listener/batch.h"
+
+#include "behaviour/gen.h"
+#include "proc/mailbox/deliver.h"
+#include "proc/mailbox/signal.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/when_idle.h"
+
+/* A larger write saves little more. */
+enum { HELD_BYTES_MAX = 16 << 10 };
+
+/* Nothing limits what arrives during a rest, so a connection rests only if its messages are small. */
+enum { RESTING_BYTES_MAX = 1 << 10 };
+
+/* When a hold ends, the messages that are in the mailbox already still share its write. Otherwise they would begin the next
+ * hold immediately. With many subscribers that one would expire while the others are written, and so on for each message. But
+ * a long mailbox must not break the bound of the delay. */
+enum { LATE_MESSAGES_MAX = 128 };
+
+/* The signal becomes a notification. */
+static void batch_arrive(struct esi_process *self, struct esi_message *signal)
+{
+    struct esi_connection *c = esi_notifier_context_of(self);
+    if (c) {
+        c->awaits_idle = false;
+        c->late_messages = 0;
+    }
+    signal->kind = NULL;
+    esi_deliver(self, signal);
+}
+
+/* False: there is no memory. */
+static bool batch_await_idle(struct esi_connection *c, bool may_rest)
+{
+    static const struct esi_signal_kind kind = {.name = "batch", .arrive = batch_arrive};
+    struct esi_message *signal;
+    const struct esi_process *self = esi_enter();
+    const es_err error = esi_message_copy_behind(ESI_WHEN_IDLE_BYTES, esi_notification(), &signal);
+    if (error == ES_OK) {
+        signal->kind = &kind;
+        signal->to = self->id;
+        c->awaits_idle = true;
+        esi_when_idle_send(signal, may_rest);
+    }
+    esi_leave();
+    return error == ES_OK;
+}
+
+/* The mailbox is empty only if an es_receive in a callback has taken the notification. */
+static bool batch_takes_late_message(struct esi_connection *c)
+{
+    c->late_messages++;
+    return c->late_messages < LATE_MESSAGES_MAX && !esi_gen_is_idle();
+}
+
+bool esi_batch_hold(struct esi_connection *c, bool is_after_call)
+{
+    const size_t queued = esi_connection_queued(c);
+    if (queued == 0 || queued >= HELD_BYTES_MAX || c->failure.w)
+        return false;
+    if (c->is_holding)
+        return c->awaits_idle || batch_takes_late_message(c);
+    if (!esi_connection_send_at_exit(c))
+        return false;
+    /* On a busy node each call of a series would wait for a whole rest. */
+    const bool may_rest = !is_after_call && queued <= RESTING_BYTES_MAX;
+    c->is_holding = c->awaits_idle || batch_await_idle(c, may_rest);
+    return c->is_holding;
+}

@@ -1,0 +1,15 @@
+/* listener/batch.h - holds the output of messages back, so that a burst of them shares a write: .batches_output.
+ *
+ * A broadcast takes several time slices, so each subscriber runs before its next message arrives, and an empty mailbox
+ * does not show that a burst is over. An idle scheduler does (proc/schedule/when_idle.h). The connection then gets a
+ * notification, and that turn sends. It rests until then, so its further messages are handled together too. Any other send ends the hold too, and the notification then finds nothing to do. */
+#ifndef LISTENER_BATCH_H
+#define LISTENER_BATCH_H
+
+#include "listener/transfer.h"
+
+/* Begins or continues to hold the output of `c`. False: it must be sent now. Call from: the connection, outside
+ * the runtime. */
+bool esi_batch_hold(struct esi_connection *c, bool is_after_call);
+
+#endif

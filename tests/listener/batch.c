@@ -1,0 +1,236 @@
+/* batch.c - .batches_output: messages share a write, within bounds, and no exit loses their output. */
+#include "client.h"
+#include "real_node.h"
+
+ES_ATOMS(stop, crash, die, spin, steal, flush);
+
+enum { MS = 1000000, HOLD_NS = 20 * MS, BURST = 16 };
+
+/* ---- the writes of a simulated server. Clients write nothing here ---- */
+
+static int write_count;
+static int64_t write_ns;
+
+ssize_t __real_esi_sim_send(int fd, const void *data, size_t size, int flags);
+ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags);
+ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags)
+{
+    write_count++;
+    write_ns = es_now_ns();
+    return __real_esi_sim_send(fd, data, size, flags);
+}
+
+/* ---- a subscriber: it writes each binary, and obeys atoms ---- */
+
+static _Atomic int handled_count;
+
+static es_answer subscriber_info(session *self, es_term message)
+{
+    (void)self;
+    handled_count++;
+    if (es_is_bitstring(message))
+        es_connection_write(message);
+    if (es_is(message, crash))
+        es_exit(es_am_badarg);
+    if (es_is(message, die))
+        es_send_exit(es_self(), es_am_kill);
+    if (es_is(message, spin))
+        es_send(es_self(), spin);
+    if (es_is(message, steal))
+        EXPECT(got(ES_ANY));
+    if (es_is(message, flush)) {
+        EXPECT_INT(es_connection_flush(), 0);
+        es_sleep(ES_INFINITY);
+    }
+    return es_is(message, stop) ? es_stop(es_am_normal) : es_ok();
+}
+
+SESSION_SERVER(subscriber, .info = subscriber_info);
+ES_LISTENER(batching, .server = &subscriber, LOOPBACK, .batches_output = true);
+ES_LISTENER(prompt, .server = &subscriber, LOOPBACK);
+
+struct client {
+    int fd;
+    es_pid server;
+};
+
+static struct client client_of(const es_behaviour *listener)
+{
+    const int fd = dial(es_start(listener, es_self()));
+    const es_pid server = next_server();
+    es_sleep(1); /* lets a simulated server take its first turn */
+    write_count = 0;
+    return (struct client){fd, server};
+}
+
+/* The server finds `next` in its mailbox directly after `text`. */
+static void send_together(es_pid server, const char *text, es_atom next)
+{
+    EXPECT_INT(es_suspend(server), ES_OK);
+    es_send(server, text);
+    es_send(server, next);
+    EXPECT_INT(es_resume(server), ES_OK);
+}
+
+/* The subscribers may run between any two messages. Returns the number of writes. */
+static int writes_of_a_burst(const es_behaviour *listener)
+{
+    const struct client clients[] = {client_of(listener), client_of(listener)};
+    for (int i = 0; i < BURST; i++) {
+        for (int k = 0; k < 2; k++) {
+            es_send(clients[k].server, "x");
+            es_yield();
+        }
+    }
+    for (int k = 0; k < 2; k++)
+        EXPECT_READ(clients[k].fd, "xxxxxxxxxxxxxxxx");
+    return write_count;
+}
+
+SIMULATED_STORY(a_burst_shares_one_write_for_each_subscriber_only_with_the_field, "")
+{
+    EXPECT_INT(writes_of_a_burst(&batching), 2);
+    EXPECT_INT(writes_of_a_burst(&prompt), 2 * BURST);
+}
+
+SIMULATED_STORY(an_idle_node_adds_no_delay, "")
+{
+    const struct client client = client_of(&batching);
+    for (int i = 0; i < 2; i++) {
+        const int64_t begin_ns = es_now_ns();
+        es_send(client.server, "x");
+        EXPECT_READ(client.fd, "x");
+        EXPECT_INT(write_ns, begin_ns);
+        es_sleep(1);
+    }
+}
+
+static void yields_for_ever(void)
+{
+    for (;;)
+        es_yield();
+}
+
+SIMULATED_STORY(a_busy_scheduler_holds_output_for_20_ms, "")
+{
+    const struct client client = client_of(&batching);
+    const es_pid busy = es_spawn(yields_for_ever);
+    for (int i = 0; i < 2; i++) {
+        const int64_t begin_ns = es_now_ns();
+        es_send(client.server, "x");
+        EXPECT_READ(client.fd, "x");
+        EXPECT_COMPARE(write_ns - begin_ns, >=, HOLD_NS);
+        EXPECT_COMPARE(write_ns - begin_ns, <=, HOLD_NS + 2 * MS);
+    }
+    es_send_exit(busy, es_am_kill);
+}
+
+SIMULATED_STORY(a_server_rests_after_a_message_but_not_after_a_call_and_can_be_killed_meanwhile, "")
+{
+    const struct client client = client_of(&batching);
+    const es_pid busy = es_spawn(yields_for_ever);
+    const int64_t begin_ns = es_now_ns();
+    for (int i = 0; i < BURST; i++)
+        EXPECT_INT(es_try_ask(client.server, "", patience_ms(), 0), ES_OK);
+    EXPECT_COMPARE(es_now_ns() - begin_ns, <, HOLD_NS);
+    EXPECT_READ(client.fd, "<><><><><><><><><><><><><><><><>");
+    handled_count = 0;
+    es_send(client.server, "x");
+    while (handled_count == 0)
+        es_yield();
+    for (int i = 0; i < BURST; i++) {
+        es_send(client.server, "y");
+        es_yield();
+    }
+    EXPECT_INT(handled_count, 1);
+    es_send_exit(client.server, es_am_kill);
+    EXPECT_READ(client.fd, "x");
+    es_send_exit(busy, es_am_kill);
+}
+
+static _Atomic bool is_computing;
+
+static void computes(void)
+{
+    while (is_computing)
+        continue;
+}
+
+static void expect_output_beside(void (*work)(void))
+{
+    enum { WORKERS = 4 };
+    const struct client client = client_of(&batching);
+    es_pid workers[WORKERS];
+    is_computing = true;
+    for (int i = 0; i < WORKERS; i++) {
+        EXPECT_INT(es_try_ask(client.server, "x", patience_ms(), 0), ES_OK);
+        es_send(client.server, "y");
+        workers[i] = es_spawn(work);
+        EXPECT_READ(client.fd, "<x>y");
+        es_send(client.server, "z");
+        EXPECT_READ(client.fd, "z");
+    }
+    is_computing = false;
+    for (int i = 0; i < WORKERS; i++)
+        es_send_exit(workers[i], es_am_kill);
+}
+
+REAL_STORY(output_is_sent_while_other_processes_keep_every_scheduler_busy, 1, "")
+{
+    expect_output_beside(yields_for_ever);
+    expect_output_beside(computes);
+}
+
+STORY_WITH(output_is_sent_although_the_mailbox_never_becomes_empty, 1, "", play_on_one_scheduler)
+{
+    const struct client client = client_of(&batching);
+    send_together(client.server, "x", spin);
+    EXPECT_READ(client.fd, "x");
+    es_send(client.server, stop);
+}
+
+SIMULATED_STORY(output_of_16_kib_is_not_held, "")
+{
+    const struct client client = client_of(&batching);
+    es_send(client.server, es_bytes(big, (16 << 10) - 1));
+    packets_of(client.server);
+    EXPECT_INT(write_count, 0);
+    es_send(client.server, "x");
+    packets_of(client.server);
+    EXPECT_COMPARE(write_count, >, 0);
+}
+
+STORY(held_output_is_sent_once_after_a_stop_a_crash_or_a_kill, "")
+{
+    const es_atom endings[] = {stop, crash, die};
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        const struct client client = client_of(&batching);
+        send_together(client.server, "last", endings[i]);
+        EXPECT_READ(client.fd, "last");
+        EXPECT_INT(rest_of(client.fd), 0);
+    }
+}
+
+STORY(a_callback_that_waits_can_flush_held_output_first, "")
+{
+    const struct client client = client_of(&batching);
+    send_together(client.server, "x", flush);
+    EXPECT_READ(client.fd, "x");
+    es_send_exit(client.server, es_am_kill);
+    EXPECT_INT(rest_of(client.fd), 0);
+}
+
+SIMULATED_STORY(output_is_sent_although_a_callback_receives_the_notification, "")
+{
+    const struct client client = client_of(&batching);
+    send_together(client.server, "x", steal);
+    EXPECT_READ(client.fd, "x");
+}
+
+STORY(the_reply_to_a_packet_follows_held_output, "")
+{
+    const struct client client = client_of(&batching);
+    EXPECT_INT(es_try_ask(client.server, "news", patience_ms(), 0), ES_OK);
+    say(client.fd, "reply");
+    EXPECT_READ(client.fd, "<news>reply");
+}
