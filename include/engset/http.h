@@ -443,6 +443,8 @@ struct esi_http_site {
 ES_API void esi_http_prepare(struct esi_http_site *site);
 ES_API ES_NORETURN void esi_http_main(const struct esi_http_site *site, const es_behaviour *listener,
                                       es_term args);
+ES_API void esi_http_request_run(const struct esi_http_site *site, es_term args);
+/* For binaries of 0.6 and earlier. */
 ES_API ES_NORETURN void esi_http_request_main(const struct esi_http_site *site, es_term args);
 
 ES_END_DECLS
@@ -491,7 +493,8 @@ ES_END_DECLS
     }                                                                                                    \
     static void web##_request(es_term args)                                                              \
     {                                                                                                    \
-        esi_http_request_main(&esi_http_site_##web, args);                                               \
+        esi_http_request_run(&esi_http_site_##web, args);                                                \
+        __asm__ volatile(""); /* no tail call: this frame keeps its version loaded */                    \
     }                                                                                                    \
     __attribute__((constructor(200))) static void web##_prepare(void)                                    \
     {                                                                                                    \

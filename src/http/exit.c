@@ -1,10 +1,11 @@
 /* exit.c - how the process of a request exits, and the forms of the public functions that do so instead of
  * returning. */
 #include "http/request.h"
+#include "listener/protocol.h"
 
 ES_ATOMS(no_answer, http_reply);
 
-void esi_http_exit(es_http *r)
+static void exit_finish(es_http *r)
 {
     if (r->spec->cleanup && !r->has_run_cleanup) {
         r->has_run_cleanup = true;
@@ -14,9 +15,19 @@ void esi_http_exit(es_http *r)
         esi_http_end_stream(r);
     if (r->state == ESI_HTTP_OPEN)
         es_exit(ES_TUPLE(no_answer, r->route->pattern));
-    if (!r->cause.w)
-        es_exit(es_am_shutdown);
-    es_exit(ES_TUPLE(es_am_shutdown, r->cause));
+}
+
+void esi_http_exit(es_http *r)
+{
+    exit_finish(r);
+    es_exit(r->cause.w ? ES_TUPLE(es_am_shutdown, r->cause) : ES_T(es_am_shutdown));
+}
+
+void esi_http_exit_at_return(es_http *r)
+{
+    exit_finish(r);
+    esi_protocol_host()->exit_at_return(
+        es_lend(r->cause.w ? ES_TUPLE(es_am_shutdown, r->cause) : ES_T(es_am_shutdown)));
 }
 
 /* Returns `result` unless it is an error. */

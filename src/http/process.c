@@ -38,7 +38,8 @@ static void process_reject(es_http *r)
     es_http_error(r, 405, "this method is not allowed for this path");
 }
 
-void esi_http_request_main(const struct esi_http_site *site, es_term args)
+static inline __attribute__((always_inline)) es_http *process_handle(const struct esi_http_site *site,
+                                                                     es_term args)
 {
     es_atom version;
     int64_t address;
@@ -63,5 +64,15 @@ void esi_http_request_main(const struct esi_http_site *site, es_term args)
     r->is_in_before = false;
     if (r->state == ESI_HTTP_OPEN)
         (r->route ? r->route->function : process_reject)(r);
-    esi_http_exit(r);
+    return r;
+}
+
+void esi_http_request_run(const struct esi_http_site *site, es_term args)
+{
+    esi_http_exit_at_return(process_handle(site, args));
+}
+
+void esi_http_request_main(const struct esi_http_site *site, es_term args)
+{
+    esi_http_exit(process_handle(site, args));
 }

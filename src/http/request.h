@@ -116,5 +116,7 @@ ES_CHECKED es_err esi_http_check_size(es_http *request, uint64_t size);
 
 /* Runs .cleanup, completes a stream, and exits. */
 ES_NORETURN void esi_http_exit(es_http *request);
+/* The same, but the function of the process must return next. */
+void esi_http_exit_at_return(es_http *request);
 
 #endif
