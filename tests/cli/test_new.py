@@ -95,7 +95,7 @@ class Installed(unittest.TestCase):
     def check_make_test(self):
         output = self.shell('make test')
         self.assertIn('200 seeds passed', output)
-        self.shell('sed -i.good "s/total += amount/total = amount/" src/counter.c')
+        self.shell('sed -i.good "s/total += amount/total = amount/; s/old + amount/amount/" src/counter.c')
         self.assertIn('--replay', self.shell('make -k test CFLAGS=', 2))
         self.shell('mv src/counter.c.good src/counter.c')
         return output
@@ -192,6 +192,20 @@ class Tcp(Installed):
             self.follow_readme(('7000', port))
             client.sendall(b'GET\nQUIT\n')
             self.assertEqual(replies.read(), 'OK 2\nBYE 2\n')
+
+    def test_a_request_that_crashes_closes_only_its_connection_however_often(self):
+        port = reserve_port()
+        self.make_project('web-shop --template tcp')
+        self.shell('sed -i "s/^ *[*]out = old + amount;/if (amount == 13) *(volatile int *)0 = 1; &/" src/counter.c')
+        self.make_run(f'--set web_shop.listen={port}', 'listener')
+        self.shell('engset call web_shop listener count_children')
+        with socket.create_connection(('127.0.0.1', port), LIMIT_S) as client, client.makefile() as replies:
+            for count in range(1, 21):
+                with socket.create_connection(('127.0.0.1', port), LIMIT_S) as victim:
+                    victim.sendall(b'ADD 13\n')
+                    self.assertEqual(victim.recv(99), b'')
+                client.sendall(b'ADD 1\n')
+                self.assertEqual(replies.readline(), f'OK {count}\n')
 
 
 class Names(Installed):

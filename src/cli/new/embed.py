@@ -11,8 +11,6 @@ COMMON = {
     '.gitignore': ['common/gitignore'],
     'Makefile': ['common/rules.mk', 'common/seeds.mk'],
     'compile_flags.txt': ['common/compile_flags.txt'],
-    'src/counter.c': ['common/counter.c'],
-    'src/counter.h': ['common/counter.h'],
 }
 # Not for the template elixir, whose VM starts the node.
 SERVICE = {
@@ -21,17 +19,21 @@ SERVICE = {
 }
 SERVER_SOURCES = COMMON | {
     'src/application.c': ['server/application.c'],
+    'src/counter.c': ['server/counter.c'],
+    'src/counter.h': ['server/counter.h'],
     'test/test.c': ['server/test.c'],
 }
 SERVER = SERVER_SOURCES | SERVICE | {
     'Dockerfile': ['common/build.docker', 'common/install.docker', 'common/image.docker', 'common/start.docker'],
-    'README.md': ['server/start.md', 'common/operate.md', 'common/deploy.md', 'common/service.md'],
+    'README.md': ['server/start.md', 'common/operate.md', 'server/upgrade.md', 'common/deploy.md', 'common/service.md'],
 }
 TCP = COMMON | SERVICE | {
     'Dockerfile': ['common/build.docker', 'common/install.docker', 'common/image.docker', 'tcp/image.docker', 'common/start.docker'],
-    'README.md': ['tcp/start.md', 'common/operate.md', 'tcp/canary.md', 'common/deploy.md', 'common/service.md'],
+    'README.md': ['tcp/start.md', 'common/operate.md', 'tcp/upgrade.md', 'tcp/canary.md', 'common/deploy.md', 'common/service.md'],
     'src/application.c': ['tcp/application.c'],
     'src/connection.c': ['tcp/connection.c'],
+    'src/counter.c': ['tcp/counter.c'],
+    'src/counter.h': ['tcp/counter.h'],
     'test/test.c': ['tcp/test.c'],
 }
 # For the templates on engset-http and engset-sql.

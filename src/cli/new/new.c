@@ -26,7 +26,7 @@ static const char usage[] =
     "letters, digits, - or _. In lower case, and with _ for -, it names the application and its node.";
 static const char notes[] =
     "  server    a server that holds state and replies to calls\n"
-    "  tcp       the same behind a listener, with a line-based protocol\n"
+    "  tcp       a line-based protocol, with a process for each client and data in a table\n"
     "  http      a JSON API on SQLite or PostgreSQL, with a process for each request\n"
     "  chat      rooms in a browser, by WebSocket, on one node or several\n"
     "  entities  a stateful service with webhooks, from one node to Kubernetes\n"

@@ -128,9 +128,8 @@ static ES_CHECKED bool number_read(es_http *request, const char *parameter, int6
     const char *text = es_http_query(request, parameter);
     if (!text)
         return true;
-    if (!*text || text[strspn(text, "0123456789")])
+    if (!es_bin_to_int64(es_bytes(text, strlen(text)), number) || *number < 0)
         return reject(request, 400, "%s must be the number of a message", parameter);
-    *number = strtoll(text, NULL, 10);
     return true;
 }
 
@@ -197,7 +196,8 @@ ES_HTTP(web,
         .listener = {.address = "127.0.0.1:8080",
                      .setting = "listen",
                      .socket_name = "web",
-                     .max_connections = 60000},
+                     .max_connections = 60000,
+                     .batches_output = true},
         .keep_alive_ms = 75000,   /* longer than the 60 s of common load balancers */
         .grace_ms = 30000,        /* after its 503, a route may finish and release what it holds */
         .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */

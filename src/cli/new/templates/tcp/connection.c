@@ -1,64 +1,66 @@
 /* connection.c - the protocol: ADD NUMBER, GET and QUIT, one per line. Each client has its own process. */
-#include <string.h>
+#include <ctype.h>
 #include "counter.h"
 
-enum { CALL_MS = 5000, IDLE_MS = 600000 };
+enum { IDLE_MS = 600000 };
 
 typedef struct {
-    int64_t requests;
+    int64_t requests, limit;
 } connection;
 
-/* Reads `word`, and up to 18 decimal digits. */
-static bool parse_command(es_bin text, const char *word, int64_t *out)
+/* Removes the first word from `*line`, and returns it. It is empty if there is none. */
+static es_bin next_word(es_bin *line)
 {
-    const char *digits = (const char *)text.data;
-    const size_t first = strlen(word);
-    if (text.size <= first || text.size > first + 18 || memcmp(text.data, word, first) != 0)
-        return false;
-    *out = 0;
-    for (size_t i = first; i < text.size; i++) {
-        if (digits[i] < '0' || digits[i] > '9')
-            return false;
-        *out = *out * 10 + (digits[i] - '0');
-    }
-    return true;
+    size_t start = 0;
+    while (start < line->size && isspace(line->data[start]))
+        start++;
+    size_t end = start;
+    while (end < line->size && !isspace(line->data[end]))
+        end++;
+    const es_bin word = es_bytes(line->data + start, end - start);
+    *line = es_bytes(line->data + end, line->size - end);
+    return word;
 }
 
-static es_bin without_line_end(es_bin line)
+static void reply_total(int64_t total)
 {
-    const char *text = (const char *)line.data;
-    while (line.size > 0 && (text[line.size - 1] == '\n' || text[line.size - 1] == '\r'))
-        line.size--;
-    return line;
+    es_connection_printf("OK %lld\n", (long long)total);
 }
 
-static void ask_counter(es_literal request)
+static void connection_add(const connection *self, int64_t amount)
 {
     int64_t total;
-    es_term reply = es_call(counter, request, CALL_MS);
-    if (es_match(reply, ES_TUPLE(ok, &total)))
-        es_connection_printf("OK %lld\n", (long long)total);
+    if (counter_add(amount, self->limit, &total))
+        reply_total(total);
     else
         es_connection_write("ERROR out of range\n");
-    es_drop(reply);
 }
 
 static es_answer connection_packet(connection *self, es_bin packet)
 {
-    es_bin line = without_line_end(packet);
+    es_bin rest = packet;
+    const es_bin command = next_word(&rest);
+    const es_bin argument = next_word(&rest);
+    const bool has_more = next_word(&rest).size > 0;
     int64_t amount;
     self->requests++;
-    if (es_match(es_lend(line), "QUIT")) {
+    if (es_bin_equal_nocase(command, "QUIT") && argument.size == 0) {
         es_connection_printf("BYE %lld\n", (long long)self->requests);
         return es_stop(es_am_normal);
     }
-    if (es_match(es_lend(line), "GET"))
-        ask_counter(ES_T(get));
-    else if (parse_command(line, "ADD ", &amount))
-        ask_counter(ES_TUPLE(add, amount));
+    if (es_bin_equal_nocase(command, "GET") && argument.size == 0)
+        reply_total(counter_get());
+    else if (es_bin_equal_nocase(command, "ADD") && es_bin_to_int64(argument, &amount) && !has_more)
+        connection_add(self, amount);
     else
         es_connection_write("ERROR expected ADD NUMBER, GET or QUIT\n");
     return es_with_timeout(es_ok(), IDLE_MS);
+}
+
+/* Runs after init, and after each upgrade or rollback. */
+static void connection_configure(connection *self)
+{
+    self->limit = counter_read_limit();
 }
 
 static es_answer connection_init(connection *self, es_term args)
@@ -77,5 +79,6 @@ static es_answer connection_timeout(connection *self)
     return es_stop(es_am_normal);
 }
 
-ES_SERVER(connection_server, connection, .init = connection_init, .framing = ES_PACKET_LINE,
-          .packet = connection_packet, .info = connection_info, .timeout = connection_timeout);
+ES_SERVER(connection_server, connection, .init = connection_init, .configure = connection_configure,
+          .framing = ES_PACKET_LINE, .packet = connection_packet, .info = connection_info,
+          .timeout = connection_timeout);

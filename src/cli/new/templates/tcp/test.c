@@ -35,7 +35,7 @@ static void test_clients_lose_no_addition(void)
         for (int i = 0; i < 5; i++)
             es_branch(client);
     }
-    expect(client_open(), "GET\r\n", "OK 50\n");
+    expect(client_open(), "get\r\n", "OK 50\n");
 }
 
 static void test_a_wrong_request_leaves_the_connection_open(void)
