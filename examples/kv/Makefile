@@ -1,7 +1,7 @@
 NAME = kv
 # APPLICATION=cluster/application.c: for several nodes.
 APPLICATION = src/application.c
-SOURCES = src/commands.c src/connection.c src/resp.c src/store.c $(APPLICATION)
+SOURCES = src/commands.c src/connection.c src/lists.c src/resp.c src/store.c $(APPLICATION)
 CFLAGS ?= -O2 -g -Wall -Wextra -Wno-unused-parameter
 SEEDS = 200
 RELEASE = build/release

@@ -1,5 +1,5 @@
 # kv inside Engset's own build, for its tests and scripts/bench-kv. A copy of this folder needs only the Makefile.
-kv_sources = files('src/commands.c', 'src/connection.c', 'src/resp.c', 'src/store.c')
+kv_sources = files('src/commands.c', 'src/connection.c', 'src/lists.c', 'src/resp.c', 'src/store.c')
 kv_modules = []
 foreach name, folder : {'single': 'src', 'cluster': 'cluster'}
   foreach version : ['1', '2']

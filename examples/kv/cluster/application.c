@@ -2,7 +2,7 @@
  *
  * The node that runs it sends a snapshot of all keys to each node from time to time. A successor starts from
  * the state that is handed over, or else from the newest snapshot. A snapshot is [{Key, Value, RemainingMs}],
- * since the clocks of nodes differ. Its version is {FencingNumber, Time}. */
+ * since the clocks of nodes differ, and has {Key, Value} for each item of a list. Its version is {FencingNumber, Time}. */
 #include "kv.h"
 
 ES_ATOMS(backup, nodes, save, version, fetch, infinity);
@@ -17,6 +17,8 @@ static es_term snapshot_take(void)
     es_build_list(list);
     es_table_each(keys, &key, ES_TUPLE(&value, &deadline))
         es_build(list, ES_TUPLE(key, value, deadline ? ES_T(deadline - now) : ES_T(infinity)));
+    es_table_each(lists, ES_TUPLE(&key, ES_ANY), &value)
+        es_build(list, ES_TUPLE(key, value));
     es_build_end(list);
     return es_builder_finish(list);
 }
@@ -31,6 +33,9 @@ static void snapshot_load(es_term snapshot, int64_t age_ms)
             continue;
         es_must(es_table_insert(keys, key, ES_TUPLE(value, expires ? store_now_ms() + ms - age_ms : 0)));
     }
+    es_table_clear(lists); /* an earlier load may have crashed */
+    for (es_bin list, item; es_match(snapshot, ES_CONS(ES_TUPLE(&list, &item), &snapshot));)
+        list_push(list, item);
 }
 
 /* ---- on each node: keeps the newest snapshot ---- */

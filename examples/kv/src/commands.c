@@ -2,7 +2,7 @@
 #include "commands.h"
 #include "resp.h"
 
-ES_ATOMS(channels, message);
+ES_ATOMS(channels, message, blpop);
 
 static void reply_bulk(session *self, const char *before, es_bin bytes)
 {
@@ -127,6 +127,55 @@ static void command_expire(session *self, es_bin words)
     reply_integer(error == ES_ENOTFOUND ? ES_OK : error, error == ES_OK);
 }
 
+/* ---- lists ---- */
+
+static void command_lpush(session *self, es_bin words)
+{
+    const es_bin key = resp_word(&words);
+    if (!store_admits(&self->credit_bytes, 2 * key.size + words.size)) {
+        reply_error(ES_EFULL);
+        return;
+    }
+    reply_integer(ES_OK, list_push(key, resp_word(&words)));
+}
+
+void session_end_blpop(session *self)
+{
+    es_bin key;
+    if (!es_get_bin(self->blpop, &key))
+        return;
+    list_stop_waiting(key);
+    es_cancel_timer(self->blpop_timer);
+    es_drop(self->blpop);
+    self->blpop = es_none();
+    self->blpop_timer = (es_ref){0};
+}
+
+static void session_try_blpop(session *self)
+{
+    es_bin key, value;
+    if (!es_get_bin(self->blpop, &key) || !list_pop_or_wait(key, &value))
+        return;
+    reply_bulk(self, "*2\r\n", key);
+    reply_bulk(self, "", value);
+    session_end_blpop(self);
+}
+
+/* It does not wait in its callback, so the connection can be upgraded meanwhile, and notices if its client leaves. */
+static void command_blpop(session *self, es_bin words)
+{
+    const es_bin key = resp_word(&words);
+    int64_t time_s;
+    if (!resp_integer(resp_word(&words), &time_s) || time_s < 0 || time_s > INT32_MAX) {
+        reply_error(ES_ERANGE);
+        return;
+    }
+    self->blpop = es_keep(key);
+    if (time_s > 0)
+        self->blpop_timer = es_start_timer(1000 * time_s, es_self(), blpop);
+    session_try_blpop(self);
+}
+
 /* ---- channels ---- */
 
 bool session_is_subscriber(const session *self)
@@ -186,20 +235,32 @@ static void command_publish(session *self, es_bin words)
     reply_integer(receivers < 0 ? ES_ENOMEM : ES_OK, receivers);
 }
 
-bool session_deliver(session *self, es_term info)
+static void session_deliver(session *self, es_bin channel, es_bin text)
 {
-    es_bin channel, text;
-    if (!es_match(info, ES_TUPLE(message, &channel, &text)))
-        return false;
     /* A message may have been under way when this process left the group. */
     if (es_table_lookup(session_subscriptions(self), channel, ES_ANY)) {
         reply_bulk(self, "*3\r\n$7\r\nmessage\r\n", channel);
         reply_bulk(self, "", text);
     }
-    return true;
 }
 
-/* ---- the others, and the list ---- */
+/* ---- messages, the other commands, and the table of all ---- */
+
+bool session_info(session *self, es_term info)
+{
+    es_bin channel, text;
+    if (es_match(info, ES_TUPLE(message, &channel, &text))) {
+        session_deliver(self, channel, text);
+    } else if (es_is(info, pushed)) {
+        session_try_blpop(self);
+    } else if (es_match(info, ES_TUPLE(es_am_timeout, self->blpop_timer, blpop))) {
+        es_connection_write("*-1\r\n");
+        session_end_blpop(self);
+    } else {
+        return es_match(info, ES_TUPLE(es_am_timeout, ES_ANY, blpop)); /* of an earlier BLPOP */
+    }
+    return true;
+}
 
 static void command_echo(session *self, es_bin words)
 {
@@ -226,6 +287,8 @@ static const command commands[] = {
     {"MGET", 1, INT64_MAX, .run = command_mget},
     {"DEL", 1, INT64_MAX, .run = command_del},
     {"EXPIRE", 2, 2, .run = command_expire},
+    {"LPUSH", 2, 2, .run = command_lpush},
+    {"BLPOP", 2, 2, command_blpop, .is_not_for_transactions = true},
     {"PUBLISH", 2, 2, .run = command_publish},
     {"SUBSCRIBE", 1, INT64_MAX, command_subscribe, .is_for_subscribers = true,
      .is_not_for_transactions = true},
@@ -239,7 +302,7 @@ static const command commands[] = {
 const command *command_find(const session *self, es_bin name, int64_t count, bool is_in_transaction)
 {
     const command *found = commands;
-    while (found->name && !resp_is(name, found->name))
+    while (found->name && !es_bin_equal_nocase(name, found->name))
         found++;
     if (!found->is_for_subscribers && session_is_subscriber(self))
         es_connection_write("-ERR a subscriber may only SUBSCRIBE, UNSUBSCRIBE, PING and QUIT\r\n");

@@ -46,7 +46,17 @@ static void connection_step(connection *self)
     es_drop(request);
 }
 
-/* Writes a batch. Further requests wait until the answer is complete. */
+/* Further requests wait until the answer is complete, since answers must keep their order. */
+static es_answer connection_update_pause(connection *self)
+{
+    const bool must_wait = connection_is_answering(self) || !es_is_none(self->session.blpop);
+    if (self->is_paused != must_wait)
+        es_connection_pause(must_wait);
+    self->is_paused = must_wait;
+    return es_ok();
+}
+
+/* Writes a batch. */
 static es_answer connection_continue(connection *self)
 {
     self->session.answer_bytes = 0;
@@ -54,17 +64,14 @@ static es_answer connection_continue(connection *self)
         connection_step(self);
         self->session.answer_bytes += OVERHEAD_BYTES;
     }
-    if (self->is_paused != connection_is_answering(self)) {
-        self->is_paused = !self->is_paused;
-        es_connection_pause(self->is_paused);
-    }
-    return es_ok();
+    return connection_update_pause(self);
 }
 
 /* A transaction runs to its end, also if the client is lost. */
 static void connection_terminate(connection *self, es_term reason)
 {
     (void)reason;
+    session_end_blpop(&self->session);
     while (connection_is_answering(self))
         connection_step(self);
 }
@@ -120,19 +127,19 @@ static es_answer connection_request(connection *self, es_bin request)
     es_bin words = request;
     const int64_t count = resp_count(&words) - 1;
     const es_bin name = resp_word(&words);
-    if (resp_is(name, "QUIT")) {
+    if (es_bin_equal_nocase(name, "QUIT")) {
         es_connection_write("+OK\r\n");
         return es_stop(es_am_normal);
     }
-    if (count == 0 && resp_is(name, "MULTI") && !session_is_subscriber(&self->session))
+    if (count == 0 && es_bin_equal_nocase(name, "MULTI") && !session_is_subscriber(&self->session))
         transaction_begin(self);
-    else if (count == 0 && (resp_is(name, "EXEC") || resp_is(name, "DISCARD")))
-        transaction_end(self, resp_is(name, "EXEC"));
+    else if (count == 0 && (es_bin_equal_nocase(name, "EXEC") || es_bin_equal_nocase(name, "DISCARD")))
+        transaction_end(self, es_bin_equal_nocase(name, "EXEC"));
     else if (self->mode != DIRECT)
         transaction_add(self, request, name, count);
     else
         connection_run(self, name, count, words);
-    return connection_is_answering(self) ? connection_continue(self) : es_ok();
+    return connection_is_answering(self) ? connection_continue(self) : connection_update_pause(self);
 }
 
 static int64_t connection_frame(connection *self, es_bin input)
@@ -148,7 +155,7 @@ static int64_t connection_frame(connection *self, es_bin input)
 
 static es_answer connection_info(connection *self, es_term info)
 {
-    return session_deliver(&self->session, info) ? es_ok() : es_unknown(info);
+    return session_info(&self->session, info) ? connection_update_pause(self) : es_unknown(info);
 }
 
 ES_SERVER(connection_server, connection, .frame = connection_frame, .packet = connection_request,
@@ -158,4 +165,5 @@ ES_SERVER(connection_server, connection, .frame = connection_frame, .packet = co
 ES_LISTENER(kv_listener, .server = &connection_server, .address = "127.0.0.1:6379", .setting = "listen",
             .max_packet_bytes = 1 << 20, .max_queued_bytes = 4 << 20, .memory_limit_bytes = 16 << 20,
             .counts_all_memory = true, .send_timeout_ms = 10000, .socket.keepalive_ms = 300000,
+            .batches_output = true, .stops_with_client = true,
             .drain_ms = 100); /* clients of Redis do not leave by themselves */

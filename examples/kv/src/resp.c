@@ -62,9 +62,5 @@ es_bin resp_decimal(int64_t number, char text[static RESP_DECIMAL_BYTES])
 
 bool resp_integer(es_bin word, int64_t *out)
 {
-    char text[RESP_DECIMAL_BYTES + 1] = "";
-    memcpy(text, word.data, word.size < sizeof text ? word.size : 0);
-    *out = strtoll(text, NULL, 10);
-    es_bin canonical = resp_decimal(*out, text);
-    return canonical.size == word.size && memcmp(canonical.data, word.data, word.size) == 0;
+    return es_bin_to_int64(word, out) && DECIMAL(*out).size == word.size; /* not "01" or "-0" */
 }

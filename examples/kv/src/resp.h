@@ -1,6 +1,6 @@
 /* resp.h - requests of the Redis protocol. */
 #pragma once
-#include <strings.h>
+#include <string.h>
 #include <engset/term.h>
 
 /* Returns the size of the first request in `input`; 0: it is incomplete; -1: it is invalid. */
@@ -8,11 +8,6 @@ int64_t resp_frame(es_bin input);
 /* Remove the number of words, and then each word, from the front of a request that resp_frame() accepts. */
 int64_t resp_count(es_bin *request);
 es_bin resp_word(es_bin *request);
-
-static inline bool resp_is(es_bin word, const char *name)
-{
-    return word.size == strlen(name) && strncasecmp((const char *)word.data, name, word.size) == 0;
-}
 
 /* A number as text, to the end of the block. As in Redis, no other text is that number. */
 #define DECIMAL(number) resp_decimal(number, (char[RESP_DECIMAL_BYTES]){0})

@@ -28,11 +28,16 @@ static int64_t store_limit_bytes(void)
     return es_setting_int("kv", "store_bytes", 1, INT64_MAX);
 }
 
+static int64_t table_bytes(es_atom table)
+{
+    es_table_info info;
+    return es_table_info_get(table, &info) ? info.memory_bytes : 0;
+}
+
 bool store_admits(int64_t *credit_bytes, size_t size_bytes)
 {
     if (*credit_bytes <= 0) {
-        es_table_info info;
-        if (es_table_info_get(keys, &info) && info.memory_bytes >= store_limit_bytes())
+        if (table_bytes(keys) + table_bytes(lists) >= store_limit_bytes())
             return false;
         *credit_bytes = CREDIT_BYTES;
     }
@@ -78,6 +83,7 @@ static es_answer store_init(store *self, es_term args)
     store_limit_bytes(); /* a wrong setting fails here, and not in each connection */
     es_table_options options = {.name = keys, .access = ES_TABLE_PUBLIC, .survives_restart = true};
     es_must(es_table_new(&options, NULL));
+    lists_create();
     es_doctor_expect("table");         /* it may fill up to kv.store_bytes */
     es_set_priority(ES_PRIORITY_HIGH); /* it has to keep up with many connections */
     self->timer = es_start_timer(PAUSE_MS, es_self(), sweep);

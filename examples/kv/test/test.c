@@ -63,11 +63,35 @@ static void test_expiry_keeps_up_among_keys_that_stay_and_after_a_stray_message(
     es_table_clear(keys);
 }
 
+static void consumer(void)
+{
+    int fd = client_open();
+    expect(fd, "*3\r\n$5\r\nBLPOP\r\n$1\r\nq\r\n$1\r\n0\r\n", "*2\r");
+}
+
+static void producer(void)
+{
+    expect(client_open(), "*3\r\n$5\r\nLPUSH\r\n$1\r\nq\r\n$3\r\njob\r\n", ":");
+}
+
+static void test_each_job_reaches_one_consumer(void)
+{
+    es_par {
+        for (int i = 0; i < 5; i++) {
+            es_branch(consumer);
+            es_branch(producer);
+        }
+    }
+    if (es_table_size(lists) != 1) /* the last position */
+        es_exit(ES_TUPLE(expected, 1, got, es_table_size(lists)));
+}
+
 static void run_tests(void *unused)
 {
     (void)unused;
     es_must(es_application_start("kv", ES_START_PERMANENT, ES_INFINITY, NULL));
     test_clients_lose_no_increment();
+    test_each_job_reaches_one_consumer();
     test_a_key_keeps_its_deadline_and_is_removed_without_a_request();
     test_expiry_keeps_up_among_keys_that_stay_and_after_a_stray_message();
     expect(client_open(), "*1\r\n$-5\r\n", "-ERR Protocol error");

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
 """test_redis.py BUILD [TEST]... - drives real nodes of kv with redis-cli and redis-benchmark. BUILD is Engset's build folder."""
+import os
 import pathlib
 import random
 import re
 import signal
 import socket
+import struct
 import subprocess
 import sys
 import time
@@ -87,8 +89,8 @@ class OneNode(Case):
         self.assertIn(f'"subscribe","{channel}",1\n', subscriber.stdout)
         return subscriber
 
-    def test_it_has_at_most_700_lines(self):
-        self.assertLessEqual(sum(path.read_text().count('\n') for path in (KV / 'src').iterdir()), 700)
+    def test_it_has_at_most_850_lines(self):
+        self.assertLessEqual(sum(path.read_text().count('\n') for path in (KV / 'src').iterdir()), 850)
 
     def test_generated_commands_have_the_answers_of_redis_server(self):
         self.ports['redis'] = reserve_port()
@@ -131,6 +133,44 @@ class OneNode(Case):
             self.assertIn(b':1\r\n', replies)
             client.sendall(request('PING'))
             self.assertEqual(replies.readline(), b'*2\r\n')
+
+    def block(self, key):
+        """Returns a client whose BLPOP waits. The answers to one read are sent together, so PONG shows that."""
+        client = socket.create_connection(('127.0.0.1', self.ports['a']), PATIENCE_S)
+        client.sendall(request('PING') + request('BLPOP', key, 0) + request('ECHO', 'next'))
+        self.assertEqual(client.recv(99), b'+PONG\r\n')
+        return client
+
+    def test_blpop_takes_the_head_or_times_out(self):
+        text = 'LPUSH q a\nLPUSH q b\nLPUSH r c\nBLPOP q 0\nLPUSH q d\nBLPOP q 9\nBLPOP q 0\nBLPOP q 1\nLPUSH q e\n'
+        self.assertEqual(self.cli('a', '--csv', text=text).split(), '1 2 1 "q","b" 2 "q","d" "q","a" NULL 1'.split())
+
+    def test_waiters_are_served_in_order_before_their_next_request_even_after_an_upgrade_or_a_kill(self):
+        with self.block('q'):
+            self.soon(lambda: '{active,1}' in self.engset('call', 'a', 'listener', 'count_children'))
+            self.engset('kill', 'a', re.search(r'<([\d.]+)>', self.engset('call', 'a', 'listener', 'which_children'))[1])
+        waiters = {job: self.enterContext(self.block('q')) for job in 'ab'}
+        self.assertNotIn('stays old', self.engset('upgrade', 'a', '2'))
+        for job, waiter in waiters.items():
+            self.cli('a', 'LPUSH', 'q', job)
+            expected = request('q', job) + b'$4\r\nnext\r\n'
+            with waiter.makefile('rb') as replies:
+                self.assertEqual(replies.read(len(expected)), expected)
+
+    def test_10000_clients_that_block_and_leave_take_no_job_and_leave_nothing(self):
+        def sockets():
+            links = pathlib.Path(f'/proc/{self.nodes["a"].pid}/fd').iterdir()
+            return sum(os.path.basename(os.path.realpath(link)).startswith('socket:') for link in links)
+        before = sockets()
+        for _ in range(20):
+            for number, client in enumerate([self.block('q') for _ in range(500)]):
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack('ii', number % 2, 0))
+                client.close()
+        self.soon(lambda: '{active,0}' in self.engset('call', 'a', 'listener', 'count_children'))
+        self.soon(lambda: sockets() <= before)
+        with self.block('q') as live, live.makefile('rb') as replies:
+            self.cli('a', 'LPUSH', 'q', 'job')
+            self.assertEqual(replies.read(len(request('q', 'job'))), request('q', 'job'))
 
     def test_redis_cli_pipes_requests(self):
         self.assertIn('errors: 0, replies: 5000', self.cli('a', '--pipe', text=5000 * request('INCR', 'n').decode()))
@@ -212,7 +252,7 @@ class ThreeNodes(Case):
     def test_after_sigkill_another_node_answers_from_the_last_snapshot(self):
         self.join('abc', 100)
         self.engset('send', 'a', 'replicator', 'stray')
-        self.cli('a', text='SET later 1\nEXPIRE later 9999\nSET soon 1\nEXPIRE soon 2\nSET saved 1\n')
+        self.cli('a', text='LPUSH q a\nLPUSH q b\nSET later 1\nEXPIRE later 9999\nSET soon 1\nEXPIRE soon 2\nSET saved 1\n')
         self.soon(lambda: 'saved' in self.engset('call', 'c', 'backup', 'fetch'))
         self.nodes['a'].kill()
         began = time.monotonic()
@@ -220,6 +260,7 @@ class ThreeNodes(Case):
         elapsed_s = time.monotonic() - began
         print(f'{successor} answers {elapsed_s:.1f} s after SIGKILL')  # failover.c checks the bound
         self.assertEqual(self.cli(successor, '--csv', 'MGET', 'saved', 'later', 'soon'), '"1","1",NULL')
+        self.assertEqual(self.cli(successor, '--csv', text='LPUSH q c\n' + 3 * 'BLPOP q 1\n').split(), '3 "q","c" "q","b" "q","a"'.split())
 
     @lease.must_last
     def test_a_paused_holder_does_not_undo_the_writes_of_its_successor(self):
