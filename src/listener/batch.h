@@ -1,8 +1,9 @@
 /* listener/batch.h - holds the output of messages back, so that a burst of them shares a write: .batches_output.
  *
  * A broadcast takes several time slices, so each subscriber runs before its next message arrives, and an empty mailbox
- * does not show that a burst is over. An idle scheduler does (proc/schedule/when_idle.h). The connection then gets a
- * notification, and that turn sends. It rests until then, so its further messages are handled together too. Any other send ends the hold too, and the notification then finds nothing to do. */
+ * does not show that a burst is over. An idle scheduler does (proc/schedule/when_idle.h). The connection rests until
+ * then, handles the messages that have accumulated, and sends in the turn of the notification that follows them. Any other
+ * send ends the hold earlier, and the notification then finds nothing to do. */
 #ifndef LISTENER_BATCH_H
 #define LISTENER_BATCH_H
 

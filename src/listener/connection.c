@@ -341,8 +341,10 @@ static __attribute__((noinline)) bool connection_is_abandoned(const struct esi_c
 {
     if (!esi_connection_has_socket(c))
         return false;
+    if (c->extra && c->extra->stops_at_hangup)
+        return esi_connection_has_hung_up(c);
     if (c->is_http)
-        return c->extra && c->extra->stops_at_hangup && esi_connection_has_hung_up(c);
+        return false;
     return c->stops_with_client ? esi_connection_has_hung_up(c) : esi_connection_is_lost(c);
 }
 

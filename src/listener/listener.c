@@ -775,8 +775,10 @@ bool esi_is_listener(es_pid pid)
 const es_http_spec *esi_listener_http_spec(const es_listener_spec *spec)
 {
     const uintptr_t site = (uintptr_t)spec - offsetof(struct esi_http_site, listener);
+    if ((uintptr_t)spec->server->calls != site)
+        return NULL;
     const struct esi_part *part = esi_part_of(spec->server);
-    if ((uintptr_t)spec->server->calls != site || !part || strcmp(part->state_name, "uintptr_t") != 0)
+    if (!part || strcmp(part->state_name, "uintptr_t") != 0)
         return NULL;
     return ((const struct esi_http_site *)site)->spec;
 }
