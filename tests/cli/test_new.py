@@ -191,7 +191,7 @@ class Tcp(Installed):
         with socket.create_connection(('127.0.0.1', int(port)), LIMIT_S) as client, client.makefile() as replies:
             self.follow_readme(('7000', port))
             client.sendall(b'GET\nQUIT\n')
-            self.assertEqual(replies.read(), 'OK 2\nBYE 2\n')
+            self.assertEqual(replies.read(), 'OK 2\nGOODBYE 2\n')
 
     def test_a_request_that_crashes_closes_only_its_connection_however_often(self):
         port = reserve_port()
