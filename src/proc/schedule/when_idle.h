@@ -7,7 +7,7 @@
  * take it for awake, and do not schedule it. It then handles all that has arrived in one turn, and its memory is fetched
  * into the cache only once.
  *
- * Each scheduler has one queue, in the order of the deadlines. Only its holder uses it, so it needs no lock.
+ * Each scheduler has one queue, oldest first. Only its holder uses it, so it needs no lock.
  * I1  A scheduler does not sleep while its queue has a signal.
  * I2  A busy scheduler checks the deadline whenever it checks its timers.
  * I3  A process that rests is in no run queue, and only the release of its signal puts it into one. */
