@@ -3,6 +3,7 @@
 executable('floor', 'floor.c', 'runtime/channel_floor.c', 'echo_floor.c', dependencies: threads)
 executable('steady', 'harness/steady.c', dependencies: threads, build_by_default: false)
 echo_load = executable('echo-load', 'echo_load.c')
+executable('kv-fanout', 'kv/fanout.c')
 
 question_contract = custom_target('question_contract', input: 'runtime/question.contract', output: ['question.h', 'question.c'],
   command: [engset_command, 'contract', '-o', '@OUTDIR@', '@INPUT@'])

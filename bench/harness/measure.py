@@ -12,6 +12,7 @@ from report import ROOT, Run, last_run, peer_titles, rows_of_run, table
 
 # The option of scripts/bench-http for each of its tables.
 HTTP_OPTIONS = {'bench http': '--main', 'bench bodies and connections': '--bodies', 'bench json and sql': '--sql'}
+KV_MARK = 'bench kv and redis'
 
 Part = dict[str, Any]  # `tables` by their marks. A part of scripts/bench.sh also has `machine`, `compiler`, `peers` and `unsteady`.
 
@@ -55,17 +56,19 @@ def measure_sections(sections: tuple[Section, ...]) -> Part:
             'compiler': run['versions']['compiler'], 'peers': peer_titles(run), 'unsteady': run['unsteady']}
 
 
-def measure_http(mark: str) -> Part:
+def measure_script(mark: str, command: list[str]) -> Part:
     """The script repeats its noisy rows itself."""
-    output = output_of(['scripts/bench-http', HTTP_OPTIONS[mark]])
+    output = output_of(command)
     tables = {f'bench {title.lower()}': text.rstrip() for title, text in re.findall(r'^## (.*)\n\n((?:\|.*\n)+)', output, re.M)}
     if mark not in tables:
-        sys.exit(f'scripts/bench-http {HTTP_OPTIONS[mark]} printed no table, so nothing is written')
+        sys.exit(f'{" ".join(command)} printed no table, so nothing is written')
     return {'tables': {mark: tables[mark]}}
 
 
 PARTS: dict[str, Callable[[], Part]] = {
-    **{mark.removeprefix('bench '): functools.partial(measure_http, mark) for mark in HTTP_OPTIONS},
+    **{mark.removeprefix('bench '): functools.partial(measure_script, mark, ['scripts/bench-http', option])
+       for mark, option in HTTP_OPTIONS.items()},
+    'kv': functools.partial(measure_script, KV_MARK, ['scripts/bench-kv', '--main']),
     'savina': functools.partial(measure_sections, (SAVINA,)),
     'main rows': functools.partial(measure_sections, tuple(section for section in MAIN if section != SAVINA)),
     'other rows': functools.partial(measure_sections, OTHERS),

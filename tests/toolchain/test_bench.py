@@ -65,6 +65,9 @@ row() { echo "| $1: requests per CPU second | 100,000 | $2 | 40,000 | 2.50 |"; }
 [ "$1" = --sql ] || row 'plaintext, 1 core' 80,000
 [ "$1" != --sql ] || { row 'one query' 20,000; row '20 queries' 12,000; row '100 rows' 36,000; row '20 updates' 20,000; }
 """
+CANNED_KV = """#!/bin/sh
+printf '## kv and Redis\\n\\n| | Engset | Redis 7.0 | ratio to Redis |\\n|---|---:|---:|---:|\\n| GET | 2.00 µs | 3.00 µs | 1.50 |\\n'
+"""
 CANNED_LOAD = """
 
 def busy_cores():
@@ -109,7 +112,8 @@ def commit(temp):
 def copy_with_canned_scripts(root, temp, samples=None):
     """Returns the commit of the copy."""
     source_tree.have('git')
-    copy_with(root, temp, {'scripts/bench.sh': CANNED_ROWS, 'scripts/bench-http': CANNED_HTTP, 'build/samples.json': json.dumps(samples or {}),
+    copy_with(root, temp, {'scripts/bench.sh': CANNED_ROWS, 'scripts/bench-http': CANNED_HTTP, 'scripts/bench-kv': CANNED_KV,
+                           'build/samples.json': json.dumps(samples or {}),
                            'bench/harness/machine.py': (root / 'bench/harness/machine.py').read_text() + CANNED_LOAD, 'build/calls': ''})
     output_in(temp, 'git', 'init', '--quiet')
     output_in(temp, 'git', 'add', 'scripts', *GENERATED)
@@ -204,6 +208,7 @@ def test_one_run_writes_every_table_with_one_stamp(root, temp):
     page, readme = ((temp / name).read_text() for name in ('bench/README.md', 'README.md'))
     assert re.findall(r'commit ([0-9a-f]{7,})', page) == [head] and 'Abacus' in page and 'Erlang/OTP 7, Go 1.2.3, Tokio 1.1' in page, page
     assert cells_after(page, '`broadcast`') == ['100 ns', '200 ns', '300 ns', '300 ns', '300 ns', '3.00', '1.50'], page
+    assert cells_after(page, '| GET |') == ['2.00 µs', '3.00 µs', '1.50'], page
     assert "starts in 200 ns. HTTP runs at 2.0 times Go's rate, or 0.3 to 0.9 times with PostgreSQL." in readme, readme
     assert cells_after(readme, 'one PostgreSQL query') == ['10.0 µs', '50.0 µs', 'Go 25.0 µs'], readme
     assert 'the guarded build is 1.50 times as fast' in readme and readme.count('our worst') == 1, readme
