@@ -75,7 +75,7 @@ struct esi_message *esi_message_new_for_terms(size_t payload_bytes)
 struct esi_message *esi_message_new_private_guarded(size_t payload_bytes)
 {
     esi_check(payload_bytes % sizeof(uint64_t) == 0);
-    return message_new_guarded(payload_bytes, false, &(struct esi_call_site){0});
+    return message_new_guarded(payload_bytes, false, &(struct esi_call_site){.process = esi_current_id()});
 }
 
 struct esi_message *esi_message_new_like(const struct esi_message *model, size_t payload_bytes)
