@@ -2,6 +2,7 @@
 #include "listener/batch.h"
 
 #include "behaviour/gen.h"
+#include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
 #include "proc/mailbox/signal.h"
 #include "proc/schedule/schedule.h"
@@ -34,17 +35,19 @@ static void batch_arrive(struct esi_process *self, struct esi_message *signal)
 static bool batch_await_idle(struct esi_connection *c, bool may_rest)
 {
     static const struct esi_signal_kind kind = {.name = "batch", .arrive = batch_arrive};
-    struct esi_message *signal;
     const struct esi_process *self = esi_enter();
-    const es_err error = esi_message_copy_behind(ESI_WHEN_IDLE_BYTES, esi_notification(), &signal);
-    if (error == ES_OK) {
+    struct esi_message *signal = esi_message_new_private(ESI_WHEN_IDLE_BYTES);
+    const bool has_memory = signal != NULL;
+    if (has_memory) {
+        signal->term = esi_notification();
+        signal->tag = esi_term_tag(signal->term);
         signal->kind = &kind;
         signal->to = self->id;
         c->awaits_idle = true;
         esi_when_idle_send(signal, may_rest);
     }
     esi_leave();
-    return error == ES_OK;
+    return has_memory;
 }
 
 /* The mailbox is empty only if an es_receive in a callback has taken the notification. */

@@ -10,8 +10,10 @@
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 
-/* Most output fits the small size. Thousands of connections may hold theirs at one time: batch.h. */
+/* Most output is small, and thousands of connections may hold theirs at one time (batch.h). Input needs more than
+ * TINY_CAPACITY, so the program never sees a block of that size, and a guarded build need not guard it. */
 enum {
+    TINY_CAPACITY = 256 - sizeof(struct esi_message),
     SMALL_CAPACITY = 1024 - sizeof(struct esi_message),
     POOLED_CAPACITY = ESI_POOL_LARGEST - sizeof(struct esi_message),
 };
@@ -19,7 +21,8 @@ enum {
 static uint8_t *buffer_alloc(size_t capacity)
 {
     struct esi_process *self = esi_enter_here();
-    struct esi_message *block = esi_message_new_here(capacity);
+    struct esi_message *block =
+        capacity == TINY_CAPACITY ? esi_message_new_private(capacity) : esi_message_new_here(capacity);
     if (!block)
         esi_end_with(self, es_from_atom(es_am_system_limit));
     block->term = es_nil();
@@ -38,15 +41,28 @@ static void buffer_replace(struct esi_buffer *b, struct esi_buffer next)
         return;
     struct esi_message *block = esi_message_of(bytes);
     esi_memory_unhang(esi_enter_here(), block);
-    esi_message_end_here(block);
+    if (block->size_bytes == sizeof *block + TINY_CAPACITY) {
+        if (esi_shadow_is_on())
+            memset(bytes, 0, TINY_CAPACITY); /* G4 of base/pool_guard.h */
+        esi_message_free_here(block);
+    } else {
+        esi_message_end_here(block);
+    }
     esi_leave_here();
+}
+
+static size_t buffer_capacity_for(size_t wanted)
+{
+    if (wanted <= TINY_CAPACITY)
+        return TINY_CAPACITY;
+    return wanted <= SMALL_CAPACITY ? SMALL_CAPACITY : MAX(wanted, (size_t)POOLED_CAPACITY);
 }
 
 /* The free space is at least as large as the data, so each byte is copied twice on average. */
 void esi_buffer_grow(struct esi_buffer *b, size_t more)
 {
     const size_t size = esi_buffer_size(b), wanted = size + (more > size ? more : size);
-    const size_t capacity = wanted <= SMALL_CAPACITY ? SMALL_CAPACITY : MAX(wanted, (size_t)POOLED_CAPACITY);
+    const size_t capacity = buffer_capacity_for(wanted);
     uint8_t *bytes = buffer_alloc(capacity);
     if (size)
         memcpy(bytes, b->bytes + b->start, size);
