@@ -194,6 +194,36 @@ static void variable_check_malformed(struct reader *r, const struct assignment *
         reader_fail(r, a);
 }
 
+/* Some editors write a no-break space. */
+static bool text_ends_in_blank(es_bin text)
+{
+    esi_assert(text.size > 0);
+    const uint8_t *last = text.data + text.size - 1;
+    const bool is_no_break_space = text.size > 1 && last[-1] == 0xc2 && *last == 0xa0;
+    return *last == ' ' || *last == '\t' || is_no_break_space;
+}
+
+/* These characters stay in a string, since they may be part of a secret. `line` is a->text without its line ends. */
+static void variable_warn_of_end(const struct reader *r, const struct assignment *a, es_bin line,
+                                 bool is_term)
+{
+    const char last = a->text[strlen(a->text) - 1];
+    const char *key = es_atom_text(a->key);
+    if (last == '\r' && !is_term)
+        reader_warn(r, "%s.%s: the value ends in a carriage return: save its file with LF line ends",
+                    a->application, key);
+    else if (last == '\n')
+        reader_warn(r,
+                    "%s.%s: the value ends in a line feed, which may count as part of it: if that is a "
+                    "mistake, write the value with printf instead of echo",
+                    a->application, key);
+    else if (text_ends_in_blank(line))
+        reader_warn(
+            r,
+            "%s.%s: the value ends in a blank, which may count as part of it: remove it if it is a mistake",
+            a->application, key);
+}
+
 /* As value_set(), but the text is kept too. It loses neither a full stop at its end nor what follows a %. */
 static void value_set_from_variable(struct reader *r, const struct assignment *a)
 {
@@ -206,13 +236,10 @@ static void value_set_from_variable(struct reader *r, const struct assignment *a
     const bool is_malformed = es_is_none(value) && must_be_term;
     if (is_malformed)
         variable_check_malformed(r, a, by_default);
-    if (es_is_none(value)) {
-        if (last == '\r')
-            reader_warn(r, "%s.%s: the value ends in a carriage return: save its file with LF line ends",
-                        a->application, es_atom_text(a->key));
-        value = es_keep(a->text);
-    }
     const es_bin text = es_bytes(a->text, esi_setting_line_length(a->text));
+    variable_warn_of_end(r, a, text, !es_is_none(value));
+    if (es_is_none(value))
+        value = es_keep(a->text);
     if (esi_application_set_variable(a->application, a->key, value, text, is_malformed) != ES_OK)
         esi_program_fail(r->source);
     es_drop(value);
@@ -273,13 +300,10 @@ static es_err file_read(const char *path, size_t *length, char **out)
     return error;
 }
 
-/* The blank stays, since it may be part of the secret. Some editors write a no-break space. */
+/* The blank stays, since it may be part of the secret. */
 static void secret_warn_of_blank(const struct reader *r, const struct assignment *a, es_bin secret)
 {
-    esi_assert(secret.size > 0);
-    const uint8_t *last = secret.data + secret.size - 1;
-    const bool is_no_break_space = secret.size > 1 && last[-1] == 0xc2 && *last == 0xa0;
-    if (*last == ' ' || *last == '\t' || is_no_break_space)
+    if (text_ends_in_blank(secret))
         reader_warn(
             r,
             "%s.%s: %s has whitespace after the secret, which counts as part of it: remove it if it is "

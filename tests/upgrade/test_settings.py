@@ -102,10 +102,12 @@ class Settings(unittest.TestCase):
         return self.read(*arguments, program='typed_setting.c', **options).decode()
 
     def test_a_variable_that_is_read_as_a_string_keeps_its_text(self) -> None:
-        for text in '483920', '007', '1.10', '%k!', '{Zq', "'tis", '<<a', '{"type": "a"}', '[]', '[65]', '["a"]', '$"', 'a b', 'x.', 'Key\n':
+        for text in '483920', '007', '1.10', '%k!', '{Zq', "'tis", '<<a', '{"type": "a"}', '[]', '[65]', '["a"]', '$"', 'a b', 'x.':
             self.assertEqual(self.typed(SHOP_NAME=text), '0 ' + text)
             self.assertEqual(self.typed('--set-env', 'shop.name=OTHER', OTHER=text), '0 ' + text)
             self.assertEqual(self.stderr, b'')
+        self.assertEqual(self.typed(SHOP_NAME='Key\n'), '0 Key\n')
+        self.assertEqual(self.typed('--set-env', 'shop.name=OTHER', OTHER='Key\n'), '0 Key\n')
         self.assertIn('must be a text', self.typed('--set', 'shop.name=2', status=1, SHOP_NAME='1'))
 
     def test_a_quoted_variable_loses_its_quotes(self) -> None:
@@ -133,6 +135,14 @@ class Settings(unittest.TestCase):
         for text, value in ('007\r', '007'), ('plum\r', 'plum'), ('\r', 'default'), ('Plum\r', 'Plum\r'):
             self.assertEqual(self.typed(SHOP_NAME=text), '0 ' + value)
             self.assertEqual(b'ends in a carriage return' in self.stderr, value.endswith('\r'))
+
+    def test_a_line_feed_or_a_blank_after_a_variable_stays_and_gets_a_warning(self) -> None:
+        for end, name in ('\n', 'line feed'), ('\r\n', 'line feed'), (' ', 'blank'), ('\t', 'blank'), ('\u00a0', 'blank'):
+            self.assertEqual(self.read(SHOP_NAME='Sesame' + end), f'Sesame{end}'.encode())
+            self.assertEqual(self.stderr.count(f'shop.name: the value ends in a {name}'.encode()), 1, self.stderr)
+            self.assertNotIn(b'Sesame', self.stderr)
+        self.read(SHOP_NAME='Ses ame\nà')
+        self.assertNotIn(b'ends in', self.stderr)
 
     def test_the_variables_of_kubernetes_set_nothing(self) -> None:
         pod = {'KUBERNETES_SERVICE_HOST': '127.0.0.1', 'SHOP_SERVICE_HOST': '127.0.0.1'}
