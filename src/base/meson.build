@@ -2,6 +2,7 @@ module_sources = files(
   'abort.c',
   'alloc.c',
   'assert.c',
+  'database_address.c',
   'error.c',
   'fail.c',
   'heap.c',

@@ -1,6 +1,7 @@
 module_tests = [
   'alloc',
   'assert',
+  'database_address',
   'error',
   'fnv',
   'heap',

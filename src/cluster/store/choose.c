@@ -2,11 +2,13 @@
 #include "cluster/store/choose.h"
 
 #include <dlfcn.h>
+#include <engset/logger.h>
 #include <engset/proc.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "base/database_address.h"
 #include "platform/platform.h"
 
 const es_store *esi_simulated_store;
@@ -57,16 +59,6 @@ static es_err store_load(const char *name, const char *symbol, const es_store **
     return library.store ? ES_OK : es_fail(ES_EINVAL, "%s", library.error);
 }
 
-/* A mistyped URI must not become the name of a file, which would show its password. */
-static bool address_is_path(const char *address)
-{
-    const char *colon = strchr(address, ':');
-    if (colon && (strchr(colon, '@') || strstr(colon, ":/") || colon == address))
-        return false;
-    return address[0] && !text_starts_with(address, "file:") && !strcasestr(address, "password=") &&
-           !strcasestr(address, "host=") && !strstr(address, "dbname=");
-}
-
 /* A writer that opens the file again must find it also after a chdir(2). */
 static es_err address_make_absolute(char address[ESI_STORE_ADDRESS_BYTES])
 {
@@ -84,11 +76,13 @@ static es_err address_make_absolute(char address[ESI_STORE_ADDRESS_BYTES])
     return ES_OK;
 }
 
-static es_err store_of_address(char address[ESI_STORE_ADDRESS_BYTES], int node_count, const es_store **out)
+static es_err store_of_address(es_atom name, char address[ESI_STORE_ADDRESS_BYTES], int node_count,
+                               const es_store **out)
 {
-    if (text_starts_with(address, "postgresql://") || text_starts_with(address, "postgres://"))
+    const enum esi_database_kind kind = esi_database_kind_of(address);
+    if (kind == ESI_DATABASE_POSTGRES)
         return store_load("postgres", "es_postgres_store", out);
-    if (!address_is_path(address))
+    if (kind == ESI_DATABASE_INVALID)
         return es_fail(ES_EINVAL, "`database` must be the path of a file, or start with postgresql://");
     if (node_count == ESI_ELASTIC_NODES)
         return es_fail(
@@ -99,6 +93,10 @@ static es_err store_of_address(char address[ESI_STORE_ADDRESS_BYTES], int node_c
             ES_EINVAL,
             "SQLite serves one node, and these %d would have a file each: set `database` to postgresql://...",
             node_count);
+    const char *mistake = esi_database_find_mistake(address);
+    if (mistake)
+        es_log(ES_LOG_WARNING, "service %s: its store is an SQLite file, but the name \"%s\" %s",
+               es_atom_text(name), address, mistake);
     const es_err error = address_make_absolute(address);
     return error == ES_OK ? store_load("sqlite", "es_sqlite_store", out) : error;
 }
@@ -123,7 +121,7 @@ es_err esi_store_choose(es_atom name, const es_store *own_store, const char *dat
     if (length >= ESI_STORE_ADDRESS_BYTES)
         return es_fail(ES_EINVAL, "`database` has more than %d bytes", ESI_STORE_ADDRESS_BYTES - 1);
     if (!own_store && !esi_platform_is_sim())
-        return store_of_address(address, node_count, out);
+        return store_of_address(name, address, node_count, out);
     const es_store *store = own_store ? own_store : esi_simulated_store;
     if (!store)
         return es_fail(ES_EINVAL,
