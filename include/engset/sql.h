@@ -57,8 +57,11 @@ typedef struct es_sql_spec {
     int64_t migration_ms;    /* the time limit of all migrations that are pending; 0: 600,000 */
     const es_sql_migration *migrations;
     int64_t migration_count;
-    bool no_statement_cache; /* frequent statements are not prepared */
-    ESI_RESERVED(127);
+    bool no_statement_cache; /* no statement is kept prepared, whatever the next field says */
+    /* PostgreSQL keeps frequent statements and their plans, as SQLite does by default. See "Prepared
+     * statements" in docs/reference/sql.md. */
+    bool prepares_statements;
+    ESI_RESERVED(126);
 } es_sql_spec;
 
 /* The function that the process of ES_SQL() runs, and the one that an upgrade calls. Process only. */
@@ -84,14 +87,14 @@ ES_API ES_CHECKED es_err es_sql_run(const es_behaviour *database, int64_t timeou
  * transaction fails, and so does "COMMIT" outside one. A process that exits in a transaction rolls it back,
  * with an error in the log unless its last statement has failed.
  *
- * `timeout_ms` (ES_INFINITY: no limit) includes the wait for a connection. No statement is retried.
+ * `timeout_ms` (ES_INFINITY: no limit) includes the wait for a connection. No statement runs twice.
  *   ES_ERANGE    a value is invalid, or does not fit its column
  *   ES_EEXIST    the statement violates a constraint
  *   ES_EINVAL    the statement or a parameter is wrong, or the transaction has failed before
  *   ES_ELIMIT    the rows exceed .result_bytes_max. The statement may have taken effect
  *   ES_EFULL     too many callers wait for a connection, or the pool is overloaded. It has had no effect
  *   ES_EBUSY     it has had no effect, and may succeed later: the database cannot be reached, is full or
- *                read-only, or has found a deadlock
+ *                read-only, or has found a deadlock or a stale prepared statement
  *   ES_ETIMEOUT  the statement was cancelled, but may have taken effect. The cancellation adds at most a
  *                second
  *   ES_ECLOSED   the connection is lost, or `database` does not run. The statement may have taken effect

@@ -7,7 +7,7 @@
 
 enum { PROBES = 8, STATEMENT_BYTES_MAX = 8192 };
 
-#define LIFETIME_NS INT64_C(10000000000)
+static _Atomic(uint64_t) generation;
 
 int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_ns)
 {
@@ -29,7 +29,7 @@ int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_
     if (!copy)
         return ESI_SQL_NO_SLOT;
     char *old = expired->sql;
-    *expired = (struct esi_sql_cache_slot){copy, hash, now_ns + LIFETIME_NS, 1};
+    *expired = (struct esi_sql_cache_slot){copy, hash, now_ns + ESI_SQL_CACHE_LIFETIME_NS, 1};
     free(old);
     return (int)(expired - cache->slots);
 }
@@ -41,4 +41,14 @@ void esi_sql_cache_clear(struct esi_sql_cache *cache)
         cache->slots[i] = (struct esi_sql_cache_slot){0};
         free(old);
     }
+}
+
+uint64_t esi_sql_cache_generation(void)
+{
+    return generation;
+}
+
+void esi_sql_cache_next_generation(void)
+{
+    generation++;
 }

@@ -8,6 +8,8 @@
 
 enum { ESI_SQL_CACHE_SLOTS = 256, ESI_SQL_NO_SLOT = -1 };
 
+#define ESI_SQL_CACHE_LIFETIME_NS INT64_C(10000000000)
+
 /* All zero at first. */
 struct esi_sql_cache {
     bool is_off; /* no statement gets a slot */
@@ -24,5 +26,10 @@ int esi_sql_cache_use(struct esi_sql_cache *cache, const char *sql, int64_t now_
 
 /* Lets all slots expire, and frees their memory. It may run in a destructor. */
 void esi_sql_cache_clear(struct esi_sql_cache *cache);
+
+/* The generation counts the schema changes that this node has noticed, in any database. PostgreSQL's driver
+ * uses no statement of an earlier generation. Any thread. */
+uint64_t esi_sql_cache_generation(void);
+void esi_sql_cache_next_generation(void);
 
 #endif

@@ -2,20 +2,15 @@
 #include "sql/connection.h"
 
 #include <stdatomic.h>
+#include "base/database_address.h"
 #include "base/fnv.h"
 
-static bool address_begins(const char *address, const char *prefix)
-{
-    return strncmp(address, prefix, strlen(prefix)) == 0;
-}
-
-/* For "" and ":memory:" SQLite would give each connection a database of its own. A mistyped URI, or the keywords
- * of libpq, must not become the name of a file. */
 const struct esi_sql_driver *esi_sql_driver_of(const char *address)
 {
-    if (address_begins(address, "postgresql://") || address_begins(address, "postgres://"))
+    const enum esi_database_kind kind = esi_database_kind_of(address);
+    if (kind == ESI_DATABASE_POSTGRES)
         return &esi_sql_postgres;
-    return *address && !strpbrk(address, ":=") ? &esi_sql_sqlite : NULL;
+    return kind == ESI_DATABASE_PATH ? &esi_sql_sqlite : NULL;
 }
 
 static void connection_free(void *resource)
@@ -34,7 +29,7 @@ es_err esi_sql_open(const char *address, struct esi_sql_options options, int64_t
     if (connection) {
         connection->driver = driver;
         connection->options = options;
-        connection->cache.is_off = options.has_no_cache;
+        connection->cache.is_off = !options.has_cache;
     }
     if (!connection || es_own(connection, connection_free) != ES_OK) {
         free(connection);

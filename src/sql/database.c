@@ -7,6 +7,9 @@
  *
  * sql/worker.h has the other messages. This process, the pool and the workers run only code of the library, and keep
  * no pointer into the program. So no upgrade touches them, and their timeouts count against no version. */
+#include <limits.h>
+#include <unistd.h>
+#include "base/database_address.h"
 #include "sql/migrate.h"
 #include "sql/pool.h"
 
@@ -25,7 +28,7 @@ typedef struct {
     size_t result_bytes_max;
     int64_t idle_ms, migration_ms;
     es_term migrations; /* as for esi_sql_migrate(), of the newest version that has run */
-    bool is_migrated, has_no_cache;
+    bool is_migrated, has_cache;
 } database;
 
 /* ---- jobs: work with a connection of its own ---- */
@@ -230,6 +233,33 @@ static es_err database_read_address(database *self, const es_sql_spec *spec)
                    is_set ? name : "", is_set ? spec->setting : "address");
 }
 
+/* A server's name is logged when a connection has found it. */
+static void database_log_file(const char *name, const char *path)
+{
+    const char *mistake = esi_database_find_mistake(path);
+    if (mistake)
+        es_log(ES_LOG_WARNING, "sql: %s uses an SQLite file, but its name \"%s\" %s", name, path, mistake);
+    if (esi_is_simulated()) /* it gets a copy */
+        return;
+    char *directory = es_alloc(PATH_MAX);
+    const bool adds_directory = path[0] != '/' && getcwd(directory, PATH_MAX);
+    es_log(ES_LOG_NOTICE, "sql: %s uses the SQLite file %s%s%s", name, adds_directory ? directory : "",
+           adds_directory ? "/" : "", path);
+    es_free(directory);
+}
+
+static void database_choose_cache(database *self, const char *name, const es_sql_spec *spec, bool is_sqlite)
+{
+    if (spec->no_statement_cache)
+        return;
+    self->has_cache = is_sqlite || spec->prepares_statements;
+    if (!self->has_cache && strstr(self->location.address, "plan_cache_mode"))
+        es_log(ES_LOG_WARNING,
+               "sql: the URI of %s sets plan_cache_mode, but PostgreSQL plans each of its queries: set "
+               ".prepares_statements in ES_SQL()",
+               name);
+}
+
 static es_err database_start(database *self, const es_behaviour *behaviour)
 {
     const es_sql_spec *spec = behaviour->calls;
@@ -243,10 +273,14 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
     self->result_bytes_max = spec->result_bytes_max ? spec->result_bytes_max : RESULT_BYTES_MAX;
     self->idle_ms = spec->transaction_idle_ms ? spec->transaction_idle_ms : IDLE_MS;
     self->migration_ms = spec_migration_ms(spec);
-    self->has_no_cache = spec->no_statement_cache;
     es_err error = database_read_address(self, spec);
-    if (error == ES_OK)
-        error = spec_list_migrations(spec, self->location.address, &self->migrations);
+    if (error != ES_OK)
+        return error;
+    const bool is_sqlite = esi_sql_driver_of(self->location.address) == &esi_sql_sqlite;
+    if (is_sqlite)
+        database_log_file(behaviour->name, self->location.address);
+    database_choose_cache(self, behaviour->name, spec, is_sqlite);
+    error = spec_list_migrations(spec, self->location.address, &self->migrations);
     if (error == ES_OK)
         error = database_migrate(self);
     if (error == ES_ENOTFOUND)
@@ -255,7 +289,7 @@ static es_err database_start(database *self, const es_behaviour *behaviour)
     else if (error != ES_OK)
         return error;
     const es_term failure = error == ES_OK ? es_nil() : es_keep(es_last_detail());
-    error = pool_start(name, spec, esi_sql_driver_of(self->location.address) == &esi_sql_sqlite, failure);
+    error = pool_start(name, spec, is_sqlite, failure);
     es_drop(failure);
     return error;
 }
@@ -277,7 +311,7 @@ static es_answer database_on_connect(database *self, int64_t deadline_ns)
     const es_err error = database_migrate(self);
     if (error == ES_OK)
         return es_reply(ES_TUPLE(self->location.address, self->result_bytes_max, self->location.file_id,
-                                 self->idle_ms, self->has_no_cache));
+                                 self->idle_ms, self->has_cache));
     if (error == ES_ENOTFOUND)
         return es_reply(es_last_detail());
     return es_stop_reply(ES_TUPLE(sql, es_last_detail()), es_last_detail());

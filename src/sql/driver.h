@@ -31,7 +31,7 @@ struct esi_sql_options {
     size_t result_bytes_max;
     uint64_t
         file_id; /* of the SQLite file that the address must name. 0: any, also a new one; an open sets it */
-    bool has_no_cache;
+    bool has_cache;    /* frequent statements are prepared */
     int64_t needed_ns; /* the deadline of the query for which it is opened; 0: that of the open */
 };
 

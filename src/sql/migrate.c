@@ -315,6 +315,7 @@ es_err esi_sql_migrate(struct esi_sql_connection *connection, const char *addres
                           ES_MAP("format", FORMAT, "checksum", &checksum)) &&
                  checksum != m.checksum)
             esi_sql_warn_of_edit(m.number);
+        esi_sql_cache_next_generation(); /* also if another node has just run the migration */
         es_free(m.sql);
     }
     session_close(&books);

@@ -21,8 +21,6 @@ bool esi_sql_may_write(const char *sql);
 /* Skips white space and comments. */
 const char *esi_sql_skip_blanks(const char *sql);
 
-bool esi_sql_is_word_character(char next);
-
 /* Skips the keyword `word`, in either case, if it is the next one. */
 bool esi_sql_skip_word(const char **sql, const char *word);
 

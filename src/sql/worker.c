@@ -68,7 +68,7 @@ static es_err worker_open(worker *self, struct statement *s, es_term answer, int
     if (es_get_bin(answer, &text))
         return es_fail(ES_EBUSY, "%.*s", (int)text.size, (const char *)text.data);
     if (!es_match(answer, ES_TUPLE(&text, &options.result_bytes_max, &options.file_id, &self->idle_ms,
-                                   &options.has_no_cache)))
+                                   &options.has_cache)))
         es_exit(es_am_badmatch);
     char *address = esi_sql_string(text);
     const es_err error = esi_sql_driver_of(address) == &esi_sql_postgres

@@ -16,7 +16,7 @@
  *     cast  {query, From, Query, Turn, MustVerifyRole}   from the pool. Turn counts the slot's queries
  *     cast  {rollback, Caller}
  *   to the database's process, from a worker
- *     call  {connect, Deadline}       {Address, ResultBytesMax, FileId, IdleMs, HasNoCache}, or Detail
+ *     call  {connect, Deadline}       {Address, ResultBytesMax, FileId, IdleMs, HasCache}, or Detail
  *
  * Error is an es_err. Worker has the caller's open transaction. Status is a prefix of the bytes of an
  * es_sql_status. */

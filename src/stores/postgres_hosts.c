@@ -109,7 +109,8 @@ static bool search_take_queued(struct search *s)
 
 /* ---- an address ---- */
 
-/* Appends the last error. The addresses share the space, so the words around each cause are left out. */
+/* Appends the last error. The addresses share the space, so the words around each cause are left out, and
+ * libpq's advice if there are several. */
 static void search_note_error(struct search *s, es_err error)
 {
     const char *const *values = s->uri->values;
@@ -122,8 +123,10 @@ static void search_note_error(struct search *s, es_err error)
         cause += strlen(ESI_PQ_PREFIX);
     const size_t length = strlen(s->errors);
     const size_t share = MIN(ERRORS_BYTES - length, (size_t)(2 * ERRORS_BYTES / (s->address_count + 1)));
-    snprintf(s->errors + length, share, "%s%s:%s: %s", length ? "; " : "",
-             values[ESI_PQ_HOST] ?: values[ESI_PQ_HOSTADDR] ?: "", values[ESI_PQ_PORT], cause);
+    const char *hint = s->address_count > 1 ? strstr(cause, ESI_PQ_HINT) : NULL;
+    const int cause_bytes = hint ? (int)(hint - cause) : ERRORS_BYTES;
+    snprintf(s->errors + length, share, "%s%s:%s: %.*s", length ? "; " : "",
+             values[ESI_PQ_HOST] ?: values[ESI_PQ_HOSTADDR] ?: "", values[ESI_PQ_PORT], cause_bytes, cause);
 }
 
 /* If there is no other address, the check may take all of the query's time. */

@@ -4,6 +4,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -11,14 +12,57 @@
 #include <engset/stream.h>
 
 enum { SILENCE_CHECK_MS = 250, NEW_INPUT_MS = 10, NS_PER_MS = 1000000, FRESH_NS = NS_PER_MS };
+enum { BINARY = 1, VERSION_14 = 140000 };
 
 /* Of the OpenSSL that libpq has loaded. NULL: libpq has none. */
 extern int SSL_pending(const void *ssl) __attribute__((weak));
 
-/* libpq's later lines are hints, or quote a row. */
+/* ---- errors ---- */
+
+/* libpq begins each line of its advice with a tab. Any other line feed may be part of a quoted name. */
+static struct esi_pq_error error_of_lines(const char *text, size_t length)
+{
+    struct esi_pq_error error = {0};
+    bool is_in_hint = false;
+    size_t size = 0;
+    for (size_t i = 0; i < length && size < sizeof error.text; i++) {
+        const char *replacement = (char[]){text[i], '\0'};
+        if (text[i] == '\n' && text[i + 1] == '\t') {
+            replacement = is_in_hint ? " " : ESI_PQ_HINT;
+            is_in_hint = true;
+            i++;
+        } else if (text[i] == '\n') {
+            replacement = text[i + 1] ? "\\n" : "";
+            is_in_hint = false;
+        }
+        size += (size_t)snprintf(error.text + size, sizeof error.text - size, "%s", replacement);
+    }
+    return error;
+}
+
+struct esi_pq_error esi_pq_connection_error(const PGconn *connection)
+{
+    const char *text = PQerrorMessage(connection);
+    return error_of_lines(text, strlen(text));
+}
+
+struct esi_pq_error esi_pq_result_error(const PGresult *result)
+{
+    const char *text = PQresultErrorMessage(result);
+    const char *primary = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
+    const char *severity_end = text + strcspn(text, ":");
+    const char *found = primary ? strstr(severity_end, primary) : NULL;
+    return error_of_lines(text, found ? (size_t)(found - text) + strlen(primary) : strlen(text));
+}
+
 static es_err session_fail(es_err error, const char *text)
 {
-    return es_fail(error, ESI_PQ_PREFIX "%.*s", (int)strcspn(text, "\n"), text);
+    return es_fail(error, ESI_PQ_PREFIX "%s", text);
+}
+
+static es_err session_fail_closed(const struct esi_pq_session *session)
+{
+    return session_fail(ES_ECLOSED, esi_pq_connection_error(session->connection).text);
 }
 
 /* ---- waiting ---- */
@@ -126,7 +170,6 @@ static void session_on_notice(void *argument, const PGresult *notice)
     struct esi_pq_session *session = argument;
     const char *severity = PQresultErrorField(notice, PG_DIAG_SEVERITY_NONLOCALIZED);
     const char *file = PQresultErrorField(notice, PG_DIAG_SOURCE_FILE);
-    session->has_notice = true;
     if (severity && strcmp(severity, "WARNING") == 0 && (!file || strstr(file, "syncrep")))
         session->has_missed_standby = true;
 }
@@ -153,7 +196,7 @@ es_err esi_pq_open(struct esi_pq_session *session, const char *const *keywords, 
         }
     }
     if (step == PGRES_POLLING_FAILED || PQsetnonblocking(session->connection, true) != 0)
-        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+        return session_fail_closed(session);
     session_take_over_tcp_timeout(session);
     return ES_OK;
 }
@@ -188,34 +231,35 @@ bool esi_pq_is_closed(struct esi_pq_session *session)
     return !session_is_fresh(session) && poll(&socket, 1, 0) > 0;
 }
 
-static bool session_send(const struct esi_pq_session *session, const char *sql, const es_bin *parameters,
-                         int count)
+/* Binary parameters in the form of libpq. */
+struct arguments {
+    const char *values[ESI_PQ_PARAMETERS_MAX];
+    int sizes[ESI_PQ_PARAMETERS_MAX], formats[ESI_PQ_PARAMETERS_MAX];
+};
+
+static struct arguments arguments_of(const es_bin *parameters, int count)
 {
-    enum { BINARY = 1 };
-    const char *values[ESI_PQ_PARAMETERS_MAX] = {0};
-    int sizes[ESI_PQ_PARAMETERS_MAX] = {0}, formats[ESI_PQ_PARAMETERS_MAX] = {0};
-    if (count == 0)
-        return PQsendQuery(session->connection, sql);
+    struct arguments arguments = {0};
     for (int i = 0; i < count; i++) {
-        values[i] = (const char *)parameters[i].data;
-        sizes[i] = (int)parameters[i].size;
-        formats[i] = BINARY;
+        arguments.values[i] = (const char *)parameters[i].data;
+        arguments.sizes[i] = (int)parameters[i].size;
+        arguments.formats[i] = BINARY;
     }
-    return PQsendQueryParams(session->connection, sql, count, NULL, values, sizes, formats, BINARY);
+    return arguments;
 }
 
 es_err esi_pq_advance(struct esi_pq_session *session, int64_t deadline_ns)
 {
     const int unsent = PQflush(session->connection);
     if (unsent < 0)
-        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+        return session_fail_closed(session);
     if (!unsent && !PQisBusy(session->connection))
         return ES_OK;
     const es_err error = session_wait_while_alive(session, unsent ? POLLIN | POLLOUT : POLLIN, deadline_ns);
     if (error != ES_OK)
         return error;
     if (!PQconsumeInput(session->connection))
-        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
+        return session_fail_closed(session);
     return ES_EEXIST;
 }
 
@@ -247,8 +291,8 @@ static es_err result_fail(const PGresult *result)
     const bool is_plain_error = state && severity && strcmp(severity, "ERROR") == 0;
     for (size_t i = 0; is_plain_error && i < sizeof before_commit / sizeof *before_commit; i++)
         if (strncmp(state, before_commit[i].state, strlen(before_commit[i].state)) == 0)
-            return session_fail(before_commit[i].error, PQresultErrorMessage(result));
-    return session_fail(ES_ECLOSED, PQresultErrorMessage(result));
+            return session_fail(before_commit[i].error, esi_pq_result_error(result).text);
+    return session_fail(ES_ECLOSED, esi_pq_result_error(result).text);
 }
 
 /* Keeps the last result. After ES_ETIMEOUT another call continues. */
@@ -270,17 +314,49 @@ static es_err session_read_results(struct esi_pq_session *session, int64_t deadl
     }
 }
 
-es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters, int count,
-                  int64_t deadline_ns)
+static es_err session_begin(struct esi_pq_session *session)
 {
     PQclear(session->result);
     session->result = NULL;
     session->has_missed_standby = false;
-    if (esi_pq_is_closed(session))
-        return session_fail(ES_EBUSY, "the server has closed the connection");
-    if (!session_send(session, sql, parameters, count))
-        return session_fail(ES_ECLOSED, PQerrorMessage(session->connection));
-    return session_read_results(session, deadline_ns);
+    return esi_pq_is_closed(session) ? session_fail(ES_EBUSY, "the server has closed the connection") : ES_OK;
+}
+
+/* `is_sent` is what libpq has returned for the statement. */
+static es_err session_finish(struct esi_pq_session *session, bool is_sent, int64_t deadline_ns)
+{
+    return is_sent ? session_read_results(session, deadline_ns) : session_fail_closed(session);
+}
+
+es_err esi_pq_run(struct esi_pq_session *session, const char *sql, const es_bin *parameters, int count,
+                  int64_t deadline_ns)
+{
+    if (session_begin(session) != ES_OK)
+        return ES_EBUSY;
+    if (count == 0)
+        return session_finish(session, PQsendQuery(session->connection, sql), deadline_ns);
+    const struct arguments a = arguments_of(parameters, count);
+    const bool is_sent =
+        PQsendQueryParams(session->connection, sql, count, NULL, a.values, a.sizes, a.formats, BINARY);
+    return session_finish(session, is_sent, deadline_ns);
+}
+
+es_err esi_pq_prepare(struct esi_pq_session *session, const char *name, const char *sql, int64_t deadline_ns)
+{
+    if (session_begin(session) != ES_OK)
+        return ES_EBUSY;
+    return session_finish(session, PQsendPrepare(session->connection, name, sql, 0, NULL), deadline_ns);
+}
+
+es_err esi_pq_run_prepared(struct esi_pq_session *session, const char *name, const es_bin *parameters,
+                           int count, int64_t deadline_ns)
+{
+    if (session_begin(session) != ES_OK)
+        return ES_EBUSY;
+    const struct arguments a = arguments_of(parameters, count);
+    const bool is_sent =
+        PQsendQueryPrepared(session->connection, name, count, a.values, a.sizes, a.formats, BINARY);
+    return session_finish(session, is_sent, deadline_ns);
 }
 
 /* ---- the server's role ---- */
@@ -317,11 +393,18 @@ static es_err session_read_role(struct esi_pq_session *session)
 }
 
 /* Without the comment, Pgpool-II could send the query to a replica. */
+#define SQL_CHECK(is_standby)                                                                                \
+    "/*NO LOAD BALANCE*/ SELECT pg_catalog.current_setting('transaction_read_only') = 'on', " is_standby "," \
+    " pg_catalog.pg_backend_pid()"
+
+/* A role may lack the privilege for pg_is_in_recovery(). So, as in libpq, it is called only if the target
+ * depends on it, and the server is too old for in_hot_standby. */
 es_err esi_pq_check_server(struct esi_pq_session *session, int64_t deadline_ns)
 {
-    static const char sql[] =
-        "/*NO LOAD BALANCE*/ SELECT pg_catalog.current_setting('transaction_read_only') = 'on',"
-        " pg_catalog.pg_is_in_recovery(), pg_catalog.pg_backend_pid()";
+    const bool asks_for_standby = session->target == ESI_PQ_PRIMARY || session->target == ESI_PQ_STANDBY;
+    const char *sql = asks_for_standby && PQserverVersion(session->connection) < VERSION_14
+                          ? SQL_CHECK("pg_catalog.pg_is_in_recovery()")
+                          : SQL_CHECK("pg_catalog.current_setting('in_hot_standby', true) = 'on'");
     const es_err error = esi_pq_run(session, sql, NULL, 0, deadline_ns);
     return error == ES_OK ? session_read_role(session) : error;
 }

@@ -4,7 +4,6 @@
  * The readers need a process, so the fuzzer's thread drives a node. */
 #include <signal.h>
 #include "sql/postgres/meter.h"
-#include "sql/postgres/text.h"
 #include "sql/json.h"
 #include "sql/value.h"
 
@@ -96,7 +95,6 @@ static void input_check(void)
                                               ESI_SQL_DECIMAL, ESI_SQL_TIME,  ESI_SQL_JSON};
     json_check(input);
     meter_check(input);
-    esi_pq_text_is_stable(esi_sql_string(input), ESI_PQ_PREPARED_PARAMETERS_MAX, &(uint32_t){0});
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
         column_check(types[i], input);
     is_done = true;

@@ -1,6 +1,6 @@
 /* driver.c - runs the commands of test_sql.py, one term a line, and prints "WHO\tERROR\tTERM\tJSON" for each.
  *
- *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, NoCache, [{Number, Sql}]}
+ *     {start, Address, Size, QueueLimit, IdleMs, ResultBytesMax, MigrationMs, NoCache, Prepares, [{Number, Sql}]}
  *     {prepare, ...}     with the same elements: what an upgrade to that description does
  *     {kill, Name}
  *     {Who, Command}     the process Who, an atom, runs {Timeout, Sql, Parameters}, {count, Timeout, Sql},
@@ -140,9 +140,9 @@ static void database_run(es_term command)
     es_atom verb;
     es_term address, list, why = es_none();
     es_pid pid;
-    if (!es_match(command,
-                  ES_TUPLE(&verb, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
-                           &spec.result_bytes_max, &spec.migration_ms, &spec.no_statement_cache, &list)))
+    if (!es_match(command, ES_TUPLE(&verb, &address, &spec.size, &spec.queue_limit, &spec.transaction_idle_ms,
+                                    &spec.result_bytes_max, &spec.migration_ms, &spec.no_statement_cache,
+                                    &spec.prepares_statements, &list)))
         es_exit(es_am_badarg);
     es_sql_migration *migrations = es_alloc((size_t)es_list_length(list) * sizeof *migrations);
     spec.address = text_of(address);

@@ -53,7 +53,7 @@ class Relay:
         response = b''
         while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
             if source is client:
-                if b'pg_is_in_recovery' in data:
+                if b'NO LOAD BALANCE' in data:
                     self.role_queries += 1
                     time.sleep(self.queue_s)
                 server.sendall(data)

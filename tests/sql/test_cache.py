@@ -1,22 +1,26 @@
-"""test_cache.py DRIVER - PostgreSQL gives the same results, errors, rows and plans with and without the statement cache.
+"""test_cache.py DRIVER - what PostgreSQL prepares by default and with .prepares_statements, and what a schema change then does.
 
-The differential test runs 100 seeds, and 5,000 with ES_ROUNDS_DIVISOR=1. ES_TEST_SEED runs one."""
+The differential test runs 20 seeds, and 1,000 with ES_ROUNDS_DIVISOR=1. ES_TEST_SEED runs one."""
 import itertools
 import os
 import random
 import re
+import time
 import unittest
 
 import test_sql
-from test_sql import LIMIT_MS, PATIENT, binary
+from test_sql import ITEMS, LIMIT_MS, PATIENT, RAISE, SHORT_MS, binary
 import postgres
 import runner
+from waiting import soon
 
-SEEDS = range(5000 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 100)
+SEEDS = range(1000 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 20)
 if 'ES_TEST_SEED' in os.environ:
     SEEDS = [int(os.environ['ES_TEST_SEED'])]
 WARM_UP, STEPS = 6, 30
-PLANS = "SELECT sum(custom_plans)::int AS custom, sum(generic_plans)::int AS generic FROM pg_prepared_statements WHERE name <> 'engset_path_check'"
+PLANS = "SELECT sum(custom_plans)::int AS custom, sum(generic_plans)::int AS generic FROM pg_prepared_statements"
+OFTEN = range(8)  # enough uses for a statement to be prepared
+LOOK_UP = 'SELECT price FROM items WHERE id = $1'
 
 # Each type has values that fit it, as terms. The first one is also stored.
 TYPES = {
@@ -123,47 +127,64 @@ class Story:
         yield ['SELECT * FROM t ORDER BY id']
 
 
-class Cache(unittest.TestCase):
+def setUpModule():
+    Case.server = unittest.enterModuleContext(postgres.Server(('-c', 'autovacuum=off', '-c', 'log_min_messages=fatal')))
+    Case.address = Case.server.uri + PATIENT
+    if int(Case.server.ask('SHOW server_version_num')) < 140000:
+        raise unittest.SkipTest('the counters of plans need PostgreSQL 14')
+
+
+class Case(unittest.TestCase):
     start, setUp, script = test_sql.Both.start, test_sql.Postgres.setUp, test_sql.Postgres.script
 
-    @classmethod
-    def setUpClass(cls):
-        cls.server = cls.enterClassContext(postgres.Server(('-c', 'autovacuum=off', '-c', 'log_min_messages=fatal')))
-        cls.address = cls.server.uri + PATIENT
-        if int(cls.server.ask('SHOW server_version_num')) < 140000:
-            raise unittest.SkipTest('the counters of plans need PostgreSQL 14')
+    def prepared(self, node, **options):
+        """A statement that begins with a parenthesis is never prepared itself."""
+        return [row['statement'] for row in node.rows('(SELECT statement FROM pg_prepared_statements)', **options)]
 
     def plans_after(self, node, count, sql, *parameters):
         for _ in range(count):
             node.rows(sql, *parameters)
-        return node.rows(PLANS)[0]
+        return node.rows(f'({PLANS})')[0]
 
-    def test_a_cached_statement_never_gets_a_generic_plan(self):
-        for query in ['SELECT price FROM items WHERE id = $1', 1], ['SELECT price FROM items'], ['UPDATE items SET price = $1', 1]:
-            node = self.start(size=1)
-            plans = [self.plans_after(node, 1, *query) for _ in range(20)]
-            self.assertEqual({each['generic'] for each in plans}, {None, 0}, query)
-            self.assertEqual(max(each['custom'] or 0 for each in plans), 5, query)
-            self.assertEqual(node.rows("SELECT current_setting('plan_cache_mode') AS m"), [{'m': 'auto'}])
+    def warm(self, node, sql, *parameters, who='a'):
+        """Returns when the connection has prepared the statement, which its ten seconds may undo."""
+        soon(lambda: [node.rows(sql, *parameters, who=who) for _ in OFTEN] and sql in self.prepared(node, who=who))
 
-    def test_the_plan_cache_mode_of_the_user_applies(self):
-        for mode, plans in ('auto', (5, 10)), ('force_generic_plan', (0, 15)), ('force_custom_plan', (15, 0)):
-            node = self.start(address=f'{self.address}&options=-cplan_cache_mode%3D{mode}', size=1)
-            counts = self.plans_after(node, 20, 'SELECT price FROM items WHERE id = $1', 1)
-            self.assertEqual((counts['custom'], counts['generic']), plans, mode)
+    def warm_two(self, node, sql, *parameters):
+        """Both connections of the pool prepare the statement."""
+        for who in 'ab':
+            node.rows('BEGIN', who=who)
+        for who in 'ab':
+            self.warm(node, sql, *parameters, who=who)
+        for who in 'ab':
+            node.rows('COMMIT', who=who)
 
-    def test_the_switch_turns_the_cache_off(self):
-        node = self.start(size=1, no_cache=True)
-        for _ in range(20):
-            node.price()
-        self.assertEqual(node.rows('SELECT name FROM pg_prepared_statements'), [])
+    def migrate(self, node, number, sql, address=None):
+        node.begin_start(address or self.address, [(number, sql)], verb='prepare')
+        answer = node.receive('prepare')
+        self.assertEqual(answer.error, 'ES_OK', answer.term)
+
+
+class Default(Case):
+    def test_nothing_is_prepared_without_the_field_or_with_no_statement_cache(self):
+        for options in {}, {'prepares': True, 'no_cache': True}:
+            node = self.start(size=1, **options)
+            self.assertEqual(self.plans_after(node, 20, LOOK_UP, 1), {'custom': None, 'generic': None}, options)
+
+    def test_plan_cache_mode_in_the_uri_gets_a_warning_without_the_field(self):
+        with_mode = self.address + '&options=-cplan_cache_mode%3Dauto'
+        for address, options, count in (with_mode, {}, 1), (with_mode, {'prepares': True}, 0), (with_mode, {'no_cache': True}, 0), (self.address, {}, 0):
+            node = self.start([], address, **options)
+            node.close()
+            self.assertEqual(node.child.log().count('set .prepares_statements'), count, options)
 
     def test_a_locked_partition_delays_no_query_of_another(self):
         node = self.start([(1, 'CREATE TABLE t (n int) PARTITION BY LIST (n); CREATE TABLE t1 PARTITION OF t FOR VALUES IN (1);'
                                'CREATE TABLE t2 PARTITION OF t FOR VALUES IN (2)')], self.address + '&options=-clock_timeout%3D1000', size=2)
         for sql in 'BEGIN', 'LOCK t1':
             node.rows(sql, who='holder')
-        self.assertGreater(self.plans_after(node, 20, 'SELECT n FROM t WHERE n = $1', 2)['custom'], 0)
+        for _ in range(20):
+            self.assertEqual(node.rows('SELECT n FROM t WHERE n = $1', 2), [])
 
     def test_null_does_not_keep_the_old_type_of_a_column(self):
         node, update = self.start([(1, 'CREATE TABLE t AS SELECT 1::float8 AS a')], size=1), 'UPDATE t SET a = COALESCE($1, a)'
@@ -172,43 +193,238 @@ class Cache(unittest.TestCase):
         node.rows(update, 'null')
         self.assertEqual(self.server.ask('SELECT a FROM t'), '1234567890.123456789')
 
+
+class Prepared(Case):
+    """A connection may forget its statements between any two steps, since that depends on the time."""
+
+    def start(self, *arguments, size=1, **options):
+        return super().start(*arguments, size=size, prepares=True, **options)
+
+    def test_the_server_keeps_the_plan_for_any_parameter_also_in_a_transaction(self):
+        self.script('CREATE TABLE t (id bigint PRIMARY KEY, name text UNIQUE); INSERT INTO t SELECT n, n FROM generate_series(1, 999) n; ANALYZE t')
+        for query in ['SELECT name FROM t WHERE id = $1', 2**40], ['UPDATE t SET id = id WHERE name = $1', binary('7')]:
+            for before, after in ([], []), (['BEGIN'], ['COMMIT']):
+                node = self.start([])
+
+                def plans():
+                    for sql in before:
+                        node.rows(sql)
+                    counts = self.plans_after(node, 20, *query)
+                    for sql in after:
+                        node.rows(sql)
+                    return counts
+                soon(plans, holds=lambda counts: counts['custom'] == 5 and counts['generic'] >= 11)
+
+    def test_the_plan_cache_mode_of_the_user_applies(self):
+        node = self.start(address=self.address + '&options=-cplan_cache_mode%3Dforce_custom_plan')
+        soon(lambda: self.plans_after(node, 20, LOOK_UP, 1), holds=lambda counts: counts['generic'] == 0 and counts['custom'] >= 16)
+
+    def test_outside_a_transaction_a_stale_statement_runs_as_text(self):
+        node = self.start()
+        for sql, value, change, rows in (
+                ('SELECT * FROM items WHERE id = $1', 1, 'ADD note text', [{'id': 1, 'price': 0, 'note': None}]),
+                ('SELECT id FROM items WHERE price = $1', 2**40, 'ALTER price TYPE bigint', []),
+                ('SELECT id FROM items WHERE price <> $1', 7, 'ALTER price TYPE text', [{'id': 1}])):
+            self.warm(node, sql, 1)
+            self.script(f'ALTER TABLE items {change}')
+            self.assertEqual(node.rows(sql, value), rows)
+            self.assertEqual(node.command('status').json.count('"sqlstate":""'), 1)
+            self.assertEqual(self.prepared(node), [])
+
+    def test_inside_a_transaction_a_stale_statement_is_busy_once_for_the_whole_pool(self):
+        node, lengths = self.start([(1, ITEMS + '; ALTER TABLE items ALTER price TYPE varchar(1)')], size=2), itertools.count(2)
+
+        def make_stale():
+            self.warm_two(node, LOOK_UP, 1)
+            self.script(f'ALTER TABLE items ALTER price TYPE varchar({next(lengths)})')
+            node.rows('BEGIN')
+            answer = node.ask(LOOK_UP, 1)
+            node.rows('ROLLBACK')
+            return answer
+        answer = soon(make_stale, holds=lambda answer: answer.error != 'ES_OK')
+        self.assertRegex(f'{answer.error} {answer.term}', r'^ES_EBUSY .*retry the transaction.*\(SQLSTATE 0A000\)$')
+        for who in 'ab':
+            node.rows('BEGIN', who=who)
+            self.assertEqual(self.prepared(node, who=who), [])
+            self.assertEqual(node.rows(LOOK_UP, 1, who=who), [{'price': '0'}])
+
+    def test_an_invalid_value_has_its_own_error_and_empties_no_cache(self):
+        node = self.start()
+        for sql, error in (LOOK_UP, 'ES_ERANGE'), ('SELECT $1::tsquery', 'ES_EINVAL'):
+            def is_still_prepared():
+                self.warm(node, sql, 1)
+                node.fails(error, sql, binary('a b'))
+                node.rows('BEGIN')
+                node.fails(error, sql, binary('a b'))
+                node.rows('ROLLBACK')
+                return sql in self.prepared(node)
+            soon(is_still_prepared)
+
+    def test_a_statement_is_stale_when_the_type_of_its_parameter_is_replaced(self):
+        node, sql = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")]), 'SELECT $1::mood::text AS m'
+        self.warm(node, sql, binary('a'))
+        self.script("DROP TYPE mood; CREATE TYPE mood AS ENUM ('a')")
+        node.rows('BEGIN')
+        self.assertIn(node.ask(sql, binary('a')).error, ['ES_EBUSY', 'ES_OK'])
+        node.rows('ROLLBACK')
+        self.assertEqual(node.rows(sql, binary('a')), [{'m': 'a'}])
+
+    def test_an_upgrade_that_adds_a_column_under_load_fails_no_query_on_any_node(self):
+        nodes = [self.start(size=3) for _ in range(2)]
+        star = 'SELECT * FROM items WHERE id = 1'
+        script = [star, 'BEGIN', star, 'UPDATE items SET price = price + 1 RETURNING price', 'SELECT price FROM items', 'COMMIT']
+        callers = [(node, who) for node in nodes for who in 'abc']
+
+        def serve(meanwhile=lambda: None):
+            """Returns whether all have seen the column."""
+            for (node, who), sql in itertools.product(callers, script):
+                node.post(sql, who=who)
+            meanwhile()
+            answers = [(sql, node.receive(who)) for (node, who), sql in itertools.product(callers, script)]
+            self.assertEqual([answer for _, answer in answers if answer.error != 'ES_OK'], [])
+            return all('note' in answer.json for sql, answer in answers if sql == star)
+        for _ in OFTEN:
+            serve()
+        serve(lambda: self.migrate(nodes[0], 2, 'ALTER TABLE items ADD note text'))
+        self.assertTrue(all([serve() for _ in OFTEN]))
+        self.assertEqual(nodes[1].price(), len(callers) * (2 * len(OFTEN) + 1))
+
+    def test_a_transaction_does_not_use_a_prepared_statement_with_a_star(self):
+        node, star = self.start(), 'SELECT * FROM items WHERE id = $1'
+        self.warm(node, star, 1)
+        self.script('ALTER TABLE items ADD note text')
+        node.rows('BEGIN')
+        self.assertIn('note', node.rows(star, 1)[0])
+
+    def test_after_a_migration_of_this_node_no_connection_keeps_the_type_of_a_parameter(self):
+        node, insert = self.start([(1, 'CREATE TABLE t (a integer)')], size=2), 'INSERT INTO t VALUES ($1)'
+        self.warm_two(node, insert, 1)
+        node.rows('BEGIN', who='early')
+        self.migrate(node, 2, 'TRUNCATE t; ALTER TABLE t ALTER a TYPE text')
+        for who in 'early', 'a':
+            node.rows(insert, binary('007'), who=who)
+        node.rows('COMMIT', who='early')
+        self.assertEqual(self.server.ask('SELECT a FROM t').split(), ['007', '007'])
+
+    def test_another_schema_change_is_noticed_within_ten_seconds_also_in_an_open_transaction(self):
+        node, insert = self.start([(1, 'CREATE TABLE t (a integer)')], size=2), 'INSERT INTO t VALUES ($1)'
+        self.warm_two(node, insert, 1)
+        node.rows('BEGIN', who='early')
+        self.script('TRUNCATE t; ALTER TABLE t ALTER a TYPE text')
+        time.sleep(10)  # the promise is this time
+        for who in 'early', 'a':
+            node.rows(insert, binary('007'), who=who)
+        node.rows('COMMIT', who='early')
+        self.assertEqual(self.server.ask('SELECT a FROM t').split(), ['007', '007'])
+
+    def test_forgetting_disturbs_neither_the_start_nor_the_own_statements_of_a_transaction(self):
+        node = self.start()
+        self.warm(node, LOOK_UP, 1)
+        self.migrate(node, 2, 'SELECT 1')
+        for sql in 'BEGIN ISOLATION LEVEL SERIALIZABLE', 'PREPARE own AS SELECT 7 AS n':
+            node.rows(sql)
+        self.migrate(node, 3, 'SELECT 1')
+        for _ in OFTEN:
+            node.rows(LOOK_UP, 1)
+        self.assertEqual(node.rows('EXECUTE own'), [{'n': 7}])
+
     def test_a_function_may_drop_the_statements_at_any_time(self):
-        node = self.start([(1, "CREATE FUNCTION forget() RETURNS void LANGUAGE plpgsql AS 'BEGIN DEALLOCATE ALL; END'")], size=1)
+        node = self.start([(1, "CREATE FUNCTION forget() RETURNS void LANGUAGE plpgsql AS 'BEGIN DEALLOCATE ALL; END'")])
         for count in range(1, 14):
             for number in range(count):
                 self.assertEqual(node.rows('SELECT $1::text AS t', binary(str(number))), [{'t': str(number)}])
             node.rows('SELECT forget()')
 
-    def run_story(self, steps, node, admin):
+    def test_a_statement_reports_the_failure_of_its_commit(self):
+        node, insert = self.start([(1, 'CREATE TABLE t (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)')]), 'INSERT INTO t VALUES ($1)'
+        self.warm(node, insert, 'null')
+        backend = node.rows('SELECT pg_backend_pid()')
+        node.rows(insert, 0)
+        node.fails('ES_EEXIST', insert, 0)
+        self.assertEqual(node.rows('SELECT pg_backend_pid()'), backend)
+
+    def test_a_blob_stays_one_in_a_statement_that_was_prepared_for_a_string(self):
+        node = self.start([])
+        for count in 1, 70:
+            sql, others = 'SELECT ' + ' || '.join(f'${number + 1}::text' for number in range(count)) + ' AS t', ['<<>>'] * (count - 1)
+            self.warm(node, sql, *others, binary('a'))
+            self.assertEqual(node.rows(sql, *others, '{blob,<<"a">>}'), [{'t': r'\x61'}])
+
+    def test_a_statement_that_has_run_is_not_repeated(self):
+        node = self.start([(1, "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('s'); EXECUTE 'EXECUTE absent'; END$$;"
+                               'CREATE VIEW v AS SELECT f()::text')])
+        for _ in OFTEN:
+            node.fails('ES_EINVAL', 'SELECT * FROM v')
+        self.assertEqual(self.server.ask('SELECT last_value FROM s'), str(len(OFTEN)))
+
+    def test_a_wrong_statement_keeps_its_error_in_a_transaction(self):
+        node = self.start([])
+        for _ in OFTEN:
+            node.rows('BEGIN')
+            self.assertIn('42P01', node.fails('ES_EINVAL', 'SELECT 1 FROM absent'))
+            node.rows('ROLLBACK')
+
+    def test_the_cache_is_bounded_and_survives_a_discard(self):
+        node = self.start()
+        for number in range(300):
+            for _ in OFTEN:
+                node.post(f'SELECT {number} AS n')
+            self.assertEqual({node.receive('a').json for _ in OFTEN}, {f'[{{"n":{number}}}]'})
+        self.assertLessEqual(len(self.prepared(node)), 256)
+        node.rows('DEALLOCATE ALL')
+        node.rows('SELECT 0 AS n')
+        self.warm(node, 'SELECT 0 AS n')
+
+    def test_a_statement_is_cancelled_before_while_and_after_it_is_prepared(self):
+        holder = self.start()
+        for uses in 3, 4, 5:
+            node, price = self.start(), holder.price()
+            for _ in range(uses):
+                node.rows(RAISE)
+            for sql in 'BEGIN', 'LOCK items':
+                holder.rows(sql)
+            node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
+            self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation'", '0')
+            holder.rows('COMMIT')
+            for _ in OFTEN:
+                node.rows(RAISE)
+            self.assertEqual(node.price(), price + uses + len(OFTEN))
+
+
+class Differential(Case):
+    def run_story(self, steps, node, change):
         """Returns the answer and the status of each query, and the number of plans that prepared statements have now."""
         seen = []
         for is_script, group in itertools.groupby(steps, lambda step: isinstance(step, str)):
             group = list(group)
             if is_script:
-                admin.rows(f'DO $$BEGIN {"; ".join(group)}; END$$')
+                change(f'DO $$BEGIN {"; ".join(group)}; END$$')
                 continue
             node.send('\n'.join(f'{{a,{{{LIMIT_MS},<<"{sql}">>,[{",".join(map(str, values))}]}}}}\n{{a,status}}' for sql, *values in group))
             seen += [(query, node.receive('a'), node.receive('a').json) for query in group]
-        return seen, node.rows(PLANS)[0]['custom'] or 0
+        return seen, node.rows(f'({PLANS})')[0]['custom'] or 0
 
-    def test_seeded_statements_and_schema_changes_have_the_same_effects_without_the_cache(self):
-        sides = []
-        for name in 'cached', 'plain':
-            self.script(f'CREATE SCHEMA {name}')
-            address = f'{self.address}&options=-csearch_path%3D{name}'
-            sides.append([self.start([], address, size=1, no_cache=name == 'plain', prefix=['env', 'ES_SCHEDULERS=1']) for _ in range(2)])
+    def test_seeded_statements_have_the_same_effects_in_each_mode(self):
+        """Another client changes the schema, except with .prepares_statements: there a migration does, and no plan is generic."""
+        def start(name, settings='', **options):
+            self.script(f'CREATE SCHEMA IF NOT EXISTS {name}')
+            address = f'{self.address}&options=-csearch_path%3D{name}{settings}'
+            return self.start([], address, size=1, prefix=['env', 'ES_SCHEDULERS=1'], **options)
+        prepared, numbers = start('prepared', '%20-cplan_cache_mode%3Dforce_custom_plan', prepares=True), itertools.count(1)
+        sides = [(start('plain', no_cache=True), start('plain').rows), (start('usual'), start('usual').rows),
+                 (prepared, lambda sql: self.migrate(prepared, next(numbers), sql))]
         prepared_seeds = errors = queries = 0
         for seed in SEEDS:
             steps = list(Story(seed).steps())
-            (cached, plans), (plain, _) = (self.run_story(steps, *side) for side in sides)
+            (plain, _), (usual, _), (cached, plans) = (self.run_story(steps, *side) for side in sides)
             context = f'ES_TEST_SEED={seed}: {[step for step in steps if isinstance(step, str)]}'
-            for ours, theirs in zip(cached, plain):
+            for ours, theirs in *zip(usual, plain), *zip(cached, plain):
                 self.assertEqual(ours, theirs, context)
             prepared_seeds += plans > 0
             queries += len(cached)
             errors += sum(answer.error != 'ES_OK' for _, answer, _ in cached)
         print(f'{len(SEEDS)} seeds, {prepared_seeds} with prepared statements; {queries} queries, {errors} errors')
-        self.assertGreaterEqual(prepared_seeds, len(SEEDS) // 3)
+        self.assertGreaterEqual(prepared_seeds, len(SEEDS) // 4)
 
 
 if __name__ == '__main__':

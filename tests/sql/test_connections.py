@@ -9,7 +9,7 @@ import unittest
 
 import test_sql
 from relay import Relay
-from test_sql import ITEMS, PATIENT, RAISE, SHORT_MS
+from test_sql import ITEMS, PATIENT, RAISE, SHORT_MS, binary
 import os_process
 import postgres
 import runner
@@ -81,6 +81,23 @@ class Connections(unittest.TestCase):
         print(f'[shop]\nhost={hosts}\nport={ports}', file=file, flush=True)
         self.assertEqual(self.port_of(address + '&service=shop', prefix=['env', f'PGSERVICEFILE={file.name}']), self.server.port)
 
+    def test_hosts_that_share_one_port_are_tried_one_by_one(self):
+        """libpq alone would accept the standby."""
+        first = self.enterContext(Relay(self.standby, ('127.0.0.2', 0)))
+        self.relay(address=('127.0.0.3', first.port))
+        address = f'postgresql://shop:{self.server.password}@/postgres{PATIENT}&host=127.0.0.2,127.0.0.3&port={first.port}'
+        self.assertEqual(self.port_of(address), self.server.port)
+
+    def test_a_role_needs_no_privilege_for_pg_is_in_recovery(self):
+        self.script(f"CREATE USER clerk PASSWORD '{self.server.password}'; REVOKE EXECUTE ON FUNCTION pg_is_in_recovery() FROM PUBLIC")
+        self.addCleanup(self.script, 'GRANT EXECUTE ON FUNCTION pg_is_in_recovery() TO PUBLIC')
+        self.standby.await_answer("SELECT has_function_privilege('clerk', 'pg_is_in_recovery()', 'EXECUTE')", 'f')
+        address = self.server.uri_of('clerk', [self.standby.port, self.server.port]) + PATIENT
+        self.assertEqual(self.port_of(address), self.server.port)
+        if int(self.server.ask('SHOW server_version_num')) >= 140000:
+            self.assertEqual(self.port_of(address + '&target_session_attrs=primary'), self.server.port)
+            self.assertEqual(self.port_of(address + '&target_session_attrs=standby'), self.standby.port)
+
     def test_after_a_read_only_error_each_connection_asks_its_server_again(self):
         node = self.start([], self.address, size=3)
         for sql in 'BEGIN', 'SET default_transaction_read_only = on', 'COMMIT':  # as if a pooler's server had changed its role
@@ -92,6 +109,31 @@ class Connections(unittest.TestCase):
             node.rows(f'CREATE TABLE {who} ()', who=who)
 
     # ---- logins ----
+
+    def test_the_log_names_the_server_once_and_without_the_password(self):
+        node = self.start(size=2)
+        for who in 'ab':
+            node.rows('BEGIN', who=who)
+        node.close()
+        self.assertEqual(node.child.log().count(f'PostgreSQL database "postgres" at 127.0.0.1:{self.server.port}'), 1, node.child.log())
+        self.assertNotIn(self.server.password, node.child.log())
+
+    def test_an_error_that_spans_lines_is_logged_whole(self):
+        with socket.socket() as closed:
+            closed.bind(('127.0.0.1', 0))
+            port = closed.getsockname()[1]
+            for address, pattern in ((self.server.uri + '\n' + PATIENT, r'database "postgres\\+n" does not exist'),
+                                     (self.server.uri_of(ports=[port]), r'refused\. Hint: Is the server running .*connections\?'),
+                                     (self.server.uri_of(ports=[port, port]), r'refused; 127.0.0.1:\d+: Connection refused')):
+                node = self.start([], address)
+                node.fails('ES_EBUSY', 'SELECT 1')
+                node.close()
+                self.assertRegex(node.child.log(), pattern)
+
+    def test_the_error_of_a_statement_is_whole_but_quotes_no_row(self):
+        node = self.start()
+        self.assertRegex(node.fails('ES_ERANGE', 'SELECT $1::int', binary('a\nb')), r'"a\\nb" \(SQLSTATE 22P02\)$')
+        self.assertRegex(node.fails('ES_EEXIST', 'INSERT INTO items VALUES (1, 0)'), r'"items_pkey" \(SQLSTATE 23505\)$')
 
     def test_a_login_outlasts_its_query_and_serves_the_next(self):
         self.script(ITEMS)
@@ -185,15 +227,21 @@ class Connections(unittest.TestCase):
         self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'ClientWrite'", '1')
         self.assertEqual(node.rows('SELECT 1 AS n'), [{'n': 1}])
 
-    def test_the_cache_adds_no_round_trip(self):
+    def test_a_frequent_statement_takes_one_round_trip(self):
         relay = self.relay()
-        node, sql = self.start(address=relay.uri + PATIENT, size=1), 'SELECT price FROM items WHERE id = $1'
-        node.price()
-        before = relay.round_trips
-        for _ in range(30):
-            node.rows(sql, 1)
-        self.assertEqual(relay.round_trips - before, 30)
-        self.assertIn({'statement': sql}, node.rows('SELECT statement FROM pg_prepared_statements'))
+        for prepares in False, True:
+            node = self.start(address=relay.uri + PATIENT, size=1, prepares=prepares)
+            node.price()
+
+            def round_trips():
+                before = relay.round_trips
+                for _ in range(30):
+                    node.rows('SELECT price FROM items WHERE id = $1', 1)
+                return relay.round_trips - before
+            if prepares:  # except when it is prepared or forgotten
+                soon(round_trips, holds=lambda count: count == 30)
+            else:
+                self.assertEqual(round_trips(), 30)
 
     def test_migrations_lift_the_transaction_timeout_of_their_role(self):
         if int(self.server.ask('SHOW server_version_num')) < 170000:

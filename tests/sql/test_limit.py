@@ -13,6 +13,7 @@ import os_process
 import postgres
 import procfs
 import runner
+from waiting import soon
 
 UNTAPPED, SANITIZER = sys.argv.pop(1), sys.argv.pop(1)
 VALUE_BYTES, MIB = 64, 1 << 20
@@ -54,7 +55,7 @@ class Limit(unittest.TestCase):
 
     def start(self, address, limit, driver=test_sql.DRIVER):
         with mock.patch.object(test_sql, 'DRIVER', driver):
-            return test_sql.Both.start(self, [], address, size=1, result_bytes=limit)
+            return test_sql.Both.start(self, [], address, size=1, result_bytes=limit, prepares=True)
 
     def nodes(self, limit):
         """One for each transport, and the untapped one."""
@@ -93,9 +94,12 @@ class Limit(unittest.TestCase):
         for name, node in self.nodes(VALUE_BYTES + 1):
             with self.subTest(name):
                 self.assertEqual(node.rows('SELECT loud() AS n'), [{'n': 1}])
-                for _ in range(12):
-                    self.assertEqual(node.rows(sql, 1), [{'n': 1}])
-                self.assertEqual(node.rows('SELECT count(*) AS n FROM pg_prepared_statements'), [{'n': 2}])
+
+                def is_prepared():
+                    for _ in range(12):
+                        self.assertEqual(node.rows(sql, 1), [{'n': 1}])
+                    return node.rows('(SELECT count(*) AS n FROM pg_prepared_statements)') == [{'n': 1}]
+                soon(is_prepared)
                 node.fails('ES_ELIMIT', sql, 10)
 
     def test_a_migration_has_no_limit(self):

@@ -1,4 +1,4 @@
-"""test_operation.py DRIVER STORM ENGSET CLASS - cancels, prepared statements, the facts of errors, migrations beside other nodes, and the tools."""
+"""test_operation.py DRIVER STORM ENGSET CLASS - cancels, frequent statements, the facts of errors, migrations beside other nodes, and the tools."""
 import json
 import os
 import pathlib
@@ -233,29 +233,11 @@ class Server(Both):
 
 
 class Direct(Server, unittest.TestCase):
-    def prepared(self, node):
-        """It uses SELECT, because TABLE would make the driver clear its cache."""
-        return [row['statement'] for row in node.rows("SELECT statement FROM pg_prepared_statements WHERE name <> 'engset_path_check'")]
+    """By default a frequent statement means what its text means. test_cache.py has the tests of .prepares_statements."""
 
     def repeat(self, node, sql, *parameters):
         for _ in OFTEN:
             node.rows(sql, *parameters)
-
-    def test_only_statements_whose_meaning_cannot_change_are_prepared(self):
-        node = self.start(size=1)
-        safe = [('SELECT 1 FROM items WHERE id = $1', 1), ('SELECT $1::text, CAST($2 AS date)', binary('a'), binary('2026-01-01'))]
-        safe += [('INSERT INTO public."items" (id, price) VALUES ($1, $2) ON CONFLICT (id) DO UPDATE SET price = items.price + 1', 1, 2),
-                 ("SELECT count(*), now() FROM items /* it's */ WHERE id IN ($1) AND id<>$2 AND id > 1 + $3::int", 1, 2, 3)]
-        unsafe = [('SELECT $1', binary('a')), ("SELECT 'now'::timestamptz",), ('SELECT $1 = $1::text', binary('a')), ('SELECT $$a$$',),
-                  ('SELECT "abs" /**/ (1)',), ('SELECT abs /*/**/ */ (1)',), ('SELECT count(1)',),
-                  ('SELECT NULL::items',), ('SELECT CAST(NULL AS items)',), ('SELECT (items).id FROM items',)]
-        unsafe += [(f'SELECT 1 FROM items WHERE {term} > 0', 1) for term in ('id * ($1)', '($1) / id', 'id >> $1')]
-        safe += [('SELECT COALESCE($1::int, price) FROM items WHERE id = $2', 'null', 1)]
-        unsafe += [(f'SELECT {term} FROM items', 1) for term in ('COALESCE($1, id)', 'CASE WHEN id > 0 THEN $1 ELSE id END', 'ARRAY[id, $1]')]
-        unsafe += [('SELECT 2 FROM items WHERE id = $1', 'null'), ('SELECT 3 FROM items WHERE id = $1', 2**15)]
-        for query in safe + unsafe:
-            self.repeat(node, *query)
-        self.assertCountEqual(self.prepared(node), [query[0] for query in safe])
 
     def test_a_new_type_of_a_column_changes_no_meaning(self):
         node, update = self.start(size=1), 'UPDATE items SET price = $1'
@@ -267,7 +249,7 @@ class Direct(Server, unittest.TestCase):
             self.assertEqual(node.price(), value)
         self.assertEqual(node.rows('SELECT 1 FROM items WHERE price = $1', 7), [])
 
-    def test_a_cached_statement_follows_a_renamed_label_a_new_overload_and_a_real_column(self):
+    def test_a_frequent_statement_follows_a_renamed_label_a_new_overload_and_a_real_column(self):
         node = self.start([(1, "CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t AS SELECT 'a'::mood AS m, 16777217 AS n;"
                                "CREATE FUNCTION f(bigint) RETURNS int LANGUAGE sql AS 'SELECT 1'")], size=1)
         for query, ddl, count in (
@@ -279,7 +261,7 @@ class Direct(Server, unittest.TestCase):
                 self.script(ddl)
                 self.assertEqual(len(node.rows(*query)), count)
 
-    def test_a_cached_statement_follows_the_settings_of_its_session(self):
+    def test_a_frequent_statement_follows_the_settings_of_its_session(self):
         node = self.start([], size=1)
         for command in 'SET transform_null_equals = {}', "SELECT set_config('transform_null_equals', '{}', false)":
             for value, result in ('on', False), ('off', None):
@@ -287,7 +269,7 @@ class Direct(Server, unittest.TestCase):
                 for _ in OFTEN:
                     self.assertEqual(node.rows('SELECT 1 = NULL AS result'), [{'result': result}])
 
-    def test_a_cached_statement_follows_a_replaced_type(self):
+    def test_a_frequent_statement_follows_a_replaced_type(self):
         node = self.start([(1, "CREATE TYPE mood AS ENUM ('a')")], size=1)
         self.repeat(node, 'SELECT $1::mood::text AS m', binary('a'))
         self.script("DROP TYPE mood; CREATE TYPE mood AS ENUM ('b')")
@@ -307,10 +289,9 @@ class Direct(Server, unittest.TestCase):
         self.script('CREATE TABLE front.items AS SELECT 7 AS price')
         self.assertEqual(node.price(), 7)
 
-    def test_a_new_table_hides_that_of_a_statement_that_was_prepared_before_its_schema_existed(self):
+    def test_a_new_table_hides_that_of_a_statement_that_was_frequent_before_its_schema_existed(self):
         node, update = self.start(size=1), 'UPDATE items SET price = price + 1 RETURNING price'
         self.repeat(node, update)
-        self.assertIn(update, self.prepared(node))
         self.script('CREATE SCHEMA AUTHORIZATION CURRENT_USER')
         self.addCleanup(self.script, "DO $$BEGIN EXECUTE format('DROP SCHEMA %I CASCADE', current_user); END$$")
         self.assertEqual(node.rows(update), [{'price': len(OFTEN) + 1}])
@@ -322,7 +303,6 @@ class Direct(Server, unittest.TestCase):
         self.script('ALTER TABLE items ADD CHECK (price < 50)')
         update = 'UPDATE items SET price = $1::int RETURNING id'
         self.repeat(node, update, 1)
-        self.assertIn(update, self.prepared(node))
         self.script('CREATE SCHEMA AUTHORIZATION CURRENT_USER')
         self.addCleanup(self.script, "DO $$BEGIN EXECUTE format('DROP SCHEMA %I CASCADE', current_user); END$$")
         node.fails('ES_EEXIST', update, 99)
@@ -335,51 +315,10 @@ class Direct(Server, unittest.TestCase):
         self.script('CREATE FUNCTION create_temporary(name text) RETURNS void LANGUAGE plpgsql AS'
                     " $$BEGIN EXECUTE format('CREATE TEMP TABLE %I AS SELECT 7 AS price', name); END$$")
         self.repeat(node, select)
-        self.assertIn(select, self.prepared(node))
         node.rows("SELECT create_temporary('other')")
         self.repeat(node, select)
         node.rows("SELECT create_temporary('items')")
         self.assertEqual(node.rows(select), [{'price': 7}])
-
-    def test_a_procedure_may_deallocate_all_statements(self):
-        node = self.start(size=1)
-        self.repeat(node, 'SELECT 1')
-        self.script('CREATE PROCEDURE forget() LANGUAGE plpgsql AS $$BEGIN DEALLOCATE ALL; END$$')
-        node.rows('CALL forget()')
-        self.repeat(node, 'SELECT 1')
-        self.assertEqual(self.prepared(node), ['SELECT 1'])
-
-    def test_a_prepared_statement_reports_the_failure_of_its_commit(self):
-        node, insert = self.start([(1, 'CREATE TABLE t (n int UNIQUE DEFERRABLE INITIALLY DEFERRED)')], size=1), 'INSERT INTO t VALUES ($1)'
-        for number in OFTEN:
-            node.rows(insert, number)
-        backend = node.rows('SELECT pg_backend_pid()')
-        self.assertIn(insert, self.prepared(node))
-        node.fails('ES_EEXIST', insert, 0)
-        self.assertEqual(node.rows('SELECT pg_backend_pid()'), backend)
-
-    def test_a_blob_stays_one_in_a_statement_that_was_prepared_for_a_string(self):
-        node, sql = self.start([], size=1), 'SELECT $1::text AS t'
-        self.repeat(node, sql, binary('a'))
-        self.assertEqual(node.rows(sql, '{blob,<<"a">>}'), [{'t': r'\x61'}])
-
-    def test_a_statement_that_has_run_is_not_repeated(self):
-        node = self.start([(1, "CREATE SEQUENCE s; CREATE FUNCTION f() RETURNS void LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('s'); EXECUTE 'EXECUTE absent'; END$$;"
-                               'CREATE VIEW v AS SELECT f()::text')], size=1)
-        for _ in OFTEN:
-            node.fails('ES_EINVAL', 'SELECT * FROM v')
-        self.assertEqual(self.server.ask('SELECT last_value FROM s'), str(len(OFTEN)))
-
-    def test_the_cache_is_bounded_and_survives_a_discard(self):
-        node = self.start(size=1)
-        for number in range(300):
-            for _ in OFTEN:
-                node.post(f'SELECT {number} AS n')
-            self.assertEqual({node.receive('a').json for _ in OFTEN}, {f'[{{"n":{number}}}]'})
-        self.assertLessEqual(len(self.prepared(node)), 256)
-        node.rows('DEALLOCATE ALL')
-        self.repeat(node, 'SELECT 1')
-        self.assertEqual(self.prepared(node), ['SELECT 1'])
 
     def test_a_large_parameter_waits_for_a_lock(self):
         node = self.start(address=self.address + '&tcp_user_timeout=700')
@@ -389,18 +328,6 @@ class Direct(Server, unittest.TestCase):
         self.await_waiting("wait_event = 'relation' AND now() - query_start > '2 s'")
         node.rows('COMMIT', who='holder')
         self.assertEqual(node.receive('a').error, 'ES_OK')
-
-    def test_a_prepared_statement_is_cancelled(self):
-        node = self.start(size=1)
-        self.repeat(node, RAISE)
-        self.assertIn(RAISE, self.prepared(node))
-        holder = self.start(size=1)
-        for sql in 'BEGIN', 'LOCK items':
-            holder.rows(sql)
-        node.fails('ES_ETIMEOUT', RAISE, timeout_ms=SHORT_MS)
-        self.await_waiting("wait_event = 'relation'", 0)
-        holder.rows('COMMIT')
-        self.assertEqual(node.price(), len(OFTEN))
 
     def test_a_cancelled_wait_for_a_standby_is_no_success(self):
         node = self.start(size=1)
@@ -425,7 +352,7 @@ class Pooled(Server, unittest.TestCase):
     def test_nothing_stays_in_a_session_and_times_come_back_equal(self):
         show = ("SELECT current_setting('TimeZone'), current_setting('client_connection_check_interval'), current_setting('extra_float_digits'),"
                 ' count(*) FROM pg_prepared_statements')
-        node = self.start(size=1)
+        node = self.start(size=1, prepares=True)
         for _ in OFTEN:
             self.assertEqual(node.rows('SELECT $1::timestamptz::timestamp AS t', '{time,0}'), [{'t': '1970-01-01T00:00:00Z'}])
             self.assertEqual(self.pooler.ask(show), self.server.ask(show))

@@ -57,9 +57,11 @@ class Node:
             self.answers[name].append(Answer(*answer))
         return self.answers[who].popleft()
 
-    def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0, no_cache=False, verb='start'):
+    def begin_start(self, address, migrations, size=0, queue=0, idle_ms=LIMIT_MS, result_bytes=0, migration_ms=0, no_cache=False,
+                    prepares=False, verb='start'):
         steps = ','.join(f'{{{number},{binary(sql)}}}' for number, sql in migrations)
-        self.send(f'{{{verb},{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},{str(no_cache).lower()},[{steps}]}}')
+        self.send(f'{{{verb},{binary(address)},{size},{queue},{idle_ms},{result_bytes},{migration_ms},{str(no_cache).lower()},'
+                  f'{str(prepares).lower()},[{steps}]}}')
 
     def post(self, sql, *parameters, who='a', timeout_ms=LIMIT_MS):
         self.send(f'{{{who},{{{timeout_ms},{binary(sql)},[{",".join(map(str, parameters))}]}}}}')

@@ -6,7 +6,6 @@
 
 #include <sys/param.h>
 #include "sql/driver.h"
-#include "sql/postgres/pipeline.h"
 
 enum { CANCEL_MS = 800, REPEAT_MS = 50, ERROR_BYTES = 256 };
 
@@ -63,7 +62,7 @@ static es_err session_discard_results(struct esi_pq_session *session, int64_t de
         esi_pq_take_result(session);
         if (PQstatus(session->connection) != CONNECTION_OK)
             return ES_ECLOSED;
-    } while (session->result || esi_pq_is_in_pipeline(session));
+    } while (session->result);
     return ES_OK;
 }
 

@@ -52,9 +52,8 @@ static es_err result_fail(struct esi_pq_client *c, const PGresult *result)
         i++;
     if (errors[i].is_lost)
         esi_sql_set_state(&c->common, ESI_SQL_LOST);
-    c->is_stale = esi_pq_prepared_is_stale(result);
     result_read_status(result, &c->common.status);
-    return esi_sql_fail(&c->common, errors[i].error, state, PQresultErrorMessage(result));
+    return esi_sql_fail(&c->common, errors[i].error, state, esi_pq_result_error(result).text);
 }
 
 static es_err client_lose(struct esi_pq_client *c, es_err error, const char *text)
@@ -123,23 +122,29 @@ static int64_t result_count_changes(PGresult *result)
     return count;
 }
 
+static void session_hold_result(struct esi_pq_session *session)
+{
+    PGresult *last = session->result;
+    session->result = session->held;
+    session->held = last;
+}
+
 /* For a result that is not a single row of the caller's. That of a query may be large, and is not held. */
 static es_err client_on_result(struct esi_pq_client *c, bool is_query)
 {
     struct esi_pq_session *session = &c->session;
     const ExecStatusType status = PQresultStatus(session->result);
-    if (status == PGRES_FATAL_ERROR)
-        return result_fail(c, session->result);
+    if (status == PGRES_FATAL_ERROR) {
+        session_hold_result(session);
+        return result_fail(c, session->held);
+    }
     if (status == PGRES_EMPTY_QUERY && is_query)
         return es_fail(ES_EINVAL, "PostgreSQL: a query must be one statement");
     if (status == PGRES_COPY_IN || status == PGRES_COPY_OUT || status == PGRES_COPY_BOTH)
         return client_lose(c, ES_EINVAL, "COPY cannot use the connection");
-    PGresult *last = session->result;
-    c->common.status.changed_rows = result_count_changes(last);
-    if (is_query)
-        return ES_OK;
-    session->result = session->held;
-    session->held = last;
+    c->common.status.changed_rows = result_count_changes(session->result);
+    if (!is_query)
+        session_hold_result(session);
     return ES_OK;
 }
 
@@ -171,12 +176,11 @@ es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t dead
     const bool needs_single_rows = rows && !c->tap.is_attached;
     es_err error = ES_OK;
     size_t bytes = 0, row_count = 0;
-    bool holds_row = false; /* a pipeline can inherit the single-row mode of the statement before it */
     assert(c->common.state == ESI_SQL_RUNNING);
-    session->has_missed_standby = c->is_stale = false;
+    session->has_missed_standby = false;
     if (!is_sent || (needs_single_rows && !PQsetSingleRowMode(handle)))
         return client_lose(c, PQstatus(handle) == CONNECTION_OK ? ES_EINVAL : ES_ECLOSED,
-                           PQerrorMessage(handle));
+                           esi_pq_connection_error(handle).text);
     while (c->common.state != ESI_SQL_LOST) {
         const es_err wait_error = client_await_result(c, deadline_ns);
         if (wait_error != ES_OK)
@@ -189,33 +193,8 @@ es_err esi_pq_client_receive(struct esi_pq_client *c, bool is_sent, int64_t dead
         const es_err rows_error = rows ? client_add_rows(c, rows, &bytes, &row_count, deadline_ns) : ES_OK;
         if (rows_error != ES_OK)
             return rows_error;
-        const ExecStatusType status = PQresultStatus(session->result);
-        const bool is_callers_row = rows && status == PGRES_SINGLE_TUPLE;
-        const bool ends_held_row = holds_row && status == PGRES_TUPLES_OK;
-        holds_row = !rows && status == PGRES_SINGLE_TUPLE;
-        if (error == ES_OK && !is_callers_row && !ends_held_row)
+        if (error == ES_OK && PQresultStatus(session->result) != PGRES_SINGLE_TUPLE)
             error = client_on_result(c, rows);
-    }
-    return error;
-}
-
-es_err esi_pq_client_end_pipeline(struct esi_pq_client *c, es_err error, int64_t deadline_ns)
-{
-    enum { RESULTS_MAX = 16 }; /* after a failed commit, libpq before 15.6 can miss the end */
-    struct esi_pq_session *session = &c->session;
-    for (int count = 0; c->common.state != ESI_SQL_LOST && esi_pq_is_in_pipeline(session); count++) {
-        if (count == RESULTS_MAX) {
-            esi_sql_set_state(&c->common, ESI_SQL_LOST);
-            return error != ES_OK ? error : client_lose(c, ES_ECLOSED, "the response is incomplete");
-        }
-        const es_err wait_error = client_await_result(c, deadline_ns);
-        if (wait_error != ES_OK)
-            return wait_error;
-        esi_pq_take_result(session);
-        if (session->has_missed_standby)
-            return client_lose(c, ES_ECLOSED, NO_STANDBY);
-        if (error == ES_OK && session->result && PQresultStatus(session->result) == PGRES_FATAL_ERROR)
-            error = result_fail(c, session->result);
     }
     return error;
 }

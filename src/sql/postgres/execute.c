@@ -1,51 +1,19 @@
-/* execute.c - runs a statement in one round trip, and prepares it if it is frequent. A prepared statement
- * must behave as its text does. prepared.h has the rules for its text and its parameters. These are the
- * others:
+/* execute.c - runs a statement as text, or prepared if the pool has .prepares_statements and it is frequent.
  *
- * Transactions. Nothing is prepared inside one, where the error of a stale statement would abort the
- * transaction. Outside, its text can run instead. Behind a pooler each statement may get another session, so
- * nothing is prepared.
+ * The server chooses the plan of a prepared statement, and analyses it again after most schema changes. But it
+ * keeps the types of the parameters, misses a new object that hides another, and rejects the statement if the
+ * type of its result has changed. So a connection forgets all its statements after ten seconds, and earlier
+ * if the *generation* of sql/cache.h has changed.
  *
- * Time. All that the cache needs shares the round trip and the transaction of a statement, and takes no
- * further lock.
- *
- * Plans. The server plans the first five executions for their parameters, as it does for a text. After that
- * it may choose a generic plan, which is slow for a rare value, locks all partitions, and raises other
- * errors. So a statement is prepared again after five executions. Setting plan_cache_mode instead would also
- * replan each trigger and each check of a foreign key. A statement without parameters would keep its first
- * plan while its table grows, so it gets an unused parameter.
- *
- * Schemas. The server does not notice a new table that shadows the table of a prepared statement. So a
- * prepared statement runs only if the session searched one schema after the server last analysed it. Others
- * can appear at any time: that of "$user", or that of temporary tables. The server then analyses all
- * statements again. The *path check* is a statement whose analysis sends a notice: it is described, and never
- * run, after each prepared statement. */
+ * Forgetting takes a DEALLOCATE ALL. Inside a transaction that would also drop what the caller has prepared
+ * there, so the rest of that transaction runs as text. */
 #include "sql/postgres/execute.h"
 
 #include <assert.h>
-#include <limits.h>
-#include <sys/param.h>
 
-enum {
-    FREQUENT_AT_USE = 5,
-    CUSTOM_PLANS = 5, /* see PREPARE in PostgreSQL's manual */
-    EXTRA_MS_MAX =
-        150, /* with a cancel, this stays below the second that a caller waits after its deadline */
-    NAME_BYTES = 40,
-};
+enum { FREQUENT_AT_USE = 5, BLOB_BITS = 64, NAME_BYTES = 40 };
 
-#define NAME_PREFIX  "engset_"
-#define PATH_CHECK   NAME_PREFIX "path_check"
-#define SENDS_NOTICE "''::pg_catalog.tsquery" /* "text-search query doesn't contain lexemes" */
-
-enum { PATH_IS_SINGLE, PATH_NAMES, PATH_NOTICE, PATH_HAS_PLAN_MODE };
-#define SQL_READ_PATH                                                                        \
-    "SELECT pg_catalog.cardinality(current_schemas(false)) < 2 AND pg_my_temp_schema() = 0," \
-    " ARRAY(SELECT name FROM pg_catalog.pg_prepared_statements WHERE NOT from_sql), " SENDS_NOTICE
-
-/* This takes the server a millisecond, so only the first reading has it. */
-#define SQL_READ_PLAN_MODE \
-    ", EXISTS (SELECT FROM pg_catalog.pg_settings WHERE name = 'plan_cache_mode' AND source <> 'default')"
+#define PARAMETER_CONTEXT "unnamed portal parameter $"
 
 struct execution {
     struct esi_pq_client *client;
@@ -53,233 +21,178 @@ struct execution {
     const struct esi_pq_parameters *parameters;
     int64_t deadline_ns;
     struct esi_sql_rows *rows;
-    struct esi_pq_prepared *prepared; /* this and `name` are those of its slot */
-    char name[NAME_BYTES];
+    bool is_in_transaction;
+    char name[NAME_BYTES]; /* of the prepared statement */
 };
 
-/* ---- sending and receiving ---- */
-
-static bool command_send(const struct esi_pq_client *c, const char *sql)
-{
-    return PQsendQueryParams(c->session.connection, sql, 0, NULL, NULL, NULL, NULL, 0);
-}
-
-static bool execution_send_text(const struct execution *e)
+static es_err execution_run_text(const struct execution *e)
 {
     const struct esi_pq_parameters *p = e->parameters;
-    return PQsendQueryParams(e->client->session.connection, e->sql, p->count, p->types,
-                             (const char *const *)p->texts, p->sizes, p->formats, 0);
-}
-
-static bool execution_send_prepare(const struct execution *e)
-{
-    static const Oid unused_type = ESI_PQ_INT4;
-    const struct esi_pq_parameters *p = e->parameters;
-    PGconn *handle = e->client->session.connection;
-    return PQsendPrepare(handle, e->name, e->sql, MAX(p->count, 1), p->count ? p->types : &unused_type) &&
-           PQsendDescribePrepared(handle, e->name);
-}
-
-/* It also ends the pipeline. After an error the server skips the check. */
-static bool execution_send_prepared(const struct execution *e)
-{
-    const struct esi_pq_parameters *p = e->parameters;
-    PGconn *handle = e->client->session.connection;
-    const bool is_sent = p->count
-                             ? PQsendQueryPrepared(handle, e->name, p->count, (const char *const *)p->texts,
-                                                   p->sizes, p->formats, 0)
-                             : PQsendQueryPrepared(handle, e->name, 1, &(const char *){NULL}, NULL, NULL, 0);
-    return is_sent && PQsendDescribePrepared(handle, PATH_CHECK) && esi_pq_send_pipeline(&e->client->session);
-}
-
-static es_err execution_receive_command(const struct execution *e, bool is_sent)
-{
-    return esi_pq_client_receive(e->client, is_sent, e->deadline_ns, NULL);
-}
-
-static es_err execution_receive_rows(const struct execution *e, bool is_sent)
-{
-    e->client->common.status = (es_sql_status){0};
+    const bool is_sent = PQsendQueryParams(e->client->session.connection, e->sql, p->count, p->types,
+                                           (const char *const *)p->texts, p->sizes, p->formats, 0);
     return esi_pq_client_receive(e->client, is_sent, e->deadline_ns, e->rows);
 }
 
-/* One of our commands before the statement has failed, so the server skips the statement. */
-static es_err execution_abandon(const struct execution *e, es_err error)
+/* ---- stale statements ---- */
+
+/* Why the server has rejected a prepared statement before it ran. */
+enum rejection {
+    REJECTION_NONE,      /* it may have run, or its text would have the same error */
+    REJECTION_STALE,     /* the schema has changed, or the server no longer has the statement */
+    REJECTION_PARAMETER, /* a value does not fit the type that its parameter had at first */
+};
+
+/* An error inside a function or a trigger has a context, and so has that of a parameter. Only the analysis of
+ * our own statement gives a position. */
+static enum rejection rejection_of(const PGresult *error)
 {
-    error = esi_pq_client_end_pipeline(e->client, error, e->deadline_ns);
-    return error == ES_ETIMEOUT || e->client->common.state == ESI_SQL_LOST ? error : ES_ENOTFOUND;
+    const char *state = PQresultErrorField(error, PG_DIAG_SQLSTATE);
+    const char *function = PQresultErrorField(error, PG_DIAG_SOURCE_FUNCTION);
+    const char *context = PQresultErrorField(error, PG_DIAG_CONTEXT);
+    if (!state || !function)
+        return REJECTION_NONE;
+    if (context && strncmp(context, PARAMETER_CONTEXT, strlen(PARAMETER_CONTEXT)) != 0)
+        return REJECTION_NONE;
+    if (context) /* an internal error means that the parameter's type was dropped */
+        return strcmp(state, "XX000") == 0 ? REJECTION_STALE : REJECTION_PARAMETER;
+    if (strcmp(function, "RevalidateCachedQuery") == 0 || strcmp(function, "FetchPreparedStatement") == 0)
+        return REJECTION_STALE;
+    const bool is_of_analysis =
+        strncmp(state, "42", 2) == 0 && PQresultErrorField(error, PG_DIAG_STATEMENT_POSITION);
+    return is_of_analysis ? REJECTION_STALE : REJECTION_NONE;
 }
 
-/* ---- the three ways to run a frequent statement. ES_ENOTFOUND: it has not run ---- */
-
-/* `names` are those of the server's prepared statements. A cancel or a DEALLOCATE can make our notes
- * wrong. */
-static void client_note_names(struct esi_pq_client *c, const char *names)
+static es_err execution_repeat_as_text(const struct execution *e)
 {
-    c->has_path_check = strstr(names, PATH_CHECK);
-    for (int slot = 0; slot < ESI_SQL_CACHE_SLOTS; slot++)
-        c->prepared[slot].is_on_server = false;
-    for (const char *at = strstr(names, NAME_PREFIX); at; at = strstr(at, NAME_PREFIX)) {
-        char *end;
-        at += strlen(NAME_PREFIX);
-        const unsigned long slot = strtoul(at, &end, 10);
-        if (end > at && slot < ESI_SQL_CACHE_SLOTS)
-            c->prepared[slot].is_on_server = true;
-    }
+    e->client->common.status = (es_sql_status){0};
+    return execution_run_text(e);
 }
 
-/* Runs the text, after a query of the path. That query also tests that notices arrive. The check must exist
- * before it. */
-static es_err execution_run_reading_path(const struct execution *e)
+static es_err execution_on_stale(const struct execution *e)
 {
-    struct esi_pq_client *c = e->client;
-    const bool adds_check = !c->has_path_check;
-    const char *read_path = adds_check ? SQL_READ_PATH SQL_READ_PLAN_MODE : SQL_READ_PATH;
-    c->has_path_check = true; /* perhaps, after a cancel */
-    c->tap.meter.skips_next_row = true;
-    const bool is_sent =
-        esi_pq_begin_pipeline(&c->session) &&
-        (!adds_check || PQsendPrepare(c->session.connection, PATH_CHECK, "SELECT " SENDS_NOTICE, 0, NULL)) &&
-        command_send(c, read_path) && execution_send_text(e) && esi_pq_send_pipeline(&c->session);
-    c->session.has_notice = false;
-    es_err error = adds_check ? execution_receive_command(e, is_sent) : ES_OK;
+    esi_sql_cache_next_generation();
+    if (!e->is_in_transaction)
+        return execution_repeat_as_text(e);
+    return es_fail(ES_EBUSY, "a prepared statement is stale, so retry the transaction: %s", es_last_detail());
+}
+
+/* Usually the value is just invalid. A client that sends such values must neither empty the caches nor cause
+ * ES_EBUSY, so the statement counts as stale only if its text succeeds. A transaction has failed by now, and
+ * cannot try the text. */
+static es_err execution_on_rejected_parameter(const struct execution *e, es_err error)
+{
+    if (e->is_in_transaction)
+        return error;
+    error = execution_repeat_as_text(e);
     if (error == ES_OK)
-        error = execution_receive_command(e, is_sent);
-    c->tap.meter.skips_next_row = false;
-    if (error != ES_OK) {
-        c->may_prepare = error == ES_ETIMEOUT;
-        return execution_abandon(e, error);
-    }
-    const PGresult *path = c->session.held;
-    c->may_prepare = *PQgetvalue(path, 0, PATH_IS_SINGLE) == 't' && c->session.has_notice;
-    if (adds_check)
-        c->has_own_plan_mode = *PQgetvalue(path, 0, PATH_HAS_PLAN_MODE) == 't';
-    client_note_names(c, PQgetvalue(path, 0, PATH_NAMES));
-    c->must_read_path = !c->has_path_check;
-    return esi_pq_client_end_pipeline(c, execution_receive_rows(e, true), e->deadline_ns);
-}
-
-static es_err execution_finish_prepared(const struct execution *e, es_err error)
-{
-    struct esi_pq_client *c = e->client;
-    error = esi_pq_client_end_pipeline(c, error, e->deadline_ns);
-    c->must_read_path = error != ES_OK || c->session.has_notice;
+        esi_sql_cache_next_generation();
     return error;
-}
-
-static void execution_note_types(const struct execution *e)
-{
-    struct esi_pq_prepared *prepared = e->prepared;
-    for (int i = 0; i < prepared->count; i++)
-        prepared->types[i] = PQparamtype(e->client->session.held, i);
-    prepared->is_on_server = true;
-    prepared->runs_left = e->client->has_own_plan_mode ? INT_MAX : CUSTOM_PLANS - 1;
-}
-
-/* Prepares the statement and runs it, which is what the server does with a text. The first command fails if a
- * function has dropped all statements. */
-static es_err execution_run_preparing(const struct execution *e)
-{
-    struct esi_pq_client *c = e->client;
-    char deallocate[2 * NAME_BYTES];
-    stpcpy(stpcpy(deallocate, "DEALLOCATE "), e->name);
-    e->prepared->runs_left = 0;
-    c->must_read_path = true;
-    c->session.has_notice = false;
-    const bool is_sent =
-        esi_pq_begin_pipeline(&c->session) &&
-        (e->prepared->is_on_server ? command_send(c, deallocate)
-                                   : PQsendDescribePrepared(c->session.connection, PATH_CHECK)) &&
-        execution_send_prepare(e) && execution_send_prepared(e);
-    es_err error = execution_receive_command(e, is_sent);
-    if (error != ES_OK)
-        return execution_abandon(e, error);
-    error = execution_receive_command(e, true);
-    if (error == ES_OK)
-        error = execution_receive_command(e, true);
-    if (error == ES_OK) {
-        execution_note_types(e);
-        error = execution_receive_rows(e, true);
-    }
-    return execution_finish_prepared(e, error);
 }
 
 static es_err execution_run_prepared(const struct execution *e)
 {
     struct esi_pq_client *c = e->client;
-    assert(e->prepared->runs_left > 0);
-    e->prepared->runs_left--;
-    c->session.has_notice = false;
-    const bool is_sent = esi_pq_begin_pipeline(&c->session) && execution_send_prepared(e);
-    const es_err error = execution_finish_prepared(e, execution_receive_rows(e, is_sent));
-    const bool is_rejected = error == ES_EINVAL || error == ES_ERANGE;
+    const struct esi_pq_parameters *p = e->parameters;
+    const bool is_sent = PQsendQueryPrepared(c->session.connection, e->name, p->count,
+                                             (const char *const *)p->texts, p->sizes, p->formats, 0);
+    const es_err error = esi_pq_client_receive(c, is_sent, e->deadline_ns, e->rows);
+    if (error != ES_EINVAL && error != ES_ERANGE)
+        return error;
     const bool has_rows = e->rows->value_count > 0 || c->tap.meter.bytes > 0;
-    return is_rejected && c->is_stale && !has_rows ? ES_ENOTFOUND : error;
+    if (has_rows || c->common.state == ESI_SQL_LOST)
+        return error;
+    const enum rejection rejection = rejection_of(c->session.held);
+    if (rejection == REJECTION_STALE)
+        return execution_on_stale(e);
+    return rejection == REJECTION_PARAMETER ? execution_on_rejected_parameter(e, error) : error;
 }
 
-/* ---- the choice ---- */
+/* ---- the cache ---- */
 
-static es_err execution_run_frequent(const struct execution *e)
+/* Writes the set of the parameters that are blobs. False: one of them has no bit. */
+static bool parameters_find_blobs(const struct esi_pq_parameters *p, uint64_t *out)
 {
-    assert(e->client->session.is_direct);
-    if (e->client->must_read_path)
-        return execution_run_reading_path(e);
-    if (!e->prepared->is_on_server || e->prepared->runs_left == 0)
-        return execution_run_preparing(e);
-    return execution_run_prepared(e);
+    *out = 0;
+    for (int i = 0; i < p->count; i++) {
+        if (p->values[i].type != ESI_SQL_BLOB)
+            continue;
+        if (i >= BLOB_BITS)
+            return false;
+        *out |= UINT64_C(1) << i;
+    }
+    return true;
 }
 
-/* ES_ENOTFOUND: it has not run. The text then gets back the time that a stale statement has taken. */
-static es_err execution_try_cache(struct execution *e)
+/* Its errors are those of the text. */
+static es_err execution_prepare(const struct execution *e)
 {
     struct esi_pq_client *c = e->client;
-    const int64_t begin_ns = es_now_ns();
-    const int slot = esi_sql_cache_use(&c->common.cache, e->sql, begin_ns);
-    if (slot == ESI_SQL_NO_SLOT)
-        return ES_ENOTFOUND;
-    int64_t *use_count = &c->common.cache.slots[slot].use_count;
-    if (*use_count < FREQUENT_AT_USE)
-        return ES_ENOTFOUND;
-    e->prepared = &c->prepared[slot];
-    if (*use_count == FREQUENT_AT_USE) {
-        esi_pq_prepared_plan(e->prepared, e->sql, e->parameters);
-        c->must_read_path |= e->prepared->is_stable;
-    }
-    if (!esi_pq_prepared_accepts(e->prepared, e->parameters))
-        return ES_ENOTFOUND;
-    esi_sql_integer_print(slot, stpcpy(e->name, NAME_PREFIX));
-    const es_err error = execution_run_frequent(e);
-    if (error == ES_ENOTFOUND || error == ES_EINVAL || error == ES_ERANGE)
-        *use_count = 0;
-    if (error == ES_ENOTFOUND)
-        e->deadline_ns += MIN(es_now_ns() - begin_ns, (int64_t)EXTRA_MS_MAX * ESI_SQL_NS_PER_MS);
+    const struct esi_pq_parameters *p = e->parameters;
+    const bool is_sent = PQsendPrepare(c->session.connection, e->name, e->sql, p->count, p->types);
+    c->must_deallocate = true;
+    const es_err error = esi_pq_client_receive(c, is_sent, e->deadline_ns, NULL);
+    if (error == ES_ETIMEOUT)
+        c->expires_ns = 0; /* the cancel may have come too late, and the name is then taken */
     return error;
 }
 
-/* A new table or setting of this session can change what a text means, and the server would not notice. */
-static bool statement_may_change_session(const char *sql)
+static es_err execution_run_cached(struct execution *e, int64_t now_ns)
 {
-    if (strcasestr(sql, "set_config"))
-        return true;
-    if (esi_sql_verb_of(sql) != ESI_SQL_OTHER || esi_sql_skip_word(&sql, "SAVEPOINT") ||
-        esi_sql_skip_word(&sql, "RELEASE"))
-        return false;
-    return !esi_sql_skip_word(&sql, "SET") || !esi_sql_skip_word(&sql, "LOCAL");
+    struct esi_pq_client *c = e->client;
+    const int slot = esi_sql_cache_use(&c->common.cache, e->sql, now_ns);
+    if (slot == ESI_SQL_NO_SLOT || c->common.cache.slots[slot].use_count < FREQUENT_AT_USE)
+        return execution_run_text(e);
+    assert(c->common.cache.slots[slot].expires_ns >= c->expires_ns); /* so a slot keeps its text */
+    struct esi_pq_prepared wanted = {.exists = true, .parameter_count = e->parameters->count};
+    if (!parameters_find_blobs(e->parameters, &wanted.blobs))
+        return execution_run_text(e);
+    esi_sql_integer_print(slot, stpcpy(e->name, "engset_"));
+    struct esi_pq_prepared *prepared = &c->prepared[slot];
+    if (!prepared->exists) {
+        const es_err error = execution_prepare(e);
+        if (error != ES_OK)
+            return error;
+        *prepared = wanted;
+    }
+    if (prepared->parameter_count != wanted.parameter_count || prepared->blobs != wanted.blobs)
+        return execution_run_text(e);
+    return execution_run_prepared(e);
+}
+
+static es_err client_forget_statements(struct esi_pq_client *c, int64_t now_ns, int64_t deadline_ns)
+{
+    if (c->must_deallocate) {
+        const bool is_sent = PQsendQuery(c->session.connection, "DEALLOCATE ALL");
+        const es_err error = esi_pq_client_receive(c, is_sent, deadline_ns, NULL);
+        if (error != ES_OK)
+            return error;
+    }
+    c->must_deallocate = false;
+    c->generation = esi_sql_cache_generation();
+    c->expires_ns = now_ns + ESI_SQL_CACHE_LIFETIME_NS;
+    memset(c->prepared, 0, sizeof c->prepared);
+    esi_sql_cache_clear(&c->common.cache);
+    return ES_OK;
 }
 
 es_err esi_pq_execute(struct esi_pq_client *c, const char *sql, const struct esi_pq_parameters *p,
                       int64_t deadline_ns, struct esi_sql_rows *rows)
 {
     struct execution e = {.client = c, .sql = sql, .parameters = p, .deadline_ns = deadline_ns, .rows = rows};
-    es_err error = ES_ENOTFOUND;
-    if (c->may_prepare && PQtransactionStatus(c->session.connection) == PQTRANS_IDLE &&
-        esi_sql_verb_of(sql) == ESI_SQL_QUERY)
-        error = execution_try_cache(&e);
-    if (error != ES_ENOTFOUND)
-        return error;
-    if (c->may_prepare && statement_may_change_session(sql)) {
-        esi_sql_cache_clear(&c->common.cache); /* so this statement is never prepared either */
-        c->may_prepare = !strcasestr(sql, "search_path");
+    if (!c->may_prepare)
+        return execution_run_text(&e);
+    e.is_in_transaction = PQtransactionStatus(c->session.connection) != PQTRANS_IDLE;
+    const int64_t now_ns = es_now_ns();
+    if (now_ns >= c->expires_ns || c->generation != esi_sql_cache_generation()) {
+        if (e.is_in_transaction)
+            return execution_run_text(&e);
+        const es_err error = client_forget_statements(c, now_ns, deadline_ns);
+        if (error != ES_OK)
+            return error;
     }
-    return execution_receive_rows(&e, execution_send_text(&e));
+    if (esi_sql_verb_of(sql) != ESI_SQL_QUERY)
+        return execution_run_text(&e);
+    if (e.is_in_transaction && strchr(sql, '*')) /* a new column would make it stale */
+        return execution_run_text(&e);
+    return execution_run_cached(&e, now_ns);
 }

@@ -45,11 +45,8 @@ static void meter_on_header(struct esi_pq_meter *meter, uint8_t type, uint32_t l
         return;
     }
     meter->skipped_bytes = MAX(length, LENGTH_BYTES) - LENGTH_BYTES;
-    if (type != DATA_ROW)
-        return;
-    if (!meter->skips_next_row)
+    if (type == DATA_ROW)
         meter_on_row(meter, meter->skipped_bytes);
-    meter->skips_next_row = false;
 }
 
 static void meter_on_type(struct esi_pq_meter *meter, uint32_t type)

@@ -12,8 +12,7 @@ enum { ESI_PQ_COLUMNS_MAX = 1664 }; /* of a result of PostgreSQL */
 
 /* All zero before the first byte of a message. */
 struct esi_pq_meter {
-    size_t bytes;        /* the user may clear it */
-    bool skips_next_row; /* the user sets it for a row that is not the caller's */
+    size_t bytes; /* the user may clear it */
 
     /* Private. */
     int step;

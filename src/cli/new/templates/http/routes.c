@@ -6,7 +6,7 @@
 #include "api.h"
 
 /* Each migration runs once, at a start or an upgrade. To change the tables, add one with the next number. */
-ES_SQL(database, .setting = "database", .size = 16, .queue_limit = 1000,
+ES_SQL(database, .setting = "database", .size = 16, .queue_limit = 1000, .prepares_statements = true,
        ES_MIGRATIONS({1,
                       .sqlite = "CREATE TABLE IF NOT EXISTS items (id INTEGER PRIMARY KEY AUTOINCREMENT,"
                                 " name TEXT NOT NULL UNIQUE, price INTEGER NOT NULL)",
