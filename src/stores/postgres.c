@@ -114,6 +114,16 @@ static void arrays_add_extras(struct array arrays[ARRAYS], const es_store_row *r
     }
 }
 
+static es_err connection_call_write(struct esi_pq_connection *c, bool has_extras, es_bin *parameters,
+                                    int count, int64_t deadline_ns)
+{
+    if (!c->session.is_direct)
+        return esi_pq_call(c, has_extras ? sql_write_2 : sql_write, parameters, count, deadline_ns);
+    if (has_extras)
+        return esi_pq_call_prepared(c, ESI_PQ_WRITE_2, sql_write_2_prepared, parameters, count, deadline_ns);
+    return esi_pq_call_prepared(c, ESI_PQ_WRITE_1, sql_write_prepared, parameters, count, deadline_ns);
+}
+
 static es_err connection_write(struct esi_pq_connection *c, const es_store_row *rows, size_t count,
                                int64_t deadline_ns)
 {
@@ -143,8 +153,7 @@ static es_err connection_write(struct esi_pq_connection *c, const es_store_row *
     es_bin parameters[2 + ARRAYS] = {0};
     for (int i = 0; i < used; i++)
         parameters[2 + i] = array_bytes(arrays[i]);
-    const es_err error =
-        esi_pq_call(c, has_extras ? sql_write_2 : sql_write, parameters, 2 + used, deadline_ns);
+    const es_err error = connection_call_write(c, has_extras, parameters, 2 + used, deadline_ns);
     for (int i = 0; i < used; i++)
         es_free(arrays[i].bytes);
     return error;

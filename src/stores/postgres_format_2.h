@@ -116,8 +116,8 @@ static const char sql_allow_omitted_states[] =
                                        " EXCEPTION WHEN OTHERS THEN NULL; END $$;"
                                        "SELECT" SQL_WRITE_2_WITH("state = coalesce(states[i], state)");
 
-static const char sql_write_2[] =
-    SQL_CALL("engset_write_2") ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[],"
-                               " $7::bytea[], $8::int8[], $9::int8[], $10::bytea[], '', '')";
+#define SQL_WRITE_2_REST SQL_WRITE_ROWS ", $8::int8[], $9::int8[], $10::bytea[], '', '')"
+static const char sql_write_2[] = SQL_CALL("engset_write_2") SQL_WRITE_2_REST;
+static const char sql_write_2_prepared[] = SQL_CALL_PREPARED("engset_write_2") SQL_WRITE_2_REST;
 
 #endif

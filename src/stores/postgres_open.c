@@ -20,14 +20,39 @@ enum { NS_PER_MS = 1000000 };
 
 /* ---- statements and results ---- */
 
-es_err esi_pq_call(struct esi_pq_connection *c, const char *sql, es_bin *parameters, int count,
-                   int64_t deadline_ns)
+static void parameters_set_source(const struct esi_pq_connection *c, es_bin *parameters, int count)
 {
     assert(count >= 2);
     assert(count <= ESI_PQ_PARAMETERS_MAX);
     parameters[0] = es_bytes(c->service, strlen(c->service));
     parameters[1] = es_bytes(c->server, strlen(c->server));
+}
+
+es_err esi_pq_call(struct esi_pq_connection *c, const char *sql, es_bin *parameters, int count,
+                   int64_t deadline_ns)
+{
+    parameters_set_source(c, parameters, count);
     return esi_pq_run(&c->session, sql, parameters, count, deadline_ns);
+}
+
+es_err esi_pq_call_prepared(struct esi_pq_connection *c, enum esi_pq_statement statement, const char *sql,
+                            es_bin *parameters, int count, int64_t deadline_ns)
+{
+    static const char *const names[] = {
+        [ESI_PQ_WRITE_1] = "engset_write_1",
+        [ESI_PQ_WRITE_2] = "engset_write_2",
+        [ESI_PQ_LOAD_1] = "engset_load_1",
+        [ESI_PQ_LOAD_2] = "engset_load_2",
+    };
+    assert(c->session.is_direct);
+    if (!c->is_prepared[statement]) {
+        const es_err error = esi_pq_prepare(&c->session, names[statement], sql, deadline_ns);
+        if (error != ES_OK)
+            return error;
+        c->is_prepared[statement] = true;
+    }
+    parameters_set_source(c, parameters, count);
+    return esi_pq_run_prepared(&c->session, names[statement], parameters, count, deadline_ns);
 }
 
 es_err esi_pq_run_formatted(struct esi_pq_connection *c, int64_t deadline_ns, const char *format, ...)

@@ -4,6 +4,9 @@
 
 #include "stores/postgres_session.h"
 
+/* The statements that a direct session prepares, for format 1 and 2. */
+enum esi_pq_statement { ESI_PQ_WRITE_1, ESI_PQ_WRITE_2, ESI_PQ_LOAD_1, ESI_PQ_LOAD_2, ESI_PQ_STATEMENTS };
+
 struct esi_pq_connection {
     struct esi_pq_session session;
     bool is_english;     /* the server's messages are */
@@ -13,6 +16,7 @@ struct esi_pq_connection {
     bool has_checked_procedure, may_omit_states; /* sql_allow_omitted_states has run; its result */
     char server[128];                            /* SQL_SERVER at the open */
     char location[160];
+    bool is_prepared[ESI_PQ_STATEMENTS];
     char *service_hex; /* it follows `service` */
     char service[];
 };
@@ -29,6 +33,10 @@ es_err esi_pq_connection_migrate(void *connection, int64_t deadline_ns);
 /* Runs a statement of SQL_CALL(). It sets the first two of `parameters`. Errors as esi_pq_run(). */
 ES_CHECKED es_err esi_pq_call(struct esi_pq_connection *c, const char *sql, es_bin *parameters, int count,
                               int64_t deadline_ns);
+
+/* As esi_pq_call(), on a direct session. It prepares `sql` at the first use of `statement`. */
+ES_CHECKED es_err esi_pq_call_prepared(struct esi_pq_connection *c, enum esi_pq_statement statement,
+                                       const char *sql, es_bin *parameters, int count, int64_t deadline_ns);
 
 /* Runs a text that is formatted as by printf(3). Errors as esi_pq_run(). */
 ES_CHECKED __attribute__((format(printf, 3, 4))) es_err

@@ -1,10 +1,12 @@
 /* postgres_read.c - the queries of libengset-postgres. Each is one statement, and so has one snapshot.
  *
  * A query takes its locks before its arguments could set a timeout. So these are texts without parameters, with keys
- * in hex digits, and a cursor makes their results binary. */
+ * in hex digits, and a cursor makes their results binary. Only the load of a direct session, which has the
+ * timeouts already, is a prepared statement. */
 #include "stores/postgres_read.h"
 
 #include <assert.h>
+#include <endian.h>
 #include <stdio.h>
 #include <string.h>
 #include <engset/memory.h>
@@ -20,19 +22,27 @@ enum { SOURCE_ID, SOURCE_SERVER, SOURCE_COLUMNS };
 /* One row for each key, in their order. The keys have commas between them. LIMIT makes the planner look up each key,
  * whatever its statistics say. A row fits if those before it have less than so many bytes; otherwise its bytes are NULL. */
 enum { LOAD_IS_MIGRATED = SOURCE_COLUMNS, LOAD_VERSION, LOAD_FITS, LOAD_STATE, LOAD_DATA };
-#define SQL_LOOK_UP(columns, table, alias)                                            \
-    " LEFT JOIN LATERAL (SELECT " columns " FROM " table " WHERE service = " SQL_NAME \
+#define SQL_LOOK_UP(name, columns, table, alias)                                  \
+    " LEFT JOIN LATERAL (SELECT " columns " FROM " table " WHERE service = " name \
     " AND key = decode(k.key, 'hex') LIMIT 1) " alias " ON true"
-#define SQL_LOAD_WITH(extra)                                                                                 \
-    SQL_BEGIN SQL_SELECT                                                                                     \
-        "(SELECT shards < 0 FROM engset_services WHERE service = " SQL_NAME "), version, fits,"              \
-        " CASE WHEN fits THEN state END, CASE WHEN fits THEN data END FROM (SELECT i, version, state, data," \
-        " coalesce(sum(coalesce(length(state), 0) + coalesce(length(data), 0))"                              \
-        " OVER (ORDER BY i ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) < %d AS fits"               \
-        " FROM regexp_split_to_table('%s', ',') WITH ORDINALITY AS k (key, i)" SQL_LOOK_UP(                  \
-            "version, state", "engset_rows", "r") extra ") found ORDER BY i" SQL_FETCH
-#define SQL_LOAD_1 SQL_LOAD_WITH(", (SELECT NULL::bytea AS data) e")
-#define SQL_LOAD_2 SQL_LOAD_WITH(SQL_LOOK_UP("data", "engset_extras", "e"))
+#define SQL_EXTRA_1(name) ", (SELECT NULL::bytea AS data) e"
+#define SQL_EXTRA_2(name) SQL_LOOK_UP(name, "data", "engset_extras", "e")
+#define SQL_ROW(name)     SQL_LOOK_UP(name, "version, state", "engset_rows", "r")
+#define SQL_LOAD_ROWS(name, bytes, keys, look_ups)                                                       \
+    "(SELECT shards < 0 FROM engset_services WHERE service = " name "), version, fits,"                  \
+    " CASE WHEN fits THEN state END, CASE WHEN fits THEN data END FROM (SELECT i, version, state, data," \
+    " coalesce(sum(coalesce(length(state), 0) + coalesce(length(data), 0))"                              \
+    " OVER (ORDER BY i ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING), 0) < " bytes " AS fits"        \
+    " FROM regexp_split_to_table(" keys ", ',') WITH ORDINALITY AS k (key, i)" look_ups ") found ORDER BY i"
+#define SQL_LOAD(extra) \
+    SQL_BEGIN SQL_SELECT SQL_LOAD_ROWS(SQL_NAME, "%d", "'%s'", SQL_ROW(SQL_NAME) extra(SQL_NAME)) SQL_FETCH
+
+/* As in a call, $1 is the service and $2 the server. */
+#define SQL_SELECT_PREPARED \
+    "SELECT " SQL_ID_OF("$1::text") ", CASE " SQL_SERVER_PREPARED " WHEN $2::text THEN $2 END, "
+#define SQL_LOAD_PREPARED(extra)                                          \
+    SQL_SELECT_PREPARED SQL_LOAD_ROWS("$1::text", "$3::int4", "$4::text", \
+                                      SQL_ROW("$1::text") extra("$1::text"))
 
 /* With old statistics, or none, the planner would read all that follows a key, and sort it. An empty page is one row
  * whose key is NULL. */
@@ -79,7 +89,7 @@ static es_err result_check_source(const struct esi_pq_connection *c)
 {
     const es_bin server = esi_pq_field(c, 0, SOURCE_SERVER);
     if (!server.data || strcmp((const char *)server.data, c->server) != 0)
-        return es_fail(ES_ECLOSED, "PostgreSQL: the connection now leads to another server");
+        return es_fail(ES_ECLOSED, "PostgreSQL: the connection now leads to another server or other tables");
     return es_store_check_id(c->address, esi_pq_number(esi_pq_field(c, 0, SOURCE_ID), 0), c->location);
 }
 
@@ -91,18 +101,34 @@ static bool result_is_true(const struct esi_pq_connection *c, size_t row, int co
 
 /* ---- loading ---- */
 
+static es_err load_run_text(struct esi_pq_connection *c, const char *keys, bool with_extras,
+                            int64_t deadline_ns)
+{
+    const char *name = c->service_hex;
+    if (with_extras)
+        return esi_pq_run_formatted(c, deadline_ns, SQL_LOAD(SQL_EXTRA_2), name, name, STORE_LOAD_BYTES, keys,
+                                    name, name);
+    return esi_pq_run_formatted(c, deadline_ns, SQL_LOAD(SQL_EXTRA_1), name, name, STORE_LOAD_BYTES, keys,
+                                name);
+}
+
+static es_err load_run_prepared(struct esi_pq_connection *c, const char *keys, bool with_extras,
+                                int64_t deadline_ns)
+{
+    const uint32_t bytes = htobe32(STORE_LOAD_BYTES);
+    es_bin parameters[] = {[2] = es_bytes(&bytes, sizeof bytes), [3] = es_bytes(keys, strlen(keys))};
+    if (with_extras)
+        return esi_pq_call_prepared(c, ESI_PQ_LOAD_2, SQL_LOAD_PREPARED(SQL_EXTRA_2), parameters, 4,
+                                    deadline_ns);
+    return esi_pq_call_prepared(c, ESI_PQ_LOAD_1, SQL_LOAD_PREPARED(SQL_EXTRA_1), parameters, 4, deadline_ns);
+}
+
 /* Sets c->is_migrated to what its snapshot has. */
 static es_err load_run(struct esi_pq_connection *c, const char *keys, bool with_extras, int64_t deadline_ns)
 {
-    const char *name = c->service_hex;
-    es_err error;
-    if (with_extras) {
-        assert(c->is_migrated); /* only a migration creates engset_extras */
-        error =
-            esi_pq_run_formatted(c, deadline_ns, SQL_LOAD_2, name, name, STORE_LOAD_BYTES, keys, name, name);
-    } else {
-        error = esi_pq_run_formatted(c, deadline_ns, SQL_LOAD_1, name, name, STORE_LOAD_BYTES, keys, name);
-    }
+    assert(c->is_migrated || !with_extras); /* only a migration creates engset_extras */
+    es_err error = c->session.is_direct ? load_run_prepared(c, keys, with_extras, deadline_ns)
+                                        : load_run_text(c, keys, with_extras, deadline_ns);
     if (error == ES_OK)
         error = result_check_source(c);
     if (error == ES_OK)

@@ -5,7 +5,8 @@
  * before any row.
  *
  * Behind a pooler each statement may run in another session, which then serves other clients. So each brings its
- * settings along, and they end with its transaction. */
+ * settings along, and they end with its transaction. A direct session has these settings for its whole life, and
+ * prepares the writes and the loads. */
 #ifndef STORES_POSTGRES_SCHEMA_H
 #define STORES_POSTGRES_SCHEMA_H
 
@@ -36,6 +37,17 @@ enum { LOCK_TIMEOUT_MS = 500 };
     " set_config('lock_timeout', '" SQL_LOCK_TIMEOUT "', true), set_config('enable_seqscan', 'off', true)," \
     " set_config('plan_cache_mode', 'force_generic_plan', true), set_config('jit', 'off', true)) <> ''"     \
     " AND " SQL_SERVER " = $2::text THEN $1::text ELSE current_setting('engset.server_has_changed') END"
+
+/* SQL_SERVER for a prepared statement. The server does not analyse that again when new tables hide ours in
+ * search_path, as after a restore into another schema. This connection would then keep using the old fences, while
+ * new connections use the new ones. So the value is NULL unless the name still leads to the same table. */
+#define SQL_SERVER_PREPARED \
+    "(CASE WHEN to_regclass('engset_fences') = 'engset_fences'::regclass THEN " SQL_SERVER " END)"
+
+/* SQL_CALL() for a prepared statement, whose session has the settings. */
+#define SQL_CALL_PREPARED(procedure)                                                     \
+    "/* engset */ CALL " procedure "(CASE WHEN " SQL_SERVER_PREPARED " = $2::text THEN " \
+    "$1::text ELSE current_setting('engset.server_has_changed') END"
 
 /* Another value, such as remote_apply, is durable already. */
 #define SQL_BE_DURABLE                                                                                      \
@@ -125,10 +137,13 @@ static const char sql_hello[] =
     "  WHERE c.oid = to_regclass('engset_format')), current_schema(), ''),"
     " current_setting('lc_messages') ~ '^(C|POSIX|en)([._]|$)'";
 
-/* What a CALL cannot set for itself; only for a session that no other client gets. The keepalives free the
- * connections of a machine that is gone. */
+/* Only for a session that no other client gets: what a CALL cannot set for itself, and the settings of SQL_CALL().
+ * A reload of the server's configuration does not override them. The keepalives free the connections of a machine
+ * that is gone. */
 static const char sql_own_session[] =
     "SET default_transaction_isolation = 'read committed'; SET statement_timeout = '5s';"
+    "SET client_min_messages = warning; SET lock_timeout = " SQL_LOCK_TIMEOUT "; SET enable_seqscan = off;"
+    "SET plan_cache_mode = force_generic_plan; SET jit = off;"
     "SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 3";
 
 /* Behind a pooler this takes the place of statement_timeout. A commit that waits for a standby does not notice that
@@ -140,9 +155,10 @@ static const char sql_cancel_abandoned[] =
 
 static const char sql_format[] = SQL_BEGIN "SELECT max(format) FROM engset_format";
 
-#define SQL_ID                                                                                        \
-    "(SELECT fence FROM engset_services JOIN engset_fences USING (service) WHERE service = " SQL_NAME \
+#define SQL_ID_OF(name)                                                                           \
+    "(SELECT fence FROM engset_services JOIN engset_fences USING (service) WHERE service = " name \
     " AND shard = " STORE_ID_SHARD ")"
+#define SQL_ID SQL_ID_OF(SQL_NAME)
 
 /* Returns the id, and whether the role may use the rows. */
 #define SQL_READ_ID                                                                  \
@@ -167,7 +183,9 @@ static const char sql_open[] = SQL_CALL("engset_open") ", $3::int8)";
 static const char sql_raise[] = SQL_CALL("engset_raise") ", $3::int8[], '')";
 /* No entity has this shard, so its raise disturbs no holder. */
 static const char sql_raise_for_page[] = SQL_CALL("engset_raise") ", '{-2}', '')";
-static const char sql_write[] =
-    SQL_CALL("engset_write") ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[], $7::bytea[], '', '')";
+
+#define SQL_WRITE_ROWS ", $3::int8[], $4::int8[], $5::bytea[], $6::int8[], $7::bytea[]"
+static const char sql_write[] = SQL_CALL("engset_write") SQL_WRITE_ROWS ", '', '')";
+static const char sql_write_prepared[] = SQL_CALL_PREPARED("engset_write") SQL_WRITE_ROWS ", '', '')";
 
 #endif

@@ -29,6 +29,7 @@ from waiting import soon
 OLD_KEY = b'b\0\3old'  # of format_1.*.sql
 BIG = 1 << 40
 ROWS = 5000
+EXECUTE = b'E\0\0\0\t\0\0\0\0\0'  # the message of the protocol
 
 
 def sample(format_number, store):
@@ -391,11 +392,24 @@ class Postgres(OnPostgres, unittest.TestCase):
         other = self.holder()
         with self.relayed() as (store, _, _, relay):
             def queries():
+                """Returns how many the server executes, and how many it parses."""
                 store.send('load2', b'a')
-                return relay().count(b'FETCH ALL')
-            self.assertEqual(queries(), 1)
+                sent = relay()
+                return sent.count(EXECUTE), sent.count(b'engset_rows')
+            self.assertEqual([queries(), queries()], [(1, 1), (1, 0)])
             other.call('migrate')
-            self.assertEqual([queries(), queries()], [2, 1])
+            self.assertEqual([queries(), queries()], [(2, 1), (1, 0)])
+
+    def test_the_server_parses_only_the_first_write_of_each_format(self):
+        other = self.holder()
+        with self.relayed() as (store, _, _, relay):
+            def parses(*call):
+                store.send(*call)
+                return relay().count(b'CALL')
+            self.assertEqual([parses('commit', 0, 1, key, 0, b'1') for key in (b'a', b'b')], [1, 0])
+            other.call('migrate')
+            self.assertEqual([parses('commit2', 0, 1, key, 1, b'2', 2, 1, 0, b'x') for key in (b'a', b'b')], [1, 0])
+        self.assertEqual(other.load_2(b'a', b'b'), [(2, b'2', b'x')] * 2)
 
     def test_a_migration_survives_a_crash(self):
         self.migrated()

@@ -12,6 +12,7 @@ import conformance
 from conformance import FENCED, LIMIT_S, MISSING, OK, Failure
 
 sys.path.append(str(conformance.HERE.parents[1] / 'support'))
+import os_process
 import postgres
 import runner
 from os_process import Child
@@ -107,9 +108,13 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
             address = self.address.replace(f':{self.server.port}/', f':{proxy.getsockname()[1]}/')
             old.send('open', 'counters', 4, address + '?sslmode=disable&gssencmode=disable')
             with proxy.accept()[0] as client:
-                while (ready := select.select([old.process.stdout, client, server], [], [], LIMIT_S)[0][0]) in (client, server):
-                    (server if ready is client else client).sendall(ready.recv(65536))
-                old.receive()
+                def relay():
+                    while (ready := select.select([old.process.stdout, client, server], [], [], LIMIT_S)[0][0]) in (client, server):
+                        (server if ready is client else client).sendall(ready.recv(65536))
+                    old.receive()
+                relay()
+                old.send('commit', 0, 1, b'first', 0, b'')  # it prepares the call
+                relay()
                 old.send('commit', 0, 1, b'a', 0, b'1', 1, 1, b'b', 0, b'2')
                 request = client.recv(65536)
                 self.assertTrue(request.endswith(SYNC))
@@ -173,9 +178,80 @@ class PostgreSQL(conformance.Conformance, unittest.TestCase):
             self.open(address=primary.uri_of(ports=ports) + '?target_session_attrs=prefer-standby').call('raise', 0)
 
     def test_a_load_that_gets_no_lock_says_so(self):
-        store = self.holder()
-        with self.transaction('LOCK engset_rows; SELECT 1'):
-            self.assertRaisesRegex(Failure, 'ES_ETAKEN.*lock timeout', store.load, b'a')
+        for store in self.holder(), self.prepared():
+            with self.transaction('LOCK engset_rows; SELECT 1'):
+                self.assertRaisesRegex(Failure, 'ES_ETAKEN.*lock timeout', store.load, b'a')
+
+    def prepared(self, **how):
+        """Returns a connection that has prepared its write and its load, and has changed nothing."""
+        store = self.open(**how)
+        self.assertEqual(store.commit((0, 99, b'none', 0, b'')), [FENCED])
+        self.assertEqual(store.load(b'none'), [MISSING])
+        return store
+
+    def dump(self):
+        return os_process.run(self.server.programs / 'pg_dump', '--clean', self.address, **self.server.how).stdout
+
+    def restore(self, script):
+        os_process.run(self.server.programs / 'psql', '-Xq', '-vON_ERROR_STOP=1', self.address, input=script)
+
+    def test_prepared_statements_see_the_rows_and_the_fences_of_a_restore(self):
+        self.holder().commit((0, 1, b'a', 0, b'1'))
+        dump, store = self.dump(), self.prepared()
+        store.raise_fences(0)
+        self.assertEqual(store.commit((0, 2, b'a', 1, b'2')), [OK])
+        self.restore(dump)
+        self.assertEqual(store.load(b'a'), [(1, b'1')])
+        self.assertEqual(store.commit((0, 2, b'a', 1, b'3'), (1, 1, b'b', 0, b'4')), [FENCED, OK])
+
+    def test_prepared_statements_do_not_keep_using_tables_that_new_ones_hide(self):
+        self.holder()
+        self.sql('CREATE SCHEMA front')
+        self.addCleanup(self.sql, 'DROP SCHEMA front CASCADE')
+        address = self.address + '?options=-csearch_path%3Dfront,public'
+        writer, reader = self.prepared(address=address), self.prepared(address=address)
+        self.sql('CREATE TABLE front.engset_fences AS SELECT service, shard, fence + 1 AS fence FROM engset_fences')
+        self.assertRaisesRegex(Failure, 'ES_EBUSY', writer.commit, (0, 1, b'a', 0, b'1'))
+        self.assertRaisesRegex(Failure, 'ES_ECLOSED.*other tables', reader.load, b'a')
+        self.assertEqual(self.sql('SELECT count(*) FROM engset_rows'), '0')
+
+    def test_a_reload_of_the_server_changes_no_setting_of_a_prepared_write(self):
+        self.holder()
+        store = self.prepared()
+        hostile = {'client_min_messages': 'error', 'lock_timeout': '1h', 'enable_seqscan': 'on', 'plan_cache_mode': 'force_custom_plan',
+                   'jit': 'on', 'statement_timeout': '1h'}
+        self.addCleanup(self.server.await_answer, 'SHOW lock_timeout', '0')
+        self.addCleanup(self.sql, 'SELECT pg_reload_conf()')
+        self.addCleanup(self.sql, 'ALTER SYSTEM RESET ALL')
+        for name, value in hostile.items():
+            self.sql(f"ALTER SYSTEM SET {name} = '{value}'")
+        self.sql('SELECT pg_reload_conf()')
+        self.server.await_answer('SHOW lock_timeout', '1h')
+        settings = ', '.join(f"current_setting('{name}')" for name in hostile)
+        self.sql(trigger(f"INSERT INTO seen SELECT concat_ws(' ', {settings})") + '; CREATE TABLE seen (settings text)')
+        self.assertEqual(store.commit((0, 1, b'a', 0, b'1')), [OK])
+        self.assertEqual(self.sql('TABLE seen'), 'warning 500ms off force_generic_plan off 5s')
+        self.server.require_standby()
+        self.addCleanup(self.server.require_standby, '')
+        store.send('commit', 0, 1, b'a', 1, b'2')
+        soon(lambda: self.server.cancel_waiting_commits() or select.select([store.process.stdout], [], [], 0)[0])
+        self.assertRaisesRegex(Failure, 'ES_ECLOSED.*no synchronous standby', store.receive)
+
+    def test_after_a_failover_a_new_connection_prepares_again_and_the_old_one_writes_nothing(self):
+        primary = self.enterContext(postgres.Server())
+        standby = self.enterContext(postgres.Standby(primary))
+        address = primary.uri_of(ports=[primary.port, standby.port])
+        self.holder(address=address)
+        old = self.prepared(address=address)
+        self.assertEqual(old.commit((0, 1, b'a', 0, b'1')), [OK])
+        standby.await_answer('SELECT count(*) FROM engset_rows', '1')
+        primary.stop(signal.SIGQUIT)
+        standby.promote()
+        self.assertRaisesRegex(Failure, 'ES_EBUSY', old.commit, (0, 1, b'a', 1, b'2'))
+        new = self.prepared(address=address)
+        self.assertEqual(new.raise_fences(0), [2])
+        self.assertEqual(new.commit((0, 1, b'a', 1, b'3'), (0, 2, b'b', 0, b'4')), [FENCED, OK])
+        self.assertEqual(new.load(b'a', b'b'), [(1, b'1'), (1, b'4')])
 
     def test_a_commit_or_a_raise_that_no_standby_has_confirmed_is_unknown(self):
         """Also for a role that wants to hear no warnings."""
