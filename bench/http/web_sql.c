@@ -5,14 +5,15 @@
 #include <engset/sql.h>
 #include "guarded.h"
 
-enum { ROWS = 10000, QUERIES = 20, TIMEOUT_MS = 30000, STRIDE = 7919 };
+/* The keys do not fit in 16 bits. */
+enum { FIRST_ID = 100001, ROWS = 10000, QUERIES = 20, TIMEOUT_MS = 30000, STRIDE = 7919 };
 
-ES_SQL(database, .address = "world.db", .setting = "database");
+ES_SQL(database, .address = "world.db", .setting = "database", .prepares_statements = true);
 
 static int64_t id_draw(void)
 {
     static _Atomic(int64_t) count;
-    return count++ * STRIDE % ROWS + 1;
+    return count++ * STRIDE % ROWS + FIRST_ID;
 }
 
 static es_term row_read(int64_t id)
@@ -58,13 +59,29 @@ static void rows_get(es_http *request)
 {
     es_term rows;
     es_must(es_sql_query(&database, TIMEOUT_MS, &rows,
-                         "SELECT id, number FROM world WHERE id > $1 ORDER BY id LIMIT 100", id_draw() / 2));
+                         "SELECT id, number FROM world WHERE id > $1 ORDER BY id LIMIT 100",
+                         (FIRST_ID + id_draw()) / 2));
     es_http_respond(request, 200, "application/json", es_sql_to_json(rows));
+}
+
+static void transaction_get(es_http *request)
+{
+    char name[32];
+    es_term rows, row = es_none();
+    snprintf(name, sizeof name, "item-%lld", (long long)id_draw());
+    es_must(es_sql_query(&database, TIMEOUT_MS, NULL, "BEGIN"));
+    es_must(es_sql_query(&database, TIMEOUT_MS, &rows, "SELECT id, number FROM items WHERE name = $1", name));
+    es_must(es_sql_query(&database, TIMEOUT_MS, NULL, "UPDATE items SET number = $1 WHERE name = $2",
+                         id_draw(), name));
+    es_must(es_sql_query(&database, TIMEOUT_MS, NULL, "COMMIT"));
+    es_get_cons(rows, &row, &rows);
+    es_http_respond(request, 200, "application/json", es_sql_to_json(row));
 }
 
 ES_HTTP(web, .listener = {.setting = "listen"}, .counts_malloc = COUNTS_MALLOC,
         ES_ROUTES({"GET /plaintext", plaintext_get}, {"GET /json", json_get}, {"GET /query", query_get},
-                  {"GET /many/{kind}", many_get}, {"GET /rows", rows_get}));
+                  {"GET /many/{kind}", many_get}, {"GET /rows", rows_get},
+                  {"GET /transaction", transaction_get}));
 ES_SUPERVISOR(root, ES_CHILDREN({.id = "database", ES_START(database)},
                                 {.id = "web", ES_START(web), .shutdown_ms = ES_INFINITY}));
 ES_APPLICATION(bench, .supervisor = &root);

@@ -9,13 +9,14 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v4/pgxpool"
 )
 
-const rowCount, queries, stride = 10000, 20, 7919
+const firstID, rowCount, queries, stride = 100001, 10000, 20, 7919
 const timeout = 30 * time.Second
 
 type greeting struct {
@@ -39,7 +40,7 @@ func must(err error) {
 }
 
 func drawID() int64 {
-	return atomic.AddInt64(&count, 1)*stride%rowCount + 1
+	return atomic.AddInt64(&count, 1)*stride%rowCount + firstID
 }
 
 func readRow(ctx context.Context, id int64) (row world) {
@@ -60,7 +61,7 @@ func readMany(ctx context.Context, updates bool) []world {
 }
 
 func readRange(ctx context.Context) (list []world) {
-	rows, err := pool.Query(ctx, "SELECT id, number FROM world WHERE id > $1 ORDER BY id LIMIT 100", drawID()/2)
+	rows, err := pool.Query(ctx, "SELECT id, number FROM world WHERE id > $1 ORDER BY id LIMIT 100", (firstID+drawID())/2)
 	must(err)
 	var row world
 	for rows.Next() {
@@ -69,6 +70,17 @@ func readRange(ctx context.Context) (list []world) {
 	}
 	must(rows.Err())
 	return list
+}
+
+func transact(ctx context.Context) (row world) {
+	name := "item-" + strconv.FormatInt(drawID(), 10)
+	tx, err := pool.Begin(ctx)
+	must(err)
+	must(tx.QueryRow(ctx, "SELECT id, number FROM items WHERE name = $1", name).Scan(&row.ID, &row.Number))
+	_, err = tx.Exec(ctx, "UPDATE items SET number = $1 WHERE name = $2", drawID(), name)
+	must(err)
+	must(tx.Commit(ctx))
+	return row
 }
 
 func respond(w http.ResponseWriter, body interface{}) {
@@ -94,6 +106,7 @@ func main() {
 	route("/many/queries", func(ctx context.Context) interface{} { return readMany(ctx, false) })
 	route("/many/updates", func(ctx context.Context) interface{} { return readMany(ctx, true) })
 	route("/rows", func(ctx context.Context) interface{} { return readRange(ctx) })
+	route("/transaction", func(ctx context.Context) interface{} { return transact(ctx) })
 	server := http.Server{Addr: os.Args[2], ReadTimeout: timeout, WriteTimeout: timeout}
 	must(server.ListenAndServe())
 }
