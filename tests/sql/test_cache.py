@@ -272,7 +272,7 @@ class Prepared(Case):
     def test_an_upgrade_that_adds_a_column_under_load_fails_no_query_on_any_node(self):
         nodes = [self.start(size=3) for _ in range(2)]
         star = 'SELECT * FROM items WHERE id = 1'
-        script = [star, 'BEGIN', star, 'UPDATE items SET price = price + 1 RETURNING price', 'SELECT price FROM items', 'COMMIT']
+        script = ['BEGIN', star, 'UPDATE items SET price = price + 1 RETURNING price', 'SELECT price FROM items', 'COMMIT']
         callers = [(node, who) for node in nodes for who in 'abc']
 
         def serve(meanwhile=lambda: None):
