@@ -12,6 +12,8 @@ ES_ATOMS(leader, net_kernel_, hello);
 
 enum { MACHINES = 5 };
 
+static bool allows_overlap;
+
 /* What each machine sees: the machine of the leader, and how many other nodes are connected. */
 struct world {
     struct {
@@ -42,6 +44,7 @@ static void looks(void *shared)
     struct world *w = shared;
     int me = es_simulated_machine();
     w->seen[me].leader = -1;
+    es_global_allow_overlap(allows_overlap);
     join();
     es_ref ref;
     es_spawn_monitor(&ref, candidate, leader);
@@ -93,6 +96,15 @@ TEST(test_five_nodes_agree_after_partitions)
     run_seeds(rounds(2000), (es_simulation){.faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
                                             .faults_from_ms = 1000,
                                             .faults_ms = 60000});
+}
+
+TEST(test_five_nodes_that_allow_overlap_agree_after_partitions)
+{
+    allows_overlap = true;
+    run_seeds(rounds(1000), (es_simulation){.faults = ES_FAULTS_ORDER | ES_FAULT_PARTITION | ES_FAULT_CUT,
+                                            .faults_from_ms = 1000,
+                                            .faults_ms = 60000});
+    allows_overlap = false;
 }
 
 int main(void)

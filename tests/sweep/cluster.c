@@ -140,6 +140,11 @@ SWEEP(es_global_sync, 0)
     EXPECT(es_node_leave(1000) == ES_OK);
 }
 
+SWEEP(es_global_allow_overlap, TAKES_NOTHING)
+{
+    TRY_VOID(es_global_allow_overlap(false));
+}
+
 SWEEP(esi_global_whereis, TAKES_NOTHING)
 {
     EXPECT(join() == ES_OK);

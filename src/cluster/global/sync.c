@@ -2,6 +2,7 @@
 #include "cluster/global/sync.h"
 
 #include <engset/cluster.h>
+#include <engset/global.h>
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/match.h>
@@ -17,6 +18,7 @@
 #include "cluster/node/identity.h"
 #include "cluster/signal/send.h"
 #include "platform/clock.h"
+#include "proc/node/hooks.h"
 #include "proc/node/status.h"
 
 ES_ATOMS(global_name_server, init_connect, init_connect_ack, cancel_connect, locker, no_longer_a_pid,
@@ -263,9 +265,11 @@ static void apply(const struct esi_sync *s, es_term ops)
             esi_names_delete(s->names, name);
 }
 
-/* Connects to a partner that another node knows. If that fails, esi_sync_down() follows. */
+/* Connects to a partner that another node knows. If that fails, esi_sync_down() follows. Each exchange calls
+ * this for all nodes, so the monitor replaces that of the last one. */
 static void partner_connect(struct esi_partner *partner)
 {
+    ESI_RETRY(es_monitor_node(partner->node, false));
     ESI_RETRY(es_monitor_node(partner->node, true));
     ESI_RETRY(
         esi_remote_send_exempt(ES_AT(global_name_server, partner->node),
@@ -387,6 +391,24 @@ static void take_peer_ops(struct esi_sync *s, struct esi_partner *partner, es_te
 
 /* ---- losses ---- */
 
+static _Atomic(bool) allows_overlap;
+
+void es_global_allow_overlap(bool is_allowed)
+{
+    allows_overlap = is_allowed;
+}
+
+static void overlap_reset(void)
+{
+    allows_overlap = false;
+}
+
+__attribute__((constructor(150))) static void overlap_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = overlap_reset};
+    esi_node_hooks_add(&hooks);
+}
+
 /* Marks the coming loss of the partner as intended, so that it is not reported to other nodes.
  *
  * Its names go at once. Their monitors would not fire if a connection that is still being set up succeeds. This node
@@ -406,7 +428,7 @@ void esi_sync_down(struct esi_sync *s, es_atom node)
     struct esi_partner *partner = partner_of(s, node);
     if (!partner)
         return;
-    bool reports = !partner->is_removing && esi_is_member && esi_node_is_up();
+    bool reports = !allows_overlap && !partner->is_removing && esi_is_member && esi_node_is_up();
     partner_remove(s, partner);
     partner_free(s, partner);
     if (reports)
@@ -463,6 +485,8 @@ static void take_loss(struct esi_sync *s, es_term message)
     es_atom reporter, lost;
     es_term life;
     int64_t number;
+    if (allows_overlap)
+        return;
     if (!es_match(message, ES_TUPLE(lost_connection, &reporter, &life, &number, &lost)) ||
         !loss_note(s, reporter, life, number, lost))
         return;
@@ -477,6 +501,7 @@ static void take_loss(struct esi_sync *s, es_term message)
     partner_check_later(partner);
 }
 
+/* A node that allows overlap obeys this too: the peer has dropped its names, and would disconnect later. */
 static void take_removal(const struct esi_sync *s, struct esi_partner *partner)
 {
     if (!partner->is_known && !partner->is_pending)

@@ -3,7 +3,7 @@
  * Two nodes that connect first lock the names at all nodes that either of them knows (locker.h). Then they
  * exchange their names, resolve conflicts, and announce the new nodes to the others, which connect too. So
  * the visible nodes form a full mesh. If one loses another, the rest disconnect from one of the two: no node
- * is ever in two clusters.
+ * is ever in two clusters. es_global_allow_overlap() turns that off.
  *
  * This is version 8 of the protocol of OTP's module global, which OTP 25 to 28 speak. Source: the comments in
  * lib/kernel/src/global.erl, "Connection algorithm" and "Prevent Overlapping Partitions Algorithm". Call
