@@ -58,12 +58,44 @@ bool esi_address_from_digits(const char *host, es_address *out)
     return es_address_parse(text, out) == ES_OK && out->storage.ss_family != AF_UNIX;
 }
 
+/* Parses the first label of `host`, whose dashes stand for `separator`. */
+static bool address_from_label(const char *host, char separator, es_address *out)
+{
+    char digits[INET6_ADDRSTRLEN] = "";
+    const size_t length = strcspn(host, ".");
+    if (length >= sizeof digits || strspn(host, "0123456789abcdefABCDEF-") != length)
+        return false;
+    memcpy(digits, host, length);
+    for (char *dash = strchr(digits, '-'); dash; dash = strchr(dash, '-'))
+        *dash = separator;
+    return esi_address_from_digits(digits, out);
+}
+
+/* Reads 10-1-2-3.NAMESPACE.pod.DOMAIN, or fd00--1.NAMESPACE.pod.DOMAIN. */
+static bool address_from_pod_name(const char *host, es_address *out)
+{
+    int domain_at = 0;
+    (void)sscanf(host, "%*[^.].%*[^.].pod.%n", &domain_at); /* sets it only if all has matched */
+    if (domain_at == 0 || !host[domain_at])
+        return false;
+    return address_from_label(host, '.', out) || address_from_label(host, ':', out);
+}
+
+/* Returns the number of addresses, or an error of es_resolve(). */
+static int64_t addresses_look_up(const char *host, es_address out[ESI_ADDRESSES_MAX], int64_t deadline_ns)
+{
+    if (esi_address_from_digits(host, out))
+        return 1;
+    const int64_t count = es_resolve(host, NULL, out, ESI_ADDRESSES_MAX, deadline_ns);
+    if (count == ES_ENOTFOUND && address_from_pod_name(host, out))
+        return 1;
+    return count;
+}
+
 es_err esi_addresses_of_host(const char *host, struct esi_addresses *out, int64_t deadline_ns)
 {
     es_address found[ESI_ADDRESSES_MAX];
-    const int64_t count = esi_address_from_digits(host, found)
-                              ? 1
-                              : es_resolve(host, NULL, found, ESI_ADDRESSES_MAX, deadline_ns);
+    const int64_t count = addresses_look_up(host, found, deadline_ns);
     out->count = 0;
     if (count <= 0)
         return count < 0 ? (es_err)count : es_fail(ES_ENOTFOUND, "%s has no address", host);

@@ -22,7 +22,8 @@ bool esi_addresses_have(const struct esi_addresses *list, const es_address *addr
 void esi_addresses_add(struct esi_addresses *list, const es_address *address);
 
 /* Resolves `host`, a name or a numeric address. IPv4 addresses come first, since Erlang nodes listen only
- * there by default. ES_ENOTFOUND, and the errors of es_resolve(). Process only. */
+ * there by default. A pod's name that has no record stands for the address in it: the DNS of Kubernetes need
+ * not have such records. ES_ENOTFOUND, and the errors of es_resolve(). Process only. */
 es_err esi_addresses_of_host(const char *host, struct esi_addresses *out, int64_t deadline_ns);
 
 /* Parses a numeric address without a port. Returns false if `host` is not one. */

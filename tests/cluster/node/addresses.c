@@ -3,6 +3,7 @@
  * network. */
 #include "../signal_capture.h"
 #include "cluster/epmd/server.h"
+#include "cluster/node/address.h"
 
 enum { PORT = 4370, PEER_PORT = 4371 };
 
@@ -62,6 +63,39 @@ SHORT_STORY(a_node_calls_each_address_of_a_name)
         EXPECT(es_accept(listener, NULL, in_ms(1000)) >= 0);
         es_close(listener);
     }
+}
+
+SHORT_STORY(a_node_calls_the_address_in_the_name_of_a_pod_that_has_no_record)
+{
+    static const char *const hosts[] = {"127.0.0.3", "[::1]"};
+    static const char *const names[] = {"shop@127-0-0-3.default.pod.cluster.local",
+                                        "shop@0--1.a-b.pod.example"};
+    join_with((es_join_options){.peer_port = PEER_PORT});
+    for (int i = 0; i < 2; i++) {
+        const es_address address = address_of(hosts[i], PEER_PORT);
+        const int listener = (int)es_listen(&address, NULL);
+        es_send(ES_AT(echo, atom_of(names[i])), hello);
+        EXPECT(es_accept(listener, NULL, in_ms(1000)) >= 0);
+        es_close(listener);
+    }
+}
+
+SHORT_STORY(no_other_name_stands_for_an_address)
+{
+    static const char *const hosts[] = {
+        "127-0-0-3",
+        "127-0-0-3.pod.cluster.local",
+        "127-0-0-3.default.pod.",
+        "127-0-0-3.default.pods.cluster.local",
+        "127-0-0-3.default.svc.cluster.local",
+        "127-0-3.default.pod.cluster.local",
+        "127-0-0-256.default.pod.cluster.local",
+        "shop-0.default.pod.cluster.local",
+        "0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-0-1.default.pod.cluster.local",
+    };
+    struct esi_addresses found;
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++)
+        EXPECT(esi_addresses_of_host(hosts[i], &found, in_ms(1000)) == ES_ENOTFOUND);
 }
 
 SHORT_STORY(listen_address_takes_the_place_of_the_name)
