@@ -97,6 +97,10 @@ const char *esi_application_omission(const es_application *application);
 /* The time limit for an orderly stop of all applications: ES_STOP_MS, or 30 s. */
 int64_t esi_application_stop_ms(void);
 
+/* Returns what is left of that limit, or of a shorter one of a supervisor that is stopping the caller. Process
+ * only. */
+int64_t esi_application_stop_left_ms(void);
+
 /* The main function of a master; `args` is {Name, Controller}. It casts {top_is_up, Name} to the controller,
  * waits for go_on, and casts {started, Name} when the start phases are over. If the start fails it ends with
  * the reason. On `stop` it stops the tree and ends with `shutdown`. When the top supervisor ends by itself,

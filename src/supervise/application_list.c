@@ -4,10 +4,15 @@
 
 #include <pthread.h>
 #include <string.h>
+#include <sys/param.h>
 #include "base/uninterrupted.h"
 #include "behaviour/closed.h"
 #include "behaviour/part.h"
+#include "platform/clock.h"
+#include "proc/node/ends.h"
 #include "proc/node/stages.h"
+#include "proc/schedule/schedule.h"
+#include "supervise/snapshot.h"
 
 /* Newest first. `lock` guards the list and its links. Each link lies in its application's module, which may
  * be closed. */
@@ -84,4 +89,13 @@ int64_t esi_application_stop_ms(void)
 {
     const int64_t limit_ms = esi_stop_limit_ms();
     return limit_ms == ES_INFINITY ? STOP_MS : limit_ms;
+}
+
+int64_t esi_application_stop_left_ms(void)
+{
+    const uint64_t begun_ns = esi_ends.stop_begun_ns;
+    const int64_t elapsed_ms = begun_ns ? (es_now_ns() - (int64_t)begun_ns) / ESI_NS_PER_MS : 0;
+    const int64_t left_ms = MAX(esi_application_stop_ms() - elapsed_ms, 0);
+    const uint64_t deadline_ns = esi_sup_stop_deadline_ns();
+    return deadline_ns == ESI_NO_DEADLINE ? left_ms : MIN(left_ms, esi_ms_until(deadline_ns));
 }

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include "base/uninterrupted.h"
+#include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/process/process.h"
 
@@ -129,6 +130,33 @@ es_pid esi_sup_find_unresponsive(void)
 es_pid esi_sup_find_unlimited(void)
 {
     return entry_find(entry_is_unlimited);
+}
+
+static uint64_t entry_stop_deadline_ns(es_pid supervisor, es_pid child)
+{
+    uint64_t deadline_ns = ESI_NO_DEADLINE;
+    const uint32_t before = esi_uninterrupted_lock(&table_lock);
+    const struct esi_map_node *node = esi_map_find(&supervisors, (struct esi_key){ADOPTED, supervisor.id});
+    if (!node)
+        node = esi_map_find(&supervisors, (struct esi_key){ROOT, supervisor.id});
+    const struct esi_sup_entry *entry = node ? ESI_CONTAINER_OF(node, struct esi_sup_entry, in_table) : NULL;
+    const bool is_stopping = entry && entry->stopping != ESI_STOPPING_NONE;
+    if (is_stopping && (entry->stopping_pid == child.id || entry->stopping_pid == 0))
+        deadline_ns = entry->stopping_deadline_ns;
+    esi_uninterrupted_unlock(&table_lock, before);
+    return deadline_ns;
+}
+
+uint64_t esi_sup_stop_deadline_ns(void)
+{
+    uint64_t earliest_ns = ESI_NO_DEADLINE;
+    es_info info;
+    for (es_pid child = es_self(); es_process_info(child, &info); child = info.parent) {
+        const uint64_t deadline_ns = entry_stop_deadline_ns(info.parent, child);
+        if (deadline_ns < earliest_ns)
+            earliest_ns = deadline_ns;
+    }
+    return earliest_ns;
 }
 
 static bool entry_is_innermost_stopping(const struct esi_sup_entry *entry)

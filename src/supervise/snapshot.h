@@ -32,6 +32,8 @@ struct esi_sup_entry {
     _Atomic(uint8_t) stopping; /* enum esi_stopping. relaxed: a hint that is read repeatedly */
     /* While it is stopping a child: the child's pid id and its id, an atom. 0: all children. relaxed, likewise */
     _Atomic(uint64_t) stopping_pid, stopping_id;
+    /* When it kills that child. relaxed: the child reads it after the exit signal, which is sent later */
+    _Atomic(uint64_t) stopping_deadline_ns;
 };
 
 /* Adds the calling supervisor to the table as a root, or changes its flags. */
@@ -54,6 +56,10 @@ es_pid esi_sup_find_unresponsive(void);
 
 /* The same for a supervisor that is ESI_STOPPING_UNLIMITED. */
 es_pid esi_sup_find_unlimited(void);
+
+/* Returns when a supervisor that is stopping the caller, or one of its ancestors, kills that child;
+ * ESI_NO_DEADLINE: none does. Process only. */
+uint64_t esi_sup_stop_deadline_ns(void);
 
 /* ---- for threads outside the runtime ---- */
 

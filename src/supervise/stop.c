@@ -11,6 +11,7 @@
 #include "proc/node/ends.h"
 #include "proc/node/node.h"
 #include "proc/process/memory.h"
+#include "proc/schedule/schedule.h"
 #include "supervise/spec.h"
 
 /* Waits until the process ends. False: the time is over. */
@@ -73,6 +74,9 @@ static void stop_publish(struct esi_supervisor *s, const es_child_spec *spec, co
     atomic_store_explicit(&s->entry.stopping_pid, child ? child->pid.id : 0, memory_order_relaxed);
     atomic_store_explicit(&s->entry.stopping_id, child && child->is_named ? esi_child_id(child).w : 0,
                           memory_order_relaxed);
+    const int64_t time_ms = esi_shutdown_ms_of(spec);
+    atomic_store_explicit(&s->entry.stopping_deadline_ns,
+                          esi_deadline_in_ms(time_ms == ES_BRUTAL_KILL ? 0 : time_ms), memory_order_relaxed);
     const bool is_unlimited = spec->shutdown_ms == ES_INFINITY && spec->type != ES_CHILD_SUPERVISOR;
     atomic_store_explicit(&s->entry.stopping, is_unlimited ? ESI_STOPPING_UNLIMITED : ESI_STOPPING_CHILD,
                           memory_order_relaxed);
