@@ -2,7 +2,8 @@
  * holds shards (cluster/elastic/rules/placement.h).
  *
  * The links between them are chosen at the start, and change once more at any time. Member 0 is the oldest. A
- * member decides from the seats of the others, which may be out of date. The model has one shard.
+ * member decides from the seats of the others, which may be out of date. The model has one shard. All
+ * members have been admitted: member_join.pml has the time before that.
  *
  * Proved: the members come to rest after a bounded number of changes. Then one is eligible, the eligible ones
  * all hear each other, and one of them has the shard.

@@ -15,6 +15,7 @@ models = {
   'lease': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'link': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7'],
   'marks': ['BUG=1', 'BUG=2', 'BUG=3'],
+  'member_join': ['BUG=1', 'BUG=2', 'BUG=3'],
   'member_state': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4'],
   'member_yield': ['BUG=1', 'BUG=2', 'BUG=3'],
   'members': ['BUG=1', 'BUG=2', 'BUG=3', 'BUG=4', 'BUG=5', 'BUG=6', 'BUG=7', 'BUG=8', 'BUG=9', 'BUG=10', 'BUG=11'],
