@@ -98,7 +98,8 @@ ES_API es_atom es_service_node(const char *service);
 /* Returns ES_OK if this node is ready for calls to `service`, an ES_SERVICE() or ES_ENTITIES(): for a
  * readiness probe. The node must have known a holder of each shard at some time. With a list, it is in
  * contact with a majority, and votes if it is listed. As an elastic member, it has a lease and reaches the
- * other holders; the failure of another member does not change that.
+ * other holders. After it has lost its lease in an outage of the database, it also waits until the shards can
+ * be claimed again. The failure of another member does not change that.
  *   ES_EBUSY    it is not ready, or cannot connect to its store: es_last_detail() returns the cause
  *   ES_ECLOSED  the service is not started on this node
  *

@@ -18,6 +18,7 @@ module_sources = files(
   'discover/discover.c',
   'discover/sources.c',
   'discover/srv.c',
+  'elastic/application.c',
   'elastic/elastic.c',
   'elastic/gossip.c',
   'elastic/report.c',

@@ -7,11 +7,13 @@
 #include <string.h>
 #include <sys/param.h>
 #include "base/assert.h"
+#include "cluster/elastic/application.h"
 #include "cluster/elastic/gossip.h"
 #include "cluster/elastic/report.h"
 #include "cluster/elastic/store_process.h"
 #include "cluster/service/common.h"
 #include "platform/clock.h"
+#include "supervise/application.h"
 
 ES_ATOMS(swapped, refused, failed, invalid);
 
@@ -33,6 +35,7 @@ struct esi_elastic *esi_elastic_new(const struct esi_service_config *config, int
     m->lease_ns = config->lease_ms * ESI_NS_PER_MS;
     m->id = esi_service_incarnation();
     esi_membership_init(&e->rules);
+    esi_elastic_application_init(e);
     return e;
 }
 
@@ -44,14 +47,20 @@ struct loaded {
     struct esi_seat seats[ESI_SEATS];
 };
 
-static es_err loaded_read_row(struct loaded *loaded, int shard_count, es_term term)
+static es_err elastic_read_row(struct esi_elastic *e, struct loaded *loaded, es_term term)
 {
+    const int shard_count = e->rules.member.shard_count;
     char key[ESI_MEMBER_KEY_BYTES];
     es_bin bytes;
     int64_t version;
     int row;
-    if (!es_match(term, ES_TUPLE(&row, &version, &bytes)) || row < 0 || row >= ESI_MEMBER_ROWS)
+    if (!es_match(term, ES_TUPLE(&row, &version, &bytes)) || row < 0 ||
+        row >= ESI_APPLICATION_ROW + ESI_SEATS)
         return es_fail(ES_EINVAL, "its store returned a row that was not requested");
+    if (row >= ESI_APPLICATION_ROW) {
+        esi_elastic_application_on_row(e, esi_member_row_shard(row), bytes);
+        return ES_OK;
+    }
     const bool is_valid = row == ESI_MAP_ROW ? esi_shard_map_decode(version, bytes, shard_count, &loaded->map)
                                              : esi_seat_decode(version, bytes, &loaded->seats[row]);
     if (is_valid)
@@ -72,7 +81,7 @@ static es_err elastic_on_loaded(struct esi_elastic *e, int64_t timeline, es_term
     struct loaded *loaded = es_alloc(sizeof *loaded);
     es_err error = ES_OK;
     for (es_term row; error == ES_OK && es_get_cons(rows, &row, &rows);)
-        error = loaded_read_row(loaded, shard_count, row);
+        error = elastic_read_row(e, loaded, row);
     if (error == ES_OK && loaded->map.shard_count != shard_count)
         error = es_fail(ES_EINVAL,
                         "its members have %d shards, not %d: set .shards = %d, or see docs/how-to/elastic.md",
@@ -179,6 +188,17 @@ static void elastic_update_intent(struct esi_elastic *e, int64_t now_ns)
     e->gossip.sent_published = e->published;
 }
 
+static void elastic_send_request(const struct esi_elastic *e)
+{
+    struct esi_application_request applications;
+    if (e->rules.request.kind == ESI_ASK_SWAP) {
+        esi_store_process_swap(e->store, &e->rules.request);
+        return;
+    }
+    esi_elastic_application_plan(e, &applications);
+    esi_store_process_load(e->store, &e->rules.request, &applications);
+}
+
 /* A node with `elastic_client` has no store, so it must never take a seat or make a request. */
 static void elastic_check(const struct esi_elastic *e) /* after each decision */
 {
@@ -196,12 +216,13 @@ static void elastic_check(const struct esi_elastic *e) /* after each decision */
 int64_t esi_elastic_decide(struct esi_elastic *e)
 {
     const int64_t now_ns = es_now_ns();
+    const int64_t application_ns = esi_elastic_application_poll(e, now_ns);
     elastic_update_intent(e, now_ns);
     struct esi_member_plan plan =
         esi_membership_decide(&e->rules, now_ns, (int64_t)(esi_clock_wall_ns() / 1000));
     elastic_check(e);
     if (plan.must_request)
-        esi_store_process_request(e->store, &e->rules.request);
+        elastic_send_request(e);
     if (plan.must_send)
         esi_gossip_send_status(e, now_ns);
     if (esi_elastic_is_client(e)) {
@@ -210,9 +231,17 @@ int64_t esi_elastic_decide(struct esi_elastic *e)
     }
     if (now_ns < e->other_mode.answered_ns)
         plan.next_ns = MIN(plan.next_ns, e->other_mode.answered_ns);
+    plan.next_ns = MIN(plan.next_ns, application_ns);
     esi_elastic_observe(e, now_ns);
     esi_assert(plan.next_ns > now_ns); /* or the process would spin */
     return plan.next_ns;
+}
+
+/* The other half is for the children that stop later. */
+void esi_elastic_allow_stay(struct esi_elastic *e, int64_t reserve_ms)
+{
+    const int64_t spare_ms = esi_application_stop_left_ms() - reserve_ms;
+    e->rules.member.intent.stay_until_ns = spare_ms > 0 ? es_deadline_in_ms(spare_ms / 2) : 0;
 }
 
 bool esi_elastic_is_leaving(const struct esi_elastic *e)

@@ -34,6 +34,11 @@ void esi_elastic_on_other_mode(struct esi_elastic *e, es_atom node);
 /* Returns when to decide again. */
 int64_t esi_elastic_decide(struct esi_elastic *e);
 
+/* Call it before a member rests or leaves by request. It then keeps its shards while no other could claim
+ * them, as .rules.member.is_staying shows. That takes at most half of the time that the caller's supervisors
+ * and ES_STOP_MS leave beyond `reserve_ms`, the time in which its shards stop. */
+void esi_elastic_allow_stay(struct esi_elastic *e, int64_t reserve_ms);
+
 /* Returns whether a member that must leave should still wait for that: it has a seat, and the store works. */
 bool esi_elastic_is_leaving(const struct esi_elastic *e);
 

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include "base/assert.h"
+#include "cluster/conn/connection_table.h"
 #include "cluster/conn/handshake.h"
 #include "cluster/signal/send.h"
 #include "cluster/signal/urgent.h"
@@ -155,10 +156,11 @@ static bool client_on_names(struct esi_elastic *e, es_term list, int64_t now_ns)
 
 /* ---- receiving ---- */
 
+/* A client that has disconnected is not dialed: it may have stopped, and otherwise asks again. */
 static void gossip_on_poll(struct esi_elastic *e, es_atom client, bool wants_names, int64_t now_ns)
 {
     const struct esi_member *m = &e->rules.member;
-    if (!e->rules.status.id)
+    if (!e->rules.status.id || !esi_conn_table_is_up(client))
         return;
     e->gossip.clients_until_ns = now_ns + m->lease_ns;
     gossip_send_status_to(e, client);

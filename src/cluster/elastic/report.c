@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include "base/assert.h"
+#include "cluster/elastic/application.h"
 #include "cluster/elastic/rules/placement.h"
 #include "platform/clock.h"
 
@@ -16,7 +17,17 @@ enum { REPEAT_LEASES = 12, TEXT_BYTES = 640 };
 
 /* ---- problems ---- */
 
-enum problem { NO_PROBLEM, OTHER_MODE, OTHER_SHARDS, SPLIT, NO_STORE, NO_SEAT, OUTRANKED, NO_MEMBER };
+enum problem {
+    NO_PROBLEM,
+    OTHER_MODE,
+    OTHER_SHARDS,
+    SPLIT,
+    NO_STORE,
+    NO_SEAT,
+    OTHER_APPLICATION,
+    OUTRANKED,
+    NO_MEMBER
+};
 
 static int report_seat_count(const struct esi_member *m)
 {
@@ -62,6 +73,8 @@ static enum problem problem_find(const struct esi_elastic *e, int64_t now_ns)
         return NO_STORE;
     if (m->phase == ESI_MEMBER_OUTSIDE && report_seat_count(m) == ESI_SEATS)
         return NO_SEAT;
+    if (esi_elastic_application_find_other(e) != ESI_NO_SEAT)
+        return OTHER_APPLICATION;
     return report_superior(m, now_ns) != ESI_NO_SEAT ? OUTRANKED : NO_PROBLEM;
 }
 
@@ -80,6 +93,17 @@ static void problem_describe_superior(const struct esi_member *m, int64_t now_ns
                  "this node holds no shards: the member %.100s uses the store, but the two cannot reach each "
                  "other. Check the network, the names, the cookie and the certificates",
                  name);
+}
+
+static void problem_describe_application(const struct esi_elastic *e, char *text, size_t size)
+{
+    const int seat = esi_elastic_application_find_other(e);
+    esi_assert(seat != ESI_NO_SEAT);
+    snprintf(text, size,
+             "the member %.100s belongs to the application %.60s, and this one to %.60s, but they share the "
+             "service and its data. Unless you are renaming the application, give each its own database",
+             e->rules.member.peers[seat].seat.name, es_atom_text(e->application.seats[seat].other),
+             es_atom_text(e->application.name));
 }
 
 static void problem_describe(const struct esi_elastic *e, enum problem problem, int64_t now_ns, char *text,
@@ -112,6 +136,9 @@ static void problem_describe(const struct esi_elastic *e, enum problem problem, 
                  "it has %d members, which is the limit: run this node with nodes = elastic_client",
                  ESI_SEATS);
         break;
+    case OTHER_APPLICATION:
+        problem_describe_application(e, text, size);
+        break;
     case OUTRANKED:
         problem_describe_superior(m, now_ns, text, size);
         break;
@@ -131,6 +158,25 @@ bool esi_elastic_problem(const struct esi_elastic *e, char *text, size_t size)
     return problem != NO_PROBLEM;
 }
 
+static bool report_has_settled_peer(const struct esi_member *m, int64_t now_ns)
+{
+    for (int seat = 0; seat < ESI_SEATS; seat++)
+        if (esi_view_has_contact(m, seat, now_ns) && (m->peers[seat].status.flags & ESI_MEMBER_SETTLED))
+            return true;
+    return false;
+}
+
+/* Returns whether an outage of the store has left shards without a holder, and they cannot be claimed yet. A
+ * member whose lease has survived does not count them. Otherwise one member that dies together with the
+ * database would take all others out of the load balancer. A client can only go by the statuses. */
+static bool report_awaits_claims(const struct esi_elastic *e, int64_t now_ns)
+{
+    const struct esi_member *m = &e->rules.member;
+    if (esi_elastic_is_client(e))
+        return m->unheld_count == m->shard_count && !report_has_settled_peer(m, now_ns);
+    return m->unheld_count > 0 && m->has_lacked_lease && now_ns < esi_view_settled_ns(m);
+}
+
 /* Returns why this node is not ready, or NULL. */
 static const char *report_unready_cause(const struct esi_elastic *e, int64_t now_ns)
 {
@@ -143,7 +189,12 @@ static const char *report_unready_cause(const struct esi_elastic *e, int64_t now
     } else if (m->is_outranked || !m->is_admitted) {
         return "this node waits to hear from the other members";
     }
-    return m->has_been_complete ? NULL : "not all shards have had a holder yet";
+    if (!m->has_been_complete)
+        return "not all shards have had a holder yet";
+    if (report_awaits_claims(e, now_ns))
+        return "shards have no holder, and can be claimed only 1.5 lease periods after the database has "
+               "returned";
+    return NULL;
 }
 
 bool esi_elastic_is_ready(const struct esi_elastic *e, char *text, size_t size)
@@ -180,7 +231,8 @@ static void report_log_problem(struct esi_elastic *e, int64_t now_ns)
     e->logged.problem_ns = now_ns + REPEAT_LEASES * e->rules.member.lease_ns;
     if (problem != NO_PROBLEM) {
         problem_describe(e, problem, now_ns, text, sizeof text);
-        ESI_ELASTIC_LOG(e, problem == OUTRANKED ? ES_LOG_WARNING : ES_LOG_ERROR, "%s", text);
+        const bool is_warning = problem == OUTRANKED || problem == OTHER_APPLICATION;
+        ESI_ELASTIC_LOG(e, is_warning ? ES_LOG_WARNING : ES_LOG_ERROR, "%s", text);
     } else if (before == NO_STORE || before == OUTRANKED) {
         ESI_ELASTIC_LOG(e, ES_LOG_NOTICE, "this node %s",
                         before == NO_STORE ? "reaches the store again" : "no longer yields");

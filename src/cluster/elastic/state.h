@@ -18,8 +18,8 @@ struct esi_elastic {
     const struct esi_service_config *config;
     es_pid store; /* ES_NO_PID for a client */
 
-    /* The service sets these before each decision, and .rules.member.intent but for its name and
-     * .is_prepared. */
+    /* The service sets these before each decision, and .rules.member.intent but for its name,
+     * .is_prepared, .is_starting and .stay_until_ns. */
     bool has_opened;  /* its entities' store has accepted this mode, or it has no such store */
     es_pid published; /* of an ES_SERVICE() */
 
@@ -37,6 +37,14 @@ struct esi_elastic {
         es_atom mismatch;         /* the last node with another number of shards, */
         int64_t mismatch_until_ns, mismatch_count;
     } gossip;
+    struct {          /* of application.c */
+        es_atom name; /* of this member's; .w 0: it has none */
+        int64_t starting_until_ns, poll_ns;
+        struct {
+            int64_t id;    /* of the member that the seat's last loaded row describes */
+            es_atom other; /* its application; .w 0: the same as here, or none */
+        } seats[ESI_SEATS];
+    } application;
     struct { /* of elastic.c */
         es_atom node;
         int64_t until_ns;

@@ -32,6 +32,7 @@ struct store_process {
     /* The arguments of one call of the store. */
     es_store_row rows[ESI_SEATS];
     es_store_extra extras[ESI_SEATS];
+    int numbers[ESI_SEATS]; /* of the rows */
     char keys[ESI_SEATS][ESI_MEMBER_KEY_BYTES];
     uint8_t bytes[ESI_MEMBER_ROW_BYTES_MAX];
 };
@@ -98,7 +99,8 @@ static void process_fail(struct store_process *p, es_atom tag, es_err error)
 static void process_set_row(struct store_process *p, size_t index, int row)
 {
     p->extras[index] = (es_store_extra){0};
-    p->rows[index] = (es_store_row){.shard = row,
+    p->numbers[index] = row;
+    p->rows[index] = (es_store_row){.shard = esi_member_row_shard(row),
                                     .key = esi_member_row_key(row, p->keys[index]),
                                     .extra = p->store->migrate ? &p->extras[index] : NULL};
 }
@@ -114,32 +116,70 @@ static es_err process_load_rows(struct store_process *p, size_t count, es_builde
             return error;
         for (; next < count && p->rows[next].result == ES_OK; next++) {
             const es_store_row *row = &p->rows[next];
-            es_build(builder,
-                     ES_TUPLE(row->shard, row->version, row->state.size ? row->state : es_bytes("", 0)));
+            es_build(builder, ES_TUPLE(p->numbers[next], row->version,
+                                       row->state.size ? row->state : es_bytes("", 0)));
         }
         if (next < count && (p->rows[next].result != ES_EFULL || next == first))
             return es_fail(ES_EPROTO, "the row %s is damaged in the database", p->keys[next]);
         for (size_t i = next; i < count; i++)
-            process_set_row(p, i, p->rows[i].shard);
+            process_set_row(p, i, p->numbers[i]);
     }
     return ES_OK;
 }
 
-/* A load of several rows need not be a snapshot. So the seats get a call of their own, after the map. */
-static es_err process_load_all(struct store_process *p, const uint8_t *seats, es_builder *builder)
+/* Loads the row `first_row` + seat for each of `seats`. */
+static es_err process_load_set(struct store_process *p, int first_row, es_bin seats, es_builder *builder)
 {
     size_t count = 0;
-    process_set_row(p, 0, ESI_MAP_ROW);
-    const es_err error = process_load_rows(p, 1, builder);
-    if (error != ES_OK)
-        return error;
+    esi_assert(seats.size == ESI_SEATS / 8);
     for (int seat = 0; seat < ESI_SEATS; seat++)
-        if (esi_set_has(seats, seat))
-            process_set_row(p, count++, seat);
+        if (esi_set_has(seats.data, seat))
+            process_set_row(p, count++, first_row + seat);
     return process_load_rows(p, count, builder);
 }
 
-static void process_load(struct store_process *p, const uint8_t *seats)
+/* If the store rejects the row, the next load shows that, and the member asks again. */
+static es_err process_write_application(struct store_process *p, int seat, es_bin bytes)
+{
+    const int64_t deadline_ns = es_deadline_in_ms(p->timeout_ms);
+    const es_store_row *stored = &p->rows[0];
+    process_set_row(p, 0, ESI_APPLICATION_ROW + seat);
+    const es_err error = p->store->load(p->connection, p->rows, 1, deadline_ns);
+    if (error != ES_OK || stored->result != ES_OK)
+        return error;
+    if (stored->state.size == bytes.size && memcmp(stored->state.data, bytes.data, bytes.size) == 0)
+        return ES_OK;
+    memcpy(p->bytes, bytes.data, bytes.size);
+    es_store_row row = {.shard = seat,
+                        .fence = esi_member_row_fence(p->bytes),
+                        .key = esi_member_row_key(ESI_APPLICATION_ROW + seat, p->keys[0]),
+                        .state = es_bytes(p->bytes, bytes.size),
+                        .version = stored->version};
+    return p->store->commit(p->connection, &row, 1, deadline_ns);
+}
+
+/* The arguments of esi_store_process_load(). */
+struct load {
+    es_bin seats, applications, own_bytes;
+    int own_seat;
+};
+
+/* A load of several rows need not be a snapshot. So the seats get a call of their own, after the map. A member
+ * writes its application before it reads the others, so that of two joiners at least one sees the other's. */
+static es_err process_load_all(struct store_process *p, const struct load *load, es_builder *builder)
+{
+    process_set_row(p, 0, ESI_MAP_ROW);
+    es_err error = process_load_rows(p, 1, builder);
+    if (error == ES_OK)
+        error = process_load_set(p, 0, load->seats, builder);
+    if (error == ES_OK && load->own_seat != ESI_NO_SEAT)
+        error = process_write_application(p, load->own_seat, load->own_bytes);
+    if (error == ES_OK)
+        error = process_load_set(p, ESI_APPLICATION_ROW, load->applications, builder);
+    return error;
+}
+
+static void process_load(struct store_process *p, const struct load *load)
 {
     es_err error = p->is_open ? ES_OK : connection_open(p);
     if (error != ES_OK) {
@@ -148,7 +188,7 @@ static void process_load(struct store_process *p, const uint8_t *seats)
     }
     es_builder *builder = es_builder_new();
     es_build_list(builder);
-    error = process_load_all(p, seats, builder);
+    error = process_load_all(p, load, builder);
     if (error != ES_OK) {
         process_fail(p, failed, error);
         es_builder_free(builder);
@@ -231,14 +271,17 @@ static void store_process_main(es_term start)
     for (;;) {
         es_term message;
         es_bin bytes;
+        struct load load;
         int64_t version;
         int row;
         bool must_raise;
         es_receive {
             es_case_when(ES_TUPLE(address, &bytes), bytes.size < sizeof p->address)
                 memcpy(p->address, bytes.data, bytes.size);
-            es_case_when(ES_TUPLE(es_am_load, &bytes), bytes.size == ESI_SEATS / 8)
-                process_load(p, bytes.data);
+            es_case_when(
+                ES_TUPLE(es_am_load, &load.seats, &load.applications, &load.own_seat, &load.own_bytes),
+                load.own_bytes.size <= sizeof p->bytes)
+                process_load(p, &load);
             es_case_when(ES_TUPLE(swap, &row, &version, &must_raise, &bytes), bytes.size <= sizeof p->bytes)
                 process_swap(p, row, version, must_raise, bytes);
             es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY))
@@ -274,13 +317,19 @@ es_err esi_store_process_start(const struct esi_service_config *config, const es
     return ES_OK;
 }
 
-void esi_store_process_request(es_pid process, const struct esi_member_request *request)
+void esi_store_process_load(es_pid process, const struct esi_member_request *request,
+                            const struct esi_application_request *applications)
 {
-    if (request->kind == ESI_ASK_LOAD)
-        ESI_RETRY(es_send(process, ES_TUPLE(es_am_load, es_bytes(request->seats, sizeof request->seats))));
-    else
-        ESI_RETRY(es_send(process, ES_TUPLE(swap, request->row, request->version, request->must_raise,
-                                            es_bytes(request->bytes, request->size))));
+    ESI_RETRY(es_send(process,
+                      ES_TUPLE(es_am_load, es_bytes(request->seats, sizeof request->seats),
+                               es_bytes(applications->seats, sizeof applications->seats),
+                               applications->own_seat, es_bytes(applications->bytes, applications->size))));
+}
+
+void esi_store_process_swap(es_pid process, const struct esi_member_request *request)
+{
+    ESI_RETRY(es_send(process, ES_TUPLE(swap, request->row, request->version, request->must_raise,
+                                        es_bytes(request->bytes, request->size))));
 }
 
 void esi_store_process_renew(es_pid process, const es_store *own_store)

@@ -81,6 +81,14 @@ void esi_service_member_handle(struct esi_service *s, es_term message, int64_t n
     }
 }
 
+void esi_service_member_allow_stay(struct esi_service *s)
+{
+    const int64_t hand_over_ms = s->about->spec->hand_over_at_stop ? esi_service_hand_over_ms(s) : 0;
+    const int64_t shutdown_ms = esi_service_shutdown_ms(s);
+    esi_elastic_allow_stay(s->elastic,
+                           hand_over_ms + (shutdown_ms > 0 ? shutdown_ms : ESI_SERVICE_SHUTDOWN_MS));
+}
+
 int64_t esi_service_member_decide(struct esi_service *s, int64_t now_ns)
 {
     struct esi_singleton *o = &s->singleton;

@@ -14,4 +14,7 @@ void esi_service_member_handle(struct esi_service *s, es_term message, int64_t n
 /* Sets the phase of `s->singleton`. Returns when to decide again. */
 int64_t esi_service_member_decide(struct esi_service *s, int64_t now_ns);
 
+/* The service stops or vacates by request: see esi_elastic_allow_stay(). */
+void esi_service_member_allow_stay(struct esi_service *s);
+
 #endif

@@ -3,6 +3,7 @@
 
 #include "behaviour/retry.h"
 #include "cluster/service/hand_over.h"
+#include "cluster/service/member.h"
 #include "cluster/service/report.h"
 #include "cluster/service/source.h"
 #include "proc/process/memory.h"
@@ -79,6 +80,7 @@ static void request_check(const struct esi_service *s, es_from from)
 
 static void request_vacate(struct esi_service *s, es_from from)
 {
+    esi_service_member_allow_stay(s);
     s->is_vacating = true;
     request_reply(from, ES_T(es_am_ok));
 }

@@ -276,6 +276,8 @@ static void service_terminate(void *self, es_term reason)
     if (esi_gen_self()->has_crashed || !esi_source_view(s, es_now_ns()).knows_holder)
         return;
     s->is_leaving = true;
+    if (s->elastic && es_is_none(s->failure))
+        esi_service_member_allow_stay(s);
     if (!s->elastic && es_is_none(s->failure)) /* otherwise the lease rests already */
         esi_lease_leave(&s->lease, s->about->spec->hand_over_at_stop);
     service_decide(s, es_now_ns());

@@ -19,8 +19,6 @@
 
 ES_ATOMS(not_done, unknown, moved, reload, due);
 
-enum { DEFAULT_SHUTDOWN_MS = 3000 };
-
 struct shard_host {
     struct esi_entities *service;
     struct esi_hosting *hosting;
@@ -76,7 +74,7 @@ static bool shard_has_lease(const struct shard_host *s)
 static int64_t shard_shutdown_ms(const struct shard_host *s)
 {
     const int64_t time_ms = atomic_load(&s->service->spec)->shutdown_ms;
-    return time_ms ? time_ms : DEFAULT_SHUTDOWN_MS;
+    return time_ms ? time_ms : ESI_ENTITIES_SHUTDOWN_MS;
 }
 
 static void shard_note_progress(const struct shard_host *s)

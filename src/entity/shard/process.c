@@ -412,17 +412,25 @@ static const char *entities_drain(struct entities *s, bool is_on)
     return NULL;
 }
 
+static void entities_allow_stay(const struct entities *s)
+{
+    const int64_t shutdown_ms = s->about->spec->shutdown_ms;
+    esi_elastic_allow_stay(s->holding.elastic, shutdown_ms > 0 ? shutdown_ms : ESI_ENTITIES_SHUTDOWN_MS);
+}
+
 /* A new OS process is about to replace this one. On one node no lease keeps the two apart, and the entities here
  * would answer with states that the new one has replaced. An elastic member leaves, and is a client from then
  * on. */
 static const char *entities_vacate(struct entities *s)
 {
-    if (s->holding.elastic)
+    if (s->holding.elastic) {
+        entities_allow_stay(s);
         s->must_leave = true;
-    else if (s->holding.leases.node_count || !s->has_writers)
+    } else if (s->holding.leases.node_count || !s->has_writers) {
         return entities_drain(s, true);
-    else
+    } else {
         s->is_drained = true;
+    }
     entities_decide(s);
     return NULL;
 }
@@ -504,6 +512,7 @@ static void entities_linger(struct entities *s)
         entities_serve_one(s, esi_ms_until(clients_ns));
 }
 
+/* The last decision notifies the other members, which would otherwise dial this node for a lease. */
 static void entities_leave(struct entities *s)
 {
     const uint64_t deadline_ns = esi_deadline_in_ms(ESI_ELASTIC_LEAVE_MS);
@@ -511,6 +520,8 @@ static void entities_leave(struct entities *s)
     entities_decide(s);
     while (s->is_working && esi_elastic_is_leaving(s->holding.elastic) && esi_ms_until(deadline_ns))
         entities_serve_one(s, esi_ms_until(deadline_ns));
+    if (s->is_working)
+        entities_decide(s);
 }
 
 /* The shard hosts limit the stop of the entities. This later limit is for one that does not respond. */
@@ -529,8 +540,12 @@ static void entities_terminate(void *self, es_term reason)
     (void)reason;
     if (esi_gen_self()->has_crashed || !s->is_working)
         return;
+    if (s->holding.elastic)
+        entities_allow_stay(s);
     s->is_stopping = true;
     entities_decide(s);
+    while (s->is_working && s->holding.elastic && s->holding.elastic->rules.member.is_staying)
+        entities_serve_one(s, LINGER_MS);
     const uint64_t begun_ns = esi_clock_now_ns();
     while (s->is_working && (s->holding.held || s->is_due) && entities_may_wait(s, begun_ns))
         entities_serve_one(s, LINGER_MS);

@@ -12,6 +12,7 @@ enum {
     ESI_SHARDS_MAX = 1024,
     ESI_WRITERS_MAX = ESI_STORE_CONNECTIONS_MAX,
     ESI_HOLDERS_MAX = 128,
+    ESI_ENTITIES_SHUTDOWN_MS = 3000, /* the default of es_entities_spec.shutdown_ms */
     ESI_CLOSE_SLOTS = 1 << 15
 };
 

@@ -208,6 +208,146 @@ TEST(test_a_joiner_that_hears_no_member_takes_no_shard)
     }
 }
 
+/* ---- joiners ---- */
+
+enum { STRANGER = 3, STRANGERS_END = 6, SURVEY_MS = 12 * LEASE_MS };
+
+/* They hear only each other. */
+static void strangers_start(void)
+{
+    for (int index = STRANGER; index < STRANGERS_END; index++) {
+        for (int old = A; old <= C; old++)
+            link_set_cut(index, old, true);
+        node_start(index);
+    }
+}
+
+static void pass_ms_without_strangers(int64_t time_ms)
+{
+    pass_ms(0);
+    for (int64_t passed_ms = 0; passed_ms < time_ms; passed_ms += STEP_MS) {
+        world_step();
+        for (int index = STRANGER; index < STRANGERS_END; index++)
+            assert_false(member_of(index)->is_admitted);
+    }
+}
+
+TEST(test_three_strangers_do_not_take_over_from_two_members_until_those_have_died)
+{
+    world_form(2, 6);
+    strangers_start();
+    pass_ms_without_strangers(SURVEY_MS + 3 * (int64_t)LEASE_MS);
+    assert_counts(3, 3, 0);
+    world.nodes[A].runs = world.nodes[B].runs = false;
+    pass_ms(9 * LEASE_MS / 4);
+    assert_true(is_balanced());
+}
+
+/* The map has no trace of the successor until the strangers have seen the old member leave. */
+TEST(test_strangers_do_not_take_over_when_the_member_that_they_know_is_replaced)
+{
+    world_form(1, 1);
+    strangers_start();
+    pass_ms_without_strangers(LEASE_MS);
+    node_start(B);
+    pass_ms_without_strangers(BEAT_MS);
+    member_of(A)->intent.must_leave = true;
+    pass_ms_without_strangers(2 * (int64_t)LEASE_MS);
+    assert_counts(0, 1, 0);
+}
+
+TEST(test_a_stranger_that_is_prepared_late_yields_to_a_member_that_has_come_meanwhile)
+{
+    world_begin(6, 1);
+    strangers_start();
+    for (int index = STRANGER; index < STRANGERS_END; index++)
+        member_of(index)->intent.is_prepared = false;
+    pass_ms(LEASE_MS);
+    node_start(A);
+    pass_ms(2 * (int64_t)BEAT_MS);
+    for (int index = STRANGER; index < STRANGERS_END; index++)
+        member_of(index)->intent.is_prepared = true;
+    pass_ms_without_strangers(3 * (int64_t)LEASE_MS);
+    assert_counts(6, 0, 0);
+}
+
+TEST(test_members_that_all_restart_after_a_kill_serve_again)
+{
+    world_form(3, 6);
+    for (int index = A; index <= C; index++)
+        node_start(index);
+    pass_ms(9 * LEASE_MS / 4);
+    assert_counts(2, 2, 2);
+}
+
+TEST(test_a_joiner_whose_application_starts_takes_shards_only_if_no_other_can)
+{
+    world_form(1, 6);
+    node_start(B);
+    member_of(B)->intent.is_starting = true;
+    pass_ms(LEASE_MS);
+    assert_counts(6, 0, 0);
+    member_of(A)->intent.must_leave = true;
+    pass_ms(BEAT_MS);
+    assert_counts(0, 6, 0);
+    node_start(C);
+    pass_ms(LEASE_MS);
+    assert_counts(0, 3, 3);
+}
+
+/* ---- a stop after a restart of the store ---- */
+
+/* The member has not noticed the restart yet. */
+static void member_stop_after_restart(int index, int64_t limit_ms)
+{
+    world.servers[0].timeline++;
+    member_of(index)->intent.must_leave = true;
+    member_of(index)->intent.stay_until_ns = world.now_ns + limit_ms * ESI_NS_PER_MS;
+}
+
+TEST(test_a_member_that_stops_keeps_its_shards_until_they_can_be_claimed)
+{
+    world_form(3, 6);
+    member_stop_after_restart(A, 10 * (int64_t)LEASE_MS);
+    pass_ms(3 * LEASE_MS / 2);
+    assert_counts(2, 2, 2);
+    pass_ms(BEAT_MS);
+    assert_counts(0, 3, 3);
+    assert_int_equal(member_of(A)->phase, ESI_MEMBER_OUTSIDE);
+}
+
+TEST(test_a_member_that_stops_keeps_its_shards_no_longer_than_its_limit)
+{
+    world_form(3, 6);
+    member_stop_after_restart(A, BEAT_MS + STEP_MS);
+    pass_ms(BEAT_MS);
+    assert_counts(2, 2, 2);
+    world_step();
+    assert_counts(0, 2, 2);
+}
+
+TEST(test_members_that_all_stop_do_not_wait_for_each_other)
+{
+    world_form(3, 6);
+    for (int index = A; index <= C; index++)
+        member_stop_after_restart(index, 10 * (int64_t)LEASE_MS);
+    pass_ms(BEAT_MS);
+    assert_counts(0, 0, 0);
+}
+
+TEST(test_a_member_that_stops_does_not_wait_for_its_next_beat)
+{
+    world_form(3, 6);
+    while (world.nodes[A].rules.renew_ns - world.now_ns < BEAT_MS / 2 * ESI_NS_PER_MS)
+        world_step();
+    member_of(A)->intent.must_leave = true;
+    member_of(A)->intent.stay_until_ns = INT64_MAX;
+    pass_ms(BEAT_MS / 5);
+    assert_counts(0, 3, 3);
+}
+
+/* ---- other causes to give up shards ---- */
+
 TEST(test_a_member_without_writers_yields_only_to_one_that_has_them)
 {
     world_form(2, 6);

@@ -20,6 +20,11 @@ static const uint8_t map_of_format_1[] = {
     0, 0, 0, 0, 0, 0, 0, 55,                        /* the id in seat 5 */
     0, 0, 0, 0, 0, 0, 0, 77,                        /* the id in seat 127 */
 };
+static const uint8_t application_of_format_1[] = {
+    1, 0, 0, 0, 0, 0, 0, 0, 3, /* format, fence */
+    1, 2, 3, 4, 5, 6, 7, 8,    /* id */
+    's', 'h', 'o', 'p',
+};
 /* clang-format on */
 
 static uint8_t bytes[ESI_MEMBER_ROW_BYTES_MAX];
@@ -57,6 +62,22 @@ TEST(test_a_map_of_format_1_is_read_and_written)
     assert_memory_equal(bytes, map_of_format_1, sizeof map_of_format_1);
 }
 
+TEST(test_an_application_of_format_1_is_read_and_written)
+{
+    enum { NAME_OFFSET = 17 };
+    struct esi_seat_application row;
+    for (size_t size = 0; size <= sizeof application_of_format_1; size++)
+        assert_int_equal(esi_seat_application_decode(es_bytes(application_of_format_1, size), &row),
+                         size >= NAME_OFFSET);
+    assert_int_equal(row.fence, 3);
+    assert_int_equal(row.id, 0x0102030405060708);
+    assert_string_equal(row.name, "shop");
+    assert_int_equal(esi_seat_application_encode(&row, bytes), sizeof application_of_format_1);
+    assert_memory_equal(bytes, application_of_format_1, sizeof application_of_format_1);
+    memset(bytes + NAME_OFFSET, 'a', ESI_SEAT_NAME_BYTES);
+    assert_false(esi_seat_application_decode(es_bytes(bytes, NAME_OFFSET + ESI_SEAT_NAME_BYTES), &row));
+}
+
 TEST(test_the_keys_are_those_of_format_1)
 {
     char key[ESI_MEMBER_KEY_BYTES];
@@ -64,6 +85,8 @@ TEST(test_the_keys_are_those_of_format_1)
     assert_string_equal(key, "seat007");
     esi_member_row_key(ESI_MAP_ROW, key);
     assert_string_equal(key, "map");
+    esi_member_row_key(ESI_APPLICATION_ROW + 127, key);
+    assert_string_equal(key, "application127");
 }
 
 TEST(test_the_largest_map_fits)
@@ -106,6 +129,7 @@ TEST(test_bytes_that_are_read_as_a_row_are_written_back_unchanged)
         uint8_t *input = malloc(size);
         struct esi_shard_map map;
         struct esi_seat seat;
+        struct esi_seat_application application;
         size_t written = 0;
         assert_non_null(input);
         for (size_t i = 0; i < size; i++)
@@ -114,6 +138,8 @@ TEST(test_bytes_that_are_read_as_a_row_are_written_back_unchanged)
             written = esi_shard_map_encode(&map, bytes);
         if (!is_map && esi_seat_decode(1, es_bytes(input, size), &seat))
             written = esi_seat_encode(&seat, bytes);
+        if (!written && esi_seat_application_decode(es_bytes(input, size), &application))
+            written = esi_seat_application_encode(&application, bytes);
         if (written) {
             assert_int_equal(written, size);
             assert_memory_equal(bytes, input, size);

@@ -46,8 +46,11 @@ static void minimal_lists_main(es_term args)
     esi_entities_main(&minimal_lists, args);
 }
 
+static bool allows_overlap;
+
 static void node_prepare(void)
 {
+    es_global_allow_overlap(allows_overlap);
     join();
     mode[0] = es_simulated_machine() > 0 ? ES_ELASTIC[0] : ES_ELASTIC_CLIENT[0];
 }
@@ -127,6 +130,13 @@ static void check_histories(const es_behaviour *service, long seeds, uint32_t fa
 TEST(test_histories_are_valid_under_all_faults)
 {
     check_histories(&lists, rounds(400), ES_FAULTS_ALL);
+}
+
+TEST(test_histories_are_valid_if_partitions_may_overlap)
+{
+    allows_overlap = true;
+    check_histories(&lists, rounds(400), ES_FAULTS_ALL);
+    allows_overlap = false;
 }
 
 TEST(test_histories_are_valid_in_a_store_with_five_functions)

@@ -97,7 +97,7 @@ class Upgrades(Members):
 
     def seat_count(self):
         """Each join adds to the order in a seat."""
-        return self.database.ask("SELECT max(get_byte(state, 27)) FROM engset_rows WHERE service = 'lists/members' AND key <> 'map'")
+        return self.database.ask("SELECT max(get_byte(state, 27)) FROM engset_rows WHERE service = 'lists/members' AND key LIKE 'seat%'")
 
     @lease.must_last
     def test_a_live_upgrade_keeps_the_seat_and_a_restart_leaves_it(self):
@@ -163,7 +163,7 @@ class Failover(Members):
         """The node a reaches the new server first, where it is still the owner."""
         standby = self.start_behind_poolers()
         self.await_balance('ab')
-        standby.await_answer("SELECT count(*) FROM engset_rows WHERE service = 'single/members' AND get_byte(state, 9) = 1 AND key <> 'map'", '2')
+        standby.await_answer("SELECT count(*) FROM engset_rows WHERE service = 'single/members' AND get_byte(state, 9) = 1 AND key LIKE 'seat%'", '2')
         standby.stop()
         self.drain('a')
         self.soon(lambda: self.shared.copy_node == ord('b'))

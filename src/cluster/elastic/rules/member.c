@@ -1,4 +1,24 @@
-/* member.c - joins, renews, evicts and swaps the map, by the rules of member.h. */
+/* member.c - joins, renews, evicts and swaps the map, by the rules I1 to I6 of member.h. They keep a shard
+ * from having two holders, whatever pauses, fails or arrives late.
+ *
+ * A killed member looks like a paused one, which may wake up and still serve from memory. So each member
+ * stops its own shards when its lease ends, and counts that lease from when it *sent* the renewal: the reply
+ * may have been delayed for any time (I1). The others count from when they *saw* that renewal, which is
+ * later, and wait half a lease more for drifting clocks. They evict by swapping the version that they have
+ * watched, so a renewal in between defeats the eviction (I4). After an outage of the database all seats look
+ * dead, and the first member to return would evict the others. So its watches start again.
+ *
+ * A swap that has failed may still commit later. If a member reopened a shard because the map still names it,
+ * its own late release could then give that shard to another. So a shard opens only by a new swap, which
+ * changes the version that the late one expects (I2). After an error the member cannot know what has
+ * committed, or whether it was evicted, and loads everything first (I5).
+ *
+ * A load of several rows is not a snapshot. If the seats were read before the map, a member that joined and
+ * claimed in between would look like a missing owner, and lose shards that it serves (I3).
+ *
+ * A promoted standby may lack the last claims, and show a shard as free that a member still serves. That
+ * member cannot renew on the old server, so its lease runs out. Nobody swaps the map of a new server before
+ * then (I6). A plain restart looks the same, which is why running shards continue during that wait. */
 #include "cluster/elastic/rules/member.h"
 
 #include <string.h>
@@ -428,11 +448,13 @@ static bool member_must_load_seat(const struct esi_member *m, int index, int64_t
            now_ns - peer->watched_since_ns >= peer->seat.lease_ms * ESI_NS_PER_MS * 3 / 8;
 }
 
+/* A member that waits for its admission loads all seats. Otherwise it could see the last holder that it knows
+ * leave, and not the successor. */
 static bool membership_request_load(struct esi_membership *s, int64_t now_ns)
 {
     const struct esi_member *m = &s->member;
-    const bool is_survey =
-        !m->is_connected || !m->has_surveyed || m->phase < ESI_MEMBER_SEATED || now_ns >= s->survey_ns;
+    const bool is_new = m->phase < ESI_MEMBER_SEATED || !m->has_surveyed || !m->is_admitted;
+    const bool is_survey = is_new || !m->is_connected || now_ns >= s->survey_ns;
     s->request.kind = ESI_ASK_LOAD;
     s->request.sent_ns = now_ns;
     memcpy(s->request.seats, s->stale, sizeof s->stale);
@@ -505,8 +527,9 @@ static bool membership_request_seat_change(struct esi_membership *s, int64_t now
         member_go(m, ESI_MEMBER_LEAVING);
     if (m->phase == ESI_MEMBER_LEAVING)
         return membership_request_own_seat(s, ESI_SEAT_LEFT, now_ns);
+    const bool is_urgent = !m->expires_ns || esi_placement_awaits_renewal(m);
     const bool is_due =
-        now_ns >= s->renew_ns || !m->expires_ns || m->peers[m->self].seat.is_eligible != m->is_eligible;
+        is_urgent || now_ns >= s->renew_ns || m->peers[m->self].seat.is_eligible != m->is_eligible;
     return is_due && membership_request_own_seat(s, ESI_SEAT_TAKEN, now_ns);
 }
 
@@ -649,9 +672,14 @@ static int64_t time_earlier(int64_t next_ns, int64_t time_ns, int64_t now_ns)
 static int64_t membership_next_ns(const struct esi_membership *s, int64_t now_ns)
 {
     const struct esi_member *m = &s->member;
-    const int64_t times_ns[] = {s->renew_ns,           s->load_ns,    s->send_ns,
-                                s->retry_ns,           s->contend_ns, m->expires_ns - member_beat_ns(m),
-                                esi_view_settled_ns(m)};
+    const int64_t times_ns[] = {s->renew_ns,
+                                s->load_ns,
+                                s->send_ns,
+                                s->retry_ns,
+                                s->contend_ns,
+                                m->expires_ns - member_beat_ns(m),
+                                esi_view_settled_ns(m),
+                                m->intent.stay_until_ns};
     int64_t next_ns = now_ns + member_beat_ns(m);
     for (size_t i = 0; i < sizeof times_ns / sizeof *times_ns; i++)
         next_ns = time_earlier(next_ns, times_ns[i], now_ns);
@@ -677,6 +705,10 @@ struct esi_member_plan esi_membership_decide(struct esi_membership *s, int64_t n
     struct esi_member *m = &s->member;
     struct esi_member_plan plan = {0};
     member_stop_lapsing_shards(m, now_ns);
+    if (!esi_view_has_lease(m, now_ns))
+        m->has_lacked_lease = true;
+    else if (esi_view_is_settled(m, now_ns))
+        m->has_lacked_lease = false;
     esi_view_update_shards(m, now_ns);
     esi_placement_decide(m, now_ns);
     esi_view_update_shards(m, now_ns);

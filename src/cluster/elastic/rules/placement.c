@@ -1,4 +1,25 @@
-/* placement.c - decides who is eligible, what its share is, and which shards it claims and releases. */
+/* placement.c - decides who is eligible, what its share is, and which shards it claims and releases. The
+ * rules P1 to P8 are in placement.h. A mistake here cannot give a shard two holders, but it can leave calls
+ * without a response.
+ *
+ * Leases come from the database, and calls go from node to node. A member can therefore hold shards that the
+ * others cannot reach. One side of a cut link must yield, and both sides must choose the same one without
+ * talking. So they compare their seats: who hears more, and then who is older (P3). A dead member is unheard
+ * too, and its seat may rank well. Only a seat that is still renewed proves a cut link. A drained member
+ * attracts no shards, so it must not win such a comparison (P5).
+ *
+ * New nodes may reach the database but not the cluster, for example with a wrong cookie. They hear each other,
+ * and may outnumber the old ones. If only numbers counted, the old ones would yield a service that works. So a
+ * joiner must first hear all that serve (P6). It cannot wait for a dead one forever, since it evicts that one.
+ * At a first start no seat is eligible, and no joiner waits.
+ *
+ * Entities may use a part of their application that starts after their service. A joiner that took shards
+ * immediately would crash calls that the old holder could have served (P7). Without another holder it must
+ * take them, since the rest of its start may call an entity.
+ *
+ * A shard serves nobody between its stop and the next claim. So shards move four at a time, and only to a
+ * member that asks for them (P2). After a restart of the database nobody may claim for 1.5 leases. A member
+ * learns of that restart only at its next request, so it renews once more before it stops its shards (P8). */
 #include "cluster/elastic/rules/placement.h"
 
 #include <string.h>
@@ -88,7 +109,7 @@ static bool seat_outranks(const struct esi_member *m, int index, int heard_count
     const struct esi_seat *seat = &m->peers[index].seat;
     if (!seat->is_eligible || !esi_view_is_unheard(m, index, now_ns))
         return false;
-    if (placement_abstains(m, now_ns)) /* no member yields to this one */
+    if (!m->is_admitted || placement_abstains(m, now_ns)) /* no member yields to this one */
         return true;
     if (seat->heard_count != heard_count)
         return seat->heard_count > heard_count;
@@ -115,12 +136,23 @@ static void placement_reset_renewals(struct esi_member *m, int64_t now_ns)
 int esi_placement_superior(const struct esi_member *m, int64_t now_ns)
 {
     const int heard_count = esi_view_heard_count(m, now_ns);
+    const bool needs_proof = m->is_admitted && !m->is_outranked;
     for (int seat = 0; seat < ESI_SEATS; seat++) {
-        const bool is_proven = m->is_outranked || m->peers[seat].unheard_renewals == ESI_UNHEARD_RENEWALS;
+        const bool is_proven = !needs_proof || m->peers[seat].unheard_renewals == ESI_UNHEARD_RENEWALS;
         if (is_proven && seat_outranks(m, seat, heard_count, now_ns))
             return seat;
     }
     return ESI_NO_SEAT;
+}
+
+static bool placement_awaits_application(const struct esi_member *m, int64_t now_ns)
+{
+    if (!m->intent.is_starting || m->has_been_eligible)
+        return false;
+    for (int seat = 0; seat < ESI_SEATS; seat++)
+        if (esi_view_hears(m, seat, now_ns) && (m->peers[seat].status.flags & ESI_MEMBER_ELIGIBLE))
+            return true;
+    return false;
 }
 
 static void placement_decide_eligibility(struct esi_member *m, int64_t now_ns)
@@ -135,7 +167,61 @@ static void placement_decide_eligibility(struct esi_member *m, int64_t now_ns)
     m->is_outranked = esi_placement_superior(m, now_ns) != ESI_NO_SEAT;
     if (m->intent.is_prepared && !m->is_outranked)
         m->is_admitted = true;
-    m->is_eligible = m->is_admitted && !m->is_outranked && !placement_abstains(m, now_ns);
+    const bool is_willing = !placement_abstains(m, now_ns) && !placement_awaits_application(m, now_ns);
+    m->is_eligible = m->is_admitted && !m->is_outranked && is_willing;
+    if (m->is_eligible)
+        m->has_been_eligible = true;
+}
+
+/* ---- staying ---- */
+
+static bool placement_has_open_shard(const struct esi_member *m)
+{
+    for (int shard = 0; shard < m->shard_count; shard++)
+        if (m->shards[shard].phase == ESI_SHARD_OPEN)
+            return true;
+    return false;
+}
+
+/* A member without a lease shows no eligibility, but may have it again when the store returns. */
+static bool placement_may_have_successor(const struct esi_member *m, int64_t now_ns)
+{
+    for (int seat = 0; seat < ESI_SEATS; seat++) {
+        const int64_t flags = m->peers[seat].status.flags;
+        if (esi_view_hears(m, seat, now_ns) &&
+            ((flags & ESI_MEMBER_ELIGIBLE) || !(flags & ESI_MEMBER_LEASED)))
+            return true;
+    }
+    return false;
+}
+
+static bool placement_has_renewed_at_rest(const struct esi_member *m)
+{
+    const int64_t sent_ns = m->expires_ns - m->lease_ns;
+    return sent_ns >= m->resting_since_ns;
+}
+
+bool esi_placement_awaits_renewal(const struct esi_member *m)
+{
+    return m->is_staying && !placement_has_renewed_at_rest(m);
+}
+
+static bool placement_must_stay(const struct esi_member *m, int64_t now_ns)
+{
+    if (!placement_rests(m) || now_ns >= m->intent.stay_until_ns || !placement_has_open_shard(m))
+        return false;
+    if (placement_has_renewed_at_rest(m) && esi_view_is_settled(m, now_ns))
+        return false;
+    return placement_may_have_successor(m, now_ns);
+}
+
+static void placement_decide_stay(struct esi_member *m, int64_t now_ns)
+{
+    if (!placement_rests(m))
+        m->resting_since_ns = 0;
+    else if (!m->resting_since_ns)
+        m->resting_since_ns = now_ns;
+    m->is_staying = placement_must_stay(m, now_ns);
 }
 
 /* ---- shares ---- */
@@ -218,22 +304,29 @@ static void placement_check(const struct esi_member *m) /* after each decision *
         if (shard->phase != ESI_SHARD_OPEN)
             continue;
         esi_assert(!shard->is_surplus);
-        esi_assert(!placement_rests(m));
+        esi_assert(!placement_rests(m) || m->is_staying);
     }
 }
 
 /* A shard that cannot be released yet serves better where it is. */
-void esi_placement_decide(struct esi_member *m, int64_t now_ns)
+static void placement_give_up_shards(struct esi_member *m, bool is_moving, int64_t now_ns)
 {
-    placement_decide_eligibility(m, now_ns);
-    m->share = placement_share(m, now_ns);
-    const bool is_moving = placement_follow_moves(m);
     const bool may_release = esi_view_is_settled(m, now_ns);
     if (placement_rests(m) || (may_release && !m->is_eligible))
         placement_stop_all(m);
     else if (may_release && !is_moving && !m->is_singleton &&
              placement_has_able(m, ESI_MEMBER_SHORT, 0, now_ns))
         placement_stop_surplus(m);
+}
+
+void esi_placement_decide(struct esi_member *m, int64_t now_ns)
+{
+    placement_decide_eligibility(m, now_ns);
+    placement_decide_stay(m, now_ns);
+    m->share = placement_share(m, now_ns);
+    const bool is_moving = placement_follow_moves(m);
+    if (!m->is_staying)
+        placement_give_up_shards(m, is_moving, now_ns);
     placement_check(m);
 }
 

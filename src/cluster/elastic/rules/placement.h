@@ -1,6 +1,6 @@
 /* cluster/elastic/rules/placement.h - decides which shards a member takes and gives up. No decision here is
- * needed for safety: member.h opens a shard only after a swap of the map. The model of P3 is
- * models/member_yield.pml.
+ * needed for safety: member.h opens a shard only after a swap of the map. The models of P3 and P6
+ * are models/member_yield.pml and models/member_join.pml.
  *
  * P1  A member is *able* if it is eligible, is heard, and may swap the map. Able members have equal shares,
  *     and the oldest get the remainder. A member claims free shards up to its share, and any shard that stays
@@ -8,11 +8,16 @@
  * P2  A member gives up its surplus, four shards at a time, while an able one is short. A singleton stays
  *     where it runs.
  * P3  Members rank by how many they hear, and then by age. A member yields all its shards while an eligible,
- *     better member renews unheard, four times in a row. A joiner does not wait for those renewals. So the
- *     eligible members all hear each other, and the best one never yields.
+ *     better member renews unheard, four times in a row. So the eligible members all hear each other, and
+ *     the best one never yields.
  * P4  A member whose writers have lacked the store for 4 s yields too, if one that has the store is able.
  * P5  A member that is drained, rests or yields by P4 ranks last. So it is outranked, and not ready, while it
- *     cannot reach an eligible one. */
+ *     cannot reach an eligible one.
+ * P6  A member that has never been admitted ranks last too, and does not wait for renewals. It is admitted
+ *     when it is prepared and hears all eligible members.
+ * P7  A joiner whose application is starting is not eligible while another member is.
+ * P8  A member that is to rest keeps its shards, for a limited time, until a new renewal has shown that
+ *     another member can claim them. */
 #ifndef CLUSTER_ELASTIC_RULES_PLACEMENT_H
 #define CLUSTER_ELASTIC_RULES_PLACEMENT_H
 
@@ -25,6 +30,9 @@ void esi_placement_on_renewal(struct esi_member *m, int seat, int64_t now_ns);
 
 /* Sets the eligibility and the share, and begins to stop the shards that this member gives up. */
 void esi_placement_decide(struct esi_member *m, int64_t now_ns);
+
+/* Returns whether this member is staying by P8, and still lacks that renewal. */
+bool esi_placement_awaits_renewal(const struct esi_member *m);
 
 /* Returns whether this member has less than its share. */
 bool esi_placement_is_short(const struct esi_member *m);

@@ -1,4 +1,4 @@
-/* rows.c - encodes and decodes the seats and the map. Numbers are big-endian. */
+/* rows.c - encodes and decodes the seats, the map and the applications. Numbers are big-endian. */
 #include "cluster/elastic/rules/rows.h"
 
 #include <stdio.h>
@@ -11,6 +11,8 @@ es_bin esi_member_row_key(int row, char text[ESI_MEMBER_KEY_BYTES])
 {
     if (row == ESI_MAP_ROW)
         snprintf(text, ESI_MEMBER_KEY_BYTES, "map");
+    else if (row >= ESI_APPLICATION_ROW)
+        snprintf(text, ESI_MEMBER_KEY_BYTES, "application%03u", (uint8_t)esi_member_row_shard(row));
     else
         snprintf(text, ESI_MEMBER_KEY_BYTES, "seat%03u", (uint8_t)row);
     return es_bytes(text, strlen(text));
@@ -68,6 +70,15 @@ size_t esi_shard_map_encode(const struct esi_shard_map *map, uint8_t bytes[ESI_M
     return (size_t)(at - bytes);
 }
 
+size_t esi_seat_application_encode(const struct esi_seat_application *application,
+                                   uint8_t bytes[ESI_MEMBER_ROW_BYTES_MAX])
+{
+    const size_t length = strlen(application->name);
+    uint8_t *at = number_put(header_put(bytes, application->fence), application->id, 8);
+    memcpy(at, application->name, length);
+    return (size_t)(at - bytes) + length;
+}
+
 /* ---- reading ---- */
 
 struct reader {
@@ -100,6 +111,15 @@ static int64_t reader_take_header(struct reader *r)
     return reader_take(r, 8, INT64_MIN, INT64_MAX);
 }
 
+/* Reads the rest as a string into `name`, which is zeroed. Returns whether the whole row is valid. */
+static bool reader_take_name(const struct reader *r, char name[ESI_SEAT_NAME_BYTES])
+{
+    if (r->has_failed || r->rest.size >= ESI_SEAT_NAME_BYTES)
+        return false;
+    memcpy(name, r->rest.data, r->rest.size);
+    return strlen(name) == r->rest.size && esi_utf8_is_valid(name, r->rest.size);
+}
+
 int64_t esi_member_row_fence(const uint8_t *bytes)
 {
     struct reader r = {.rest = es_bytes(bytes, FENCE_OFFSET + 8)};
@@ -119,10 +139,15 @@ bool esi_seat_decode(int64_t version, es_bin bytes, struct esi_seat *out)
     out->id = reader_take(&r, 8, 1, ESI_MEMBER_VALUE_MAX);
     out->order = reader_take(&r, 8, 1, ESI_MEMBER_VALUE_MAX);
     out->lease_ms = reader_take(&r, 4, 1, ESI_SEAT_LEASE_MAX_MS);
-    if (r.has_failed || r.rest.size == 0 || r.rest.size >= sizeof out->name)
-        return false;
-    memcpy(out->name, r.rest.data, r.rest.size);
-    return strlen(out->name) == r.rest.size && esi_utf8_is_valid(out->name, r.rest.size);
+    return r.rest.size > 0 && reader_take_name(&r, out->name);
+}
+
+bool esi_seat_application_decode(es_bin bytes, struct esi_seat_application *out)
+{
+    struct reader r = {.rest = bytes};
+    *out = (struct esi_seat_application){.fence = reader_take_header(&r)};
+    out->id = reader_take(&r, 8, 1, ESI_MEMBER_VALUE_MAX);
+    return reader_take_name(&r, out->name);
 }
 
 bool esi_shard_map_decode(int64_t version, es_bin bytes, int shard_count, struct esi_shard_map *out)

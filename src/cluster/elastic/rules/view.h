@@ -70,11 +70,13 @@ struct esi_member_peer {
 struct esi_member_intent {
     char name[ESI_SEAT_NAME_BYTES];
     bool is_prepared; /* it may become eligible. False does not end an eligibility */
+    bool is_starting; /* its application does not run yet */
     bool is_drained;  /* it gives its shards to others */
     bool is_resting;  /* it stops its shards, whether another can take them or not */
     bool must_leave;  /* it rests, and then empties its seat. Without a seat it only follows the statuses */
     bool is_impaired; /* its writers lack the store */
     int64_t state;    /* as in a status */
+    int64_t stay_until_ns; /* a rest may wait this long for the time when its shards can be claimed */
 };
 
 struct esi_member {
@@ -107,12 +109,16 @@ struct esi_member {
     int64_t claimed_after; /* the last number in the map that its last claim has replaced */
 
     /* Of placement.h. */
-    bool is_eligible, is_outranked, is_admitted;
+    bool is_eligible, is_outranked;
+    bool is_admitted;       /* at some time under this id, it was prepared and heard all eligible members */
+    bool has_been_eligible; /* under any id */
+    bool is_staying;        /* it is to rest, but keeps its shards for now */
     int share;
-    int64_t impaired_since_ns;
+    int64_t impaired_since_ns, resting_since_ns;
 
     int held_count, unheld_count; /* shards that are not closed here; those without a holder */
     bool has_been_complete;       /* each shard has had a holder at one time */
+    bool has_lacked_lease;        /* since it last could swap the map */
     int64_t lapses;               /* how often shards have stopped for lack of a renewal */
     int64_t eviction_count;
     struct esi_eviction {
