@@ -146,7 +146,7 @@ class Cluster:
         self.add_base_image()
 
     def add_base_image(self):
-        """Adds a shell with a few programs, and the names that the DNS of Kubernetes has for pods."""
+        """Adds a shell with a few programs. As in some clusters, the names of pods cannot be looked up."""
         root = self.test.root
         programs = {f'usr/bin/{name}': shutil.which(name) for name in ('ln', 'mkdir', 'sleep', 'tr')} | {'bin/sh': '/bin/sh'}
         libraries = [word for word in os_process.run('ldd', *programs.values()).stdout.split() if word[0] == '/' and word[-1] != ':']
@@ -154,7 +154,7 @@ class Cluster:
             (root / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(source, root / path)
         (root / 'etc').mkdir()
-        (root / 'etc/hosts').write_text(''.join(f'{each} {each.replace(".", "-")}.{NAMESPACE}.pod.cluster.local\n' for each in ADDRESSES))
+        (root / 'etc/hosts').write_text('127.0.0.1 localhost\n')
         (root / 'etc/nsswitch.conf').write_text('hosts: files\n')
         os_process.run('chmod', '-R', 'a+rX', root)
         (root / 'secret').symlink_to('/data/secret')

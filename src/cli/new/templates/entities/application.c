@@ -8,7 +8,8 @@ ES_ATOMS(nodes, elastic);
  * orders to the other nodes. Over 5 restarts in 10 s stop the node; a crashed request or order does not count. */
 ES_SUPERVISOR(root, .intensity = 5, .period_s = 10,
               ES_CHILDREN({.id = "webhooks", ES_START(webhooks, .name = "webhooks")},
-                          {.id = "orders", ES_START(orders)}, {.id = "report", ES_START(report)},
+                          {.id = "orders", ES_START(orders)},
+                          {.id = "report", ES_START(report), .shutdown_ms = ES_INFINITY},
                           {.id = "listener", ES_START(web, .name = "listener"), .shutdown_ms = ES_INFINITY}));
 
 static bool starts_with(const char *text, const char *start)
@@ -36,6 +37,9 @@ static es_err application_setup(void)
     es_setting_int("my_app", "report_ms", 1, INT32_MAX);
     es_must(application_choose_nodes());
     es_must(webhook_setup());
+    /* A broken connection between two nodes leaves the others connected. Global names, which this program does
+     * not use, could then differ between nodes. */
+    es_global_allow_overlap(true);
     json_object_seed(0);
     return es_contain("libjansson.so.4"); /* a fault in it crashes only its process */
 }

@@ -96,6 +96,8 @@ metadata:
   name: "my-app"
 spec:
   maxUnavailable: 1
+  # Without the database no pod is ready, and the budget would otherwise block each drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app: "my-app"}
 ---

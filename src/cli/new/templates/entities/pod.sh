@@ -5,8 +5,8 @@ set -eu
 command=${1:?"specify an engset subcommand, as in: pod services"}
 shift
 
-# The DNS of Kubernetes resolves 10-1-2-3.NAMESPACE.pod.cluster.local to 10.1.2.3. Such a name is valid before the
-# pod starts, and no cache can have an old address for it. One wildcard certificate covers all of them.
+# 10-1-2-3.NAMESPACE.pod.cluster.local stands for 10.1.2.3, also if the DNS has no record of it. Such a name is valid
+# before the pod starts, and no cache can have an old address for it. One wildcard certificate covers all of them.
 node="my_app@$(echo "$POD_IP" | tr .: --).$POD_NAMESPACE.pod.cluster.local"
 set -- "$@" --cookie-file /secret/cookie --certs /data/certs
 
