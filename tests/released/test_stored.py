@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import sqlite3
 import sys
+import tempfile
 
 import releases  # it sets the path of the next modules
 import nodes
@@ -14,7 +15,13 @@ import postgres
 import runner
 
 TODAY = releases.Engset.built(pathlib.Path(sys.argv[1]).resolve())
-SAMPLES = sorted(pathlib.Path(__file__).resolve().parent.glob('*/stored'))
+
+
+def samples_with(name):
+    """A release has samples only of the formats that it has added or changed."""
+    found = sorted(path.parent for path in pathlib.Path(__file__).resolve().parent.glob(f'*/stored/{name}'))
+    assert found, name
+    return found
 
 
 class Stored(nodes.NodeCase):
@@ -23,7 +30,6 @@ class Stored(nodes.NodeCase):
     def setUp(self):
         super().setUp()
         self.env |= TODAY.env
-        self.assertTrue(SAMPLES)
 
     def compile(self, source, *packages):
         flags = TODAY.flags(packages) or self.skipTest(f'one of {packages} is not built')
@@ -37,7 +43,7 @@ class Stored(nodes.NodeCase):
         self.assertNotIn('migration', done.stderr)  # none runs again, or counts as edited
 
     def test_entities_and_migrations_in_sqlite(self):
-        for samples in SAMPLES:
+        for samples in samples_with('sqlite.sql'):
             file = self.home / f'{samples.parent.name}.db'
             with contextlib.closing(sqlite3.connect(file)) as database:
                 database.executescript((samples / 'sqlite.sql').read_text())
@@ -46,23 +52,48 @@ class Stored(nodes.NodeCase):
     def test_entities_and_migrations_in_postgres(self):
         if not postgres.INITDB:
             self.skipTest('PostgreSQL is not installed')
-        for samples in SAMPLES:
+        for samples in samples_with('postgres.sql'):
             with postgres.Server() as server:
                 server.ask((samples / 'postgres.sql').read_text())
                 self.assert_whole(samples, 'engset-postgres', server.uri)
 
+    def test_the_seats_and_the_map_of_elastic_members(self):
+        if not postgres.INITDB:
+            self.skipTest('PostgreSQL is not installed')
+        for samples in samples_with('members.sql'):
+            with postgres.Server() as server:
+                server.ask((samples / 'members.sql').read_text())
+                program = self.compile(samples / 'members.c', 'engset-postgres')
+                done = os_process.run(program, 'read', server.uri, env=self.env)
+                self.assertEqual(done.stdout, '3 3 3 3 1\n')
+                for service in 'counters', 'single':
+                    self.assertIn(f'service {service}: the member nonode@nohost was evicted', done.stderr)
+
+    def run_directory(self, samples, *files):
+        """Starts a node in a release directory with these files, and the versions 1 to 4."""
+        directory = pathlib.Path(tempfile.mkdtemp(dir=self.home))
+        for version in '1234':
+            source = self.home / 'app.c'
+            source.write_text('#include <engset.h>\nES_SUPERVISOR(root, .intensity = 1);\n'
+                              f'ES_APPLICATION(app, .version = "{version}", .supervisor = &root);\n')
+            nodes.put_version(directory / version, self.compile(source, 'engset-module'))
+        for name in files:
+            shutil.copy(samples / name, directory)
+        node = self.spawn(self.ENGSET, 'run', directory, '--name', 'app')
+        node.soon(lambda: 'takes commands' in node.log())
+        return node
+
+    def test_the_trial_of_a_release_directory(self):
+        """The node was stopped while version 4 was on trial."""
+        for samples in samples_with('trial'):
+            node = self.run_directory(samples, 'record', 'trial')
+            self.assertIn('version 4 was still on trial when the node stopped', self.engset('status', 'app'))
+            node.stop()
+
     def test_the_record_of_a_release_directory(self):
         """Version 2 has been promoted, and version 3 rolled back."""
-        for samples in SAMPLES:
-            directory = self.home / samples.parent.name
-            for version in '123':
-                source = self.home / 'app.c'
-                source.write_text('#include <engset.h>\nES_SUPERVISOR(root, .intensity = 1);\n'
-                                  f'ES_APPLICATION(app, .version = "{version}", .supervisor = &root);\n')
-                nodes.put_version(directory / version, self.compile(source, 'engset-module'))
-            shutil.copy(samples / 'record', directory)
-            node = self.spawn(self.ENGSET, 'run', directory, '--name', 'app')
-            node.soon(lambda: 'takes commands' in node.log())
+        for samples in samples_with('record'):
+            node = self.run_directory(samples, 'record')
             self.assertIn('the known good version is 2', self.engset('status', 'app'))
             self.assertIn('rolled back', self.engset('upgrade', 'app', 3, status=1))
             node.stop()
