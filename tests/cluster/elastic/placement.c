@@ -47,6 +47,28 @@ TEST(test_many_members_balance_in_four_leases_and_then_cost_little)
     assert_in_range(world.load_count, 1, count * BEATS * 11 / 10);
 }
 
+/* Returns the statuses that one departure adds to those of the renewals, for each pair of members. */
+static double departure_cost(int count)
+{
+    world_form(count, 64);
+    world.status_count = 0;
+    member_of(A)->intent.must_leave = true;
+    pass_ms(LEASE_MS);
+    assert_true(is_balanced());
+    const int64_t with_departure = world.status_count;
+    world.status_count = 0;
+    pass_ms(LEASE_MS);
+    const int64_t added = with_departure - world.status_count;
+    print_message("one of %d members has left: %lld statuses\n", count, (long long)added);
+    return (double)added / (count * (count - 1));
+}
+
+TEST(test_the_statuses_for_a_departure_grow_at_most_with_the_square_of_the_members)
+{
+    const double small = departure_cost(8);
+    assert_true(departure_cost(32) <= small);
+}
+
 TEST(test_a_node_beyond_the_last_seat_waits_for_a_seat_of_the_dead)
 {
     world_begin(4, 1);

@@ -46,7 +46,7 @@ static struct world {
     int shard_count, node_count;
     bool lacks_timelines, may_split;
     uint64_t random;
-    int64_t load_count, commit_count;
+    int64_t load_count, commit_count, status_count;
     struct server servers[2];
     bool is_cut[NODES_MAX][NODES_MAX];
     struct node nodes[NODES_MAX];
@@ -249,6 +249,7 @@ static inline void node_deliver_status(int from)
         assert_true(esi_member_status_is_valid(&world.nodes[from].status));
         esi_membership_on_status(&node->rules, (uint64_t)from + 1, &world.nodes[from].status, world.now_ns);
         node->is_due = true;
+        world.status_count++;
     }
 }
 

@@ -1,5 +1,5 @@
-module_tests += ['elastic/entities', 'elastic/history', 'elastic/second_process', 'elastic/service']
-module_timeouts += {'elastic/entities': 3 * test_timeout, 'elastic/history': 3 * test_timeout}
+module_tests += ['elastic/disturbances', 'elastic/entities', 'elastic/history', 'elastic/second_process', 'elastic/service']
+module_timeouts += {'elastic/disturbances': 3 * test_timeout, 'elastic/entities': 3 * test_timeout, 'elastic/history': 3 * test_timeout}
 
 if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.found()
   # name: script, class, further suites
@@ -15,7 +15,11 @@ if get_option('b_sanitize') == 'none' and 'postgres' in store_deps and jansson.f
     'rollout': ['operate', 'Rollout', []],
     'two_processes': ['modes', 'SecondProcess', []],
     'modes': ['modes', 'Modes', []],
+    'from_sqlite': ['modes', 'FromSqlite', []],
     'released': ['modes', 'Released', ['long']],
+    'rolling': ['modes', 'Rolling', ['long']],
+    'departure': ['nodes', 'Departure', ['long']],
+    'real_history_overlap': ['nodes', 'HistoryWithOverlap', ['long']],
   }
   foreach name, row : elastic_tests
     test('entity/elastic/' + name, find_program('test_' + row[0] + '.py'), args: [meson.project_build_root(), row[1]],

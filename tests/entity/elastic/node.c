@@ -92,6 +92,9 @@ static void client(struct shared *shared)
 static es_answer driver_init(struct driver *self, es_term args)
 {
     (void)args;
+#ifdef WITH_OVERLAP
+    es_global_allow_overlap(true);
+#endif
     self->shared = shared_map();
     es_send(es_self(), tick);
     return es_ok();

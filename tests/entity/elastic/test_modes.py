@@ -2,17 +2,23 @@
 """test_modes.py BUILD - a database changes between the elastic mode and another, and a node in the wrong mode does not start.
 
 In the class Released the other mode runs on Engset 0.5.0. The test builds that from git. ES_RELEASED_PREFIX names an installation of
-it, with the libraries in lib/, to use instead."""
+it, with the libraries in lib/, to use instead. The class Rolling uses Engset 0.6.0, as tests/released/releases.py finds it."""
 import os
 import pathlib
 import shlex
+import shutil
 import sys
 
-from members import HERE, Members, main
+from members import HERE, PATIENCE_S, ROOT, Members, main
+import lease
 import os_process
+import runner
 import test_released
 from nodes import put_version
-from release_node import ENGSET
+from release_node import BUILD, ENGSET
+
+sys.path.append(str(ROOT / 'tests/released'))
+import releases
 
 TIMEOUT_MS = 3000
 ELASTIC_OFFSET = 10000
@@ -68,6 +74,31 @@ class Modes(Members):
         self.change_mode(ELASTIC_OFFSET)
         self.assertNotIn('{ok,', self.call('a', '{call, never_loaded, get, 3000}', 'service/lists/host'))
         self.soon(lambda: 'another store' in self.log())
+
+
+class FromSqlite(Members):
+    flags = ('-DWITH_BANK',)
+
+    def test_members_continue_with_the_rows_of_a_file_as_the_manual_says(self):
+        runner.need('sqlite3')
+        self.mode, self.address = '[]', 'carts.db'
+        self.join('a')
+        self.shared.pays = 1
+        self.start_calls('a', 1000 * PATIENCE_S)
+        self.soon(lambda: self.shared.paid > 10)  # so that services have format 2
+        self.stop_calls()
+        self.leave('a')
+        self.mode = 'elastic'
+        self.start_database()
+        self.join('a')
+        self.leave('a')
+        shutil.copy(ROOT / 'docs/how-to/format-2.sql', self.home)
+        self.follow('Create the objects of format 2')
+        self.follow('Move from SQLite to PostgreSQL')
+        self.assertEqual(self.database.ask("SELECT shards FROM engset_services WHERE service = 'left'"), '-10008')
+        self.join('ab')
+        self.check_history('b')
+        self.soon(lambda: self.call('b', 'sum') == '0')
 
 
 class SecondProcess(Members):
@@ -127,6 +158,43 @@ class Released(Modes):
         self.await_answers()
         self.stop_calls()
         self.check_history('b')
+
+
+class Rolling(Members):
+    """Today's nodes allow overlapping partitions, as the template does."""
+    flags = ('-DWITH_SERVICE', '-DWITH_OVERLAP')
+
+    def setUp(self):
+        super().setUp()
+        self.env.pop('LD_LIBRARY_PATH', None)
+        self.release = releases.Engset.installed(releases.install('0.6.0', BUILD))
+        module = self.home / 'released.so'
+        os_process.run('cc', '-o', module, HERE / 'node.c', '-DVERSION="released"', '-DWITH_SERVICE',
+                       *self.release.flags(['engset-module']), f'-Wl,-rpath,{self.release.libraries[0]}')
+        put_version(self.home / 'app/released', module)
+
+    def add(self, name, is_released):
+        self.version, self.ENGSET = ('released', str(self.release.command)) if is_released else (1, ENGSET)
+        self.join(name)
+        self.ENGSET = ENGSET
+        maps = pathlib.Path(f'/proc/{self.nodes[name].pid}/maps').read_text()
+        self.assertEqual(f'{self.release.libraries[0]}/libengset.so' in maps, is_released)
+        self.start_calls(name, 1000 * PATIENCE_S)
+
+    @lease.must_last
+    def test_an_update_from_the_release_and_back_fails_no_call(self):
+        self.start_database()
+        for name in 'abc':
+            self.add(name, is_released=True)
+        for old, new in zip('abcdef', 'defghi'):
+            self.add(new, is_released=new in 'ghi')
+            self.await_balance(sorted(self.nodes))
+            self.leave(old)
+        self.stop_calls()
+        self.check_history('i')
+        self.assert_no_call_failed()
+        self.assertEqual(self.shared.overlaps, 0)
+        self.assertNotRegex(self.log(), 'was evicted|belongs to the application')
 
 
 if __name__ == '__main__':

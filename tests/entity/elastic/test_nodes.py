@@ -7,6 +7,7 @@ import contextlib
 import itertools
 import os
 import random
+import re
 import signal
 import string
 import sys
@@ -14,6 +15,7 @@ import time
 
 from members import IS_LONG, PATIENCE_S, Members, main
 import lease
+import os_process
 import postgres
 import runner
 
@@ -218,6 +220,47 @@ class Twenty(Members):
         self.assert_no_call_failed()
 
 
+class Departure(Members):
+    """Counts the bytes that the other nodes send each other when one stops. The long lease makes renewals rare."""
+    flags = ('-DWITH_OVERLAP',)
+
+    def received(self):
+        """{addresses: bytes} of the nodes' sockets, other than those to the database."""
+        listing = os_process.run('ss', '-HOtinp', 'state', 'established', f'not dport = :{self.database.port}').stdout
+        pids = {str(node.pid) for node in self.nodes.values()}
+        found = re.findall(r'^\d+ +\d+ +(\S+ +\S+) .*pid=(\d+).* bytes_received:(\d+)', listing, re.M)
+        return {tuple(addresses.split()): int(size) for addresses, pid, size in found if pid in pids}
+
+    def await_rest(self):
+        """Returns the counters when a second has brought only the probes of the connections for votes."""
+        while True:
+            before = self.received()
+            time.sleep(1)
+            after = self.received()
+            if all(size - before.get(key, 0) <= 32 for key, size in after.items()):
+                return after
+
+    def measure(self, count):
+        names = ['abcdefgh'[number % 8] * (1 + number // 8) for number in range(count)]
+        self.join([name for name in names if name not in self.nodes], '--set', 'app.connections=1')
+        before = self.await_rest()
+        self.leave(names[0])
+        after = self.await_rest()
+        self.assertEqual(self.status(names[1], 'unheld'), 0)
+        size = sum(size - before.get(key, 0) for key, size in after.items())
+        print(f'one of {count} nodes has left: {size} bytes', flush=True)
+        return size
+
+    def test_the_traffic_grows_at_most_with_the_square_of_the_cluster(self):
+        runner.need('ss')
+        self.start_database()
+        self.join('a')  # only the first start on a database waits for 1.5 leases
+        self.leave('a')
+        self.lease_ms, self.env['ES_SCHEDULERS'] = 600000, '1'
+        small, large = self.measure(8), self.measure(32)
+        self.assertLessEqual(large / (31 * 30), 1.1 * small / (7 * 6))
+
+
 class History(Members):
     """The URI names two ports. The primary and its synchronous standby change places at each failover. The node z stays."""
     flags = ('-DWITH_BANK',)
@@ -291,6 +334,10 @@ class History(Members):
         print(f'{self.shared.paid} payments')
         self.assertGreater(self.shared.paid, 0)
         self.assertEqual(self.call('z', 'sum'), '0')
+
+
+class HistoryWithOverlap(History):
+    flags = (*History.flags, '-DWITH_OVERLAP')
 
 
 if __name__ == '__main__':

@@ -47,6 +47,16 @@ class Operate(Elastic):
         self.assertEqual([(node['state'], node['shards']) for node in carts['nodes']], [('active', 6), ('drained', 0)])
         self.assertEqual([node['name'] for node in carts['evicted']], ['c@127.0.0.1'])
 
+    def test_the_log_and_the_doctor_name_both_applications_on_one_database(self):
+        self.build(1, 'member.c', '-DSHARDS=6')
+        self.begin_elastic('a')
+        self.build(1, str(TESTS / 'entity/elastic/renamed.c'))
+        self.run_release('app', '--name', 'b', '--set', f'renamed.database=<<"{self.database.uri}">>')
+        text = 'b@127.0.0.1 belongs to the application renamed, and this one to app'
+        self.soon(lambda: re.search(f'WRN .*service carts: the member {text}', self.log()))
+        self.await_text(text.replace(' ', r'\s+'), 'doctor', str(self.nodes['a'].pid), '--for', '500ms')
+        self.await_text(r'carts +running +2/2 .* a@\S+ \(3\), b@\S+ \(3\)', 'services', 'a')
+
     def test_entities_without_a_stored_state_change_their_shards_as_the_manual_says(self):
         self.build(1, 'member.c', '-DSHARDS=6')
         self.begin_elastic('a')
