@@ -82,6 +82,7 @@ module_sources = files(
   'rpc/spawn_request.c',
   'security/atom_quota.c',
   'security/cleartext.c',
+  'service/call_gate.c',
   'service/client.c',
   'service/common.c',
   'service/config.c',

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include "cluster/service/call_gate.h"
 #include "cluster/service/config.h"
 #include "cluster/service/route.h"
 #include "platform/clock.h"
@@ -109,6 +110,17 @@ static enum end route_await_end(es_ref monitor, int64_t timeout_ms)
     return end;
 }
 
+/* ES_EBUSY: the request was not sent. */
+static es_err route_request(const struct route *r, es_pid pid, es_term label, es_term request, es_term *out)
+{
+    if (pid.node && !esi_call_gate_enter())
+        return ES_EBUSY;
+    const es_err error = esi_try_call_as(label, es_lend(pid), request, esi_ms_until(r->deadline_ns), out);
+    if (pid.node)
+        esi_call_gate_leave();
+    return error;
+}
+
 /* ES_EBUSY: the request was not delivered. */
 static es_err route_call_once(struct route *r, es_term label, es_term request, es_term *out)
 {
@@ -120,7 +132,7 @@ static es_err route_call_once(struct route *r, es_term label, es_term request, e
     const es_ref monitor = es_monitor(pid);
     error = ES_EBUSY;
     if (route_is_confirmed(r, pid) && route_await_end(monitor, 0) == END_NOT_SEEN)
-        error = esi_try_call_as(label, es_lend(pid), request, esi_ms_until(r->deadline_ns), &answer);
+        error = route_request(r, pid, label, request, &answer);
     if (error == ES_ECLOSED && es_is(answer, es_am_noproc) &&
         route_await_end(monitor, route_left_ms(r, ANSWER_MS)) == END_NOT_NOPROC)
         error = ES_EBUSY;

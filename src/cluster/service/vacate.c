@@ -4,6 +4,7 @@
 #include <engset/build.h>
 #include <engset/process.h>
 #include <engset/server.h>
+#include "cluster/service/call_gate.h"
 #include "cluster/service/roster.h"
 #include "platform/clock.h"
 #include "proc/process/kin.h"
@@ -12,6 +13,9 @@ ES_ATOMS(status, drain, vacate, leave, stop_ms, kind, entities, lease_ms, is_dra
          membership, is_leaving);
 
 enum { ANSWER_MS = 5000, POLL_MS = 10 };
+
+/* New calls wait meanwhile, so this is well below the usual timeout of a call. */
+enum { OWN_CALLS_MS = 2000 };
 
 /* Returns whether the answer is {ok, pattern}. */
 static bool vacate_ask(es_pid service, es_literal request, es_literal pattern)
@@ -111,6 +115,7 @@ es_term esi_services_vacate(void)
     }
     for (es_term rest = drained; es_match(rest, ES_CONS(ES_TUPLE(&service, ES_ANY), &rest));)
         vacate_end_calls(service);
+    esi_call_gate_close(OWN_CALLS_MS);
     return drained;
 }
 

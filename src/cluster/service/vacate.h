@@ -7,8 +7,9 @@
 /* Drains this node of all entities, and of each service with .hand_over_at_stop, if another node can take
  * over. An elastic member leaves its service.
  * Waits until they have moved, or their time for that is over. From then on the entities take no calls
- * of other nodes, until this node has left its cluster. Returns a list of what it has drained, which the caller
- * owns. */
+ * of other nodes, until this node has left its cluster. This node's own calls to services and entities of other
+ * nodes get 2 s to end, and new ones wait until it has joined again. Returns a list of what it has drained,
+ * which the caller owns. */
 es_term esi_services_vacate(void);
 
 /* Undoes that: the node keeps its name after all. */

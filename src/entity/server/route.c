@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include "base/uninterrupted.h"
 #include "cluster/conn/setup.h"
+#include "cluster/service/call_gate.h"
 #include "cluster/signal/send.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
@@ -493,8 +494,10 @@ static es_err call_anywhere(const struct call *call, es_term *out)
         bool may_leave = false;
         es_err error = call_here(call, &may_leave, out);
         const es_atom holder = may_leave ? esi_route_holder(call->to.service, call->to.shard) : (es_atom){0};
-        if (holder.w)
+        if (holder.w && esi_call_gate_enter()) {
             error = call_there(call, holder, out);
+            esi_call_gate_leave();
+        }
         if (error != ES_ENOTFOUND)
             return error;
         if (call->is_relayed && call->to.directory->is_stopping)

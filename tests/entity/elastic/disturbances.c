@@ -5,7 +5,7 @@
 #include "cluster/service/vacate.h"
 #include "fleet.h"
 
-enum { SHARDS = 24, KEYS = 100, CALL_MS = 2 * L, RESETS = 100 };
+enum { SHARDS = 24, KEYS = 100, CALL_MS = 2 * L, RESETS = 100, NAP_MS = 100 };
 
 /* Of w->values. */
 enum { LOSSES, OTHER_LOSSES, WARNINGS, SLOW_START_MS, CHILD_STEP };
@@ -27,8 +27,16 @@ static es_answer child_init(int *unused, es_term args)
     return es_ok();
 }
 
+static es_answer job_call(int *unused, es_term request, es_from from)
+{
+    (void)unused, (void)request, (void)from;
+    es_sleep(NAP_MS);
+    return es_reply(es_am_ok);
+}
+
 ES_SERVER(child, int, .init = child_init);
-ES_SERVER(job, int, .init = NULL);
+ES_SERVER(job, int, .call = job_call);
+ES_ENTITIES(naps, .server = &job, .shards = 4, .settings = "fleet", .store = &fleet_store);
 ES_SERVER(list_server, list, .call = list_call, .state = ES_STATE(list));
 ES_ENTITIES(lists, .server = &list_server, .stored_version = 1, .shards = SHARDS, .settings = "fleet",
             .store = &fleet_store);
@@ -145,6 +153,51 @@ SCRIPT(a_stop_logs_no_warning_on_another_node, 8)
     es_sleep(3 * (int64_t)L);
     require_no_failure();
     REQUIRE(w->values[WARNINGS], ==, 0);
+}
+
+/* ---- a new name ---- */
+
+static void calls_slowly(es_term key)
+{
+    for (;;) {
+        if (es_match(key, 0))
+            es_ask(ES_SERVICE_NAME("single"), es_am_ok, CALL_MS, ES_ANY);
+        else
+            es_ask(ES_ENTITY("naps", key), es_am_ok, CALL_MS, ES_ANY);
+        w->call_count++;
+    }
+}
+
+/* These are the steps of `engset upgrade --restart`. A caller that is killed must not delay them. */
+static void renames(void)
+{
+    const es_pid killed = es_spawn(calls_slowly, 1);
+    for (int key = 0; key < 8; key++)
+        es_spawn_link(calls_slowly, key);
+    es_sleep(L + NAP_MS / 2);
+    es_send_exit(killed, es_am_kill);
+    const int64_t begin_ms = now_ms();
+    es_drop(esi_services_vacate());
+    REQUIRE(now_ms() - begin_ms, <, L / 2);
+    REQUIRE(es_node_leave(1000), ==, ES_OK);
+    this_pod()->name++;
+    joins();
+}
+
+static void starts_naps(void)
+{
+    es_start(&naps, 0);
+}
+
+SCRIPT(a_node_that_gives_up_its_name_loses_none_of_its_own_calls, 2)
+{
+    begin_with(2);
+    on(1, starts_naps, 0);
+    on(2, starts_naps, 0);
+    es_sleep(2 * (int64_t)L);
+    on(2, renames, 0);
+    const int64_t count = w->call_count;
+    WITHIN(L, w->call_count > count + 40);
 }
 
 /* ---- applications ---- */
