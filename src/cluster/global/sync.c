@@ -11,6 +11,7 @@
 #include <engset/send.h>
 #include <engset/spawn.h>
 #include "base/assert.h"
+#include "base/uninterrupted.h"
 #include "behaviour/retry.h"
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/writer.h"
@@ -395,7 +396,9 @@ static _Atomic(bool) allows_overlap;
 
 void es_global_allow_overlap(bool is_allowed)
 {
+    const uint32_t before = esi_uninterrupted_begin();
     allows_overlap = is_allowed;
+    esi_uninterrupted_end(before);
 }
 
 static void overlap_reset(void)

@@ -156,13 +156,16 @@ SCRIPT(a_successor_that_cannot_start_returns_the_state, 2)
 static void vacates(void)
 {
     es_drop(esi_services_vacate());
+    REQUIRE(w->values[COPY_POD], ==, 2);
+    REQUIRE(es_node_leave(1000), ==, ES_OK);
+    this_pod()->name++;
+    joins();
 }
 
 SCRIPT(the_copy_moves_before_its_node_gives_up_its_name, 2)
 {
     begin_with(2);
     on(1, vacates, 0);
-    REQUIRE(w->values[COPY_POD], ==, 2);
     REQUIRE(ticket_on(1), ==, 2);
 }
 
