@@ -9,7 +9,7 @@ from report import Rows, cells_of, peers_of, savina_ratios
 
 RATE = ': requests per CPU second'
 PLAINTEXT = 'plaintext, 1 core'
-QUERIES = ('one query', '20 queries', '100 rows', '20 updates')
+DATABASE_US = ": PostgreSQL's CPU µs per request"
 # The worst row is shown too.
 SHOWN = {
     PLAINTEXT: 'serve an HTTP request (CPU time, one core)',
@@ -56,6 +56,20 @@ def http_results(tables: list[str]) -> dict[str, Result]:
     return results
 
 
+def ratios_with_database(tables: list[str]) -> list[float]:
+    """For each workload with queries, Go's processor time over that of the guarded build. Both include PostgreSQL's."""
+    servers = http_results(tables)
+    ratios = []
+    for table in tables:
+        headings, _rule, *rows = cells_of(table)
+        for label, *cells in rows:
+            if label.endswith(DATABASE_US):
+                database_ns = {heading.split()[0]: 1e3 * value_of(cell) for heading, cell in zip(headings[1:], cells) if 'ratio' not in heading}
+                server = servers[label.removesuffix(DATABASE_US)]
+                ratios.append((server.peers['Go'] + database_ns['Go']) / (server.guarded + database_ns['guarded']))
+    return ratios
+
+
 def row_of(label: str, result: Result) -> str:
     peers = ', '.join(f'{peer} {rounded(result.peers[peer], result.unit)}' for peer in sorted(result.peers, key=result.peers.__getitem__))
     return f'| {label} | {rounded(result.plain, result.unit)} | {rounded(result.guarded, result.unit)} | {peers or "-"} |'
@@ -82,7 +96,7 @@ def speed_table(rows: Rows, http_tables: list[str], stamp: str) -> str:
 def claim(rows: Rows, http_tables: list[str]) -> str:
     """Speaks of the guarded build, which a new project uses."""
     ratios = {name: result.peers['Go'] / result.guarded for name, result in http_results(http_tables).items()}
-    with_database = [ratios[name] for name in QUERIES]
+    with_database = ratios_with_database(http_tables)
     spawn = rounded(value_of(rows['spawn_seq']['guarded']), 'ns_per_op')
     return (f"With memory checks on, a process starts in {spawn}. HTTP runs at {ratios[PLAINTEXT]:.1f} times Go's rate, "
-            f'or {min(with_database):.1f} to {max(with_database):.1f} times with PostgreSQL.')
+            f'or {min(with_database):.1f} to {max(with_database):.1f} times counting PostgreSQL.')

@@ -63,7 +63,8 @@ case $1 in --main) title=HTTP ;; --bodies) title='Bodies and connections' ;; --s
 printf '## %s\\n\\n| | Engset | guarded | Go 1.2.3 | ratio to Go |\\n|---|---:|---:|---:|---:|\\n' "$title"
 row() { echo "| $1: requests per CPU second | 100,000 | $2 | 40,000 | 2.50 |"; }
 [ "$1" = --sql ] || row 'plaintext, 1 core' 80,000
-[ "$1" != --sql ] || { row 'one query' 20,000; row '20 queries' 12,000; row '100 rows' 36,000; row '20 updates' 20,000; }
+query() { row "$1" "$2"; echo "| $1: PostgreSQL's CPU µs per request | 40 | 50 | 45 | 1.13 |"; }
+[ "$1" != --sql ] || { query 'one query' 20,000; query '20 queries' 12,000; query '100 rows' 36,000; query '20 updates' 25,000; }
 """
 CANNED_KV = """#!/bin/sh
 printf '## kv and Redis\\n\\n| | Engset | Redis 7.0 | ratio to Redis |\\n|---|---:|---:|---:|\\n| GET | 2.00 µs | 3.00 µs | 1.50 |\\n'
@@ -209,7 +210,7 @@ def test_one_run_writes_every_table_with_one_stamp(root, temp):
     assert re.findall(r'commit ([0-9a-f]{7,})', page) == [head] and 'Abacus' in page and 'Erlang/OTP 7, Go 1.2.3, Tokio 1.1' in page, page
     assert cells_after(page, '`broadcast`') == ['100 ns', '200 ns', '300 ns', '300 ns', '300 ns', '3.00', '1.50'], page
     assert cells_after(page, '| GET |') == ['2.00 µs', '3.00 µs', '1.50'], page
-    assert "starts in 200 ns. HTTP runs at 2.0 times Go's rate, or 0.3 to 0.9 times with PostgreSQL." in readme, readme
+    assert "starts in 200 ns. HTTP runs at 2.0 times Go's rate, or 0.5 to 0.9 times counting PostgreSQL." in readme, readme
     assert cells_after(readme, 'one PostgreSQL query') == ['10.0 µs', '50.0 µs', 'Go 25.0 µs'], readme
     assert 'the guarded build is 1.50 times as fast' in readme and readme.count('our worst') == 1, readme
     assert {'ping-pong', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp / 'bench/chart.svg')
