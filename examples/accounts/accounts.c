@@ -2,7 +2,6 @@
  *
  * A client sends lines: `balance ACCOUNT`, and `add ACCOUNT AMOUNT ID`. See README.md. */
 #include <engset.h>
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -74,10 +73,7 @@ static void teller_ask(const char *name, es_term request)
 
 static bool parse_number(const char *word, int64_t *out)
 {
-    char *end;
-    errno = 0;
-    *out = strtoll(word, &end, 10);
-    return errno == 0 && *end == '\0';
+    return es_bin_to_int64(es_bytes(word, strlen(word)), out);
 }
 
 static es_answer teller_line(char *unused, es_bin bytes)

@@ -73,10 +73,7 @@ bool api_string(es_http *request, const char *path, size_t min, size_t max, cons
 
 bool api_integer(es_http *request, const char *what, const char *text, int64_t max, int64_t *out)
 {
-    char *end;
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    const bool is_integer = errno == 0 && end != text && !*end;
+    const bool is_integer = es_bin_to_int64(es_bytes(text, strlen(text)), out);
     if (!is_integer || *out < 0 || *out > max)
         return api_reject(request, 422, "%s must be an integer from 0 to %lld", what, (long long)max);
     return true;

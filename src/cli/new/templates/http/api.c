@@ -65,10 +65,7 @@ bool api_field(es_http *request, const char *path, json_type type, json_t **out)
 
 bool api_integer(es_http *request, const char *what, const char *text, int64_t *out)
 {
-    char *end;
-    errno = 0;
-    *out = strtoll(text, &end, 10);
-    if (errno != 0 || end == text || *end)
+    if (!es_bin_to_int64(es_bytes(text, strlen(text)), out))
         return api_reject(request, 400, "%s must be an integer", what);
     return true;
 }
