@@ -138,6 +138,8 @@ static void problem_describe(const struct esi_elastic *e, enum problem problem, 
         break;
     case OTHER_APPLICATION:
         problem_describe_application(e, text, size);
+        if (report_superior(m, now_ns) != ESI_NO_SEAT)
+            snprintf(text + strlen(text), size - strlen(text), ". Also, a member is unreachable");
         break;
     case OUTRANKED:
         problem_describe_superior(m, now_ns, text, size);

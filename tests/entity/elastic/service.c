@@ -95,6 +95,15 @@ SCRIPT(the_copy_moves_with_its_state_only_when_its_node_drains_or_stops, 4)
     REQUIRE(ticket_on(4), ==, 4);
 }
 
+SCRIPT(so_it_does_if_its_node_loses_the_store_as_it_stops, 3)
+{
+    begin_with(3);
+    w->pods[1].lacks_store = true;
+    on(1, stops, 0);
+    WITHIN(4 * (int64_t)L, w->values[COPY_POD] != 1);
+    REQUIRE(ticket_on(3), ==, 2);
+}
+
 SCRIPT(a_lone_survivor_starts_the_copy_without_a_state, 3)
 {
     begin_with(3);

@@ -678,6 +678,7 @@ static int64_t membership_next_ns(const struct esi_membership *s, int64_t now_ns
                                 s->retry_ns,
                                 s->contend_ns,
                                 m->expires_ns - member_beat_ns(m),
+                                m->expires_ns - m->lease_ns / 2,
                                 esi_view_settled_ns(m),
                                 m->intent.stay_until_ns};
     int64_t next_ns = now_ns + member_beat_ns(m);

@@ -206,13 +206,19 @@ bool esi_placement_awaits_renewal(const struct esi_member *m)
     return m->is_staying && !placement_has_renewed_at_rest(m);
 }
 
+/* Half of the lease is left for a hand-over. The others have the store, so their claims do not wait for this member. */
+static bool placement_lacks_store_alone(const struct esi_member *m, int64_t now_ns)
+{
+    return now_ns >= m->expires_ns - m->lease_ns / 2 && placement_has_able(m, ESI_MEMBER_SETTLED, 0, now_ns);
+}
+
 static bool placement_must_stay(const struct esi_member *m, int64_t now_ns)
 {
     if (!placement_rests(m) || now_ns >= m->intent.stay_until_ns || !placement_has_open_shard(m))
         return false;
     if (placement_has_renewed_at_rest(m) && esi_view_is_settled(m, now_ns))
         return false;
-    return placement_may_have_successor(m, now_ns);
+    return placement_may_have_successor(m, now_ns) && !placement_lacks_store_alone(m, now_ns);
 }
 
 static void placement_decide_stay(struct esi_member *m, int64_t now_ns)
