@@ -231,6 +231,12 @@ class Prepared(Case):
             self.assertEqual(node.command('status').json.count('"sqlstate":""'), 1)
             self.assertEqual(self.prepared(node), [])
 
+    def test_so_it_does_if_the_server_adds_the_parameters_to_errors(self):
+        node, sql = self.start(address=self.address + '&options=-clog_parameter_max_length_on_error%3D64'), 'SELECT * FROM items WHERE id = $1'
+        self.warm(node, sql, 1)
+        self.script('ALTER TABLE items ADD note text')
+        self.assertEqual(node.rows(sql, 1), [{'id': 1, 'price': 0, 'note': None}])
+
     def test_inside_a_transaction_a_stale_statement_is_busy_once_for_the_whole_pool(self):
         node, lengths = self.start([(1, ITEMS + '; ALTER TABLE items ALTER price TYPE varchar(1)')], size=2), itertools.count(2)
 

@@ -14,6 +14,7 @@
 enum { FREQUENT_AT_USE = 5, BLOB_BITS = 64, NAME_BYTES = 40 };
 
 #define PARAMETER_CONTEXT "unnamed portal parameter $"
+#define LOGGING_CONTEXT   "unnamed portal with parameters" /* by log_parameter_max_length_on_error */
 
 struct execution {
     struct esi_pq_client *client;
@@ -51,6 +52,8 @@ static enum rejection rejection_of(const PGresult *error)
     const char *context = PQresultErrorField(error, PG_DIAG_CONTEXT);
     if (!state || !function)
         return REJECTION_NONE;
+    if (context && strncmp(context, LOGGING_CONTEXT, strlen(LOGGING_CONTEXT)) == 0)
+        context = NULL;
     if (context && strncmp(context, PARAMETER_CONTEXT, strlen(PARAMETER_CONTEXT)) != 0)
         return REJECTION_NONE;
     if (context) /* an internal error means that the parameter's type was dropped */
