@@ -38,13 +38,14 @@ static bool batch_await_idle(struct esi_connection *c, bool may_rest)
     const struct esi_process *self = esi_enter();
     struct esi_message *signal = esi_message_new_private(ESI_WHEN_IDLE_BYTES);
     const bool has_memory = signal != NULL;
+    const bool is_limited = self->flags & ESI_FLAG_LIMITED; /* its mailbox would fill during a rest */
     if (has_memory) {
         signal->term = esi_notification();
         signal->tag = esi_term_tag(signal->term);
         signal->kind = &kind;
         signal->to = self->id;
         c->awaits_idle = true;
-        esi_when_idle_send(signal, may_rest);
+        esi_when_idle_send(signal, may_rest && !is_limited);
     }
     esi_leave();
     return has_memory;

@@ -64,7 +64,7 @@ es_err esi_connection_check(const es_behaviour *server, bool is_encrypted)
     return ES_OK;
 }
 
-/* ---- canaries and trials ---- */
+/* ---- canaries ---- */
 
 struct esi_split_hooks esi_split_hooks;
 
@@ -336,8 +336,9 @@ static __attribute__((cold)) void connection_check_progress(struct esi_connectio
 
 /* ---- a client that leaves during a pause ---- */
 
-/* An HTTP request runs to its end unless its route has chosen otherwise. */
-static __attribute__((noinline)) bool connection_is_abandoned(const struct esi_connection *c)
+/* An HTTP request runs to its end unless its route has chosen otherwise. A client that has half-closed may still read. */
+static __attribute__((noinline)) bool connection_is_abandoned(const struct esi_connection *c,
+                                                              bool has_sent_callback)
 {
     if (!esi_connection_has_socket(c))
         return false;
@@ -345,13 +346,14 @@ static __attribute__((noinline)) bool connection_is_abandoned(const struct esi_c
         return esi_connection_has_hung_up(c);
     if (c->is_http)
         return false;
-    return c->stops_with_client ? esi_connection_has_hung_up(c) : esi_connection_is_lost(c);
+    const bool is_writing = esi_connection_queued(c) > 0 || (has_sent_callback && c->has_written);
+    return c->stops_with_client && !is_writing ? esi_connection_has_hung_up(c) : esi_connection_is_lost(c);
 }
 
 /* A paused connection does not read, so no read reports that. */
-static inline void connection_check_client(struct esi_connection *c)
+static inline void connection_check_client(struct esi_connection *c, const struct esi_connection_calls *has)
 {
-    if (c->is_paused && c->descriptor->is_ended && !c->failure.w && connection_is_abandoned(c))
+    if (c->is_paused && c->descriptor->is_ended && !c->failure.w && connection_is_abandoned(c, has->sent))
         c->failure = closed;
 }
 
@@ -366,9 +368,9 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
     esi_notifier_watch(c->notifier, ESI_IN, watches && esi_connection_has_socket(c));
     c->is_held_back = reads && !connection_receive(c, gen, has);
     c->event = 0;
-    connection_check_client(c);
     esi_buffer_trim(&c->input);
     esi_connection_send(c);
+    connection_check_client(c, has);
     if (!has->sent || !connection_is_all_sent(c))
         return;
     c->is_held_back |= c->is_at_end && !c->is_closed; /* `closed` has waited for this call */
@@ -376,7 +378,7 @@ static void connection_turn(struct esi_connection *c, struct esi_gen *gen,
     c->event = 0;
     if (c->has_written)
         esi_connection_send(c);
-    connection_check_client(c);
+    connection_check_client(c, has);
 }
 
 /* Deferred output waits only while the server is paused, which means that it works on the next request. */
@@ -513,8 +515,10 @@ static es_next connection_handle(void *block, es_term message)
         if (!protocol && connection_protocol(c))
             gen = connection_change_server(gen, connection_protocol(c));
         connection_send_after_message(c, gen, is_call);
-        if (!c->is_http)
-            connection_check_client(c);
+        if (!c->is_http && c->is_paused) {
+            const struct esi_connection_calls has = connection_callbacks(gen->behaviour);
+            connection_check_client(c, &has);
+        }
     }
     c->was_congested |= connection_is_congested(c, gen);
     if (c->is_blocked && !c->failure.w)

@@ -47,6 +47,7 @@ static es_answer subscriber_info(session *self, es_term message)
 
 SESSION_SERVER(subscriber, .info = subscriber_info);
 ES_LISTENER(batching, .server = &subscriber, LOOPBACK, .batches_output = true);
+ES_LISTENER(limited, .server = &subscriber, LOOPBACK, .batches_output = true, .message_limit = 4);
 ES_LISTENER(prompt, .server = &subscriber, LOOPBACK);
 
 struct client {
@@ -145,6 +146,21 @@ SIMULATED_STORY(a_server_rests_after_a_message_but_not_after_a_call_and_can_be_k
     EXPECT_INT(handled_count, 1);
     es_send_exit(client.server, es_am_kill);
     EXPECT_READ(client.fd, "x");
+    es_send_exit(busy, es_am_kill);
+}
+
+SIMULATED_STORY(a_server_with_a_message_limit_does_not_rest, "")
+{
+    const struct client client = client_of(&limited);
+    handled_count = 0;
+    const es_pid busy = es_spawn(yields_for_ever);
+    const int64_t begin_ns = es_now_ns();
+    for (int i = 0; i < BURST; i++) {
+        es_send(client.server, "y");
+        while (handled_count <= i)
+            es_yield();
+    }
+    EXPECT_COMPARE(es_now_ns() - begin_ns, <, HOLD_NS);
     es_send_exit(busy, es_am_kill);
 }
 

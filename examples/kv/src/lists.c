@@ -1,7 +1,7 @@
 /* lists.c - the lists of LPUSH and BLPOP, and the connections that wait for their items.
  *
  * A push hands no item to a waiter, whose client may be leaving. It only wakes the oldest one, which takes the item
- * itself. Each waiter that stops waiting, for any reason, wakes the next if items remain. */
+ * itself. Each waiter that stops waiting wakes the next if items remain; after a kill, the next push does. */
 #include "kv.h"
 
 ES_ATOMS(waiters, last_position);

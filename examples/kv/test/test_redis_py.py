@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """test_redis_py.py BUILD - drives kv with redis-py."""
 import os
+import socket
 import sys
 
 from test_redis import PATIENCE_S, Case
@@ -44,6 +45,15 @@ class RedisPy(Case):
             self.assertTrue(first == 20 * [value, None])
             self.assertTrue(rest[::2] == 20 * [value])
             self.assertEqual(rest[1::2], [b'%d' % i for i in range(20)])
+
+    def test_a_client_that_half_closes_gets_a_large_answer_and_its_next_request_runs(self):
+        self.client.set('k', b'v' * 1000000)
+        address = self.client.connection_pool.connection_kwargs
+        with socket.create_connection((address['host'], address['port'])) as raw:
+            raw.sendall(b'*21\r\n$4\r\nMGET\r\n' + 20 * b'$1\r\nk\r\n' + b'*2\r\n$4\r\nECHO\r\n$3\r\nend\r\n')
+            raw.shutdown(socket.SHUT_WR)
+            answer = raw.makefile('rb').read()
+        self.assertEqual((answer.count(b'v'), answer[-5:]), (20000000, b'end\r\n'))
 
     def test_a_transaction_runs_up_to_its_limit_and_not_at_all_above(self):
         def run(count, value):
