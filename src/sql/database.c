@@ -2,6 +2,7 @@
  *
  *     call  describe                  {Address, FileId, Migrations}
  *     cast  {prepared, Migrations}    an upgrade has run these
+ *     cast  {resize, Size}            the version that runs now has another .size
  *     send  {read_migrations, Pid, Name, Serial}
  *                                     Pid gets {migrations, Name, Serial, {IsPostgres, Applied} or error}
  *
@@ -185,10 +186,24 @@ static void migrations_warn_of_edits(es_term migrations, es_term known)
 
 /* ---- the pool ---- */
 
+static int64_t pool_writers_max(int64_t size, bool is_sqlite)
+{
+    return is_sqlite ? (size + 1) / 2 : size;
+}
+
+static void pool_resize(const char *address, int64_t size)
+{
+    es_info self;
+    es_atom name;
+    const bool is_sqlite = esi_sql_driver_of(address) == &esi_sql_sqlite;
+    if (es_process_info(es_self(), &self) && esi_sql_pool_name(es_atom_text(self.name), &name) == ES_OK)
+        es_must(es_cast(name, ES_TUPLE(resize, size, pool_writers_max(size, is_sqlite))));
+}
+
 /* The pool of the process before this one may still wait for its workers. */
 static es_err pool_start(es_atom name, const es_sql_spec *spec, bool is_sqlite, es_term failure)
 {
-    const int size = spec->size ? spec->size : SIZE, writers_max = is_sqlite ? (size + 1) / 2 : size;
+    const int64_t size = spec->size ? spec->size : SIZE, writers_max = pool_writers_max(size, is_sqlite);
     const int64_t queue_limit = spec->queue_limit ? spec->queue_limit : QUEUE_LIMIT;
     es_atom pool_name;
     es_pid pool;
@@ -331,6 +346,11 @@ static es_answer database_call(database *self, es_term request, es_from from)
 static es_answer database_cast(database *self, es_term message)
 {
     es_term migrations;
+    int64_t size;
+    if (es_match(message, ES_TUPLE(resize, &size))) {
+        pool_resize(self->location.address, size > 0 ? size : SIZE);
+        return es_noreply();
+    }
     if (!es_match(message, ES_TUPLE(prepared, &migrations)))
         return es_unknown(message);
     es_drop(self->migrations);

@@ -45,6 +45,7 @@ typedef struct {
     es_atom database;
     int64_t size, queue_limit, writers_max;
     struct slot *slots;
+    int64_t slot_count; /* the highest size so far. A slot from `size` on only finishes its last request */
     struct esi_list idle, queues[2]; /* by `may_write` */
     int64_t busy_count, writer_count, waiting_count, overdue_count;
     struct esi_sql_shedder shedder;
@@ -79,7 +80,7 @@ static void pool_notice_saturation(pool *self)
     if (self->now_ns < self->next_notice_ns)
         return;
     self->next_notice_ns = self->now_ns + NS(SATURATED_MS);
-    for (const struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+    for (const struct slot *slot = self->slots; slot < self->slots + self->slot_count; slot++) {
         if (slot->request && (!oldest || slot->request->started_ns < oldest->started_ns))
             oldest = slot->request;
     }
@@ -288,6 +289,37 @@ static struct request *pool_next_request(const pool *self)
     return next;
 }
 
+/* The slot has no request. A worker may still owe its reply, so it stops by itself. */
+static void pool_put_back(pool *self, struct slot *slot)
+{
+    if (slot - self->slots < self->size) {
+        esi_list_push_front(&self->idle, &slot->in_idle);
+    } else if (!es_pid_is_none(slot->worker)) {
+        es_must(es_cast(slot->worker, es_am_stop));
+        slot->worker = ES_NO_PID;
+    }
+}
+
+static void pool_resize(pool *self, int64_t size, int64_t writers_max)
+{
+    if (size > self->slot_count) {
+        struct slot *slots = es_alloc((size_t)size * sizeof *slots);
+        for (int64_t i = 0; i < self->slot_count; i++)
+            slots[i] = self->slots[i];
+        es_free(self->slots);
+        self->slots = slots;
+        self->slot_count = size;
+    }
+    self->size = size;
+    self->writers_max = writers_max;
+    es_gauge_set(self->metrics.size, (double)size);
+    esi_list_init(&self->idle);
+    for (int64_t i = self->slot_count - 1; i >= 0; i--) {
+        if (!self->slots[i].request)
+            pool_put_back(self, &self->slots[i]);
+    }
+}
+
 static void pool_release(pool *self, struct slot *slot)
 {
     self->busy_count--;
@@ -295,7 +327,7 @@ static void pool_release(pool *self, struct slot *slot)
     self->overdue_count -= slot->request->is_overdue;
     request_free(slot->request);
     slot->request = NULL;
-    esi_list_push_front(&self->idle, &slot->in_idle);
+    pool_put_back(self, slot);
     self->widen_ns = self->now_ns + NS(RELAX_MS);
 }
 
@@ -346,7 +378,7 @@ static void pool_on_overdue(pool *self, const struct slot *slot, int64_t turn, e
 
 static void pool_on_read_only(const pool *self)
 {
-    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++)
+    for (struct slot *slot = self->slots; slot < self->slots + self->slot_count; slot++)
         slot->must_verify_role = true;
 }
 
@@ -361,7 +393,7 @@ static bool slot_has_missed_request(const struct slot *slot, es_term reason)
 
 static void pool_on_exit(pool *self, es_pid worker, es_term reason)
 {
-    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+    for (struct slot *slot = self->slots; slot < self->slots + self->slot_count; slot++) {
         if (!es_pid_equal(slot->worker, worker))
             continue;
         slot->worker = ES_NO_PID;
@@ -378,7 +410,7 @@ static void pool_on_exit(pool *self, es_pid worker, es_term reason)
 /* After a rollback the next query may wait in the worker's mailbox. */
 static void pool_on_caller_done(pool *self, es_pid caller, bool is_hanging)
 {
-    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+    for (struct slot *slot = self->slots; slot < self->slots + self->slot_count; slot++) {
         if (!slot->request || !es_pid_equal(slot->request->caller, caller))
             continue;
         if (is_hanging) {
@@ -444,13 +476,13 @@ static es_answer pool_call(pool *self, es_term message, es_from from)
 static es_answer pool_handle(pool *self, es_term message)
 {
     uint32_t index;
-    int64_t number;
+    int64_t number, writers_max;
     bool has_timed_out;
     es_term failure, from;
     es_bin sql;
     es_pid pid;
     self->now_ns = es_now_ns();
-    if (es_match(message, ES_TUPLE(es_am_idle, &index, &number, &has_timed_out)) && index < self->size)
+    if (es_match(message, ES_TUPLE(es_am_idle, &index, &number, &has_timed_out)) && index < self->slot_count)
         pool_on_idle(self, &self->slots[index], number, has_timed_out);
     else if (es_match(message, ES_TUPLE(es_am_rollback, &pid)))
         pool_on_caller_done(self, pid, false);
@@ -462,10 +494,12 @@ static es_answer pool_handle(pool *self, es_term message)
         pool_on_connected(self, failure);
     else if (es_match(message, ES_TUPLE(es_am_EXIT, &pid, &failure)))
         pool_on_exit(self, pid, failure);
-    else if (es_match(message, ES_TUPLE(overdue, &index, &number, &from)) && index < self->size)
+    else if (es_match(message, ES_TUPLE(overdue, &index, &number, &from)) && index < self->slot_count)
         pool_on_overdue(self, &self->slots[index], number, from);
     else if (es_match(message, ES_TUPLE(read_migrations, &pid, &number)))
         pool_on_read_migrations(self, pid, number);
+    else if (es_match(message, ES_TUPLE(resize, &number, &writers_max)))
+        pool_resize(self, number, writers_max);
     else if (es_is(message, read_only))
         pool_on_read_only(self);
     else if (es_is(message, es_am_tick))
@@ -476,20 +510,17 @@ static es_answer pool_handle(pool *self, es_term message)
 
 static es_answer pool_init(pool *self, es_term args)
 {
-    if (!es_match(args, ES_TUPLE(&self->database, &self->size, &self->queue_limit, &self->writers_max)))
+    int64_t size, writers_max;
+    if (!es_match(args, ES_TUPLE(&self->database, &size, &self->queue_limit, &writers_max)))
         return es_stop(es_am_badarg);
     es_trap_exit(true);
     es_doctor_expect("no_reply");
     self->metrics = esi_sql_metrics_of(es_atom_text(self->database));
-    es_gauge_set(self->metrics.size, (double)self->size);
-    self->slots = es_alloc((size_t)self->size * sizeof *self->slots);
-    esi_list_init(&self->idle);
+    pool_resize(self, size, writers_max);
     esi_list_init(&self->queues[0]);
     esi_list_init(&self->queues[1]);
-    for (struct slot *slot = self->slots; slot < self->slots + self->size; slot++) {
+    for (struct slot *slot = self->slots; slot < self->slots + self->slot_count; slot++)
         pool_spawn_worker(self, slot); /* its first query tries again */
-        esi_list_push_back(&self->idle, &slot->in_idle);
-    }
     pool_finish_event(self);
     return es_ok();
 }
@@ -499,11 +530,11 @@ static void pool_terminate(pool *self, es_term reason)
 {
     const int64_t deadline_ns = es_deadline_in_ms(SHUTDOWN_MS);
     (void)reason;
-    for (int64_t i = 0; i < self->size; i++) {
+    for (int64_t i = 0; i < self->slot_count; i++) {
         if (!es_pid_is_none(self->slots[i].worker))
             es_send_exit(self->slots[i].worker, es_am_shutdown);
     }
-    for (int64_t i = 0; i < self->size; i++) {
+    for (int64_t i = 0; i < self->slot_count; i++) {
         if (es_pid_is_none(self->slots[i].worker))
             continue;
         es_receive {

@@ -239,6 +239,8 @@ static es_answer worker_call(worker *self, es_term request, es_from from)
 static es_answer worker_cast(worker *self, es_term message)
 {
     es_term from, request;
+    if (es_is(message, es_am_stop))
+        return es_stop(es_am_normal);
     if (es_match(message, ES_TUPLE(query, &from, &request, &self->turn, &self->must_verify_role))) {
         if (worker_has_transaction(self)) /* I2 */
             worker_roll_back(self);

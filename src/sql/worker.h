@@ -7,6 +7,7 @@
  *     cast  {rollback, Caller}        its worker is free
  *     cast  {abandon, Caller}         it has got no reply, so its worker hangs
  *     cast  {idle, Slot, Turn, HasTimedOut}, {slow, Ms, Sql}, {connected, Detail | []}   from a worker
+ *     cast  {resize, Size, WritersMax}   from the database's process
  *     cast  read_only                 from a worker: the servers may have changed their roles
  *     send  {read_migrations, Pid, Serial}   from the release handler. Pid gets the reply of database.c, and
  *               an error before that if the pool knows that the database is unreachable
@@ -15,6 +16,7 @@
  *   to a worker
  *     cast  {query, From, Query, Turn, MustVerifyRole}   from the pool. Turn counts the slot's queries
  *     cast  {rollback, Caller}
+ *     cast  stop                      the pool has shrunk
  *   to the database's process, from a worker
  *     call  {connect, Deadline}       {Address, ResultBytesMax, FileId, IdleMs, HasCache}, or Detail
  *
@@ -25,7 +27,7 @@
 
 #include "sql/connection.h"
 
-ES_ATOMS(query, abandon, slow, connected, read_only, overdue, read_migrations);
+ES_ATOMS(query, abandon, slow, connected, read_only, overdue, read_migrations, resize);
 ES_ATOM(migrations_reply, "migrations");
 
 /* Its argument is {NameOfTheDatabase, Pool, Slot}. */
