@@ -17,6 +17,7 @@
 #include "port/edge.h"
 #include "port/nonblocking.h"
 #include "port/pause.h"
+#include "port/reserve.h"
 #include "port/socket.h"
 #include "port/stream.h"
 #include "proc/schedule/schedule.h"
@@ -250,9 +251,8 @@ static bool is_lack(int code)
 }
 
 /* Returns a descriptor, or -errno. */
-static int accept_now(int listener, es_address *peer)
+static int accept_any(int listener, es_address *peer)
 {
-    esi_spare_restore();
     for (;;) {
         peer->length = sizeof peer->storage;
         int fd = esi_os_accept4(listener, (struct sockaddr *)&peer->storage, &peer->length,
@@ -263,6 +263,16 @@ static int accept_now(int listener, es_address *peer)
         if (!is_of_one_connection(code))
             return -code;
     }
+}
+
+/* The same, but a free descriptor goes to the node's own needs first. */
+static int accept_now(int listener, es_address *peer)
+{
+    if (esi_fd_reserve_is_lent())
+        return -EMFILE;
+    esi_fd_reserve_refill();
+    esi_spare_restore();
+    return accept_any(listener, peer);
 }
 
 /* The same for a listener that may block. */
@@ -322,7 +332,7 @@ static es_err wait_for_descriptors(struct esi_process *self, struct esi_descript
 }
 
 static int64_t accept_one(struct esi_process *self, struct esi_descriptor *d, es_address *peer,
-                          int64_t deadline_ns)
+                          int64_t deadline_ns, bool uses_reserve)
 {
     const bool is_adopted = atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_ADOPTED_LISTENER;
     for (bool was_paused = false;;) {
@@ -330,6 +340,8 @@ static int64_t accept_one(struct esi_process *self, struct esi_descriptor *d, es
         uint64_t seen = esi_pause_look();
         int fd = is_adopted ? accept_adopted(d->fd, peer) : accept_now(d->fd, peer);
         es_err error;
+        if (fd == -EMFILE && uses_reserve && !is_adopted && esi_fd_reserve_admit(d->fd))
+            fd = accept_any(d->fd, peer);
         if (fd >= 0)
             return accept_own(self, fd, peer);
         if (is_lack(-fd))
@@ -345,7 +357,7 @@ static int64_t accept_one(struct esi_process *self, struct esi_descriptor *d, es
     }
 }
 
-int64_t es_accept(int listener, es_address *peer, int64_t deadline_ns)
+static int64_t accept_until(int listener, es_address *peer, int64_t deadline_ns, bool uses_reserve)
 {
     struct esi_process *self;
     es_address address = {.length = 0};
@@ -356,10 +368,20 @@ int64_t es_accept(int listener, es_address *peer, int64_t deadline_ns)
     const bool is_known = d && atomic_load_explicit(&d->tracking, memory_order_relaxed) == ESI_TRACKED &&
                           esi_kind_is_listener(atomic_load_explicit(&d->kind, memory_order_relaxed));
     error = is_known ? ES_OK : esi_adopt_listener(self, listener, &d);
-    const int64_t result = error == ES_OK ? accept_one(self, d, &address, deadline_ns) : error;
+    const int64_t result = error == ES_OK ? accept_one(self, d, &address, deadline_ns, uses_reserve) : error;
     esi_charge(self, 8);
     esi_leave();
     if (result >= 0 && peer)
         *peer = address;
     return result;
+}
+
+int64_t es_accept(int listener, es_address *peer, int64_t deadline_ns)
+{
+    return accept_until(listener, peer, deadline_ns, false);
+}
+
+int64_t esi_stream_accept_with_reserve(int listener, es_address *peer)
+{
+    return accept_until(listener, peer, ES_INFINITY, true);
 }

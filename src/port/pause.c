@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "platform/clock.h"
 #include "platform/os.h"
+#include "port/reserve.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -27,6 +28,7 @@ void esi_pause_closed(void)
 {
     if (!atomic_load_explicit(&is_anybody_there, memory_order_seq_cst))
         return;
+    esi_fd_reserve_refill();
     /* seq_cst: raised before the slots are read. Pairs with esi_pause(), which writes its slot and then reads
      * the count. */
     atomic_fetch_add_explicit(&closed_count, 1, memory_order_seq_cst);

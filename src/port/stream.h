@@ -106,6 +106,9 @@ int64_t esi_stream_try_read(struct esi_process *self, struct esi_descriptor *d, 
  * memory is left; with `was_paused` waiting connections are then closed, as by es_accept(). In the runtime. */
 int esi_stream_try_accept(struct esi_process *self, int listener, bool was_paused);
 
+/* As es_accept() without a deadline, for a listener at which operators arrive: reserve.h. */
+int64_t esi_stream_accept_with_reserve(int listener, es_address *peer);
+
 /* Faults if the caller of a public function may not write to all of `buffer`. Call outside the runtime. */
 void esi_stream_touch(void *buffer, size_t size);
 

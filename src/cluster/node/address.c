@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "platform/os.h"
 #include "proc/schedule/schedule.h"
+#include "port/stream.h"
 
 enum { PAUSE_MS = 100 };
 
@@ -110,7 +111,7 @@ es_err esi_addresses_of_host(const char *host, struct esi_addresses *out, int64_
 int64_t esi_accept(int listener, es_address *peer)
 {
     int64_t fd;
-    while ((fd = es_accept(listener, peer, ES_INFINITY)) < 0 && fd != ES_ECLOSED)
+    while ((fd = esi_stream_accept_with_reserve(listener, peer)) < 0 && fd != ES_ECLOSED)
         es_sleep(PAUSE_MS);
     return fd;
 }
