@@ -33,6 +33,8 @@ static size_t evict_cursor;
 static _Atomic(bool) needs_restart;
 static _Atomic(bool) are_waiters_checked;
 
+bool (*esi_left_locks_is_current_hook)(const void *address);
+
 /* The calls that have taken those locks. A name costs a search in the module's file. */
 static struct site {
     const void *return_address;
@@ -108,10 +110,12 @@ static void locks_add(struct esi_left_lock *left)
 {
     pthread_mutex_lock(&table_lock);
     size_t slot = locks_find(left->address);
-    if (slot < LOCKS_MAX)
+    if (slot < LOCKS_MAX) {
         left->crash_count = locks[slot].crash_count;
-    else
+        left->needs_restart = locks[slot].needs_restart;
+    } else {
         slot = locks_choose_slot();
+    }
     if (slot < LOCKS_MAX) {
         locks[slot] = *left;
         addresses[slot] = left->address;
@@ -323,6 +327,15 @@ static enum esi_lock_state lock_state(const struct esi_left_lock *left)
     return lock_may_be_held_by(left->address, left->kind, left->tid) ? ESI_LOCK_DEAD : ESI_LOCK_ALIVE;
 }
 
+/* Only another version than the current one has the lock, and needs it. A state may have kept its address, though. */
+static bool lock_is_of_other_version(const void *address)
+{
+    const struct esi_process *self = esi_worker_self()->current;
+    if (!esi_left_locks_is_current_hook || esi_left_locks_is_current_hook(address))
+        return false;
+    return !esi_left_locks_is_current_hook((const void *)(uintptr_t)self->function);
+}
+
 enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind kind,
                                         struct esi_left_lock *out)
 {
@@ -337,7 +350,8 @@ enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind 
     if (state == ESI_LOCK_DEAD) {
         esi_assert(lock_can_die(kind));
         left->crash_count++;
-        needs_restart = true;
+        left->needs_restart |= !lock_is_of_other_version(address);
+        needs_restart |= left->needs_restart;
         *out = *left;
         lock_wake_waiters(left);
     }
@@ -358,6 +372,19 @@ bool esi_exiting_process_holds(const pthread_mutex_t *mutex)
             return lock_may_be_held_by(mutex, ESI_LOCK_MUTEX, w->tid);
     }
     return false;
+}
+
+void esi_left_locks_excuse(uintptr_t start, uintptr_t end)
+{
+    bool has_other = false;
+    const uint32_t before = esi_uninterrupted_lock(&table_lock);
+    for (struct esi_left_lock *left = locks; left < locks + lock_count; left++) {
+        if ((uintptr_t)left->address - start < end - start)
+            left->needs_restart = false;
+        has_other |= left->needs_restart;
+    }
+    needs_restart = has_other;
+    esi_uninterrupted_unlock(&table_lock, before);
 }
 
 bool esi_left_locks_exist(void)
@@ -388,7 +415,7 @@ bool esi_dead_lock_next(size_t *cursor, struct esi_left_lock *out)
     bool is_found = false;
     pthread_mutex_lock(&table_lock);
     for (; *cursor < lock_count && !is_found; ++*cursor) {
-        is_found = locks[*cursor].crash_count > 0;
+        is_found = locks[*cursor].needs_restart;
         if (is_found)
             *out = locks[*cursor];
     }

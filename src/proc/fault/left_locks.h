@@ -22,6 +22,7 @@ struct esi_left_lock {
     pid_t tid;
     uint64_t holder;       /* the id of the process */
     int64_t crash_count;   /* of the processes that would have waited for it */
+    bool needs_restart;    /* one of those crashes concerns the current version */
     bool holder_continues; /* it has only lost the frames that took the lock */
     enum { ESI_NO_LIMIT, ESI_TIME_LIMIT, ESI_MEMORY_LIMIT } limit; /* that has killed the holder */
     /* Strings, since the holder's code may be unloaded. */
@@ -70,6 +71,12 @@ enum esi_lock_state esi_left_lock_check(const void *address, enum esi_lock_kind 
  * process, outside the runtime. */
 bool esi_exiting_process_holds(const pthread_mutex_t *mutex);
 
+/* False: the address lies in a loaded version that is not the current one. Set by upgrade/; any thread. */
+extern bool (*esi_left_locks_is_current_hook)(const void *address);
+
+/* The version from `start` to below `end` is no longer the current one, so its dead locks need no restart. Any thread. */
+void esi_left_locks_excuse(uintptr_t start, uintptr_t end);
+
 /* Has any process left a lock? Any thread. */
 bool esi_left_locks_exist(void);
 
@@ -77,7 +84,7 @@ bool esi_left_locks_exist(void);
  * Call from: a thread outside the runtime, as the next. */
 bool esi_left_lock_find(uintptr_t word, struct esi_left_lock *out);
 
-/* Copies the next lock from `*cursor` on, for which a process has crashed. False: there is none. Start with
+/* Copies the next lock from `*cursor` on, that needs a restart. False: there is none. Start with
  * 0. */
 bool esi_dead_lock_next(size_t *cursor, struct esi_left_lock *out);
 
