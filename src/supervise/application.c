@@ -13,8 +13,8 @@
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
-ES_ATOMS(already_loaded, env, set_env, runs, stop_all, of, not_running, give_up, start_failed, master_of,
-         renew, set_secret, is_secret, set_variable, misspelt);
+ES_ATOMS(stage, already_loaded, env, set_env, runs, stop_all, of, not_running, give_up, start_failed,
+         master_of, renew, set_secret, is_secret, set_variable, misspelt);
 
 /* ------------------------------------------------------------ requests to the controller */
 
@@ -139,6 +139,13 @@ es_pid esi_application_master_of(es_atom name)
     return master;
 }
 
+void esi_applications_stage(es_term changes, uintptr_t start, uintptr_t end)
+{
+    es_term answer = es_none();
+    ESI_RETRY(application_ask(ES_TUPLE(stage, changes, start, end), ES_INFINITY, &answer));
+    es_drop(answer);
+}
+
 void esi_applications_renew(void)
 {
     es_term answer = es_none();
@@ -177,8 +184,8 @@ es_err esi_application_read_in(const es_application *version, const char *name, 
                                struct esi_setting *out)
 {
     *out = (struct esi_setting){es_none(), es_none(), es_none()};
-    const es_err error =
-        application_ask(ES_TUPLE(env, application_atom_of(name), key), ES_INFINITY, &out->owner);
+    const es_err error = application_ask(ES_TUPLE(env, application_atom_of(name), key, (uintptr_t)version),
+                                         ES_INFINITY, &out->owner);
     if (error != ES_OK)
         return error;
     const bool is_found = es_match(out->owner, ES_TUPLE(es_am_ok, &out->value, &out->variable));

@@ -22,6 +22,11 @@ const es_application *esi_application_next_within(uintptr_t start, uintptr_t end
  * Waits for that. */
 void esi_applications_renew(void);
 
+/* Changes settings for the version from `start` to below `end`: its code sees them from now on, and all other code once
+ * it is the current one. `changes` is a map from {Name, Key} to {Value, Variable, IsSecret}, or to `undefined` for a key
+ * that is no longer set. Replaces earlier changes that have not taken effect; an empty range only drops those. */
+void esi_applications_stage(es_term changes, uintptr_t start, uintptr_t end);
+
 /* The first process of a program that is `application`. It starts the application with all its needs. It
  * waits until it is told to end, or until an application ends whose start type ends the node. Then it stops
  * all. */
@@ -70,6 +75,7 @@ extern struct esi_setting_hooks {
     const es_application *(*own)(const char *name);
     /* The caller has read a key that is not set. `value` is its default, or es_none(). */
     void (*read_default)(const char *name, es_atom key, es_term value);
+    bool (*is_current)(uintptr_t start); /* does the current version begin there? */
 } esi_setting_hooks;
 
 /* Returns a key that is set and may be a misspelling of `key`, or NULL. */

@@ -40,7 +40,7 @@
 
 ES_ATOMS(ended, already_loaded, env, set_env, runs, stop_all, start_up, of, not_running,
          application_controller, give_up, node_ends, start_failed, top_is_up, go_on, master_of, renew,
-         invalid_limit, set_secret, is_secret, set_variable, misspelt);
+         invalid_limit, set_secret, is_secret, set_variable, misspelt, stage);
 
 enum app_state {
     APP_LOADED,
@@ -84,6 +84,10 @@ typedef struct {
     /* The process that gets {node_ends, Status} when the node is to end. None: the controller calls es_halt()
      * when all have stopped. */
     es_pid first;
+    struct {
+        es_term changes;      /* as for esi_applications_stage(); none: there are none */
+        uintptr_t start, end; /* of their version */
+    } staged;
     bool is_ending; /* the node ends when all have stopped, or at the time limit */
 } controller;
 
@@ -219,17 +223,20 @@ static struct app *loaded(controller *c, es_atom name, es_term *fault)
     return app ? app : controller_load(c, name, fault);
 }
 
+static void app_unset(struct app *app, struct setting *set)
+{
+    esi_map_remove(&app->set, &set->node);
+    es_drop(set->value);
+    es_drop(set->variable);
+    es_free(set);
+}
+
 static void unload(controller *c, struct app *app)
 {
     controller_take_out(c, app);
     es_drop(app->env);
-    for (struct esi_map_node *node; (node = esi_map_first(&app->set));) {
-        struct setting *set = ESI_CONTAINER_OF(node, struct setting, node);
-        esi_map_remove(&app->set, node);
-        es_drop(set->value);
-        es_drop(set->variable);
-        es_free(set);
-    }
+    for (struct esi_map_node *node; (node = esi_map_first(&app->set));)
+        app_unset(app, ESI_CONTAINER_OF(node, struct setting, node));
     es_free(app);
 }
 
@@ -518,24 +525,27 @@ static struct setting *set_before(const struct app *app, es_atom key)
     return node ? ESI_CONTAINER_OF(node, struct setting, node) : NULL;
 }
 
-static es_term setting(const struct app *app, es_atom key)
+static es_answer get_default(const struct app *app, es_atom key)
 {
-    const struct setting *set = set_before(app, key);
-    if (set)
-        return set->value;
-    return es_is_none(app->env) ? es_none() : es_map_get(app->env, es_from_atom(key));
+    const es_term value = app && !es_is_none(app->env) ? es_map_get(app->env, es_from_atom(key)) : es_none();
+    return es_is_none(value) ? REPLY(es_am_undefined) : REPLY(ES_TUPLE(es_am_ok, value, env));
 }
 
-static es_answer get_setting(controller *c, es_atom name, es_atom key)
+/* `version` is the address of the application whose defaults the caller takes, or 0. */
+static es_answer get_setting(controller *c, es_atom name, es_atom key, uintptr_t version)
 {
     struct app *app = app_named(c, name);
     if (app && esi_version_hooks) /* new code may ask before the request `renew` arrives */
         app_renew(app);
-    es_term value = app ? setting(app, key) : es_none();
-    if (es_is_none(value))
-        return REPLY(es_am_undefined);
-    const struct setting *set = set_before(app, key);
-    return REPLY(ES_TUPLE(es_am_ok, value, set ? set->variable : es_from_atom(env)));
+    const bool sees_staged = version - c->staged.start < c->staged.end - c->staged.start;
+    const es_term change =
+        sees_staged ? es_map_get(c->staged.changes, es_lend(ES_TUPLE(name, key))) : es_none();
+    if (es_is(change, es_am_undefined))
+        return get_default(app, key);
+    if (!es_is_none(change))
+        return REPLY(ES_TUPLE(es_am_ok, es_tuple_get(change, 0), es_tuple_get(change, 1)));
+    const struct setting *set = app ? set_before(app, key) : NULL;
+    return set ? REPLY(ES_TUPLE(es_am_ok, set->value, set->variable)) : get_default(app, key);
 }
 
 /* Returns `undefined` if there is none. */
@@ -559,6 +569,15 @@ static es_atom setting_find_misspelt(const struct app *app, const char *key)
 }
 
 /* A new value replaces the old one. */
+static void app_set(struct app *app, es_atom key, es_term value, es_term variable, bool is_hidden)
+{
+    struct setting *old = set_before(app, key), *set = controller_alloc(sizeof *set);
+    *set = (struct setting){.value = KEEP(value), .variable = KEEP(variable), .is_secret = is_hidden};
+    if (old)
+        app_unset(app, old);
+    esi_map_insert(&app->set, &set->node, (struct esi_key){key.w, 0});
+}
+
 static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term value, es_term variable,
                              bool is_hidden)
 {
@@ -566,19 +585,57 @@ static es_answer set_setting(controller *c, es_atom name, es_atom key, es_term v
     struct app *app = loaded(c, name, &fault);
     if (!app)
         return controller_refuse(fault);
-    es_term kept = KEEP(value);
-    struct setting *set = set_before(app, key);
-    if (set) {
-        es_drop(set->value);
-        es_drop(set->variable);
-    } else {
-        set = controller_alloc(sizeof *set);
-        esi_map_insert(&app->set, &set->node, (struct esi_key){key.w, 0});
-    }
-    set->value = kept;
-    set->variable = KEEP(variable);
-    set->is_secret = is_hidden;
+    app_set(app, key, value, variable, is_hidden);
     return REPLY(es_am_ok);
+}
+
+static void staged_replace(controller *c, es_term changes, uintptr_t start, uintptr_t end)
+{
+    es_drop(c->staged.changes);
+    c->staged.changes = es_is_none(changes) ? changes : KEEP(changes);
+    c->staged.start = start;
+    c->staged.end = end;
+}
+
+static void staged_apply_one(controller *c, es_term name_and_key, es_term change)
+{
+    es_atom name, key;
+    es_term value, variable, fault = es_none();
+    bool is_hidden;
+    struct app *app = es_match(name_and_key, ES_TUPLE(&name, &key)) ? loaded(c, name, &fault) : NULL;
+    es_drop(fault);
+    if (!app)
+        return;
+    if (es_match(change, ES_TUPLE(&value, &variable, &is_hidden)))
+        app_set(app, key, value, variable, is_hidden);
+    else if (set_before(app, key))
+        app_unset(app, set_before(app, key));
+}
+
+/* Runs before each request, so the settings change with the version, for all callers at once. */
+static void staged_apply_if_due(controller *c)
+{
+    es_term name_and_key, change;
+    if (es_is_none(c->staged.changes) || !esi_setting_hooks.is_current(c->staged.start))
+        return;
+    for (size_t i = 0; es_map_at(c->staged.changes, i, &name_and_key, &change); i++)
+        staged_apply_one(c, name_and_key, change);
+    staged_replace(c, es_none(), 0, 0);
+}
+
+static es_answer controller_stage(controller *c, es_term changes, uintptr_t start, uintptr_t end)
+{
+    staged_replace(c, start < end ? changes : es_none(), start, end);
+    return REPLY(es_am_ok);
+}
+
+/* A value that is about to be set counts, too. */
+static bool staged_is_secret(const controller *c, es_atom name, es_atom key)
+{
+    if (es_is_none(c->staged.changes))
+        return false;
+    const es_term change = es_map_get(c->staged.changes, es_lend(ES_TUPLE(name, key)));
+    return !es_is_none(change) && es_match(change, ES_TUPLE(ES_ANY, ES_ANY, es_am_true));
 }
 
 static bool setting_is_secret(const struct app *app, es_atom key)
@@ -595,6 +652,7 @@ static es_answer controller_init(controller *c, es_term args)
     esi_enter()->waits_for_stack = true;
     esi_leave();
     c->stoppers = es_nil();
+    c->staged.changes = es_none();
     es_trap_exit(true);
     /* The process that started the controller may belong to an application. The controller must not end with
      * that application. */
@@ -659,8 +717,10 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     es_term value, variable = es_from_atom(es_am_undefined);
     es_pid pid;
     int64_t type;
+    uintptr_t start, end;
     bool is_hidden;
     unload_closed(c);
+    staged_apply_if_due(c);
     if (es_match(request, ES_TUPLE(es_am_start, &name, &type)))
         return controller_start(c, name, type, from);
     if (es_match(request, ES_TUPLE(es_am_stop, &name)))
@@ -674,7 +734,11 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(of, &pid)))
         return of_pid(c, pid);
     if (es_match(request, ES_TUPLE(env, &name, &key)))
-        return get_setting(c, name, key);
+        return get_setting(c, name, key, 0);
+    if (es_match(request, ES_TUPLE(env, &name, &key, &start)))
+        return get_setting(c, name, key, start);
+    if (es_match(request, ES_TUPLE(stage, &value, &start, &end)))
+        return controller_stage(c, value, start, end);
     if (es_match(request, ES_TUPLE(set_env, &name, &key, &value)))
         return set_setting(c, name, key, value, variable, false);
     if (es_match(request, ES_TUPLE(set_secret, &name, &key, &value)))
@@ -684,7 +748,7 @@ static es_answer controller_call(controller *c, es_term request, es_from from)
     if (es_match(request, ES_TUPLE(misspelt, &name, &key)))
         return REPLY(setting_find_misspelt(app_named(c, name), es_atom_text(key)));
     if (es_match(request, ES_TUPLE(is_secret, &name, &key)))
-        return REPLY(setting_is_secret(app_named(c, name), key));
+        return REPLY((bool)(setting_is_secret(app_named(c, name), key) || staged_is_secret(c, name, key)));
     if (es_match(request, ES_TUPLE(es_am_load, &name)))
         return load_only(c, name);
     if (es_match(request, ES_TUPLE(es_am_unload, &name)))

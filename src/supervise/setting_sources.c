@@ -2,6 +2,7 @@
  * secrets. The application controller keeps them, so they outlast an upgrade. No message shows a value. */
 #include "supervise/setting_sources.h"
 
+#include <engset/build.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +11,8 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "base/text.h"
+#include "behaviour/part.h"
+#include "proc/node/hooks.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -17,11 +20,18 @@
 #include "supervise/setting_syntax.h"
 #include "term/parse.h"
 
+ES_ATOMS(config_file, secret_file, setting_warning, setting_error);
+
 struct reader {
     const char *source;      /* begins each message: an option, a variable or a path */
     const char *form;        /* of the option's value */
     const char *application; /* whose .env is in `defaults`; NULL: none */
     es_term defaults;        /* a map, or none */
+    es_pid client;           /* gets the messages, and nothing is set; ES_NO_PID: the program starts */
+    es_builder *values;      /* as for esi_settings_read_again(); NULL: they are not needed */
+    /* A list of what was read: {config_file, Path}, {secret_file, Source, Name, Key, Path}, or the key and the entry of a value
+     * from elsewhere. NULL: it is not needed, or a file is being read. */
+    es_builder *steps;
 };
 
 /* NAME.KEY, and the text that is given for it. */
@@ -32,6 +42,14 @@ struct assignment {
 };
 
 /* ---- messages ---- */
+
+/* Fails with es_last_detail(). */
+static ES_NORETURN void reader_exit(const struct reader *r, const char *what)
+{
+    if (es_pid_is_none(r->client))
+        esi_program_fail(what);
+    es_exit(ES_TUPLE(es_am_shutdown, ES_TUPLE(setting_error, what, es_last_detail())));
+}
 
 /* Not through the logger: the cause of a failed start goes to stderr too, and must stand after its warnings. */
 static __attribute__((format(printf, 2, 3))) void reader_warn(const struct reader *r, const char *format, ...)
@@ -47,7 +65,10 @@ static __attribute__((format(printf, 2, 3))) void reader_warn(const struct reade
     esi_text_printable(&line, r->source, strlen(r->source));
     esi_text_str(&line, ": ");
     esi_text_printable(&line, raw, strlen(raw));
-    fprintf(stderr, "engset: %s\n", bytes);
+    if (es_pid_is_none(r->client))
+        fprintf(stderr, "engset: %s\n", bytes);
+    else
+        es_must(es_send(r->client, ES_TUPLE(setting_warning, es_self(), bytes)));
 }
 
 /* Fails with es_last_detail(), and names the setting. */
@@ -55,7 +76,7 @@ static ES_NORETURN void reader_fail(const struct reader *r, const struct assignm
 {
     char what[512];
     snprintf(what, sizeof what, "%s: %s.%s", r->source, a->application, es_atom_text(a->key));
-    esi_program_fail(what);
+    reader_exit(r, what);
 }
 
 /* ---- keys ---- */
@@ -100,10 +121,43 @@ static void reader_warn_if_misspelt(struct reader *r, const struct assignment *a
         }
 }
 
+/* `entry` is as for esi_applications_stage(). */
+static void reader_record(const struct reader *r, const struct assignment *a, es_literal entry)
+{
+    es_atom name;
+    if (!r->values)
+        return;
+    es_must(es_atom_make(a->application, strlen(a->application), &name));
+    es_build(r->values, ES_TUPLE(name, a->key));
+    es_build(r->values, es_lend(entry));
+    if (r->steps)
+        es_build(r->steps, ES_TUPLE(ES_TUPLE(name, a->key), es_lend(entry)));
+}
+
+/* Records that a file is read. Returns what the caller puts back into r->steps afterwards. */
+static es_builder *reader_begin_file(struct reader *r, es_literal step)
+{
+    es_builder *steps = r->steps;
+    if (steps)
+        es_build(steps, es_lend(step));
+    r->steps = NULL;
+    return steps;
+}
+
+static es_err reader_store(const struct reader *r, const struct assignment *a, es_term value)
+{
+    if (es_pid_is_none(r->client))
+        return esi_application_set_env(a->application, a->key, value);
+    if (!esi_application_find(a->application))
+        return es_fail(ES_ENOTFOUND, "the program has no application %s", a->application);
+    return ES_OK;
+}
+
 static void reader_set(struct reader *r, const struct assignment *a, es_term value)
 {
-    if (esi_application_set_env(a->application, a->key, value) != ES_OK)
-        esi_program_fail(r->source);
+    if (reader_store(r, a, value) != ES_OK)
+        reader_exit(r, r->source);
+    reader_record(r, a, ES_TUPLE(value, es_am_undefined, false));
     reader_warn_if_misspelt(r, a);
 }
 
@@ -241,7 +295,8 @@ static void value_set_from_variable(struct reader *r, const struct assignment *a
     if (es_is_none(value))
         value = es_keep(a->text);
     if (esi_application_set_variable(a->application, a->key, value, text, is_malformed) != ES_OK)
-        esi_program_fail(r->source);
+        reader_exit(r, r->source);
+    reader_record(r, a, ES_TUPLE(value, text, is_malformed));
     es_drop(value);
     reader_warn_if_misspelt(r, a);
 }
@@ -284,10 +339,13 @@ static es_err file_check_length(FILE *file, size_t length)
 }
 
 /* The caller owns `*out` until es_free(). NULL: there is an error. Only the detail of ES_EOS names the path. */
-static es_err file_read(const char *path, size_t *length, char **out)
+static es_err file_read(const struct reader *r, const char *path, size_t *length, char **out)
 {
-    FILE *file = fopen(path, "re");
+    struct stat about;
     *out = NULL;
+    if (!es_pid_is_none(r->client) && stat(path, &about) == 0 && !S_ISREG(about.st_mode))
+        return es_fail(ES_EOS, "%s cannot be read again, because it is a pipe or a device: use a file", path);
+    FILE *file = fopen(path, "re");
     if (!file)
         return file_fail(path);
     char *text = file_read_whole(file, length);
@@ -317,13 +375,19 @@ static void secret_set(struct reader *r, const struct assignment *a)
     size_t length = 0;
     char *bytes;
     es_bin secret;
-    if (file_read(a->text, &length, &bytes) != ES_OK || !bytes)
+    if (file_read(r, a->text, &length, &bytes) != ES_OK || !bytes)
         reader_fail(r, a);
     const char *reason = esi_setting_find_secret(es_bytes(bytes, length), &secret);
-    const es_err error = reason ? es_fail(ES_EINVAL, "%s %s", a->text, reason)
-                                : esi_application_set_secret(a->application, a->key, secret);
-    if (error == ES_OK)
+    es_err error = reason ? es_fail(ES_EINVAL, "%s %s", a->text, reason) : ES_OK;
+    if (error == ES_OK && es_pid_is_none(r->client))
+        error = esi_application_set_secret(a->application, a->key, secret);
+    if (error == ES_OK) {
+        es_builder *steps =
+            reader_begin_file(r, ES_TUPLE(secret_file, r->source, a->application, a->key, a->text));
+        reader_record(r, a, ES_TUPLE(secret, es_am_undefined, true));
+        r->steps = steps;
         secret_warn_of_blank(r, a, secret);
+    }
     explicit_bzero(bytes, length);
     es_free(bytes);
     if (error != ES_OK)
@@ -334,7 +398,7 @@ static void secret_set(struct reader *r, const struct assignment *a)
 /* ---- --config ---- */
 
 /* Refuses a text with a zero byte: the parser would stop there and ignore the rest. */
-static void config_refuse_zeros(const char *path, const char *text, size_t length)
+static void config_refuse_zeros(const struct reader *r, const char *text, size_t length)
 {
     size_t line = 1, end = strlen(text);
     esi_assert(end <= length);
@@ -343,7 +407,7 @@ static void config_refuse_zeros(const char *path, const char *text, size_t lengt
     for (size_t i = 0; i < end; i++)
         line += text[i] == '\n';
     es_fail(ES_ESYNTAX, "line %zu: there is a zero byte: this is UTF-16, or no text; save it as UTF-8", line);
-    esi_program_fail(path);
+    reader_exit(r, r->source);
 }
 
 /* Returns the term of the file, which the caller owns; es_none(): it has none. */
@@ -354,16 +418,16 @@ static es_term config_parse(const struct reader *r)
     char *text;
     es_term all;
     struct esi_parse_result result;
-    es_err error = file_read(r->source, &length, &text);
+    es_err error = file_read(r, r->source, &length, &text);
     if (!text)
-        esi_program_fail(error == ES_EOS ? "--config" : r->source);
-    config_refuse_zeros(r->source, text, length);
+        reader_exit(r, error == ES_EOS ? "--config" : r->source);
+    config_refuse_zeros(r, text, length);
     const size_t skipped = strncmp(text, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
     esi_enter();
     error = esi_parse_config(text + skipped, length - skipped, &result);
     esi_leave();
     if (settings_keep(error, &result, &all) != ES_OK)
-        esi_program_fail(r->source);
+        reader_exit(r, r->source);
     if (result.line)
         reader_warn(r, "line %zu: ${...} is not expanded: use --set-env to read a variable", result.line);
     if (length == 0) /* a failed export leaves such a file */
@@ -383,7 +447,7 @@ static ES_NORETURN void config_refuse(const struct reader *r, const char *expect
     if (rest)
         memcpy(rest, "...", sizeof "...");
     es_fail(ES_ESYNTAX, "expected %s, found %s", expected, shown);
-    esi_program_fail(r->source);
+    reader_exit(r, r->source);
 }
 
 static es_atom config_get_atom(const struct reader *r, const char *expected, es_term found)
@@ -396,7 +460,7 @@ static es_atom config_get_atom(const struct reader *r, const char *expected, es_
     if (*shown != '"')
         config_refuse(r, expected, found);
     es_fail(ES_ESYNTAX, "expected %s, found %s: remove the quotes", expected, shown);
-    esi_program_fail(r->source);
+    reader_exit(r, r->source);
 }
 
 static const char *config_get_application(const struct reader *r, es_term name)
@@ -492,7 +556,7 @@ static ES_NORETURN void config_reject_include(const struct reader *r, es_term na
     char shown[120];
     esi_setting_print(shown, sizeof shown, name);
     es_fail(ES_EINVAL, "%s cannot be included: %s", shown, cause);
-    esi_program_fail(r->source);
+    reader_exit(r, r->source);
 }
 
 static void config_read_file(struct reader *r, const char *path, bool is_included)
@@ -527,7 +591,9 @@ static void config_read_file(struct reader *r, const char *path, bool is_include
 
 static void config_read(struct reader *r, const char *path)
 {
+    es_builder *steps = reader_begin_file(r, ES_TUPLE(config_file, path));
     config_read_file(r, path, false);
+    r->steps = steps;
 }
 
 /* ---- the command line ---- */
@@ -536,7 +602,7 @@ static ES_NORETURN void assignment_refuse(const struct reader *r, const char *te
 {
     const int shown = (int)strcspn(text, ":"); /* the rest of a URI may have a password */
     es_fail(ES_ESYNTAX, "'%.*s%s' is not %s", shown, text, text[shown] ? "..." : "", r->form);
-    esi_program_fail(r->source);
+    reader_exit(r, r->source);
 }
 
 /* Reads the NAME or KEY of `text` that is from `at` to below `end`. It is an atom as in a file, but needs no
@@ -557,7 +623,7 @@ static es_atom assignment_read_name(const struct reader *r, const char *text, co
         return name;
     if (es_atom_make(at, length, &name) != ES_OK) {
         es_fail(ES_EINVAL, "'%.40s': NAME and KEY must be atoms of at most 255 characters in UTF-8", text);
-        esi_program_fail(r->source);
+        reader_exit(r, r->source);
     }
     return name;
 }
@@ -622,7 +688,7 @@ static bool option_read(struct reader *r, const char *argument, const char *next
         r->form = options[i].form;
         if (!value || !*value) {
             es_fail(ES_EINVAL, "%s is missing after it", r->form);
-            esi_program_fail(r->source);
+            reader_exit(r, r->source);
         }
         options[i].read(r, value);
         return !argument[length];
@@ -655,7 +721,7 @@ static es_atom variable_make_key(const struct reader *r, const char *key, size_t
 {
     es_atom atom;
     if (es_atom_make(key, length, &atom) != ES_OK)
-        esi_program_fail(r->source);
+        reader_exit(r, r->source);
     return atom;
 }
 
@@ -725,11 +791,89 @@ static void environment_read_with_needs(struct reader *r, const es_application *
     }
 }
 
+/* ---- all sources ---- */
+
+/* {Steps, Values} of the start, from esi_keep_outside(); w 0: there are none. Written before any application starts. */
+static es_term at_start;
+
+static es_term builder_finish(es_builder *builder)
+{
+    es_build_end(builder);
+    return es_builder_finish(builder);
+}
+
+static void reader_keep_start(struct reader *r)
+{
+    const es_term steps = builder_finish(r->steps), values = builder_finish(r->values);
+    es_must(esi_keep_outside(es_lend(ES_TUPLE(steps, values)), &at_start));
+    es_drop(steps);
+    es_drop(values);
+}
+
 void esi_settings_read(const es_application *application, es_args args)
 {
     struct reader r = {.defaults = es_none()};
+    if (esi_version_hooks) {
+        es_build_list(r.steps = es_builder_new());
+        es_build_map(r.values = es_builder_new());
+    }
     environment_read_with_needs(&r, application);
     for (int i = 1; i < args.count; i++)
         i += option_read(&r, args.values[i], i + 1 < args.count ? args.values[i + 1] : NULL);
     es_drop(r.defaults);
+    if (r.steps)
+        reader_keep_start(&r);
+}
+
+es_term esi_settings_of_start(void)
+{
+    return at_start.w ? es_tuple_get(at_start, 1) : es_none();
+}
+
+/* False: the step has no file. Its strings stay until the process exits. */
+static bool step_repeat(struct reader *r, es_term step)
+{
+    es_term source, name, path;
+    es_atom key;
+    if (es_match(step, ES_TUPLE(config_file, &path))) {
+        config_read(r, esi_setting_new_text(path));
+        return true;
+    }
+    if (es_match(step, ES_TUPLE(secret_file, &source, &name, &key, &path))) {
+        r->source = esi_setting_new_text(source);
+        secret_set(r, &(struct assignment){esi_setting_new_text(name), key, esi_setting_new_text(path)});
+        return true;
+    }
+    es_build(r->values, es_tuple_get(step, 0));
+    es_build(r->values, es_tuple_get(step, 1));
+    return false;
+}
+
+es_term esi_settings_read_again(es_pid client)
+{
+    struct reader r = {.defaults = es_none(), .client = client, .values = es_builder_new()};
+    bool has_file = false;
+    es_build_map(r.values);
+    for (es_term steps = at_start.w ? es_tuple_get(at_start, 0) : es_nil(), step;
+         es_get_cons(steps, &step, &steps);)
+        has_file |= step_repeat(&r, step);
+    if (!has_file) {
+        es_fail(ES_EINVAL, "the node was started without --config and without a secret file");
+        reader_exit(&r, "there is nothing to read");
+    }
+    es_drop(r.defaults);
+    return builder_finish(r.values);
+}
+
+static void settings_forget(void)
+{
+    if (at_start.w)
+        esi_drop_outside(at_start);
+    at_start = (es_term){0};
+}
+
+__attribute__((constructor(150))) static void settings_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = settings_forget};
+    esi_node_hooks_add(&hooks);
 }

@@ -76,8 +76,14 @@ static void settings_note_default(const char *name, es_atom key, es_term value)
         es_exit(es_am_system_limit);
 }
 
+static bool settings_is_current(uintptr_t start)
+{
+    const struct esi_version *current = esi_version_current;
+    return current && current->start == start;
+}
+
 void esi_settings_register(void)
 {
-    esi_setting_hooks =
-        (struct esi_setting_hooks){settings_find_next, settings_find_own, settings_note_default};
+    esi_setting_hooks = (struct esi_setting_hooks){settings_find_next, settings_find_own,
+                                                   settings_note_default, settings_is_current};
 }
