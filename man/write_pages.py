@@ -52,7 +52,7 @@ def help_of(*command: str) -> str:
     # An installed libengset.so must not replace that of the build.
     folder = pathlib.Path(command[0]).resolve().parents[1]
     path = ':'.join(filter(None, (str(folder), str(folder / 'tls'), os.environ.get('LD_LIBRARY_PATH'))))
-    return subprocess.run([*command, '--help'], stdout=subprocess.PIPE, text=True, check=True, env={**os.environ, 'LD_LIBRARY_PATH': path}).stdout
+    return subprocess.run([*command, '--help', *(['--all'] if command[1:] else [])], stdout=subprocess.PIPE, text=True, check=True, env={**os.environ, 'LD_LIBRARY_PATH': path}).stdout
 
 
 def tagged(rows: list[tuple[str, str]]) -> str:

@@ -55,7 +55,7 @@ typedef struct es_http_route {
 } es_http_route;
 
 /* Describes a server. ES_HTTP() takes its fields. A field that is 0 has its default. After an upgrade the
- * timeouts and size limits apply to new connections. */
+ * timeouts and size limits apply from the next request. */
 typedef struct es_http_spec {
     /* The address, the setting, ES_LISTENER_TLS() and so on. The library sets .server, .max_packet_bytes and
      * .send_timeout_ms. .drain_ms is the time that requests have after a stop. By default each connection

@@ -160,7 +160,7 @@ typedef struct es_release_command {
     /* upgrade: is rejected with ES_EINVAL if such a child would keep running. A change to the known good
      * version is never rejected. */
     bool strict;
-    bool json; /* upgrade, rollback: `say` gets each entry of the plan as a JSON object, on one line */
+    bool json; /* upgrade, rollback, status: `say` gets each entry as a JSON object, on one line */
     /* upgrade, rollback: `say` gets no lines on unchanged states, and no routine notes. JSON always has
      * them. */
     bool brief;
@@ -170,7 +170,10 @@ typedef struct es_release_command {
     /* upgrade: the names of such losses that it accepts, as the plan prints them, separated by spaces. At
      * most 64. NULL: none. */
     const char *accepted_losses;
-    ESI_RESERVED(112);
+    /* upgrade: reads the node's configuration file and secret files again, before the new version's .setup. A
+     * rollback restores the former values. */
+    bool reload_config;
+    ESI_RESERVED(111);
 } es_release_command;
 
 /* Sends a command, and waits until it has finished. The command continues if the caller exits. After an error

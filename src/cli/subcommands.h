@@ -37,7 +37,8 @@
     LOCAL(test, "run a program under many seeds, and find the faults that break it") \
     NODE(upgrade, "change a node to another version while it runs", ES_RELEASE_UPGRADE, "NODE VERSION", \
          "Changes all processes, or none, to a version in the node's release directory. The version is on\n" \
-         "trial then: if it crashes, hangs or fails its health check, the node rolls back by itself.\n\n" \
+         "trial then: if it crashes, hangs or fails its health check, the node rolls back by itself.\n" \
+         "More 5xx responses than before keep it on trial, and engset status says so.\n\n" \
          "With --all it checks on each node first, changes them one by one, and rolls all back if one\n" \
          "fails. It ends with the version of each node. No node promotes the version before all run it.")
 

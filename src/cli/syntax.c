@@ -68,13 +68,22 @@ static void option_print_help(FILE *to, const struct esi_option *option)
     }
 }
 
-void esi_syntax_print_help(FILE *to)
+static void help_print(FILE *to, bool is_short)
 {
     fprintf(to, "%s\n\n", syntax->usage);
-    for (const struct esi_option *option = option_next(NULL); option; option = option_next(option))
-        option_print_help(to, option);
+    for (const struct esi_option *option = option_next(NULL); option; option = option_next(option)) {
+        if (!is_short || option->is_common)
+            option_print_help(to, option);
+    }
+    if (is_short)
+        fprintf(to, "\nengset %s --help --all lists the other options.\n", syntax->name);
     if (syntax->notes)
         fprintf(to, "\n%s\n", syntax->notes);
+}
+
+void esi_syntax_print_help(FILE *to)
+{
+    help_print(to, syntax->has_short_help);
 }
 
 void esi_read_flag(const struct esi_option *option, const char *text, void *field)
@@ -168,7 +177,8 @@ struct esi_arguments esi_syntax_read(const struct esi_syntax *subcommand, int ar
         } else if (strcmp(word, "--") == 0) {
             options_ended = true;
         } else if (strcmp(word, "-h") == 0 || name_matches("--help", word, strlen(word))) {
-            esi_syntax_print_help(stdout);
+            const bool wants_all = i + 1 < argc && strcmp(argv[i + 1], "--all") == 0;
+            help_print(stdout, syntax->has_short_help && !wants_all);
             exit(fflush(stdout) == 0 ? ESI_DONE : ESI_FAILED);
         } else {
             i += option_read(argv + i, &given, out) - 1;

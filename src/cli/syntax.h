@@ -20,6 +20,7 @@ struct esi_option {
     const char *help, *fallback;
     const char *heading; /* a paragraph of the help, before this option */
     bool is_dependent;   /* it has a meaning only with some other argument */
+    bool is_common;      /* a short help has it */
     /* For `read`: */
     const char *choices; /* "a, b, c" */
     bool is_list;        /* of choices, with commas */
@@ -34,6 +35,7 @@ struct esi_syntax {
     const struct esi_option *options; /* a row without a name ends them */
     int number;                       /* of this subcommand's bit in the rows */
     const char *usage, *notes;        /* the help before the options, and after them */
+    bool has_short_help;              /* only --help --all lists all options */
     bool refuses_empty;               /* --name '' */
     bool is_like_getopt;              /* takes --na for --name, takes --name=, and obeys POSIXLY_CORRECT */
 };

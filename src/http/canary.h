@@ -1,4 +1,4 @@
-/* http/canary.h - a connection's part in a canary release and its trial: it asks which version gets a request, and
+/* http/canary.h - a connection's part in a canary release: it asks which version gets a request, and
  * reports how that version has served it (listener/split.h). Without a release in progress the functions do nothing.
  * Call from: the connection. */
 #ifndef HTTP_CANARY_H

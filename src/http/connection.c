@@ -16,7 +16,7 @@
 #include "http/trial.h"
 #include "listener/protocol.h"
 
-ES_ATOMS(request_killed, incomplete, closed);
+ES_ATOMS(request_killed, incomplete, closed, ask_responded);
 
 enum {
     MEMORY_LIMIT_BYTES = 256 << 20,
@@ -47,7 +47,8 @@ struct connection {
     es_ref timer;
     int64_t timer_ns; /* when it expires, which is never after the deadline; INT64_MAX: there is none */
     int64_t keep_alive_ms;
-    es_address *proxy; /* the socket's peer, which `start` may not have; NULL: no proxy is trusted */
+    es_atom limits_version; /* the current one when the limits were read */
+    es_address *proxy;      /* the socket's peer, which `start` may not have; NULL: no proxy is trusted */
     struct esi_http_start start;
     struct esi_http_reader reader;
     size_t content_bytes; /* of the packet that `frame` has found in PHASE_READ */
@@ -297,6 +298,14 @@ static void response_print_head(struct connection *c, const struct esi_http_resp
     esi_http_head_print(response, esi_http_text(framing), esi_http_date_get(&c->date, c->now_ns), out);
 }
 
+/* A canary's responses say nothing of the current version. */
+static void response_count(const struct connection *c, int status)
+{
+    esi_http_canary_count_response(status);
+    if (!c->canary)
+        esi_protocol_host()->count_response(connection_site()->connection->name, status >= 500);
+}
+
 static void response_begin(struct connection *c, const struct esi_http_response *response,
                            struct esi_http_output *head)
 {
@@ -313,7 +322,7 @@ static void response_begin(struct connection *c, const struct esi_http_response 
                   c->is_close_delimited;
     c->reader.expects_continue = false;
     c->record.status = response->status;
-    esi_http_canary_count_response(response->status);
+    response_count(c, response->status);
     const bool needs_keep_alive = c->reader.is_http_1_0 && !c->is_last;
     const char *framing =
         needs_keep_alive ? "Connection: keep-alive\r\n" : framings[c->is_last][c->is_chunked];
@@ -509,11 +518,26 @@ static int64_t connection_frame(struct connection *c, es_bin input)
     return size;
 }
 
+/* It may wait for the settings, as `init` does. */
+static void connection_read_limits(struct connection *c)
+{
+    const es_http_spec *spec = connection_site()->spec;
+    c->limits_version = es_release_version();
+    if (!esi_protocol_host()->is_current(spec)) /* a fallback has not waited for this callback */
+        c->limits_version = (es_atom){0};
+    c->start.limits = esi_http_limits_read(spec, NULL);
+    c->keep_alive_ms = spec->keep_alive_ms ?: c->start.limits.client_ms;
+    esi_protocol_host()->set_send_timeout(c->start.limits.client_ms);
+}
+
 static const struct esi_http_site *input_choose_site(struct connection *c, es_bin head)
 {
     const struct esi_http_site *own = connection_site();
+    const es_atom version = es_release_version();
+    if (version.w != c->limits_version.w)
+        connection_read_limits(c);
     c->canary = esi_http_canary_choose(own, head);
-    c->start.version = c->canary ? (es_atom){0} : es_release_version();
+    c->start.version = c->canary ? (es_atom){0} : version;
     return c->canary ?: own;
 }
 
@@ -650,7 +674,7 @@ static es_answer command_switch(struct connection *c, bool is_websocket, es_term
     response_print_head(c, &response, framings[kind], &output);
     es_connection_writev(output.pieces, ESI_HTTP_OUTPUT_PIECES);
     c->record.status = response.status;
-    esi_http_canary_count_response(response.status);
+    response_count(c, response.status);
     const es_http_spec *spec = request_site(c)->spec;
     request_end(c);
     esi_http_record_end(&c->record, &c->start.peer);
@@ -833,6 +857,17 @@ static __attribute__((cold)) es_answer connection_on_timer(struct connection *c)
     return response_error(c, 503, "the request has exceeded its time limit");
 }
 
+/* The command is that of an earlier handler, or the release handler's question. */
+static __attribute__((cold)) es_answer connection_on_other(const struct connection *c, es_term command)
+{
+    es_pid handler, asker;
+    if (!es_match(command, ES_TUPLE(ask_responded, &handler, &asker)))
+        return es_ok();
+    if (!es_pid_equal(handler, c->process) || response_has_begun(c))
+        es_send(asker, ES_TUPLE(responded, handler)); /* it asks again */
+    return es_ok();
+}
+
 /* ---- the server ---- */
 
 /* What holds between two callbacks. */
@@ -869,17 +904,15 @@ static es_answer server_init(void *state, es_term args)
     (void)args;
     struct connection *c = *(struct connection **)state = es_alloc(sizeof *c);
     c->start.connection = es_self();
-    c->start.limits = esi_http_limits_read(connection_site()->spec, NULL);
+    connection_read_limits(c);
     c->start.is_encrypted = es_connection_tls() != NULL;
     if (es_connection_addresses(&c->start.peer, NULL) != ES_OK)
         return es_stop(es_am_normal); /* the client has gone */
     c->phase = PHASE_RESPONSE;
     c->end_ns = c->timer_ns = INT64_MAX;
-    c->keep_alive_ms = connection_site()->spec->keep_alive_ms ?: c->start.limits.client_ms;
     c->caller = c->response = c->error_lines = es_none();
     c->process = ES_NO_PID;
     es_trap_exit(true);
-    esi_protocol_host()->set_send_timeout(c->start.limits.client_ms);
     phase_enter(c, PHASE_IDLE, esi_http_deadline_in(c->keep_alive_ms));
     return es_ok();
 }
@@ -905,7 +938,8 @@ static es_answer server_info(void *state, es_term message)
     es_term reason, command;
     int64_t serial;
     if (es_match(message, ES_TUPLE(http_tag, &serial, &command)))
-        return command_is_current(c, serial) ? connection_on_command(c, command) : es_ok();
+        return command_is_current(c, serial) ? connection_on_command(c, command)
+                                             : connection_on_other(c, command);
     if (!es_pid_is_none(c->process) && es_match(message, ES_TUPLE(es_am_EXIT, c->process, &reason)))
         return connection_on_exit(c, reason);
     return es_is(message, http_timer) ? connection_on_timer(c) : es_unknown(message);

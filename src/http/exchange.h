@@ -21,7 +21,10 @@
  *
  * Head is {Status, Type, HeaderLines, BodyBytes}. The reply is {DeadlineNs, Bytes, UnreadBytes, SentBytes}, with the
  * handler's new deadline. After any other reply, or if the connection exits, the handler is dismissed: it sends
- * nothing more, and its exit reason is `shutdown`. */
+ * nothing more, and its exit reason is `shutdown`.
+ *
+ * The release handler sends {'$http', 0, {ask_responded, Handler, Asker}}. Asker gets {responded, Handler} unless the
+ * client still waits for that handler's response. */
 #ifndef HTTP_EXCHANGE_H
 #define HTTP_EXCHANGE_H
 

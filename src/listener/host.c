@@ -1,9 +1,11 @@
 /* host.c - the functions of a connection and of the runtime that libengset-http calls: protocol.h. */
 #include <link.h>
 #include "behaviour/gen.h"
+#include "behaviour/part.h"
 #include "listener/connection.h"
 #include "listener/hangup.h"
 #include "listener/raw_access.h"
+#include "listener/response_counts.h"
 #include "port/file_serve.h"
 #include "proc/node/old_binary.h"
 #include "proc/process/allocations.h"
@@ -224,9 +226,11 @@ const struct esi_protocol_host *esi_protocol_host(void)
         .stop_at_hangup = host_stop_at_hangup,
         .choose = host_choose,
         .report = host_report,
+        .count_response = esi_response_counts_add,
         .spawn = esi_spawn_with_memory,
         .check_allocations = host_check_allocations,
         .is_constant = host_is_constant,
+        .is_current = esi_is_current,
         .has_raw_access = esi_raw_access_is_possible,
         .locate = esi_location_print,
         .open_file = esi_file_open_within,

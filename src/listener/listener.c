@@ -757,6 +757,11 @@ ES_NORETURN void esi_listener_main(const es_behaviour *listener, es_term args)
     esi_gen_up(gen);
 }
 
+int64_t esi_listeners(es_pid *out, int64_t max)
+{
+    return es_members(all_listeners, out, max);
+}
+
 bool esi_is_listener(es_pid pid)
 {
     const int64_t capacity = es_members(all_listeners, NULL, 0) + 1;

@@ -77,6 +77,7 @@ struct esi_protocol_host {
     const es_listener_spec *(*choose)(const es_listener_spec *spec, es_bin head,
                                       esi_split_key_finder *find_key);
     void (*report)(enum esi_split_event event);
+    void (*count_response)(const char *server, bool is_error); /* response_counts.h */
 
     /* The rest is for any process. */
     /* As es_spawn_opt(). The new process owns the pieces, joined in one block as of es_alloc(), and gets its
@@ -85,6 +86,7 @@ struct esi_protocol_host {
                     size_t count);
     es_err (*check_allocations)(const es_spawn_options *options);    /* by esi_allocations_check() */
     bool (*is_constant)(const void *address);                        /* does it lie in a read-only segment? */
+    bool (*is_current)(const void *address);                         /* false: it lies in another version */
     bool (*has_raw_access)(void);                                    /* raw_access.h */
     void (*locate)(es_pid pid, char out[static ESI_LOCATION_BYTES]); /* location.h */
     int (*open_file)(const char *path, size_t directory_bytes);      /* as esi_file_open_within() */

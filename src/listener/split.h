@@ -15,7 +15,6 @@ struct esi_split_client {
     bool is_new;
     bool is_request : 1; /* libengset-http reports for it, and not the connection */
     bool is_sticky : 1;
-    bool is_watched : 1; /* the canary is over, and the trial counts the next response; `serial` is 0 */
 };
 
 /* A connection has at most one piece of work at a time. Without one, an outcome other than a crash is ignored. */
@@ -36,7 +35,7 @@ typedef es_bin esi_split_key_finder(es_bin head, const char *name, bool is_cooki
 
 /* The functions run in any process, outside the runtime, also after the split has ended. They never wait. */
 extern struct esi_split_hooks {
-    /* The listener whose connections, or whose HTTP requests, are divided or watched. NULL: none. */
+    /* The listener whose connections, or whose HTTP requests, are divided. NULL: none. */
     const es_listener_spec *_Atomic by_connection, *_Atomic by_request;
 
     /* Returns the listener of the new version, or NULL for the old one. `find_key` is NULL for a connection. */

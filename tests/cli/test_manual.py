@@ -20,7 +20,7 @@ def output(*command):
     return os_process.output(*command, cwd=MAN3.parent)
 
 
-OPTIONS = {name: re.findall(r'^  (-\S+)', output(ENGSET, name, '--help'), re.M) for name in re.findall(r'^  (\w+) ', output(ENGSET, '--help'), re.M)}
+OPTIONS = {name: re.findall(r'^  (-\S+)', output(ENGSET, name, '--help', '--all'), re.M) for name in re.findall(r'^  (\w+) ', output(ENGSET, '--help'), re.M)}
 
 
 class Pages(unittest.TestCase):

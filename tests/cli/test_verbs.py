@@ -112,12 +112,15 @@ class Node(InFolder):
 
     def test_each_verb_has_its_own_options(self) -> None:
         change = ' all dry-run restart-children verbose json extra timeout skip-busy unchecked'
-        for verb, own in (('status', ' all'), ('load', ''), ('promote', ' all unchecked'), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
-                          ('upgrade', change.replace('verbose', 'strict lossless accept-loss verbose') + ' again restart proxy steps step-seconds step-calls'
+        for verb, own in (('status', ' all json'), ('load', ''), ('promote', ' all unchecked'), ('purge', ' kill'), ('rollback', change + ' kill'), ('admit', ''),
+                          ('upgrade', change.replace('verbose', 'strict lossless accept-loss verbose') + ' again restart reload-config canary proxy steps step-seconds step-calls'
                            ' max-error-percent key random idle-seconds sticky-cookie sticky-header'),
                           ('run', ' peer peers-dns no-cluster version operator trial-seconds trial-reductions insecure-files auto-purge hibernate-seconds set set-env set-secret config')):
-            listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help')[0], re.M)
+            listed = re.findall(r'^  --(\S+)', self.engset(0, verb, '--help', '--all')[0], re.M)
             self.assertEqual(listed, ('name cookie-file certs insecure-cleartext listen' + ('' if verb == 'run' else ' port') + own).split())
+        short = self.engset(0, 'upgrade', '--help')[0]
+        self.assertEqual(len(re.findall(r'^  --', short, re.M)), 10)
+        self.assertIn('--help --all lists the other options', short)
         self.refuses('rollback --kill=no', '--kill takes no value')
         self.refuses('rollback --timeout=x', "--timeout needs a number above 0, not 'x'")
         self.refuses('rollback --again', 'rollback has no option --again')

@@ -78,9 +78,13 @@ if get_option('b_sanitize') == 'none'
     test('upgrade/' + name, find_program('test_' + name + '.py'), args: meson.project_build_root(),
       depends: [engset_command, engset_node, engset_types], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
-  foreach part : ['Setup', 'Operator'] + (has_sql ? ['Database'] : []) + (libdw.found() ? ['Losses'] : [])
+  foreach part : ['Setup', 'Operator', 'Reload'] + (has_sql ? ['Database'] : []) + (libdw.found() ? ['Losses'] : [])
     test('upgrade/way_back/' + part.to_lower(), find_program('test_way_back.py'), args: [meson.project_build_root(), part],
       depends: [engset_command, engset_node, engset_observe, engset_types, sql_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
+  endforeach
+  foreach part : has_http and has_sql ? ['Verdict', 'Requests', 'Resources'] : []
+    test('upgrade/http/' + part.to_lower(), find_program('test_http.py'), args: [meson.project_build_root(), part],
+      depends: [engset_command, engset_node, engset_observe, engset_types, http_both, sql_libraries], suite: 'upgrade', env: test_env, timeout: 5 * test_timeout)
   endforeach
   if has_http and has_sql and libdw.found()
     test('upgrade/chat_plan', find_program('test_chat_plan.py'), args: meson.project_build_root(),

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """test_way_back.py BUILD [CLASS] - losses, .setup, migrations and operators' actions, as an operator sees them."""
 import json
+import os
 import re
 import shutil
 import signal
@@ -146,16 +147,28 @@ class Setup(Case):
             return ES_OK;
         }''' + till(code='return es_reply(es_table_size(cache));')
 
-    def test_the_current_setup_runs_again_after_a_rejection_or_else_the_purge_warns(self):
+    def test_the_current_setup_may_run_again_after_a_rejection_and_the_purge_warns(self):
         for repeats in 'true', 'false':
             self.doCleanups()
             self.setUp()
             for number in 1, 2:
                 self.version(number, self.HOOK, application=f'.setup = setup, .repeats_setup = {repeats}')
             self.start()
-            self.do('upgrade', 2, status=1)
+            self.assertIn('before you purge 2', self.do('upgrade', 2, status=1))
             self.assertEqual(self.call(), '1' if repeats == 'true' else '2')
-            self.assertEqual('warning: the .setup of version 2' in self.do('purge'), repeats == 'false')
+            self.assertIn('warning: the .setup of version 2', self.do('purge'))
+
+    def test_a_version_that_was_rolled_back_may_have_left_hooks_also_after_a_later_upgrade(self):
+        for number in 1, 2, 3:
+            self.version(number, till() + 'static es_err setup(void) { return ES_OK; }', application='.setup = setup, .repeats_setup = true')
+        self.start('--auto-purge')
+        self.assertNotIn('hook', self.do('upgrade', 2))
+        self.assertIn('before you purge 2', self.do('rollback'))
+        self.soon(lambda: 'version 2 is retired' in self.log())
+        self.do('upgrade', 3)
+        self.do('promote')
+        self.soon(lambda: 'version 1 is unloaded' in self.log())
+        self.assertIn('warning: the .setup of version 2', self.do('purge'))
 
     def test_a_table_outlives_its_version_only_if_the_current_one_may_use_it(self):
         self.version(1, 'ES_ATOMS(cache);' + till(code='return es_reply(es_table_size(cache));'))
@@ -247,6 +260,49 @@ class Operator(Case):
         self.engset(*re.search('the upgrade continues.* To undo it: engset (.*)', output)[1].split())
         self.assertEqual(self.current(), 1)
 
+    def test_a_missing_directory_of_the_known_good_version_is_reported_until_it_is_back(self):
+        for number in 1, 2:
+            self.version(number)
+        self.start()
+        (self.home / 'app/1').rename(self.home / 'aside')
+        for said in self.do('upgrade', 2), self.do('status'), self.do('doctor', status=1), self.log():
+            self.assertIn('the directory of the known good version 1 is missing', said)
+        (self.home / 'aside').rename(self.home / 'app/1')
+        self.assertNotIn('missing', self.do('status'))
+
+    def test_nodes_with_different_versions_are_reported_until_they_agree(self):
+        for number in 1, 2:
+            self.version(number)
+        shutil.copytree(self.home / 'app', self.home / 'other')
+        self.start()
+        self.run_release('other', '--peer', 'app')
+        self.soon(lambda: 'other@' in self.do('nodes'))
+        self.assertNotIn('different', self.do('status'))
+        for said in self.do('upgrade', 2), self.do('status'), self.do('doctor'):
+            self.assertIn('this one 2, and other@127.0.0.1 1', said)
+        self.assertNotIn('different', self.engset('upgrade', 'other', 2) + self.do('status'))
+
+    def test_the_status_as_json_has_the_data_and_the_lines_of_the_text(self):
+        self.versions('')
+        self.do('rollback')
+        self.soon(lambda: 'version 3 is retired' in self.log() and 'version 1 is retired' in self.log())
+        result = json.loads(self.do('status', '--json'))
+        entries = {entry['kind']: entry for entry in result['status']}
+        self.assertIsNone(result['error'])
+        self.assertEqual([entries['current'][key] for key in ('node', 'application', 'version', 'known_good')], ['app@127.0.0.1', 'app', '2', '2'])
+        self.assertEqual([entries['version'][key] for key in ('version', 'role', 'crashes')], ['2', 'current, known good', 0])
+        self.assertEqual((len(entries['version']['sha256']), entries['refused']['version']), (64, '3'))
+        self.assertEqual([entry['text'] for entry in result['status'][1:]], self.do('status').splitlines()[1:])
+
+    def test_the_plan_names_the_servers_whose_init_does_not_run(self):
+        with_init = till().replace('.call =', '.init = start, .call =').replace('ES_SERVER', 'static es_answer start(till_state *self, es_term args) { return es_ok(); } ES_SERVER')
+        self.version(1)
+        self.version(2)
+        self.version(3, with_init)
+        self.start()
+        self.assertNotIn('init', self.do('upgrade', 2))
+        self.assertIn('  note: init does not run again in till\nplan: ', self.do('upgrade', 3))
+
     def test_a_damaged_trial_file_is_ignored(self):
         self.version(1)
         for text in b'', b'engset-trial 2\n2\n', b'engset-trial 1\n../x\n', b'\0' * 9000:
@@ -254,6 +310,86 @@ class Operator(Case):
             self.start()
             self.assertNotIn('note:', self.do('status'))
             self.kill()
+
+
+class Reload(Case):
+    READER = '''static const char *text(const char *key)
+        { es_term value; return es_application_env("app", es_atom_of(key), &value) == ES_OK ? es_setting_text("app", key) : "none"; }
+        static es_err setup(void) { return VERSION[0] == '1' || strcmp(text("key"), "none") ? ES_OK : es_fail(ES_EINVAL, "no key"); }
+        ''' + till(code='CRASH; return es_reply(ES_LIST(text("key"), text("token"), text("fixed"), text("gone")));')
+
+    def setUp(self):
+        super().setUp()
+        for number in 1, 2, 3, 4:
+            code = 'static es_atom es_atom_of(const char *s) { es_atom a; es_must(es_atom_make(s, strlen(s), &a)); return a; }' + self.READER
+            self.version(number, code.replace('CRASH', 'es_exit(1)' if number == 4 else ''), application='.setup = setup, .env = "#{gone => \\"default\\"}"')
+        self.write('fixed => "file", gone => "old"', 'first')
+        self.start('--config', self.home / 'config', '--set-secret', f'app.token={self.home}/token', '--set', 'app.fixed=option')
+        self.before = self.values()
+
+    def write(self, settings, token):
+        (self.home / 'config').write_text(f'#{{app => #{{{settings}}}}}')
+        (self.home / 'token').write_text(token)
+
+    def values(self):
+        return re.findall(r'"(\w+)"', self.call())
+
+    def test_the_new_values_come_with_the_version_and_go_with_it(self):
+        self.write('key => "sesame", fixed => "edited"', 'second')
+        self.assertIn('no key', self.do('upgrade', 2, status=1))
+        for options in ['--dry-run'], []:
+            self.assertEqual(self.values(), ['none', 'first', 'option', 'old'])
+            plan = self.do('upgrade', 2, '--reload-config', *options)
+            self.assertEqual(sorted(re.findall('the setting (.*)', plan)), ['gone changes', 'key is new', 'token changes'])
+        self.assertEqual(self.values(), ['sesame', 'second', 'option', 'default'])
+        self.assertNotRegex(plan + self.log(), 'sesame|second\\b')
+        self.assertIn("the node's files now differ", self.do('rollback'))
+        self.assertEqual(self.values(), self.before)
+
+    def test_each_version_gets_its_own_values_back_also_in_a_fallback(self):
+        self.write('key => "a"', 'first')
+        self.do('upgrade', 2, '--reload-config')
+        self.do('promote')
+        self.write('key => "b"', 'first')
+        self.do('upgrade', 3)
+        self.do('promote')
+        self.assertEqual(self.values()[0], 'a')
+        self.do('upgrade', 4, '--reload-config')
+        self.fall_back()
+        self.assertEqual(self.values()[0], 'a')
+        self.soon(lambda: 'files now differ' in self.log() and 'before you purge 4' in self.log())
+        self.assertNotIn('differ', self.do('rollback', 3))
+        self.assertEqual(self.values()[0], 'a')
+        self.do('rollback', 2)
+        self.assertEqual(self.values(), self.before)
+
+    def test_so_does_one_that_was_still_on_trial(self):
+        for number, key in (2, 'a'), (3, 'b'):
+            self.write(f'key => "{key}"', 'first')
+            self.do('upgrade', number, '--reload-config')
+        self.do('upgrade', 4, '--dry-run')
+        self.do('upgrade', 2)
+        self.assertEqual(self.values()[0], 'a')
+
+    def test_a_rejection_changes_nothing(self):
+        for settings, token, cause in ('key => ', 'x', 'line 1'), ('key => "a"', '', 'token'), ('gone => "new"', 'x', 'no key'):
+            self.write(settings, token)
+            self.assertIn(cause, self.do('upgrade', 2, '--reload-config', status=1))
+            self.assertEqual(self.values(), self.before)
+        (self.home / 'config').unlink()
+        os.mkfifo(self.home / 'config')  # without a writer, even its opening would wait
+        self.assertIn('it is a pipe', self.do('upgrade', 2, '--reload-config', status=1))
+        self.restart()
+        self.assertIn('without --config', self.do('upgrade', 2, '--reload-config', status=1))
+
+    def test_only_a_canary_sees_its_values(self):
+        self.write('key => "sesame"', 'second')
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--reload-config', '--proxy', 'till', '--step-seconds', 1000)
+        self.soon(lambda: 'proxy: 0 %' in self.log())
+        self.assertEqual(self.values(), self.before)
+        self.do('rollback', 2)
+        command.communicate(timeout=PATIENCE_S)
+        self.assertEqual(self.values(), self.before)
 
 
 class Database(Case):

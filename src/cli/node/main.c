@@ -10,11 +10,12 @@
 #include "cli/node/join.h"
 #include "cli/node/options.h"
 #include "cli/node/rollout.h"
+#include "cli/node/status_text.h"
 #include "cli/verb.h"
 
 ES_ATOMS(engset, admit_node, not_refused);
 
-enum { LEAVE_MS = 1000, ADMIT_MS = 20000, ESCAPED_BYTES = 6 * 1024 };
+enum { LEAVE_MS = 1000, ADMIT_MS = 20000, LINE_BYTES = 1024, ESCAPED_BYTES = 6 * 1024 };
 
 static struct esi_command_line given;
 static int status = ESI_FAILED;
@@ -43,21 +44,23 @@ static void print_line(FILE *to, const char *start, const char *text)
     (void)fflush(to); /* main() looks at the errors */
 }
 
-/* Scripts read "runs version 2 since 5 s" in the status, so only a terminal gets correct English. */
 static void say(const char *line, void *node)
 {
-    char start[3 * ESI_NODE_TEXT] = "";
-    char application[128], version[128];
-    int length = 0;
-    const int used = node ? snprintf(start, sizeof start, "%.255s: ", (const char *)node) : 0;
-    if (isatty(STDOUT_FILENO) &&
-        sscanf(line, "%127s runs version %127s since%n", application, version, &length) == 2 && length > 0)
-        snprintf(start + used, sizeof start - (size_t)used, "%s has been running version %s for", application,
-                 version);
-    print_line(stdout, start, line + length);
+    char start[2 * ESI_NODE_TEXT] = "";
+    if (node)
+        snprintf(start, sizeof start, "%.255s: ", (const char *)node);
+    print_line(stdout, start, line);
 }
 
-/* ---- --json: {"plan": [ENTRY...], "error": null or a string} ---- */
+/* Scripts read "runs version 2 since 5 s" in the status, so only a terminal gets correct English. */
+static void say_status(const char *entry, void *node)
+{
+    char line[LINE_BYTES];
+    esi_status_text(entry, line, sizeof line);
+    say(line, node);
+}
+
+/* ---- --json: {"plan" or "status": [ENTRY...], "error": null or a string} ---- */
 
 static void json_print_string(const char *string)
 {
@@ -68,7 +71,7 @@ static void json_print_string(const char *string)
     printf("\"%s\"", bytes);
 }
 
-/* The node sends an entry of the plan as an object. Any other line becomes an entry `message`. */
+/* The node sends an entry as an object. Any other line becomes an entry `message`. */
 static void json_print_entry(const char *line, void *node)
 {
     static bool has_entries;
@@ -79,7 +82,10 @@ static void json_print_entry(const char *line, void *node)
         print_line(stdout, ",", line + 1);
         return;
     }
-    fputs(",\"action\":\"message\",\"subject\":\"\",\"field\":\"\",\"processes\":0,\"detail\":", stdout);
+    if (given.command.verb == ES_RELEASE_STATUS)
+        fputs(",\"kind\":\"message\",\"text\":", stdout);
+    else
+        fputs(",\"action\":\"message\",\"subject\":\"\",\"field\":\"\",\"processes\":0,\"detail\":", stdout);
     json_print_string(line + strspn(line, " "));
     print_line(stdout, "}", "");
 }
@@ -132,14 +138,19 @@ static void give_command(void *unused)
     /* After --restart the node calls this command, and another host may have no port mapper to find it by. */
     given.join.never_mapper =
         !given.command.restart || strcmp(strchr(given.name, '@'), strchr(given.node, '@')) == 0;
-    given.command.say = given.command.json ? json_print_entry : say;
-    if (given.command.json)
-        print_line(stdout, "{\"plan\":[", "");
+    const bool prints_json = given.command.json, is_status = given.command.verb == ES_RELEASE_STATUS;
+    given.command.say = prints_json ? json_print_entry : say;
+    if (prints_json) {
+        print_line(stdout, is_status ? "{\"status\":[" : "{\"plan\":[", "");
+    } else if (is_status && isatty(STDOUT_FILENO)) {
+        given.command.json = true;
+        given.command.say = say_status;
+    }
     if (node_join(given.name, &given.join) == ES_OK && command_run() == ES_OK)
         status = ESI_DONE;
     else
         print_line(stderr, "error: ", es_last_detail());
-    if (given.command.json)
+    if (prints_json)
         json_print_end();
     es_node_leave(LEAVE_MS);
 }

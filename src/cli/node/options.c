@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "cli/syntax.h"
 #include "cli/verb.h"
+#include "upgrade/command/request.h"
 
 #define NUMBER(name, ...) IS_##name,
 enum { ESI_SUBCOMMANDS(ESI_NO_ROW, NUMBER) SUBCOMMANDS };
@@ -130,14 +131,21 @@ static void loss_read(const struct esi_option *option, const char *name, void *f
     *(const char **)field = names;
 }
 
+static void canary_read(const struct esi_option *option, const char *text, void *service)
+{
+    (void)option, (void)text;
+    if (!*(const char **)service) /* --proxy is more specific */
+        *(const char **)service = ESI_ONLY_LISTENER;
+}
+
 /* ---- the command line ---- */
 
-/* The dependent options need --proxy. The application reads the options of settings. */
+/* The dependent options need a canary. The application reads the options of settings. */
 static const struct esi_option options[] = {
     {"--name", "NAME", ESI_ALL, name_read, AT(name),
      .help = "the name of this node (run: FOLDER's name; otherwise engset_PID)"},
     {"--cookie-file", "FILE", ESI_ALL, esi_read_text, AT(join.cookie_file),
-     .help = "the cluster's cookie (~/.erlang.cookie)"},
+     .help = "the cluster's cookie (~/.erlang.cookie)", .is_common = true},
     {"--certs", "FOLDER", ESI_ALL, esi_read_text, AT(certs),
      .help = "uses TLS, with the files from engset certs for NAME, or else for NODE"},
     {"--insecure-cleartext", NULL, ESI_ALL, esi_read_flag, AT(join.insecure_cleartext),
@@ -174,21 +182,22 @@ static const struct esi_option options[] = {
     {"--config", "FILE", OF(run), NULL, AT(settings),
      .help = "a file with settings: a map, or Erlang's sys.config"},
     {"--all", NULL, CHANGES | OF(promote) | OF(status), esi_read_flag, AT(is_for_all),
-     .help = "on all nodes of the cluster that run the application of NODE"},
+     .help = "on all nodes of the cluster that run the application of NODE", .is_common = true},
     {"--dry-run", NULL, CHANGES, esi_read_flag, AT(command.dry_run),
-     .help = "prints the plan, converts copies of the states, and changes nothing"},
+     .help = "prints the plan, converts copies of the states, and changes nothing", .is_common = true},
     {"--restart-children", NULL, CHANGES, esi_read_flag, AT(command.restart_children),
-     .help = "restarts the children whose changes cannot be applied in place"},
+     .help = "restarts the children whose changes cannot be applied in place", .is_common = true},
     {"--strict", NULL, UPGRADE, esi_read_flag, AT(command.strict),
      .help = "rejects the upgrade if a child would still need a restart"},
     {"--lossless", NULL, UPGRADE, esi_read_flag, AT(command.lossless),
      .help = "as --strict; also rejects a dropped field, and a child that keeps old code"},
     {"--accept-loss", "NAME", UPGRADE, loss_read, AT(command.accepted_losses),
-     .help = "accepts such a loss, as the plan names it; may be repeated"},
+     .help = "accepts a dropped field or old code, as the plan names it; may be repeated", .is_common = true},
     {"--verbose", NULL, CHANGES, esi_read_flag, AT(is_verbose),
      .help = "also prints the unchanged states and routine notes of the plan"},
     {"--json", NULL, CHANGES, esi_read_flag, AT(command.json),
      .help = "prints the plan and the result as JSON"},
+    {"--json", NULL, OF(status), esi_read_flag, AT(command.json), .help = "prints the status as JSON"},
     {"--extra", "TERM", CHANGES, esi_read_text, AT(command.extra),
      .help = "the argument for the conversions ([])"},
     {"--timeout", "SECONDS", CHANGES, seconds_read, AT(command.timeout_ms),
@@ -199,11 +208,16 @@ static const struct esi_option options[] = {
      .help = "keeps states as they are, even if their layout has changed"},
     {"--unchecked", NULL, OF(promote), esi_read_flag, AT(command.unchecked),
      .help = "even if another node of upgrade --all does not run the version"},
-    {"--again", NULL, UPGRADE, esi_read_flag, AT(command.again), .help = "retries a refused version"},
+    {"--again", NULL, UPGRADE, esi_read_flag, AT(command.again), .help = "retries a refused version",
+     .is_common = true},
     {"--restart", NULL, UPGRADE, esi_read_flag, AT(command.restart),
-     .help = "starts a new OS process; the old one drains"},
+     .help = "starts a new OS process; the old one drains", .is_common = true},
+    {"--reload-config", NULL, UPGRADE, esi_read_flag, AT(command.reload_config),
+     .help = "reads the node's configuration file and secret files again", .is_common = true},
+    {"--canary", NULL, UPGRADE, canary_read, AT(command.proxy.service),
+     .help = "first tries the version on a share of the clients of the only listener", .is_common = true},
     {"--proxy", "SERVICE", UPGRADE, esi_read_text, AT(command.proxy.service),
-     .help = "first tries the version on a share of the clients of this listener or server"},
+     .help = "as --canary, for this listener or server"},
     {"--steps", "N,N,...", UPGRADE, steps_read, .help = "the proxy's shares in percent (10,50,100)",
      .is_dependent = true},
     {"--step-seconds", "N", UPGRADE, seconds_read, AT(command.proxy.step_ms),
@@ -219,7 +233,8 @@ static const struct esi_option options[] = {
     {"--idle-seconds", "N", UPGRADE, seconds_read, AT(command.proxy.idle_ms),
      .help = "a session ends when it is idle this long (30)", .is_dependent = true},
     {"--sticky-cookie", "NAME", UPGRADE, esi_read_text, AT(command.proxy.sticky_cookie),
-     .help = "HTTP requests with the same value of this cookie get one version", .is_dependent = true},
+     .help = "HTTP requests with the same value of this cookie get one version", .is_dependent = true,
+     .is_common = true},
     {"--sticky-header", "NAME", UPGRADE, esi_read_text, AT(command.proxy.sticky_header),
      .help = "likewise for a header", .is_dependent = true},
     {"--kill", NULL, OF(purge) | OF(rollback), esi_read_flag, AT(command.kill),
@@ -230,7 +245,7 @@ static const struct esi_option options[] = {
 /* clang-format off */
 #define SYNTAX(name, summary, command, operands, help) \
     {#name, operands, options, IS_##name, "Usage: engset " #name " " operands " [OPTION]...\n\n" help, \
-     .notes = "A node's name without @HOST is at 127.0.0.1."},
+     .notes = "A node's name without @HOST is at 127.0.0.1.", .has_short_help = IS_##name == IS_upgrade},
 /* clang-format on */
 #define COMMAND(name, summary, command, ...) command,
 static const struct esi_syntax subcommands[] = {ESI_SUBCOMMANDS(ESI_NO_ROW, SYNTAX)};
@@ -265,7 +280,7 @@ void esi_command_line_read(int argc, char **argv, struct esi_command_line *w)
     esi_syntax_check_count(&given);
     char **operands = given.operands;
     if (given.dependent && !w->command.proxy.service)
-        esi_syntax_refuse("the options of a proxy need --proxy SERVICE");
+        esi_syntax_refuse("the options of a proxy need --proxy SERVICE or --canary");
     if (w->is_for_all && subcommand == IS_rollback && !operands[1])
         esi_syntax_refuse("--all needs the VERSION to leave, since some nodes may have left it already");
     if (w->is_for_all && subcommand == IS_promote && w->command.unchecked)

@@ -1,12 +1,12 @@
-/* release_notes.c - reports the conditions that the release handler has noted. Only excess errors change the exit status. */
+/* release_notes.c - reports the conditions that the release handler has noted. Only warnings change the exit status. */
 #include "observe/doctor/release_notes.h"
 
 #include "upgrade/release/notes.h"
 
 static bool note_begin(struct esi_finding *finding, enum esi_release_note note)
 {
-    const bool is_fault = note == ESI_NOTE_TRIAL_ERRORS;
-    const char *kind = is_fault ? "trial" : "release";
+    const bool is_fault = esi_release_note_is_warning(note);
+    const char *kind = note <= ESI_NOTE_TRIAL_DESCRIPTORS ? "trial" : "release";
     if (esi_doctor_is_expected_by_any(kind))
         return false;
     return is_fault ? esi_finding_begin(finding, kind) : esi_finding_begin_note(finding, kind);

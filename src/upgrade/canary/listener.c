@@ -1,6 +1,8 @@
 /* listener.c - tries a version on a share of a listener's connections or HTTP requests. comparison.h decides. */
 #include <engset/link.h>
 #include <engset/logger.h>
+#include <stdio.h>
+#include "base/text.h"
 #include "listener/listener.h"
 #include "platform/clock.h"
 #include "proc/process/kin.h"
@@ -8,12 +10,12 @@
 #include "upgrade/canary/comparison.h"
 #include "upgrade/canary/split.h"
 #include "upgrade/canary/subject.h"
+#include "upgrade/command/commands.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 #include "upgrade/switch/changeover.h"
-#include "upgrade/trial/responses.h"
 
 enum { GO_BACK_MS = 5000 };
 
@@ -21,14 +23,44 @@ enum { GO_BACK_MS = 5000 };
 enum { PRINT_MS = 5250, BRIEF_PRINT_MS = 60250 };
 
 static struct {
-    struct esi_version *version;     /* NULL: no client has got it */
-    const es_listener_spec *of_http; /* in that version; NULL: it is no ES_HTTP() */
+    struct esi_version *version; /* NULL: no client has got it */
+    bool is_http;
     int64_t printed_ns;
     int64_t ending_ns; /* since then the step only waits for earlier work; 0: it does not */
     struct esi_comparison comparison;
 } trial;
 
 /* ---- the beginning ---- */
+
+es_err esi_canary_name_only_listener(struct esi_release_request *request)
+{
+    enum { LISTENERS_MAX = 64, NAMES_BYTES = 140 };
+    es_pid pids[LISTENERS_MAX];
+    char bytes[NAMES_BYTES];
+    struct esi_text names;
+    es_atom name = {0};
+    int count = 0;
+    esi_text_init(&names, bytes, sizeof bytes);
+    const int64_t found = esi_listeners(pids, LISTENERS_MAX);
+    for (int64_t i = 0; i < found && i < LISTENERS_MAX; i++) {
+        es_info info;
+        const struct esi_part *part = es_process_info(pids[i], &info)
+                                          ? esi_version_part_by_main(esi_version_current, info.function)
+                                          : NULL;
+        if (!part)
+            continue;
+        name = info.name;
+        esi_text_str(&names, count++ > 0 ? ", " : "");
+        esi_text_str(&names, name.w ? es_atom_text(name) : part->name);
+        esi_text_str(&names, name.w ? "" : " (it needs a .name)");
+    }
+    if (count == 0)
+        return es_fail(ES_EINVAL, "--canary needs a listener: name a server with --proxy");
+    if (count > 1 || !name.w)
+        return es_fail(ES_EINVAL, "--canary needs one listener with a name. Choose with --proxy: %s", bytes);
+    snprintf(request->service, sizeof request->service, "%s", es_atom_text(name));
+    return ES_OK;
+}
 
 static es_err listener_describe(es_pid pid, const struct esi_version *to, struct esi_split_options *out)
 {
@@ -79,7 +111,7 @@ static es_err listener_open(es_pid pid, const struct esi_release_request *reques
         options.args = spec->args ?: "[]";
     options.sticky_cookie = request->command.proxy.sticky_cookie;
     options.sticky_header = request->command.proxy.sticky_header;
-    trial.of_http = options.is_http ? options.specs[ESI_NEW] : NULL;
+    trial.is_http = options.is_http;
     error = esi_split_open(&options);
     if (error == ES_OK)
         trial.version = esi_version_candidate;
@@ -116,7 +148,7 @@ static void listener_begin_step(int share)
     trial.printed_ns = esi_active_now_ns();
     trial.ending_ns = 0;
     esi_release_log("proxy: %d %% of the new %s go to version %s", share,
-                    trial.of_http ? "requests" : "connections", trial.version->name);
+                    trial.is_http ? "requests" : "connections", trial.version->name);
 }
 
 static bool listener_is_worse(char reason[static ESI_REFUSAL_BYTES])
@@ -209,26 +241,13 @@ static void listener_drain(void)
     }
 }
 
-/* Hands the evidence to the trial. That counts crashes and timeouts by itself, but no responses. */
-static void listener_hand_over(void)
-{
-    const struct esi_comparison *c = &trial.comparison;
-    const struct esi_errors old = esi_verdict_errors_of(&c->kinds[ESI_SPLIT_REQUEST].total[ESI_OLD]);
-    if (trial.of_http && esi_release_is_on_trial())
-        esi_responses_watch(trial.of_http, &c->excesses[ESI_SPLIT_REQUEST], old);
-}
-
 static void listener_close(bool takes_new)
 {
     if (esi_split_is_open() && !takes_new)
         listener_drain();
     esi_split_close();
-    if (!trial.version)
+    if (!trial.version || takes_new)
         return;
-    if (takes_new) {
-        listener_hand_over();
-        return;
-    }
     esi_version_set_candidate(NULL); /* a connection that is still in its handshake starts the old server */
     if (listener_take_back(trial.version) != ES_OK)
         es_log(ES_LOG_ERROR, "release: the connections of version %s cannot be rolled back: %s",

@@ -22,7 +22,6 @@
 #include "proc/schedule/schedule.h"
 #include "term/copy.h"
 #include "upgrade/command/request.h"
-#include "upgrade/trial/responses.h"
 
 enum { SWEEP_MAX = 1024 };
 
@@ -52,8 +51,7 @@ struct split {
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct split *split;   /* NULL: none is open */
-static _Atomic(bool) is_open; /* seq_cst; it spares the requests of a trial the lock */
+static struct split *split; /* NULL: none is open */
 static uint8_t serial;
 
 /* ---- the choice ---- */
@@ -90,11 +88,6 @@ static const es_listener_spec *split_choose(es_bin head, esi_split_key_finder *f
                                             struct esi_split_client *out)
 {
     *out = (struct esi_split_client){0};
-    if (!is_open) {
-        out->is_request = find_key != NULL;
-        out->is_watched = out->is_request;
-        return NULL;
-    }
     const uint32_t before = esi_uninterrupted_lock(&lock);
     const bool is_sticky = split && find_key && *split->sticky;
     const es_listener_spec *next = split ? split->next : NULL;
@@ -170,15 +163,8 @@ static void split_take_report(es_pid connection, const struct esi_split_client *
         split_count(&(struct split_work){.client = *client, .kind = kind}, event, -1);
 }
 
-/* After a crash or a timeout, a request gets a response with an error. */
 static void split_report(struct esi_split_client *client, enum esi_split_event event)
 {
-    if (client->is_watched && (event == ESI_SPLIT_OK || event == ESI_SPLIT_ERROR)) {
-        client->is_watched = false;
-        esi_responses_count(event == ESI_SPLIT_ERROR);
-    }
-    if (!is_open)
-        return;
     const es_pid connection = es_self();
     const uint32_t before = esi_uninterrupted_lock(&lock);
     if (split)
@@ -304,8 +290,6 @@ es_err esi_split_open(const struct esi_split_options *options)
     es_free(model);
     if (error != ES_OK)
         return es_fail(error, "there is no memory");
-    esi_split_hooks.by_request = NULL; /* the watch of an earlier canary's trial pauses */
-    is_open = true;
     if (options->is_http)
         esi_split_hooks.by_request = options->specs[ESI_OLD];
     else
@@ -315,14 +299,13 @@ es_err esi_split_open(const struct esi_split_options *options)
 
 bool esi_split_is_open(void)
 {
-    return is_open;
+    return esi_split_hooks.by_connection || esi_split_hooks.by_request;
 }
 
 void esi_split_close(void)
 {
     esi_split_hooks.by_connection = NULL;
-    is_open = false;
-    esi_split_hooks.by_request = esi_responses_listener();
+    esi_split_hooks.by_request = NULL;
     const uint32_t before = esi_uninterrupted_lock(&lock);
     while (split && !esi_list_is_empty(&split->order))
         work_end(WORK_OF(split->order.next), ESI_SPLIT_CANCEL, -1);

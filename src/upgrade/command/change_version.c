@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "platform/clock.h"
+#include "port/reserve.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "upgrade/canary/children.h"
@@ -16,8 +17,11 @@
 #include "upgrade/plan/print.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/conditions.h"
 #include "upgrade/release/databases.h"
+#include "upgrade/release/notes.h"
 #include "upgrade/release/record_io.h"
+#include "upgrade/release/reload.h"
 #include "upgrade/release/state.h"
 #include "upgrade/steps/guests.h"
 
@@ -90,6 +94,14 @@ static void change_remember(const struct esi_upgrade_plan *plan)
     const bool is_forward = !plan->is_way_back && !change_undoes_upgrade(plan);
     snprintf(last_upgrade.from, sizeof last_upgrade.from, "%s", is_forward ? plan->from->name : "");
     snprintf(last_upgrade.to, sizeof last_upgrade.to, "%s", plan->to->name);
+}
+
+static enum esi_reload change_choose_settings(const struct esi_upgrade_plan *plan,
+                                              const es_release_command *command)
+{
+    if (command->reload_config && command->verb == ES_RELEASE_UPGRADE)
+        return ESI_RELOAD_READ;
+    return plan->is_way_back || change_undoes_upgrade(plan) ? ESI_RELOAD_RESTORE : ESI_RELOAD_KEEP;
 }
 
 /* Rejects a plan that the level of strictness does not allow. */
@@ -212,6 +224,28 @@ static void change_sum_up(struct esi_upgrade_plan *plan)
     esi_plan_print_summary(plan);
 }
 
+/* A rolling upgrade has different versions on purpose. */
+static void change_warn_of_conditions(const struct esi_upgrade_plan *plan,
+                                      const struct esi_release_request *request)
+{
+    char text[ESI_NOTE_BYTES];
+    const char *application = plan->to->application->name;
+    if (plan->is_way_back && esi_descriptors_are_short())
+        esi_release_warn(application, "descriptors",
+                         "warning: the node has almost no descriptors left. If version %s has leaked them, "
+                         "only a restart closes them",
+                         plan->from->name);
+    esi_conditions_check_directory();
+    if (esi_release_note_read(ESI_NOTE_GOOD_IS_GONE, text))
+        esi_release_warn(application, "directory", "warning: %s", text);
+    esi_release_note_clear(ESI_NOTE_OTHER_VERSIONS);
+    if (plan->is_way_back || request->peers.size > 0 || esi_release_alarm_is_raised())
+        return;
+    esi_conditions_check_cluster();
+    if (esi_release_note_read(ESI_NOTE_OTHER_VERSIONS, text))
+        esi_release_warn(application, "nodes", "note: %s", text);
+}
+
 static void change_report(const struct esi_transition *t, es_release_verb verb)
 {
     const struct esi_version *from = t->plan.from, *to = t->plan.to;
@@ -270,11 +304,15 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
         esi_databases_read(to, ESI_DATABASE_PLAN_MS);
     if (error == ES_OK) {
         esi_transition_open(&t);
-        error = change_run(&t, request, prepare);
+        error = esi_reload_begin(to, change_choose_settings(&t.plan, command), t.change.timeout_ms);
+        if (error == ES_OK)
+            error = change_run(&t, request, prepare);
         if (error == ES_OK)
             change_sum_up(&t.plan);
-        if (error == ES_OK && !command->dry_run)
+        if (error == ES_OK && !command->dry_run) {
             change_remember(&t.plan);
+            change_warn_of_conditions(&t.plan, request);
+        }
         esi_transition_close(&t);
     }
     if (error == ES_OK)

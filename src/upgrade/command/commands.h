@@ -27,6 +27,11 @@ bool esi_command_find(const char *name, es_release_verb *out);
 /* Runs the command of a request that esi_release_request_read() has accepted. */
 es_err esi_command_run(const struct esi_release_request *request);
 
+/* ---- canary/listener.c ---- */
+
+/* Replaces the service of the request by the name of the only listener. ES_EINVAL: es_last_detail() lists them. */
+es_err esi_canary_name_only_listener(struct esi_release_request *request);
+
 /* ---- fall_back.c, promote.c ---- */
 
 /* Returns to the known good version, because the alarm is raised. */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "behaviour/retry.h"
+#include "port/reserve.h"
 #include "upgrade/switch/changeover.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/command/transition.h"
@@ -15,6 +16,7 @@
 #include "upgrade/trial/promotion.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/conditions.h"
 #include "upgrade/release/databases.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/record_io.h"
@@ -57,6 +59,10 @@ static es_err handler_execute(es_term map, bool *may_have_migrated)
                        esi_release_options.node);
     if (request.command.verb != ES_RELEASE_STATUS)
         esi_release_follow_link();
+    if (request.command.proxy.service && strcmp(request.service, ESI_ONLY_LISTENER) == 0)
+        error = esi_canary_name_only_listener(&request);
+    if (error != ES_OK)
+        return error;
     handler_prepare_slots(&request);
     esi_release_publish_command(esi_command_name(request.command.verb), request.command.version);
     error = esi_command_run(&request);
@@ -136,6 +142,7 @@ static int64_t handler_run_due_work(struct times *t)
         esi_upgrade_fall_back();
         if (!esi_release_alarm_is_raised())
             esi_databases_read(esi_version_current, 0);
+        esi_conditions_check_directory();
         times_reset(t);
     }
     if (es_now_ns() >= t->trial_ns) {
@@ -168,6 +175,9 @@ static void handler_renew_notes(struct times *t)
         return;
     t->renew_ns = time_in(RENEW_MS);
     esi_databases_read(esi_version_current, 0);
+    esi_conditions_check_directory();
+    if (!esi_release_alarm_is_raised())
+        esi_conditions_check_cluster();
 }
 
 /* Does the work between commands, and returns the time until more is due. */
@@ -184,6 +194,7 @@ static void handler_recover(void)
 {
     if (esi_restart_drains())
         return;
+    esi_fd_reserve_recall();
     esi_changeover_abandon();
     esi_promotion_reset();
     esi_canary_end(esi_version_candidate == esi_version_current);

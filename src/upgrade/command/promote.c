@@ -23,7 +23,8 @@ es_err esi_command_promote(const struct esi_release_request *request)
         return esi_fail_within(
             ES_EBUSY, "version %s stays on trial until all nodes run it (--unchecked overrides that)",
             current->name);
-    if (request && esi_responses_check())
+    const bool was_on_trial = esi_release_is_on_trial();
+    if (request && was_on_trial && esi_responses_check())
         esi_release_warn(current->name, "errors", "warning: version %s has excess errors", current->name);
     esi_change_version_back_up_record();
     esi_record_promote(&esi_release_record, current->name);
@@ -34,7 +35,7 @@ es_err esi_command_promote(const struct esi_release_request *request)
     esi_release_set_on_trial(false);
     esi_release_end_alarm(ESI_ALARM_NONE);
     esi_promotion_reset();
-    esi_responses_unwatch();
+    esi_responses_end_period(was_on_trial ? ESI_RESPONSES_OF_PROMOTED : ESI_RESPONSES_OF_GOOD);
     esi_release_set_left(NULL);
     esi_trial_file_forget();
     esi_release_log("version %s is known good", current->name);

@@ -139,10 +139,10 @@ static es_err purge_check_holders(const char *name, struct esi_span span, struct
 
 static void purge_warn_of_setup(const char *name, struct esi_setup_runs setup)
 {
-    if (esi_setup_is_in_effect(setup))
+    if (esi_setup_may_have_hooks(setup))
         esi_release_log("warning: the .setup of version %s has run after that of version %s. A hook that it "
-                        "has given to a library now points to unloaded code: restart the node if it has. "
-                        "With .repeats_setup, the current version restores its own hooks",
+                        "has given to a library now points to unloaded code: restart the node if it has, "
+                        "unless a .setup of the current version has replaced that hook since",
                         name, esi_version_current->name);
 }
 
@@ -239,7 +239,7 @@ static bool purge_finds_holder(const struct esi_version *version, enum esi_holde
 static bool purge_may_unmap(const struct esi_version *version)
 {
     const struct esi_span span = esi_version_span(version);
-    if (!esi_release_options.auto_purge || esi_setup_is_in_effect(version->setup))
+    if (!esi_release_options.auto_purge || esi_setup_may_have_hooks(version->setup))
         return false;
     if (esi_setup_has_survivor(span, version->setup) && purge_finds_holder(version, ESI_HOLDERS_WITH_SETUP))
         return false;

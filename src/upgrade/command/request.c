@@ -10,7 +10,8 @@
 
 ES_ATOMS(verb, version, extra, dry_run, again, kill_, restart, timeout_ms, service, steps, step_ms,
          step_calls, key, at_random, idle_ms, skip_busy, unchecked, peers, restart_children, strict, json,
-         planned, sticky_cookie, sticky_header, checked, brief, lossless, accepted_losses, max_error_percent);
+         planned, sticky_cookie, sticky_header, checked, brief, lossless, accepted_losses, max_error_percent,
+         reloading);
 
 enum { STEP_MS = 10000, STEP_CALLS = 20, PERCENT_MAX = 100 };
 /* Ten years: a sum of such times in nanoseconds still fits. */
@@ -57,12 +58,15 @@ es_err esi_release_request_write(const es_release_command *c, es_term *out)
     es_err error = c->extra ? es_parse_term(c->extra, &more) : ES_OK;
     if (error != ES_OK)
         return esi_fail_within(error, "extra");
-    /* A node of 0.4.0 or 0.5.0 would ignore these options, but it rejects these forms of the verb. */
+    /* An older node would ignore these options, but it rejects these forms of the verb. */
     const bool needs_checks = c->lossless || c->accepted_losses || c->proxy.max_error_percent > 0;
     const bool needs_plan = needs_checks || c->restart_children || c->strict || c->json ||
                             c->proxy.sticky_cookie || c->proxy.sticky_header;
-    const es_atom form = needs_checks ? checked : planned;
-    const es_term full_verb = needs_plan ? es_lend(ES_TUPLE(form, name)) : es_from_atom(name);
+    const bool has_form = c->verb != ES_RELEASE_STATUS && (needs_plan || c->reload_config);
+    es_atom form = needs_checks ? checked : planned;
+    if (c->reload_config)
+        form = reloading;
+    const es_term full_verb = has_form ? es_lend(ES_TUPLE(form, name)) : es_from_atom(name);
     es_builder *map = es_builder_new();
     es_build_map(map);
     request_add_pairs(
@@ -183,8 +187,9 @@ static bool read_verb(es_term map, es_release_verb *out)
 {
     es_atom name;
     const es_term value = es_map_get(map, es_from_atom(verb));
-    const bool has_form =
-        es_match(value, ES_TUPLE(planned, &name)) || es_match(value, ES_TUPLE(checked, &name));
+    const bool has_form = es_match(value, ES_TUPLE(planned, &name)) ||
+                          es_match(value, ES_TUPLE(checked, &name)) ||
+                          es_match(value, ES_TUPLE(reloading, &name));
     if (!has_form && !es_get_atom(value, &name))
         return false;
     return esi_command_find(es_atom_text(name), out);
@@ -239,5 +244,6 @@ es_err esi_release_request_read(es_term map, struct esi_release_request *out)
     c->brief = is_on(map, brief);
     c->lossless = is_on(map, lossless);
     c->skip_busy = is_on(map, skip_busy);
+    c->reload_config = es_match(es_map_get(map, es_from_atom(verb)), ES_TUPLE(reloading, ES_ANY));
     return ES_OK;
 }

@@ -8,6 +8,9 @@
 
 enum { ESI_STEPS_MAX = 16, ESI_STICKY_BYTES = 128, ESI_PROXY_IDLE_MS = 30000 };
 
+/* As the service of a canary: the only listener. */
+#define ESI_ONLY_LISTENER "$listener"
+
 /* A decoded command. Its strings and its steps are stored in the struct itself. */
 struct esi_release_request {
     es_release_command command;

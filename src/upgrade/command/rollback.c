@@ -1,6 +1,7 @@
 /* rollback.c - the command `rollback`: refuses the current version, and returns to a known good one. */
 #include <stdio.h>
 #include <string.h>
+#include "port/reserve.h"
 #include "proc/process/process.h"
 #include "upgrade/command/change_version.h"
 #include "upgrade/command/commands.h"
@@ -61,6 +62,15 @@ static es_err rollback_check_intent(const struct esi_release_request *request, c
     return ES_OK;
 }
 
+static es_err rollback_load(const char *name, struct esi_version **out)
+{
+    if (!esi_version_named(name))
+        esi_fd_reserve_lend();
+    const es_err error = esi_version_load(&esi_release_options, name, false, out);
+    esi_fd_reserve_recall();
+    return error;
+}
+
 es_err esi_command_rollback(const struct esi_release_request *request)
 {
     const struct esi_version *from = esi_version_current;
@@ -77,7 +87,7 @@ es_err esi_command_rollback(const struct esi_release_request *request)
                        from->name);
     es_err error = rollback_check_intent(request, name);
     if (error == ES_OK)
-        error = esi_version_load(&esi_release_options, name, false, &to);
+        error = rollback_load(name, &to);
     if (error != ES_OK)
         return error;
     to->may_retire = true;

@@ -107,12 +107,13 @@ static es_err session_run_while_busy(es_pid client, es_ref tag, const struct esi
 static void session_log(es_pid client, const struct esi_release_request *request)
 {
     const es_release_command *c = &request->command;
-    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s%s%s%s%s", node_of(client),
+    es_log(ES_LOG_NOTICE, "release: %s asks for: %s%s%s%s%s%s%s%s%s%s%s%s%s%s%s", node_of(client),
            esi_command_name(c->verb), *request->version ? " " : "", request->version,
            c->dry_run ? " --dry-run" : "", c->again ? " --again" : "", c->restart ? " --restart" : "",
            c->kill ? " --kill" : "", c->skip_busy ? " --skip-busy" : "", c->unchecked ? " --unchecked" : "",
            c->restart_children ? " --restart-children" : "", c->strict ? " --strict" : "",
-           c->lossless ? " --lossless" : "", *request->service ? " --proxy " : "", request->service);
+           c->lossless ? " --lossless" : "", c->reload_config ? " --reload-config" : "",
+           *request->service ? " --proxy " : "", request->service);
 }
 
 /* The name engset_release_command is the lock. */

@@ -4,9 +4,10 @@
 #include "platform/clock.h"
 #include "upgrade/canary/proxy.h"
 #include "upgrade/command/commands.h"
+#include "upgrade/command/status_entry.h"
 #include "upgrade/plan/started.h"
 #include "upgrade/release/alarm.h"
-#include "upgrade/release/client_output.h"
+#include "upgrade/release/conditions.h"
 #include "upgrade/release/databases.h"
 #include "upgrade/release/notes.h"
 #include "upgrade/release/rates.h"
@@ -29,10 +30,15 @@ static void status_list_version(const struct esi_version *version)
     const struct esi_files *files = &version->loaded.files;
     int64_t processes;
     (void)esi_release_reductions(version, &processes);
-    esi_release_reply("  %-12s %-20s %7lld processes %5lld crashes  %s%.16s", version->name,
-                      status_role(version), (long long)processes, (long long)version->crashes,
-                      version->is_builtin ? "in the executable" : "sha256 ",
-                      version->is_builtin ? "" : files->all[files->count - 1].hash);
+    const char *hash = version->is_builtin ? "" : files->all[files->count - 1].hash;
+    esi_status_reply("version",
+                     ESI_STATUS_FIELDS({"version", .text = version->name},
+                                       {"role", .text = status_role(version)},
+                                       {"processes", .number = processes},
+                                       {"crashes", .number = version->crashes}, {"sha256", .text = hash}),
+                     "  %-12s %-20s %7lld processes %5lld crashes  %s%.16s", version->name,
+                     status_role(version), (long long)processes, (long long)version->crashes,
+                     version->is_builtin ? "in the executable" : "sha256 ", hash);
 }
 
 /* Lists the versions in their order. */
@@ -57,12 +63,16 @@ static void status_list_retired(void)
     for (const struct esi_retired *retired = esi_retired_newest(); retired; retired = retired->older) {
         const long long size_kib = (retired->objects.size_bytes + 1023) / 1024;
         if (++count <= RETIRED_LISTED_MAX)
-            esi_release_reply("  %-12s %-20s %7lld KiB", retired->name, "retired", size_kib);
+            esi_status_reply(
+                "retired",
+                ESI_STATUS_FIELDS({"version", .text = retired->name}, {"size_kib", .number = size_kib}),
+                "  %-12s %-20s %7lld KiB", retired->name, "retired", size_kib);
         else
             rest_kib += size_kib;
     }
     if (count > RETIRED_LISTED_MAX)
-        esi_release_reply("  and %lld more retired, with %lld KiB", count - RETIRED_LISTED_MAX, rest_kib);
+        esi_status_reply("message", NULL, "  and %lld more retired, with %lld KiB",
+                         count - RETIRED_LISTED_MAX, rest_kib);
 }
 
 static void status_list_proxies(void)
@@ -72,9 +82,9 @@ static void status_list_proxies(void)
     for (int64_t i = 0; i < count && i < PROXIES_MAX; i++) {
         es_info info;
         if (es_process_info(proxies[i], &info)) /* it monitors its callers, and the service */
-            esi_release_reply("  %s: callers %lld, links %lld, monitors %lld", info.label,
-                              (long long)info.monitors - 1, (long long)info.links,
-                              (long long)info.monitored_by);
+            esi_status_reply("proxy", NULL, "  %s: callers %lld, links %lld, monitors %lld", info.label,
+                             (long long)info.monitors - 1, (long long)info.links,
+                             (long long)info.monitored_by);
     }
 }
 
@@ -84,20 +94,28 @@ static void status_list_pending_restarts(void)
     int64_t omitted;
     const size_t count = esi_pending_restarts(pending, PENDING_LISTED_MAX, &omitted);
     for (size_t i = 0; i < count; i++)
-        esi_release_reply("  pending restart: %s still has the .%s of version %s", pending[i].first.subject,
-                          pending[i].field, es_atom_text(pending[i].first.version));
+        esi_status_reply("pending_restart",
+                         ESI_STATUS_FIELDS({"subject", .text = pending[i].first.subject},
+                                           {"field", .text = pending[i].field},
+                                           {"version", .text = es_atom_text(pending[i].first.version)}),
+                         "  pending restart: %s still has the .%s of version %s", pending[i].first.subject,
+                         pending[i].field, es_atom_text(pending[i].first.version));
     if (omitted > 0)
-        esi_release_reply("  pending restart: %lld more fields", (long long)omitted);
+        esi_status_reply("message", NULL, "  pending restart: %lld more fields", (long long)omitted);
 }
 
 static void status_list_notes(void)
 {
     char text[ESI_NOTE_BYTES];
-    if (!esi_release_alarm_is_raised()) /* a fallback is due */
+    esi_conditions_check_directory();
+    if (!esi_release_alarm_is_raised()) { /* a fallback is due */
         esi_databases_read(esi_version_current, ESI_DATABASE_NOTE_MS);
+        esi_conditions_check_cluster();
+    }
     for (enum esi_release_note note = 0; note < ESI_NOTES; note++) {
+        const char *kind = esi_release_note_is_warning(note) ? "warning" : "note";
         if (esi_release_note_read(note, text))
-            esi_release_reply("  %s: %s", note == ESI_NOTE_TRIAL_ERRORS ? "warning" : "note", text);
+            esi_status_reply(kind, NULL, "  %s: %s", kind, text);
     }
 }
 
@@ -106,19 +124,25 @@ es_err esi_command_status(const struct esi_release_request *request)
     const struct esi_version *current = esi_version_current;
     const struct esi_record *record = &esi_release_record;
     (void)request;
-    esi_release_reply("%s runs version %s since %lld s; the known good version is %s",
-                      current->application->name, current->name,
-                      (long long)(esi_release_crashes_of(current).time_ns / ESI_NS_PER_S),
-                      esi_release_good());
+    const char *application = current->application->name, *good = esi_release_good();
+    const long long seconds = esi_release_crashes_of(current).time_ns / ESI_NS_PER_S;
+    esi_status_reply("current",
+                     ESI_STATUS_FIELDS({"application", .text = application},
+                                       {"version", .text = current->name}, {"known_good", .text = good},
+                                       {"seconds", .number = seconds}),
+                     "%s runs version %s since %lld s; the known good version is %s", application,
+                     current->name, seconds, good);
     status_list_versions();
     for (int i = 0; i < record->refused_count; i++)
-        esi_release_reply("  %-12s refused: %s", record->refused[i].version, record->refused[i].reason);
+        esi_status_reply("refused", ESI_STATUS_FIELDS({"version", .text = record->refused[i].version}),
+                         "  %-12s refused: %s", record->refused[i].version, record->refused[i].reason);
     status_list_retired();
     status_list_pending_restarts();
     status_list_proxies();
     status_list_notes();
     if (es_release_predecessor().w)
-        esi_release_reply("  the OS process before this one drains as %s",
-                          es_atom_text(es_release_predecessor()));
+        esi_status_reply(
+            "predecessor", ESI_STATUS_FIELDS({"name", .text = es_atom_text(es_release_predecessor())}),
+            "  the OS process before this one drains as %s", es_atom_text(es_release_predecessor()));
     return ES_OK;
 }

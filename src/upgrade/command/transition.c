@@ -4,6 +4,7 @@
 #include <engset/logger.h>
 #include <stdio.h>
 #include <string.h>
+#include "proc/fault/left_locks.h"
 #include "proc/process/process.h"
 #include "proc/schedule/default_stack.h"
 #include "supervise/application.h"
@@ -16,7 +17,9 @@
 #include "upgrade/plan/self_reports.h"
 #include "upgrade/plan/settings.h"
 #include "upgrade/release/alarm.h"
+#include "upgrade/release/client_output.h"
 #include "upgrade/release/rates.h"
+#include "upgrade/release/reload.h"
 #include "upgrade/release/state.h"
 #include "upgrade/release/trial_file.h"
 #include "upgrade/steps/guests.h"
@@ -29,7 +32,7 @@
 /* These are static because the handler may exit at any point. A changeover takes the routes. */
 static struct esi_routes routes, survey_routes;
 static struct esi_upgrade_plan unfinished; /* the options of a plan whose steps may be due; `to` NULL: none */
-static const struct esi_version *set_up;   /* its .setup has begun in the open transition; NULL: none */
+static struct esi_version *set_up;         /* its .setup has begun in the open transition; NULL: none */
 static _Atomic(bool) is_open;
 
 static bool transition_has_leader(void)
@@ -57,6 +60,7 @@ void esi_transition_open(struct esi_transition *t)
     t->plan.is_lossless |= t->plan.is_way_back && t->plan.from->application->lossless_upgrades;
     t->plan.is_strict |= t->plan.is_lossless || t->plan.to->application->strict_upgrades;
     t->plan.is_dry = t->change.mode == ESI_CHANGEOVER_DRY;
+    t->plan.requests_ms = t->change.mode == ESI_CHANGEOVER_FORCED ? 0 : t->change.timeout_ms;
     t->change.on_route = t->change.mode == ESI_CHANGEOVER_FORCED ? NULL : transition_add_states;
     t->change.context = &t->plan;
     esi_upgrade_plan_init(&t->plan);
@@ -137,7 +141,12 @@ static es_err transition_change_over(struct esi_changeover *change)
         esi_release_end_alarm(ESI_ALARM_NONE);
     from->may_retire = change->to->may_retire = true;
     esi_promotion_reset();
-    esi_responses_unwatch();
+    if (was_on_trial)
+        esi_responses_end_period(ESI_RESPONSES_OF_TRIAL);
+    else
+        esi_responses_end_period(is_good ? ESI_RESPONSES_OF_REPLACED : ESI_RESPONSES_OF_GOOD);
+    if (!from->is_builtin)
+        esi_left_locks_excuse(from->start, from->end);
     esi_applications_renew();
     esi_promotion_count_work(is_good ? NULL : change->to);
     return ES_OK;
@@ -207,11 +216,27 @@ static void transition_end(void)
     is_open = false;
 }
 
+static void transition_reject_setup(struct esi_version *version)
+{
+    char text[2 * ESI_DETAIL_BYTES];
+    if (version->setup.last == 0 || version->is_builtin || strcmp(version->name, esi_release_good()) == 0)
+        return;
+    version->setup.is_of_rejected = true;
+    snprintf(text, sizeof text,
+             "if the .setup of version %s has given a library a hook that version %s does not replace, "
+             "restart the node before you purge %s",
+             version->name, esi_version_current->name, version->name);
+    esi_release_warn(version->name, "setup", "warning: %s", text);
+    es_log(ES_LOG_WARNING, "release: %s", text);
+}
+
 /* The transition has ended. */
 static void transition_restore_setup(int64_t timeout_ms)
 {
-    if (set_up && set_up != esi_version_current)
+    if (set_up && set_up != esi_version_current) {
         esi_setup_restore(set_up, timeout_ms);
+        transition_reject_setup(set_up);
+    }
     set_up = NULL;
 }
 
@@ -224,7 +249,10 @@ void esi_transition_close(struct esi_transition *t)
     esi_plan_print(&t->plan);
     esi_upgrade_plan_fini(&t->plan);
     transition_end();
+    esi_reload_end();
     transition_restore_setup(t->change.timeout_ms);
+    if (t->plan.is_way_back && t->plan.from != esi_version_current)
+        transition_reject_setup(t->plan.from);
     es_fail(error, "%s", detail);
 }
 
@@ -245,6 +273,8 @@ es_err esi_transition_go_back(struct esi_version *to, enum esi_restart_policy po
                    .kills = true},
     };
     es_err error = esi_transition_find_routes(from, to, options);
+    if (error == ES_OK)
+        error = esi_reload_begin(to, ESI_RELOAD_RESTORE, 0);
     if (error != ES_OK)
         return error;
     esi_transition_open(&t);
@@ -269,6 +299,7 @@ void esi_transition_recover(void)
         .plan = unfinished, .change = {.mode = ESI_CHANGEOVER_FORCED, .timeout_ms = ESI_CHANGE_VERSION_MS}};
     if (t.plan.to == esi_version_current) {
         t.plan.guests = NULL;
+        t.plan.requests_ms = 0;
         t.plan.dropped_fields = (struct esi_losses){0}; /* it points into the memory of the old handler */
         t.plan.resumes_restarts = t.plan.policy != ESI_RESTART_NONE;
         esi_upgrade_plan_init(&t.plan);
@@ -278,6 +309,7 @@ void esi_transition_recover(void)
         esi_transition_close(&t);
     }
     transition_end();
+    esi_reload_end();
     transition_restore_setup(ESI_CHANGE_VERSION_MS);
 }
 

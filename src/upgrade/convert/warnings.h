@@ -17,7 +17,7 @@ void esi_warnings_add_losses(const char *name, const struct esi_chain_link *link
 void esi_warnings_on_data(const struct esi_version *older, const struct esi_version *newer,
                           const struct esi_version *to);
 
-/* Prints the notes on the processes and event handlers that do not change over. `omitted` has pid ids as its keys. */
+/* Prints the notes on the processes and event handlers that do not change over, except requests. `omitted` has pid ids as its keys. */
 void esi_warnings_on_processes(const struct esi_version *from, const struct esi_version *to,
                                const struct esi_map *omitted);
 

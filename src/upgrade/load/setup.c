@@ -121,6 +121,7 @@ es_err esi_setup_run(struct esi_version *version, bool is_way_back, int64_t time
     if (!is_way_back || !version->has_run)
         version->inherited_setup = run_count;
     version->has_run = true;
+    version->setup.is_of_rejected = false;
     if (esi_version_has_setup(version))
         runs_add(&version->setup);
     es_err error = ES_OK;
@@ -130,11 +131,17 @@ es_err esi_setup_run(struct esi_version *version, bool is_way_back, int64_t time
     return error;
 }
 
+/* Has that .setup run after the current version's? */
+static bool setup_is_in_effect(struct esi_setup_runs runs)
+{
+    return runs.last > esi_version_current->setup.last;
+}
+
 void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms)
 {
     struct esi_version *current = esi_version_current;
     bool is_restored = esi_version_has_setup(current);
-    if (!esi_setup_is_in_effect(rejected->setup))
+    if (!setup_is_in_effect(rejected->setup))
         return;
     for (const es_application *application = NULL;
          (application = esi_version_next_application(current, application));) {
@@ -151,9 +158,9 @@ void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms)
         runs_add(&current->setup);
 }
 
-bool esi_setup_is_in_effect(struct esi_setup_runs runs)
+bool esi_setup_may_have_hooks(struct esi_setup_runs runs)
 {
-    return runs.last > esi_version_current->setup.last;
+    return setup_is_in_effect(runs) || (runs.is_of_rejected && runs.last > 0);
 }
 
 /* ---- the end of its processes ---- */

@@ -14,8 +14,8 @@ es_err esi_setup_run(struct esi_version *version, bool is_way_back, int64_t time
  * application with .repeats_setup. A failure is logged. */
 void esi_setup_restore(const struct esi_version *rejected, int64_t timeout_ms);
 
-/* Has that .setup run after the current version's? A library may then still call its code. */
-bool esi_setup_is_in_effect(struct esi_setup_runs runs);
+/* May a library still call code that this .setup has given it? An older .setup cannot undo a hook that it does not know. */
+bool esi_setup_may_have_hooks(struct esi_setup_runs runs);
 
 /* Does a process of that .setup have to outlive the module at `span`? It does if the current version may have found a
  * name that the process keeps alive: that of a table, or of a linked child. */

@@ -12,18 +12,17 @@
 #include "supervise/application.h"
 #include "upgrade/convert/plan_steps.h"
 #include "upgrade/load/objects.h"
+#include "upgrade/release/reload.h"
 
 /* ---- applications ---- */
 
 /* Adds an entry if the two versions read different values of a setting. A value may be a secret,
  * so only its key is shown. */
-static void notes_on_setting(struct esi_upgrade_plan *plan, const es_application *const applications[2],
-                             es_atom key)
+static void notes_on_setting(struct esi_upgrade_plan *plan, const char *name, es_atom key)
 {
-    const char *name = applications[ESI_AFTER]->name;
     struct esi_setting before, after;
-    ESI_RETRY(esi_application_read_in(applications[ESI_BEFORE], name, key, &before));
-    ESI_RETRY(esi_application_read_in(applications[ESI_AFTER], name, key, &after));
+    ESI_RETRY(esi_application_read_in(esi_version_application(plan->from, name), name, key, &before));
+    ESI_RETRY(esi_application_read_in(esi_version_application(plan->to, name), name, key, &after));
     const char *change = NULL;
     if (es_is_none(before.value))
         change = "is new";
@@ -50,11 +49,28 @@ static void notes_on_settings(struct esi_upgrade_plan *plan, const es_applicatio
         for (size_t i = 0; es_map_at(defaults[side], i, &key, &value); i++) {
             const es_term other = es_map_get(defaults[!side], key);
             if (es_get_atom(key, &atom) && (es_is_none(other) || !es_equal(value, other)))
-                notes_on_setting(plan, applications, atom);
+                notes_on_setting(plan, applications[ESI_AFTER]->name, atom);
         }
     }
     es_drop(defaults[ESI_BEFORE]);
     es_drop(defaults[ESI_AFTER]);
+}
+
+/* The code of an application outside the version sees a change only after the switch. */
+static void notes_on_files(struct esi_upgrade_plan *plan)
+{
+    const es_term changes = esi_reload_changes();
+    es_term name_and_key, change;
+    es_atom name, key;
+    for (size_t i = 0; !es_is_none(changes) && es_map_at(changes, i, &name_and_key, &change); i++) {
+        if (!es_match(name_and_key, ES_TUPLE(&name, &key)))
+            continue;
+        if (esi_version_application(plan->to, es_atom_text(name)))
+            notes_on_setting(plan, es_atom_text(name), key);
+        else
+            esi_plan_add(plan, ESI_PLAN_UPDATE, es_atom_text(name), es_atom_text(key), 0,
+                         "the setting %s changes", es_atom_text(key));
+    }
 }
 
 static void notes_on_application(struct esi_upgrade_plan *plan, const es_application *before,
@@ -94,6 +110,7 @@ static void notes_on_contract(struct esi_upgrade_plan *plan, const struct es_con
 
 void esi_plan_add_notes(struct esi_upgrade_plan *plan)
 {
+    notes_on_files(plan);
     for (const es_application *after = NULL; (after = esi_version_next_application(plan->to, after));) {
         const es_application *before = esi_version_application(plan->from, after->name);
         if (before)

@@ -75,6 +75,7 @@ struct esi_obstacle esi_obstacle_find(const struct esi_upgrade_plan *plan,
     case ESI_FIELD_SOCKET:
         return listener_can_move(subject->report) ? no_obstacle : by_rule;
     case ESI_FIELD_LISTENER:
+    case ESI_FIELD_POOL_SIZE:
         return no_obstacle;
     default:
         return by_rule;

@@ -86,6 +86,7 @@ struct esi_upgrade_plan {
     bool is_strict;
     bool is_lossless; /* a supervised process that keeps its old code is a loss, and may be restarted */
     bool is_dry;
+    int64_t requests_ms;              /* how long a child that stops waits for running requests */
     bool runs_migrations;             /* the change is an upgrade */
     struct esi_losses dropped_fields; /* the search for conversions adds them */
     es_pid replaced;                  /* the child that a canary replaces, or none */

@@ -143,10 +143,33 @@ static void summary_add_losses(const struct esi_upgrade_plan *plan, char summary
                     esi_loss_names_print(&plan->old_children.all, names, sizeof names));
 }
 
+/* The brief form omits the notes on each init. */
+static void summary_print_inits(const struct esi_upgrade_plan *plan)
+{
+    enum { NAMED_MAX = 8 };
+    const struct esi_release_client client = esi_release_client();
+    char names[LINE_BYTES] = "";
+    long long count = 0;
+    ESI_LIST_EACH(node, &plan->entries)
+    {
+        const struct esi_plan_text *text = &ESI_CONTAINER_OF(node, struct esi_plan_entry, in_plan)->text;
+        if (text->action != ESI_PLAN_ROUTINE_NOTE || strcmp(text->field, "init") != 0)
+            continue;
+        count++;
+        if (count <= NAMED_MAX)
+            clauses_add(names, ", ", "%s", text->subject);
+    }
+    if (count > NAMED_MAX)
+        clauses_add(names, " ", "and %lld more", count - NAMED_MAX);
+    if (count > 0 && client.is_brief && !client.is_json)
+        esi_release_reply("  note: init does not run again in %s", names);
+}
+
 void esi_plan_print_summary(struct esi_upgrade_plan *plan)
 {
     char summary[LINE_BYTES] = "", changes[LINE_BYTES] = "";
     esi_plan_print(plan);
+    summary_print_inits(plan);
     const int64_t *counts = plan->printed_counts;
     const struct {
         int64_t count;

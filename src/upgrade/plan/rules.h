@@ -17,8 +17,9 @@ enum esi_field_rule {
     ESI_FIELD_NAME,
     ESI_FIELD_VIA,
     ESI_FIELD_ADDRESS,
-    ESI_FIELD_SOCKET,   /* it changes only with the address */
-    ESI_FIELD_LISTENER, /* the listener reads it again on request */
+    ESI_FIELD_SOCKET,    /* it changes only with the address */
+    ESI_FIELD_LISTENER,  /* the listener reads it again on request */
+    ESI_FIELD_POOL_SIZE, /* of ES_SQL() */
 };
 
 /* Only the first three are printed: the others may contain a password. */

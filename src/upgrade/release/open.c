@@ -10,6 +10,9 @@
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "cluster/epmd/registration.h"
+#include "port/reserve.h"
+#include "proc/fault/left_locks.h"
+#include "proc/node/status.h"
 #include "proc/schedule/hibernate_time.h"
 #include "proc/schedule/schedule.h"
 #include "upgrade/switch/changeover.h"
@@ -27,6 +30,7 @@
 #include "upgrade/release/trial_file.h"
 #include "upgrade/restart/successor.h"
 #include "upgrade/trial/promotion.h"
+#include "upgrade/trial/responses.h"
 #include "proc/call/timeout.h"
 #include "proc/node/hooks.h"
 #include "proc/node/stages.h"
@@ -206,12 +210,14 @@ static es_err open_clear(void)
     esi_release_clear_alarm();
     esi_release_keep_good_rates(NULL);
     esi_promotion_count_work(NULL);
+    esi_responses_end_period(ESI_RESPONSES_OF_REPLACED);
     return error;
 }
 
 static void open_close(void)
 {
     esi_operators_set(NULL);
+    esi_fd_reserve_keep(false);
     esi_transition_clear();
     esi_version_hooks = NULL;
     esi_code_hooks.has_versions = false;
@@ -251,6 +257,7 @@ static es_err open_all(const es_release_options *options)
     const char *node = esi_release_options.node;
     if (!node)
         return ES_OK;
+    esi_fd_reserve_keep(!esi_node_is_simulated());
     error = esi_release_join(options, node, false);
     if (error != ES_OK)
         return error;
@@ -368,6 +375,7 @@ __attribute__((constructor(150))) static void open_register(void)
     esi_node_hooks_add(&hooks);
     esi_behaviour_hooks.safe_point = esi_member_safe_point;
     esi_timeout_hook = esi_release_timed_out;
+    esi_left_locks_is_current_hook = esi_version_is_current;
     esi_code_hooks.crashed = open_process_crashed;
     esi_code_hooks.node_crashes = esi_release_node_crashes;
     esi_code_hooks.convert_struct = esi_struct_message_convert;

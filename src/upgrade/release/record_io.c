@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "base/text.h"
+#include "port/reserve.h"
 #include "proc/node/status.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/state.h"
@@ -61,9 +62,11 @@ es_err esi_release_save(void)
     char path[PATH_MAX + 16];
     esi_release_follow_link();
     size_t length = esi_record_print(&esi_release_record, text);
+    esi_fd_reserve_lend();
     es_err error = esi_node_is_simulated()
                        ? ES_OK
                        : es_file_write_all(record_io_path("record", path), es_bytes(text, length));
+    esi_fd_reserve_recall();
     is_recorded |= error == ES_OK;
     return error == ES_OK ? ES_OK : esi_fail_within(error, "the record cannot be written");
 }

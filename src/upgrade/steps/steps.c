@@ -12,8 +12,9 @@
 #include "upgrade/steps/names.h"
 #include "upgrade/steps/renames.h"
 #include "upgrade/steps/requests.h"
+#include "upgrade/steps/running_requests.h"
 
-ES_ATOMS(heartbeat);
+ES_ATOMS(heartbeat, resize);
 
 enum { LATE_MS = 60000 }; /* while a step is awaited, the node takes no other command */
 
@@ -31,7 +32,7 @@ static enum esi_limit step_limit(const struct esi_plan_step *step)
                                                                          : ESI_MESSAGE_LIMIT_POLICY;
 }
 
-/* Applies a field to a running child or listener. */
+/* Applies a field to a running child, listener or database. */
 static es_err step_update(const struct esi_plan_step *step)
 {
     es_err error = ES_OK;
@@ -39,6 +40,8 @@ static es_err step_update(const struct esi_plan_step *step)
         ESI_RETRY(esi_limit_change(step->pid, step_limit(step), step->values[ESI_AFTER]));
     else if (esi_step_renames(step))
         error = esi_step_rename(step, ESI_AFTER);
+    else if (step->field->rule == ESI_FIELD_POOL_SIZE)
+        ESI_RETRY(es_cast(step->pid, ES_TUPLE(resize, (int64_t)step->values[ESI_AFTER])));
     else
         error = esi_step_call(step->pid,
                               ES_TUPLE(listener_update, (bool)(step->field->rule != ESI_FIELD_LISTENER)),
@@ -129,6 +132,28 @@ void esi_steps_report_losses(struct esi_upgrade_plan *plan)
     }
 }
 
+/* Does the plan stop a child, and nothing that the new version needs follows that? */
+static bool plan_may_delay_stops(const struct esi_upgrade_plan *plan)
+{
+    bool stops = false;
+    ESI_LIST_EACH(node, &plan->steps)
+    {
+        const struct esi_plan_step *step = ESI_PLAN_STEP_OF(node);
+        if (esi_step_renames(step))
+            return false;
+        stops |= step->kind == ESI_PLAN_STEP_STOP && !es_pid_is_none(step->pid);
+    }
+    return stops && (plan->has_started_all || !esi_plan_starts_children(plan));
+}
+
+static void plan_await_requests(struct esi_upgrade_plan *plan)
+{
+    if (plan->requests_ms > 0 && plan_may_delay_stops(plan) && !esi_running_requests_await(plan))
+        esi_plan_add(plan, ESI_PLAN_WARNING, plan->from->application->name, "requests", 1,
+                     "requests of version %s still run after --timeout, and the children stop now",
+                     plan->from->name);
+}
+
 es_err esi_steps_run(struct esi_upgrade_plan *plan)
 {
     esi_assert(plan->to == esi_version_current);
@@ -140,6 +165,8 @@ es_err esi_steps_run(struct esi_upgrade_plan *plan)
     esi_steps_await_names(plan);
     esi_release_set_lenient(!esi_list_is_empty(&plan->steps));
     for (enum stage stage = 0; stage < STAGES; stage++) {
+        if (stage == STAGE_STOP)
+            plan_await_requests(plan);
         ESI_LIST_EACH(node, &plan->steps)
         {
             struct esi_plan_step *step = ESI_PLAN_STEP_OF(node);

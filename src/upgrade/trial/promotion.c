@@ -1,19 +1,21 @@
 /* promotion.c - decides when a trial is passed.
  *
  * The version needs its trial time and its reductions, a health check that passes, no recent timeout or
- * failure beyond the rate of the known good version, and no excess errors after a canary. Only finished work
+ * failure beyond the rate of the known good version, no excess errors, and free descriptors. Only finished work
  * counts: the callbacks that run at that moment must return. */
 #include "upgrade/trial/promotion.h"
 #include "platform/clock.h"
 
 #include <engset/logger.h>
 #include <string.h>
+#include "port/reserve.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/switch/process_name.h"
 #include "upgrade/trial/hang.h"
 #include "upgrade/trial/health.h"
 #include "upgrade/trial/responses.h"
 #include "upgrade/release/alarm.h"
+#include "upgrade/release/notes.h"
 #include "upgrade/release/rates.h"
 #include "upgrade/release/state.h"
 #include "proc/process/process.h"
@@ -44,6 +46,7 @@ void esi_promotion_reset(void)
     memset(&promotion, 0, sizeof promotion);
     esi_hang_reset();
     esi_health_reset();
+    esi_release_note_clear(ESI_NOTE_TRIAL_DESCRIPTORS);
 }
 
 /* Returns the time of a trial, within these limits. */
@@ -82,6 +85,20 @@ static bool promotion_is_delayed(struct esi_crashes now, int64_t last_count, str
     return now.count > last_count && esi_verdict_rate_is_higher(now, good);
 }
 
+/* Updates the note. */
+static bool promotion_lacks_descriptors(const struct esi_version *version)
+{
+    const bool are_short = esi_descriptors_are_short();
+    if (are_short)
+        esi_release_note_set(ESI_NOTE_TRIAL_DESCRIPTORS,
+                             "version %s stays on trial while the node has almost no descriptors left. If it "
+                             "leaks them, roll it back: engset rollback NODE %s",
+                             version->name, version->name);
+    else
+        esi_release_note_clear(ESI_NOTE_TRIAL_DESCRIPTORS);
+    return are_short;
+}
+
 static bool promotion_is_due(const struct esi_version *version)
 {
     const int64_t hang_ns = promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
@@ -97,7 +114,9 @@ static bool promotion_is_due(const struct esi_version *version)
     promotion.timeouts = timeouts.count;
     promotion.failures = failures.count;
     const bool has_excess_errors = esi_responses_check();
-    const bool has_faults = has_excess_errors || now_ns < promotion.quiet_ns || !esi_health_is_good();
+    const bool lacks_descriptors = promotion_lacks_descriptors(version);
+    const bool has_faults =
+        has_excess_errors || lacks_descriptors || now_ns < promotion.quiet_ns || !esi_health_is_good();
     if (has_faults || !promotion_has_time_and_work(version)) {
         promotion.ready_ns = 0;
         return false;

@@ -1,45 +1,40 @@
-/* responses.c - counts the responses of the version on trial, and compares them with its canary's baseline. */
+/* responses.c - compares the errors of the version on trial with those of the known good one. */
 #include "upgrade/trial/responses.h"
 
 #include <engset/link.h>
 #include <engset/logger.h>
 #include "behaviour/reply_watch.h"
-#include "listener/split.h"
+#include "listener/response_counts.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/load/version.h"
 #include "upgrade/release/notes.h"
 
-static const es_listener_spec *_Atomic watched;
-
-/* relaxed: each count stands by itself, and a later check finds what this one misses. */
-static _Atomic int64_t successes, errors;
-
-static struct {
-    struct esi_excess excess;
+struct watch {
     struct esi_errors old;
-} trial;
+    struct esi_errors before; /* the counts when the period began */
+    struct esi_errors usual;  /* of this trial, while it had no excess: an outage excuses no later version */
+    struct esi_excess excess;
+};
+
+static struct watch listeners[ESI_COUNTED_SERVERS_MAX]; /* by the index of their counts */
+static bool had_excess;
+
+/* ---- a server ---- */
 
 static struct watched_server {
     es_atom name; /* w 0: none */
     const void *function;
     es_pid pid; /* the last one that was asked to report */
+    struct watch watch;
 } server;
 
-static void responses_begin(const struct esi_excess *excess, struct esi_errors old)
-{
-    trial.excess = *excess;
-    trial.old = old;
-    successes = 0;
-    errors = 0;
-}
+/* relaxed: each count stands by itself, and a later check finds what this one misses. */
+static _Atomic int64_t successes, errors;
 
-void esi_responses_watch(const es_listener_spec *listener, const struct esi_excess *excess,
-                         struct esi_errors old)
+static void server_count(bool is_error)
 {
-    responses_begin(excess, old);
-    watched = listener;
-    esi_split_hooks.by_request = listener;
+    atomic_fetch_add_explicit(is_error ? &errors : &successes, 1, memory_order_relaxed);
 }
 
 /* Follows a restart. Another kind of process may have the name, and must not get the request. */
@@ -49,7 +44,7 @@ static void server_follow(void)
     const es_pid pid = es_whereis(server.name);
     if (es_pid_equal(pid, server.pid) || !es_process_info(pid, &info) || info.function != server.function)
         return;
-    if (esi_reply_watch_begin(pid, esi_responses_count) == ES_OK)
+    if (esi_reply_watch_begin(pid, server_count) == ES_OK)
         server.pid = pid;
 }
 
@@ -58,68 +53,115 @@ void esi_responses_watch_server(es_atom name, const struct esi_excess *excess, s
     es_info info;
     if (!es_process_info(es_whereis(name), &info))
         return;
-    responses_begin(excess, old);
-    server = (struct watched_server){.name = name, .function = info.function};
+    successes = 0;
+    errors = 0;
+    server = (struct watched_server){
+        .name = name, .function = info.function, .watch = {.old = old, .excess = *excess}};
     server_follow();
 }
 
-void esi_responses_unwatch(void)
+static void server_unwatch(void)
 {
-    const es_listener_spec *listener = atomic_exchange(&watched, NULL);
-    if (!listener && !server.name.w)
-        return;
-    if (listener)
-        atomic_compare_exchange_strong(&esi_split_hooks.by_request, &listener, NULL);
+    if (server.name.w)
+        esi_reply_watch_end();
     server = (struct watched_server){0};
-    esi_reply_watch_end();
-    esi_release_note_clear(ESI_NOTE_TRIAL_ERRORS);
 }
 
-const es_listener_spec *esi_responses_listener(void)
-{
-    return watched;
-}
-
-void esi_responses_count(bool is_error)
-{
-    atomic_fetch_add_explicit(is_error ? &errors : &successes, 1, memory_order_relaxed);
-}
-
-/* Returns the responses since the canary began. */
-static struct esi_errors responses_take(void)
+/* Returns the replies since the canary began. */
+static struct esi_errors server_take(void)
 {
     const int64_t new_errors = atomic_exchange_explicit(&errors, 0, memory_order_relaxed);
     const int64_t new_successes = atomic_exchange_explicit(&successes, 0, memory_order_relaxed);
-    const struct esi_errors before = trial.excess.counted;
+    const struct esi_errors before = server.watch.excess.counted;
     return (struct esi_errors){before.calls + new_successes + new_errors, before.errors + new_errors};
+}
+
+/* ---- listeners ---- */
+
+/* Returns the responses of this period. */
+static struct esi_errors listener_read(int index)
+{
+    const struct esi_response_counts counts = esi_response_counts_read(index);
+    const struct esi_errors before = listeners[index].before;
+    return (struct esi_errors){counts.successes + counts.errors - before.calls,
+                               counts.errors - before.errors};
+}
+
+static struct esi_errors errors_add(struct esi_errors a, struct esi_errors b)
+{
+    return (struct esi_errors){a.calls + b.calls, a.errors + b.errors};
+}
+
+void esi_responses_end_period(enum esi_responses_period period)
+{
+    for (int i = 0; i < ESI_COUNTED_SERVERS_MAX; i++) {
+        struct watch *watch = &listeners[i];
+        const struct esi_errors responses = listener_read(i);
+        if (period == ESI_RESPONSES_OF_GOOD)
+            watch->old = errors_add(watch->old, responses);
+        else if (period == ESI_RESPONSES_OF_PROMOTED)
+            watch->old = watch->usual;
+        else if (period == ESI_RESPONSES_OF_REPLACED)
+            watch->old = (struct esi_errors){0};
+        watch->before = errors_add(watch->before, responses);
+        watch->usual = (struct esi_errors){0};
+        watch->excess = (struct esi_excess){.begun_ns = esi_active_now_ns()};
+    }
+    server_unwatch();
+    had_excess = false;
+    esi_release_note_clear(ESI_NOTE_TRIAL_ERRORS);
+}
+
+/* ---- the verdict ---- */
+
+static bool watch_update(struct watch *watch, struct esi_errors total)
+{
+    const struct esi_excess before = watch->excess;
+    esi_excess_update(&watch->excess, total, esi_excess_allowed_rate(watch->old), esi_active_now_ns());
+    if (!watch->excess.is_present) {
+        watch->usual.calls += total.calls - before.counted.calls;
+        watch->usual.errors += before.is_present ? 0 : total.errors - before.counted.errors;
+    }
+    return watch->excess.is_present;
+}
+
+/* Returns a watch that has excess errors, or NULL. */
+static const struct watch *watches_update(void)
+{
+    const struct watch *found = NULL;
+    if (server.name.w) {
+        server_follow();
+        found = watch_update(&server.watch, server_take()) ? &server.watch : NULL;
+    }
+    for (int i = 0; i < ESI_COUNTED_SERVERS_MAX; i++) {
+        if (watch_update(&listeners[i], listener_read(i)))
+            found = &listeners[i];
+    }
+    return found;
 }
 
 bool esi_responses_check(void)
 {
-    if (server.name.w)
-        server_follow();
-    else if (!watched)
-        return false;
     const char *version = esi_version_current->name;
-    const bool was_present = trial.excess.is_present;
-    const struct esi_errors total = responses_take();
-    esi_excess_update(&trial.excess, total, esi_excess_allowed_rate(trial.old), esi_active_now_ns());
-    if (trial.excess.is_present) {
+    const struct watch *watch = watches_update();
+    if (watch) {
+        const struct esi_errors total = watch->excess.counted;
         esi_release_note_set(ESI_NOTE_TRIAL_ERRORS,
                              "version %s stays on trial while it has excess errors: %lld in %lld requests, "
                              "where the old version had %lld in %lld. Unless an outage explains them, roll "
-                             "it back",
+                             "it back: engset rollback NODE %s",
                              version, (long long)total.errors, (long long)total.calls,
-                             (long long)trial.old.errors, (long long)trial.old.calls);
-    } else if (was_present) {
+                             (long long)watch->old.errors, (long long)watch->old.calls, version);
+    } else if (had_excess) {
         esi_release_note_clear(ESI_NOTE_TRIAL_ERRORS);
         es_log(ES_LOG_NOTICE, "release: version %s no longer has excess errors", version);
     }
-    return trial.excess.is_present;
+    had_excess = watch != NULL;
+    return had_excess;
 }
 
 __attribute__((constructor(150))) static void responses_register(void)
 {
-    static struct esi_node_hooks hooks = {.without_processes = esi_responses_unwatch};
+    static struct esi_node_hooks hooks = {.without_processes = server_unwatch};
     esi_node_hooks_add(&hooks);
 }

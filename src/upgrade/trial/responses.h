@@ -1,32 +1,30 @@
-/* upgrade/trial/responses.h - watches a listener's 5xx responses, or a server's error replies, during the trial that
- * follows its canary.
+/* upgrade/trial/responses.h - watches the 5xx responses of each ES_HTTP() during a trial, and the error replies of a
+ * server that has had a canary.
  *
  * The old version no longer serves, so a bad version cannot be told from an outage. Excess errors therefore only
- * postpone the promotion, and set a note. Call from: the release handler, unless a function says otherwise. */
+ * postpone the promotion, and set a note. Call from: the release handler. */
 #ifndef UPGRADE_TRIAL_RESPONSES_H
 #define UPGRADE_TRIAL_RESPONSES_H
 
-#include <engset/listener.h>
+#include <engset/term.h>
 #include "upgrade/trial/excess.h"
 
-/* Continues the canary's `excess` for `listener`, which belongs to the current version. `old` is the sample of the
- * version before it. */
-void esi_responses_watch(const es_listener_spec *listener, const struct esi_excess *excess,
-                         struct esi_errors old);
+/* What the responses since the last call have belonged to. */
+enum esi_responses_period {
+    ESI_RESPONSES_OF_GOOD,     /* the version that remains known good */
+    ESI_RESPONSES_OF_PROMOTED, /* the version that is known good from now on */
+    ESI_RESPONSES_OF_TRIAL,    /* a version that has not passed its trial */
+    ESI_RESPONSES_OF_REPLACED, /* the version that was known good, and is not any more */
+};
 
-/* Likewise for the server that has `name`, and for its successors after restarts. */
+/* The node starts, or has changed or promoted its version. Ends the watch of a server. */
+void esi_responses_end_period(enum esi_responses_period period);
+
+/* Continues the canary's `excess` for the server that has `name`, and for its successors after restarts. `old` is the
+ * sample of the version before it. */
 void esi_responses_watch_server(es_atom name, const struct esi_excess *excess, struct esi_errors old);
 
-/* The trial is over. Does nothing if nothing is watched. */
-void esi_responses_unwatch(void);
-
-/* Returns the listener that is watched, or NULL. Any thread. */
-const es_listener_spec *esi_responses_listener(void);
-
-/* Counts a response of that listener, or a reply to a call of that server. Any thread. */
-void esi_responses_count(bool is_error);
-
-/* Updates the note. True: the version has excess errors. */
+/* Updates the note. True: the version on trial has excess errors. */
 bool esi_responses_check(void);
 
 #endif

@@ -1,0 +1,222 @@
+/* reload.c - compares two readings of the node's files, and remembers the one of each version.
+ *
+ * The terms belong to no process, because the handler may exit at any point. */
+#include "upgrade/release/reload.h"
+
+#include <engset/build.h>
+#include <engset/link.h>
+#include <engset/logger.h>
+#include <engset/receive.h>
+#include <stdio.h>
+#include <string.h>
+#include "behaviour/retry.h"
+#include "behaviour/why.h"
+#include "proc/node/hooks.h"
+#include "proc/process/memory.h"
+#include "supervise/application.h"
+#include "supervise/setting_sources.h"
+#include "upgrade/release/client_output.h"
+#include "upgrade/release/state.h"
+
+ES_ATOMS(settings_read, setting_warning, setting_error);
+
+enum { HISTORY_MAX = ESI_GOOD_MAX + 1, READER_STACK_BYTES = 256 << 10 };
+
+/* A term with w 0 is missing. */
+static es_term current; /* missing: the values of the start */
+
+static char departing[ESI_VERSION_BYTES]; /* "": no change is under way */
+
+static struct {
+    const struct esi_version *to; /* NULL: no value changes */
+    es_term values, changes;
+    bool restores;
+} next;
+
+/* Of the versions that the node has left. A version without an entry has run before the first reload. */
+static struct entry {
+    char version[ESI_VERSION_BYTES];
+    es_term values;
+} history[HISTORY_MAX];
+
+static void term_clear(es_term *term)
+{
+    if (term->w)
+        esi_drop_outside(*term);
+    *term = (es_term){0};
+}
+
+static void term_replace(es_term *term, es_term value)
+{
+    es_term copy;
+    ESI_RETRY(esi_keep_outside(value, &copy));
+    term_clear(term);
+    *term = copy;
+}
+
+static es_term values_of_current(void)
+{
+    return current.w ? current : esi_settings_of_start();
+}
+
+/* ---- the history ---- */
+
+static struct entry *history_find(const char *version)
+{
+    for (struct entry *entry = history; entry < history + HISTORY_MAX; entry++) {
+        if (strcmp(entry->version, version) == 0)
+            return entry;
+    }
+    return NULL;
+}
+
+/* A rollback leads only to a version that was good, or to the last one. */
+static void history_add(const char *version, es_term values)
+{
+    struct entry *entry = history_find(version) ?: history;
+    while (strcmp(entry->version, version) != 0 && entry < history + HISTORY_MAX - 1 &&
+           esi_record_was_good(&esi_release_record, entry->version))
+        entry++;
+    snprintf(entry->version, sizeof entry->version, "%s", version);
+    term_replace(&entry->values, values);
+}
+
+/* ---- reading ---- */
+
+static void reader_main(es_term argument)
+{
+    es_pid handler;
+    if (es_match(argument, &handler))
+        es_must(es_send(handler, ES_TUPLE(settings_read, es_self(), esi_settings_read_again(handler))));
+}
+
+/* The reader exits at an error, and a file may be on a disk that hangs. */
+static es_err files_read(int64_t timeout_ms)
+{
+    es_ref monitor;
+    es_term values, reason;
+    es_bin source, text;
+    es_err error = ES_EBUSY;
+    const es_pid reader = es_spawn_opt(ES_WITH(.monitor = &monitor, .stack_size_bytes = READER_STACK_BYTES),
+                                       reader_main, es_self());
+    if (es_pid_is_none(reader))
+        return es_last_error();
+    while (error == ES_EBUSY) {
+        es_receive {
+            es_case(ES_TUPLE(setting_warning, reader, &text))
+                esi_release_warn("", "settings", "warning: %.*s", (int)text.size, (const char *)text.data);
+            es_case(ES_TUPLE(settings_read, reader, &values)) {
+                term_replace(&next.values, values);
+                error = ES_OK;
+            }
+            es_case(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, &reason))
+                error = es_match(reason, ES_TUPLE(es_am_shutdown, ES_TUPLE(setting_error, &source, &text)))
+                            ? es_fail(ES_EINVAL, "%.*s: %.*s", (int)source.size, (const char *)source.data,
+                                      (int)text.size, (const char *)text.data)
+                            : esi_fail_why(ES_EINVAL, reason, "the reader has crashed");
+            es_after(timeout_ms) {
+                ESI_RETRY(es_send_exit(reader, es_am_kill));
+                error = es_fail(ES_ETIMEOUT, "a file was not read in time: raise --timeout");
+            }
+        }
+    }
+    es_demonitor(monitor, ES_DEMONITOR_FLUSH);
+    return error == ES_OK ? ES_OK : esi_fail_within(error, "--reload-config");
+}
+
+/* ---- a change ---- */
+
+/* The caller owns the result. */
+static es_term values_compare(es_term before, es_term after)
+{
+    es_term key, entry;
+    es_builder *changes = es_builder_new();
+    es_build_map(changes);
+    for (size_t i = 0; es_map_at(before, i, &key, &entry); i++) {
+        if (es_is_none(es_map_get(after, key))) {
+            es_build(changes, key);
+            es_build(changes, es_am_undefined);
+        }
+    }
+    for (size_t i = 0; es_map_at(after, i, &key, &entry); i++) {
+        const es_term old = es_map_get(before, key);
+        if (es_is_none(old) || !es_equal(old, entry)) {
+            es_build(changes, key);
+            es_build(changes, entry);
+        }
+    }
+    es_build_end(changes);
+    return es_builder_finish(changes);
+}
+
+es_err esi_reload_begin(const struct esi_version *to, enum esi_reload reload, int64_t timeout_ms)
+{
+    esi_reload_end();
+    snprintf(departing, sizeof departing, "%s", esi_version_current->name);
+    if (reload == ESI_RELOAD_KEEP || (reload == ESI_RELOAD_RESTORE && !current.w))
+        return ES_OK;
+    if (reload == ESI_RELOAD_RESTORE) {
+        const struct entry *entry = history_find(to->name);
+        term_replace(&next.values, entry ? entry->values : esi_settings_of_start());
+    } else {
+        const es_err error = files_read(timeout_ms);
+        if (error != ES_OK)
+            return error;
+    }
+    const es_term changes = values_compare(values_of_current(), next.values);
+    term_replace(&next.changes, changes);
+    es_drop(changes);
+    next.restores = reload == ESI_RELOAD_RESTORE;
+    next.to = to;
+    esi_applications_stage(next.changes, to->start, to->end);
+    return ES_OK;
+}
+
+es_term esi_reload_changes(void)
+{
+    return next.to ? next.changes : es_none();
+}
+
+static void reload_commit(void)
+{
+    term_replace(&current, next.values);
+    if (!next.restores || es_map_size(next.changes) == 0)
+        return;
+    esi_release_log("warning: version %s has its former settings again, so the node's files now differ from "
+                    "them: restore the files before the next start",
+                    next.to->name);
+}
+
+void esi_reload_end(void)
+{
+    if (current.w && *departing && strcmp(departing, esi_version_current->name) != 0)
+        history_add(departing, current);
+    departing[0] = '\0';
+    if (!next.to)
+        return;
+    esi_applications_stage(es_nil(), 0, 0);
+    if (next.to == esi_version_current)
+        reload_commit();
+    next.to = NULL;
+    term_clear(&next.values);
+    term_clear(&next.changes);
+}
+
+static void reload_forget(void)
+{
+    departing[0] = '\0';
+    next.to = NULL;
+    term_clear(&next.values);
+    term_clear(&next.changes);
+    term_clear(&current);
+    for (struct entry *entry = history; entry < history + HISTORY_MAX; entry++) {
+        entry->version[0] = '\0';
+        term_clear(&entry->values);
+    }
+}
+
+__attribute__((constructor(150))) static void reload_register(void)
+{
+    static struct esi_node_hooks hooks = {.without_processes = reload_forget};
+    esi_node_hooks_add(&hooks);
+}

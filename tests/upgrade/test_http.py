@@ -1,0 +1,227 @@
+#!/usr/bin/env python3
+"""test_http.py BUILD [CLASS] - what an upgrade means for HTTP requests: the verdict, running requests, limits and resources."""
+import http.client
+import re
+import resource
+
+from release_node import PATIENCE_S, Node, flags_of, main
+from ports import reserve_port
+
+TRIAL_S = 1
+
+
+class Case(Node):
+    def version(self, number, *macros):
+        flags = flags_of('engset-http') + flags_of('engset-sql')
+        self.build(number, 'web.c', *(f'-D{macro}' for macro in macros), *flags, *(f'-Wl,-rpath,{flag[2:]}' for flag in flags if flag.startswith('-L')))
+
+    def serve(self, *arguments):
+        self.ports = {'web': reserve_port(), 'admin': reserve_port()}
+        self.start(*(f'--set=app.{name}=127.0.0.1:{port}' for name, port in self.ports.items()), *arguments)
+        self.soon(lambda: 'known good' in self.do('status') and (self.home / 'app/record').exists())
+        self.kept = self.connect()
+
+    def connect(self, server='web'):
+        connection = http.client.HTTPConnection('127.0.0.1', self.ports[server], timeout=PATIENCE_S)
+        self.addCleanup(connection.close)
+        return connection
+
+    def get(self, path, connection=None, body=None):
+        connection = connection or self.kept
+        connection.request('POST' if body else 'GET', path, body)
+        response = connection.getresponse()
+        response.read()
+        return response.status
+
+    def begin(self, path):
+        """Returns the connection of a request that has paused."""
+        connection, before = self.connect(), self.log().count('a request pauses')
+        connection.request('GET', path)
+        self.soon(lambda: self.log().count('a request pauses') > before)
+        return connection
+
+    def do(self, verb, *arguments, status=0):
+        return self.engset(verb, 'app', *arguments, status=status)
+
+    def is_promoted(self, number):
+        return f'version {number} is known good' in self.log()
+
+    def outlast_trial(self, work):
+        self.soon(lambda: work() and int(re.search(r'since (\d+) s', self.do('status'))[1]) > 2 * TRIAL_S)
+
+
+class Verdict(Case):
+    def load(self, path='/work', connection=None, count=200):
+        return [self.get(path, connection) for _ in range(count)]
+
+    def serve_trials(self):
+        self.serve('--trial-seconds', TRIAL_S, '--trial-reductions', 2000)  # only requests end a trial
+        self.other = self.connect('admin')
+        self.load()
+        self.load(connection=self.other)
+
+    def test_errors_of_a_quiet_server_beside_a_busy_one_postpone_the_promotion(self):
+        self.version(1)
+        self.version(2, 'FAILS_EVERY=1')
+        self.serve_trials()
+        self.do('upgrade', 2)
+        self.outlast_trial(lambda: self.load(connection=self.other, count=10) and self.load('/live', count=2000))
+        self.assertFalse(self.is_promoted(2))
+        for said in self.log(), self.do('status'), self.do('doctor', status=1):
+            self.assertRegex(' '.join(said.split()), 'version 2 stays on trial while it has excess errors.*engset rollback NODE 2')
+        self.do('rollback', 2)
+        self.assertNotIn('excess', self.do('status'))
+
+    def test_as_many_errors_as_before_do_not_but_those_of_a_rejected_version_excuse_none(self):
+        for number, every in (1, 10), (2, 10), (3, 1), (4, 2):
+            self.version(number, f'FAILS_EVERY={every}')
+        self.serve_trials()
+        self.do('upgrade', 2)
+        self.soon(lambda: self.load() and self.is_promoted(2))
+        self.assertNotIn('excess', self.log())
+        for number in 3, 4:
+            self.do('upgrade', number)
+            self.outlast_trial(self.load)
+            self.assertFalse(self.is_promoted(number))
+            self.do('rollback', number)
+
+    def test_a_good_version_is_promoted_after_an_outage_which_excuses_no_later_one(self):
+        self.version(1)
+        self.version(2)
+        self.version(3, 'FAILS_EVERY=5')
+        self.serve_trials()
+        (self.home / 'outage').touch()
+        self.do('upgrade', 2)
+        self.outlast_trial(self.load)
+        self.assertFalse(self.is_promoted(2))
+        (self.home / 'outage').unlink()
+        self.soon(lambda: self.load() and self.is_promoted(2))
+        self.assertIn('no longer has excess errors', self.log())
+        self.do('upgrade', 3)
+        self.outlast_trial(self.load)
+        self.assertFalse(self.is_promoted(3))
+
+    def test_canary_takes_the_only_listener_and_lists_several(self):
+        self.version(1)
+        self.version(2, 'WITHOUT_ADMIN')
+        self.version(3, 'WITHOUT_ADMIN')
+        self.serve()
+        self.assertRegex(self.do('upgrade', 2, '--canary', status=1), 'Choose with --proxy: (web, admin|admin, web)')
+        self.do('upgrade', 2)
+        command = self.background(self.ENGSET, 'upgrade', 'app', 3, '--canary', '--step-seconds', '0.1')
+        self.soon(lambda: self.load(count=20) and command.poll() is not None)
+        self.assertRegex(command.communicate()[0], r'(?s)50 % of the new requests.*version 3 runs')
+
+
+class Requests(Case):
+    def test_a_removed_server_stops_after_the_running_requests_also_in_a_rollback(self):
+        self.version(1)
+        self.version(2, 'WITHOUT_STATS')
+        self.version(3)
+        self.serve()
+        for command in ['upgrade', 'app', 2], ['rollback', 'app', 3]:
+            slow = self.begin('/slow')
+            change = self.background(self.ENGSET, *command, '--timeout', 1000)
+            self.soon(lambda: 'version 2 runs, and a command is under way' in self.do('status'))
+            self.assertEqual(self.get('/work'), 200)
+            (self.home / 'go').touch()
+            self.assertEqual(slow.getresponse().status, 200)
+            self.assertNotRegex(change.communicate(timeout=PATIENCE_S)[0], 'stays old|warning')
+            self.assertNotIn('stats_server', self.do('tree'))
+            (self.home / 'go').unlink()
+            self.do('promote')
+            self.do('upgrade', 3, '--again')
+
+    def test_a_stream_causes_no_wait_and_a_request_none_beyond_the_timeout(self):
+        for number, macros in (1, []), (2, ['WITHOUT_STATS']), (3, []):
+            self.version(number, *macros)
+        self.serve()
+        self.begin('/stream')
+        self.assertNotRegex(self.do('upgrade', 2, '--timeout', 1000), 'stays old|warning')
+        self.do('upgrade', 3)
+        slow = self.begin('/slow')
+        self.assertIn('requests of version 3 still run after --timeout', self.do('upgrade', 2, '--timeout', '0.5'))
+        (self.home / 'go').touch()
+        self.assertEqual(slow.getresponse().status, 502)
+
+    def test_a_kept_connection_has_the_limits_of_the_current_version(self):
+        self.version(1)
+        self.version(2, 'BODY_BYTES=8')
+        self.serve()
+        self.assertEqual(self.get('/upload', body=b'1234'), 200)
+        first = self.kept.sock
+        self.assertIn('.body_bytes_max 4 -> 8\n', self.do('upgrade', 2))
+        self.assertEqual(self.get('/upload', body=b'12345678'), 200)
+        self.assertIs(self.kept.sock, first)
+        self.do('rollback')
+        self.assertEqual(self.get('/upload', body=b'12345678'), 413)
+
+    def test_the_sql_pool_grows_and_shrinks_under_open_transactions(self):
+        self.version(1)
+        self.version(2, 'POOL_SIZE=8')
+        self.serve()
+        open_ones = [self.begin('/transaction')]
+        self.assertIn('.size 2 -> 8', self.do('upgrade', 2, '--strict'))
+        open_ones += [self.begin('/transaction') for _ in range(3)]  # SQLite has half of the connections for writers
+        self.assertEqual(self.get('/query'), 200)
+        self.do('rollback')
+        self.assertEqual(self.get('/query'), 429)
+        (self.home / 'go').touch()
+        self.assertEqual([connection.getresponse().status for connection in open_ones], [200] * 4)
+        self.assertEqual(self.get('/query'), 200)
+        self.soon(lambda: 1 <= self.do('ps', '--limit', 1000).count('esi_sql_worker') <= 2)
+        self.assertNotIn('pending', self.do('status'))
+
+
+class Resources(Case):
+    def exhaust(self):
+        resource.prlimit(self.node.pid, resource.RLIMIT_NOFILE, (256, 256))
+        self.assertEqual(self.get('/leak'), 200)
+
+    def test_a_version_without_descriptors_is_not_promoted_and_can_be_rolled_back(self):
+        self.version(1)
+        self.version(2)
+        self.serve('--trial-seconds', TRIAL_S, '--trial-reductions', 5000)
+        self.get('/live')
+        self.do('upgrade', 2)
+        self.exhaust()
+        self.outlast_trial(lambda: [self.get('/live') for _ in range(2000)])
+        for _ in range(20):  # more commands than the reserve has descriptors
+            self.assertIn('almost no descriptors left', self.do('status'))
+        self.assertFalse(self.is_promoted(2))
+        self.assertIn('only a restart closes them', self.do('rollback', 2))
+        self.assertIn('refused 2', (self.home / 'app/record').read_text())
+
+    def test_the_same_rollback_loads_a_version_that_was_retired(self):
+        self.version(1)
+        self.version(2)
+        self.serve()
+        self.do('upgrade', 2)
+        self.do('promote')
+        self.soon(lambda: 'version 1 is retired' in self.log())
+        self.exhaust()
+        self.assertIn('version 1 runs', self.do('rollback', 2))
+
+    def test_a_dead_lock_needs_a_restart_only_while_its_version_runs(self):
+        self.version(1)
+        self.version(2)
+        self.serve()
+        self.do('upgrade', 2)
+        self.soon(lambda: self.get('/lock', self.connect()) and self.get('/live') == 503)
+        self.do('rollback', 2)
+        self.assertEqual(self.get('/live'), 200)
+        self.soon(lambda: self.get('/lock', self.connect()) and self.get('/live') == 503)
+
+    def test_that_of_a_canary_needs_none(self):
+        self.version(1)
+        self.version(2, 'LOCKS_IN_WORK')
+        self.serve()
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'web', '--steps', 50, '--step-seconds', 1)
+        self.soon(lambda: self.get('/work', self.connect()) and command.poll() is not None)
+        self.assertIn('version 2 is refused', command.communicate()[0])
+        self.assertIn('lock_owner_died', self.log())
+        self.assertEqual(self.get('/live'), 200)
+
+
+if __name__ == '__main__':
+    main()
