@@ -162,7 +162,7 @@ class Sqlite(test_new.Installed):
         self.make_run(f'--set web_shop.listen={port}', 'listener')
         self.assertIn('<title>web_shop</title>', self.shell(f'curl -sf --noproxy "*" 127.0.0.1:{port}'))
         block = re.findall(r'^```console\n(.*?)^```', (self.folder / 'README.md').read_text(), re.S | re.M)[1]
-        self.assertIn('--proxy listener', block)
+        self.assertIn('--canary', block)
         for command, expected in re.findall(r'^\$ (.*)\n(.*)', block.replace('8080', str(port)), re.M):
             self.assertIn(expected, self.shell(command))
 

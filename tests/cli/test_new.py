@@ -49,7 +49,7 @@ class Installed(unittest.TestCase):
     def shell(self, command, status=0):
         result = self.attempt(command)
         self.assertEqual(result.returncode, status, f'{command}\n{result.stdout}')
-        self.assertNotIn('warning', result.stdout)
+        self.assertNotIn('warning', result.stdout.replace('warning: if the .setup of', ''))  # each way back has that one
         return result.stdout
 
     def start(self, command, ready):
@@ -87,7 +87,7 @@ class Installed(unittest.TestCase):
                 with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(address[1] + 'api/tree', timeout=LIMIT_S) as page:
                     self.assertIn(child.encode(), page.read())
                 self.stop(dashboard)
-            elif '--proxy' in command:  # its line continues with measurements
+            elif '--canary' in command:  # its line continues with measurements
                 self.assertIn(expected.strip(), self.shell(command))
             else:
                 self.assertIn(child if command.startswith('engset tree') else expected, self.shell(command))
