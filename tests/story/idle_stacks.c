@@ -148,11 +148,19 @@ REAL_STORY(a_coroutine_on_a_local_array_keeps_the_live_frames_below_it, 1, "")
     expect_no_trim(waits_in_coroutine, 0);
 }
 
-static void waits_after_setjmp(void)
+static __attribute__((noinline)) void jumps_past_own_target(jmp_buf outer)
+{
+    jmp_buf inner;
+    if (!setjmp(inner))
+        longjmp(outer, 1);
+}
+
+static void waits_after_jump(void)
 {
     jmp_buf target;
     if (!setjmp(target))
-        report_and_wait(use_buffer());
+        jumps_past_own_target(target);
+    report_and_wait(use_buffer());
 }
 
 static void waits_after_getcontext(void)
@@ -163,7 +171,7 @@ static void waits_after_getcontext(void)
 
 REAL_STORY(a_process_that_may_jump_back_down_keeps_them, 1, "")
 {
-    expect_no_trim(waits_after_setjmp, 0);
+    expect_no_trim(waits_after_jump, 0);
     expect_no_trim(waits_after_getcontext, 0);
 }
 
