@@ -2,6 +2,7 @@
 #include "listener/socket.h"
 
 #include <engset/application.h>
+#include <ctype.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -130,12 +131,30 @@ static bool settings_have_address(const struct settings *s)
     return s->address || s->port >= 0;
 }
 
+/* An operator cannot follow the advice of es_address_parse() on names. */
+static es_err address_read(const char *text, es_address *out)
+{
+    static const char local[] = "localhost:";
+    char digits[TEXT_BYTES];
+    if (strncasecmp(text, local, strlen(local)) == 0) {
+        snprintf(digits, sizeof digits, "127.0.0.1:%s", text + strlen(local));
+        return es_address_parse(digits, out);
+    }
+    const es_err error = es_address_parse(text, out);
+    if (error == ES_OK || !isalpha((unsigned char)*text) || strncmp(text, "unix:", strlen("unix:")) == 0)
+        return error;
+    return es_fail(error,
+                   "'%.60s' is not an address: write a port, or digits as in 127.0.0.1:8080. 0.0.0.0:8080 "
+                   "accepts other hosts",
+                   text);
+}
+
 static es_err settings_address(const struct settings *s, const char *key, es_address *out)
 {
     if (!settings_have_address(s))
         return es_fail(ES_EINVAL, "it needs .address, or the setting %s of its application",
                        key ? key : "(.setting)");
-    const es_err error = es_address_parse(s->address ? s->address : "127.0.0.1:0", out);
+    const es_err error = address_read(s->address ? s->address : "127.0.0.1:0", out);
     if (error != ES_OK || s->port < 0)
         return error;
     in_port_t *port = address_port(out);

@@ -95,13 +95,13 @@ enum esi_service_mode esi_service_mode_of(const char *const *list)
 /* The word may be an atom or a string. */
 static enum esi_service_mode mode_of_setting(es_term setting)
 {
-    es_bin word = {0};
     es_atom atom;
     if (es_get_atom(setting, &atom))
-        word = es_bytes(es_atom_text(atom), es_atom_length(atom));
-    else
-        es_get_bin(setting, &word);
-    return mode_of_word(word);
+        return mode_of_word(es_bytes(es_atom_text(atom), es_atom_length(atom)));
+    char *text = esi_setting_new_text(setting);
+    const enum esi_service_mode mode = text ? mode_of_word(es_bytes(text, strlen(text))) : ESI_MODE_LIST;
+    es_free(text);
+    return mode;
 }
 
 static es_err config_read_nodes(const es_service_spec *spec, struct esi_service_config *config)

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/last_message.h"
+#include "base/text.h"
 #include "behaviour/part.h"
 #include "behaviour/retry.h"
 #include "cluster/epmd/registration.h"
@@ -341,7 +342,11 @@ static void run_main(void *argument)
 {
     struct run *run = argument;
     if (es_release_open(run->options) != ES_OK) {
-        esi_last_printf("engset: %s\n", es_last_detail());
+        char bytes[4 * ESI_DETAIL_BYTES];
+        struct esi_text cause;
+        esi_text_init(&cause, bytes, sizeof bytes);
+        esi_text_printable(&cause, es_last_detail(), strlen(es_last_detail()));
+        esi_last_printf("engset: %s\n", bytes);
         es_exit(es_am_error);
     }
     run->program.application = esi_version_current->application;
