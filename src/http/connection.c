@@ -254,6 +254,7 @@ static es_bin request_error_lines(const struct connection *c)
 static __attribute__((noinline)) void request_add_error_line(struct connection *c, es_bin line)
 {
     const es_term lines = es_keep(ES_BINARY(request_error_lines(c), line));
+    esi_http_record_take_id(&c->record, line);
     es_drop(c->error_lines);
     c->error_lines = lines;
 }
@@ -511,7 +512,7 @@ static int64_t connection_frame(struct connection *c, es_bin input)
         phase_enter(c, PHASE_HEAD, INT64_MAX);
         return size;
     }
-    c->record.method[0] = c->record.path[0] = '\0';
+    c->record.method[0] = c->record.path[0] = c->record.id[0] = '\0';
     c->record.body_bytes = 0;
     c->record.start_ns = es_now_ns();
     phase_enter(c, PHASE_HEAD, esi_http_deadline_after(c->record.start_ns, c->start.limits.client_ms));

@@ -1,6 +1,7 @@
 /* failure.c - the log entries and the findings of `doctor` about handlers. */
 #include "http/failure.h"
 
+#include <stdio.h>
 #include "http/route.h"
 #include "listener/protocol.h"
 
@@ -11,9 +12,12 @@ enum { NOTICE_MS = 60000, REASON_BYTES = 500 };
 static void failure_log(const struct esi_http_record *record, es_log_level level, bool is_cleanup,
                         const char *reason, const char *location)
 {
-    es_log_with(level, ES_LOG_FIELDS({"method", record->method}, {"path", record->path}), "%s: %s%s",
-                is_cleanup ? "a handler has not finished after its request ended" : "a request has failed",
-                reason, location);
+    char text[REASON_BYTES + ESI_LOCATION_BYTES + 64];
+    es_log_field fields[3] = {{"method", record->method}, {"path", record->path}};
+    snprintf(text, sizeof text, "%s: %s%s",
+             is_cleanup ? "a handler has not finished after its request ended" : "a request has failed",
+             reason, location);
+    esi_http_record_log(record, level, fields, 2, text);
 }
 
 void esi_http_log_exit(const struct esi_http_record *record, bool has_responded, es_term reason)

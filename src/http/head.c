@@ -148,9 +148,28 @@ void esi_http_record_begin(struct esi_http_record *record, const struct esi_http
         record_make_printable(record->method, sizeof record->method, head.method);
         record_make_printable(record->path, sizeof record->path, head.path);
     }
+    record->id[0] = '\0';
     record->start_ns = now_ns;
     record->status = 0;
     record->body_bytes = 0;
+}
+
+void esi_http_record_take_id(struct esi_http_record *record, es_bin line)
+{
+    static const char start[] = "X-Request-Id: ";
+    const size_t length = strlen(start);
+    if (line.size >= length + strlen("\r\n") && strncasecmp((const char *)line.data, start, length) == 0)
+        record_copy(record->id, sizeof record->id,
+                    es_bytes(line.data + length, line.size - length - strlen("\r\n")));
+}
+
+void esi_http_record_log(const struct esi_http_record *record, es_log_level level, es_log_field *fields,
+                         int count, const char *text)
+{
+    if (*record->id)
+        fields[count++] = (es_log_field){"request_id", record->id};
+    if (es_log_is_on(level))
+        esi_log_say(level, __FILE__, __LINE__, fields, count, "%s", text);
 }
 
 void esi_http_record_count(const struct esi_http_record *record, int64_t now_ns)
@@ -173,9 +192,11 @@ void esi_http_record_end(struct esi_http_record *record, const es_address *peer)
     const char *status_text = head_number(code, status);
     const int64_t time_ns = es_now_ns() - record->start_ns;
     es_address_print(peer, address, sizeof address);
-    es_log_with(ES_LOG_NOTICE,
-                ES_LOG_FIELDS({"peer", address}, {"method", record->method}, {"path", record->path},
-                              {"status", status_text}, {"bytes", head_number(record->body_bytes, bytes)},
-                              {"ms", head_number(time_ns / 1000000, ms)}),
-                "a request is answered");
+    es_log_field fields[7] = {{"peer", address},
+                              {"method", record->method},
+                              {"path", record->path},
+                              {"status", status_text},
+                              {"bytes", head_number(record->body_bytes, bytes)},
+                              {"ms", head_number(time_ns / 1000000, ms)}};
+    esi_http_record_log(record, ES_LOG_NOTICE, fields, 6, "a request is answered");
 }

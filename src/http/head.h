@@ -42,11 +42,19 @@ void esi_http_head_print(const struct esi_http_response *response, es_bin framin
 /* What the log says of a request. Its texts are printable ASCII, and are cut. */
 struct esi_http_record {
     char method[16], path[256];
+    char id[65]; /* the middleware's X-Request-Id, truncated; "": none */
     int64_t start_ns;
     int status;         /* 0: no response has begun, or it is logged */
     int64_t body_bytes; /* that the socket has taken */
     bool has_access_log;
 };
+
+/* Keeps the ID if that line of a response's head has one. */
+void esi_http_record_take_id(struct esi_http_record *record, es_bin line);
+
+/* Logs `count` fields, and the request's ID. `fields` has room for one more. */
+void esi_http_record_log(const struct esi_http_record *record, es_log_level level, es_log_field *fields,
+                         int count, const char *text);
 
 /* `bytes` begin with a head that `reader` has accepted or rejected. */
 void esi_http_record_begin(struct esi_http_record *record, const struct esi_http_reader *reader, es_bin bytes,

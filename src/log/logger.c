@@ -183,8 +183,10 @@ es_err es_log_metadata(const char *key, const char *value)
     if (key_length == 0)
         return ES_EINVAL;
     bool fits = key_length + value_length + 2 <= ESI_METADATA_BYTES;
-    if (fits)
-        snprintf(own, sizeof own, "%s%c%s", key, '\0', value ? value : "");
+    if (fits) {
+        *(char *)mempcpy(own, key, key_length) = '\0';
+        *(char *)mempcpy(own + key_length + 1, value ?: "", value_length) = '\0';
+    }
     struct esi_process *self = esi_enter();
     if (!self)
         return ES_ENOPROC;
