@@ -126,6 +126,7 @@ class Elixir(test_new.Installed):
         self.check_edits(iex)
         self.check_diagnostics(iex)
         self.check_options(iex)
+        self.shell('mix format --check-formatted')
         self.assertRegex(self.shell('mix test'), '2 tests, 0 failures|: 2 passed')  # beside the first VM
 
         node = int(self.value(iex, 'Engset.Node.os_pid(:web_shop)'))

@@ -46,7 +46,10 @@ class Receiver(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
     class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = 'HTTP/1.1'
+
         def do_POST(self):
+            self.server.clients.add(self.client_address)
             body = self.rfile.read(int(self.headers['Content-Length'])).decode()
             order = json.loads(body)['id']
             attempts = self.server.attempts[order]
@@ -56,6 +59,7 @@ class Receiver(http.server.ThreadingHTTPServer):
                 self.server.confirmed.add(order)
             with contextlib.suppress(OSError):  # the sender may have stopped
                 self.send_response(status)
+                self.send_header('Content-Length', '0')
                 self.end_headers()
 
         def log_message(self, *_):
@@ -64,6 +68,7 @@ class Receiver(http.server.ThreadingHTTPServer):
     def __init__(self, address, status_of):
         super().__init__((address, 0), self.Handler)
         self.status_of, self.attempts, self.confirmed = status_of, collections.defaultdict(list), set()
+        self.clients = set()
         self.url = f'http://{address}:{self.server_port}/paid'
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -97,6 +102,7 @@ class Sqlite(test_new.Installed):
             self.assertEqual(status, 400, response)
             self.assertIn(text, json.loads(response)['error'])
         self.assertEqual(self.ask('PUT', '/orders/c/payment')[0], 404)
+        self.assertIn('positive', self.ask('PUT', '/orders/c', ('\ufeff' + TEA.replace('300', '0')).encode())[1])
         item = '"\\%s\n' + 'é' * 47 + 'x'
         self.assertEqual(json.loads(self.ask('PUT', f'/orders/{"x" * 64}', json.dumps({'item': item, 'cents': 2**63 - 1}))[1]),
                          {'id': 'x' * 64, 'item': item, 'cents': 2**63 - 1, 'paid': False, 'notified': False})
@@ -133,6 +139,39 @@ class Sqlite(test_new.Installed):
         self.assertEqual({key for key, _ in receiver.attempts['b2']}, {'paid-b2'})
         self.assertGreater(len(receiver.attempts['b2']), 1)
         self.assertEqual(node.stop(signal.SIGTERM), 0)
+
+    def test_a_worker_keeps_its_connection_through_an_upgrade_and_a_purge_and_repeats_no_webhook(self):
+        link_system_headers()
+        self.port = reserve_port()
+        self.make_project('web-shop --template entities')
+        self.env['CFLAGS'] = '-g'
+        self.shell('sed -i "s/.size = 16/.size = 1/" src/webhook.c && sed -i "s/RETRY_FIRST_MS = 5000/RETRY_FIRST_MS = 50/" src/order.c')
+        self.shell('make release && make release')
+        may_respond = threading.Event()
+        receiver = self.enterContext(Receiver('127.0.0.1', lambda *_: may_respond.wait(LIMIT_S) and 204))
+        node = self.serve(f'--version 1 --set web_shop.webhook={receiver.url} --set web_shop.listen=localhost:{self.port}')
+
+        def pay(order):
+            self.ask('PUT', f'/orders/{order}', TEA)
+            self.ask('PUT', f'/orders/{order}/payment')
+
+        def await_idle(*orders):
+            node.soon(lambda: all('"notified":true' in self.ask('GET', f'/orders/{order}')[1] for order in orders))
+            node.soon(lambda: 'attempt_run' not in self.shell('engset ps web_shop --limit 1000'))
+        pay('a'), pay('b')
+        node.soon(lambda: self.shell('engset ps web_shop --limit 1000').count('attempt_run') >= 6)
+        may_respond.set()
+        await_idle('a', 'b')
+        self.assertLessEqual(len(receiver.attempts['a']) + len(receiver.attempts['b']), 4)
+        self.shell('engset upgrade web_shop 2 && engset promote web_shop')
+        node.soon(lambda: self.attempt('engset purge web_shop').returncode == 0)
+        pay('c'), await_idle('c')
+        self.assertEqual(len(receiver.clients), 1)
+        [worker] = re.findall(r'^(<\S+) .*sender_server', self.shell('engset ps web_shop --limit 1000'), re.M)
+        self.shell(f'engset kill web_shop "{worker}"')
+        pay('d'), await_idle('d')
+        self.assertEqual(len(receiver.clients), 2)
+        self.assertNotRegex(node.log(), 'crashed|leak')
 
     def test_the_readme_makes_the_secret_as_the_manual_does(self):
         runner.need('openssl')

@@ -3,6 +3,7 @@
 
 The first two arguments are those of test_new.py."""
 import collections
+import concurrent.futures
 import json
 import os
 import pathlib
@@ -22,7 +23,7 @@ CLIENTS = 4
 ROUNDS = max(1000 // int(os.environ.get('ES_ROUNDS_DIVISOR', 100)) // CLIENTS, 1)  # of each client
 BUGS = ['null', 'heap_overflow', 'local_overflow', 'bad_free', 'double_free', 'use_after_free', 'assertion', 'division',
         'recursion', 'endless_allocation']
-PACKAGES = {'Ordinary': ['sqlite3'], 'Owning': ['sqlite3'], 'Failing': [],
+PACKAGES = {'Ordinary': ['sqlite3'], 'Owning': ['sqlite3'], 'Failing': [], 'Ids': [],
             'Libraries': ['libcrypto', 'glib-2.0', 'libpcre2-8', 'json-c', 'libarchive']}
 
 
@@ -215,6 +216,41 @@ class Failing(Routes):
                         lambda log: re.search(r'\(/failing/{how}\) crashed.*\n( .*\n)* +leaked +100\d\d\d bytes.*es_own', log))
         output = self.attempt('engset doctor web_shop --for 500ms').stdout
         self.assertRegex(' '.join(output.split()), r'/failing/{how} has leaked \d+00000 bytes .*es_alloc\(\).*es_own\(\)')
+
+
+class Ids(Routes):
+    TRACE = '0af7651916cd43dd8448eb211c80319c'
+
+    def id_of(self, path, status, **headers):
+        connection = self.connect()
+        self.addCleanup(connection.close)
+        connection.request('GET', path, headers=headers)
+        response = connection.getresponse()
+        self.assertEqual(response.status, status)
+        self.assertRegex(response.headers['X-Request-Id'], '^[0-9a-f]{32}$')
+        return response.headers['X-Request-Id']
+
+    def test_the_id_is_that_of_a_valid_traceparent_and_finds_the_lines_of_its_request_alone(self):
+        self.serve_with('routes_failing_with_id.c', {'/end/{how}/{client}': 'end_get'})
+        valid = f'00-{self.TRACE}-b7ad6b7169203331-01'
+        for parent in valid, '01' + valid[2:] + '-more':
+            self.assertEqual(self.id_of('/live', 204, traceparent=parent), self.TRACE)
+        for parent in (valid[:-1], valid + '-more', 'ff' + valid[2:], valid.upper(), valid.replace('b7ad6b7169203331', '0' * 16),
+                       valid.replace(self.TRACE, '0' * 32), valid[:35], ''):
+            self.assertNotIn(self.id_of('/absent', 404, traceparent=parent), (self.TRACE, '0' * 32))
+
+        ends = [('crash', 500), ('timeout', 503), ('error', 500)] + [('ok', 204)] * 47
+        with concurrent.futures.ThreadPoolExecutor(len(ends)) as pool:
+            ids = list(pool.map(lambda client: self.id_of(f'/end/{ends[client][0]}/{client}', ends[client][1]), range(len(ends))))
+        self.assertEqual(len(set(ids)), len(ends))
+        log = self.wait_until(self.log, lambda text: text.count('a request has failed') == 2 and text.count('client ') >= len(ends))
+        entries = re.split(r'\n(?! )', log)
+        for client, (how, _) in enumerate(ends):
+            expected = [f'client {client} begins'] + {'crash': ['crashed', 'has failed'], 'timeout': ['has failed: timeout']}.get(how, [])
+            found = [entry for entry in entries if ids[client] in entry]
+            self.assertEqual(len(found), len(expected), log)
+            for text in expected:
+                self.assertIn(text, ''.join(found))
 
 
 class Libraries(Routes):

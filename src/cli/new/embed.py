@@ -8,6 +8,7 @@ FOLDER = Path(__file__).resolve().parent / 'templates'
 
 # Each file of a project, and the files of FOLDER that are joined to make it.
 COMMON = {
+    '.gitattributes': ['common/gitattributes'],
     '.gitignore': ['common/gitignore'],
     'Makefile': ['common/rules.mk', 'common/seeds.mk'],
     'compile_flags.txt': ['common/compile_flags.txt'],
@@ -38,10 +39,12 @@ TCP = COMMON | SERVICE | {
 }
 # For the templates on engset-http and engset-sql.
 WEB = SERVICE | {
+    '.gitattributes': ['common/gitattributes'],
     '.gitignore': ['common/gitignore', 'http/gitignore'],
     'compile_flags.txt': ['common/compile_flags.txt'],
     'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'common/image.docker', 'http/image.docker',
                    'common/start.docker'],
+    'src/request_id.c': ['http/request_id.c'],
 }
 HTTP = WEB | {f'src/{name}': [f'http/{name}'] for name in ('api.c', 'api.h', 'application.c', 'routes.c')} | {
     'Makefile': ['common/rules.mk', 'http/rules.mk', 'common/libraries.mk', 'http/test.mk'],
@@ -73,6 +76,7 @@ CLIENT = '../../../../clients/beam'
 CLIENT_FILES = [f'engset_program/src/engset_{name}.erl' for name in ('distribution', 'entity', 'program')] + [
     f'lib/{name}.ex' for name in ('build', 'bundle', 'command', 'compile_task', 'diagnostics', 'node', 'test_task', 'toolchain', 'workspace')]
 ELIXIR = SERVER_SOURCES | {f'engset_program/{Path(file).name}': [f'{CLIENT}/{file}'] for file in CLIENT_FILES} | {
+    '.formatter.exs': ['elixir/formatter.exs'],
     '.gitignore': ['elixir/gitignore'],
     'Makefile': ['elixir/rules.mk'],
     'README.md': ['elixir/start.md'],

@@ -4,14 +4,15 @@
  * stored: a new instance begins with a count. Use an entity with an alarm for a schedule that must be kept. */
 #include "orders.h"
 
-ES_ATOMS(tick);
+ES_ATOMS(tick, counted);
 
 typedef struct {
     int64_t time_ms; /* of the count; 0: there has been none */
     int64_t order_count, paid_count, notified_count;
 } totals;
 
-static void report_count(totals *self)
+/* Runs in its own process, so that the server can reply and switch versions meanwhile. */
+static void report_count(es_term server)
 {
     totals sum = {.time_ms = es_wall_ms()};
     es_listing listing = {.service = "orders"};
@@ -23,10 +24,18 @@ static void report_count(totals *self)
         if (one.is_notified)
             sum.notified_count++;
     }
-    if (listing.error == ES_OK)
-        *self = sum;
-    else
+    if (listing.error == ES_OK) {
+        es_must(es_send(server,
+                        ES_TUPLE(counted, sum.time_ms, sum.order_count, sum.paid_count, sum.notified_count)));
+    } else {
         es_log(ES_LOG_WARNING, "the orders cannot be counted: %s", es_last_detail());
+        es_must(es_send(server, ES_TUPLE(counted, es_am_error)));
+    }
+}
+
+static void report_await_next(void)
+{
+    es_send_after(es_setting_int("my_app", "report_ms", 1, INT32_MAX), es_self(), tick);
 }
 
 static es_answer report_init(totals *self, es_term args)
@@ -38,10 +47,19 @@ static es_answer report_init(totals *self, es_term args)
 /* The next timer starts after the count, so two counts never overlap. */
 static es_answer report_info(totals *self, es_term message)
 {
-    if (!es_match(message, tick))
+    totals sum;
+    if (es_match(message, tick)) {
+        if (es_pid_is_none(es_spawn_link(report_count, es_self())))
+            report_await_next();
+    } else if (es_match(message, ES_TUPLE(counted, &sum.time_ms, &sum.order_count, &sum.paid_count,
+                                          &sum.notified_count))) {
+        *self = sum;
+        report_await_next();
+    } else if (es_match(message, ES_TUPLE(counted, es_am_error))) {
+        report_await_next();
+    } else {
         return es_unknown(message);
-    report_count(self);
-    es_send_after(es_setting_int("my_app", "report_ms", 1, INT32_MAX), es_self(), tick);
+    }
     return es_ok();
 }
 

@@ -66,8 +66,10 @@ static void order_put(es_http *request)
     es_bin text;
     if (es_http_try_body(request, &text) != ES_OK)
         return;
+    const char *start = (const char *)text.data;
+    const size_t mark_bytes = strncmp(start, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; /* a byte order mark */
     json_error_t error;
-    json_t *body = json_loadb((const char *)text.data, text.size, JSON_REJECT_DUPLICATES, &error);
+    json_t *body = json_loadb(start + mark_bytes, text.size - mark_bytes, JSON_REJECT_DUPLICATES, &error);
     if (!body) {
         es_http_error(request, 400, "the body is not JSON: %s", error.text);
         return;
@@ -152,7 +154,7 @@ ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .soc
         .keep_alive_ms = 75000,   /* longer than the 60 s of common load balancers */
         .grace_ms = 30000,        /* after its 503, a route may finish and release what it holds */
         .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */
-        .reads_settings = true, .has_json_errors = true,
+        .reads_settings = true, .has_json_errors = true, .before = request_identify,
         ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
                   {"PUT /orders/{id}", order_put}, {"GET /orders/{id}", order_get},
                   {"PUT /orders/{id}/payment", payment_put}, {"GET /report", report_get}));

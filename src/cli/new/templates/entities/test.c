@@ -25,7 +25,7 @@ static void require(bool condition, const char *promise, const char *found)
 }
 
 /* Replaces libcurl. It rejects the first attempt for each order. */
-static bool receiver_post(const char *url, const char *key, const char *body)
+static bool receiver_post(void *curl, const char *url, const char *key, const char *body)
 {
     const char *id = strstr(body, "\"id\":\"");
     const int number = atoi(id + strlen("\"id\":\""));

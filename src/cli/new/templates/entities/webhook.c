@@ -30,16 +30,13 @@ static bool request_perform(CURL *curl, const char *key)
     return status / 100 == 2;
 }
 
-static bool post_with_curl(const char *url, const char *key, const char *body)
+/* The handle keeps its connections and certificates. The reset leaves it no pointer into this version. */
+static bool post_with_curl(void *curl, const char *url, const char *key, const char *body)
 {
     char key_header[HEADER_BYTES];
     snprintf(key_header, sizeof key_header, "Idempotency-Key: %s", key);
     struct curl_slist second = {.data = key_header};
     struct curl_slist headers = {.data = "Content-Type: application/json", .next = &second};
-    CURL *curl = curl_easy_init();
-    if (!curl)
-        return false;
-    es_must(es_own(curl, curl_easy_cleanup)); /* for a kill during the request */
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, &headers);
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
@@ -47,24 +44,25 @@ static bool post_with_curl(const char *url, const char *key, const char *body)
     curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, (long)TIMEOUT_MS);
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     const bool is_confirmed = request_perform(curl, key);
-    es_disown(curl);
-    curl_easy_cleanup(curl);
+    curl_easy_reset(curl);
     return is_confirmed;
 }
 
-bool (*webhook_post)(const char *url, const char *key, const char *body) = post_with_curl;
+bool (*webhook_post)(void *curl, const char *url, const char *key, const char *body) = post_with_curl;
 
 es_err webhook_setup(void)
 {
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return es_fail(ES_EOS, "libcurl cannot start");
-    return es_cooperate("libcurl"); /* a request then waits without a thread */
+    const es_err error = es_cooperate("libcurl"); /* a request then waits without a thread */
+    return error == ES_ENOTFOUND ? es_cooperate("libcurl-gnutls") : error;
 }
 
 /* ---- the pool ---- */
 
 typedef struct {
     char *url;
+    CURL *curl; /* NULL until the first webhook */
 } sender;
 
 /* Runs at the start, and after each upgrade or rollback. */
@@ -72,6 +70,19 @@ static void sender_configure(sender *self)
 {
     es_free(self->url);
     self->url = es_setting_text("my_app", "webhook");
+}
+
+/* During a backlog an order starts further attempts, which wait behind the one that succeeds. */
+static bool order_is_notified(es_term id)
+{
+    return es_try_ask(ORDER(id), get, 1000, ES_TUPLE(ok, ES_ANY, ES_ANY, ES_ANY, true)) == ES_OK;
+}
+
+static bool sender_open(sender *self)
+{
+    if (!self->curl && (self->curl = curl_easy_init()))
+        es_must(es_own(self->curl, curl_easy_cleanup)); /* at any exit of the worker */
+    return self->curl != NULL;
 }
 
 /* The receiver recognizes a duplicate by its key, so the key depends on the event alone. */
@@ -87,9 +98,11 @@ static es_answer sender_call(sender *self, es_term request, es_from from)
         es_log(ES_LOG_WARNING, "the webhook %s waits: set my_app.webhook to a URL", key);
         return es_reply(false);
     }
+    if (order_is_notified(es_tuple_get(request, 0)) || !sender_open(self))
+        return es_reply(false);
     char *body = encode_json("{s:s, s:s%, s:s%, s:I}", "event", "paid", "id", id.data, id.size, "item",
                              item.data, item.size, "cents", (long long)cents);
-    const bool is_confirmed = webhook_post(self->url, key, body);
+    const bool is_confirmed = webhook_post(self->curl, self->url, key, body);
     es_free(body);
     return es_reply(is_confirmed);
 }

@@ -157,7 +157,7 @@ ES_HTTP(web, .listener = {.address = "127.0.0.1:8080", .setting = "listen", .soc
         .grace_ms = 30000,        /* after its 503, a route may finish and release what it holds */
         .counts_malloc = GUARDED, /* a runaway malloc() fails only its request, at 256 MiB */
         .reads_settings = true, .has_json_errors = true, .after = api_after, .cleanup = api_cleanup,
-        .probe = api_probe,
+        .before = request_identify, .probe = api_probe,
         ES_ROUTES({"GET /live", live_get}, {"GET /health", health_get}, {"GET /metrics", metrics_get},
                   {"GET /items", items_list}, {"POST /items", items_create}, {"GET /items/{id}", item_get},
                   {"PUT /items/{id}", item_put}, {"DELETE /items/{id}", item_delete},
