@@ -119,6 +119,27 @@ class Server(Installed):
         self.make_run()
         self.assertIn('Welcome', self.shell('engset call web_shop counter hello'))
 
+    def test_an_edit_compiles_only_what_it_affects(self):
+        def compiled(edit, options=''):
+            output = self.shell(f'{edit} && make -j CFLAGS=-O0 {options}')
+            return sorted(pathlib.Path(name).stem for name in re.findall(r' -c -o \S+ (\S+)', output)), ' -o build/test-guarded ' in output
+        everything = ['application', 'counter', 'test']
+        self.make_project('shop')
+        self.assertEqual(compiled(':'), (everything, True))
+        self.assertEqual(compiled('make release CFLAGS='), ([], False))
+        self.assertEqual(compiled('echo >>src/counter.c'), (['counter'], True))
+        self.assertEqual(compiled('''echo '#include "extra.h"' >src/extra.c && touch src/extra.h'''), (['extra'], True))
+        self.assertEqual(compiled('echo >>src/extra.h'), (['extra'], True))
+        self.assertEqual(compiled('rm src/extra.*'), ([], True))
+        self.assertEqual(compiled(':', '''CPPFLAGS="-DTEXT='\\"a b\\"'"'''), (everything, True))
+        self.assertEqual(compiled(':', 'GUARDED=0'), (everything, False))
+
+    def test_a_checkout_for_windows_keeps_the_line_ends(self):
+        self.make_project('shop')
+        self.shell('git init -q -b main && git add -A && git -c user.name=a -c user.email=a@example.org commit -qm a')
+        self.shell('git -c core.autocrlf=true clone -q . ../copy')
+        self.assertNotIn(b'\r', (self.home / 'copy/Makefile').read_bytes())
+
     def test_each_build_is_guarded_unless_the_makefile_turns_that_off(self):
         self.make_project('shop')
         self.shell('sed -i "s/es_par {/((volatile char *)malloc(20))[20] = 1; &/" test/test.c')
@@ -130,7 +151,7 @@ class Server(Installed):
             self.shell(f'sed "s/^GUARDED ?= 1$/GUARDED ?= {value}/" Makefile >edited.mk && make -f edited.mk release CFLAGS=')
             self.assertEqual('libengset-guarded' in self.shell('readelf --dynamic build/shop.so'), value == '1')
         self.assertIn('0 or 1', self.shell('make test GUARDED=no', 2))
-        self.assertIn('`ulimit -v`', self.shell('ulimit -v 4000000; make test', 2))
+        self.assertIn('`ulimit -v`', self.shell('ulimit -v 4000000; make test CFLAGS=-g', 2))
 
         self.shell('mkdir plain && cp "$PKG_CONFIG_PATH/engset.pc" plain && make clean')
         self.addCleanup(shutil.rmtree, self.folder / 'plain')  # setUp() would find it

@@ -2,7 +2,7 @@
 LIBRARIES = engset-http engset-sql
 
 # The page is a part of the module, so that each version has its own.
-build/test build/test-guarded: $(wildcard page/*)
+$(patsubst %.c,$(TEST).objects/%.o,$(shell grep -l '"page/' $(SOURCES))): $(wildcard page/*)
 
 # Each user needs a descriptor, and a shell's soft limit is often 1,024.
 RAISE_LIMIT = ulimit -n `ulimit -Hn`

@@ -25,14 +25,27 @@ BRIEF := $(if $(findstring clang,$(shell $(CC) --version 2>&1)),-fmacro-backtrac
 compile = $(CC) $(BRIEF) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DES_CLEARS_OUT -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
 RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset))
 
-.PHONY: run test release clean
+.PHONY: run test release clean always
 .DEFAULT_GOAL = $(TEST)
 
-build/test: PACKAGE = engset
-build/test-guarded: PACKAGE = $(guarded)
-build/test build/test-guarded: test/test.c $(SOURCES) $(wildcard src/*.h) Makefile
-	@mkdir -p build
-	$(call compile,$(PACKAGE)) -o $@ test/test.c $(SOURCES) $(call flags,--libs $(PACKAGE)) $(RPATH) $(LDLIBS)
+# For the test, an edit compiles only the files that it affects. A release compiles all.
+PACKAGE = $(if $(filter 1,$(GUARDED)),$(guarded),engset)
+OBJECTS = $(patsubst %.c,$(TEST).objects/%.o,test/test.c $(SOURCES))
+LINK = $(call compile,$(PACKAGE)) -o $(TEST) $(OBJECTS) $(call flags,--libs $(PACKAGE)) $(RPATH) $(LDLIBS)
+# Rewrites a file only if the command has changed, so that what depends on it is then built again.
+record = @mkdir -p $(@D); printf '%s\n' '$(subst ','\'',$1)' >$@.new; cmp -s $@.new $@ && rm $@.new || mv $@.new $@
+
+$(TEST): VERSION = 1
+$(TEST): $(OBJECTS) $(TEST).objects/link
+	$(LINK)
+$(TEST).objects/%.o: %.c $(TEST).objects/compile
+	@mkdir -p $(@D)
+	$(call compile,$(PACKAGE)) -MD -MP -c -o $@ $<
+$(TEST).objects/compile: always
+	$(call record,$(call compile,$(PACKAGE)))
+$(TEST).objects/link: always
+	$(call record,$(LINK))
+-include $(OBJECTS:.o=.d)
 
 # Runs the current sources as version 1 of an empty release directory.
 run:
@@ -52,7 +65,7 @@ release:
 
 # For editors with clangd. It rejects gcc's options, so it gets only directories, macros and warnings.
 .PHONY: compile_flags.txt
-build/test build/test-guarded release: | compile_flags.txt
+$(TEST) release: | compile_flags.txt
 compile_flags.txt: override CC = -xc
 compile_flags.txt: override LDFLAGS =
 compile_flags.txt:
