@@ -2,10 +2,10 @@
 # bench.sh [BUILD] - measures the processor time of the telephone exchange for a call, with one scheduler and with two.
 #
 # SIPp makes 200 calls a second, and then 1,000, for six seconds. The runs take turns, ES_BENCH_REPEAT times (5), and the table has
-# the medians. BUILD is a folder for a release build (build/demo, as `make demo` has it).
+# the medians. BUILD is a folder for a release build (build/release).
 set -eu
 cd "$(dirname "$(realpath "$0")")/../../.."
-build=${1:-build/demo}
+build=${1:-build/release}
 repeat=${ES_BENCH_REPEAT:-5}
 scripts/setup.sh demo >&2
 [ -f "$build/build.ninja" ] || meson setup "$build" --buildtype=release -Db_ndebug=false -Dtests=disabled -Dsip=enabled >&2

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """demo.py - a telephone exchange keeps its calls while its processes are killed, a node is killed, and its code is replaced.
 
-Builds for release in build/demo, and tells the runs of single.py, failover.py and upgrade.py in at most 60 lines. The
+Builds without optimisation in build/demo, and tells the runs of single.py, failover.py and upgrade.py in at most 60 lines. The
 dashboard follows the exchange through all scenes. Ends with 0 when all holds, 1 when something does not, 130 after Ctrl-C.
 """
 import argparse
@@ -157,7 +157,7 @@ def build(folder: Path, log: Path) -> None:
     commands = [['ninja', '-C', str(folder), EXCHANGE, ATTACKED, *MODULES, 'commands']]
     if not (folder / 'build.ninja').exists():
         shutil.rmtree(folder, ignore_errors=True)
-        commands.insert(0, ['meson', 'setup', str(folder), '--buildtype=release', '-Ddebug=true', '-Db_ndebug=false', '-Dtests=disabled',
+        commands.insert(0, ['meson', 'setup', str(folder), '-Doptimization=0', '-Ddebug=true', '-Db_ndebug=false', '-Dtests=disabled',
                             '-Dsip=enabled'])
     tell('demo: building')
     log.parent.mkdir(exist_ok=True)
