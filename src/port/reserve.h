@@ -10,7 +10,7 @@
 /* Opens or closes the reserve. Without it the following functions change nothing. */
 void esi_fd_reserve_keep(bool keeps);
 
-/* Replaces what was used, as far as there are free descriptors. */
+/* Replaces what was used, while there are free descriptors. */
 void esi_fd_reserve_refill(void);
 
 /* Frees one descriptor if a connection waits at `listener`. False: none waits, or the rest is for a rollback. */

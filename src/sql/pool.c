@@ -45,7 +45,7 @@ typedef struct {
     es_atom database;
     int64_t size, queue_limit, writers_max;
     struct slot *slots;
-    int64_t slot_count; /* the highest size so far. A slot from `size` on only finishes its last request */
+    int64_t slot_count; /* the highest size until now. A slot from `size` on only finishes its last request */
     struct esi_list idle, queues[2]; /* by `may_write` */
     int64_t busy_count, writer_count, waiting_count, overdue_count;
     struct esi_sql_shedder shedder;

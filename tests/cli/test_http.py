@@ -488,7 +488,7 @@ class Postgres(Service):
                 self.at_once(4, lambda: self.expect('GET /health', 503))
         finally:
             self.server.thaw()
-        self.assertIn('on trial', self.shell('engset status web_shop'))
+        self.assertIn('current, on trial', self.attempt('engset status web_shop').stdout)  # it warns of the errors
         self.check_fall_back('POST /test/sql', 'SELECT pg_sleep(1000)')
 
     def test_requests_get_503_while_the_database_is_stopped_and_then_all_is_as_before(self):

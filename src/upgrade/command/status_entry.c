@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "upgrade/release/client_output.h"
 
-/* The fields of an entry, with at most three strings, leave room for the start of its text. */
+/* The fields of an entry, with at most three strings, leave space for the start of its text. */
 enum { LINE_BYTES = 512, VALUE_BYTES = 100 };
 
 /* Truncates between two characters, so that the line stays valid JSON. */

@@ -9,6 +9,7 @@
 #include <engset/receive.h>
 #include <stdio.h>
 #include <string.h>
+#include "base/assert.h"
 #include "behaviour/retry.h"
 #include "behaviour/why.h"
 #include "proc/node/hooks.h"
@@ -167,6 +168,7 @@ es_err esi_reload_begin(const struct esi_version *to, enum esi_reload reload, in
     term_replace(&next.changes, changes);
     es_drop(changes);
     next.restores = reload == ESI_RELOAD_RESTORE;
+    esi_assert(es_is_map(next.changes));
     next.to = to;
     esi_applications_stage(next.changes, to->start, to->end);
     return ES_OK;

@@ -118,7 +118,7 @@ static void report_get(es_http *request)
 static void live_get(es_http *request)
 {
     enum { STRANDED_MAX = 64, STRANDED_MS = 20000, LEAKED_BYTES_MAX = 1 << 30 };
-    _Atomic int64_t *deadline_ns = es_persistent("live", sizeof *deadline_ns); /* 0: few are stranded */
+    _Atomic int64_t *deadline_ns = es_persistent_typed(live, _Atomic int64_t); /* 0: few are stranded */
     es_node_info node;
     es_node_info_get(&node);
     if (node.stranded <= STRANDED_MAX)
