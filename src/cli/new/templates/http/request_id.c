@@ -4,6 +4,8 @@
 
 #define HEX "0123456789abcdef"
 
+void request_identify(es_http *request);
+
 /* A W3C traceparent is VERSION-TRACE-PARENT-FLAGS. A later version than 00 may add fields. */
 static bool traceparent_is_valid(const char *text)
 {
