@@ -1,11 +1,11 @@
-/* response_counts.c - a table that only grows. Each row has a cache line for each of several threads. */
+/* response_counts.c - a table that only grows. Each row has a cache line for each of several schedulers. */
 #include "listener/response_counts.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include "base/uninterrupted.h"
-#include "proc/schedule/enter.h"
+#include "proc/schedule/current.h"
 
 enum { SHARDS = 16, NAME_BYTES = 64 };
 
@@ -47,7 +47,7 @@ static __attribute__((noinline, cold)) struct row *rows_add(const char *server)
 void esi_response_counts_add(const char *server, bool is_error)
 {
     struct row *row = rows_find(server) ?: rows_add(server);
-    const unsigned shard = (unsigned)esi_worker_now()->index % SHARDS;
+    const unsigned shard = (unsigned)esi_current_scheduler() % SHARDS;
     atomic_fetch_add_explicit(&row->shards[shard].counts[is_error], 1, memory_order_relaxed);
 }
 

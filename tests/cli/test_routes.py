@@ -104,6 +104,7 @@ class Ordinary(Bugs):
 
 class Owning(Bugs):
     owns_allocations = True
+    contained = {f'/{name}': f'{name}_get' for name in ('library', 'locked', 'gate', 'leak')}
 
     def test_a_bug_fails_only_its_request_and_what_is_kept_works_or_names_es_unowned(self):
         """The bugs between the requests reuse all memory that is free."""
@@ -120,7 +121,11 @@ class Owning(Bugs):
         self.wait_until(self.log, lambda log: 'pass it to es_disown()' in log)
         self.assertNotIn('es_contain', self.log())
 
-    def check_the_probe_fails_and_recovers(self):
+    def test_stranded_processes_and_leaks_fail_the_liveness_probe_while_they_last(self):
+        self.owns_allocations = False  # or nothing leaks
+        self.edit('STRANDED_MAX = 64, STRANDED_MS = 20000, LEAKED_BYTES_MAX = 1 << 30', 'STRANDED_MAX = 1, STRANDED_MS = 100, LEAKED_BYTES_MAX = 1 << 20')
+        self.edit('.grace_ms = 30000', '.grace_ms = 0')
+        self.serve_with('routes_contained.c', self.contained)
         self.expect('GET /gate?close', 204)
         for count in 1, 2:
             self.expect('GET /gate', 503)
@@ -135,17 +140,14 @@ class Owning(Bugs):
         self.expect('GET /leak?free', 204)
         self.expect('GET /live', 204)
 
-    def test_doctor_names_the_line_of_a_crash_and_lasting_damage_fails_the_liveness_probe(self):
-        self.edit('STRANDED_MAX = 64, STRANDED_MS = 20000, LEAKED_BYTES_MAX = 1 << 30', 'STRANDED_MAX = 1, STRANDED_MS = 100, LEAKED_BYTES_MAX = 1 << 20')
-        self.edit('.grace_ms = 30000', '.grace_ms = 0')
-        self.serve_with('routes_contained.c', {f'/{name}': f'{name}_get' for name in ('library', 'locked', 'gate', 'leak')})
+    def test_doctor_names_the_line_of_a_crash_and_a_dead_lock_fails_the_liveness_probe(self):
+        self.serve_with('routes_contained.c', self.contained)
         line, = (number for number, text in enumerate((self.folder / 'src/routes.c').read_text().splitlines(), 1) if '/* bug */' in text)
         self.expect('GET /library', 500)
         finding, = json.loads(self.attempt('engset doctor web_shop --json --for 500ms').stdout)['findings']
         self.assertIn(f'routes.c:{line} (library_get)', finding['text'])
         self.assertEqual([each['location'] and each['location']['line'] for each in finding['processes']], [line, None])
 
-        self.check_the_probe_fails_and_recovers()
         self.expect('GET /locked', 500)
         self.expect('GET /live', 204)
         self.assertIn('\nengset_needs_restart 0\n', self.shell('engset metrics web_shop'))
