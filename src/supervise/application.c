@@ -155,8 +155,6 @@ void esi_applications_renew(void)
 
 /* ------------------------------------------------------------ settings */
 
-struct esi_setting_hooks esi_setting_hooks;
-
 /* The controller marks a default by the atom `env` instead of a variable. */
 static bool setting_is_set(const struct esi_setting *setting)
 {

@@ -519,6 +519,8 @@ static void one_ended(controller *c, struct app *app, es_term reason)
 
 /* ------------------------------------------------------------ settings */
 
+struct esi_setting_hooks esi_setting_hooks;
+
 static struct setting *set_before(const struct app *app, es_atom key)
 {
     struct esi_map_node *node = esi_map_find(&app->set, (struct esi_key){key.w, 0});
