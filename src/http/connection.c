@@ -56,7 +56,7 @@ struct connection {
     es_from caller;       /* that process, in PHASE_READ and PHASE_WRITE */
     int64_t handler_ms;   /* its time limit */
     enum esi_http_hangup hangup;
-    es_term error_lines;     /* a binary with the headers of the middleware; es_none(): none */
+    char *error_lines;       /* the headers of the middleware; NULL: none */
     es_term response;        /* the command `respond`, until it is sent; es_none(): none */
     es_bin unsent;           /* the rest of its body */
     int64_t queued_bytes;    /* of the body: written, and not known to be sent */
@@ -240,23 +240,17 @@ static void request_end(struct connection *c)
     c->record.has_access_log = request_site(c)->spec->has_access_log;
     c->canary = NULL;
     handler_set_hangup(c, ESI_HANGUP_IGNORED);
-    if (!es_is_none(c->error_lines))
-        es_drop(c->error_lines);
-    c->error_lines = es_none();
-}
-
-static es_bin request_error_lines(const struct connection *c)
-{
-    es_bin lines;
-    return !es_is_none(c->error_lines) && es_get_bin(c->error_lines, &lines) ? lines : esi_http_text("");
+    if (c->error_lines)
+        es_free(c->error_lines);
+    c->error_lines = NULL;
 }
 
 static __attribute__((noinline)) void request_add_error_line(struct connection *c, es_bin line)
 {
-    const es_term lines = es_keep(ES_BINARY(request_error_lines(c), line));
+    const size_t size = c->error_lines ? strlen(c->error_lines) : 0;
+    c->error_lines = es_realloc(c->error_lines, size + line.size + 1);
+    *(char *)mempcpy(c->error_lines + size, line.data, line.size) = '\0';
     esi_http_record_take_id(&c->record, line);
-    es_drop(c->error_lines);
-    c->error_lines = lines;
 }
 
 static void response_note_sent(struct connection *c)
@@ -439,12 +433,12 @@ static __attribute__((cold)) es_answer response_error(struct connection *c, int 
         return es_stop(ES_TUPLE(es_am_shutdown, incomplete));
     const char *type = esi_http_error_body(text, request_site(c)->spec->has_json_errors, body);
     request_add_error_line(c, esi_http_text("Cache-Control: no-store\r\n"));
-    const struct esi_http_response response = {status, esi_http_text(type), request_error_lines(c),
+    char *lines = c->error_lines; /* they must outlast request_end() */
+    c->error_lines = NULL;
+    const struct esi_http_response response = {status, esi_http_text(type), esi_http_text(lines),
                                                (int64_t)strlen(body)};
-    const es_term lines = c->error_lines; /* they must outlast request_end() */
-    c->error_lines = es_none();
     const es_answer answer = response_whole(c, &response, esi_http_text(body));
-    es_drop(lines);
+    es_free(lines);
     return answer;
 }
 
@@ -807,7 +801,7 @@ static bool response_is_large(es_term command)
 static es_answer connection_on_command(struct connection *c, es_term command)
 {
     es_bin line;
-    if (es_match(command, ES_TUPLE(error_header, &line))) {
+    if (es_get_bin(command, &line)) {
         request_add_error_line(c, line);
         return es_ok();
     }
@@ -911,7 +905,7 @@ static es_answer server_init(void *state, es_term args)
         return es_stop(es_am_normal); /* the client has gone */
     c->phase = PHASE_RESPONSE;
     c->end_ns = c->timer_ns = INT64_MAX;
-    c->caller = c->response = c->error_lines = es_none();
+    c->caller = c->response = es_none();
     c->process = ES_NO_PID;
     es_trap_exit(true);
     phase_enter(c, PHASE_IDLE, esi_http_deadline_in(c->keep_alive_ms));

@@ -4,7 +4,7 @@
  * struct esi_http_start and the bytes of the request. Each message of the handler is {'$http', Serial,
  * Command}. It sends
  *
- *   {error_header, Line}                a header of the middleware, for the connection's own errors
+ *   Line                                a binary: a header of the middleware, for the connection's own errors
  *   {respond, Head, Body}               the whole response
  *   respond                             the end of a response that has begun
  *
@@ -34,8 +34,8 @@
 #include "http/reader.h"
 
 ES_ATOM(http_tag, "$http");
-ES_ATOMS(read_, begin, write_, send_file, websocket, events, http_bytes, error_header, respond, responded,
-         configure, http_closed);
+ES_ATOMS(read_, begin, write_, send_file, websocket, events, http_bytes, respond, responded, configure,
+         http_closed);
 
 /* A response's head and one piece fit into the smallest .max_queued_bytes. */
 enum { ESI_HTTP_PIECE_BYTES = 64 << 10, ESI_HTTP_QUEUED_BYTES_MIN = 128 << 10 };

@@ -52,17 +52,16 @@ const char *const *es_http_query_values(es_http *r, const char *name)
 
 const char *es_http_header(es_http *r, const char *name)
 {
-    if (r->head.host.data && esi_http_is(esi_http_text(name), "Host")) /* RFC 9112, section 3.2.2 */
+    const es_bin key = esi_http_text(name);
+    if (r->head.host.data && esi_http_is(key, "Host")) /* RFC 9112, section 3.2.2 */
         return esi_http_copy(r->head.host);
     size_t size = 0;
-    for (es_bin lines = r->head.lines, key, value; esi_http_next_header(&lines, &key, &value);)
-        size += esi_http_is(key, name) ? value.size + strlen(", ") : 0;
+    for (es_bin lines = r->head.lines, value; esi_http_find_header(&lines, key, &value);)
+        size += value.size + strlen(", ");
     if (size == 0)
         return NULL;
     char *joined = es_alloc(size), *to = joined;
-    for (es_bin lines = r->head.lines, key, value; esi_http_next_header(&lines, &key, &value);) {
-        if (!esi_http_is(key, name))
-            continue;
+    for (es_bin lines = r->head.lines, value; esi_http_find_header(&lines, key, &value);) {
         if (to > joined)
             to = stpcpy(to, ", ");
         to = mempcpy(to, value.data, value.size);
@@ -72,8 +71,9 @@ const char *es_http_header(es_http *r, const char *name)
 
 const char *es_http_cookie(es_http *r, const char *name)
 {
-    for (es_bin lines = r->head.lines, key, cookies, value; esi_http_next_header(&lines, &key, &cookies);)
-        if (esi_http_is(key, "Cookie") && esi_http_find_cookie(cookies, name, &value))
+    const es_bin key = esi_http_text("Cookie");
+    for (es_bin lines = r->head.lines, cookies, value; esi_http_find_header(&lines, key, &cookies);)
+        if (esi_http_find_cookie(cookies, name, &value))
             return esi_http_has_zero(value) ? NULL : request_decode(value, '+');
     return NULL;
 }

@@ -135,31 +135,39 @@ void esi_http_append_header(es_http *r, const char *name, const char *value)
 /* With the other headers a cache would keep the error, or a client would save or decompress its text. */
 static bool header_suits_error(es_bin name)
 {
-    static const char *const others[] = {
-        "Accept-Ranges",
-        "Age",
-        "Cache-Control",
-        "CDN-Cache-Control",
-        "Cloudflare-CDN-Cache-Control",
-        "Content-Digest",
-        "Content-Disposition",
-        "Content-Encoding",
-        "Content-Language",
-        "Content-Location",
-        "Content-MD5",
-        "Content-Range",
-        "Digest",
-        "ETag",
-        "Expires",
-        "Last-Modified",
-        "Repr-Digest",
-        "Surrogate-Control",
-        "Trailer",
-        "X-Accel-Expires",
-        "X-Accel-Redirect",
+#define NAME(text)            \
+    {                         \
+        text, sizeof text - 1 \
+    }
+    static const struct {
+        const char *text;
+        size_t size;
+    } others[] = {
+        NAME("Accept-Ranges"),
+        NAME("Age"),
+        NAME("Cache-Control"),
+        NAME("CDN-Cache-Control"),
+        NAME("Cloudflare-CDN-Cache-Control"),
+        NAME("Content-Digest"),
+        NAME("Content-Disposition"),
+        NAME("Content-Encoding"),
+        NAME("Content-Language"),
+        NAME("Content-Location"),
+        NAME("Content-MD5"),
+        NAME("Content-Range"),
+        NAME("Digest"),
+        NAME("ETag"),
+        NAME("Expires"),
+        NAME("Last-Modified"),
+        NAME("Repr-Digest"),
+        NAME("Surrogate-Control"),
+        NAME("Trailer"),
+        NAME("X-Accel-Expires"),
+        NAME("X-Accel-Redirect"),
     };
+#undef NAME
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        if (esi_http_is(name, others[i]))
+        if (name.size == others[i].size && esi_http_begins(others[i].text, name))
             return false;
     return true;
 }
@@ -197,7 +205,7 @@ static es_err header_add(es_http *r, const char *name, const char *value)
     r->before_bytes = r->line_bytes;
     const es_bin line = es_bytes(r->lines + start, r->line_bytes - start);
     if (header_suits_error(esi_http_text(name)))
-        es_send(r->start.connection, ES_TUPLE(http_tag, r->start.serial, ES_TUPLE(error_header, line)));
+        es_send(r->start.connection, ES_TUPLE(http_tag, r->start.serial, line));
     return ES_OK;
 }
 

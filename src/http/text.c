@@ -31,8 +31,13 @@ bool esi_http_begins(const char *word, es_bin text)
 
 bool esi_http_is_token(es_bin text)
 {
+    /* RFC 9110, section 5.6.2 */
+    static const bool is_token[UINT8_MAX + 1] = {
+        ['!'] = true,         ['#' ... '\''] = true, ['*'] = true,         ['+'] = true,
+        ['-'] = true,         ['.'] = true,          ['0' ... '9'] = true, ['A' ... 'Z'] = true,
+        ['^' ... 'z'] = true, ['|'] = true,          ['~'] = true};
     for (size_t i = 0; i < text.size; i++)
-        if (text.data[i] <= ' ' || text.data[i] > '~' || strchr("\"(),/:;<=>?@[\\]{}", text.data[i]))
+        if (!is_token[text.data[i]])
             return false;
     return text.size > 0;
 }
@@ -93,6 +98,20 @@ bool esi_http_next_header(es_bin *lines, es_bin *name, es_bin *value)
     *name = esi_http_split(&line, ':');
     *value = esi_http_trim(line);
     return true;
+}
+
+bool esi_http_find_header(es_bin *lines, es_bin name, es_bin *value)
+{
+    for (es_bin line = esi_http_split(lines, '\n'); line.size > 1; line = esi_http_split(lines, '\n')) {
+        if (line.size <= name.size || line.data[name.size] != ':')
+            continue;
+        const es_bin key = esi_http_split(&line, ':');
+        if (key.size == name.size && esi_http_begins((const char *)name.data, key)) {
+            *value = esi_http_trim(line);
+            return true;
+        }
+    }
+    return false;
 }
 
 bool esi_http_list_has(es_bin list, const char *word)

@@ -45,6 +45,9 @@ es_bin esi_http_trim(es_bin text);
 /* Takes the next header from `*lines`, the lines behind a request line. False: there is none. */
 bool esi_http_next_header(es_bin *lines, es_bin *name, es_bin *value);
 
+/* Takes the headers from `*lines` up to the next one with that name. False: there is none. */
+bool esi_http_find_header(es_bin *lines, es_bin name, es_bin *value);
+
 /* Has the list, with commas between its elements, that word? */
 bool esi_http_list_has(es_bin list, const char *word);
 

@@ -31,9 +31,11 @@ void request_identify(es_http *request)
     if (parent && traceparent_is_valid(parent)) {
         memcpy(id, parent + 3, 32);
     } else {
-        const uint64_t random[] = {es_random(), es_random() | 1};
-        for (int i = 0; i < 32; i++)
-            id[i] = HEX[random[i / 16] >> (i % 16 * 4) & 15];
+        uint64_t high = es_random(), low = es_random() | 1; /* zeros alone are invalid */
+        for (int i = 0; i < 16; i++, high >>= 4, low >>= 4) {
+            id[i] = HEX[high & 15];
+            id[i + 16] = HEX[low & 15];
+        }
     }
     es_must(es_log_metadata("request_id", id));
     es_http_add_header(request, "X-Request-Id", id);
