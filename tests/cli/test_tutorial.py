@@ -130,6 +130,19 @@ class Pages(test_new.Installed):
         self.assertIn('1000 seeds passed', self.shell(search))
 
     @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
+    def test_page_11_calls_a_new_project_from_the_erlang_shell(self):
+        page = TUTORIAL[11]
+        self.start('epmd -address 127.0.0.1', lambda _: self.attempt('epmd -names').returncode == 0)
+        self.make_project(page.quote('engset new shop').split()[-1])
+        self.start('make run', lambda _: self.attempt('engset inspect shop counter').returncode == 0)
+        steps = re.findall(r'^(\S+> )(.*\n)(.*)', page.blocks('text')[0], re.M)
+        self.assertEqual(len(steps), 3)
+        (self.folder / 'typed').write_text(''.join(command for _, command, _ in steps))
+        output = self.shell(page.quote('erl -name e1@127.0.0.1') + ' -kernel inet_dist_use_interface "{127,0,0,1}" <typed')
+        for prompt, _, result in steps:
+            self.assertRegex(output, pattern_of(prompt + result))
+
+    @unittest.skipUnless(shutil.which('erl'), 'needs Erlang')
     def test_page_11_sends_to_erlang_and_calls_it(self):
         page = TUTORIAL[11]
         self.save_program(page, 'hello.c')
