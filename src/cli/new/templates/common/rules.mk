@@ -20,9 +20,10 @@ lacks_guarded = $(shell pkg-config --exists engset && ! pkg-config --exists engs
 guarded = $(if $(lacks_guarded),$(error this Engset has no guarded build: add GUARDED=0),engset-guarded)
 MODULE_PACKAGES = engset-module $(if $(filter 1,$(GUARDED)),$(guarded))
 # After each error clang would list six of Engset's macros. It still reports every error.
-BRIEF := $(if $(findstring clang,$(shell $(CC) --version 2>&1)),-fmacro-backtrace-limit=1)
+# It would also warn of LDFLAGS in a command that only compiles.
+FOR_CLANG := $(if $(findstring clang,$(shell $(CC) --version 2>&1)),-fmacro-backtrace-limit=1 -Qunused-arguments)
 # If two flags conflict, the later one wins, so yours come after Engset's.
-compile = $(CC) $(BRIEF) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DES_CLEARS_OUT -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
+compile = $(CC) $(FOR_CLANG) $(call flags,--cflags $1) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) -Isrc -DES_CLEARS_OUT -DVERSION='"$(VERSION)"' -DGUARDED=$(GUARDED)
 RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset))
 
 .PHONY: run test release clean always
@@ -30,22 +31,26 @@ RPATH = $(patsubst -L%,-Xlinker -rpath=%,$(shell pkg-config --libs-only-L engset
 
 # For the test, an edit compiles only the files that it affects. A release compiles all.
 PACKAGE = $(if $(filter 1,$(GUARDED)),$(guarded),engset)
-OBJECTS = $(patsubst %.c,$(TEST).objects/%.o,test/test.c $(SOURCES))
+# The object of ../a.c must stay in the directory of its build. A file that is not C goes to the link command.
+object = $(if $(filter %.c,$1),$(TEST).objects/$(subst ../,@up/,$(1:.c=.o)),$1)
+OBJECTS = $(foreach source,test/test.c $(SOURCES),$(call object,$(source)))
 LINK = $(call compile,$(PACKAGE)) -o $(TEST) $(OBJECTS) $(call flags,--libs $(PACKAGE)) $(RPATH) $(LDLIBS)
 # Rewrites a file only if the command has changed, so that what depends on it is then built again.
 record = @mkdir -p $(@D); printf '%s\n' '$(subst ','\'',$1)' >$@.new; cmp -s $@.new $@ && rm $@.new || mv $@.new $@
 
+# Make expands $$(...) after it has read the whole file, so a later line can add to SOURCES.
+.SECONDEXPANSION:
 $(TEST): VERSION = 1
-$(TEST): $(OBJECTS) $(TEST).objects/link
+$(TEST): $$(OBJECTS) $(TEST).objects/link
 	$(LINK)
-$(TEST).objects/%.o: %.c $(TEST).objects/compile
+$(TEST).objects/%.o: $$(subst @up/,../,$$*).c $(TEST).objects/compile
 	@mkdir -p $(@D)
 	$(call compile,$(PACKAGE)) -MD -MP -c -o $@ $<
 $(TEST).objects/compile: always
 	$(call record,$(call compile,$(PACKAGE)))
 $(TEST).objects/link: always
 	$(call record,$(LINK))
--include $(OBJECTS:.o=.d)
+-include $(shell find $(TEST).objects -name '*.d' 2>/dev/null)
 
 # Runs the current sources as version 1 of an empty release directory.
 run:
