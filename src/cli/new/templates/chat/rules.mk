@@ -1,8 +1,8 @@
 # The libraries, by their names in pkg-config. Add yours.
 LIBRARIES = engset-http engset-sql
 
-# The page is a part of the module, so that each version has its own.
-$(patsubst %.c,$(TEST).objects/%.o,$(shell grep -l '"page/' $(SOURCES))): $(wildcard page/*)
+# The page is a part of the module, so that each version has its own. A directory changes when a file is removed.
+$(foreach source,$(shell grep -l '"page/' $(SOURCES)),$(call object,$(source))): $(shell find page ! -name '.*')
 
 # Each user needs a descriptor, and a shell's soft limit is often 1,024.
 RAISE_LIMIT = ulimit -n `ulimit -Hn`
