@@ -104,6 +104,16 @@ static enum esi_service_mode mode_of_setting(es_term setting)
     return mode;
 }
 
+/* A word in quotes is a list too, of its characters. */
+static bool setting_is_list(es_term setting)
+{
+    es_term first, rest;
+    int64_t character;
+    if (es_get_cons(setting, &first, &rest) && es_get_int64(first, &character))
+        return false;
+    return es_list_length(setting) >= 0;
+}
+
 static es_err config_read_nodes(const es_service_spec *spec, struct esi_service_config *config)
 {
     const es_term setting = config_setting(spec, nodes);
@@ -113,7 +123,7 @@ static es_err config_read_nodes(const es_service_spec *spec, struct esi_service_
         config->nodes = es_keep(ES_TUPLE());
         return ES_OK;
     }
-    if (!es_is_none(setting) && es_list_length(setting) < 0)
+    if (!es_is_none(setting) && !setting_is_list(setting))
         return esi_fail_why(ES_EINVAL, setting,
                             "nodes must be a list such as ['a@host1', 'b@host2'], elastic or elastic_client");
     config->lacks_nodes = spec->settings && !spec->nodes && es_is_none(setting);
