@@ -28,7 +28,7 @@ void request_identify(es_http *request)
 {
     char id[33] = "";
     const char *parent = es_http_header(request, "traceparent");
-    if (parent && traceparent_is_valid(parent)) {
+    if (parent && !strchr(parent, ',') && traceparent_is_valid(parent)) { /* a comma joins duplicates */
         memcpy(id, parent + 3, 32);
     } else {
         uint64_t high = es_random(), low = es_random() | 1; /* zeros alone are invalid */
