@@ -294,6 +294,14 @@ class Operator(Case):
         self.assertEqual((len(entries['version']['sha256']), entries['refused']['version']), (64, '3'))
         self.assertEqual([entry['text'] for entry in result['status'][1:]], self.do('status').splitlines()[1:])
 
+    def test_frequent_status_commands_do_not_postpone_a_retirement(self):
+        for number in 1, 2:
+            self.version(number)
+        self.start()
+        self.do('upgrade', 2)
+        self.do('promote')
+        self.soon(lambda: self.do('status') and 'version 1 is retired' in self.log())
+
     def test_the_plan_names_the_servers_whose_init_does_not_run(self):
         with_init = till().replace('.call =', '.init = start, .call =').replace('ES_SERVER', 'static es_answer start(till_state *self, es_term args) { return es_ok(); } ES_SERVER')
         self.version(1)

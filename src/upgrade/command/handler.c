@@ -47,7 +47,11 @@ static void handler_prepare_slots(const struct esi_release_request *request)
         esi_purge_free_slots(request->version);
 }
 
-static es_err handler_execute(es_term map, bool *may_have_migrated)
+struct effects {
+    bool may_have_migrated, is_read_only;
+};
+
+static es_err handler_execute(es_term map, struct effects *effects)
 {
     struct esi_release_request request;
     es_err error = esi_release_request_read(map, &request);
@@ -66,23 +70,25 @@ static es_err handler_execute(es_term map, bool *may_have_migrated)
     handler_prepare_slots(&request);
     esi_release_publish_command(esi_command_name(request.command.verb), request.command.version);
     error = esi_command_run(&request);
-    *may_have_migrated =
+    effects->is_read_only = request.command.verb == ES_RELEASE_STATUS;
+    effects->may_have_migrated =
         request.command.verb == ES_RELEASE_UPGRADE && !request.command.dry_run && !request.command.restart;
     return error;
 }
 
-static void handler_reply(es_term from, es_term map)
+static struct effects handler_reply(es_term from, es_term map)
 {
     char reason[ESI_DETAIL_BYTES];
-    bool may_have_migrated = false;
-    const es_err error = handler_execute(map, &may_have_migrated);
+    struct effects effects = {0};
+    const es_err error = handler_execute(map, &effects);
     snprintf(reason, sizeof reason, "%s", error == ES_OK ? "" : es_last_detail());
-    if (may_have_migrated)
+    if (effects.may_have_migrated)
         esi_databases_read(esi_version_current, 0);
     esi_trial_file_update();
     esi_release_forget_client();
     esi_release_publish_command("", NULL);
     ESI_RETRY(es_reply_to(from, ES_TUPLE((int)error, reason)));
+    return effects;
 }
 
 es_err esi_release_handler_call(es_pid client, es_ref tag, es_term map)
@@ -116,6 +122,15 @@ static int64_t time_in(int64_t time_ms)
 static void times_reset(struct times *t)
 {
     *t = (struct times){.purge_ns = time_in(PURGE_FIRST_MS), .purge_ms = PURGE_FIRST_MS};
+}
+
+/* A status must not postpone the retirement of old versions: a monitor may ask more often than PURGE_FIRST_MS. */
+static void times_reset_after_command(struct times *t, struct effects effects)
+{
+    const int64_t purge_ns = t->purge_ns;
+    times_reset(t);
+    if (effects.is_read_only && purge_ns < t->purge_ns)
+        t->purge_ns = purge_ns;
 }
 
 /* The first version is recorded as good when its application has started. */
@@ -220,11 +235,12 @@ void esi_release_handler_main(void)
     for (;;)
         es_receive {
             es_case_call(from, ES_TUPLE(execute, &client, &tag, &map)) {
+                struct effects effects = {0};
                 esi_release_set_client(client, tag);
                 if (es_match(from, ES_TUPLE(&caller, ES_ANY)) && !caller.node)
-                    handler_reply(from, map);
+                    effects = handler_reply(from, map);
                 esi_release_forget_client();
-                times_reset(&t);
+                times_reset_after_command(&t, effects);
             }
             es_case(renew_notes)
                 handler_renew_notes(&t);
