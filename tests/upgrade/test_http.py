@@ -3,11 +3,13 @@
 import http.client
 import re
 import resource
+import time
 
 from release_node import PATIENCE_S, Node, flags_of, main
 from ports import reserve_port
 
 TRIAL_S = 1
+SWITCH_S = 5  # how long the switch after a canary waits for busy processes
 
 
 class Case(Node):
@@ -131,6 +133,18 @@ class Requests(Case):
             (self.home / 'go').unlink()
             self.do('promote')
             self.do('upgrade', 3, '--again')
+
+    def test_the_timeout_for_requests_also_applies_after_a_canary(self):
+        self.version(1)
+        self.version(2, 'WITHOUT_STATS')
+        self.serve()
+        slow = self.begin('/slow')
+        change = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'web', '--step-seconds', '0.1', '--timeout', 1000)
+        self.soon(lambda: self.get('/work') and 'version 2 runs' in self.do('status'))
+        time.sleep(SWITCH_S + 1)
+        (self.home / 'go').touch()
+        self.assertEqual(slow.getresponse().status, 200)
+        self.assertNotIn('warning', change.communicate(timeout=PATIENCE_S)[0])
 
     def test_a_stream_causes_no_wait_and_a_request_none_beyond_the_timeout(self):
         for number, macros in (1, []), (2, ['WITHOUT_STATS']), (3, []):

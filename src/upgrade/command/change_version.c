@@ -304,6 +304,8 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
         esi_databases_read(to, ESI_DATABASE_PLAN_MS);
     if (error == ES_OK) {
         esi_transition_open(&t);
+        if (command->timeout_ms) /* also after a canary, whose switch has a fixed timeout */
+            t.plan.requests_ms = command->timeout_ms;
         error = esi_reload_begin(to, change_choose_settings(&t.plan, command), t.change.timeout_ms);
         if (error == ES_OK)
             error = change_run(&t, request, prepare);
