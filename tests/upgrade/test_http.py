@@ -109,6 +109,7 @@ class Verdict(Case):
         self.version(3, 'WITHOUT_ADMIN')
         self.serve()
         self.assertRegex(self.do('upgrade', 2, '--canary', status=1), 'Choose with --proxy: (web, admin|admin, web)')
+        self.soon(lambda: 'asks for: upgrade 2 --canary\n' in self.log())
         self.do('upgrade', 2)
         command = self.background(self.ENGSET, 'upgrade', 'app', 3, '--canary', '--step-seconds', '0.1')
         self.soon(lambda: self.load(count=20) and command.poll() is not None)
