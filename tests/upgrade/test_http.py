@@ -103,6 +103,18 @@ class Verdict(Case):
         self.outlast_trial(self.load)
         self.assertFalse(self.is_promoted(3))
 
+    def test_neither_4xx_nor_the_errors_of_a_canary_count_for_the_old_version(self):
+        self.version(1)
+        self.version(2, 'FAILS_EVERY=1')
+        self.serve_trials()
+        self.assertEqual(self.load('/unknown', count=1), [404])
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'web', '--steps', 50, '--step-seconds', '0.1')
+        self.soon(lambda: self.load(count=20) and command.poll() is not None)
+        self.assertIn('version 2 is refused', command.communicate()[0])
+        self.do('upgrade', 2, '--again')
+        self.soon(lambda: self.load() and 'excess errors' in self.log())
+        self.assertIn('where the old version had 0 in', self.log())
+
     def test_canary_takes_the_only_listener_and_lists_several(self):
         self.version(1)
         self.version(2, 'WITHOUT_ADMIN')
@@ -170,6 +182,15 @@ class Requests(Case):
         self.assertIs(self.kept.sock, first)
         self.do('rollback')
         self.assertEqual(self.get('/upload', body=b'12345678'), 413)
+
+    def test_a_kept_connection_has_the_idle_time_of_the_current_version(self):
+        self.version(1)
+        self.version(2, 'KEEP_ALIVE_MS=100')
+        self.serve()
+        self.assertEqual(self.get('/work'), 200)
+        self.do('upgrade', 2)
+        self.assertEqual(self.get('/work'), 200)
+        self.assertEqual(self.kept.sock.recv(1), b'')
 
     def test_the_sql_pool_grows_and_shrinks_under_open_transactions(self):
         self.version(1)

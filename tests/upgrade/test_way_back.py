@@ -390,6 +390,16 @@ class Reload(Case):
         self.restart()
         self.assertIn('without --config', self.do('upgrade', 2, '--reload-config', status=1))
 
+    def test_a_secret_that_is_read_again_stays_secret(self):
+        self.version(5, till(code='return es_reply(es_setting_int("app", "pin", 0, 1));'))
+        self.kill()
+        self.start('--set-secret', f'app.pin={self.home}/token')  # the name `token` alone would hide the value
+        self.write('', 'sesame')
+        self.do('upgrade', 5, '--reload-config')
+        self.call()
+        self.soon(lambda: 'app.pin is ' in self.log())
+        self.assertIn('app.pin is a secret', self.log())
+
     def test_only_a_canary_sees_its_values(self):
         self.write('key => "sesame"', 'second')
         command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--reload-config', '--proxy', 'till', '--step-seconds', 1000)
