@@ -71,7 +71,7 @@ class Pages(test_new.Installed):
         deadline = time.monotonic() + test_new.LIMIT_S
         while not re.fullmatch(pattern, output := self.shell(f"NO_COLOR=1 script -qec '{command}' /dev/null </dev/null").replace('\r', '').rstrip()):
             self.assertLess(time.monotonic(), deadline, f'the page has\n{block}but the command prints\n{output}')
-            time.sleep(1)  # the node retires versions only when it has had no command for half a second
+            time.sleep(0.1)
 
     def start_node(self, command):
         (self.folder / 'log').write_text('')

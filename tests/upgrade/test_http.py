@@ -183,6 +183,21 @@ class Requests(Case):
         self.do('rollback')
         self.assertEqual(self.get('/upload', body=b'12345678'), 413)
 
+    def test_reloaded_limits_apply_unless_a_start_would_reject_them(self):
+        self.version(1)
+        self.version(2)
+        config = self.home / 'config'
+        config.write_text('#{app => #{}}')
+        self.serve('--config', config)
+        for key, value in ('request_ms', '"abc"'), ('request_ms', 0), ('client_ms', 0), ('client_ms', 1 << 31), ('body_bytes_max', -1):
+            config.write_text(f'#{{app => #{{{key} => {value}}}}}')
+            for options in ['--dry-run'], []:
+                self.assertIn(f'app.{key} must be an integer from', self.do('upgrade', 2, '--reload-config', *options, status=1))
+        self.assertEqual(self.get('/upload', body=b'1234'), 200)
+        config.write_text('#{app => #{body_bytes_max => 0}}')
+        self.do('upgrade', 2, '--reload-config')
+        self.assertEqual(self.get('/upload', body=b'1234'), 413)
+
     def test_a_kept_connection_has_the_idle_time_of_the_current_version(self):
         self.version(1)
         self.version(2, 'KEEP_ALIVE_MS=100')

@@ -380,6 +380,7 @@ class Reload(Case):
         self.assertEqual(self.values()[0], 'a')
 
     def test_a_rejection_changes_nothing(self):
+        self.assertIn('New settings come with a new version', self.do('upgrade', 1, '--reload-config', status=1))
         for settings, token, cause in ('key => ', 'x', 'line 1'), ('key => "a"', '', 'token'), ('gone => "new"', 'x', 'no key'):
             self.write(settings, token)
             self.assertIn(cause, self.do('upgrade', 2, '--reload-config', status=1))

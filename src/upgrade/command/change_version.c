@@ -12,6 +12,7 @@
 #include "upgrade/canary/children.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/convert/warnings.h"
+#include "upgrade/load/http_sites.h"
 #include "upgrade/load/setup.h"
 #include "upgrade/plan/migrations.h"
 #include "upgrade/plan/print.h"
@@ -306,7 +307,10 @@ es_err esi_change_version_by_request(struct esi_version *to, const struct esi_re
         esi_transition_open(&t);
         if (command->timeout_ms) /* also after a canary, whose switch has a fixed timeout */
             t.plan.requests_ms = command->timeout_ms;
-        error = esi_reload_begin(to, change_choose_settings(&t.plan, command), t.change.timeout_ms);
+        const enum esi_reload reload = change_choose_settings(&t.plan, command);
+        error = esi_reload_begin(to, reload, t.change.timeout_ms);
+        if (error == ES_OK && reload == ESI_RELOAD_READ)
+            error = esi_http_sites_check_settings(to);
         if (error == ES_OK)
             error = change_run(&t, request, prepare);
         if (error == ES_OK)

@@ -156,8 +156,14 @@ es_err esi_command_upgrade(const struct esi_release_request *request)
         return es_fail(ES_EINVAL, "version %s is refused: %.150s. --again retries it", request->version,
                        refusal);
     snprintf(before, sizeof before, "%s", refusal ? refusal : "");
-    if (request->peers.size > 0 && strcmp(request->version, esi_version_current->name) == 0)
+    const bool is_current = strcmp(request->version, esi_version_current->name) == 0;
+    if (is_current && request->peers.size > 0)
         esi_release_reply("version %s runs already", request->version);
+    else if (is_current && request->command.reload_config)
+        error = es_fail(ES_EEXIST,
+                        "version %s runs already. New settings come with a new version, which may have the "
+                        "same sources",
+                        request->version);
     else
         error = upgrade_execute(request);
     if (error == ES_OK && !request->command.dry_run)
