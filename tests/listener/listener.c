@@ -171,6 +171,23 @@ STORY(the_setting_gives_address_and_limit, "")
     EXPECT_IN(printed(shop_start(ES_MAP(key_file, "key.pem"))), "shop.door must be");
 }
 
+STORY(the_setting_may_name_localhost_and_another_name_gets_advice_for_an_operator, "")
+{
+    char text[64];
+    es_address at;
+    EXPECT_IN(printed(shop_start(ES_T("shop.invalid:80"))),
+              "is not an address: write a port, or digits as in 127.0.0.1:8080");
+    EXPECT_IN(printed(shop_start(ES_T("localhost.invalid:80"))), "write a port, or digits");
+    EXPECT(!strstr(printed(shop_start(ES_T("unix:"))), "write a port"));
+
+    EXPECT_EQUAL(shop_start(ES_T("LocalHost:0")), es_nil());
+    EXPECT_INT(es_listener_address(door, &at), ES_OK);
+    EXPECT_COMPARE(es_address_print(&at, text, sizeof text), >, 0);
+    EXPECT_IN(text, "127.0.0.1:");
+    EXPECT_ECHO(es_connect(&at, soon()), "a\n");
+    EXPECT_INT(es_application_stop("shop", PATIENCE_MS), ES_OK);
+}
+
 STORY(a_wrong_description_fails_the_start_with_its_cause, "")
 {
     EXPECT_IN(start_error(&deaf), "needs .packet");

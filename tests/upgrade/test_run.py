@@ -52,6 +52,12 @@ class Run(Node):
             self.assertIn(shown.replace('\\', ''), said.replace('\\', ''))
             self.assertNotIn('sesame', said)
 
+    def test_a_rejected_node_name_is_printed_without_its_control_characters(self) -> None:
+        write_cookie(self.home)
+        error = self.refuses('--name', 'a\x1b[2J\r\nb@127.0.0.1')
+        self.assertRegex(error, r'"a\\.*b@127.0.0.1" is not a name')
+        self.assertTrue(error.replace('\n', '').isprintable(), repr(error))
+
     def test_a_listener_warns_of_its_misspelt_key(self) -> None:
         self.assertIn('shop.lisen: did you mean shop.listen?', self.runs_alone('--no-cluster', '--set', 'shop.lisen=0'))
 

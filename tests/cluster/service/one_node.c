@@ -1,5 +1,6 @@
 /* one_node.c - a service on one node: how its copy starts and ends, its settings, and its number file. */
 #include <engset.h>
+#include "cluster/service/config.h"
 #include "cluster/service/vacate.h"
 #include "expect.h"
 #include "proc/process/kin.h"
@@ -269,6 +270,26 @@ SIMULATED_STORY(a_wrong_setting_is_refused_with_the_cause, "")
         set(rows[i].key, rows[i].value);
         story_expect(is_refused(&child, rows[i].cause), rows[i].value, __FILE__, __LINE__);
         es_application_unload("outer");
+    }
+}
+
+SIMULATED_STORY(the_mode_may_be_an_atom_a_string_or_a_binary, "")
+{
+    static const struct {
+        const char *value;
+        enum esi_service_mode mode;
+    } rows[] = {
+        {"elastic", ESI_MODE_ELASTIC},
+        {"\"elastic\"", ESI_MODE_ELASTIC},
+        {"<<\"elastic\">>", ESI_MODE_ELASTIC},
+        {"\"elastic_client\"", ESI_MODE_ELASTIC_CLIENT},
+        {"[]", ESI_MODE_LIST},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct esi_service_config config;
+        set(nodes, rows[i].value);
+        EXPECT_INT(esi_service_config_read("child", &child_spec, &config), ES_OK);
+        EXPECT_INT(config.mode, rows[i].mode);
     }
 }
 
