@@ -203,6 +203,18 @@ class Requests(Case):
         self.await_log('path=/body status=499 bytes=0')
 
 
+class RequestIds(SiteCase):
+    def test_the_log_has_the_id_of_a_request_and_not_that_of_the_previous_one(self):
+        self.start(client_ms=100)
+        connection = self.keep_alive()
+        for path, headers in ('/fail/exit', {'Id': 'first'}), ('/client', {}), ('/absent', {'Id': 'x' * 65}):
+            self.ask(path, headers=headers, on=connection)
+        connection.send(b'GET /unfinished')
+        self.await_log('status=408')
+        lines = [line for line in self.log().splitlines() if 'a request ' in line]
+        self.assertEqual([re.findall(r'request_id=(\S*)', line) for line in lines], [['first'], ['first'], [], ['x' * 64], []], lines)
+
+
 class Files(Case):
     def test_types_and_old_dates_while_the_threads_of_es_blocking_hang(self):
         (self.home / 'a.FLAC').write_text('a')
@@ -259,4 +271,4 @@ class Browser(Case):
 if __name__ == '__main__':
     if os.environ.get('ES_BROWSER') and not shutil.which('chromium'):
         runner.skip('Chromium is not installed')
-    runner.main(['Browser'] if os.environ.get('ES_BROWSER') else ['Forms', 'Requests', 'Files'])
+    runner.main(['Browser'] if os.environ.get('ES_BROWSER') else ['Forms', 'Requests', 'RequestIds', 'Files'])
