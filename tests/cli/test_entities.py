@@ -4,6 +4,7 @@
 The first two arguments are those of test_new.py. The class Kubernetes runs in its own network namespace."""
 import collections
 import contextlib
+import ctypes.util
 import http.server
 import itertools
 import json
@@ -39,6 +40,13 @@ PAGE = test_deploy.SOURCE / 'docs/how-to/deploy.md'
 SEEDS = max(2, 200 // int(os.environ.get('ES_ROUNDS_DIVISOR', '100')))
 LEASE_S = 5  # the default, which the manifests keep
 TEA = '{"item": "tea", "cents": 300}'
+# Replaces a line of report.c. A count waits while the file `hold` exists, and fails while the file `fail` does.
+CONTROLLED_LISTING = '''
+    if (access("hold", F_OK) == 0)
+        es_log(ES_LOG_NOTICE, "a count waits");
+    while (access("hold", F_OK) == 0)
+        es_sleep(10);
+    es_listing listing = {.service = access("fail", F_OK) == 0 ? "absent" : "orders"};'''
 
 
 class Receiver(http.server.ThreadingHTTPServer):
@@ -62,13 +70,17 @@ class Receiver(http.server.ThreadingHTTPServer):
                 self.send_header('Content-Length', '0')
                 self.end_headers()
 
+        def finish(self):
+            self.server.closed.add(self.client_address)
+            super().finish()
+
         def log_message(self, *_):
             pass
 
     def __init__(self, address, status_of):
         super().__init__((address, 0), self.Handler)
         self.status_of, self.attempts, self.confirmed = status_of, collections.defaultdict(list), set()
-        self.clients = set()
+        self.clients, self.closed = set(), set()
         self.url = f'http://{address}:{self.server_port}/paid'
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -107,16 +119,26 @@ class Sqlite(test_new.Installed):
         self.assertEqual(json.loads(self.ask('PUT', f'/orders/{"x" * 64}', json.dumps({'item': item, 'cents': 2**63 - 1}))[1]),
                          {'id': 'x' * 64, 'item': item, 'cents': 2**63 - 1, 'paid': False, 'notified': False})
 
+    def check_gnutls_flavour(self):
+        """The project's test starts the application. Other LDLIBS only link it again."""
+        with self.subTest('GnuTLS'):
+            if not ctypes.util.find_library('curl-gnutls'):
+                self.skipTest('libcurl3-gnutls is not installed')
+            self.shell('make test SEEDS=1 LDLIBS="-Wl,--as-needed -l:libcurl-gnutls.so.4"')
+            self.assertEqual(re.findall(r'libcurl[\w.-]*', self.shell('readelf --dynamic build/test-guarded')), ['libcurl-gnutls.so.4'])
+
     def test_the_readme_holds_and_a_webhook_survives_a_kill(self):
         link_system_headers()
         self.port = reserve_port()
         self.make_project('web-shop --template entities')
         self.env['CFLAGS'] = '-g -Wall -Wextra -Wno-unused-parameter'
         self.assertIn(f'{SEEDS} seeds passed', self.shell(f'make test SEEDS={SEEDS}'))
+        self.check_gnutls_flavour()
         self.shell('make release')
         node = self.serve()
         self.follow_readme(('8080', str(self.port)), 'orders')
         self.check_wrong_requests()
+        self.assertRegex(self.shell(f'curl -sfi --noproxy "*" 127.0.0.1:{self.port}/live'), 'X-Request-Id: [0-9a-f]{32}')
         node.soon(lambda: 'the webhook paid-a1 waits' in node.log())
         self.assertNotIn('nodes is not set', node.log())
         node.stop(signal.SIGKILL)
@@ -132,6 +154,7 @@ class Sqlite(test_new.Installed):
         self.ask('PUT', '/orders/b2/payment')
         node.soon(lambda: receiver.attempts['b2'])
         self.assertIn('"paid":true,"notified":false', self.ask('GET', '/orders/b2')[1])  # while its webhook waits
+        node.soon(lambda: '"orders":3,"paid":2,"notified":0' in self.ask('GET', '/report')[1])
         may_respond.set()
         node.soon(lambda: '"orders":3,"paid":2,"notified":2' in self.ask('GET', '/report')[1], LIMIT_S)
         key, body = re.search(r'^Idempotency-Key: (.*)\n.*\n\n(.*\n)', (self.folder / 'README.md').read_text(), re.M).groups()
@@ -140,16 +163,35 @@ class Sqlite(test_new.Installed):
         self.assertGreater(len(receiver.attempts['b2']), 1)
         self.assertEqual(node.stop(signal.SIGTERM), 0)
 
+    def check_report_during_and_after_a_failing_count(self, node):
+        def order_count():
+            status, text = self.ask('GET', '/report')
+            self.assertEqual(status, 200, text)
+            return json.loads(text)['orders']
+        node.soon(lambda: order_count() == 4)
+        self.shell('touch hold')
+        node.soon(lambda: 'a count waits' in node.log())
+        self.ask('PUT', '/orders/e', TEA)
+        self.assertEqual(order_count(), 4)
+        self.shell('touch fail && rm hold')
+        node.soon(lambda: 'the orders cannot be counted' in node.log())
+        self.assertEqual(order_count(), 4)
+        self.shell('rm fail')
+        node.soon(lambda: order_count() == 5)
+
     def test_a_worker_keeps_its_connection_through_an_upgrade_and_a_purge_and_repeats_no_webhook(self):
         link_system_headers()
         self.port = reserve_port()
         self.make_project('web-shop --template entities')
         self.env['CFLAGS'] = '-g'
         self.shell('sed -i "s/.size = 16/.size = 1/" src/webhook.c && sed -i "s/RETRY_FIRST_MS = 5000/RETRY_FIRST_MS = 50/" src/order.c')
+        report = self.folder / 'src/report.c'
+        report.write_text('#include <unistd.h>\n' + re.sub(r'\n *es_listing listing = .*', CONTROLLED_LISTING, report.read_text()))
         self.shell('make release && make release')
         may_respond = threading.Event()
         receiver = self.enterContext(Receiver('127.0.0.1', lambda *_: may_respond.wait(LIMIT_S) and 204))
-        node = self.serve(f'--version 1 --set web_shop.webhook={receiver.url} --set web_shop.listen=localhost:{self.port}')
+        node = self.serve(f'--version 1 --set web_shop.webhook={receiver.url} --set web_shop.listen=localhost:{self.port} '
+                          '--set web_shop.report_ms=100')
 
         def pay(order):
             self.ask('PUT', f'/orders/{order}', TEA)
@@ -169,8 +211,10 @@ class Sqlite(test_new.Installed):
         self.assertEqual(len(receiver.clients), 1)
         [worker] = re.findall(r'^(<\S+) .*sender_server', self.shell('engset ps web_shop --limit 1000'), re.M)
         self.shell(f'engset kill web_shop "{worker}"')
+        node.soon(lambda: receiver.closed == receiver.clients)
         pay('d'), await_idle('d')
         self.assertEqual(len(receiver.clients), 2)
+        self.check_report_during_and_after_a_failing_count(node)
         self.assertNotRegex(node.log(), 'crashed|leak')
 
     def test_the_readme_makes_the_secret_as_the_manual_does(self):
@@ -364,12 +408,12 @@ class Kubernetes(test_deploy.Containers):
 
 
 if __name__ == '__main__':
-    runner.need('make', 'pkg-config', 'curl')
+    runner.need('make', 'pkg-config', 'curl', 'readelf')
     for library in *test_http.LIBRARIES, 'libcurl':
         if os_process.run('pkg-config', '--exists', library, status=None).returncode:
             runner.skip(f'{library} is not installed')
     if sys.argv[-1] == 'Kubernetes':
-        runner.need('ip', 'nsenter', 'openssl', 'readelf', postgres.INITDB or 'initdb')
+        runner.need('ip', 'nsenter', 'openssl', postgres.INITDB or 'initdb')
         if not os.environ.get('ES_TEST_HAS_NETWORK'):
             runner.skip('it needs root, with the right to make namespaces')
     runner.main()
