@@ -157,10 +157,14 @@ class Sqlite(test_new.Installed):
     def test_the_project_passes_its_test_and_runs(self):
         self.make_project('web-shop --template chat')
         self.assertIn('all tests passed', self.shell('make test'))
+        plan = self.shell('make --dry-run --what-if=page/chat.css --old-file=build/test-guarded.objects/compile')
+        self.assertEqual(re.findall(r' -c -o \S+ (\S+)', plan), ['src/routes.c'])
         self.env['CFLAGS'] = '-g'
         port = reserve_port()
         self.make_run(f'--set web_shop.listen={port}', 'listener')
-        self.assertIn('<title>web_shop</title>', self.shell(f'curl -sf --noproxy "*" 127.0.0.1:{port}'))
+        response = self.shell(f'curl -sfi --noproxy "*" 127.0.0.1:{port}')
+        self.assertIn('<title>web_shop</title>', response)
+        self.assertRegex(response, 'X-Request-Id: [0-9a-f]{32}')
         block = re.findall(r'^```console\n(.*?)^```', (self.folder / 'README.md').read_text(), re.S | re.M)[1]
         self.assertIn('--canary', block)
         for command, expected in re.findall(r'^\$ (.*)\n(.*)', block.replace('8080', str(port)), re.M):

@@ -130,15 +130,17 @@ class Server(Installed):
         self.assertEqual(compiled('echo >>src/counter.c'), (['counter'], True))
         self.assertEqual(compiled('''echo '#include "extra.h"' >src/extra.c && touch src/extra.h'''), (['extra'], True))
         self.assertEqual(compiled('echo >>src/extra.h'), (['extra'], True))
-        self.assertEqual(compiled('rm src/extra.*'), ([], True))
+        self.assertEqual(compiled('rm src/extra.h && echo >src/extra.c'), (['extra'], True))
+        self.assertEqual(compiled('rm src/extra.c'), ([], True))
         self.assertEqual(compiled(':', '''CPPFLAGS="-DTEXT='\\"a b\\"'"'''), (everything, True))
         self.assertEqual(compiled(':', 'GUARDED=0'), (everything, False))
 
     def test_a_checkout_for_windows_keeps_the_line_ends(self):
-        self.make_project('shop')
-        self.shell('git init -q -b main && git add -A && git -c user.name=a -c user.email=a@example.org commit -qm a')
-        self.shell('git -c core.autocrlf=true clone -q . ../copy')
-        self.assertNotIn(b'\r', (self.home / 'copy/Makefile').read_bytes())
+        for template, file in ('server', 'Makefile'), ('entities', 'kubernetes/pod.sh'):
+            self.make_project(f'my_{template} --template {template}')
+            self.shell('git init -q -b main && git add -A && git -c user.name=a -c user.email=a@example.org commit -qm a')
+            self.shell('git -c core.autocrlf=true clone -q . copy')
+            self.assertNotIn(b'\r', (self.folder / 'copy' / file).read_bytes())
 
     def test_each_build_is_guarded_unless_the_makefile_turns_that_off(self):
         self.make_project('shop')
