@@ -141,7 +141,9 @@ static es_err address_read(const char *text, es_address *out)
         return es_address_parse(digits, out);
     }
     const es_err error = es_address_parse(text, out);
-    if (error == ES_OK || !isalpha((unsigned char)*text) || strncmp(text, "unix:", strlen("unix:")) == 0)
+    if (error == ES_OK || strncmp(text, "unix:", strlen("unix:")) == 0)
+        return error;
+    if (!isalpha((unsigned char)*text) && !strstr(es_last_detail(), "es_resolve()"))
         return error;
     return es_fail(error,
                    "'%.60s' is not an address: write a port, or digits as in 127.0.0.1:8080. 0.0.0.0:8080 "

@@ -178,6 +178,7 @@ STORY(the_setting_may_name_localhost_and_another_name_gets_advice_for_an_operato
     EXPECT_IN(printed(shop_start(ES_T("shop.invalid:80"))),
               "is not an address: write a port, or digits as in 127.0.0.1:8080");
     EXPECT_IN(printed(shop_start(ES_T("localhost.invalid:80"))), "write a port, or digits");
+    EXPECT_IN(printed(shop_start(ES_T("1host.invalid:80"))), "write a port, or digits");
     EXPECT(!strstr(printed(shop_start(ES_T("unix:"))), "write a port"));
 
     EXPECT_EQUAL(shop_start(ES_T("LocalHost:0")), es_nil());
