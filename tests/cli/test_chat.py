@@ -159,6 +159,7 @@ class Sqlite(test_new.Installed):
         self.assertIn('all tests passed', self.shell('make test'))
         plan = self.shell('make --dry-run --what-if=page/chat.css --old-file=build/test-guarded.objects/compile')
         self.assertEqual(re.findall(r' -c -o \S+ (\S+)', plan), ['src/routes.c'])
+        self.assertIn('chat.css', self.shell('mv page/chat.css . && ! make && mv chat.css page'))
         self.env['CFLAGS'] = '-g'
         port = reserve_port()
         self.make_run(f'--set web_shop.listen={port}', 'listener')

@@ -135,6 +135,16 @@ class Server(Installed):
         self.assertEqual(compiled(':', '''CPPFLAGS="-DTEXT='\\"a b\\"'"'''), (everything, True))
         self.assertEqual(compiled(':', 'GUARDED=0'), (everything, False))
 
+    def test_the_test_is_built_from_any_sources_that_a_release_accepts(self):
+        self.make_project('shop')
+        self.env['CFLAGS'] = '-O0'
+        (self.home / 'beside.c').write_text('int beside(int *at) { return *at; }')
+        self.shell("echo 'int packed;' >packed.c && $CC -fPIC -c packed.c && ar rcs packed.a packed.o")
+        self.shell("echo 'SOURCES += ../beside.c packed.a' >>Makefile")
+        for guarded in 1, 0:
+            self.assertIn(' ../beside.c\n', self.shell(f'make GUARDED={guarded}'))
+        self.shell('touch ../beside.c && make && make GUARDED=0')
+
     def test_a_checkout_for_windows_keeps_the_line_ends(self):
         for template, file in ('server', 'Makefile'), ('entities', 'kubernetes/pod.sh'):
             self.make_project(f'my_{template} --template {template}')

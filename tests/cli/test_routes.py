@@ -239,7 +239,7 @@ class Ids(Routes):
             self.assertEqual(self.id_of('/live', 204, traceparent=parent), self.TRACE)
         for parent in (valid[:-1], valid + '-more', 'ff' + valid[2:], valid.upper(), valid.replace('b7ad6b7169203331', '0' * 16),
                        valid.replace(self.TRACE, '0' * 32), valid[:35], '', valid.replace('-', '_'), 'ff' + valid[2:] + '-more',
-                       '01' + valid[2:] + '0'):
+                       '01' + valid[2:] + '0', f'01{valid[2:]}-more, {valid}'):
             self.assertNotIn(self.id_of('/absent', 404, traceparent=parent), (self.TRACE, '0' * 32))
 
         ends = [('crash', 500), ('timeout', 503), ('error', 500)] + [('ok', 204)] * 47

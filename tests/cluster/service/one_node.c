@@ -259,10 +259,15 @@ SIMULATED_STORY(a_wrong_setting_is_refused_with_the_cause, "")
         es_atom key;
         const char *value, *cause;
     } rows[] = {
-        {nodes, "a@b", "must be a list"},    {nodes, "[a]", "name@host"},
-        {nodes, "[a@b, c@d, a@b]", "twice"}, {nodes, "\"sixteen elements\"", "at most 15"},
-        {lease_ms, "99", "from 100"},        {lease_ms, "long", "integer"},
-        {number_folder, "1", "a path"},      {number_folder, "<<\"/no/such/folder\">>", "/no/such/folder"},
+        {nodes, "a@b", "must be a list"},
+        {nodes, "\"elastc\"", "must be a list"},
+        {nodes, "[a]", "name@host"},
+        {nodes, "[a@b, c@d, a@b]", "twice"},
+        {nodes, "[a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p]", "at most 15"},
+        {lease_ms, "99", "from 100"},
+        {lease_ms, "long", "integer"},
+        {number_folder, "1", "a path"},
+        {number_folder, "<<\"/no/such/folder\">>", "/no/such/folder"},
     };
     EXPECT(is_refused(&unwatchable, "needs .published"));
     EXPECT(is_refused(&empty, "ES_START() or .application"));
