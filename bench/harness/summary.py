@@ -96,7 +96,8 @@ def speed_table(rows: Rows, http_tables: list[str], stamp: str) -> str:
 def claim(rows: Rows, http_tables: list[str]) -> str:
     """Speaks of the guarded build, which a new project uses."""
     ratios = {name: result.peers['Go'] / result.guarded for name, result in http_results(http_tables).items()}
-    with_database = ratios_with_database(http_tables)
+    lowest, highest = (f'{pick(ratios_with_database(http_tables)):.1f}' for pick in (min, max))
+    with_database = lowest if lowest == highest else f'{lowest} to {highest}'
     spawn = rounded(value_of(rows['spawn_seq']['guarded']), 'ns_per_op')
     return (f"With memory checks on, a process starts in {spawn}. HTTP runs at {ratios[PLAINTEXT]:.1f} times Go's rate, "
-            f'or {min(with_database):.1f} to {max(with_database):.1f} times counting PostgreSQL.')
+            f'or {with_database} times counting PostgreSQL.')

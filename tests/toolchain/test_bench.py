@@ -221,6 +221,14 @@ def test_one_run_writes_every_table_with_one_stamp(root, temp):
         assert status == 1 and error in said, said
 
 
+def test_equal_ratios_are_not_claimed_as_a_range(root, temp):
+    copy_with_canned_scripts(root, temp)
+    (temp / 'scripts/bench-http').write_text(re.sub(r'(12|36|25),000', '20,000', CANNED_HTTP))
+    commit(temp)
+    output_in(temp, temp / 'bench/readme-bench')
+    assert "Go's rate, or 0.7 times counting PostgreSQL." in (temp / 'README.md').read_text()
+
+
 def test_a_ratio_is_the_quotient_of_the_printed_medians(root, temp):
     # The median of the three ratios is 1.17, and the quotient of the exact medians 1.03.
     copy_with_canned_scripts(root, temp, {'call engset': [1004, 1200, 850], 'call go': [1200, 1036, 995],
