@@ -345,7 +345,8 @@ static void run_main(void *argument)
         char bytes[4 * ESI_DETAIL_BYTES];
         struct esi_text cause;
         esi_text_init(&cause, bytes, sizeof bytes);
-        esi_text_printable(&cause, es_last_detail(), strlen(es_last_detail()));
+        const char *detail = es_last_detail();
+        esi_text_printable(&cause, detail, strlen(detail));
         esi_last_printf("engset: %s\n", bytes);
         es_exit(es_am_error);
     }
