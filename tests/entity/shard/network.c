@@ -9,6 +9,10 @@ ES_ATOM(process, "service/accounts");
 
 enum { SHARDS = 12, KEYS = 40, LEASE_MS = 2000, IDLE_MS = 60000, SLOW_MS = 20000 };
 
+/* It outlasts the waits of a story, but not the simulation: a machine that stops has no timer, so the clock
+ * may advance to the retransmission after the cut. */
+enum { LONG_CUT_MS = 4 * PATIENCE_MS };
+
 static es_answer account_call(int *self, es_term request, es_from from)
 {
     (void)from;
@@ -65,7 +69,7 @@ static void vanishes(int machine)
 {
     for (int other = 0; other < MACHINES; other++)
         if (other != machine)
-            sever(machine, other, 10 * (int64_t)PATIENCE_MS);
+            sever(machine, other, LONG_CUT_MS);
 }
 
 /* ---- a call under way ---- */
@@ -176,7 +180,7 @@ SIMULATED_CLUSTER_STORY(both_ends_of_a_cut_link_name_it)
 SIMULATED_CLUSTER_STORY(a_drain_gives_the_keys_back_to_the_other_end_of_a_cut_link)
 {
     begin();
-    sever(1, 3, 10 * (int64_t)PATIENCE_MS);
+    sever(1, 3, LONG_CUT_MS);
     EVENTUALLY(problem_has(1, "the link to"));
     drains_soon();
     EVENTUALLY(es_match(status_of(1, unheld), 0));
