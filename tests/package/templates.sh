@@ -37,19 +37,28 @@ serves() {
     echo "the template $1 runs with GUARDED=$3"
 }
 
-# counts TEMPLATE [ARGS] - `make run` starts the project's counter, which replies to a call.
+add_in_server() {
+    engset call my_server counter '{add, 2}'
+}
+
+add_in_tcp() {
+    printf 'ADD 2\nQUIT\n' | curl --silent --noproxy '*' --max-time 120 --retry 120 --retry-delay 1 --retry-connrefused "telnet://127.0.0.1:$port" |
+        paste -sd ' '
+}
+
+# counts TEMPLATE REPLY [ARGS] - `make run` starts the project's counter, which gives that reply to an addition.
 counts() {
     : >output
-    make -C "my_$1" run ARGS="${2:-}" >>output 2>&1 &
+    make -C "my_$1" run ARGS="${3:-}" >>output 2>&1 &
     for _ in $(seq 1200); do
         ! grep -q 'takes commands' output || break
         sleep 0.1
     done
-    reply=$(engset call "my_$1" counter '{add, 2}') || reply=
+    reply=$("add_in_$1") || reply=
     engset stop "my_$1" >/dev/null || reply=
-    if ! wait $! || [ "$reply" != '{ok,2}' ]; then
+    if ! wait $! || [ "$reply" != "$2" ]; then
         cat output >&2
-        echo "templates.sh: the counter of the template $1 should reply {ok,2}, and stop" >&2
+        echo "templates.sh: the counter of the template $1 should reply $2, and stop" >&2
         exit 1
     fi
     echo "the template $1 runs"
@@ -65,8 +74,8 @@ port=28080
 while grep -qs ":$(printf %04X $port) " /proc/net/tcp /proc/net/tcp6; do
     port=$((port + 1))
 done
-counts server
-counts tcp "--set my_tcp.listen=127.0.0.1:$port"
+counts server '{ok,2}'
+counts tcp 'OK 2 BYE 2' "--set my_tcp.listen=127.0.0.1:$port"
 for guarded in 0 1; do
     serves http /health $guarded
     serves chat / $guarded
