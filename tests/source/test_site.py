@@ -187,7 +187,7 @@ class Browser(unittest.TestCase):
 
     def test_links_to_moved_pages_keep_working(self):
         for old, heading in (('docs/how-to/own-allocations.html#hazards', 'Hazards'), ('docs/reference/port-http-project.html', 'Port an')):
-            self.open(old)
+            self.browser.call('Page.navigate', url=self.address + old)  # open() could miss this address: it redirects immediately
             self.wait(f'document.querySelector(":target")?.textContent.startsWith("{heading}")')
         self.assertIn('id="040"', (self.site / 'CHANGELOG.html').read_text())
 
