@@ -3,6 +3,7 @@
 #include "backtrace/symbol.h"
 #include "behaviour/part.h"
 #include "cluster/rpc/export.h"
+#include "expect.h"
 #include "proc/fault/module_kind.h"
 #include "release.h"
 #include "upgrade/load/version.h"
@@ -77,10 +78,25 @@ RETIRING_STORY(a_purge_finds_the_holders_that_a_retired_version_has_got_since)
 
 static int retired_count(void)
 {
-    int count = 0;
-    for (const struct esi_retired *retired = esi_retired_newest(); retired; retired = retired->older)
-        count++;
-    return count;
+    return (int)esi_retired_count;
+}
+
+static int64_t module_size_bytes(const char *version)
+{
+    struct stat status = {0};
+    EXPECT_INT(stat(path_in(version, "shop.so"), &status), 0);
+    return status.st_size;
+}
+
+RETIRING_STORY(the_totals_of_retired_versions_follow_retirements_and_purges)
+{
+    changes_to("2");
+    changes_to("3");
+    EXPECT_INT(esi_retired_count, 2);
+    EXPECT_INT(esi_retired_size_bytes, module_size_bytes("1") + module_size_bytes("2"));
+    EXPECT_INT(DO(PURGE, .version = "1"), ES_OK);
+    EXPECT_INT(esi_retired_count, 1);
+    EXPECT_INT(esi_retired_size_bytes, module_size_bytes("2"));
 }
 
 RETIRING_STORY(versions_that_are_only_pointed_to_block_no_upgrade_and_stay_readable)

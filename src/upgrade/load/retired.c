@@ -26,6 +26,8 @@ void esi_retired_add(struct esi_retired *retired)
     retired->older = newest;
     newest = retired;
     esi_uninterrupted_unlock(&lock, before);
+    esi_retired_count++;
+    esi_retired_size_bytes += retired->objects.size_bytes;
     if (retired->objects.span.end)
         esi_closes((const void *)retired->objects.span.start);
 }
@@ -38,6 +40,8 @@ const char *esi_retired_unload(struct esi_retired *retired)
         esi_assert(*link);
     *link = retired->older;
     esi_uninterrupted_unlock(&lock, before);
+    esi_retired_count--;
+    esi_retired_size_bytes -= retired->objects.size_bytes;
     const char *obstacle = esi_module_unload(&retired->objects);
     esi_free((void *)retired->parts);
     esi_free(retired);

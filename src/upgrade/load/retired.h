@@ -23,6 +23,10 @@ struct esi_retired {
     struct esi_setup_runs setup;
 };
 
+/* How many versions are retired and not yet purged, and the size of their files, which `status` also shows. Any
+ * thread may read them, and links no loader by that. The two do not change in one step. */
+extern _Atomic int64_t esi_retired_count, esi_retired_size_bytes;
+
 /* NULL: no version is retired. */
 struct esi_retired *esi_retired_newest(void);
 

@@ -7,6 +7,7 @@ struct esi_version esi_versions[ESI_VERSIONS];
 struct esi_version *_Atomic esi_version_current, *_Atomic esi_version_candidate,
     *_Atomic esi_version_in_loader;
 _Atomic uint64_t esi_version_deputy, esi_version_deputy_child;
+_Atomic int64_t esi_retired_count, esi_retired_size_bytes;
 
 struct esi_version *esi_version_named(const char *name)
 {
