@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include "proc/process/end_state.h"
 #include "proc/process/memory.h"
 #include "proc/process/tentative.h"
 #include "proc/schedule/current.h"
@@ -133,7 +134,7 @@ struct esi_freed {
 bool esi_move_is_preparing(void)
 {
     const struct esi_process *self = esi_current_process();
-    return self && !esi_current_is_in_runtime() && self->defers_frees && !self->is_ending;
+    return self && !esi_current_is_in_runtime() && self->defers_frees && !esi_process_is_ending(self);
 }
 
 /* Without memory for the entry, the block is never freed. */

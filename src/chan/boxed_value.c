@@ -5,6 +5,7 @@
 #include "proc/fault/error_trace.h"
 #include "proc/mailbox/typed.h"
 #include "proc/node/hooks.h"
+#include "proc/process/end_change.h"
 #include "proc/process/memory.h"
 #include "proc/process/misuse.h"
 #include "term/struct.h"
@@ -13,7 +14,7 @@ ES_ATOMS(bad_layout, size_);
 
 static ES_NORETURN void value_refuse(struct esi_process *self, es_term what)
 {
-    self->is_faulted = true;
+    esi_end_mark_error(self);
     esi_error_trace_note(self);
     esi_end_with(self, es_lend(ES_TUPLE(bad_layout, what)));
 }

@@ -15,6 +15,7 @@
 #include "platform/clock.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/end.h"
+#include "proc/process/end_state.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
@@ -257,7 +258,7 @@ bool esi_par_next(struct esi_par_block *block)
     struct esi_process *self = esi_enter();
     if (!self)
         esi_needs_process("es_par");
-    if (self->is_ending) /* a destructor must not wait */
+    if (esi_process_is_ending(self)) /* a destructor must not wait */
         esi_badarg(self, "par");
     bool begins = !block->par;
     if (begins && block->barrier && !esi_barrier_has(self, block->barrier))

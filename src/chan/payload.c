@@ -7,6 +7,7 @@
 #include "chan/exchange.h"
 #include "chan/endpoint_hooks.h"
 #include "proc/mailbox/message.h"
+#include "proc/process/end_state.h"
 #include "proc/process/memory.h"
 
 const struct esi_endpoint_hooks *esi_endpoint_hooks;
@@ -131,6 +132,6 @@ void esi_payload_unload(struct esi_process *self, struct esi_payload payload, vo
     if (!payload.kind)
         return;
     payload.kind->unload(self, payload, value);
-    if (self->is_doomed)
+    if (esi_process_is_doomed(self))
         esi_end_now(self);
 }

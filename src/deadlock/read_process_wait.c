@@ -11,6 +11,7 @@
 #include "platform/context.h"
 #include "proc/call/call.h"
 #include "proc/mailbox/send_wait.h"
+#include "proc/process/end_state.h"
 #include "proc/process/mutex.h"
 #include "proc/schedule/hibernate.h"
 
@@ -52,7 +53,7 @@ struct esi_process *esi_waits_suspend(uint64_t id)
     struct esi_process *p = esi_process_slot(id);
     if (!p || !esi_inbox_is_waiting(&p->inbox) || !esi_inbox_wake(&p->inbox))
         return NULL;
-    if (esi_process_is(p, id) && !p->is_ending && !p->is_doomed && !p->suspend_count)
+    if (esi_process_is(p, id) && !esi_process_is_doomed(p) && !p->suspend_count)
         return p;
     esi_park_again(p);
     return NULL;

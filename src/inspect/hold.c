@@ -13,6 +13,7 @@
 #include "deadlock/read_process_wait.h"
 #include "proc/node/node.h"
 #include "proc/node/outside.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/worker_slots.h"
@@ -50,7 +51,7 @@ static void attempt_visit(struct attempt *attempt, struct esi_worker *worker, bo
 {
     esi_assert(attempt->result == ESI_HOLD_AGAIN); /* one visit at most */
     struct esi_process *p = attempt->process;
-    const bool lives = esi_process_is(p, attempt->id) && !p->is_ending && !p->is_doomed;
+    const bool lives = esi_process_is(p, attempt->id) && !esi_process_is_doomed(p);
     if (lives)
         attempt->visit(&(struct esi_held){p, worker, is_asleep}, attempt->context);
     attempt->result = lives ? ESI_HOLD_DONE : ESI_HOLD_GONE;

@@ -6,6 +6,7 @@
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
 #include "proc/process/borrowers.h"
+#include "proc/process/end_state.h"
 
 enum { PENDING_MS = 30000 };
 

@@ -4,6 +4,7 @@
 #include "proc/mailbox/block.h"
 #include "proc/process/borrowers.h"
 #include "proc/process/charge.h"
+#include "proc/process/end_state.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 

@@ -22,6 +22,7 @@
 #include "platform/clock.h"
 #include "proc/mailbox/send.h"
 #include "proc/node/hooks.h"
+#include "proc/process/end_state.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
@@ -45,7 +46,7 @@ static uint64_t remote_connection(es_atom node)
 static bool must_not_wait(void)
 {
     const struct esi_process *self = esi_enter();
-    bool is_ending = !self || self->is_ending;
+    bool is_ending = !self || esi_process_is_ending(self);
     if (self)
         esi_leave();
     return is_ending;

@@ -17,6 +17,7 @@
 #include "proc/fault/error_trace.h"
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
+#include "proc/process/end_change.h"
 #include "proc/process/memory.h"
 #include "proc/process/process.h"
 #include "proc/process/signalled.h"
@@ -65,7 +66,7 @@ void esi_conversation_breach(const struct es_contract_place *place, es_term got)
 static void leave_to_crash(void)
 {
     struct esi_process *self = enter();
-    self->is_faulted = true;
+    esi_end_mark_error(self);
     esi_error_trace_note(self);
     esi_leave();
 }

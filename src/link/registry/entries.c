@@ -4,6 +4,7 @@
 #include "link/registry/store.h"
 #include "link/step.h"
 #include "proc/process/charge.h"
+#include "proc/process/end_state.h"
 
 static es_err entry_remove_own(const char *function, es_term term)
 {
@@ -121,7 +122,7 @@ void esi_registry_forget(struct esi_process *self)
 {
     if (!esi_registries_may_know(self))
         return;
-    esi_assert(self->is_ending); /* so no kill cuts the steps short */
+    esi_assert(esi_process_is_ending(self)); /* so no kill cuts the steps short */
     while (esi_registry_entries_remove_step(self->id))
         esi_step_done(self);
 }

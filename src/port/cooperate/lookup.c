@@ -3,6 +3,7 @@
 #include "port/blocking.h"
 #include "port/cooperate/wait.h"
 #include "port/resolve.h"
+#include "proc/process/end_state.h"
 
 /* The job has copies of the arguments, because it may outlast the process. */
 struct lookup {
@@ -52,7 +53,7 @@ static void lookup_wait(struct lookup *lookup)
     lookup->error = copy ? EAI_SYSTEM : EAI_MEMORY;
     lookup->code = EINTR;
     if (copy && esi_job_do(self, ESI_JOB_NAME, copy, ES_INFINITY) == ES_OK) {
-        if (!self->is_doomed) {
+        if (!esi_process_is_doomed(self)) {
             *lookup = *copy;
             copy->answer = NULL;
         }

@@ -9,6 +9,7 @@
 #include "port/descriptor.h"
 #include "port/fd.h"
 #include "port/file_hold.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
 
@@ -114,7 +115,7 @@ enum esi_library_mode esi_cooperate_begin(int fd)
     struct esi_process *self = esi_library_wait_begin();
     if (!self)
         return ESI_LIBRARY_BLOCKS;
-    if (!self->is_doomed)
+    if (!esi_process_is_doomed(self))
         esi_yield(self);
     return esi_library_wait_end(self) ? ESI_LIBRARY_WAITS : ESI_LIBRARY_FAILS;
 }
@@ -127,9 +128,10 @@ enum esi_waited esi_cooperate_wait(struct esi_waiting *waiting)
     struct esi_process *self = esi_library_wait_begin();
     if (!self)
         return ESI_WAITED_BLOCK;
-    const enum esi_waited waited = self->is_doomed ? ESI_WAITED_KILLED : waiting_wait(waiting, self);
+    const enum esi_waited waited =
+        esi_process_is_doomed(self) ? ESI_WAITED_KILLED : waiting_wait(waiting, self);
     waiting_use_file(waiting);
-    if (waited == ESI_WAITED_BLOCK || self->is_doomed)
+    if (waited == ESI_WAITED_BLOCK || esi_process_is_doomed(self))
         waiting_leave_file(waiting);
     if (esi_library_wait_end(self))
         return waited;

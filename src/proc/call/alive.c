@@ -13,25 +13,18 @@
 #include "proc/call/call.h"
 #include "proc/call/deferred.h"
 #include "proc/node/outside.h"
+#include "proc/process/end_state.h"
 #include "proc/process/exited.h"
 #include "proc/schedule/schedule.h"
 
 /* Longer than a deferred kill and the wait for linked children together. */
 enum { EXIT_WAIT_MS = 5000 };
 
-/* Other threads read the two fields without synchronisation. The result is exact if they have seen the
- * process waiting, and a hint otherwise. */
-__attribute__((noinline, no_sanitize("thread"))) static bool alive_is_exiting(const struct esi_process *p)
-{
-    const volatile struct esi_process *v = p;
-    return v->is_doomed || v->is_ending;
-}
-
 /* Turns the request into a call that the exit of `self` answers. False: the request needs an answer now. */
 static bool alive_answer_at_exit(struct esi_process *self, const struct esi_message *request)
 {
     const uint64_t caller = request->words[0], reference = request->words[1];
-    if (!alive_is_exiting(self))
+    if (!esi_process_is_doomed(self))
         return false;
     return esi_call_serve(self, caller, reference) == ES_OK;
 }
@@ -57,7 +50,7 @@ void esi_alive_answer_for(struct esi_process *p)
     /* seq_cst: before the look at the inbox. A thread that pushes a request after that look sets the flag
      * again. */
     atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_ASKED, memory_order_seq_cst);
-    if (p->is_doomed || p->is_ending || esi_signals_must_end(p))
+    if (esi_process_is_doomed(p) || esi_signals_must_end(p))
         return;
     /* All signals that have arrived are in `taken` now. */
     for (struct esi_message **at = &p->taken; *at;) {
@@ -89,7 +82,7 @@ static bool is_plainly_alive(struct esi_process *p, uint64_t id)
 {
     return !(atomic_load_explicit(&p->flags, memory_order_seq_cst) & ESI_FLAG_SIGNALS) &&
            atomic_load_explicit(&p->inbox, memory_order_seq_cst) == ESI_INBOX_WAITING &&
-           !alive_is_exiting(p) && esi_process_is(p, id);
+           !esi_process_seems_doomed(p) && esi_process_is(p, id);
 }
 
 /* Waits until the process `id` has handled the signals of `self`, or has exited. */
@@ -104,7 +97,7 @@ static void alive_await_signals(struct esi_process *self, uint64_t id)
         const uint64_t deadline_ns = esi_clock_now_ns() + (uint64_t)EXIT_WAIT_MS * ESI_NS_PER_MS;
         const es_err error =
             esi_ask_until(self, id, request, esi_reference_any(), deadline_ns, tell_watchdog, &answer);
-        if (error == ES_OK || alive_is_exiting(p))
+        if (error == ES_OK || esi_process_seems_doomed(p))
             return;
     }
 }
@@ -125,7 +118,7 @@ bool es_is_alive(es_pid pid)
         return is_there_from_outside(pid);
     bool is_alive = es_pid_equal(pid, esi_process_pid(self));
     if (!is_alive && !pid.node) {
-        if (!self->is_doomed) /* a wait would cut the caller's destructor short */
+        if (!esi_process_is_doomed(self)) /* a wait would cut the caller's destructor short */
             alive_await_signals(self, pid.id);
         is_alive = !esi_process_has_exited(pid.id);
     }

@@ -13,6 +13,7 @@
 #include "base/uninterrupted.h"
 #include "proc/fault/report.h"
 #include "proc/fault/report_text.h"
+#include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/retire.h"
@@ -238,7 +239,7 @@ static void lock_leave(struct esi_process *self, const struct esi_held_lock *hel
                                  .tid = self->last_worker->tid,
                                  .holder = held->holder,
                                  .holder_continues = continues};
-    if (self->extra && self->extra->is_killed_by_limit)
+    if (esi_process_is_killed_by_limit(self))
         left.limit = self->extra->over_limit_bytes ? ESI_MEMORY_LIMIT : ESI_TIME_LIMIT;
     struct site site = {.return_address = held->site};
     struct esi_text text;
@@ -364,7 +365,7 @@ bool esi_exiting_process_holds(const pthread_mutex_t *mutex)
 {
     const struct esi_worker *w = esi_worker_self();
     const struct esi_process *self = w->current;
-    if (!self->is_ending && !self->is_doomed && !self->is_faulted)
+    if (!esi_process_is_doomed(self) && !esi_process_has_error(self))
         return false;
     const struct esi_held_locks *held = &w->fault->held;
     for (size_t i = 0; i < held->count; i++) {

@@ -10,6 +10,7 @@
 #include "proc/fault/loader.h"
 #include "proc/fault/panic.h"
 #include "proc/process/end.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/schedule.h"
 
 enum { TYPE_BYTES = 200, WHAT_BYTES = 512 };
@@ -84,7 +85,7 @@ __attribute__((noinline)) void esi_uncaught_end(const struct esi_cxx_uncaught *e
     struct esi_process *self = esi_enter();
     esi_cxx_discard();
     esi_demangle(type->symbol + (type->symbol[0] == '*'), name, sizeof name);
-    self->is_faulted = true;
+    esi_end_mark_error(self);
     esi_error_trace_note(self);
     esi_fail(self, ES_EINVAL, "%s%s%s", name, what[0] ? ": " : "", what);
     esi_explain_end(self);

@@ -13,6 +13,7 @@
 #include "proc/fault/report.h"
 #include "proc/libc/check.h"
 #include "proc/node/fork.h"
+#include "proc/process/end_change.h"
 #include "proc/process/misuse.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/schedule.h"
@@ -52,7 +53,7 @@ static ES_NORETURN void waiter_crash(uint64_t holder, const char *cause)
 {
     esi_worker_self()->use.awaited = ESI_AWAITED_NOTHING;
     struct esi_process *self = esi_enter();
-    self->was_interrupted = true;
+    esi_end_mark_interrupted(self);
     esi_misuse_with(self, es_lend(ES_TUPLE(lock_owner_died, esi_from_local_pid(holder))), cause);
 }
 

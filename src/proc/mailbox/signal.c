@@ -91,6 +91,17 @@ static bool push_signal(struct esi_process *p, uint64_t to, struct esi_message *
     return true;
 }
 
+/* seq_cst, here and below: as in push_signal(). */
+void esi_exit_signal_note(struct esi_process *p)
+{
+    atomic_fetch_or_explicit(&p->flags, ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
+}
+
+void esi_exit_signal_forget(struct esi_process *p)
+{
+    atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
+}
+
 bool esi_signal_send(uint64_t to, struct esi_message *signal)
 {
     return push_signal(esi_process_slot(to), to, signal);

@@ -61,6 +61,11 @@ void esi_signals_gather(struct esi_process *self);
  * runtime, and is called in that process's thread while user code runs. */
 bool esi_signals_must_end(struct esi_process *self);
 
+/* Set and clear the hint of esi_process_has_exit_signal(), which makes the watchdog check `p`. Clear it before you
+ * read the inbox, so that a later signal sets it again. Async-signal-safe. */
+void esi_exit_signal_note(struct esi_process *p);
+void esi_exit_signal_forget(struct esi_process *p);
+
 /* Answers, or frees, a block whose receiver does not exist. */
 void esi_signal_answer_for_nobody(struct esi_message *block);
 

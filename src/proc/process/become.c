@@ -5,6 +5,7 @@
 #include "proc/process/end.h"
 #include "proc/process/memory.h"
 #include "proc/affinity/affinity.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 #include "term/copy.h"
@@ -28,7 +29,7 @@ void esi_become(void (*function)(void), esi_argument argument)
     es_term term = {argument.word};
     if (!self)
         esi_needs_process("es_become");
-    if (self->is_doomed) /* in a destructor or an es_defer() function: the end goes on */
+    if (esi_process_is_doomed(self)) /* in a destructor or an es_defer() function: the end goes on */
         esi_end_now(self);
     if (!function || self->has_behaviour)
         esi_badarg(self, "become");

@@ -3,6 +3,7 @@
 
 #include <pthread.h>
 #include "base/alloc.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/schedule.h"
 
 /* Guards `counted_zombies`, and the clearing of ESI_ORIGIN_ZOMBIE. A parent's lock is taken under it. */
@@ -177,14 +178,14 @@ int64_t esi_zombies_parked(void)
 void esi_zombie_begin(struct esi_process *p)
 {
     pthread_mutex_lock(&zombie_lock);
-    p->origin |= ESI_ORIGIN_ZOMBIE;
+    esi_end_mark_zombie(p);
     pthread_mutex_unlock(&zombie_lock);
 }
 
 void esi_zombie_end(struct esi_process *p)
 {
     pthread_mutex_lock(&zombie_lock);
-    p->origin &= (uint8_t)~ESI_ORIGIN_ZOMBIE;
+    esi_end_unmark_zombie(p);
     struct esi_map_node *node = esi_map_take(&counted_zombies, (struct esi_key){p->id, 0});
     pthread_mutex_unlock(&zombie_lock);
     if (!node)

@@ -14,7 +14,7 @@
 #ifndef PROC_PROCESS_BORROWERS_H
 #define PROC_PROCESS_BORROWERS_H
 
-#include "proc/process/process.h"
+#include "proc/process/end_state.h"
 
 /* Is `id`, which may be a remote key or 0, a process that `parent` itself has spawned and that is not gone?
  * Any thread. */
@@ -52,12 +52,6 @@ void esi_borrowers_clear_timeout(struct esi_process *p);
 
 /* Returns the number of parked zombies, including those of earlier nodes. Any thread. */
 int64_t esi_zombies_parked(void);
-
-/* acquire: pairs with esi_zombie_end(), so the caller sees all that a former zombie has done. Any thread. */
-static inline bool esi_is_zombie(const struct esi_process *p)
-{
-    return atomic_load_explicit(&p->origin, memory_order_acquire) & ESI_ORIGIN_ZOMBIE;
-}
 
 /* Does `p` wait for its borrowers as a zombie? Its memory and resources then stay as they are. Under
  * esi_stranded_lock(). */

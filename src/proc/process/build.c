@@ -2,6 +2,7 @@
 #include <engset/build.h>
 
 #include "base/alloc.h"
+#include "proc/process/end_state.h"
 #include "proc/process/memory.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
@@ -26,11 +27,11 @@ static void builder_count(struct esi_process *self, es_builder *b, size_t bytes)
 /* Counts what `b` holds now. Ends `self` if that takes it over its memory limit. */
 static void builder_recount(struct esi_process *self, es_builder *b)
 {
-    if (!self || self->is_doomed)
+    if (!self || esi_process_is_doomed(self))
         return;
     builder_count(self, b, b->inner.used_bytes + b->inner.value_count * sizeof(es_term));
     esi_memory_check(self);
-    if (self->is_doomed)
+    if (esi_process_is_doomed(self))
         esi_end_now(self);
 }
 

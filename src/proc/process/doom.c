@@ -3,6 +3,7 @@
 #include "proc/process/end.h"
 #include "proc/mailbox/block.h"
 #include "proc/node/node.h"
+#include "proc/process/end_change.h"
 
 /* Out of line: nearly all reasons are immediates. */
 static __attribute__((noinline)) es_term keep_reason(es_term reason)
@@ -20,9 +21,9 @@ static inline bool is_word(es_term reason)
 
 void esi_process_doom(struct esi_process *self, es_term reason)
 {
-    if (self->is_doomed || self->is_ending)
+    if (esi_process_is_doomed(self))
         return;
-    self->is_doomed = true;
+    esi_end_mark_doomed(self);
     if (self->call)
         esi_call_abandon(self);
     self->reason = is_word(reason) ? reason : keep_reason(reason);

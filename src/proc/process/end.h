@@ -1,5 +1,5 @@
-/* proc/process/end.h - how a process ends. esi_process_doom() is in proc/process/process.h; here is what the
- * worker thread runs after that. */
+/* proc/process/end.h - what a worker thread runs for a doomed process. end_state.h describes all the states
+ * of its end. */
 #ifndef PROC_PROCESS_END_H
 #define PROC_PROCESS_END_H
 
@@ -52,7 +52,7 @@ void esi_hand_back(struct esi_process *self);
 void esi_spent_release(struct esi_process *self);
 
 /* Releases names and groups and tells links and monitors: for them `p` ends now. It becomes a zombie
- * (borrowers.h) and stays doomed, and the usual end does the rest. On behalf of `p`. */
+ * (end_state.h) and stays doomed, and the usual end does the rest. On behalf of `p`. */
 void esi_end_for_others(struct esi_process *p);
 
 /* Runs the destructors of es_own(), newest first (own.c). The process itself, in the runtime. */

@@ -9,7 +9,7 @@
 #ifndef PROC_PROCESS_EXITED_H
 #define PROC_PROCESS_EXITED_H
 
-#include "proc/process/process.h"
+#include "proc/process/end_state.h"
 
 /* Has the local process `id` exited? True also if it never existed. Any thread. */
 static inline bool esi_process_has_exited(uint64_t id)

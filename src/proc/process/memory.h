@@ -6,6 +6,7 @@
 #ifndef PROC_PROCESS_MEMORY_H
 #define PROC_PROCESS_MEMORY_H
 
+#include "proc/process/end_state.h"
 #include "proc/process/process.h"
 
 /* Puts `block` on the memory list of `self`, which owns it from here on. If `self` then exceeds its memory
@@ -17,7 +18,7 @@ void esi_memory_hang(struct esi_process *self, struct esi_message *block);
  * is doomed already, and must go on. */
 static inline void esi_memory_end_if_doomed(struct esi_process *self)
 {
-    if (__builtin_expect(self->is_doomed, 0) && !self->is_deferring && !self->is_ending)
+    if (__builtin_expect(esi_process_runs_no_more_code(self), 0))
         esi_end_now(self);
 }
 

@@ -2,11 +2,12 @@
 #include "proc/fault/error_trace.h"
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
+#include "proc/process/end_change.h"
 #include "proc/process/memory.h"
 
 int64_t esi_memory_free_bytes(const struct esi_process *self)
 {
-    if (!self->extra->memory_limit_bytes || self->is_doomed || self->is_ending)
+    if (!self->extra->memory_limit_bytes || esi_process_is_doomed(self))
         return INT64_MAX;
     int64_t bytes = self->memory_bytes + esi_owned_table_bytes(self->id);
     if (esi_counts_all_memory(self))
@@ -24,8 +25,8 @@ bool esi_memory_doom(struct esi_process *self, int64_t bytes)
     self->extra->over_limit_bytes = bytes;
     if (kill_waits && (size_t)bytes / ESI_MEMORY_LIMIT_FACTOR < self->extra->memory_limit_bytes)
         return false;
-    self->is_faulted = true;
-    self->extra->is_killed_by_limit = true;
+    esi_end_mark_error(self);
+    esi_end_mark_killed_by_limit(self);
     esi_error_trace_note(self);
     esi_process_doom(self, es_from_atom(es_am_killed));
     return true;

@@ -5,6 +5,7 @@
 #include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/fault/error_trace.h"
+#include "proc/process/end_change.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
@@ -33,7 +34,7 @@ void esi_misuse_with(struct esi_process *self, es_term reason, const char *cause
 {
     esi_fail(self, ES_EINVAL, "%s", cause);
     esi_explain_end(self);
-    self->is_faulted = true;
+    esi_end_mark_error(self);
     esi_error_trace_note(self);
     esi_end_with(self, reason);
 }

@@ -5,6 +5,7 @@
 #include "base/last_message.h"
 #include "proc/affinity/affinity.h"
 #include "proc/process/end.h"
+#include "proc/process/end_state.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 
@@ -17,7 +18,7 @@ void es_react(es_next (*handler)(void *state, es_term message), void *state)
     }
     if (!handler)
         esi_badarg(self, "react");
-    if (self->is_doomed) /* in a destructor or an es_defer() function: the end goes on */
+    if (esi_process_is_doomed(self)) /* in a destructor or an es_defer() function: the end goes on */
         esi_end_now(self);
     esi_branches_end(self);
     esi_defers_run(self);

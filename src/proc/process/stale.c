@@ -7,6 +7,7 @@
 #include "base/abort.h"
 #include "base/last_message.h"
 #include "proc/fault/error_trace.h"
+#include "proc/process/end_change.h"
 #include "proc/process/process.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -20,7 +21,7 @@ static ES_NORETURN void end_user(es_atom what, const char *why)
         esi_last_printf("engset: %s in a thread outside the runtime: %s\n", es_atom_text(what), why);
         esi_abort_node();
     }
-    self->is_faulted = true;
+    esi_end_mark_error(self);
     esi_error_trace_note(self);
     esi_end_with(self, es_lend(ES_TUPLE(what, why)));
 }

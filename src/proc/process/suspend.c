@@ -6,6 +6,7 @@
  * arrives, the attachment takes the suspension back: signals between two processes keep their order. The
  * worker thread sees to it that a process with a suspend_count does not run. */
 #include "proc/call/call.h"
+#include "proc/process/end_state.h"
 #include "proc/process/process.h"
 #include "proc/process/signalled.h"
 #include "proc/schedule/schedule.h"
@@ -53,7 +54,7 @@ static void suspend_nobody(struct esi_message *signal)
 /* words: the caller, the reference (call.h). */
 static void suspend_arrive(struct esi_process *self, struct esi_message *signal)
 {
-    if (self->is_doomed) {
+    if (esi_process_is_doomed(self)) {
         suspend_nobody(signal);
         return;
     }

@@ -16,6 +16,7 @@
 #include "proc/libc/check.h"
 #include "proc/libc/locks.h"
 #include "proc/node/node.h"
+#include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/address_wait.h"
 #include "proc/schedule/enter.h"
@@ -38,7 +39,7 @@ enum wait_kind { WAIT_PLAIN, WAIT_DEDICATED, WAIT_KILLABLE, WAIT_EMULATED };
 /* May the process give up its thread in this wait, or exit in it? */
 static bool wait_is_independent(const struct esi_process *self, uint32_t lock_count, const void *caller)
 {
-    if (self->last_worker->use.lock_count != lock_count || self->is_doomed)
+    if (self->last_worker->use.lock_count != lock_count || esi_process_is_doomed(self))
         return false;
     const unsigned callers = esi_callers_find(self);
     if (callers & (ESI_CALLER_LOCKING | ESI_CALLER_OWN_STATE))
@@ -46,15 +47,14 @@ static bool wait_is_independent(const struct esi_process *self, uint32_t lock_co
     return !(callers & ESI_CALLER_UNNAMED) || esi_module_kind_of((uintptr_t)caller) == ESI_MODULE_MARKED;
 }
 
-/* A kill terminates the program's own code at a wait. It cannot do that in libc. relaxed: the flag is a hint. */
+/* A kill terminates the program's own code at a wait. It cannot do that in libc. */
 static bool wait_must_exit(struct esi_process *self, bool is_independent)
 {
-    const bool has_signal = atomic_load_explicit(&self->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
-    if (!has_signal && !esi_limit_has_expired(self))
+    if (!esi_process_has_exit_signal(self) && !esi_process_has_exceeded_limit(self))
         return false;
-    if (self->is_ending || (esi_callers_find(self) & ESI_CALLER_LIBRARY))
+    if (esi_process_is_ending(self) || (esi_callers_find(self) & ESI_CALLER_LIBRARY))
         return false;
-    if (is_independent && esi_limit_has_expired(self)) /* the wait releases its last lock */
+    if (is_independent && esi_process_has_exceeded_limit(self)) /* the wait releases its last lock */
         return true;
     return esi_signals_must_end(self);
 }

@@ -5,6 +5,7 @@
 #include "platform/thread_clock.h"
 #include "proc/fault/panic.h"
 #include "proc/libc/check.h"
+#include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/schedule/library_wait.h"
 
@@ -13,8 +14,6 @@ enum { SIMULATED_CALLS_MAX = 10000 };
 
 /* One second, in the units of esi_since_now(). */
 enum { GRACE_UNITS = ESI_NS_PER_S >> 20 };
-
-enum { SIGNAL_FLAGS = ESI_FLAG_SIGNALS | ESI_FLAG_EXIT_SENT };
 
 static void kill_defer(struct esi_worker *w)
 {
@@ -50,7 +49,7 @@ bool esi_kill_defer_interrupt(struct esi_worker *w, uintptr_t pc, bool is_below_
 /* A suspended process waits, and a redirected call has its own rules: library_wait.h. */
 static bool process_may_continue(const struct esi_process *p)
 {
-    return !p->is_doomed && !p->suspend_count && !esi_waits_in_library(p);
+    return !esi_process_is_doomed(p) && !p->suspend_count && !esi_waits_in_library(p);
 }
 
 /* Is the time slice over, on a scheduler that would stall for the rest of the grace period? */
@@ -107,32 +106,33 @@ bool esi_is_preempted_below_library(const struct esi_process *p)
  * signal sets them again. */
 void esi_kill_defer_resume(struct esi_worker *w, struct esi_process *p)
 {
-    p->flags &= ~(uint32_t)SIGNAL_FLAGS;
+    p->flags &= ~(uint32_t)ESI_FLAG_SIGNALS;
+    esi_exit_signal_forget(p);
     if (esi_signals_must_end(p))
         kill_defer(w);
     else if (p->taken)
         esi_signals_take(p, ESI_BUDGET);
-    if (p->taken)
-        p->flags |= SIGNAL_FLAGS;
+    if (!p->taken)
+        return;
+    p->flags |= ESI_FLAG_SIGNALS;
+    esi_exit_signal_note(p);
 }
 
 bool esi_kill_is_pending(struct esi_process *p)
 {
-    if (p->is_doomed || p->is_ending)
+    if (esi_process_is_doomed(p))
         return true;
-    /* seq_cst: as in the handler of the kill signal: the flag is cleared before the inbox is read, and a
-     * signal that is pushed after that sets it again. */
-    atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_seq_cst);
+    esi_exit_signal_forget(p);
     if (esi_signals_must_end(p))
         return true;
     if (esi_limit_kill_is_unhandled(p))
-        p->flags |= ESI_FLAG_EXIT_SENT;
+        esi_exit_signal_note(p);
     return false;
 }
 
 void esi_kill_deliver(struct esi_process *self)
 {
     esi_signals_gather(self);
-    while (self->taken && !self->is_doomed)
+    while (self->taken && !esi_process_is_doomed(self))
         esi_signals_take(self, ESI_BUDGET);
 }

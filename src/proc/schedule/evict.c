@@ -2,9 +2,11 @@
 #include "proc/schedule/evict.h"
 
 #include "proc/affinity/affinity.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/library_wait.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/stranded.h"
 
 #define PROCESS_OF(node) ESI_CONTAINER_OF((node), struct esi_process, in_queue)
 
@@ -29,7 +31,7 @@ void esi_evict_from_stranded(struct esi_worker *w)
     struct esi_list taken;
     esi_list_init(&taken);
     pthread_spin_lock(&w->pinned_lock);
-    w->is_stranded = true; /* from now on esi_worker_resume_resident() evicts such processes */
+    esi_stranded_begin(w); /* from now on esi_worker_resume_resident() evicts such processes */
     ESI_LIST_EACH_SAFE(node, &w->pinned)
     {
         if (PROCESS_OF(node)->affinity & ESI_AFFINITY_LASTING)
@@ -52,10 +54,12 @@ static enum eviction eviction_of(struct esi_process *p, bool is_stuck)
 {
     if (p->affinity == ESI_AFFINITY_EXITING)
         return is_stuck ? EVICTION_CONTINUES : EVICTION_NONE;
-    if ((p->affinity & ESI_AFFINITY_LASTING) || p->is_ending) /* the frames of a destructor must continue */
+    if (p->affinity & ESI_AFFINITY_LASTING)
         return EVICTION_NONE;
-    const bool has_exit_signal = atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_EXIT_SENT;
-    if (!has_exit_signal && !p->is_doomed) /* the sender of a kill dooms a sleeping process itself */
+    if (esi_process_is_ending(p)) /* the frames of a destructor must continue */
+        return EVICTION_NONE;
+    /* The sender of a kill dooms a sleeping process itself. */
+    if (!esi_process_has_exit_signal(p) && !esi_process_is_doomed(p))
         return EVICTION_NONE;
     const bool should_wait =
         (p->affinity & ESI_AFFINITY_LOCK) || esi_waits_in_library(p) || esi_is_preempted_below_library(p);
@@ -85,9 +89,9 @@ void esi_evict_killed(struct esi_worker *w, bool is_stuck)
         esi_make_runnable(PROCESS_OF(esi_list_pop_front(&continuing)), false);
     while (!esi_list_is_empty(&killed)) {
         struct esi_process *p = PROCESS_OF(esi_list_pop_front(&killed));
-        while (!p->is_doomed && !esi_signals_take(p, ESI_BUDGET))
+        while (!esi_process_is_doomed(p) && !esi_signals_take(p, ESI_BUDGET))
             continue;
-        p->is_deferring = false;
+        esi_end_stop_defers(p);
         esi_evict_finish(p);
     }
 }

@@ -3,6 +3,7 @@
 #include "base/probe.h"
 #include "platform/stack_abandoned.h"
 #include "proc/process/borrowers.h"
+#include "proc/process/end_state.h"
 #include "proc/process/limit_kill.h"
 #include "proc/process/stack_quarantine.h"
 #include "proc/schedule/default_stack.h"
@@ -164,7 +165,7 @@ void esi_sleep_doomed(struct esi_process *p)
 {
     esi_show(p, ES_STATE_WAITING);
     esi_signals_set_aside(p);
-    const bool is_cancelled = p->is_deferring && esi_kill_cancels_defers(p);
+    const bool is_cancelled = esi_process_runs_defers(p) && esi_kill_cancels_defers(p);
     if (is_cancelled || !park(p))
         esi_make_runnable(p, false);
 }

@@ -5,6 +5,7 @@
 #ifndef PROC_SCHEDULE_LIBRARY_WAIT_H
 #define PROC_SCHEDULE_LIBRARY_WAIT_H
 
+#include "proc/process/end_change.h"
 #include "proc/process/process.h"
 
 /* The values of esi_process.libc_wait. In both kinds of wait no library holds a lock, and other threads may use the
@@ -30,7 +31,7 @@ static inline void esi_libc_wait_abandon(struct esi_process *p)
 {
     if (!esi_waits_in_library(p))
         return;
-    p->was_interrupted = true;
+    esi_end_mark_interrupted(p);
     esi_libc_wait_set(p, ESI_LIBC_WAIT_EXITS);
 }
 

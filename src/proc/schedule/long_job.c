@@ -6,6 +6,7 @@
 #include "platform/priority.h"
 #include "platform/thread_clock.h"
 #include "proc/node/node.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/idle_workers.h"
 
 enum {
@@ -66,9 +67,11 @@ static void job_account(struct esi_worker *w, struct esi_process *self)
  * use; half of the limit remains for processes that block. relaxed: a signal that is missed here is seen at the next call. */
 static bool job_may_run_alone(const struct esi_process *p, int32_t spare_count)
 {
-    if (p->is_doomed || p->is_ending || p->suspend_count || p->taken || p->turning)
+    if (esi_process_is_doomed(p) || p->suspend_count || p->taken || p->turning)
         return false;
-    if (atomic_load_explicit(&p->flags, memory_order_relaxed) & (ESI_FLAG_SIGNALS | ESI_FLAG_EXIT_SENT))
+    if (esi_process_has_exit_signal(p))
+        return false;
+    if (atomic_load_explicit(&p->flags, memory_order_relaxed) & ESI_FLAG_SIGNALS)
         return false;
     return spare_count <= esi_node_options.spare_thread_limit / 2;
 }

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "platform/stack.h"
 #include "proc/process/end.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/schedule.h"
 
 /* The last failure in this thread. */
@@ -61,12 +62,12 @@ void esi_no_stack_retry(struct esi_process *p)
 
 void esi_no_stack_doom(struct esi_process *p)
 {
-    if (p->is_doomed)
+    if (esi_process_is_doomed(p))
         return;
     esi_fail(p, failure.error, "it got no stack: %s", no_stack_cause());
     esi_explain_end(p);
     if (!p->extra || !p->extra->explanation) /* no memory for the report's detail */
         esi_log_limited(1, ESI_LOG_ERROR, "this process got no stack: %s", no_stack_cause());
-    p->is_faulted = true;
+    esi_end_mark_error(p);
     esi_process_doom(p, es_from_atom(es_am_system_limit));
 }

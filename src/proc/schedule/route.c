@@ -7,6 +7,7 @@
 #include "proc/affinity/callers.h"
 #include "proc/affinity/dedicated.h"
 #include "proc/node/node.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/enter.h"
 #include "proc/schedule/evict.h"
 #include "proc/schedule/idle_workers.h"
@@ -104,7 +105,7 @@ bool esi_route_before_blocking(struct esi_worker *w)
 
 static bool process_may_migrate(struct esi_worker *w, struct esi_process *self)
 {
-    if (self->affinity || self->is_doomed || (esi_callers_find(self) & ESI_CALLER_LOCKING))
+    if (self->affinity || esi_process_is_doomed(self) || (esi_callers_find(self) & ESI_CALLER_LOCKING))
         return false;
     esi_worker_note_errno_use(w);
     return esi_affinity_examine(w, self) == 0;

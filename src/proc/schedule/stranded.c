@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 #include "base/assert.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/library_wait.h"
 
 /* A worker's `handover` and the node's lock are taken under it. */
@@ -17,6 +18,25 @@ void esi_stranded_lock(void)
 void esi_stranded_unlock(void)
 {
     pthread_mutex_unlock(&lock);
+}
+
+void esi_stranded_begin(struct esi_worker *w)
+{
+    esi_assert(!w->is_stranded);
+    w->is_stranded = true;
+}
+
+/* relaxed: a thread that the end of `p` wakes is ordered by that signal. */
+void esi_stranded_let_continue(struct esi_worker *w, const struct esi_process *p)
+{
+    esi_assert(!w->may_leave_stranded);
+    atomic_store_explicit(&w->continues_stranded, !esi_process_is_ending(p), memory_order_relaxed);
+}
+
+/* As ever, the kill signal does not interrupt a destructor. release: pairs with its handler. */
+void esi_stranded_allow_interrupt(struct esi_worker *w)
+{
+    atomic_store_explicit(&w->may_leave_stranded, w->continues_stranded, memory_order_release);
 }
 
 bool esi_worker_is_stranded(struct esi_worker *w)
@@ -62,11 +82,9 @@ static bool stranded_rejoin_node(struct esi_worker *w)
 /* A process sleeps and is woken through its inbox. The signals that arrive are answered at its end. */
 static void stranded_reopen(struct esi_process *p)
 {
-    esi_assert(p->is_doomed);
-    /* relaxed: esi_inbox_open() publishes both. The watchdog must not interrupt the destructors. */
-    atomic_fetch_or_explicit(&p->origin, ESI_ORIGIN_STRANDED, memory_order_relaxed);
-    atomic_fetch_and_explicit(&p->flags, ~(uint32_t)ESI_FLAG_EXIT_SENT, memory_order_relaxed);
-    esi_libc_wait_abandon(p); /* it has ended for the others: its code must not go on */
+    esi_end_mark_stranded(p);
+    esi_exit_signal_forget(p); /* the watchdog must not interrupt the destructors */
+    esi_libc_wait_abandon(p);  /* it has ended for the others: its code must not go on */
     esi_process_show(p, ES_STATE_RUNNING);
     esi_inbox_open(&p->inbox);
 }

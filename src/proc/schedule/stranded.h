@@ -12,8 +12,38 @@
  * Call from: the stranded worker, in the runtime. */
 void esi_stranded_come_back(struct esi_worker *worker);
 
+/* The watchdog calls these three in this order, while `worker` is caught outside the runtime. The first needs
+ * `pinned_lock`, and other processes learn of the exit of `p` between the last two. */
+void esi_stranded_begin(struct esi_worker *worker);
+void esi_stranded_let_continue(struct esi_worker *worker, const struct esi_process *p);
+void esi_stranded_allow_interrupt(struct esi_worker *worker);
+
 /* Any thread. */
 bool esi_worker_is_stranded(struct esi_worker *worker);
+
+/* The same under `pinned_lock`. */
+static inline bool esi_worker_is_stranded_locked(const struct esi_worker *worker)
+{
+    return worker->is_stranded;
+}
+
+/* Was `worker` stranded when its node stopped? Under esi_stranded_lock(). */
+static inline bool esi_stranded_is_abandoned(const struct esi_worker *worker)
+{
+    return worker->is_abandoned;
+}
+
+/* Does `worker` run the code of a stranded process, other than a destructor? An unlock does not end that code. */
+static inline bool esi_stranded_continues(const struct esi_worker *worker)
+{
+    return worker->continues_stranded;
+}
+
+/* May the kill signal end that code? acquire: pairs with esi_stranded_allow_interrupt(). Async-signal-safe. */
+static inline bool esi_stranded_may_be_interrupted(const struct esi_worker *worker)
+{
+    return atomic_load_explicit(&worker->may_leave_stranded, memory_order_acquire);
+}
 
 /* True: `worker` is stranded, and stays so for ever. Call from: the thread that stops the node, after the
  * watchdog. */

@@ -18,6 +18,7 @@
 #include "proc/libc/jumps.h"
 #include "proc/process/defer.h"
 #include "proc/process/end.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
 
@@ -129,7 +130,7 @@ static void go_to_handler(struct esi_process *self, void *given)
  * called again. */
 static void leave_blocks(struct esi_process *self)
 {
-    self->is_deferring = true;
+    esi_end_begin_defers(self);
     for (struct esi_defer defer; esi_defers_take(self, &defer);) {
         if (defer.function == leaves_handler_alone) {
             go_to_handler(self, defer.argument);
@@ -143,7 +144,7 @@ static void leave_blocks(struct esi_process *self)
         defer.function(defer.argument);
         esi_enter();
     }
-    self->is_deferring = false;
+    esi_end_stop_defers(self);
 }
 
 void es_pthread_exit(void *value)
@@ -151,7 +152,7 @@ void es_pthread_exit(void *value)
     if (!is_process())
         pthread_exit(value);
     struct esi_process *self = esi_enter();
-    if (!self->is_doomed && !self->is_ending)
+    if (!esi_process_is_doomed(self))
         esi_branches_end(self);
     leave_blocks(self);
     esi_end_with(self, es_from_atom(es_am_normal));

@@ -3,6 +3,7 @@
 #include <time.h>
 #include "platform/clock.h"
 #include "platform/random.h"
+#include "proc/process/end_change.h"
 #include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/enter.h"
 #include "proc/process/process.h"
@@ -45,18 +46,19 @@ void esi_preempt_point(void)
     if (!self)
         return;
     /* its destructors or es_defer() functions run: they must not wait here */
-    if (self->is_ending || self->is_deferring) {
+    if (esi_process_cleans_up(self)) {
         esi_leave_here();
         return;
     }
-    const bool was_interrupted = self->was_interrupted;
-    self->was_interrupted = true; /* if it ends here */
+    const bool was_interrupted = esi_process_was_interrupted(self);
+    esi_end_mark_interrupted(self); /* if it ends here */
     if (!esi_node.is_sim)
         esi_enter_here();
     esi_charge(self, REDUCTIONS_A_LOOK);
-    if (self->is_doomed)
+    if (esi_process_is_doomed(self))
         esi_end_now(self);
-    self->was_interrupted = was_interrupted;
+    if (!was_interrupted)
+        esi_end_unmark_interrupted(self);
     esi_leave_here();
 }
 
@@ -93,9 +95,9 @@ void es_hibernate(void)
     if (!self)
         return;
     int64_t before = self->mailbox.count;
-    while (!esi_signals_take(self, self->budget > 0 ? self->budget : 1) && !self->is_doomed)
+    while (!esi_signals_take(self, self->budget > 0 ? self->budget : 1) && !esi_process_is_doomed(self))
         esi_yield(self);
-    if (self->is_doomed)
+    if (esi_process_is_doomed(self))
         esi_end_now(self);
     if (!before && !self->mailbox.count && !self->suspend_count)
         esi_switch_out(self, ESI_REQUEST_HIBERNATE);

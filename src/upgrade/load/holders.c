@@ -16,6 +16,7 @@
 #include "port/blocking.h"
 #include "proc/fault/error_trace.h"
 #include "proc/node/hooks.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/stranded.h"

@@ -8,6 +8,7 @@
 #include "behaviour/gen.h"
 #include "platform/clock.h"
 #include "proc/node/hooks.h"
+#include "proc/process/end_state.h"
 #include "proc/process/memory.h"
 #include "proc/schedule/current.h"
 #include "proc/schedule/schedule.h"
@@ -100,7 +101,8 @@ static bool names_delays_start(const struct esi_process *self)
 /* A step of the plan may be waiting for the process itself. */
 static bool names_may_wait(const struct esi_process *self)
 {
-    if (!is_awaiting || target != esi_version_current || self->is_ending || process_supervises(self))
+    if (!is_awaiting || target != esi_version_current || esi_process_is_ending(self) ||
+        process_supervises(self))
         return false;
     if (has_started_all && !has_isolation_failed)
         return false;
@@ -139,7 +141,7 @@ static uint64_t names_decide(struct esi_process *self, const struct esi_version 
     if (is_isolating && version == esi_version_candidate && names_is_old(found) &&
         version != esi_version_current) {
         has_isolation_failed = true;
-        if (self->is_ending)
+        if (esi_process_is_ending(self))
             return 0;
         esi_process_doom(self, es_lend(ES_TUPLE(es_am_shutdown, started_too_early)));
         esi_end_now(self);

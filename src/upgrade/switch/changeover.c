@@ -20,6 +20,7 @@
 #include "upgrade/release/client_output.h"
 #include "platform/clock.h"
 #include "proc/call/call.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/schedule.h"
 
 enum {

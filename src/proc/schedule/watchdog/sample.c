@@ -10,6 +10,8 @@
 #include "proc/affinity/affinity.h"
 #include "proc/fault/place.h"
 #include "proc/node/node.h"
+#include "proc/process/end_state.h"
+#include "proc/schedule/deferred_kill.h"
 #include "proc/schedule/hibernate.h"
 #include "proc/schedule/scheduler.h"
 #include "proc/schedule/watchdog/states.h"
@@ -32,10 +34,10 @@ static void sample_take(struct esi_watch_subject *subject, uint32_t slice)
         .has_residents_waiting = PEEK(w->pinned_count) != 0,
         .has_told_place = PEEK(w->interrupted_at) != 0,
         .is_asked_if_alive = (flags & ESI_FLAG_ASKED) != 0,
-        .has_exit_signal = (flags & ESI_FLAG_EXIT_SENT) != 0,
-        .is_finishing = PEEK(w->killed_slice) == slice,
-        .is_kill_deferred = PEEK(w->deferred_slice) == slice,
-        .is_kill_overdue = PEEK(w->overdue_slice) == slice,
+        .has_exit_signal = was_seen && esi_process_has_exit_signal(subject->process),
+        .is_finishing = esi_kill_has_failed_call_in(w, slice),
+        .is_kill_deferred = esi_kill_is_deferred_in(w, slice),
+        .is_kill_overdue = esi_kill_is_overdue_in(w, slice),
         .has_scheduler = scheduler != NULL,
     };
     if (!scheduler || !subject->process)
