@@ -317,6 +317,30 @@ class Certificates(InFolder):
             self.assertEqual((self.folder / there).read_text(), 'kept')
             (self.folder / there).unlink()
 
+    def put_authority(self, days: int) -> None:
+        self.engset(0, 'certs', '--folder', '.', 'a@b')
+        os_process.run('openssl', 'x509', '-in', 'ca.pem', '-key', 'ca.key', '-days', str(days), '-out', 'ca.pem', cwd=self.folder)
+
+    def test_an_expired_authority_signs_nothing(self) -> None:
+        self.put_authority(-1)
+        before = {name: (self.folder / name).read_bytes() for name in self.files()}
+        out, err = self.engset(1, 'certs', '--folder', '.', 'a@b')
+        self.assertEqual(out, '')
+        self.assertRegex(err, r'^error: the authority ./ca.pem expired at 2\d{3}-\d\d-\d\d \d\d:\d\d UTC.*new authority with --folder')
+        self.assertEqual({name: (self.folder / name).read_bytes() for name in self.files()}, before)
+
+    def test_an_authority_that_expires_first_signs_with_a_warning(self) -> None:
+        self.put_authority(10)
+        self.assertEqual(self.engset(0, 'certs', '--folder', '.', '--days', '9', 'a@b'), ('./a@b.pem\n', ''))
+        out, err = self.engset(0, 'certs', '--folder', '.', '--days', '11', 'a@b')
+        self.assertEqual(out, './a@b.pem\n')
+        self.assertRegex(err, '^warning: the authority ./ca.pem expires at .*new authority with --folder')
+        self.assertEqual(self.days_of(self.shown('a@b.pem')), 11)
+
+    def test_a_new_authority_outlasts_its_certificates(self) -> None:
+        self.assertEqual(self.engset(0, 'certs', '--days', '7300', 'a@b')[1], '')
+        self.assertGreater(self.days_of(self.shown('certs/ca.pem')), 7300)
+
     def test_a_node_and_a_command_join_with_the_files_of_their_names(self) -> None:
         self.engset(0, 'certs', 'app@127.0.0.1', 'me@127.0.0.1')
         put_version(self.folder / 'app/1', MODULE)
