@@ -4,6 +4,7 @@
 #define LISTENER_TLS_TRANSPORT_H
 
 #include <engset/tls.h>
+#include "base/certificate_times.h"
 
 /* Reads the socket. Returns as es_read(); ES_EEXIST: there are no data now. */
 typedef int64_t esi_tls_source(void *context, void *buffer, size_t size);
@@ -19,6 +20,7 @@ struct esi_tls_transport {
     void (*end)(es_tls *tls);                   /* announces that this side sends no more */
     /* Returns what the functions above have made for the socket. Valid until the next call. */
     es_bin (*take_output)(es_tls *tls);
+    struct esi_certificate_times (*read_times)(int64_t context); /* see tls/expiry.h */
 };
 
 #endif

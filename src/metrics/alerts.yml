@@ -61,3 +61,10 @@ groups:
         annotations:
           summary: The service {{ $labels.service }} does not run.
           description: engset services gives the cause.
+      - alert: EngsetCertificateExpires
+        expr: engset_certificate_expiry_timestamp_seconds - time() < 7 * 24 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The certificate of the {{ $labels.kind }} {{ $labels.name }} expires within a week.
+          description: engset doctor gives the date. For short-lived certificates, lower the threshold.

@@ -6,6 +6,7 @@
 #include <engset/tls.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "platform/clock.h"
 #include "tls/certificate.h"
 #include "tls/connection.h"
+#include "tls/expiry.h"
 
 ES_ATOMS(go, made, failed);
 
@@ -30,6 +32,9 @@ struct settings {
 /* A call of es_tls_node_join() writes `wanted`. A node that has joined already keeps its `settings`. */
 static struct settings wanted, settings;
 static char own_host[ESI_TLS_HOST];
+
+/* A query may still read `settings` when the node has left and joins again. No other lock is taken under it. */
+static pthread_mutex_t settings_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static es_tls_options settings_options(void)
 {
@@ -233,9 +238,19 @@ static int64_t encrypt(int fd, const char *host, int64_t deadline_ns, es_term *c
     return result < 0 ? es_fail((es_err)result, "%s", detail) : result;
 }
 
+static void settings_step_take(void *unused)
+{
+    (void)unused;
+    pthread_mutex_lock(&settings_lock);
+    settings = wanted;
+    pthread_mutex_unlock(&settings_lock);
+}
+
 static es_err cluster_begin(const char *host)
 {
-    settings = wanted;
+    const es_err error = es_uninterrupted(ESI_TLS_STACK, settings_step_take, NULL);
+    if (error != ES_OK)
+        return error;
     (void)snprintf(own_host, sizeof own_host, "%s", host); /* a node's name is not longer */
     const es_tls_options options = settings_options();
     return esi_tls_certificate_check_files(&options, own_host);
@@ -249,6 +264,16 @@ static void cluster_check_files(void)
         return;
     (void)snprintf(detail, sizeof detail, "%s", es_last_detail());
     es_log(ES_LOG_ERROR, "tls: this node could not join again with its files: %s", detail);
+}
+
+static struct esi_certificate_times cluster_read_times(void)
+{
+    char certificate_file[PATH], ca_file[PATH];
+    pthread_mutex_lock(&settings_lock);
+    memcpy(certificate_file, settings.certificate_file, PATH);
+    memcpy(ca_file, settings.ca_file, PATH);
+    pthread_mutex_unlock(&settings_lock);
+    return esi_tls_times_of_files(certificate_file, ca_file);
 }
 
 /* False: the text is too long. */
@@ -272,7 +297,8 @@ es_err es_tls_node_join(const char *name, const es_join_options *options, const 
     static const struct esi_encryption hooks = {.begin = cluster_begin,
                                                 .check_files = cluster_check_files,
                                                 .encrypt = encrypt,
-                                                .check_host = esi_tls_certificate_check_host};
+                                                .check_host = esi_tls_certificate_check_host,
+                                                .read_times = cluster_read_times};
     if (!tls || !tls->certificate_file || !tls->ca_file)
         return cluster_refuse(".certificate_file and .ca_file are needed: `engset certs` makes them");
     if (!keep_text(wanted.ca_file, tls->ca_file) ||

@@ -2,6 +2,7 @@
 #include "listener/tls_transport.h"
 #include "tls/connection.h"
 #include "tls/context.h"
+#include "tls/expiry.h"
 
 static int64_t transport_decrypt(es_tls *tls, void *buffer, size_t size, esi_tls_source *source,
                                  void *context)
@@ -60,6 +61,7 @@ const struct esi_tls_transport *es_tls_transport(void)
                                                        .has_input = transport_has_input,
                                                        .encrypt = transport_encrypt,
                                                        .end = transport_end,
-                                                       .take_output = transport_take_output};
+                                                       .take_output = transport_take_output,
+                                                       .read_times = esi_tls_times_of_context};
     return &transport;
 }

@@ -13,6 +13,7 @@ import runner
 
 HERE = pathlib.Path(__file__).resolve().parent
 RULES = HERE.parents[1] / 'src/metrics/alerts.yml'
+DAY_S = 86400  # the clock of promtool begins at 0
 NOTE = r'note="\"\\__漢"'
 
 
@@ -69,10 +70,12 @@ class Promtool(Shop):
 
     def test_each_alert_fires_for_a_troubled_node_and_not_for_a_healthy_one(self):
         os_process.run('promtool', 'check', 'rules', RULES)
-        healthy = {name: f'{value:.0f}+0x30' for name, value in self.values().items() if '{' not in name} | {'engset_service_running': '1+0x30'}
+        healthy = {name: f'{value:.0f}+0x30' for name, value in self.values().items() if '{' not in name}
+        healthy |= {'engset_service_running': '1+0x30', 'engset_certificate_expiry_timestamp_seconds': f'{8 * DAY_S}+0x30'}
         self.assertLessEqual(set(re.findall(r'engset_\w+', RULES.read_text())), set(healthy))
         troubled = healthy | {name: '0+100000x30' for name in healthy if name.endswith(('_total', '_messages'))}
-        troubled |= {'engset_atoms': healthy['engset_atoms_max'], 'engset_service_running': '0+0x30'}
+        troubled |= {'engset_atoms': healthy['engset_atoms_max'], 'engset_service_running': '0+0x30',
+                     'engset_certificate_expiry_timestamp_seconds': f'{6 * DAY_S}+0x30'}
         tests = [{'interval': '1m', 'input_series': [{'series': name, 'values': values} for name, values in series.items()],
                   'promql_expr_test': [{'expr': 'count(ALERTS{alertstate="firing"}) or vector(0)', 'eval_time': '25m',
                                         'exp_samples': [{'labels': '{}', 'value': count}]}]}

@@ -241,7 +241,8 @@ class Metrics(Case):
         self.assertEqual([metric['name'] for metric in self.json('metrics')['metrics']], list(values))
         described = (ROOT / 'docs/reference/observe.md').read_text().partition('## Metrics')[2].partition('### Metrics of services')[0]
         of_limits = {'engset_cgroup_memory_bytes', 'engset_cgroup_memory_max_bytes', 'engset_cpu_quota_cores'}  # test_confined.py
-        self.assertEqual(set(re.findall(r'`(engset_\w+)', described)), set(values) | of_limits)
+        of_tls = {'engset_certificate_expiry_timestamp_seconds'}  # test_expiry.py
+        self.assertEqual(set(re.findall(r'`(engset_\w+)', described)), set(values) | of_limits | of_tls)
 
 
 if __name__ == '__main__':

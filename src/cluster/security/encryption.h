@@ -1,9 +1,10 @@
 /* cluster/security/encryption.h - the hooks by which libengset-tls encrypts the connections of a node.
- * Process only. */
+ * Process only, except for read_times(). */
 #ifndef CLUSTER_SECURITY_ENCRYPTION_H
 #define CLUSTER_SECURITY_ENCRYPTION_H
 
 #include <engset/term.h>
+#include "base/certificate_times.h"
 
 struct esi_encryption {
     /* The node joins as one of `host`. An error, with its text, ends the join. */
@@ -19,6 +20,9 @@ struct esi_encryption {
 
     /* ES_EAUTH, with its text: `certificate` is not for `host`. */
     es_err (*check_host)(es_term certificate, const char *host);
+
+    /* Reads the node's files. All zero: it cannot. Blocks. Call from: a thread outside the runtime. */
+    struct esi_certificate_times (*read_times)(void);
 };
 
 #endif

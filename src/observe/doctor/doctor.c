@@ -16,6 +16,7 @@
 #include "observe/doctor/crash_leaks.h"
 #include "observe/doctor/crash_loops.h"
 #include "observe/doctor/dedicated_threads.h"
+#include "observe/doctor/expiring.h"
 #include "observe/doctor/growth/growth.h"
 #include "observe/doctor/held_thread.h"
 #include "observe/doctor/kinds.h"
@@ -342,6 +343,7 @@ static void doctor_report(struct esi_finding *finding, struct esi_sampling *samp
     esi_doctor_report_limits(finding);
     esi_doctor_report_dedicated_threads(finding);
     esi_doctor_report_services(finding);
+    esi_doctor_report_certificates(finding);
     esi_doctor_report_pending_restarts(finding);
     esi_doctor_report_release_notes(finding);
     esi_doctor_report_crash_leaks(finding);

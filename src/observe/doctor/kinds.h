@@ -9,7 +9,7 @@
  * others those of a folder. */
 #define ESI_KINDS_OF_DOCTOR                                                                     \
     "deadlock lock blocked blocking spinning mailbox memory stranded crash_loop limit service " \
-    "pending_restart trial release database slow_query route crash_leak"
+    "pending_restart trial release database slow_query route crash_leak certificate"
 #define ESI_KINDS_OF_WAITING "bottleneck backlog no_reply pool init backoff peer timeouts overload errors"
 #define ESI_KINDS_OF_GROWTH  "timers monitors table processes descriptors atoms threads malloc"
 

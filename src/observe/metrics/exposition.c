@@ -1,5 +1,5 @@
 /* exposition.c - names the figures of a node, and writes them. No label of the runtime names a process or a
- * peer, so the number of its series depends only on the number of services, and of sources of leaks. */
+ * peer, so the number of its series depends only on the number of services, of certificates, and of sources of leaks. */
 #include "observe/metrics/exposition.h"
 
 #include <locale.h>
@@ -169,6 +169,19 @@ static void leaks_write(struct writer *w, struct esi_etf_reader reply)
     }
 }
 
+static void certificates_write(struct writer *w, struct esi_etf_reader reply)
+{
+    struct esi_reply_items certificates = esi_reply_items(esi_reply_field(reply, "certificates"));
+    if (certificates.left > 0)
+        runtime_begin(w, "certificate_expiry_timestamp_seconds",
+                      "Unix time at which the certificate, or one of its issuers, expires.");
+    for (struct esi_etf_reader certificate; esi_reply_next(&certificates, &certificate);) {
+        label_add(w, "kind", esi_reply_field(certificate, "kind"));
+        label_add(w, "name", esi_reply_field(certificate, "name"));
+        runtime_sample(w, value_number(esi_reply_field(certificate, "expires_s")));
+    }
+}
+
 static void overview_write(struct writer *w, struct esi_etf_reader reply)
 {
     runtime_begin(w, "node_info", "The node, its program and the version of Engset.");
@@ -178,6 +191,7 @@ static void overview_write(struct writer *w, struct esi_etf_reader reply)
     runtime_sample(w, 1);
     figures_write(w, figures, reply);
     leaks_write(w, reply);
+    certificates_write(w, reply);
     runtime_begin(w, "memory_bytes", "Memory by kind.");
     struct esi_reply_items memory = esi_reply_items(esi_reply_field(reply, "memory"));
     for (struct esi_etf_reader kind, bytes;

@@ -9,6 +9,7 @@
 #include "inspect/proc_files.h"
 #include "link/timer.h"
 #include "listener/listener.h"
+#include "observe/certificates.h"
 #include "observe/descriptors.h"
 #include "observe/queries.h"
 #include "observe/query/optional.h"
@@ -104,6 +105,15 @@ static void overview_put_leaks(struct esi_query *q)
     esi_put_end(q);
 }
 
+static void overview_put_certificate(void *q, const char *listener, struct esi_certificate_times times)
+{
+    esi_put_object(q, NULL);
+    esi_put_text(q, "kind", listener ? "listener" : "cluster");
+    esi_put_text(q, "name", listener ? listener : "");
+    esi_put_int(q, "expires_s", esi_validity_earlier(times.own, times.issuer).end_s);
+    esi_put_end(q);
+}
+
 void esi_answer_overview(struct esi_query *q)
 {
     es_node_info info;
@@ -147,4 +157,7 @@ void esi_answer_overview(struct esi_query *q)
     overview_put_memory(q, info.processes);
     overview_put_leaks(q);
     esi_outside_leave();
+    esi_put_list(q, "certificates");
+    esi_certificates_visit(overview_put_certificate, q);
+    esi_put_end(q);
 }
