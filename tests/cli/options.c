@@ -48,13 +48,11 @@ TEST(test_each_verb_has_its_node_and_its_version)
     }
 }
 
-TEST(test_a_command_has_a_name_of_its_own_on_the_host_of_its_node)
+TEST(test_a_command_gets_a_name_only_from_its_option)
 {
-    char name[64];
-    snprintf(name, sizeof name, "engset_%d@localhost", (int)getpid());
     read_line("status a@localhost");
     assert_string_equal(given.command.node, "a@localhost");
-    assert_string_equal(given.name, name);
+    assert_string_equal(given.name, "");
     read_line("status --name me a@localhost");
     assert_string_equal(given.name, "me@127.0.0.1");
 }

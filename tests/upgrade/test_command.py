@@ -41,7 +41,7 @@ class Commands(Node):
         self.engset('upgrade', 'app', '3')
         self.soon(lambda: 'version 3 is refused, and 2 runs again' in self.log())
         self.assertRegex(self.engset('status', 'app'), r'3 +refused: .*crash')
-        self.assertRegex(self.log(), r'engset_\d+@127.0.0.1 asks for: upgrade 3')
+        self.assertRegex(self.log(), r'engset_command_\d+@127.0.0.1 asks for: upgrade 3')
         self.assertIn('asks for: upgrade 2 --dry-run\n', self.log())
         self.assertIn('counter_call', self.log())
         self.assertNotIn('invalid', self.log())

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 #include "cli/syntax.h"
 #include "cli/verb.h"
 #include "upgrade/command/request.h"
@@ -143,7 +142,7 @@ static void canary_read(const struct esi_option *option, const char *text, void 
 /* The dependent options need a canary. The application reads the options of settings. */
 static const struct esi_option options[] = {
     {"--name", "NAME", ESI_ALL, name_read, AT(name),
-     .help = "the name of this node (run: FOLDER's name; otherwise engset_PID)"},
+     .help = "the name of this node (run: FOLDER's name; otherwise engset_command_N)"},
     {"--cookie-file", "FILE", ESI_ALL, esi_read_text, AT(join.cookie_file),
      .help = "the cluster's cookie (~/.erlang.cookie)", .is_common = true},
     {"--certs", "FOLDER", ESI_ALL, esi_read_text, AT(certs),
@@ -251,14 +250,10 @@ static const struct esi_option options[] = {
 static const struct esi_syntax subcommands[] = {ESI_SUBCOMMANDS(ESI_NO_ROW, SYNTAX)};
 static const es_release_verb commands[] = {ESI_SUBCOMMANDS(ESI_NO_ROW, COMMAND)};
 
-/* A release is named after its folder, and a command runs on the host of its node. */
+/* A release is named after its folder. */
 static void choose_name(struct esi_command_line *w)
 {
     char path[PATH_MAX], name[ESI_NODE_TEXT];
-    if (!w->is_run) {
-        snprintf(w->name, sizeof w->name, "engset_%d%.200s", (int)getpid(), strchr(w->node, '@'));
-        return;
-    }
     const char *last = realpath(w->release.folder, path) ? strrchr(path, '/') + 1 : "";
     snprintf(name, sizeof name, "%.200s", *last ? last : "release");
     for (char *c = name; *c; c++)
@@ -299,8 +294,6 @@ void esi_command_line_read(int argc, char **argv, struct esi_command_line *w)
         static char peer[ESI_NODE_TEXT];
         w->admitted = whole_name(operands[1], peer);
     }
-    /* A command without --name has the host of its node, so that node's certificate is valid for it. */
-    w->certified = *w->name || w->is_run ? w->name : w->node;
-    if (!*w->name)
+    if (w->is_run && !*w->name)
         choose_name(w);
 }

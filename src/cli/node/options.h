@@ -18,8 +18,8 @@ struct esi_command_line {
     es_release_command command; /* of the others */
     es_join_options join;
     const char *certs;
-    const char *certified;                         /* the node whose files in `certs` are used */
-    char name[ESI_NODE_TEXT], node[ESI_NODE_TEXT]; /* of this node, and of the other one */
+    char name[ESI_NODE_TEXT]; /* of this node; "": a command without --name */
+    char node[ESI_NODE_TEXT]; /* of the other one */
     const char *operators[ESI_LIST_MAX + 1];
     const char *peers[ESI_LIST_MAX + 1];
     int steps[ESI_LIST_MAX + 1];

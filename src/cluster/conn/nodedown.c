@@ -8,7 +8,7 @@
 #include <engset/process.h>
 #include "cluster/conn/connection_table.h"
 #include "cluster/conn/reader.h"
-#include "cluster/node/watcher_name.h"
+#include "cluster/node/command_name.h"
 #include "cluster/signal/link_table.h"
 
 void esi_nodedown(es_atom node, es_pid reader)

@@ -3,6 +3,7 @@
 #include "../signal_capture.h"
 #include "cluster/rpc/export.h"
 #include "cluster/security/atom_quota.h"
+#include "term/atom.h"
 
 ES_ATOMS(engset, admit_node, not_refused);
 
@@ -175,6 +176,47 @@ SHORT_STORY(the_log_warns_before_the_quota_of_all_is_spent_and_an_operator_gets_
         ES_TUPLE(pid_there(), ES_TUPLE(es_am_call, engset, admit_node, ES_LIST(other_name), es_am_user)));
     EXPECT(reads_payload(fd, ES_TUPLE(es_am_rex, es_am_ok)) && esi_atom_quota_left(other_name) > 0);
     es_admit_node(absent_name);
+}
+
+SHORT_STORY(a_command_gets_in_after_an_earlier_one_with_its_name_has_spent_the_quota)
+{
+    const es_atom names[] = {atom_of("engset_command_7@127.0.0.1"), atom_of("engset_watcher_7@127.0.0.1")};
+    join();
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        esi_atom_quota_use(names[i], ESI_ATOMS_PER_NODE);
+        EXPECT(!is_closed_within(connect_as(names[i], 0), 100));
+        EXPECT(esi_atom_quota_left(names[i]) == 0);
+        es_admit_node(names[i]);
+    }
+}
+
+static bool is_admitted(const char *prefix, int number)
+{
+    char name[64];
+    snprintf(name, sizeof name, "%s%d@127.0.0.1", prefix, number);
+    const int fd = meet_with(name, "secret", PLAIN_FLAGS);
+    EXPECT(fd >= 0);
+    const bool is_closed = is_closed_within(fd, 100);
+    es_close(fd);
+    return !is_closed;
+}
+
+SHORT_STORY(old_commands_leave_the_end_of_the_atom_table_to_others)
+{
+    static int pid = 1000; /* the atoms outlast a world */
+    const int first = pid;
+    join();
+    const uint32_t reserve = esi_atom_count() / 99;
+    EXPECT(reserve >= 3);
+    esi_atom_set_limit(esi_atom_count() + reserve + 3);
+    while (pid < first + 10 && is_admitted("engset_", pid))
+        pid++;
+    EXPECT(times_logged("use a later command, or give --name") == 1);
+    EXPECT(pid >= first + 2);
+    EXPECT(is_admitted("engset_", first));
+    EXPECT(is_admitted("engset_command_", pid));
+    EXPECT(is_admitted("member_", pid));
+    esi_atom_set_limit(ESI_ATOM_LIMIT_DEFAULT);
 }
 
 int main(void)

@@ -1,21 +1,19 @@
-/* local_node.c - starts the command's node, and chooses its name. */
+/* local_node.c - starts the command's node. */
 #include "cli/observe/transport/local_node.h"
 
 #include <engset.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 #include "cli/node/join.h"
+#include "cli/node/numbered_name.h"
 #include "cli/observe/transport/codec.h"
-#include "cluster/node/watcher_name.h"
-#include "observe/attach/protocol.h"
+#include "cluster/node/command_name.h"
 
-enum { NAME_BYTES = 256, FIRST_NUMBERS = 64, NUMBERS = 1024, LEAVE_MS = 1000 };
+enum { NAME_BYTES = 256, LEAVE_MS = 1000 };
 
-static pthread_mutex_t node_lock = PTHREAD_MUTEX_INITIALIZER; /* guards the next two */
+static pthread_mutex_t node_lock = PTHREAD_MUTEX_INITIALIZER; /* guards `references`, and the name */
 static int references;
-static int number_socket = -1;
 
 static pthread_mutex_t warning_lock = PTHREAD_MUTEX_INITIALIZER;
 static char warning[400];
@@ -44,26 +42,6 @@ static bool name_complete(const char *name, char out[NAME_BYTES])
     return snprintf(out, NAME_BYTES, "%s%s", name, strchr(name, '@') ? "" : "@127.0.0.1") < NAME_BYTES;
 }
 
-static void number_release(void)
-{
-    if (number_socket >= 0)
-        close(number_socket);
-    number_socket = -1;
-}
-
-/* A cluster may have no port mapper to keep names unique, so a bound address reserves the number. */
-static bool number_reserve(int number)
-{
-    char name[NAME_BYTES];
-    struct sockaddr_un address;
-    number_release();
-    (void)snprintf(name, sizeof name, "engset-name-%d", number);
-    const socklen_t size = esi_attach_address(name, &address);
-    number_socket = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    return number_socket < 0 || bind(number_socket, (struct sockaddr *)&address, size) == 0;
-}
-
-/* Each name stays an atom in the target, so commands use few names. */
 static es_err local_node_join(const struct esi_target_options *o, const char *target)
 {
     char name[NAME_BYTES];
@@ -76,21 +54,14 @@ static es_err local_node_join(const struct esi_target_options *o, const char *ta
     if (o->name)
         return name_complete(o->name, name) ? esi_command_join(name, &join, o->certs, name)
                                             : es_fail(ES_EINVAL, "--name is too long");
-    for (int number = getpid() % FIRST_NUMBERS; number < NUMBERS; number++) {
-        (void)snprintf(name, sizeof name, ESI_WATCHER_NAME "%d%.200s", number, strchr(target, '@'));
-        const es_err error =
-            number_reserve(number) ? esi_command_join(name, &join, o->certs, target) : ES_ETAKEN;
-        if (error != ES_ETAKEN)
-            return error;
-    }
-    return es_fail(ES_ETAKEN, "all names for a watcher are taken: give --name");
+    return esi_numbered_name_join(ESI_WATCHER_NAME, target, &join, o->certs);
 }
 
 static void local_node_stop(void)
 {
     es_node_leave(LEAVE_MS);
     (void)!es_node_stop(LEAVE_MS); /* it stops also after a timeout */
-    number_release();
+    esi_numbered_name_release();
 }
 
 static bool local_node_start(const struct esi_target_options *options, const char *target,
