@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 #include "base/log.h"
+#include "expect.h"
 #include "port/socket.h"
 #include "streams.h"
 
@@ -41,8 +42,17 @@ static bool fails_now(enum call call)
     return true;
 }
 
+/* The next recv() is preempted after Linux has found the queue empty. It continues when the peer has closed the
+ * socket, and then reports the end. */
+static _Atomic(bool) misses_last_message;
+
 ssize_t recv(int fd, void *buffer, size_t size, int flags)
 {
+    if (atomic_exchange(&misses_last_message, false)) {
+        while (syscall(SYS_ppoll, &(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1L, NULL, NULL, 0L) != 1) {
+        }
+        return 0;
+    }
     return fails_now(RECV) ? -1 : syscall(SYS_recvfrom, fd, buffer, size, flags, NULL, NULL);
 }
 
@@ -437,6 +447,51 @@ TEST(test_a_thread_that_is_no_process_is_refused_by_each_call)
                                es_file_write_all("", es_bytes("", 0))};
     for (size_t i = 0; i < COUNT_OF(results); i++)
         assert_int_equal(results[i], ES_ENOPROC);
+}
+
+/* ---------------------------------------------------------------- child programs */
+
+static const char *const exits_with_3[] = {"-c", "read line; exit 3", NULL};
+
+REAL_STORY(a_child_starts_although_its_line_reports_the_end_too_early, 1, "")
+{
+    es_child child;
+    int status = -1;
+    misses_last_message = true;
+    EXPECT_INT(es_child_start(&(es_child_options){.program = "true"}, &child), ES_OK);
+    EXPECT_INT(es_child_wait(child, ES_INFINITY, &status), ES_OK);
+    EXPECT_INT(status, 0);
+}
+
+/* Returns a child that is about to exit with status 3. */
+static es_child child_with_early_end(bool wants_message)
+{
+    const es_child_options options = {
+        .program = "sh", .arguments = exits_with_3, .input = ES_CHILD_PIPE, .exit_message = wants_message};
+    es_child child;
+    es_must(es_child_start(&options, &child));
+    misses_last_message = true;
+    es_close(child.input);
+    return child;
+}
+
+REAL_STORY(a_wait_gets_the_status_although_the_line_reports_the_end_too_early, 1, "")
+{
+    int status = -1;
+    EXPECT_INT(es_child_wait(child_with_early_end(false), ES_INFINITY, &status), ES_OK);
+    EXPECT_INT(status, 3);
+    EXPECT(!misses_last_message);
+}
+
+REAL_STORY(a_message_has_the_status_although_the_line_reports_the_end_too_early, 1, "")
+{
+    int status = -1;
+    const es_child child = child_with_early_end(true);
+    es_receive
+        es_case(ES_TUPLE(es_am_child_exit, child.ref, &status)) {
+        }
+    EXPECT_INT(status, 3);
+    EXPECT(!misses_last_message);
 }
 
 int main(void)
