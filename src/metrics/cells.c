@@ -71,6 +71,15 @@ double esi_cell_sum(uint32_t cell)
     return sum;
 }
 
+void esi_cell_clear(uint32_t cell)
+{
+    esi_assert(cell < ESI_CELLS);
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    for (struct array *array = arrays; array; array = array->next)
+        atomic_store_explicit(&array->cells[cell], 0, memory_order_relaxed);
+    esi_uninterrupted_unlock(&lock, before);
+}
+
 /* Another thread may have held the lock at the fork. */
 static void cells_reset_lock(void)
 {

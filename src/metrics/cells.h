@@ -39,4 +39,7 @@ static inline void esi_cell_add(uint32_t cell, double amount)
 /* Any thread. */
 double esi_cell_sum(uint32_t cell);
 
+/* Sets the sum to 0. Any thread. The caller's lock orders this with all additions to that cell, which keeps I1. */
+void esi_cell_clear(uint32_t cell);
+
 #endif

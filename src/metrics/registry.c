@@ -13,10 +13,11 @@ enum { BUCKET_BITS = 14 };
 
 struct key {
     uint32_t bucket, size;
-    char bytes[ESI_METRIC_LABELS_MAX * (ESI_METRIC_TEXT_MAX + 1)];
+    char bytes[ESI_SERIES_KEY_BYTES];
 };
 
-/* Guards the changes of the following, and of the families. Only malloc's lock is taken under it. */
+/* Guards the changes of the following, and of the families. Only the locks of malloc and of cells.c are taken
+ * under it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 _Atomic(struct esi_family *) esi_families;
 _Atomic(uint32_t) esi_series_count;
@@ -50,13 +51,16 @@ static struct esi_series *series_find(const struct esi_family *family, const str
     return NULL;
 }
 
-static struct esi_series *series_add(struct esi_family *family, const struct key *key)
+static struct esi_series *series_add(struct esi_family *family, const struct key *key, bool is_reusable)
 {
-    struct esi_series *series = malloc(sizeof *series + key->size);
+    struct esi_series *series = malloc(sizeof *series + (is_reusable ? sizeof key->bytes : key->size));
     if (!series)
         return NULL;
-    *series = (struct esi_series){
-        .family = family, .next_in_bucket = buckets[key->bucket], .cell = next_cell, .key_size = key->size};
+    *series = (struct esi_series){.family = family,
+                                  .next_in_bucket = buckets[key->bucket],
+                                  .cell = next_cell,
+                                  .key_size = key->size,
+                                  .is_reusable = is_reusable};
     memcpy(series->key, key->bytes, key->size);
     next_cell += declaration_width(&family->declared);
     esi_assert(next_cell <= ESI_CELLS);
@@ -65,7 +69,8 @@ static struct esi_series *series_add(struct esi_family *family, const struct key
     else
         family->first = series;
     family->last = series;
-    buckets[key->bucket] = series;
+    if (!is_reusable)
+        buckets[key->bucket] = series;
     return series;
 }
 
@@ -78,21 +83,20 @@ static struct esi_series *series_get_fallback(struct esi_family *family)
         values[i] = "(overflow)";
     key_init(&key, family, values);
     struct esi_series *series = series_find(family, &key);
-    family->fallback = series ? series : series_add(family, &key);
+    family->fallback = series ? series : series_add(family, &key, false);
     return family->fallback;
 }
 
-static struct esi_series *series_get_locked(struct esi_family *family, const struct key *key)
+/* Adds a series; beyond a limit, returns the fallback. */
+static struct esi_series *series_add_if_fits(struct esi_family *family, const struct key *key,
+                                             bool is_reusable)
 {
-    struct esi_series *series = series_find(family, key);
-    if (series)
-        return series;
     const uint32_t width = declaration_width(&family->declared);
     const bool fits =
         family->series_count + width <= ESI_FAMILY_SERIES_MAX && esi_series_count + width <= ESI_SERIES_MAX;
     if (!fits || family->declared.label_count == 0)
         return series_get_fallback(family);
-    series = series_add(family, key);
+    struct esi_series *series = series_add(family, key, is_reusable);
     if (series) {
         family->series_count += width;
         esi_series_count += width;
@@ -109,9 +113,41 @@ struct esi_series *esi_series_get(struct esi_family *family, const char *const *
     if (series || fallback)
         return series ? series : fallback;
     const uint32_t before = esi_uninterrupted_lock(&lock);
-    series = series_get_locked(family, &key);
+    series = series_find(family, &key);
+    if (!series)
+        series = series_add_if_fits(family, &key, false);
     esi_uninterrupted_unlock(&lock, before);
     return series;
+}
+
+static void series_restart(struct esi_series *series, const struct key *key)
+{
+    for (uint32_t i = 0; i < declaration_width(&series->family->declared); i++)
+        esi_cell_clear(series->cell + i);
+    series->key_size = key->size;
+    memcpy(series->key, key->bytes, key->size);
+}
+
+struct esi_series *esi_series_reuse(struct esi_family *family, struct esi_series *old,
+                                    const char *const *values)
+{
+    struct esi_series *series = old;
+    struct key key;
+    key_init(&key, family, values);
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    if (series && series->is_reusable)
+        series_restart(series, &key);
+    else
+        series = series_add_if_fits(family, &key, true);
+    esi_uninterrupted_unlock(&lock, before);
+    return series;
+}
+
+void esi_series_copy_key(const struct esi_series *series, char out[static ESI_SERIES_KEY_BYTES])
+{
+    const uint32_t before = esi_uninterrupted_lock(&lock);
+    memcpy(out, series->key, series->key_size);
+    esi_uninterrupted_unlock(&lock, before);
 }
 
 static const char *family_get_locked(const struct esi_declaration *declared, struct esi_family **out)

@@ -1,12 +1,12 @@
 /* metrics/registry.h - the program's metrics and their series. A metric with all its series is a family.
  *
- * All functions, and walks through the lists, may run at the same time in any threads. Only an addition takes a
- * lock.
+ * All functions, and walks through the lists, may run at the same time in any threads. A search takes no lock.
  *
  * I1  Nothing is ever removed or freed.
  * I2  An addition takes effect with the store of a pointer, seq_cst. The plain fields that readers use do not
- *     change afterwards.
- * I3  A family has at most one series for a key. */
+ *     change afterwards, except the key of a reusable series. That is in no bucket, and its key is read and
+ *     written under the lock.
+ * I3  A family has at most one series for a key. The owner of reusable series ensures that for them. */
 #ifndef METRICS_REGISTRY_H
 #define METRICS_REGISTRY_H
 
@@ -14,7 +14,10 @@
 #include <stdint.h>
 #include "metrics/declaration.h"
 
-enum { ESI_FAMILY_SERIES_MAX = 5000 };
+enum {
+    ESI_FAMILY_SERIES_MAX = 5000,
+    ESI_SERIES_KEY_BYTES = ESI_METRIC_LABELS_MAX * (ESI_METRIC_TEXT_MAX + 1)
+};
 
 struct esi_series {
     char before_gauge[56];
@@ -25,6 +28,7 @@ struct esi_series {
     struct esi_series *next_in_bucket;
     uint32_t cell; /* a histogram has several: the sum, and then each bucket, with that for +Inf */
     uint32_t key_size;
+    bool is_reusable;
     char key[]; /* the values of the labels, each with its NUL */
 };
 
@@ -50,5 +54,16 @@ const char *esi_family_get(const struct esi_metric *metric, struct esi_family **
 
 /* Finds or adds the series; beyond a limit, the fallback. NULL: no memory. */
 struct esi_series *esi_series_get(struct esi_family *family, const char *const *values);
+
+/* As esi_metric_reuse(). NULL: no memory. */
+struct esi_series *esi_series_reuse(struct esi_family *family, struct esi_series *old,
+                                    const char *const *values);
+
+void esi_series_copy_key(const struct esi_series *series, char out[static ESI_SERIES_KEY_BYTES]);
+
+/* As esi_metric_series(), for a counter or histogram whose label values follow each other without end. `old` is NULL
+ * or an earlier result, which nothing updates meanwhile. That series gets the new values, and starts again at 0. The
+ * lookup of labels does not find it. */
+void *esi_metric_reuse(struct esi_metric *metric, void *old, const char *const *values);
 
 #endif

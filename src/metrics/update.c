@@ -49,12 +49,9 @@ static void family_note_overflow(struct esi_family *family)
                 family->declared.name, ESI_FAMILY_SERIES_MAX, ESI_SERIES_MAX);
 }
 
-static __attribute__((noinline)) struct esi_series *
-metric_search(struct esi_metric *metric, struct esi_family *family, const char *const *values)
+/* Counts a search that has not found a series of its own. Returns the series to update. */
+static inline struct esi_series *series_check(struct esi_family *family, struct esi_series *series)
 {
-    if (!family)
-        family = metric_resolve(metric);
-    struct esi_series *series = family == &refused_family ? NULL : esi_series_get(family, values);
     if (!series) {
         cell_count(ESI_CELL_DROPPED);
         return &refused_series;
@@ -64,11 +61,27 @@ metric_search(struct esi_metric *metric, struct esi_family *family, const char *
     return series;
 }
 
+static __attribute__((noinline)) struct esi_series *
+metric_search(struct esi_metric *metric, struct esi_family *family, const char *const *values)
+{
+    if (!family)
+        family = metric_resolve(metric);
+    struct esi_series *series = family == &refused_family ? NULL : esi_series_get(family, values);
+    return series_check(family, series);
+}
+
 void *esi_metric_series(struct esi_metric *metric, const char *const *values)
 {
     struct esi_family *family = __atomic_load_n(&metric->family, __ATOMIC_SEQ_CST);
     struct esi_series *only = family && family->declared.label_count == 0 ? family->fallback : NULL;
     return only ? only : metric_search(metric, family, values);
+}
+
+void *esi_metric_reuse(struct esi_metric *metric, void *old, const char *const *values)
+{
+    struct esi_family *family = metric_resolve(metric);
+    struct esi_series *series = family == &refused_family ? NULL : esi_series_reuse(family, old, values);
+    return series_check(family, series);
 }
 
 void es_counter_add(es_counter *counter, double amount)

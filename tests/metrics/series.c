@@ -6,6 +6,7 @@
 #include "metrics/cells.h"
 #include "metrics/registry.h"
 #include "rounds.h"
+#include "upgrade/canary/series.h"
 
 ES_ATOMS(started);
 
@@ -204,6 +205,42 @@ REAL_STORY(a_scheduler_is_busy_while_it_computes_and_not_while_it_sleeps, 1, "")
     }
 }
 
+static void canary_count(int version)
+{
+    char name[ESI_METRIC_TEXT_MAX];
+    snprintf(name, sizeof name, "%d", version);
+    const struct esi_canary_series series = esi_canary_series_get(name);
+    es_counter_add(series.calls[0], 1);
+    es_histogram_observe(series.seconds, 100);
+}
+
+static void scraper_main(void)
+{
+    for (;;)
+        es_free(es_metrics_text());
+}
+
+/* A histogram with one series for each version would overflow at 500. */
+REAL_STORY(canaries_keep_the_series_of_the_last_versions, 1, "")
+{
+    enum { GOOD = 1, FIRST = 2, LAST = 1000, SERIES_OF_VERSION = 14 };
+    const es_pid scraper = es_spawn(scraper_main);
+    canary_count(GOOD);
+    const int64_t before = esi_series_count;
+    for (int version = FIRST; version <= LAST; version++) {
+        canary_count(GOOD);
+        canary_count(version);
+        es_yield();
+    }
+    es_send_exit(scraper, es_am_kill);
+    EXPECT_INT(esi_series_count - before, (ESI_CANARY_VERSIONS_KEPT - 1) * SERIES_OF_VERSION);
+    EXPECT_INT(count_of("canary_calls_total{version=\"1\",outcome=\"ok\"}"), LAST);
+    EXPECT_INT(count_of("canary_calls_total{version=\"997\",outcome=\"ok\"}"), -1);
+    EXPECT_INT(count_of("canary_calls_total{version=\"998\",outcome=\"ok\"}"), 1);
+    EXPECT_INT(count_of("canary_call_seconds_count{version=\"1000\"}"), 1);
+    EXPECT_INT(count_of("canary_call_seconds_sum{version=\"1000\"}"), 100);
+}
+
 /* The last test: it uses up the series. */
 REAL_STORY(beyond_a_limit_new_values_share_a_series, 1, "")
 {
@@ -229,6 +266,9 @@ REAL_STORY(beyond_a_limit_new_values_share_a_series, 1, "")
     all = es_metrics_text();
     EXPECT_INT((int)value_in(all, "engset_metric_series"), ESI_SERIES_MAX);
     EXPECT_INT((int)value_in(all, "wait_seconds_count{queue=\"(overflow)\"}"), 1);
+    void *shared = wait_seconds("later");
+    EXPECT(esi_metric_reuse(&esi_metric_of_wait_seconds, shared, (const char *[]){"reused"}) == shared);
+    EXPECT_INT(count_of("wait_seconds_count{queue=\"(overflow)\"}"), 1);
     struct esi_family *family;
     EXPECT(esi_family_get(&(struct esi_metric){.name = "late"}, &family) != NULL);
 }

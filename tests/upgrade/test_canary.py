@@ -209,6 +209,16 @@ class Tcp(Template, Node):
             self.assertEqual(self.use(self.kept()), '2')
             self.soon(lambda: calls() > before)
 
+    def test_only_the_last_four_versions_have_metrics(self):
+        self.launch()
+        for version in range(2, 7):
+            self.put(version, module_of(self.template, version))
+            command = self.background(ENGSET, 'upgrade', 'app', version, '--canary', *FOR_EVER)
+            self.soon(lambda: f'{{version="{version}"' in self.engset('metrics', 'app'))
+            self.engset('rollback', 'app', version)
+            command.wait(PATIENCE_S)
+        self.assertEqual(set(re.findall(r'(?m)^canary_\w+\{version="(\d)"', self.engset('metrics', 'app'))), set('1456'))
+
     def test_the_canary_ends_instead_of_a_supervisor(self):
         self.launch()
         command = self.begin(10, *FOR_EVER)

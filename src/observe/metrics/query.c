@@ -30,7 +30,9 @@ static void histogram_put(struct esi_query *q, const struct esi_series *series)
 static void series_put(struct esi_query *q, const struct esi_series *series)
 {
     const struct esi_declaration *declared = &series->family->declared;
-    const char *value = series->key;
+    char key[ESI_SERIES_KEY_BYTES];
+    const char *value = key;
+    esi_series_copy_key(series, key);
     esi_put_object(q, NULL);
     esi_put_object(q, "labels");
     for (size_t i = 0; i < declared->label_count; i++) {

@@ -21,6 +21,7 @@
 #include "proc/schedule/active_time.h"
 #include "proc/schedule/schedule.h"
 #include "term/copy.h"
+#include "upgrade/canary/series.h"
 #include "upgrade/command/request.h"
 
 enum { SWEEP_MAX = 1024 };
@@ -46,8 +47,7 @@ struct split {
     struct esi_map work;
     struct esi_list order; /* the oldest work comes first */
     struct esi_tally kinds[ESI_SPLIT_KINDS];
-    es_counter *calls[ESI_SIDES][ESI_TALLY_OUTCOMES];
-    es_histogram *seconds[ESI_SIDES];
+    struct esi_canary_series series[ESI_SIDES];
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -120,9 +120,9 @@ static void split_count(const struct split_work *work, enum esi_split_event outc
 {
     const enum esi_side side = work->client.is_new ? ESI_NEW : ESI_OLD;
     esi_tally_add(&split->kinds[work->kind], &work->client, outcome, time_ns);
-    es_counter_add(split->calls[side][outcome - ESI_SPLIT_OK], 1);
+    es_counter_add(split->series[side].calls[outcome - ESI_SPLIT_OK], 1);
     if (time_ns >= 0)
-        es_histogram_observe(split->seconds[side], (double)time_ns / ESI_NS_PER_S);
+        es_histogram_observe(split->series[side].seconds, (double)time_ns / ESI_NS_PER_S);
 }
 
 static void work_end(struct split_work *work, enum esi_split_event outcome, int64_t time_ns)
@@ -221,26 +221,6 @@ void esi_split_begin_step(int share)
     esi_uninterrupted_unlock(&lock, before);
 }
 
-/* These are declared at their first use, so a node without a canary has neither. */
-static void split_find_series(struct split *s, enum esi_side side, const char *version)
-{
-    static const char *const outcomes[ESI_TALLY_OUTCOMES] = {"ok", "error", "timeout", "crash"};
-    static const double bounds[] = {0.001, 0.005, 0.025, 0.1, 0.25, 1, 2.5};
-    static struct esi_metric calls = {
-        .name = "canary_calls_total",
-        .type = ESI_METRIC_COUNTER,
-        .texts = {"Requests and callbacks of a listener during a canary release.", "version", "outcome"}};
-    static struct esi_metric seconds = {
-        .name = "canary_call_seconds",
-        .type = ESI_METRIC_HISTOGRAM,
-        .bounds = bounds,
-        .bound_count = sizeof bounds / sizeof *bounds,
-        .texts = {"Latency of a listener during a canary release.", "version"}};
-    for (int i = 0; i < ESI_TALLY_OUTCOMES; i++)
-        s->calls[side][i] = esi_metric_series(&calls, (const char *const[]){version, outcomes[i]});
-    s->seconds[side] = esi_metric_series(&seconds, &version);
-}
-
 static void split_init(struct split *s, const struct esi_split_options *options)
 {
     s->next = options->specs[ESI_NEW];
@@ -252,7 +232,7 @@ static void split_init(struct split *s, const struct esi_split_options *options)
     for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++)
         esi_tally_init(&s->kinds[kind]);
     for (enum esi_side side = 0; side < ESI_SIDES; side++)
-        split_find_series(s, side, options->versions[side]);
+        s->series[side] = esi_canary_series_get(options->versions[side]);
 }
 
 /* Takes ownership of the model's `args`. */
