@@ -1,0 +1,257 @@
+/* long_log.c - SQLite's write-ahead log is restarted although readers overlap, and a long reader harms no query. */
+#include <engset.h>
+#include <engset/sql.h>
+#include <sqlite3.h>
+#include <sys/stat.h>
+#include "bounds.h"
+#include "ending.h"
+#include "expect.h"
+#include "remove_all.h"
+#include "sql/checkpointer.h"
+#include "sql/driver.h"
+
+enum { LIMIT_BYTES = 16 << 20, LONG_MB = 20, WARNED_MB = 70, READ_MS = 100 };
+
+ES_ATOMS(warned);
+ES_ATOM(shop_name, "shop");
+ES_ATOM(pool, "shop/pool");
+ES_SQL(shop, .address = "shop.db", .size = 1, ES_MIGRATIONS({1, .sql = "CREATE TABLE t (v BLOB)"}));
+ES_SQL(twin, .address = "shop.db", .size = 1);
+
+#define QUERY(database, ...) EXPECT_INT(es_sql_query(database, ES_INFINITY, NULL, __VA_ARGS__), ES_OK)
+
+static void play_in_new_directory(void (*body)(void))
+{
+    char directory[] = "/tmp/engset-sql-XXXXXX";
+    assert_non_null(mkdtemp(directory));
+    assert_int_equal(chdir(directory), 0);
+    story_begin(body);
+    const int status = es_run(story_first, NULL, &(es_options){.schedulers = 1});
+    remove_all(directory);
+    story_check(status, "real node", 0);
+}
+#define SQL_STORY(name) STORY_WITH(name, 1, "", play_in_new_directory)
+
+static void start(const es_behaviour *database)
+{
+    es_start(database, 0);
+    QUERY(database, "PRAGMA synchronous = OFF");
+}
+
+static int64_t size_bytes(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 ? status.st_size : -1;
+}
+
+static void write_mb(int count)
+{
+    QUERY(&shop, "INSERT INTO t VALUES (zeroblob($1))", count * 1000000);
+}
+
+static void write_row(const es_behaviour *database)
+{
+    QUERY(database, "INSERT INTO t VALUES (1)");
+}
+
+/* ---- readers that the pool does not know ---- */
+
+static void connection_close(void *connection)
+{
+    sqlite3_close(connection);
+}
+
+static sqlite3 *connection_open(void)
+{
+    sqlite3 *connection = NULL;
+    EXPECT_INT(sqlite3_open("shop.db", &connection), SQLITE_OK);
+    es_must(es_own(connection, connection_close));
+    return connection;
+}
+
+static void run(sqlite3 *connection, const char *sql)
+{
+    EXPECT_INT(sqlite3_exec(connection, sql, NULL, NULL, NULL), SQLITE_OK);
+}
+
+static sqlite3 *reader_begin(void)
+{
+    sqlite3 *reader = connection_open();
+    run(reader, "BEGIN; PRAGMA schema_version");
+    return reader;
+}
+
+static void reader_end(sqlite3 *reader)
+{
+    es_disown(reader);
+    connection_close(reader);
+}
+
+/* Each reader begins before the last one has ended. */
+static void readers_main(void)
+{
+    for (sqlite3 *last = reader_begin();;) {
+        es_sleep(READ_MS);
+        sqlite3 *next = reader_begin();
+        reader_end(last);
+        last = next;
+    }
+}
+
+/* ---- with the pool ---- */
+
+static void writer_main(void)
+{
+    for (;; es_sleep(1))
+        write_row(&twin);
+}
+
+/* Makes the log long twice, and writes without a gap until it is short again. */
+static void expect_restarts(void)
+{
+    for (int i = 0; i < 2; i++) {
+        sqlite3 *reader = reader_begin();
+        write_mb(LONG_MB);
+        EXPECT_COMPARE(size_bytes("shop.db-wal"), >, LIMIT_BYTES);
+        reader_end(reader);
+        REPEAT_UNTIL(size_bytes("shop.db-wal") <= LIMIT_BYTES, write_row(&shop));
+    }
+    es_term rows;
+    EXPECT_INT(es_sql_query(&shop, ES_INFINITY, &rows, "PRAGMA integrity_check"), ES_OK);
+    EXPECT(es_match(rows, ES_LIST(ES_MAP("integrity_check", "ok"))));
+}
+
+SQL_STORY(the_log_is_restarted_and_truncated_although_readers_overlap)
+{
+    start(&shop);
+    es_spawn(readers_main);
+    expect_restarts();
+}
+
+SQL_STORY(two_pools_that_write_to_one_file_restart_its_log_together)
+{
+    start(&shop);
+    start(&twin);
+    es_spawn(readers_main);
+    es_spawn(writer_main);
+    expect_restarts();
+}
+
+SQL_STORY(a_log_that_nobody_reads_stays_as_short_as_with_the_checkpoints_of_sqlite)
+{
+    start(&shop);
+    for (int i = 0; i < LONG_MB; i++)
+        write_mb(1);
+    EXPECT_COMPARE(size_bytes("shop.db-wal"), <, LIMIT_BYTES / 2);
+}
+
+/* Returns how many checkpointers the pool has, and writes one of them. */
+static int checkpointers_find(es_pid *out)
+{
+    enum { PROCESSES_MAX = 64 };
+    es_pid all[PROCESSES_MAX];
+    int count = 0;
+    es_term state;
+    EXPECT_INT(es_sys_get_state(pool, &state), ES_OK); /* it has handled the messages of its worker */
+    for (int64_t i = es_processes(all, PROCESSES_MAX) - 1; i >= 0; i--) {
+        es_info info;
+        if (es_process_info(all[i], &info) && info.function == (const void *)esi_sql_checkpointer_main) {
+            *out = all[i];
+            count++;
+        }
+    }
+    return count;
+}
+
+SQL_STORY(a_pool_has_one_checkpointer_which_is_replaced_after_a_kill_and_stops_with_it)
+{
+    es_pid first, second;
+    start(&shop);
+    sqlite3 *reader = reader_begin();
+    write_mb(LONG_MB);
+    write_row(&shop);
+    EXPECT_INT(checkpointers_find(&first), 1);
+    es_must(es_send_exit(first, es_am_kill));
+    EXPECT_GONE(first);
+    write_row(&shop);
+    EXPECT_INT(checkpointers_find(&second), 1);
+    EXPECT_INT(es_stop_process(pool, es_am_normal, ES_INFINITY), ES_OK);
+    EXPECT(!es_is_alive(second));
+    reader_end(reader);
+}
+
+SQL_STORY(a_program_that_sets_wal_autocheckpoint_gets_no_other_checkpoint)
+{
+    es_pid checkpointer;
+    start(&shop);
+    QUERY(&shop, "PRAGMA wal_autocheckpoint = 0");
+    write_mb(LONG_MB);
+    EXPECT_INT(checkpointers_find(&checkpointer), 0);
+    EXPECT_COMPARE(size_bytes("shop.db"), <, LIMIT_BYTES);
+}
+
+/* ---- the test is the pool of a checkpointer ---- */
+
+static es_err log_forward_warning(const es_log_event *event, void *story)
+{
+    return strstr(event->message, "cannot be restarted") ? es_send(*(es_pid *)story, warned) : ES_OK;
+}
+
+static void start_without_checkpoints(void)
+{
+    start(&shop);
+    QUERY(&shop, "PRAGMA wal_autocheckpoint = 0");
+}
+
+static es_ref checkpointer_start(void)
+{
+    static es_pid story;
+    es_ref monitor;
+    story = es_self();
+    es_must(es_log_add_handler("test", ES_LOG_WARNING, log_forward_warning, &story));
+    es_spawn_opt(ES_WITH(.monitor = &monitor, .stack_size_bytes = ESI_SQL_STACK_BYTES),
+                 esi_sql_checkpointer_main, ES_TUPLE(shop_name, story));
+    return monitor;
+}
+
+SQL_STORY(a_long_reader_causes_a_warning_and_no_hold_and_the_log_shrinks_after_it)
+{
+    start_without_checkpoints();
+    sqlite3 *reader = reader_begin();
+    write_mb(WARNED_MB);
+    const es_ref monitor = checkpointer_start();
+    EXPECT_NEXT(warned);
+    reader_end(reader);
+    EXPECT_NEXT(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_normal));
+    write_row(&shop);
+    EXPECT_INT(size_bytes("shop.db-wal"), LIMIT_BYTES);
+}
+
+/* All frames can be copied, but the reader still uses them. */
+SQL_STORY(a_hold_lasts_while_the_log_is_read_and_takes_no_lock_from_a_writer)
+{
+    start_without_checkpoints();
+    write_mb(LONG_MB);
+    sqlite3 *reader = reader_begin();
+    const es_ref monitor = checkpointer_start();
+    EXPECT_NEXT(ES_TUPLE(es_am_gen_cast, ES_TUPLE(hold, ES_ANY)));
+    sqlite3 *writer = connection_open(); /* it has no busy handler */
+    for (int i = 0; i < 100; i++) {
+        run(writer, "BEGIN IMMEDIATE; ROLLBACK");
+        es_sleep(1);
+    }
+    EXPECT(!got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY), 0));
+    reader_end(reader);
+    EXPECT_DOWN(monitor, "normal");
+}
+
+SQL_STORY(a_checkpointer_leaves_a_file_alone_whose_log_has_been_replaced)
+{
+    start_without_checkpoints();
+    write_mb(LONG_MB);
+    reader_begin();
+    const es_ref monitor = checkpointer_start();
+    EXPECT_NEXT(ES_TUPLE(es_am_gen_cast, ES_TUPLE(hold, ES_ANY)));
+    EXPECT_INT(unlink("shop.db-wal"), 0);
+    EXPECT_DOWN(monitor, "normal");
+}
