@@ -38,6 +38,12 @@ static void list_forget(const struct esi_closed_list *list, uintptr_t start, uin
     esi_uninterrupted_unlock(list->lock, before);
 }
 
+void esi_closed_lists_forget(uintptr_t start, uintptr_t end)
+{
+    for (const struct esi_closed_list *list = lists; list; list = list->next)
+        list_forget(list, start, end);
+}
+
 /* A module that is being closed. */
 struct module {
     uintptr_t address; /* an address inside it */
@@ -181,8 +187,7 @@ void esi_closes(const void *place)
     /* The process stays on its thread, which holds the loader's lock. */
     uint32_t before = esi_uninterrupted_begin();
     if (find_module(&module) && closed_note(&module)) {
-        for (const struct esi_closed_list *list = lists; list; list = list->next)
-            list_forget(list, module.start, module.end);
+        esi_closed_lists_forget(module.start, module.end);
         users = users_of(&module);
         if (users)
             say_used(&module, users);

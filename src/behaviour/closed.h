@@ -30,4 +30,8 @@ struct esi_closed_list {
 /* Registers a list. Call from a constructor of the library. */
 void esi_closed_keep_clean(struct esi_closed_list *list);
 
+/* Takes the entries of a module out of these lists. Alone, that is for a module that stays mapped: pointers to it
+ * remain usable, and its processes continue. Call from: any thread. */
+void esi_closed_lists_forget(uintptr_t start, uintptr_t end);
+
 #endif

@@ -230,6 +230,16 @@ bool esi_process_stack(es_pid pid, struct esi_source_stack *out)
     return true;
 }
 
+void esi_process_backtrace(es_pid pid, struct esi_backtrace *out)
+{
+    struct reading reading = {.system_call = -1};
+    if (esi_inspect_enter()) {
+        reading_run(&reading, pid);
+        esi_inspect_leave();
+    }
+    *out = reading.backtrace;
+}
+
 bool esi_process_locate(es_pid pid, struct esi_source_frame *out)
 {
     struct esi_source_stack stack;

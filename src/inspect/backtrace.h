@@ -27,7 +27,10 @@ bool esi_process_stack(es_pid pid, struct esi_source_stack *out);
 /* The same for the frame at `location`. */
 bool esi_process_locate(es_pid pid, struct esi_source_frame *out);
 
-/* The same for a stranded process, which counts as ended for the functions above. */
+/* As esi_process_stack(), without names. `*out` is empty if no frame could be read. */
+void esi_process_backtrace(es_pid pid, struct esi_backtrace *out);
+
+/* As esi_process_locate(), for a stranded process, which counts as ended for the functions above. */
 bool esi_stranded_locate(es_pid pid, struct esi_source_frame *out);
 
 /* Finds the names. `function` stands for the program if a tail call has left no frame of it. After

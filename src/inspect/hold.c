@@ -25,7 +25,7 @@ struct attempt {
     uint64_t id;
     esi_held_visit *visit;
     void *context;
-    enum esi_hold result;
+    enum esi_hold_result result;
 };
 
 bool esi_inspect_enter(void)
@@ -53,7 +53,7 @@ static void attempt_visit(struct attempt *attempt, struct esi_worker *worker, bo
     struct esi_process *p = attempt->process;
     const bool lives = esi_process_is(p, attempt->id) && !esi_process_is_doomed(p);
     if (lives)
-        attempt->visit(&(struct esi_held){p, worker, is_asleep}, attempt->context);
+        attempt->visit(&(struct esi_held){p, worker, is_asleep, worker ? worker->tid : 0}, attempt->context);
     attempt->result = lives ? ESI_HOLD_DONE : ESI_HOLD_GONE;
 }
 
@@ -163,7 +163,7 @@ static void attempt_awake(struct attempt *attempt, int64_t *steps)
     }
 }
 
-enum esi_hold esi_hold_try(es_pid pid, int64_t *steps, esi_held_visit *visit, void *context)
+enum esi_hold_result esi_hold_try(es_pid pid, int64_t *steps, esi_held_visit *visit, void *context)
 {
     if (pid.node || !pid.id)
         return ESI_HOLD_GONE;
@@ -187,7 +187,7 @@ bool esi_process_hold(es_pid pid, esi_held_visit *visit, void *context)
     for (int i = 0; i < ATTEMPTS_MAX; i++) {
         if (!esi_inspect_enter())
             return false;
-        const enum esi_hold result = esi_hold_try(pid, &steps, visit, context);
+        const enum esi_hold_result result = esi_hold_try(pid, &steps, visit, context);
         esi_inspect_leave();
         if (result != ESI_HOLD_AGAIN)
             return result == ESI_HOLD_DONE;

@@ -18,6 +18,7 @@ struct esi_held {
     /* The thread that runs it: its stack and the contents of its own memory may change. NULL: none. */
     struct esi_worker *worker;
     bool is_asleep;
+    pid_t tid; /* of `worker`; 0: none */
 };
 
 /* Must not wait for a process. */
@@ -31,11 +32,11 @@ bool esi_process_hold(es_pid pid, esi_held_visit *visit, void *context);
 bool esi_inspect_enter(void);
 void esi_inspect_leave(void);
 
-enum esi_hold { ESI_HOLD_DONE, ESI_HOLD_GONE, ESI_HOLD_AGAIN };
+enum esi_hold_result { ESI_HOLD_DONE, ESI_HOLD_GONE, ESI_HOLD_AGAIN };
 
 /* One attempt, after esi_inspect_enter(). Each entry of a queue that it passes costs one of `*steps`. */
 enum { ESI_HOLD_STEPS = 1 << 17 };
-enum esi_hold esi_hold_try(es_pid pid, int64_t *steps, esi_held_visit *visit, void *context);
+enum esi_hold_result esi_hold_try(es_pid pid, int64_t *steps, esi_held_visit *visit, void *context);
 
 /* Sleeps between two attempts. */
 void esi_hold_pause(void);

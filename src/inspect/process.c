@@ -136,7 +136,7 @@ static __attribute__((noinline)) void info_complete(es_info *info)
         return;
     for (int i = 0; i < ATTEMPTS_MAX; i++) {
         steps -= ATTEMPT_STEPS;
-        const enum esi_hold result = esi_hold_try(info->pid, &steps, info_add_pending, info);
+        const enum esi_hold_result result = esi_hold_try(info->pid, &steps, info_add_pending, info);
         if (result != ESI_HOLD_AGAIN || steps <= 0)
             return;
         esi_hold_pause();

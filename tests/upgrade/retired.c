@@ -5,7 +5,10 @@
 #include "cluster/rpc/export.h"
 #include "expect.h"
 #include "proc/fault/module_kind.h"
+#include "proc/node/hooks.h"
 #include "release.h"
+#include "upgrade/command/commands.h"
+#include "upgrade/load/holders.h"
 #include "upgrade/load/version.h"
 
 enum { RETIRED_AFTER_MS = 5000 };
@@ -178,6 +181,49 @@ RETIRING_STORY(hundreds_of_retired_versions_fill_no_table)
     }
     EXPECT(mallinfo2().uordblks <= bytes + (size_t)COUNT * EACH_BYTES_MAX);
     EXPECT(DO(STATUS) == ES_OK && PRINTS("and 260 more retired") && DO(PURGE) == ES_OK && !is_mapped("9"));
+}
+
+/* ---- a process that answers no search ---- */
+
+static int pipe_ends[2];
+static _Atomic(bool) is_blocked;
+
+static void blocks_in_read(void)
+{
+    char byte;
+    is_blocked = true;
+    EXPECT_INT(read(pipe_ends[0], &byte, 1), 1);
+}
+
+static bool ignores_holder(es_pid pid, enum esi_hold hold, void *context)
+{
+    (void)pid, (void)hold, (void)context;
+    return true;
+}
+
+REAL_RELEASE_STORY(a_process_that_stays_blocked_costs_no_memory_while_the_node_waits_for_it, "")
+{
+    enum { SEARCHES = 100, SIGNAL_BYTES_MAX = 1024 };
+    const struct esi_span nowhere = {1, 2};
+    EXPECT_INT(DO(PURGE), ES_OK); /* of what earlier stories have retired */
+    EXPECT_INT(pipe(pipe_ends), 0);
+    const es_pid blocked = es_spawn(blocks_in_read);
+    EXPECT(SOON(is_blocked));
+    const int64_t before_bytes = (int64_t)mallinfo2().uordblks;
+    for (int i = 0; i < SEARCHES; i++)
+        EXPECT(esi_holders_find(nowhere, ESI_HOLDERS_ALL, 1, ignores_holder, NULL) > 0);
+    EXPECT((int64_t)mallinfo2().uordblks - before_bytes < SEARCHES * SIGNAL_BYTES_MAX);
+
+    EXPECT(UPGRADE("2") == ES_OK && DO(PROMOTE) == ES_OK);
+    EXPECT(!esi_purge_unused());
+    EXPECT_INT(esi_watched_code.start, nowhere.start); /* no further search has begun */
+    EXPECT(is_mapped("1"));
+
+    EXPECT_INT(write(pipe_ends[1], "", 1), 1);
+    wait_for_end(blocked);
+    EXPECT(is_unmapped_soon("1"));
+    close(pipe_ends[0]);
+    close(pipe_ends[1]);
 }
 
 int main(void)

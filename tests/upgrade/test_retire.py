@@ -2,6 +2,7 @@
 """test_retire.py BUILD [TEST...] - a node outlives what its old versions have left, and tools find the symbols of each version."""
 import os
 import pathlib
+import re
 import resource
 import shutil
 import signal
@@ -22,7 +23,8 @@ def can_build(header: str, flag: str) -> bool:
 
 
 class Ordinary(Node):
-    """The versions v0001, v0002 and so on of ordinary.c."""
+    """The versions v0001, v0002 and so on of a fixture."""
+    source = 'ordinary.c'
 
     def setUp(self) -> None:
         super().setUp()
@@ -34,7 +36,7 @@ class Ordinary(Node):
     def make(self, number: int) -> str:
         """Writes the name into a module that is compiled once."""
         version = f'v{number:04}'
-        module = pathlib.Path(compiled('ordinary.c', f'-DVERSION="{PLACEHOLDER}"', '-g', '-fno-builtin', *self.flags))
+        module = pathlib.Path(compiled(self.source, f'-DVERSION="{PLACEHOLDER}"', '-g', '-fno-builtin', *self.flags))
         (self.home / 'made').write_bytes(module.read_bytes().replace(PLACEHOLDER.encode(), version.encode()))
         self.put(version, str(self.home / 'made'))
         return version
@@ -143,6 +145,67 @@ class Retiring(Ordinary):
 
     def test_a_thousand_upgrades_purge(self) -> None:
         self.upgrade_often('unloaded', '--auto-purge')
+
+
+class Silent(Ordinary):
+    """Processes that answer no search. Even with --auto-purge nothing may be unloaded beside them."""
+    source = 'silent.c'
+    LAST = 9  # one more than there are slots
+
+    def request(self, text: str) -> None:
+        self.assertEqual(self.ask('keeper', text), 'ok', self.log())
+
+    def versions(self, role: str) -> set[int]:
+        return set(map(int, re.findall(rf'(?m)^ +v(\d+) +{role} ', self.engset('status', 'app'))))
+
+    def give_jobs(self, *jobs: str) -> None:
+        """Agents of version 1 do the first job in version 2, the next in version 3, and so on."""
+        self.start('--auto-purge', version=self.make(1))
+        for _ in jobs:
+            self.request('hire')
+        for number in range(2, self.LAST + 1):
+            self.change_to(number)
+            if number - 2 < len(jobs):
+                self.request(jobs[number - 2])
+        self.assertNotIn('is unloaded', self.log())
+
+    def test_a_blocked_process_holds_only_the_versions_that_it_runs(self) -> None:
+        self.give_jobs('{blocks,blocks}', '{owns,blocks}', '{visits,blocks}')
+        self.assertEqual(self.versions('old') & {1, 2, 3, 4, 5}, {1, 2, 3})
+        self.assertLessEqual({4, 5}, self.versions('retired'))
+        self.assertIn('Nothing is unloaded while a process is blocked', self.engset('purge', 'app', 'v0005', status=1))
+        self.assertIn('@v0005', self.maps())
+
+    def test_a_process_that_computes_holds_only_the_versions_that_it_runs(self) -> None:
+        self.give_jobs('{spins,spins}', '{descends,descends}', '{visits,spins}')
+        self.assertEqual(self.versions('old') & {1, 2, 3, 4, 5}, {1, 2, 3})
+        self.assertLessEqual({4, 5}, self.versions('retired'))
+
+    def test_a_server_that_is_late_for_each_change_ends_no_upgrades(self) -> None:
+        self.start(version=self.make(1))
+        self.request('consume')
+        for number in range(2, 11):
+            self.engset('upgrade', 'app', self.make(number))
+            self.engset('promote', 'app')
+
+    def test_a_blocked_process_does_not_keep_the_build_of_a_dry_run(self) -> None:
+        self.start(version=self.make(1))
+        self.request('hire')
+        self.request('{blocks,blocks}')
+        self.engset('upgrade', 'app', self.make(2), '--dry-run')
+        self.flags = ['-O1']
+        self.change_to(2)
+
+    def test_a_supervisor_restarts_a_child_by_the_function_of_a_retired_version(self) -> None:
+        self.start(version=self.make(1))
+        self.request('adopt')
+        for number in range(2, 7):
+            self.change_to(number)
+        self.assertIn(1, self.versions('retired'))
+        self.ask('child', 'kill')
+        self.soon(lambda: self.ask('child', 'version') == 'v0006' or 'module_closed' in self.log())
+        self.assertNotIn('module_closed', self.log())
+        self.assertIn('has a pointer', self.engset('purge', 'app', 'v0001', status=1))
 
 
 class Tools(Ordinary):

@@ -52,8 +52,8 @@ void esi_purge_keep_dry_runs(bool keeps);
  * conversion on its way. */
 void esi_purge_changed_dry_runs(void);
 
-/* If more than half of the slots are taken, does as esi_purge_unused(), and also retires the versions that are only
- * pointed to. The version `wanted` is about to be loaded. */
+/* If more than half of the slots are taken, does as esi_purge_unused(), and also retires the versions that processes
+ * may only point to. The version `wanted` is about to be loaded. */
 void esi_purge_free_slots(const char *wanted);
 
 /* ---- restart/restart.c ---- */

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "proc/call/call.h"
 #include "upgrade/command/commands.h"
+#include "upgrade/command/transition.h"
 #include "upgrade/load/holders.h"
 #include "upgrade/load/setup.h"
 #include "upgrade/release/alarm.h"
@@ -105,6 +106,8 @@ static es_err purge_check_stranded(const char *name, struct esi_span span)
 
 static const char *purge_advice(const struct purge *p, int64_t holders)
 {
+    if (p->unknown == holders)
+        return ". Nothing is unloaded while a process is blocked or computes, but that prevents no upgrade";
     if (p->kills)
         return " that were not terminated";
     if (p->pointing == holders)
@@ -207,6 +210,8 @@ es_err esi_command_purge(const struct esi_release_request *request)
         es_err result =
             purge_selects(request, r->name, &count) ? purge_retired(r, request->command.kill) : ES_OK;
         error = result == ES_OK ? error : result;
+        if (result == ES_EBUSY && esi_holders_have_silent()) /* hundreds more might each wait for it */
+            break;
     }
     if (count == 0 && request->command.version)
         return es_fail(ES_ENOTFOUND, "version %s is not loaded", request->version);
@@ -253,12 +258,22 @@ static bool purge_is_old(const struct esi_version *version)
     return !purge_is_in_use(version) && !purge_is_needed_for_rollback(version);
 }
 
-/* Retires or unloads an old version. False: it has a holder. */
+/* Retires or unloads an old version. False: it has a holder, or a process cannot be searched. */
 static bool purge_try(struct esi_version *version)
 {
-    if (purge_finds_holder(version, ESI_HOLDERS_ALL))
+    if (esi_holders_have_silent() || purge_finds_holder(version, ESI_HOLDERS_ALL))
         return false;
     return purge_unload(version, purge_may_unmap(version)) == ES_OK;
+}
+
+/* As purge_try(), for a version that is in the way of a command. It is retired unless something runs it. After a
+ * failure the load reports the obstacle. */
+static void purge_make_way(struct esi_version *version)
+{
+    if (purge_try(version))
+        return;
+    if (!purge_finds_holder(version, ESI_HOLDERS_OF_CODE))
+        purge_unload(version, false);
 }
 
 static bool keeps_dry_runs;
@@ -289,29 +304,31 @@ void esi_purge_changed_dry_runs(void)
             continue;
         const bool has_changed = esi_version_load(&esi_release_options, v->name, true, &same) != ES_OK;
         if (has_changed && esi_changeover_settle(0) == ES_OK)
-            purge_try(v);
+            purge_make_way(v);
     }
 }
 
-static bool purge_slots_are_scarce(void)
+static int purge_count_loaded(void)
 {
     int loaded = 0;
     for (int i = 0; i < ESI_VERSIONS; i++)
         loaded += esi_versions[i].end != 0;
-    return loaded > ESI_VERSIONS / 2;
+    return loaded;
 }
 
-/* While slots are plentiful, a version that is only pointed to stays loaded: it can be unloaded automatically when the
- * pointers are gone, and crashes in its code count against it. */
+/* While slots are plentiful, a version that may be pointed to stays loaded: it can be unloaded automatically when the
+ * pointers are gone, and crashes in its code count against it. A process with long callbacks may still be late from
+ * the last change. The command waits for it only if it would otherwise fail. */
 void esi_purge_free_slots(const char *wanted)
 {
-    if (!purge_slots_are_scarce() || esi_changeover_settle(0) != ES_OK)
+    const int loaded = purge_count_loaded();
+    if (loaded <= ESI_VERSIONS / 2)
+        return;
+    if (esi_changeover_settle(loaded == ESI_VERSIONS ? ESI_CHANGE_VERSION_MS : 0) != ES_OK)
         return;
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
         const bool is_reused = !v->has_run && strcmp(v->name, wanted) == 0;
-        if (!purge_is_old(v) || is_reused || purge_try(v))
-            continue;
-        if (!purge_finds_holder(v, ESI_HOLDERS_OF_CODE))
-            purge_unload(v, false); /* after a failure the load reports that no slot is free */
+        if (purge_is_old(v) && !is_reused)
+            purge_make_way(v);
     }
 }

@@ -1,20 +1,26 @@
 /* holders.c - searches processes, channels and blocking calls for references to a version. Each process gets
- * a signal, and scans its own stack and memory when that arrives. */
+ * a signal, and scans its own stack and memory when that arrives. A process that is blocked in a library, or computes,
+ * is *silent*: its signal does not arrive in time. */
 #include "proc/process/borrowers.h"
 #include "upgrade/load/holders.h"
 #include "base/assert.h"
 
+#include <engset/blocking.h>
 #include <engset/contract.h>
 #include <string.h>
 #include "backtrace/unwind.h"
 #include "base/alloc.h"
+#include "base/uninterrupted.h"
 #include "behaviour/gen.h"
 #include "chan/chan.h"
+#include "inspect/backtrace.h"
+#include "inspect/hold.h"
 #include "log/handler.h"
 #include "platform/clock.h"
 #include "platform/valgrind.h"
 #include "port/blocking.h"
 #include "proc/fault/error_trace.h"
+#include "proc/fault/place.h"
 #include "proc/node/hooks.h"
 #include "proc/process/end_state.h"
 #include "proc/schedule/hibernate.h"
@@ -106,10 +112,15 @@ static bool memory_points(struct esi_process *p, struct esi_span span)
     return false;
 }
 
+/* The function of a behaviour's process is that of its behaviour. */
+static bool process_is_of(const struct esi_process *p, struct esi_span span)
+{
+    return esi_span_has(span, (uintptr_t)p->function) || esi_span_has(span, (uintptr_t)p->react);
+}
+
 static enum esi_hold process_holds(struct esi_process *p, struct esi_span span)
 {
-    if (esi_span_has(span, (uintptr_t)p->function) || esi_span_has(span, (uintptr_t)p->react) ||
-        (p->fiber.stack && stack_runs(p, span)))
+    if (process_is_of(p, span) || (p->fiber.stack && stack_runs(p, span)))
         return ESI_HOLD_RUNS;
     if (!p->fiber.stack && !p->react) /* its argument may point into the version */
         return ESI_HOLD_UNKNOWN;
@@ -117,12 +128,97 @@ static enum esi_hold process_holds(struct esi_process *p, struct esi_span span)
     return hold == ESI_HOLD_NONE && memory_points(p, span) ? ESI_HOLD_POINTS : hold;
 }
 
+/* ---- a silent process, from outside ----
+ *
+ * Its variables may change during a search, so nothing shows that it has no pointer into the version. But it can be
+ * kept from entering the runtime, and only the runtime changes its function, its handler and its resources. That
+ * leaves its frames, for which there are three sources:
+ *
+ * - A thread in a system call has a known stack pointer, and its frames do not change.
+ * - A thread that computes gives a sample. Only that shows its innermost frame, so the search fails without one.
+ * - Each word of the stack counts if a sample ends before the outermost frame, or if /proc hides the system call. That
+ *   is the last resort, since earlier calls and earlier processes have left addresses of many versions there. */
+
+struct silent {
+    es_pid pid;
+    struct esi_span span;
+    enum esi_hold hold; /* ESI_HOLD_POINTS: it may have a pointer, and holds the version in no other way */
+    bool wants_sample;  /* `hold` rests on all words of the stack */
+    bool is_hidden;     /* the thread may be blocked, and then gives no sample */
+};
+
+static enum esi_hold silent_search_frames(struct silent *silent, pid_t tid, const struct esi_stack *stack)
+{
+    const uintptr_t low = (uintptr_t)stack->low, high = (uintptr_t)stack->high;
+    struct esi_frame frame, after;
+    const long call = esi_system_call_of(tid, &frame);
+    if (call >= 0 && frame.sp >= low && frame.sp < high) {
+        const bool runs = frames_run(frame, high, silent->span);
+        const bool has_stayed = esi_system_call_of(tid, &after) == call && after.sp == frame.sp;
+        if (has_stayed)
+            return runs ? ESI_HOLD_RUNS : ESI_HOLD_POINTS;
+    }
+    silent->wants_sample = true;
+    silent->is_hidden = call == ESI_SYSTEM_CALL_HIDDEN;
+    return words_point(stack->low, high - low, silent->span) ? ESI_HOLD_RUNS : ESI_HOLD_POINTS;
+}
+
+static enum esi_hold silent_search_held(struct silent *silent, struct esi_process *p, pid_t tid)
+{
+    if (!tid) { /* it only waits for its turn. One that has not begun has at most a pointer */
+        const enum esi_hold hold = process_holds(p, silent->span);
+        return hold == ESI_HOLD_UNKNOWN ? ESI_HOLD_POINTS : hold;
+    }
+    if (process_is_of(p, silent->span))
+        return ESI_HOLD_RUNS;
+    const enum esi_hold hold = resources_hold(p, silent->span);
+    if (hold != ESI_HOLD_NONE)
+        return hold;
+    return p->fiber.stack ? silent_search_frames(silent, tid, p->fiber.stack) : ESI_HOLD_UNKNOWN;
+}
+
+static void silent_visit(const struct esi_held *held, void *context)
+{
+    struct silent *silent = context;
+    silent->hold = silent_search_held(silent, held->process, held->tid);
+}
+
+/* In a thread of es_blocking(), since it waits until the process has had a core. */
+static void silent_search_sample(void *block)
+{
+    struct silent *silent = block;
+    struct esi_backtrace sample;
+    esi_process_backtrace(silent->pid, &sample);
+    if (sample.count == 0 && !silent->is_hidden)
+        silent->hold = ESI_HOLD_UNKNOWN;
+    for (int i = 0; i < sample.count; i++) {
+        if (esi_span_has(silent->span, sample.pcs[i])) {
+            silent->hold = ESI_HOLD_RUNS;
+            return;
+        }
+        if (esi_place_is_below_all(sample.pcs[i]))
+            silent->hold = ESI_HOLD_POINTS;
+    }
+}
+
+static enum esi_hold silent_search(es_pid pid, struct esi_span span)
+{
+    struct silent silent = {.pid = pid, .span = span};
+    es_info info;
+    if (!esi_process_hold(pid, silent_visit, &silent))
+        return es_process_info(pid, &info) ? ESI_HOLD_UNKNOWN : ESI_HOLD_NONE;
+    if (!silent.wants_sample)
+        return silent.hold;
+    const es_err error = es_blocking(silent_search_sample, &silent, sizeof silent, ES_INFINITY);
+    return error == ES_OK ? silent.hold : ESI_HOLD_UNKNOWN;
+}
+
 /* ---- the survey ---- */
 
-/* Freed by the last one that uses it: the handler, or a signal. The atomics are seq_cst. */
+/* The atomics are seq_cst. */
 struct survey {
-    _Atomic int64_t users;
-    struct esi_span span;
+    uint64_t serial;
+    _Atomic int64_t unanswered;
     size_t count;
     struct {
         uint64_t id;
@@ -130,21 +226,32 @@ struct survey {
     } all[];
 };
 
-static void survey_unref(struct survey *survey)
-{
-    esi_assert(survey->users > 0);
-    if (--survey->users == 0)
-        esi_free(survey);
-}
+/* A silent process may keep its signal for ever, so a signal owns no part of the survey. The lock guards the pointer,
+ * and keeps the survey from being freed. No other lock is taken while it is held. */
+static pthread_mutex_t survey_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct survey *open_survey;
+static _Atomic int64_t signals_under_way; /* of all surveys */
 
-/* words: the survey, the index of the process in it. */
+enum { WORD_SERIAL, WORD_INDEX, WORD_START, WORD_END, SIGNAL_WORDS };
+
 static void survey_answer(struct esi_message *signal, struct esi_process *self)
 {
-    struct survey *survey = (struct survey *)(uintptr_t)signal->words[0];
-    esi_assert(signal->words[1] < survey->count);
-    survey->all[signal->words[1]].hold = self ? process_holds(self, survey->span) : ESI_HOLD_NONE;
+    const struct esi_span span = {signal->words[WORD_START], signal->words[WORD_END]};
+    const enum esi_hold hold = self ? process_holds(self, span) : ESI_HOLD_NONE;
+    signals_under_way--;
+    pthread_mutex_lock(&survey_lock);
+    if (open_survey && open_survey->serial == signal->words[WORD_SERIAL]) {
+        esi_assert(signal->words[WORD_INDEX] < open_survey->count);
+        open_survey->all[signal->words[WORD_INDEX]].hold = hold;
+        open_survey->unanswered--;
+    }
+    pthread_mutex_unlock(&survey_lock);
     esi_message_free(signal);
-    survey_unref(survey);
+}
+
+bool esi_holders_have_silent(void)
+{
+    return signals_under_way > 0;
 }
 
 static void survey_arrive(struct esi_process *self, struct esi_message *signal)
@@ -189,14 +296,15 @@ static bool search_skips(const struct search *s, const es_info *process)
 /* Lists the processes to ask. Those that were started with a function of the version need no signal. */
 static struct survey *survey_new(struct search *s)
 {
+    static uint64_t last_serial;
     const size_t capacity = (size_t)esi_table_count() * 2 + 1024;
     struct survey *survey = esi_alloc(sizeof *survey + capacity * sizeof *survey->all);
     uint64_t index = 0;
     if (!survey)
         return NULL;
-    survey->span = s->span;
+    survey->serial = ++last_serial;
     survey->count = 0;
-    survey->users = 1;
+    survey->unanswered = 0;
     for (struct esi_process *p; !s->is_over && (p = esi_table_next(&index));) {
         es_info info;
         if (!es_process_info(esi_process_pid(p), &info) || search_skips(s, &info))
@@ -213,29 +321,50 @@ static struct survey *survey_new(struct search *s)
     return survey;
 }
 
-static void survey_ask(struct survey *survey, int64_t wait_ms)
+static void survey_set_open(struct survey *survey)
 {
+    const uint32_t before = esi_uninterrupted_lock(&survey_lock);
+    open_survey = survey;
+    esi_uninterrupted_unlock(&survey_lock, before);
+}
+
+static void survey_ask(struct survey *survey, struct esi_span span, int64_t wait_ms)
+{
+    survey_set_open(survey);
     struct esi_process *self = esi_enter();
     for (size_t i = 0; i < survey->count; i++) {
-        struct esi_message *signal = esi_message_new(2 * sizeof(uint64_t));
+        struct esi_message *signal = esi_message_new(SIGNAL_WORDS * sizeof(uint64_t));
         if (!signal)
             break;
         signal->kind = &survey_kind;
-        signal->words[0] = (uint64_t)(uintptr_t)survey;
-        signal->words[1] = i;
-        survey->users++;
+        signal->words[WORD_SERIAL] = survey->serial;
+        signal->words[WORD_INDEX] = i;
+        signal->words[WORD_START] = span.start;
+        signal->words[WORD_END] = span.end;
+        survey->unanswered++;
+        signals_under_way++;
         (void)esi_signal_send(survey->all[i].id, signal);
         esi_charge(self, 10);
     }
     for (uint64_t deadline_ns = esi_deadline_in_ms(wait_ms);
-         survey->users > 1 && esi_clock_now_ns() < deadline_ns;)
+         survey->unanswered > 0 && esi_clock_now_ns() < deadline_ns;)
         esi_wait(self, esi_clock_now_ns() + POLL_NS);
     esi_leave();
 }
 
 static void survey_close(void *survey)
 {
-    survey_unref(survey);
+    survey_set_open(NULL);
+    esi_free(survey);
+}
+
+/* The charge lets processes answer that only wait for their turn. */
+static enum esi_hold search_silent(const struct search *s, uint64_t id)
+{
+    const enum esi_hold hold = silent_search((es_pid){.id = id}, s->span);
+    esi_charge(esi_enter(), 100);
+    esi_leave();
+    return hold;
 }
 
 static void search_processes(struct search *s)
@@ -247,11 +376,15 @@ static void search_processes(struct search *s)
         return;
     }
     if (!s->is_over)
-        survey_ask(survey, s->wait_ms);
-    for (size_t i = 0; i < survey->count; i++)
-        search_note(s, survey->all[i].id, survey->all[i].hold);
+        survey_ask(survey, s->span, s->wait_ms);
+    for (size_t i = 0; i < survey->count && !s->is_over; i++) {
+        enum esi_hold hold = survey->all[i].hold;
+        if (hold == ESI_HOLD_UNKNOWN && s->scope == ESI_HOLDERS_OF_CODE)
+            hold = search_silent(s, survey->all[i].id);
+        search_note(s, survey->all[i].id, hold);
+    }
     es_disown(survey);
-    survey_unref(survey);
+    survey_close(survey);
 }
 
 /* ---- channels and blocking calls ---- */

@@ -27,7 +27,9 @@ typedef bool esi_holder_found(es_pid pid, enum esi_hold hold, void *context);
 
 /* What counts as a holder. */
 enum esi_holders_scope {
-    ESI_HOLDERS_OF_CODE, /* all but ESI_HOLD_POINTS. A retired version stays readable */
+    /* All but ESI_HOLD_POINTS, since a retired version stays readable. A process that does not answer is searched
+     * from outside, which finds no pointers. So this scope never permits unloading. */
+    ESI_HOLDERS_OF_CODE,
     ESI_HOLDERS_ALL,
     ESI_HOLDERS_WITH_SETUP, /* and the processes of .setup that keep a name alive: setup.h */
 };
@@ -35,6 +37,9 @@ enum esi_holders_scope {
 /* Returns how many holders it has found. It asks all processes, and waits up to `wait_ms` for them. */
 int64_t esi_holders_find(struct esi_span span, enum esi_holders_scope scope, int64_t wait_ms,
                          esi_holder_found *found, void *context);
+
+/* Has a process still not answered an earlier search? Each further search leaves it another signal. */
+bool esi_holders_have_silent(void);
 
 /* Returns a stranded process whose thread may still run code of `span`. ES_NO_PID: there is none. Such a
  * version may be retired, but not unloaded. */

@@ -6,6 +6,7 @@
 #include "backtrace/origin.h"
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
+#include "behaviour/closed.h"
 #include "behaviour/part.h"
 
 /* `lock` guards the list against other threads than the handler's. No other lock is taken while it is
@@ -28,8 +29,7 @@ void esi_retired_add(struct esi_retired *retired)
     esi_uninterrupted_unlock(&lock, before);
     esi_retired_count++;
     esi_retired_size_bytes += retired->objects.size_bytes;
-    if (retired->objects.span.end)
-        esi_closes((const void *)retired->objects.span.start);
+    esi_closed_lists_forget(retired->objects.span.start, retired->objects.span.end);
 }
 
 const char *esi_retired_unload(struct esi_retired *retired)
@@ -42,6 +42,8 @@ const char *esi_retired_unload(struct esi_retired *retired)
     esi_uninterrupted_unlock(&lock, before);
     esi_retired_count--;
     esi_retired_size_bytes -= retired->objects.size_bytes;
+    if (retired->objects.span.end)
+        esi_closes((const void *)retired->objects.span.start);
     const char *obstacle = esi_module_unload(&retired->objects);
     esi_free((void *)retired->parts);
     esi_free(retired);

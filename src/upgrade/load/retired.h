@@ -31,7 +31,7 @@ extern _Atomic int64_t esi_retired_count, esi_retired_size_bytes;
 struct esi_retired *esi_retired_newest(void);
 
 /* Takes a record and its `parts`, both of esi_alloc(). The runtime's lists lose what the module has
- * declared. */
+ * declared. What still points to the module keeps working, such as a child specification. */
 void esi_retired_add(struct esi_retired *retired);
 
 /* Unloads the version, and frees its record. Returns as esi_module_unload(). */
