@@ -214,6 +214,13 @@ static void canary_count(int version)
     es_histogram_observe(series.seconds, 100);
 }
 
+static int64_t canary_calls_of(int version)
+{
+    char series[ESI_METRIC_TEXT_MAX];
+    snprintf(series, sizeof series, "canary_calls_total{version=\"%d\",outcome=\"ok\"}", version);
+    return count_of(series);
+}
+
 static void scraper_main(void)
 {
     for (;;)
@@ -230,13 +237,15 @@ REAL_STORY(canaries_keep_the_series_of_the_last_versions, 1, "")
     for (int version = FIRST; version <= LAST; version++) {
         canary_count(GOOD);
         canary_count(version);
+        if (version > LAST - ESI_CANARY_VERSIONS_KEPT) /* a reuse leaves its neighbours alone */
+            EXPECT_INT(canary_calls_of(version - 2), 1);
         es_yield();
     }
     es_send_exit(scraper, es_am_kill);
     EXPECT_INT(esi_series_count - before, (ESI_CANARY_VERSIONS_KEPT - 1) * SERIES_OF_VERSION);
-    EXPECT_INT(count_of("canary_calls_total{version=\"1\",outcome=\"ok\"}"), LAST);
-    EXPECT_INT(count_of("canary_calls_total{version=\"997\",outcome=\"ok\"}"), -1);
-    EXPECT_INT(count_of("canary_calls_total{version=\"998\",outcome=\"ok\"}"), 1);
+    EXPECT_INT(canary_calls_of(GOOD), LAST);
+    EXPECT_INT(canary_calls_of(LAST - 3), -1);
+    EXPECT_INT(canary_calls_of(LAST), 1);
     EXPECT_INT(count_of("canary_call_seconds_count{version=\"1000\"}"), 1);
     EXPECT_INT(count_of("canary_call_seconds_sum{version=\"1000\"}"), 100);
 }

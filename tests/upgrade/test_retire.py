@@ -181,6 +181,11 @@ class Silent(Ordinary):
         self.assertEqual(self.versions('old') & {1, 2, 3, 4, 5}, {1, 2, 3})
         self.assertLessEqual({4, 5}, self.versions('retired'))
 
+    def test_a_blocked_process_holds_the_version_of_a_handler_that_has_no_frame(self) -> None:
+        self.flags = ['-O2']
+        self.give_jobs('{reacts,blocks}')
+        self.assertEqual(self.versions('old') & {1, 2, 3}, {1, 2})
+
     def test_a_server_that_is_late_for_each_change_ends_no_upgrades(self) -> None:
         self.start(version=self.make(1))
         self.request('consume')
