@@ -337,6 +337,13 @@ class Certificates(InFolder):
         self.assertRegex(err, '^warning: the authority ./ca.pem expires at .*new authority with --folder')
         self.assertEqual(self.days_of(self.shown('a@b.pem')), 11)
 
+    def test_an_authority_whose_expiry_is_unknown_signs_nothing(self) -> None:
+        self.put_authority(10)
+        (self.folder / 'openssl').write_text('#!/bin/sh\necho notAfter=soon')
+        (self.folder / 'openssl').chmod(0o700)
+        self.environment['PATH'] = str(self.folder)
+        self.assertIn('does not show when ./ca.pem expires: notAfter=soon', self.engset(1, 'certs', '--folder', '.', 'c@d')[1])
+
     def test_a_new_authority_outlasts_its_certificates(self) -> None:
         self.assertEqual(self.engset(0, 'certs', '--days', '7300', 'a@b')[1], '')
         self.assertGreater(self.days_of(self.shown('certs/ca.pem')), 7300)

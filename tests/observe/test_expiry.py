@@ -123,6 +123,7 @@ class Expiry(Node):
         port = int(re.search(r':(\d+)', self.by_pid('call', 'back', 'get_address'))[1])
         with socket.create_connection(('127.0.0.1', port)):
             self.soon(lambda: 'engset_connections 1' in self.by_pid('metrics'))
+            self.expect_days(front=200, back=300)
             self.node.terminate()
             self.soon(lambda: 'name="back"' not in self.by_pid('metrics'))
             self.assertIn('engset_connections 1', self.by_pid('metrics'))
@@ -166,6 +167,8 @@ class Expiry(Node):
         findings = [f'The certificate of the cluster expires at {date(9)}.', f'The certificate of the listener back expired at {date(-1)}.']
         self.assertEqual(self.doctor('certificate'), [findings, notes[:1]])
         self.assertEqual(self.doctor('certificate', 'certificate'), [[], []])
+        self.by_pid('call', 'excuser', 'certificate')
+        self.assertEqual(self.doctor('certificate'), [[], []])
 
     def test_a_short_lived_certificate_does_not_hide_its_authority(self):
         self.write('certs/ca.pem', self.issue(-1000, 20, 'root'))
@@ -185,6 +188,10 @@ class Expiry(Node):
             self.engset('promote', 'app')
             self.soon(lambda: f'version {number - 1} is retired' in self.log())
             self.assertEqual(self.doctor('release'), [[], notes])
+        self.by_pid('call', 'excuser', 'release')
+        self.assertEqual(self.doctor('release'), [[], []])
+        self.by_pid('kill', 'excuser')
+        self.soon(lambda: self.doctor('release') == [[], notes])
         self.engset('purge', 'app')
         self.soon(lambda: all(f'version {number} is unloaded' in self.log() for number in (1, 2)))
         self.assertEqual(self.doctor('release'), [[], []])
