@@ -14,10 +14,10 @@
 enum { ESI_ATOM_SLOTS = 2048, ESI_ATOM_REFS = 255 };
 
 struct esi_atom_cache {
-    uint32_t frame;                  /* the number of the current frame; the first is 1 */
+    uint64_t frame;                  /* the number of the current frame; the first is 1 */
     uint32_t count, new_count;       /* of atoms in its list, and of those with their text */
     uint32_t atoms[ESI_ATOM_SLOTS];  /* the index of the atom in each slot, plus 1; 0: none */
-    uint32_t frames[ESI_ATOM_SLOTS]; /* the last frame that has used the slot */
+    uint64_t frames[ESI_ATOM_SLOTS]; /* the last frame that has used the slot */
     uint8_t places[ESI_ATOM_SLOTS];  /* the place in the list of that frame */
     struct {
         uint16_t slot;

@@ -284,6 +284,22 @@ TEST(test_a_frame_lists_255_atoms_and_one_of_those_that_share_a_slot)
     assert_int_equal(cache.new_count, ESI_ATOM_REFS);
 }
 
+/* Otherwise the other node reads the atom that now has the old place. */
+TEST(test_a_frame_lists_an_atom_that_was_last_sent_four_billion_frames_ago)
+{
+    static struct esi_atom_cache cache;
+    esi_atom_cache_next(&cache);
+    assert_int_equal(esi_atom_cache_place(&cache, 1), 0);
+    cache.frame += UINT32_MAX - 10;
+    for (int i = 0; i < 10; i++) {
+        esi_atom_cache_next(&cache);
+        assert_int_equal(esi_atom_cache_place(&cache, 2), 0);
+    }
+    esi_atom_cache_next(&cache);
+    assert_int_equal(esi_atom_cache_place(&cache, 2), 0);
+    assert_int_equal(esi_atom_cache_place(&cache, 1), 1);
+}
+
 TEST(test_the_text_of_an_atom_is_sent_again_only_if_its_frame_was_not_sent)
 {
     static struct esi_atom_cache cache;
