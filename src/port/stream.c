@@ -71,7 +71,8 @@ es_err esi_stream_refused(struct esi_process *self, const char *call, struct esi
 #define DRAINED_AT(edges) (UINT64_C(1) << 32 | (edges))
 
 /* relaxed in both functions: a note that is missed costs one system call. A note names the value of `edges`
- * for which it was true, and any later event changes `edges`. */
+ * for which it was true, and any later event changes `edges`. `edges` wraps, so each read replaces the note:
+ * otherwise a reader that always fills its buffer would meet an old one after 2^32 events. */
 static bool is_drained(struct esi_descriptor *d, struct esi_edge edge)
 {
     return atomic_load_explicit(&d->drained, memory_order_relaxed) == DRAINED_AT(edge.seen);
@@ -79,9 +80,10 @@ static bool is_drained(struct esi_descriptor *d, struct esi_edge edge)
 
 static void note_drained(struct esi_descriptor *d, struct esi_edge edge, size_t count, size_t size)
 {
-    if (count < size && atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_TCP &&
-        !atomic_load_explicit(&d->is_ended, memory_order_relaxed))
-        atomic_store_explicit(&d->drained, DRAINED_AT(edge.seen), memory_order_relaxed);
+    const bool is_empty = count < size &&
+                          atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_TCP &&
+                          !atomic_load_explicit(&d->is_ended, memory_order_relaxed);
+    atomic_store_explicit(&d->drained, is_empty ? DRAINED_AT(edge.seen) : 0, memory_order_relaxed);
 }
 
 /* Tries to read once. Returns a count, or ES_EEXIST if there is no data yet. */
