@@ -76,6 +76,8 @@ void esi_catalog_give(struct esi_term_table *table)
 {
     esi_assert(!table->id);
     esi_assert(!table->owner);
+    if (!esi_fits_small((int64_t)(table->last_id + ESI_TABLES_MAX)))
+        return; /* a handle has no space for its next generation, so it is retired */
     table->next_free = tables.free;
     tables.free = table;
 }
