@@ -5,7 +5,9 @@
  * I2  Only a charge for the process that is in the slot changes that generation. So a late charge or credit
  *     never changes the figure of a later process.
  * I3  Only its process writes a word of loans or timers. Other threads count their credits for timers in a
- *     second word. Both wrap around, and the figure is their difference. */
+ *     second word. Both wrap around, and the figure is their difference.
+ * I4  A word may keep its bytes after the exit of its process, for example those of malloc() that another process
+ *     now uses. The table clears the words of a slot before the low bits of its generation repeat. */
 #include "proc/process/charge.h"
 
 #include <stdlib.h>
@@ -13,7 +15,7 @@
 
 enum {
     SLOT_BITS = 28,
-    BYTES_BITS = 40,
+    BYTES_BITS = 64 - ESI_CHARGE_GENERATION_BITS,
     PAGE_WORDS = 1 << 15,
     LINE_WORDS = 8,
     GROUP_LINES = 512,
@@ -149,6 +151,17 @@ size_t esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes)
         const uint64_t taken = bytes < held ? bytes : held;
         if (!taken || atomic_compare_exchange_weak(word, &old, old - taken))
             return taken;
+    }
+}
+
+void esi_charges_clear(uint64_t id)
+{
+    for (enum esi_charge_kind kind = 0; kind < ESI_CHARGE_STORED_KINDS; kind++) {
+        charge_word *word = charge_find(id, kind);
+        if (word)
+            atomic_store(word, 0);
+        if (word && kind == ESI_CHARGE_TIMERS)
+            atomic_store(charge_credits_of(word), 0);
     }
 }
 
