@@ -8,16 +8,21 @@
 #include "entity/key.h"
 #include "platform/clock.h"
 
-enum { STREAK_MS = 30000, REPEATED_MS = 90000 };
+enum { STREAK_MS = 30000, REPEATED_MS = 90000, NS_PER_US = 1000 };
 
 void esi_health_count(struct esi_store_health *h, enum esi_store_access access, int64_t begin_ns,
                       bool has_failed)
 {
     struct esi_store_figures *figures = &h->figures[access];
     atomic_fetch_add_explicit(&figures->count, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&figures->time_ns, es_now_ns() - begin_ns, memory_order_relaxed);
+    atomic_fetch_add_explicit(&figures->time_us, (es_now_ns() - begin_ns) / NS_PER_US, memory_order_relaxed);
     if (has_failed)
         atomic_fetch_add_explicit(&figures->failures, 1, memory_order_relaxed);
+}
+
+int64_t esi_health_time_us(const struct esi_store_health *h, enum esi_store_access access)
+{
+    return atomic_load_explicit(&h->figures[access].time_us, memory_order_relaxed) & INT64_MAX;
 }
 
 static bool streak_lasts(const struct esi_store_streak *streak, int64_t now_ns)

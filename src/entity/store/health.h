@@ -25,7 +25,7 @@ enum { ESI_UNSENT_MESSAGES, ESI_MESSAGE_AGE_MS, ESI_DUE_ALARMS, ESI_ALARM_AGE_MS
 struct esi_store_health {
     pthread_mutex_t lock; /* guards the streaks and `repeated`; no other lock is taken under it */
     struct esi_store_figures {
-        _Atomic(int64_t) count, failures, time_ns; /* of the requests of entities; relaxed: only counted */
+        _Atomic(int64_t) count, failures, time_us; /* of the requests of entities; relaxed: only counted */
     } figures[ESI_STORE_ACCESSES];
     _Atomic(int64_t) backlog[ESI_BACKLOG_GAUGES]; /* of outbox/backlog.h */
     struct esi_store_streak {
@@ -46,6 +46,10 @@ struct esi_store_health {
 /* Counts a request that has begun at `begin_ns`, and ends now. */
 void esi_health_count(struct esi_store_health *h, enum esi_store_access access, int64_t begin_ns,
                       bool has_failed);
+
+/* Returns the sum of the times that were counted. Requests wait concurrently, so the sum can grow much faster than
+ * the clock. It begins again at 0 after 2^63, which Prometheus takes for a restart. */
+int64_t esi_health_time_us(const struct esi_store_health *h, enum esi_store_access access);
 
 void esi_health_note_bad_row(struct esi_store_health *h, enum esi_store_access access, es_bin key,
                              const char *cause);

@@ -14,6 +14,7 @@ static struct {
 
 /* A reader may count time that the holder is about to note as idle. Prometheus takes any fall for a restart. */
 static _Atomic(int64_t) reported_ns;
+#define LAG_MAX_NS (INT64_MAX / 1000)
 
 void esi_busy_time_init(int scheduler, uint64_t now_ns)
 {
@@ -30,15 +31,22 @@ void esi_busy_time_note(int scheduler, bool is_busy, uint64_t now_ns)
     atomic_store_explicit(&accounts[scheduler].word, time_ns << 1 | is_busy, memory_order_relaxed);
 }
 
+/* The sums count modulo 2^63. One that is far behind the last one has really wrapped. */
+static bool sum_is_behind(int64_t sum_ns, int64_t before_ns)
+{
+    return sum_ns <= before_ns && before_ns - sum_ns < LAG_MAX_NS;
+}
+
 int64_t esi_busy_time_ns(void)
 {
-    int64_t sum_ns = 0;
+    uint64_t total_ns = 0;
     for (int i = 0; i < esi_node.scheduler_count; i++) {
         const uint64_t word = atomic_load_explicit(&accounts[i].word, memory_order_relaxed);
-        sum_ns += (int64_t)(word & 1 ? esi_clock_now_ns() - (word >> 1) : word >> 1);
+        total_ns += word & 1 ? esi_clock_now_ns() - (word >> 1) : word >> 1;
     }
+    const int64_t sum_ns = (int64_t)(total_ns & INT64_MAX);
     int64_t before_ns = reported_ns;
-    while (before_ns < sum_ns)
+    while (!sum_is_behind(sum_ns, before_ns))
         if (atomic_compare_exchange_weak(&reported_ns, &before_ns, sum_ns))
             return sum_ns;
     return before_ns;

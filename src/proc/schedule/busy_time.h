@@ -12,7 +12,8 @@ void esi_busy_time_init(int scheduler, uint64_t now_ns);
 /* The holder. */
 void esi_busy_time_note(int scheduler, bool is_busy, uint64_t now_ns);
 
-/* Returns the sum for all schedulers since the node's start. It never falls. Any thread, while the node runs. */
+/* Returns the sum for all schedulers since the node's start. It falls only when it passes 2^63, which 64 busy
+ * schedulers do in 4.6 years. Any thread, while the node runs. */
 int64_t esi_busy_time_ns(void);
 
 #endif
