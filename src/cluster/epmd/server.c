@@ -70,7 +70,7 @@ static uint32_t entry_insert(struct entry *entry)
     uint32_t before = esi_uninterrupted_lock(&lock), creation = 0;
     if (!entry_of(&entry->node)) {
         esi_list_push_back(&names, &entry->in_names);
-        if (last_creation < 4) /* 0 to 3 are reserved */
+        if (last_creation < 4 || last_creation == UINT32_MAX) /* 0 to 3 are reserved */
             last_creation = first;
         creation = ++last_creation;
     }
