@@ -55,7 +55,7 @@ struct module {
 
 struct piece {
     uintptr_t start, end;
-    uint32_t stamp; /* when it was last closed */
+    uint64_t stamp; /* when it was last closed */
 };
 
 /* The lock guards all of these except the last two. The loader's lock is held while destructors run. So no
@@ -64,16 +64,16 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct piece *pieces;
 static int piece_count, piece_room;
 static struct module last; /* the module that was closed last */
-static _Atomic(uint32_t) stamp_now;
+static _Atomic(uint64_t) stamp_now;
 static _Atomic(bool) is_exiting;
 
-uint32_t esi_closed_stamp(void)
+uint64_t esi_closed_stamp(void)
 {
     /* relaxed: a thread that closes a module has finished with it, and has told the other users. */
     return atomic_load_explicit(&stamp_now, memory_order_relaxed);
 }
 
-bool esi_closed_since(const void *data, uint32_t stamp)
+bool esi_closed_since(const void *data, uint64_t stamp)
 {
     uintptr_t address = (uintptr_t)data;
     bool is_closed = false;
@@ -123,7 +123,7 @@ static bool closed_note(const struct module *module)
     uint32_t before = esi_uninterrupted_lock(&lock);
     bool is_first = last.start != module->start || last.unloads != module->unloads;
     last = *module;
-    uint32_t stamp = esi_closed_stamp() + 1;
+    uint64_t stamp = esi_closed_stamp() + 1;
     struct piece *piece = piece_for(module);
     if (piece)
         *piece = (struct piece){module->start, module->end, stamp};

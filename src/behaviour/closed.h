@@ -12,11 +12,11 @@
 #include <stdint.h>
 
 /* Grows each time a module is closed. Call from: any thread. */
-uint32_t esi_closed_stamp(void);
+uint64_t esi_closed_stamp(void);
 
 /* True: the module that held `data` has been closed since `stamp`. Another module may be at that address now.
  * Call from: any thread. */
-bool esi_closed_since(const void *data, uint32_t stamp);
+bool esi_closed_since(const void *data, uint64_t stamp);
 
 /* A singly linked list of such data. The entries of a module that is closed are taken out, while they are still
  * mapped. That happens in any thread, which may hold the loader's lock. */

@@ -14,14 +14,14 @@ static size_t total;
 enum { COUNTS = 1021 }; /* a prime, so that all bits of an id choose the count */
 
 /* relaxed: a reader that depends on a count gets a signal from its writer first. */
-static _Atomic(uint32_t) counts[COUNTS];
+static _Atomic(uint64_t) counts[COUNTS];
 
 void esi_timeout_count_add(uint64_t server)
 {
     atomic_fetch_add_explicit(&counts[server % COUNTS], 1, memory_order_relaxed);
 }
 
-uint32_t esi_timeout_count_get(uint64_t server)
+uint64_t esi_timeout_count_get(uint64_t server)
 {
     return atomic_load_explicit(&counts[server % COUNTS], memory_order_relaxed);
 }

@@ -23,6 +23,6 @@ void esi_timeout_count_add(uint64_t server);
 
 /* Returns a number that changes with each such request to `server`, and with some to other processes. Any
  * thread. */
-uint32_t esi_timeout_count_get(uint64_t server);
+uint64_t esi_timeout_count_get(uint64_t server);
 
 #endif
