@@ -105,7 +105,7 @@ ESI_FAST_PATH es_err esi_fast_path_transfer(struct esi_process *self, struct esi
     waiter->call_site = call_site;
     esi_fast_path_enter(waiter, chan, end, value);
     esi_chan_unlock(chan);
-    const uint32_t since = esi_since_now();
+    const uint64_t since = esi_since_now();
     /* acquire: pairs with the release in esi_chan_waiter_set_state(). */
     while (atomic_load_explicit(&waiter->state, memory_order_acquire) != ESI_CHOICE_DONE)
         esi_wait_here(self, ESI_NO_DEADLINE, since);

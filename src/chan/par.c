@@ -234,7 +234,7 @@ static void join(struct esi_process *self, struct esi_par_block *block)
         esi_barrier_pause(block->barrier, true);
         block->par->is_paused = true;
     }
-    const uint32_t since = esi_since_now();
+    const uint64_t since = esi_since_now();
     block->par->is_joining = true;
     while (has_branches(block->par))
         esi_wait_since(self, ESI_NO_DEADLINE, since);

@@ -97,7 +97,7 @@ es_err esi_chan_waiter_wait(struct esi_process *self, struct esi_chan_waiter *wa
                             bool sees_messages)
 {
     es_err error = ES_OK;
-    const uint32_t since = esi_since_now();
+    const uint64_t since = esi_since_now();
     /* acquire: pairs with the release in esi_chan_waiter_set_state(). */
     while (atomic_load_explicit(&waiter->state, memory_order_acquire) != ESI_CHOICE_DONE) {
         bool is_late = deadline_ns != ESI_NO_DEADLINE && esi_clock_now_ns() >= deadline_ns;

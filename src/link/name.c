@@ -21,6 +21,7 @@
 #include "proc/node/hooks.h"
 #include "proc/node/outside.h"
 #include "proc/schedule/schedule.h"
+#include "term/atom.h"
 
 enum { CHUNK_BITS = 10, CHUNK_NAMES = 1 << CHUNK_BITS, CHUNKS = 1 << 10 }; /* 2^20 atoms */
 
@@ -33,6 +34,8 @@ static pthread_mutex_t lock =
 /* The running process that gets a name now, or got the last one. Written under the lock. seq_cst: as KNOWN in
  * link/known.h. */
 static _Atomic(uint64_t) candidate;
+
+_Static_assert(ESI_ATOM_LIMIT_MAX <= UINT32_MAX >> 3, "the word of an atom fits esi_process.name");
 
 static uint64_t number_of(es_atom name)
 {
@@ -96,7 +99,7 @@ static es_err name_give(es_atom name, struct esi_process *p)
         return ES_ENOMEM;
     if (entry_holder(e) || atomic_load_explicit(&p->name, memory_order_relaxed))
         return ES_ETAKEN; /* relaxed: it is written under the lock */
-    atomic_store_explicit(&p->name, name.w, memory_order_relaxed);
+    atomic_store_explicit(&p->name, (uint32_t)name.w, memory_order_relaxed);
     /* Takes effect here. release: pairs with esi_name_find(). */
     atomic_store_explicit(e, atomic_load_explicit(&p->id, memory_order_relaxed), memory_order_release);
     return ES_OK;
@@ -206,7 +209,7 @@ es_err esi_name_move(es_atom name, es_pid to)
     } else if (atomic_load_explicit(&p->name, memory_order_relaxed)) {
         error = from == to.id ? ES_OK : ES_ETAKEN;
     } else { /* the orders are those of name_give() and name_take() */
-        atomic_store_explicit(&p->name, name.w, memory_order_relaxed);
+        atomic_store_explicit(&p->name, (uint32_t)name.w, memory_order_relaxed);
         atomic_store_explicit(name_entry_of(name), to.id, memory_order_release);
         atomic_store_explicit(&esi_process_slot(from)->name, 0, memory_order_release);
     }

@@ -447,7 +447,7 @@ es_err esi_job_do(struct esi_process *self, enum esi_job_kind kind, void *block,
     pthread_mutex_lock(&pool.lock);
     blocking_give(job);
     pthread_mutex_unlock(&pool.lock);
-    const uint32_t since = esi_since_now();
+    const uint64_t since = esi_since_now();
     for (uint64_t wake_ns = until; !job_poll(job, &wake_ns); wake_ns = until) {
         const bool is_killed = self->is_doomed && esi_waits_in_library(self);
         if (is_killed || (until != ESI_NO_DEADLINE && esi_clock_now_ns() >= until)) {

@@ -106,7 +106,7 @@ edge_wait(struct esi_process *self, struct esi_descriptor *d, enum esi_direction
     es_err state = closed_if_refused(esi_edge_watch(d));
     if (state != ES_OK)
         return state;
-    const uint32_t since = esi_since_now();
+    const uint64_t since = esi_since_now();
     for (;;) {
         if (!enter_place(self, d, direction))
             return wait_in_list(self, d, direction, edge, deadline_ns);

@@ -43,7 +43,8 @@ class Process:
         return handler or self.field('function')
 
     def name(self) -> str | None:
-        return atom_name(self.field('name')) if self.field('name') else None
+        word = self.field('name', 4)
+        return atom_name(word) if word else None
 
     def label(self) -> str:
         number, slot = divmod(self.id % 2**INDEX_BITS, self.at['label.per_part'])

@@ -18,7 +18,7 @@ struct esi_abrupt_end {
     uintptr_t library;  /* as in struct esi_callers */
     pthread_t thread;
     pid_t tid;
-    uint32_t since; /* by esi_since_now() */
+    uint64_t since; /* by esi_since_now() */
 };
 
 /* `p` was left on the calling thread: by a fault at `fault`, or by a kill (0) that has doomed it. */

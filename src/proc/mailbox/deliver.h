@@ -15,8 +15,11 @@ void esi_deliver_first(struct esi_process *self, struct esi_message *message);
 /* Counts a dropped message for `p`. Any thread. relaxed: a figure to be shown. */
 static inline void esi_count_dropped(struct esi_process *p)
 {
-    if (atomic_load_explicit(&p->dropped, memory_order_relaxed) != UINT32_MAX)
-        atomic_fetch_add_explicit(&p->dropped, 1, memory_order_relaxed);
+    uint32_t count = atomic_load_explicit(&p->dropped, memory_order_relaxed);
+    while (count != UINT32_MAX)
+        if (atomic_compare_exchange_weak_explicit(&p->dropped, &count, count + 1, memory_order_relaxed,
+                                                  memory_order_relaxed))
+            return;
 }
 
 /* A received message no longer counts against the mailbox's limit. */

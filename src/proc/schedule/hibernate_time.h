@@ -31,11 +31,10 @@ static inline enum esi_hibernate_due esi_hibernate_due(const struct esi_process 
     const int64_t after_ms = esi_hibernate_time_of(p);
     if (after_ms <= 0)
         return ESI_HIBERNATE_NEVER;
-    /* `since` goes in steps of 2^20 ns and wraps. The age is signed: a process whose clock value, read on
-     * another core, is a little later than `now_ns` does not seem old. */
-    const uint32_t since = atomic_load_explicit(&p->since, memory_order_relaxed);
-    const int32_t age = (int32_t)((uint32_t)(now_ns >> 20) - since);
-    const bool is_young = age < 0 || (uint64_t)age << 20 < (uint64_t)after_ms * ESI_NS_PER_MS;
+    /* `since` goes in steps of 2^20 ns. It may be a little later than `now_ns`, if another core has read it. */
+    const uint64_t since = atomic_load_explicit(&p->since, memory_order_relaxed);
+    const uint64_t now = now_ns >> 20;
+    const bool is_young = now < since || (now - since) << 20 < (uint64_t)after_ms * ESI_NS_PER_MS;
     return is_young ? ESI_HIBERNATE_LATER : ESI_HIBERNATE_NOW;
 }
 

@@ -18,11 +18,11 @@ void esi_wait_end(struct esi_process *self);
 
 /* As esi_wait(), in a loop that began at `since`, by esi_since_now(). Each message wakes the process, whatever
  * it waits for. es_process_info() still shows the time of the whole wait. */
-void esi_wait_since(struct esi_process *self, uint64_t deadline_ns, uint32_t since);
+void esi_wait_since(struct esi_process *self, uint64_t deadline_ns, uint64_t since);
 
 /* The switch to what esi_wait_begin() has returned, and the part after it. */
 static inline __attribute__((always_inline)) void esi_wait_switch(struct esi_process *self,
-                                                                  struct esi_fiber *to, uint32_t since)
+                                                                  struct esi_fiber *to, uint64_t since)
 {
     esi_process_show(self, ES_STATE_WAITING);
     atomic_store_explicit(&self->since, since, memory_order_relaxed); /* a hint, as in esi_show() */
@@ -32,7 +32,7 @@ static inline __attribute__((always_inline)) void esi_wait_switch(struct esi_pro
 
 /* As esi_wait_since(). */
 static inline __attribute__((always_inline)) void esi_wait_here(struct esi_process *self,
-                                                                uint64_t deadline_ns, uint32_t since)
+                                                                uint64_t deadline_ns, uint64_t since)
 {
     struct esi_fiber *to = esi_wait_begin(self, deadline_ns);
     if (to)

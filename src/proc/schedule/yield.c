@@ -83,7 +83,7 @@ void es_sleep(int64_t time_ms)
     if (time_ms == 0)
         yield_give_way(self);
     uint64_t deadline_ns = esi_deadline_in_ms(time_ms);
-    const uint32_t since = esi_since_now();
+    const uint64_t since = esi_since_now();
     while (deadline_ns == ESI_NO_DEADLINE || esi_clock_now_ns() < deadline_ns)
         esi_wait_since(self, deadline_ns, since);
     esi_leave();

@@ -33,7 +33,7 @@ enum {
 struct reading {
     uint64_t id, function, parent, alarm_ns;
     int64_t memory_bytes, reductions, monitors;
-    uint32_t since;
+    uint64_t since;
     bool has_name, has_timers, is_watched, is_waiting, is_calling, is_of_library;
 };
 
@@ -78,9 +78,9 @@ static struct esi_owner process_owner(const struct reading *process)
     return process->has_name ? (struct esi_owner){ESI_OWNER_PROCESS, process->id} : process_group(process);
 }
 
-static int32_t process_idle_ms(const struct reading *process, uint64_t now_ns)
+static int64_t process_idle_ms(const struct reading *process, uint64_t now_ns)
 {
-    return (int32_t)((uint32_t)(now_ns >> SINCE_BITS) - process->since);
+    return (int64_t)((now_ns >> SINCE_BITS) - process->since);
 }
 
 static bool process_is_abandoned(const struct reading *process, uint64_t now_ns)
@@ -90,7 +90,7 @@ static bool process_is_abandoned(const struct reading *process, uint64_t now_ns)
     const bool ticks = process->alarm_ns <= now_ns + TICK_MS * ESI_NS_PER_MS;
     if (ticks)
         return !process->is_watched && process->parent && esi_process_has_ended(process->parent);
-    const int32_t idle_ms = process_idle_ms(process, now_ns);
+    const int64_t idle_ms = process_idle_ms(process, now_ns);
     if (idle_ms < IDLE_MS || process->alarm_ns <= now_ns + TIMEOUT_MS * ESI_NS_PER_MS)
         return false;
     return !process->has_timers || !esi_charged_bytes(process->id, ESI_CHARGE_TIMERS);
@@ -110,8 +110,7 @@ static void census_count_processes(struct esi_ledger *ledger)
         if (process_is_abandoned(&process, now_ns)) {
             esi_ledger_add(ledger, ESI_FIGURE_ABANDONED, group, process.id, 1);
             if (ledger->sample == ESI_TREND_LAST)
-                esi_ledger_add(ledger, ESI_FIGURE_RECENCY, group, process.id,
-                               (int64_t)INT32_MAX - process_idle_ms(&process, now_ns));
+                esi_ledger_add(ledger, ESI_FIGURE_RECENCY, group, process.id, (int64_t)process.since);
         }
         if (process.is_calling)
             esi_ledger_add(ledger, ESI_FIGURE_CALLERS, group, process.id, 1);
