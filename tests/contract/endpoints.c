@@ -77,6 +77,28 @@ STORY(a_conversation_begins_in_the_state_in_which_its_endpoint_is_handed_over, "
     EXPECT(NEXT(binder, ESI_CLIENT, Handed, c, m, Ready) == NULL);
 }
 
+/* The handle of an endpoint has 16 bits for the number of its step. */
+static void sends_blocks(void *client)
+{
+    for (uint32_t i = 0; i < UINT16_MAX + 100; i++)
+        client = upload_client_Blocks_send_Block(client, i, es_from_atom(go));
+    upload_client_Blocks_send_Last(client);
+}
+
+REAL_STORY(a_conversation_continues_while_the_number_of_its_step_wraps, 1, "")
+{
+    upload_client_Blocks *client;
+    upload_server_Blocks *server;
+    upload_to_server m;
+    upload_new(&client, &server);
+    es_spawn_link(sends_blocks, (void *)client);
+    for (uint32_t i = 0; i < UINT16_MAX + 100; i++) {
+        server = NEXT(upload, ESI_SERVER, Blocks, server, m, Block);
+        EXPECT(m.Block.number == i);
+    }
+    EXPECT(NEXT(upload, ESI_SERVER, Blocks, server, m, Last) == NULL);
+}
+
 static void takes_a_line(desk_server_Open *s)
 {
     desk_to_server m;
