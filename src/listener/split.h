@@ -5,14 +5,15 @@
 
 #include <engset/listener.h>
 
-enum { ESI_SPLIT_ALL = 100 }; /* the highest share */
+enum { ESI_SPLIT_ALL = 100 };        /* the highest share */
+enum { ESI_SPLIT_SERIAL_BITS = 22 }; /* a connection may outlast thousands of canaries */
 
 /* A connection or an HTTP request that was assigned to a version. All zero: it was not. */
 struct esi_split_client {
-    uint32_t id;    /* requests with the same sticky key have the same one */
-    uint8_t serial; /* of the split; never 0 */
-    uint8_t share;  /* of the new version at that time, in per cent */
-    bool is_new;
+    uint32_t id;                             /* requests with the same sticky key have the same one */
+    uint32_t serial : ESI_SPLIT_SERIAL_BITS; /* of the split; never 0 */
+    uint32_t share : 7;                      /* of the new version at that time, in per cent */
+    bool is_new : 1;
     bool is_request : 1; /* libengset-http reports for it, and not the connection */
     bool is_sticky : 1;
 };

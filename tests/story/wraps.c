@@ -12,6 +12,7 @@
 #include "proc/schedule/busy_time.h"
 #include "quiet.h"
 #include "table/catalog.h"
+#include "upgrade/canary/split.h"
 
 ES_ATOMS(wanted, other);
 
@@ -322,5 +323,34 @@ SIMULATED_STORY(a_reader_learns_of_the_close_while_the_generation_of_its_descrip
         EXPECT_INT(es_close(pair[0]), ES_OK);
         EXPECT(got_down(monitor, ES_ANY, ES_ECLOSED));
         EXPECT_INT(es_close(pair[1]), ES_OK);
+    }
+}
+
+/* ---------------------------------------------------------------- canaries */
+
+/* Returns the crashes of the new version that the canary counts after that client's. */
+static int64_t crashes_after(struct esi_split_client client)
+{
+    struct esi_tally_figures figures[ESI_SPLIT_KINDS];
+    esi_split_hooks.report(&client, ESI_SPLIT_CRASH);
+    esi_split_read(figures);
+    int64_t count = 0;
+    for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++)
+        count += figures[kind].total[ESI_NEW].crashes.count;
+    return count;
+}
+
+REAL_STORY(a_connection_counts_only_for_its_own_canary_among_hundreds, 1, "")
+{
+    static const es_listener_spec spec;
+    struct esi_split_client client;
+    for (int i = 0; i < 600; i++) {
+        const struct esi_split_options options = {.specs = {&spec, &spec}, .versions = {"1", "2"}};
+        EXPECT_INT(esi_split_open(&options), ES_OK);
+        esi_split_begin_step(ESI_SPLIT_ALL);
+        if (i == 0)
+            esi_split_hooks.choose((es_bin){0}, NULL, &client);
+        EXPECT_INT(crashes_after(client), i == 0);
+        esi_split_close();
     }
 }

@@ -52,7 +52,7 @@ struct split {
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct split *split; /* NULL: none is open */
-static uint8_t serial;
+static uint32_t serial;
 
 /* ---- the choice ---- */
 
@@ -245,7 +245,7 @@ static es_err split_publish(const struct split *model)
     if (split) {
         *split = *model;
         esi_list_init(&split->order);
-        serial = (uint8_t)(serial % UINT8_MAX + 1);
+        serial = serial % ((1 << ESI_SPLIT_SERIAL_BITS) - 1) + 1;
     } else {
         esi_drop_outside(model->args);
     }
