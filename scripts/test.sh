@@ -117,7 +117,7 @@ asan_library() {
 
 # How a BUILD is made and tested: sets the variables below.
 describe() { # BUILD
-    build=$1 compiler=gcc source_folder=. options=(-Drounds="$rounds" -Dhouse=disabled) select=() wrap=()
+    build=$1 compiler=gcc source_folder=. options=(-Drounds="$rounds" -Daged=true -Dhouse=disabled) select=() wrap=()
     folder=$1 test_wrapper=
     targets=() # besides those that choose-tests finds
     case $build in
@@ -130,7 +130,7 @@ describe() { # BUILD
             fi ;;
         guarded)
             # The library is not compiled again.
-            folder=gcc options=(-Drounds="$rounds" -Dhouse=auto "${gcc_options[@]}" -Dguard_examples=true)
+            folder=gcc options=(-Drounds="$rounds" -Daged=true -Dhouse=auto "${gcc_options[@]}" -Dguard_examples=true)
             targets=(commands) select=(--only-needed --suite examples --suite exchange)
             printf -v test_wrapper '%q ' "$PWD/tests/support/guard/no-reports" "$PWD/build/gcc/tests/support/guard/recorder.so" ;;
         clang)

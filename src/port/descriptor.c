@@ -3,6 +3,7 @@
 #include "port/descriptor.h"
 
 #include <unistd.h>
+#include "base/aged.h"
 #include "base/alloc.h"
 #include "base/uninterrupted.h"
 #include "platform/os.h"
@@ -31,6 +32,9 @@ static struct esi_descriptor *make_block(int number)
         pthread_mutex_init(&fresh[i].lock, NULL);
         esi_list_init(&fresh[i].waiters);
         fresh[i].fd = number * BLOCK_SIZE + i;
+        atomic_init(&fresh[i].generation, ESI_AGED_START(UINT32_MAX - 1));
+        atomic_init(&fresh[i].edges[ESI_IN], ESI_AGED_START(UINT32_MAX - 4));
+        atomic_init(&fresh[i].edges[ESI_OUT], ESI_AGED_START(UINT32_MAX - 4));
     }
     /* release: pairs with the acquire in esi_descriptor_find(), so a record is initialised before it is
      * found. acquire on failure: another thread has stored a block first, and its records are initialised. */

@@ -2,6 +2,7 @@
 #include "table/catalog.h"
 
 #include <stdlib.h>
+#include "base/aged.h"
 #include "platform/random.h"
 #include "proc/node/hooks.h"
 #include "proc/process/charge.h"
@@ -12,6 +13,10 @@
 #pragma weak aligned_alloc
 
 enum { PROCESS_SLOTS_MAX = 1 << 28 };
+
+/* base/aged.h: the memory of the first tables has three generations left. */
+enum { AGED_TABLES = 2 };
+#define AGED_ID ((UINT64_C(1) << 60) - 4 * ESI_TABLES_MAX)
 
 pthread_mutex_t esi_catalog_lock = PTHREAD_MUTEX_INITIALIZER;
 esi_sparse_page esi_catalog[ESI_CATALOG_PAGES];
@@ -66,8 +71,9 @@ es_err esi_catalog_take(struct esi_term_table **out)
     memset(table, 0, sizeof *table);
     for (int i = 0; i < ESI_SHARDS; i++)
         esi_spin_init(&table->shards[i].lock);
-    table->last_id = tables.count++;
-    atomic_store(sparse_at(esi_catalog, table->last_id), (uintptr_t)table);
+    const uint64_t index = tables.count++;
+    table->last_id = index + ESI_AGED_START(index < AGED_TABLES ? AGED_ID : 0);
+    atomic_store(sparse_at(esi_catalog, index), (uintptr_t)table);
     *out = table;
     return ES_OK;
 }

@@ -81,10 +81,23 @@ static void cross_the_boundary(void)
     EXPECT_COMPARE(at_the_boundary, >, 0);
 }
 
-/* Some modules keep only the low 24 or 32 bits of a generation. */
+static void spawns_in_turn(void)
+{
+    for (int i = 0; i < 2 * GENERATIONS_LEFT; i++)
+        dead_pid();
+}
+
+TEST(a_simulated_world_is_the_same_when_generations_cross_24_bits_in_it)
+{
+    const uint64_t trace = story_trace(spawns_in_turn, 1);
+    age_blocks(AGED_BLOCKS / 4, (UINT64_C(1) << 24) - GENERATIONS_LEFT);
+    assert_int_equal(story_trace(spawns_in_turn, 1), trace);
+}
+
+/* Some modules keep only the low 24 or 32 bits of a generation. The test above has passed 2^24. */
 TEST(pids_stay_valid_and_unique_while_their_generations_cross_each_boundary)
 {
-    static const int widths[] = {24, 32, 33};
+    static const int widths[] = {25, 32, 33};
     play_real(returns);
     for (size_t i = 0; i < sizeof widths / sizeof *widths; i++) {
         boundary = UINT64_C(1) << widths[i];

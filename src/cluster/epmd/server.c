@@ -16,6 +16,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include "base/aged.h"
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/uninterrupted.h"
@@ -40,7 +41,7 @@ struct entry {
 /* Guards the names and the counter. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct esi_list names = {&names, &names};
-static uint32_t last_creation;
+static uint32_t last_creation = ESI_AGED_START(UINT32_MAX);
 
 /* The caller holds the lock. */
 static struct entry *entry_of(const struct esi_epmd_node *node)

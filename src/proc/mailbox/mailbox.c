@@ -14,6 +14,7 @@
 #include "proc/mailbox/mailbox.h"
 
 #include <string.h>
+#include "base/aged.h"
 #include "base/alloc.h"
 #include "base/assert.h"
 #include "proc/mailbox/references.h"
@@ -47,7 +48,8 @@ struct esi_mailbox_index {
 
 void esi_mailbox_init(struct esi_mailbox *mailbox)
 {
-    *mailbox = (struct esi_mailbox){0};
+    *mailbox = (struct esi_mailbox){.epoch = ESI_AGED_START(UINT32_MAX - 1),
+                                    .receives = ESI_AGED_START(UINT32_MAX - 2)};
     esi_list_init(&mailbox->messages);
 }
 

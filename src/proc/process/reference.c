@@ -1,8 +1,9 @@
 /* reference.c - numbers that the node never returns twice. */
+#include "base/aged.h"
 #include "proc/process/process.h"
 #include "proc/schedule/worker.h"
 
-static _Atomic(uint64_t) references = 1;
+static _Atomic(uint64_t) references = 1 + ESI_AGED_START(UINT32_MAX - 2);
 
 uint64_t esi_reference_next(void)
 {
