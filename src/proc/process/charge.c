@@ -1,5 +1,4 @@
-/* charge.c - stores the figures of charge.h. The control block has no space for them, so each kind has a sparse
- * array with one word for each slot of the process table. All functions may run at the same time.
+/* charge.c - keeps the figures of charge.h in the words of charge_words.h. All functions may run at the same time.
  *
  * I1  A word holds a number of bytes, and above it the low bits of the generation of their process.
  * I2  Only a charge for the process that is in the slot changes that generation. So a late charge or credit
@@ -10,59 +9,14 @@
  *     now uses. The table clears the words of a slot before the low bits of its generation repeat. */
 #include "proc/process/charge.h"
 
-#include <stdlib.h>
-#include "base/shadow.h"
+#include "proc/process/charge_words.h"
 
-enum {
-    SLOT_BITS = 28,
-    BYTES_BITS = 64 - ESI_CHARGE_GENERATION_BITS,
-    PAGE_WORDS = 1 << 15,
-    LINE_WORDS = 8,
-    GROUP_LINES = 512,
-    GROUP_WORDS = GROUP_LINES * LINE_WORDS,
-};
+enum { SLOT_BITS = 28, BYTES_BITS = 64 - ESI_CHARGE_GENERATION_BITS };
 #define BYTES_MASK ((UINT64_C(1) << BYTES_BITS) - 1)
-
-typedef _Atomic(uint64_t) charge_word;
-
-static _Atomic(charge_word *) pages[(1 << SLOT_BITS) / PAGE_WORDS][ESI_CHARGE_STORED_KINDS];
 
 static uint64_t charge_generation(uint64_t id)
 {
     return id >> SLOT_BITS << BYTES_BITS;
-}
-
-/* NULL: the page does not exist. Processes that start together should not share a cache line, so the words of a
- * line belong to slots that lie wide apart. Each scheduler begins at the start of a batch of slots, so each column is
- * also rotated by another number of lines. */
-static inline charge_word *charge_find(uint64_t id, enum esi_charge_kind kind)
-{
-    esi_check(kind < ESI_CHARGE_STORED_KINDS);
-    const uint64_t slot = esi_process_place(id);
-    charge_word *page = atomic_load(&pages[slot / PAGE_WORDS][kind]);
-    if (!page)
-        return NULL;
-    const uint64_t group = slot % PAGE_WORDS / GROUP_WORDS;
-    const uint64_t column = slot % GROUP_WORDS / GROUP_LINES;
-    const uint64_t line = (slot + column * LINE_WORDS) % GROUP_LINES;
-    return &page[group * GROUP_WORDS + line * LINE_WORDS + column];
-}
-
-/* I3. These words are the second half of the page. */
-static charge_word *charge_credits_of(charge_word *timers)
-{
-    return timers + PAGE_WORDS;
-}
-
-/* Not esi_alloc(): pages outlive a simulated world, whose injected faults must not depend on earlier worlds.
- * The calloc() of a guarded build would charge its caller, and so come here again. */
-static __attribute__((noinline, cold)) void charge_add_page(uint64_t id, enum esi_charge_kind kind)
-{
-    const size_t bytes = (kind == ESI_CHARGE_TIMERS ? 2 * PAGE_WORDS : PAGE_WORDS) * sizeof(charge_word);
-    charge_word *page = esi_shadow_is_on() ? esi_shadow.alloc(bytes, true) : calloc(1, bytes);
-    charge_word *none = NULL;
-    if (!atomic_compare_exchange_strong(&pages[esi_process_place(id) / PAGE_WORDS][kind], &none, page))
-        free(page);
 }
 
 static uint64_t charge_bytes_in(uint64_t word, uint64_t id)
@@ -71,13 +25,13 @@ static uint64_t charge_bytes_in(uint64_t word, uint64_t id)
 }
 
 /* NULL: no memory for a page. The charge is lost then, and its credit stops at 0. */
-static inline charge_word *charge_find_or_add(uint64_t id, enum esi_charge_kind kind)
+static inline esi_charge_word *charge_find_or_add(uint64_t id, enum esi_charge_kind kind)
 {
-    charge_word *word = charge_find(id, kind);
+    esi_charge_word *word = esi_charge_find(id, kind);
     if (word)
         return word;
-    charge_add_page(id, kind);
-    return charge_find(id, kind);
+    esi_charge_add_page(id, kind);
+    return esi_charge_find(id, kind);
 }
 
 static uint64_t charge_add_wrapping(uint64_t word, uint64_t id, uint64_t bytes)
@@ -90,12 +44,12 @@ static uint64_t charge_add_wrapping(uint64_t word, uint64_t id, uint64_t bytes)
 static __attribute__((noinline)) void charge_self_first(uint64_t id, enum esi_charge_kind kind,
                                                         uint64_t bytes)
 {
-    charge_word *word = charge_find_or_add(id, kind);
+    esi_charge_word *word = charge_find_or_add(id, kind);
     if (!word)
         return;
     /* release: as below. The wheel's lock orders both stores before a credit. */
     if (kind == ESI_CHARGE_TIMERS)
-        atomic_store_explicit(charge_credits_of(word), charge_generation(id), memory_order_release);
+        atomic_store_explicit(esi_charge_credits_of(word), charge_generation(id), memory_order_release);
     atomic_store_explicit(word, charge_add_wrapping(0, id, bytes), memory_order_release);
 }
 
@@ -104,7 +58,7 @@ void esi_memory_charge_self(const struct esi_process *self, enum esi_charge_kind
 {
     esi_check(kind == ESI_CHARGE_LOANS || kind == ESI_CHARGE_TIMERS);
     const uint64_t id = self->id;
-    charge_word *word = charge_find(id, kind);
+    esi_charge_word *word = esi_charge_find(id, kind);
     const uint64_t old = word ? atomic_load_explicit(word, memory_order_relaxed) : 0;
     if (word && (old & ~BYTES_MASK) == charge_generation(id))
         atomic_store_explicit(word, charge_add_wrapping(old, id, (uint64_t)bytes), memory_order_release);
@@ -114,10 +68,10 @@ void esi_memory_charge_self(const struct esi_process *self, enum esi_charge_kind
 
 void esi_memory_credit_timer(uint64_t id, size_t bytes)
 {
-    charge_word *word = charge_find(id, ESI_CHARGE_TIMERS);
+    esi_charge_word *word = esi_charge_find(id, ESI_CHARGE_TIMERS);
     if (!word)
         return;
-    charge_word *credits = charge_credits_of(word);
+    esi_charge_word *credits = esi_charge_credits_of(word);
     uint64_t old = atomic_load(credits);
     while ((old & ~BYTES_MASK) == charge_generation(id))
         if (atomic_compare_exchange_weak(credits, &old, charge_add_wrapping(old, id, bytes)))
@@ -127,7 +81,7 @@ void esi_memory_credit_timer(uint64_t id, size_t bytes)
 size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes)
 {
     esi_check(kind != ESI_CHARGE_TIMERS);
-    charge_word *word = charge_find_or_add(id, kind);
+    esi_charge_word *word = charge_find_or_add(id, kind);
     if (!word)
         return 0;
     uint64_t old = atomic_load(word);
@@ -142,7 +96,7 @@ size_t esi_memory_charge(uint64_t id, enum esi_charge_kind kind, size_t bytes)
 
 size_t esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes)
 {
-    charge_word *word = charge_find(id, kind);
+    esi_charge_word *word = esi_charge_find(id, kind);
     if (!word)
         return 0;
     uint64_t old = atomic_load(word);
@@ -154,31 +108,20 @@ size_t esi_memory_credit(uint64_t id, enum esi_charge_kind kind, size_t bytes)
     }
 }
 
-void esi_charges_clear(uint64_t id)
-{
-    for (enum esi_charge_kind kind = 0; kind < ESI_CHARGE_STORED_KINDS; kind++) {
-        charge_word *word = charge_find(id, kind);
-        if (word)
-            atomic_store(word, 0);
-        if (word && kind == ESI_CHARGE_TIMERS)
-            atomic_store(charge_credits_of(word), 0);
-    }
-}
-
 /* The upper half of the range is below 0, after a lost charge. */
-static int64_t charge_read_wrapping(charge_word *word, uint64_t id, uint64_t credited_bytes)
+static int64_t charge_read_wrapping(esi_charge_word *word, uint64_t id, uint64_t credited_bytes)
 {
     const uint64_t bytes = (charge_bytes_in(atomic_load(word), id) - credited_bytes) & BYTES_MASK;
     return bytes > BYTES_MASK / 2 ? 0 : (int64_t)bytes;
 }
 
 /* Repeats until both words are of the same moment. */
-static int64_t charge_read_timers(charge_word *word, uint64_t id)
+static int64_t charge_read_timers(esi_charge_word *word, uint64_t id)
 {
     for (;;) {
-        const uint64_t credits = atomic_load(charge_credits_of(word));
+        const uint64_t credits = atomic_load(esi_charge_credits_of(word));
         const int64_t bytes = charge_read_wrapping(word, id, charge_bytes_in(credits, id));
-        if (atomic_load(charge_credits_of(word)) == credits)
+        if (atomic_load(esi_charge_credits_of(word)) == credits)
             return bytes;
     }
 }
@@ -189,7 +132,7 @@ static inline int64_t charge_read(const struct esi_process *p, uint64_t id, enum
         return (int64_t)atomic_load(&p->monitors) * ESI_MONITOR_BYTES;
     if (kind == ESI_CHARGE_LINKS)
         return (int64_t)atomic_load(&p->links) * ESI_LINK_BYTES;
-    charge_word *word = charge_find(id, kind);
+    esi_charge_word *word = esi_charge_find(id, kind);
     if (!word)
         return 0;
     if (kind == ESI_CHARGE_TIMERS)
