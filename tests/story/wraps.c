@@ -171,14 +171,21 @@ static void jumps_within_an_old_clause(void)
     }
 }
 
+static void play_with_jumps(void (*body)(void))
+{
+    if (ESI_ASAN || ESI_TSAN)
+        skip_since("a sanitizer may define longjmp() in the program, where the runtime cannot redirect it");
+    play_real(body);
+}
+
 TEST(a_jump_frees_the_message_of_the_clause_that_it_leaves_also_billions_of_receives_after_setjmp)
 {
-    play_real(jumps_to_an_old_target);
+    play_with_jumps(jumps_to_an_old_target);
 }
 
 TEST(a_jump_keeps_the_message_of_an_outer_clause_that_began_billions_of_receives_ago)
 {
-    play_real(jumps_within_an_old_clause);
+    play_with_jumps(jumps_within_an_old_clause);
 }
 
 static void floods(es_term receiver)
