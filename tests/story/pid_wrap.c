@@ -81,6 +81,20 @@ static void cross_the_boundary(void)
     EXPECT_COMPARE(at_the_boundary, >, 0);
 }
 
+static void counts_old_pids(void)
+{
+    int old_count = 0;
+    for (int i = 0; i < 100; i++)
+        old_count += es_spawn(waits).id >> PID_INDEX_BITS > GENERATION_MAX - GENERATIONS_LEFT;
+    EXPECT_INT(old_count > 0, IS_AGED_BUILD);
+}
+
+/* It must run first, while the table is new. */
+TEST(only_an_aged_build_starts_pids_near_their_last_generation)
+{
+    play_real(counts_old_pids);
+}
+
 static void spawns_in_turn(void)
 {
     for (int i = 0; i < 2 * GENERATIONS_LEFT; i++)
