@@ -94,3 +94,9 @@ int64_t es_http_deadline_ns(es_http *r)
         return ES_INFINITY;
     return esi_deadline_after_debugger(r->start.deadline_ns, r->start.limits.request_ms);
 }
+
+bool es_http_is_late(es_http *r)
+{
+    const int64_t deadline_ns = es_http_deadline_ns(r);
+    return deadline_ns != ES_INFINITY && es_now_ns() >= deadline_ns;
+}

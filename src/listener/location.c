@@ -32,15 +32,18 @@ static void location_append(char *out, const struct esi_symbol *symbol)
         snprintf(out + used, ESI_LOCATION_BYTES - used, "%s %s (%s)", lead, symbol->function, symbol->module);
 }
 
-void esi_location_print(es_pid pid, char out[static ESI_LOCATION_BYTES])
+void esi_location_find(es_pid pid, struct esi_location *out)
 {
-    out[0] = '\0';
+    *out = (struct esi_location){0};
     struct esi_source_stack *stack = location_is_admitted() ? esi_alloc_try(sizeof *stack) : NULL;
     const int count = stack && esi_process_stack(pid, stack) ? stack->count : 0;
     for (int i = 0, printed = 0; i < count && printed < FRAMES_MAX; i++) {
         const struct esi_source_frame *frame = &stack->frames[i];
         if (frame->is_program && strncmp(frame->symbol.module, "libengset-", strlen("libengset-")) != 0) {
-            location_append(out, &frame->symbol);
+            if (printed == 0)
+                snprintf(out->function, sizeof out->function, "%.*s", (int)sizeof out->function - 1,
+                         frame->symbol.function);
+            location_append(out->text, &frame->symbol);
             printed++;
         }
     }

@@ -6,8 +6,13 @@
 
 enum { ESI_LOCATION_BYTES = 512 };
 
-/* Writes the end of a log entry: "; it was in f (a.c:1), called by g (b.c:2)". This is slow, so after ten calls in one
- * second the string is empty. Call from: another process, outside the runtime. */
-void esi_location_print(es_pid pid, char out[static ESI_LOCATION_BYTES]);
+struct esi_location {
+    char text[ESI_LOCATION_BYTES]; /* the end of a log entry: "; it was in f (a.c:1), called by g (b.c:2)" */
+    char function[64];             /* "f" */
+};
+
+/* This is slow, so after ten calls in one second the strings are empty. Call from: another process, outside the
+ * runtime. */
+void esi_location_find(es_pid pid, struct esi_location *out);
 
 #endif

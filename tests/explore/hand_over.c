@@ -67,7 +67,7 @@ static void compute(void)
 
 static void take_away(void)
 {
-    was_handed = esi_worker_hand_over(stage_worker(0));
+    was_handed = esi_worker_hand_over(stage_worker(0), false);
 }
 
 static void wait_for_a_scheduler(void)

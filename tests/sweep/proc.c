@@ -514,6 +514,11 @@ SWEEP(es_node_needs_restart, TAKES_NOTHING)
     EXPECT(!TRY(es_node_needs_restart()));
 }
 
+SWEEP(esi_is_revocable, TAKES_NOTHING)
+{
+    EXPECT(!TRY(esi_is_revocable(es_self())));
+}
+
 SWEEP(esi_deadline_after_debugger, TAKES_NOTHING)
 {
     EXPECT(TRY(esi_deadline_after_debugger(1, 1000)) == 1);

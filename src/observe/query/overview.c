@@ -141,7 +141,7 @@ void esi_answer_overview(struct esi_query *q)
     esi_put_int(q, "crashes", esi_crash_history_total());
     esi_put_int(q, "restarts", esi_restart_history_total());
     esi_put_int(q, "handovers", info.handovers);
-    esi_put_int(q, "stranded", info.stranded);
+    esi_put_int(q, "stranded", esi_node_stranded_count());
     esi_put_int(q, "needs_restart", es_node_needs_restart());
     esi_put_int(q, "connections", esi_listeners_connections());
     esi_put_int(q, "connections_accepted", esi_listeners_accepted());

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 #include "base/shadow.h"
 #include "base/uninterrupted.h"
+#include "platform/quota.h"
 #include "proc/node/fork.h"
 #include "proc/process/charge.h"
 
@@ -81,4 +82,22 @@ int64_t esi_leaked_bytes_of(uint64_t process)
 int64_t esi_leaked_bytes_total(void)
 {
     return leaked.total;
+}
+
+enum { TOLERATED_BYTES_MIN = 64 << 20, TOLERATED_BYTES_MAX = 1 << 30 };
+
+int64_t esi_leaked_bytes_max(int64_t memory_limit_bytes)
+{
+    if (memory_limit_bytes == 0)
+        return TOLERATED_BYTES_MAX;
+    return MIN(MAX(memory_limit_bytes / 2, TOLERATED_BYTES_MIN), TOLERATED_BYTES_MAX);
+}
+
+bool esi_leaked_bytes_are_too_many(void)
+{
+    const int64_t bytes = esi_leaked_bytes_total();
+    if (bytes <= TOLERATED_BYTES_MIN)
+        return false;
+    const struct esi_quota_source source = esi_quota_system();
+    return bytes > esi_leaked_bytes_max(esi_quota_memory(&source).limit_bytes);
 }

@@ -3,6 +3,7 @@
 #ifndef PROC_FAULT_LEAKED_BYTES_H
 #define PROC_FAULT_LEAKED_BYTES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -15,5 +16,12 @@ void esi_leaked_bytes_credit(uint64_t process, size_t bytes);
 
 int64_t esi_leaked_bytes_of(uint64_t process);
 int64_t esi_leaked_bytes_total(void);
+
+/* Returns how much may leak before a node needs a restart: half of the memory limit of its control group, but from
+ * 64 MiB to 1 GiB. A `memory_limit_bytes` of 0 is none. */
+int64_t esi_leaked_bytes_max(int64_t memory_limit_bytes);
+
+/* Has more than that leaked? It may read files. */
+bool esi_leaked_bytes_are_too_many(void);
 
 #endif

@@ -170,6 +170,25 @@ void esi_lock_waits_start(void)
     wait_count = 0;
 }
 
+bool esi_worker_sleeps_for_lock(const struct esi_worker *w)
+{
+    uintptr_t word;
+    return lock_of_thread(w, (struct esi_stack_span){0, 0}, &word) != 0;
+}
+
+bool esi_lock_has_working_thread(const void *address)
+{
+    struct esi_left_lock left;
+    if (esi_left_lock_find((uintptr_t)address, &left))
+        return false;
+    const union holder holder = holder_read((uintptr_t)address);
+    if (!holder_is_tid(&holder) || esi_thread_state_of(holder.mutex.tid) == ESI_THREAD_UNKNOWN)
+        return false;
+    struct esi_frame frame;
+    const long call = esi_system_call_of(holder.mutex.tid, &frame);
+    return call == ESI_SYSTEM_CALL_HIDDEN ? !esi_thread_waits_in_futex(holder.mutex.tid) : call != SYS_futex;
+}
+
 /* False: no memory. Under `lock`. */
 static bool waits_grow_to(int count)
 {

@@ -24,6 +24,11 @@ const char *esi_node_program_name(void)
     return esi_node.name;
 }
 
+int esi_node_stranded_count(void)
+{
+    return atomic_load_explicit(&esi_node.stranded_count, memory_order_relaxed);
+}
+
 int esi_node_spare_thread_limit(void)
 {
     return esi_node_options.spare_thread_limit;

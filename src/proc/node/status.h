@@ -23,6 +23,9 @@ const char *esi_node_program_name(void);
 /* Returns how many schedulers ES_SCHEDULERS asks for, or else the number of cores. */
 int esi_node_default_schedulers(void);
 
+/* Unlike es_node_info, this includes the HTTP handlers that wait for a backend. */
+int esi_node_stranded_count(void);
+
 int esi_node_spare_thread_limit(void);
 int esi_node_dedicated_thread_limit(void);
 

@@ -1,5 +1,4 @@
-/* label.c - the table of labels, in parts. A part is mapped when the first process in its range gets a
- * label.
+/* label.c - the labels, in an array by slot.
  *
  *   at the same time       set   get
  *   set (one a pid)        no    yes
@@ -12,60 +11,27 @@
 
 #include <stdatomic.h>
 #include <string.h>
-#include <sys/mman.h>
 #include "base/character.h"
 #include "base/layout.h"
-#include "base/unmap.h"
+#include "proc/process/slot_array.h"
 
-enum { INDEX_BITS = 28, PART_BITS = 14, WORDS = ESI_LABEL_BYTES / 8 };
+enum { WORDS = ESI_LABEL_BYTES / 8 };
 
 struct entry {
     _Atomic(uint64_t) id;
     _Atomic(uint64_t) words[WORDS];
 };
 
-#define PART_BYTES (sizeof(struct entry) << PART_BITS)
+static struct esi_slot_array entries;
 
-static _Atomic(struct entry *) parts[1 << (INDEX_BITS - PART_BITS)]; /* NULL: no label in this range yet */
-
-ESI_LAYOUT({"label.parts", (uintptr_t)parts}, {"label.per_part", 1 << PART_BITS},
+ESI_LAYOUT({"label.parts", (uintptr_t)entries.parts}, {"label.per_part", ESI_SLOTS_PER_PART},
            {"label.size", sizeof(struct entry)}, {"label.text", offsetof(struct entry, words)});
-
-static _Atomic(struct entry *) *part_of(uint64_t id)
-{
-    return &parts[(id & ((UINT64_C(1) << INDEX_BITS) - 1)) >> PART_BITS];
-}
-
-static struct entry *entry_in(struct entry *part, uint64_t id)
-{
-    return &part[id & ((UINT64_C(1) << PART_BITS) - 1)];
-}
-
-/* NULL: no memory. */
-static struct entry *make_part(uint64_t id)
-{
-    struct entry *found = atomic_load_explicit(part_of(id), memory_order_acquire);
-    if (found)
-        return found;
-    void *memory =
-        mmap(NULL, PART_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (memory == MAP_FAILED)
-        return NULL;
-    /* acq_rel: the first thread installs its part. The others unmap theirs and use that one. */
-    if (!atomic_compare_exchange_strong_explicit(part_of(id), &found, memory, memory_order_acq_rel,
-                                                 memory_order_acquire)) {
-        esi_unmap(memory, PART_BYTES);
-        return found;
-    }
-    return memory;
-}
 
 void esi_label_set(uint64_t id, const char *text)
 {
-    struct entry *part = make_part(id);
-    if (!part)
+    struct entry *entry = esi_slot_array_get(&entries, sizeof *entry, id);
+    if (!entry)
         return;
-    struct entry *entry = entry_in(part, id);
     uint64_t words[WORDS] = {0};
     size_t length = strnlen(text, ESI_LABEL_BYTES - 1);
     if (length == ESI_LABEL_BYTES - 1) /* the caller may have cut it, too */
@@ -82,12 +48,9 @@ void esi_label_set(uint64_t id, const char *text)
 void esi_label_get(uint64_t id, char out[ESI_LABEL_BYTES])
 {
     uint64_t words[WORDS];
-    struct entry *part = atomic_load_explicit(part_of(id), memory_order_acquire);
+    struct entry *entry = esi_slot_array_find(&entries, sizeof *entry, id);
     out[0] = 0;
-    if (!part)
-        return;
-    struct entry *entry = entry_in(part, id);
-    if (atomic_load_explicit(&entry->id, memory_order_acquire) != id)
+    if (!entry || atomic_load_explicit(&entry->id, memory_order_acquire) != id)
         return;
     for (int i = 0; i < WORDS; i++)
         words[i] = atomic_load_explicit(&entry->words[i], memory_order_acquire);
@@ -99,11 +62,5 @@ void esi_label_get(uint64_t id, char out[ESI_LABEL_BYTES])
 
 void esi_label_release(uint64_t from, uint64_t to)
 {
-    while (from < to) {
-        const uint64_t part_end = ((from >> PART_BITS) + 1) << PART_BITS, end = to < part_end ? to : part_end;
-        struct entry *part = atomic_load_explicit(part_of(from), memory_order_acquire);
-        if (part)
-            esi_release_pages(entry_in(part, from), entry_in(part, end - 1) + 1);
-        from = end;
-    }
+    esi_slot_array_release(&entries, sizeof(struct entry), from, to);
 }

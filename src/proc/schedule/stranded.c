@@ -5,10 +5,13 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "proc/process/end_change.h"
+#include "proc/process/handler.h"
 #include "proc/schedule/library_wait.h"
 
 /* A worker's `handover` and the node's lock are taken under it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+static _Atomic(int) handler_count;
 
 void esi_stranded_lock(void)
 {
@@ -24,6 +27,13 @@ void esi_stranded_begin(struct esi_worker *w)
 {
     esi_assert(!w->is_stranded);
     w->is_stranded = true;
+    w->has_stranded_handler = esi_handler_route(esi_worker_current_id(w)) != NULL;
+    handler_count += w->has_stranded_handler;
+}
+
+int esi_stranded_handler_count(void)
+{
+    return handler_count;
 }
 
 /* relaxed: a thread that the end of `p` wakes is ordered by that signal. */
@@ -70,6 +80,8 @@ static bool stranded_rejoin_node(struct esi_worker *w)
     esi_assert(w->is_stranded);
     const bool rejoins = is_up && !w->is_abandoned;
     w->is_stranded = !rejoins;
+    if (rejoins)
+        handler_count -= w->has_stranded_handler;
     pthread_spin_unlock(&w->pinned_lock);
     if (rejoins) {
         atomic_fetch_sub_explicit(&esi_node.stranded_count, 1, memory_order_relaxed);

@@ -18,7 +18,9 @@ void esi_stranded_begin(struct esi_worker *worker);
 void esi_stranded_let_continue(struct esi_worker *worker, const struct esi_process *p);
 void esi_stranded_allow_interrupt(struct esi_worker *worker);
 
-/* Any thread. */
+/* Returns how many of the stranded processes are HTTP handlers. Any thread, as the next. */
+int esi_stranded_handler_count(void);
+
 bool esi_worker_is_stranded(struct esi_worker *worker);
 
 /* The same under `pinned_lock`. */

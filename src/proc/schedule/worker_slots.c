@@ -106,18 +106,21 @@ bool esi_workers_have_blocked_process(void)
 
 /* ---- new workers ---- */
 
+int esi_worker_slots_allowed(void)
+{
+    return ESI_SCHEDULERS_MAX + MAX(esi_node_options.spare_thread_limit, ESI_SPARE_THREADS_DEFAULT) +
+           esi_node_options.dedicated_thread_limit;
+}
+
 /* Returns -1 if there is none. */
 static int slot_find_free(void)
 {
-    const int allowed = ESI_SCHEDULERS_MAX +
-                        MAX(esi_node_options.spare_thread_limit, ESI_SPARE_THREADS_DEFAULT) +
-                        esi_node_options.dedicated_thread_limit;
     const int slots = esi_worker_slots();
     for (int i = 0; i < slots; i++) {
         if (!esi_node.workers[i])
             return i;
     }
-    return slots < allowed ? slots : -1;
+    return slots < esi_worker_slots_allowed() ? slots : -1;
 }
 
 bool esi_worker_slots_are_full(void)

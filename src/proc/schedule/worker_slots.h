@@ -19,7 +19,10 @@ ES_CHECKED es_err esi_worker_open(struct esi_scheduler *scheduler, struct esi_wo
  * esi_worker_become() runs it step by step. */
 ES_CHECKED es_err esi_worker_open_driven(struct esi_scheduler *scheduler, struct esi_worker **out);
 
-/* Are all slots taken that the node's limits allow? Stranded workers keep theirs. Under the node's lock. */
+/* Returns how many slots the node's limits allow. Stranded workers keep theirs. Any thread. */
+int esi_worker_slots_allowed(void);
+
+/* Are all of those taken? Under the node's lock. */
 bool esi_worker_slots_are_full(void);
 
 /* The thread of `worker` is about to exit. Call from: that thread, under the node's lock. */

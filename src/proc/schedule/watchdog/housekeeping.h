@@ -14,9 +14,9 @@ enum esi_housekeeping_moment {
 struct esi_housekeeping {
     enum esi_housekeeping_moment moment;
     enum esi_watch_control control;
-    uint64_t now_ns;
-    bool is_idle;           /* the check has found no work */
-    bool is_about_to_sleep; /* nor have several before it */
+    uint64_t now_ns, lived_ns; /* of the last check */
+    bool is_idle;              /* the check has found no work */
+    bool is_about_to_sleep;    /* nor have several before it */
     /* written by the jobs */
     bool must_stay_awake;
     uint64_t next_ns; /* when a job is due even if no process runs, or ESI_NO_DEADLINE */

@@ -24,4 +24,12 @@ static inline uint64_t esi_watch_seen_since_ns(const struct esi_worker *worker)
     return esi_watch_state_of(worker)->slice_since_ns;
 }
 
+/* Returns for how long the watchdog has seen the present turn of `worker`. `lived_ns` is that clock. */
+static inline uint64_t esi_watch_turn_age_ns(const struct esi_worker *worker, uint64_t lived_ns)
+{
+    const bool is_seen =
+        esi_watch_seen_slice(worker) == atomic_load_explicit(&worker->slice, memory_order_relaxed);
+    return is_seen ? lived_ns - esi_watch_seen_since_ns(worker) : 0;
+}
+
 #endif

@@ -1,0 +1,21 @@
+/* http/shed.h - rejects a request before it runs, if its route's breaker is open or holds the last threads.
+ * Call from: the handler. */
+#ifndef HTTP_SHED_H
+#define HTTP_SHED_H
+
+#include "http/backlog.h"
+#include "http/request.h"
+#include "listener/protocol.h"
+
+/* The slow path of the next function. */
+bool esi_http_admit_slowly(es_http *request);
+
+/* Notes the route of the calling process. False: the request has got 503. It may first wait for a thread. */
+static inline bool esi_http_admit(es_http *r)
+{
+    const void *route = esi_http_route_key(r);
+    const bool has_threads = esi_protocol_host()->begin_handler(route, r->route ? r->route->pattern : NULL);
+    return (has_threads && !esi_http_backlog_may_exist(route)) || esi_http_admit_slowly(r);
+}
+
+#endif

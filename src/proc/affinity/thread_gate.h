@@ -1,0 +1,30 @@
+/* proc/affinity/thread_gate.h - keeps the handlers of one HTTP route from taking the node's last threads.
+ *
+ * Threads are *scarce* when blocked handlers hold seven eighths of those that they can get, under the limits of the
+ * node and of the OS. A route's *share* is then an eighth of the rest, so that several routes can hang and still leave
+ * some. A route that holds its share starts no further handler.
+ *
+ * A burst of slow calls looks like a hung backend until the first time limit expires. So new handlers only wait, without
+ * a thread, until late ones (process/handler.h) hold the share. */
+#ifndef PROC_AFFINITY_THREAD_GATE_H
+#define PROC_AFFINITY_THREAD_GATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum esi_gate { ESI_GATE_OPEN, ESI_GATE_WAIT, ESI_GATE_REJECT };
+
+/* Forgets the state of an earlier node. */
+void esi_thread_gate_start(void);
+
+/* False: the gate is open for all routes. This is fast. Any thread. */
+bool esi_thread_gate_may_be_closed(void);
+
+/* Decides whether a handler of `route` may start. Unless the gate is open, `*holder` gets the id of a handler of that
+ * route that holds a thread. A process, in the runtime. */
+enum esi_gate esi_thread_gate_check(const void *route, uint64_t *holder);
+
+/* Reads the limits of the OS, if the gate needs them. Call from: the watchdog. */
+void esi_thread_gate_tick(uint64_t now_ns);
+
+#endif

@@ -1,0 +1,27 @@
+/* proc/fault/stuck.h - counts the stranded processes that only a restart of the program would free.
+ *
+ * A restart does not repair a hung backend, and all replicas would restart together. So a stranded process is *stuck*
+ * only if
+ *
+ *   - it computes, or
+ *   - it waits for a lock, and that lock's holder has exited, is stuck itself, or waits in a cycle.
+ *
+ * Any other wait may end by itself. That includes a wait for a condition variable, since many libraries wait so for a
+ * thread of their own that talks to the backend. */
+#ifndef PROC_FAULT_STUCK_H
+#define PROC_FAULT_STUCK_H
+
+#include <stdint.h>
+
+/* Forgets the counts of an earlier node. */
+void esi_stuck_start(void);
+
+/* Counts them once per second. `lived_ns` is the watchdog's own clock. Returns when the next call is due, or
+ * ESI_NO_DEADLINE. Call from: the watchdog. */
+uint64_t esi_stuck_tick(uint64_t now_ns, uint64_t lived_ns);
+
+/* Return the last count of all, and that of the HTTP handlers among them. Any thread. */
+int esi_stuck_count(void);
+int esi_stuck_handler_count(void);
+
+#endif

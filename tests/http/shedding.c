@@ -1,0 +1,352 @@
+/* shedding.c - what .late_max does to a route whose handlers are late. The clock is virtual. */
+#include "bounds.h"
+#include "http/backlog.h"
+#include "simulated_client.h"
+
+enum { LATE_MAX = 3, LIMIT_MS = 100, GRACE_MS = 2 * SECOND, WORK_MS = 300 };
+enum { SOON_MS = 10 }; /* more than the longest simulated round trip */
+
+static bool backend_hangs;
+static int before_count, after_count, cleanup_count, work_count, return_count;
+static es_mutex mutex;
+static int stuck_count;
+
+static void backend_get(es_http *request)
+{
+    while (backend_hangs && !es_http_query(request, "cached"))
+        es_sleep(10);
+    es_http_respond(request, atoi(es_http_query(request, "status") ?: "200"), NULL, "");
+}
+
+static void queue_get(es_http *request)
+{
+    (void)!es_mutex_lock(&mutex); /* its last holder may have been killed */
+    if (!es_http_query(request, "checks") || !es_http_is_late(request)) {
+        es_sleep(WORK_MS);
+        work_count++;
+    }
+    es_mutex_unlock(&mutex);
+    return_count++;
+    es_http_respond(request, 200, NULL, "");
+}
+
+static void mixed_get(es_http *request)
+{
+    if (!es_http_query(request, "hangs")) {
+        queue_get(request);
+        return;
+    }
+    es_send(test, ES_TUPLE(began, es_self()));
+    es_sleep(ES_INFINITY);
+}
+
+static void endless_get(es_http *request)
+{
+    es_http_configure(request, .request_ms = ES_INFINITY);
+    es_sleep(10 * LIMIT_MS);
+    es_http_respond(request, es_http_is_late(request) ? 500 : 200, NULL, "");
+}
+
+static void before(es_http *request)
+{
+    before_count++;
+    while (backend_hangs && es_http_query(request, "logs_in"))
+        es_sleep(10);
+}
+
+static void after(es_http *request, int status)
+{
+    (void)request, (void)status;
+    after_count++;
+}
+
+static void cleanup(es_http *request)
+{
+    (void)request;
+    cleanup_count++;
+}
+
+#define SITE                                                                                          \
+    .listener = {.address = "127.0.0.1:0"}, .request_ms = LIMIT_MS, .before = before, .after = after, \
+    .cleanup = cleanup,                                                                               \
+    ES_ROUTES({"GET /backend/{rest...}", backend_get}, {"GET /other", backend_get},                   \
+              {"GET /queue", mixed_get}, {"GET /endless", endless_get}, {"GET /live", es_http_live},  \
+              {"GET /metrics", es_http_metrics})
+ES_HTTP(web, SITE, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
+ES_HTTP(twin, SITE, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
+ES_HTTP(plain, SITE, .grace_ms = GRACE_MS);
+ES_HTTP(unlimited, SITE, .grace_ms = GRACE_MS, .late_max = ES_INFINITY);
+ES_HTTP(impatient, SITE, .late_max = LATE_MAX);
+ES_HTTP(invalid, SITE, .late_max = -2);
+
+int count_stuck(void) __asm__("__wrap_esi_stuck_count");
+
+int count_stuck(void)
+{
+    return stuck_count;
+}
+
+static void begin(const es_behaviour *site)
+{
+    backend_hangs = true;
+    before_count = after_count = cleanup_count = work_count = return_count = stuck_count = 0;
+    mutex = (es_mutex){0};
+    site_start(site);
+}
+
+/* Every record is freed with its last late handler. */
+static void end(void)
+{
+    backend_hangs = false;
+    es_sleep(100 * SECOND);
+    EXPECT_INT(esi_http_backlog_bits, 0);
+}
+
+/* Returns the response that comes at once. "": the request has passed, and waits. */
+static const char *ask_briefly(const char *request)
+{
+    return hear(ask(request), SOON_MS);
+}
+
+static bool is_shed(const char *request)
+{
+    return strstr(ask_briefly(request), "\r\nRetry-After: 1\r\n");
+}
+
+static void make_late(const char *request, int count)
+{
+    int fd = -1;
+    for (int i = 0; i < count; i++)
+        fd = ask(request);
+    EXPECT_INT(hear_status(fd, LIMIT_MS + SOON_MS), 503);
+}
+
+/* Opens the breaker, and uses up the probe. */
+static void open_breaker(const char *request)
+{
+    make_late(request, LATE_MAX);
+    EXPECT(!is_shed(request));
+    EXPECT(is_shed(request));
+}
+
+/* ---- the breaker ---- */
+
+SIMULATED_STORY(a_route_that_hangs_rejects_requests_without_the_middleware, "")
+{
+    begin(&web);
+    make_late(GET("/backend/"), LATE_MAX - 1);
+    for (int i = 0; i < 3; i++)
+        EXPECT(!is_shed(GET("/backend/?cached&status=404")));
+    make_late(GET("/backend/"), 1);
+    EXPECT(!is_shed(GET("/backend/")));
+    before_count = after_count = cleanup_count = 0;
+    const char *response = ask_briefly(GET("/backend/"));
+    EXPECT(strstr(response, "HTTP/1.1 503 "));
+    EXPECT(strstr(response, "\r\nRetry-After: 1\r\n"));
+    EXPECT_INT(before_count + after_count + cleanup_count, 0);
+    end();
+}
+
+SIMULATED_STORY(other_routes_and_sites_are_not_affected, "")
+{
+    begin(&web);
+    open_breaker(GET("/backend/"));
+    for (int i = 0; i < 3; i++)
+        EXPECT(!is_shed(GET("/other")));
+    listener = es_start(&twin, 0);
+    for (int i = 0; i < 3; i++)
+        EXPECT(!is_shed(GET("/backend/")));
+    end();
+}
+
+SIMULATED_STORY(a_route_serves_again_when_its_backend_returns_and_sheds_a_second_time, "")
+{
+    begin(&web);
+    for (int i = 0; i < 2; i++) {
+        backend_hangs = true;
+        open_breaker(GET("/backend/"));
+        backend_hangs = false;
+        es_sleep(20);
+        for (int j = 0; j < 5; j++)
+            EXPECT_INT(hear_status(ask(GET("/backend/")), SOON_MS), 200);
+    }
+    end();
+}
+
+SIMULATED_STORY(a_route_whose_other_requests_succeed_does_not_shed, "")
+{
+    begin(&web);
+    make_late(GET("/backend/"), LATE_MAX);
+    for (int i = 0; i < 10; i++) {
+        EXPECT_INT(hear_status(ask(GET("/backend/?cached")), SOON_MS), 200);
+        make_late(GET("/backend/"), LATE_MAX);
+    }
+    end();
+}
+
+SIMULATED_STORY(an_error_is_no_success, "")
+{
+    begin(&web);
+    make_late(GET("/backend/"), LATE_MAX);
+    EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=400")), SOON_MS), 400);
+    EXPECT(is_shed(GET("/backend/?cached")));
+    end();
+}
+
+SIMULATED_STORY(the_response_of_a_late_handler_is_no_success, "")
+{
+    begin(&web);
+    make_late(GET("/queue"), 2);
+    make_late(GET("/queue"), LATE_MAX + 1);
+    REPEAT_UNTIL(return_count == 3, es_sleep(1));
+    EXPECT(!is_shed(GET("/queue")));
+    EXPECT(is_shed(GET("/queue")));
+    end();
+}
+
+SIMULATED_STORY(another_client_gets_a_probe_of_its_own, "")
+{
+    const char *forwarded = "GET /backend/ HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 10.0.0.1\r\n\r\n";
+    begin(&web);
+    open_breaker(GET("/backend/"));
+    EXPECT(!is_shed(forwarded));
+    EXPECT(is_shed(forwarded));
+    end();
+}
+
+SIMULATED_STORY(a_path_that_is_too_long_for_the_log_counts_for_its_route, "")
+{
+    char request[1000];
+    snprintf(request, sizeof request, GET("/backend/%0500d"), 0);
+    begin(&web);
+    open_breaker(request);
+    end();
+}
+
+SIMULATED_STORY(the_paths_without_a_route_share_a_breaker_for_the_middleware, "")
+{
+    begin(&web);
+    open_breaker(GET("/a?logs_in"));
+    EXPECT(is_shed(GET("/b")));
+    EXPECT(!is_shed(GET("/other")));
+    end();
+}
+
+SIMULATED_STORY(nothing_is_shed_without_the_field_or_with_infinity_or_after_the_kills, "")
+{
+    const es_behaviour *sites[] = {&plain, &unlimited, &impatient};
+    begin(&web);
+    for (size_t i = 0; i < sizeof sites / sizeof *sites; i++) {
+        listener = es_start(sites[i], 0);
+        make_late(GET("/backend/"), 20);
+        for (int j = 0; j < 3; j++)
+            EXPECT(!is_shed(GET("/backend/")));
+    }
+    end();
+}
+
+SIMULATED_STORY(a_negative_limit_fails_the_start, "")
+{
+    es_pid pid;
+    EXPECT(es_try_start(NULL, &invalid, 0, &pid, NULL) != ES_OK);
+}
+
+SIMULATED_STORY(a_metric_names_the_route_and_where_its_handlers_wait, "")
+{
+    begin(&web);
+    open_breaker(GET("/backend/"));
+    EXPECT(strstr(es_metrics_text(),
+                  "http_shed_requests_total{route=\"GET /backend/{rest...}\",waits_in=\"backend_get\"} "));
+    const char *response = ask_briefly(GET("/metrics"));
+    EXPECT(strstr(response, "\r\nContent-Type: text/plain; version=0.0.4"));
+    EXPECT(strstr(response, "# HELP "));
+    end();
+}
+
+/* ---- the grace ---- */
+
+enum { BACKLOG = 40 }; /* six times what fits into the grace */
+
+SIMULATED_STORY(the_grace_lasts_while_the_backlog_drains, "")
+{
+    begin(&unlimited);
+    make_late(GET("/queue"), BACKLOG);
+    end();
+    EXPECT_INT(return_count, BACKLOG);
+}
+
+SIMULATED_STORY(without_the_field_it_does_not, "")
+{
+    begin(&plain);
+    make_late(GET("/queue"), BACKLOG);
+    end();
+    EXPECT_COMPARE(return_count, <=, (LIMIT_MS + GRACE_MS) / WORK_MS + 1);
+}
+
+static es_ref make_one_hang(void)
+{
+    es_pid handler = ES_NO_PID;
+    ask(GET("/queue?hangs"));
+    EXPECT(got(ES_TUPLE(began, &handler)));
+    return es_monitor(handler);
+}
+
+SIMULATED_STORY(a_handler_that_hangs_is_killed_when_the_backlog_has_drained, "")
+{
+    begin(&unlimited);
+    const es_ref monitor = make_one_hang();
+    make_late(GET("/queue"), BACKLOG);
+    REPEAT_UNTIL(return_count == BACKLOG, es_sleep(10));
+    EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed), 2 * GRACE_MS));
+    end();
+}
+
+SIMULATED_STORY(neither_kills_nor_a_backlog_that_grows_extend_the_grace, "")
+{
+    begin(&unlimited);
+    make_one_hang();
+    es_sleep(GRACE_MS / 4);
+    es_ref monitor = make_one_hang();
+    EXPECT(!got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, ES_ANY), LIMIT_MS + GRACE_MS - SOON_MS));
+    EXPECT(got_within(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed), 3 * SOON_MS));
+    monitor = make_one_hang();
+    for (int time_ms = 0; time_ms <= LIMIT_MS + GRACE_MS; time_ms += WORK_MS / 2) {
+        ask(GET("/queue"));
+        es_sleep(WORK_MS / 2);
+    }
+    EXPECT(there_is(ES_TUPLE(es_am_DOWN, monitor, ES_ANY, ES_ANY, es_am_killed)));
+    end();
+}
+
+SIMULATED_STORY(a_handler_that_checks_its_deadline_skips_the_work, "")
+{
+    begin(&web);
+    make_late(GET("/queue?checks"), BACKLOG);
+    es_sleep(WORK_MS);
+    EXPECT_INT(return_count, BACKLOG);
+    EXPECT_INT(work_count, 1);
+    EXPECT_INT(hear_status(ask(GET("/endless")), 2 * SECOND), 200);
+    end();
+}
+
+/* ---- the liveness probe ---- */
+
+static int64_t live_after(int64_t time_ms, int count)
+{
+    es_sleep(time_ms);
+    stuck_count = count;
+    return hear_status(ask(GET("/live")), SOON_MS);
+}
+
+SIMULATED_STORY(the_probe_fails_while_over_64_processes_stay_stuck_for_20_s, "")
+{
+    begin(&web);
+    for (int i = 0; i < 2; i++) {
+        EXPECT_INT(live_after(0, 64), 204);
+        EXPECT_INT(live_after(30 * SECOND, 64), 204);
+        EXPECT_INT(live_after(0, 65), 204);
+        EXPECT_INT(live_after(19 * SECOND, 65), 204);
+        EXPECT_INT(live_after(2 * SECOND, 65), 503);
+    }
+    EXPECT_INT(live_after(0, 0), 204);
+}

@@ -1,0 +1,228 @@
+/* overflow_threads.c - threads that sleep in the kernel exceed the spares, and one route does not take the last ones. */
+#include "../boundary/boundary.h"
+#include "bounds.h"
+#include "expect.h"
+#include "proc/affinity/thread_gate.h"
+#include "proc/node/status.h"
+#include "proc/process/handler.h"
+#include "proc/schedule/no_thread.h"
+#include "proc/schedule/schedule.h"
+
+enum { SPARES = 256, HANGS_AFTER_MS = 4000, PROCESSES_MAX = 400 };
+
+static const char first_route, second_route;
+static _Atomic(int) begun_count, is_released;
+static es_pid pids[PROCESSES_MAX];
+static int pid_count;
+
+static void blocks(void)
+{
+    begun_count++;
+    event_await(&is_released, 1);
+}
+
+static void handler_blocks(const char *route)
+{
+    esi_handler_begin(es_self().id, route);
+    blocks();
+}
+
+/* It loses its scheduler as one that computes. */
+static void handler_blocks_later(const char *route)
+{
+    const int64_t handovers = node_info().handovers;
+    esi_handler_begin(es_self().id, route);
+    while (node_info().handovers == handovers)
+        continue;
+    blocks();
+}
+
+static void start(void (*function)(const char *), const char *route, int count)
+{
+    for (int i = 0; i < count; i++) {
+        const int before = begun_count;
+        pids[pid_count++] = route ? es_spawn(function, route) : es_spawn(blocks);
+        REPEAT_UNTIL(begun_count > before, es_yield());
+    }
+}
+
+/* One scheduler runs the caller, so each earlier process has lost it. */
+static void start_handlers(const char *route, int count)
+{
+    start(handler_blocks, route, count);
+}
+
+static void start_others(int count)
+{
+    start(NULL, NULL, count);
+}
+
+static void release_all(void)
+{
+    event_post(&is_released);
+    for (int i = 0; i < pid_count; i++)
+        EXPECT_GONE(pids[i]);
+    REPEAT_UNTIL(node_info().dedicated_threads == 0, es_sleep(1));
+    begun_count = is_released = pid_count = 0;
+}
+
+/* ---- overflow ---- */
+
+NODE_STORY(handlers_overflow_from_half_of_the_spares, .schedulers = 1)
+{
+    for (int round = 0; round < 2; round++) {
+        start_handlers(&first_route, SPARES / 2 - 1);
+        EXPECT_INT(node_info().dedicated_threads, 0);
+        start_handlers(&first_route, SPARES);
+        REPEAT_UNTIL(node_info().dedicated_threads >= SPARES - 1, es_sleep(1));
+        EXPECT_INT(esi_no_thread_now(), ESI_NO_THREAD_NONE);
+        release_all();
+    }
+}
+
+NODE_STORY(so_does_one_that_computes_first_but_no_other_process, .schedulers = 1)
+{
+    start_others(SPARES / 2 + 10);
+    start(handler_blocks_later, &first_route, 1);
+    REPEAT_UNTIL(node_info().dedicated_threads > 0, es_sleep(10));
+    EXPECT_INT(node_info().dedicated_threads, 1);
+    release_all();
+}
+
+static void pins(void)
+{
+    es_pin();
+    waits();
+}
+
+NODE_STORY(a_quarter_of_the_dedicated_threads_stays, .schedulers = 1, .dedicated_thread_limit = 40)
+{
+    start_handlers(&first_route, SPARES / 2 + 40);
+    REPEAT_UNTIL(node_info().dedicated_threads == 30, es_sleep(1));
+    es_pid pinned[10];
+    for (size_t i = 0; i < COUNT_OF(pinned); i++)
+        pinned[i] = start_waiting(pins);
+    REPEAT_UNTIL(node_info().dedicated_threads == 40, es_sleep(1));
+    for (size_t i = 0; i < COUNT_OF(pinned); i++)
+        expect_killed(pinned[i]);
+    release_all();
+}
+
+NODE_STORY(other_processes_overflow_when_all_spares_have_hung_for_seconds, .schedulers = 1)
+{
+    start_others(SPARES - 1);
+    const int64_t earliest_ns = es_deadline_in_ms(HANGS_AFTER_MS - 100);
+    start_others(1 + 50);
+    EXPECT_COMPARE(es_now_ns(), >=, earliest_ns);
+    EXPECT_COMPARE(node_info().dedicated_threads, >=, 49);
+    release_all();
+}
+
+/* The node is stalled meanwhile, so a thread of the program watches it. */
+static void *watches_stall(void *out_begun_count)
+{
+    while (esi_no_thread_now() == ESI_NO_THREAD_NONE)
+        usleep(1000);
+    usleep((HANGS_AFTER_MS + 500) * 1000);
+    *(int *)out_begun_count = begun_count;
+    event_post(&is_released);
+    return NULL;
+}
+
+NODE_STORY(nothing_exceeds_an_explicit_limit, .schedulers = 1, .spare_thread_limit = 8)
+{
+    pthread_t thread;
+    int stalled_count = 0;
+    EXPECT_INT(pthread_create(&thread, NULL, watches_stall, &stalled_count), 0);
+    start_handlers(&first_route, 20);
+    EXPECT_INT(pthread_join(thread, NULL), 0);
+    EXPECT_INT(stalled_count, 8 + 1);
+    release_all();
+}
+
+/* ---- the gate ---- */
+
+static uint64_t holder;
+
+static enum esi_gate gate_of(const char *route)
+{
+    esi_enter();
+    const enum esi_gate gate = esi_thread_gate_check(route, &holder);
+    esi_leave();
+    return gate;
+}
+
+/* The gate renews its sample when its clock has advanced. */
+#define AWAIT_GATE(route, expected) REPEAT_UNTIL(gate_of(route) == (expected), es_sleep(1))
+
+NODE_STORY(a_route_waits_for_the_last_threads_and_is_rejected_when_its_handlers_are_late, .schedulers = 1,
+           .spare_thread_limit = 160)
+{
+    for (int round = 0; round < 2; round++) {
+        start_handlers(&first_route, 139);
+        EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
+        start_handlers(&first_route, 1);
+        AWAIT_GATE(&first_route, ESI_GATE_WAIT);
+        EXPECT(esi_handler_route(holder) == &first_route);
+        EXPECT_INT(gate_of(&second_route), ESI_GATE_OPEN);
+        start_handlers(&second_route, 1);
+        EXPECT_INT(gate_of(&second_route), ESI_GATE_OPEN);
+        start_handlers(&second_route, 1);
+        AWAIT_GATE(&second_route, ESI_GATE_WAIT);
+        for (int i = 0; i < 2; i++)
+            esi_handler_mark_late(pids[i].id, false);
+        AWAIT_GATE(&first_route, ESI_GATE_REJECT);
+        EXPECT_INT(gate_of(&second_route), ESI_GATE_WAIT);
+        release_all();
+        AWAIT_GATE(&first_route, ESI_GATE_OPEN);
+    }
+}
+
+NODE_STORY(threads_that_have_overflowed_count_for_the_gate, .schedulers = 1, .dedicated_thread_limit = 64)
+{
+    enum { ALL = SPARES + 48 };
+    start_handlers(&first_route, ALL * 7 / 8 - 1);
+    EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
+    start_handlers(&first_route, 1);
+    AWAIT_GATE(&first_route, ESI_GATE_WAIT);
+    release_all();
+}
+
+static void handler_blocks_in_section(const char *route)
+{
+    esi_handler_begin(es_self().id, route);
+    ES_BLOCKING {
+        blocks();
+    }
+}
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static void handler_waits_for_lock(const char *route)
+{
+    esi_handler_begin(es_self().id, route);
+    begun_count++;
+    pthread_mutex_lock(&mutex);
+    pthread_mutex_unlock(&mutex);
+}
+
+static void holds_and_blocks(const char *unused)
+{
+    (void)unused;
+    pthread_mutex_lock(&mutex);
+    blocks();
+    pthread_mutex_unlock(&mutex);
+}
+
+NODE_STORY(threads_that_the_limit_of_spares_does_not_bound_leave_it_open, .schedulers = 1,
+           .spare_thread_limit = 4)
+{
+    start(handler_blocks_in_section, &first_route, 50);
+    EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
+    if (!ESI_TSAN) { /* it defines the functions of pthreads in the program */
+        start(holds_and_blocks, &first_route, 1);
+        start(handler_waits_for_lock, &first_route, 20);
+        EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
+    }
+    release_all();
+}
