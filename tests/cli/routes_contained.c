@@ -1,5 +1,5 @@
 /* routes_contained.c - routes that test_routes.py adds to a new project: bugs in a library call and under a
- * mutex, stuck requests, and a leak. */
+ * mutex, and a leak. */
 #include <pthread.h>
 
 static void library_get(es_http *request)
@@ -18,43 +18,15 @@ static void locked_get(es_http *request)
     es_http_reply(request, length ? 204 : 400, NULL, "");
 }
 
-static pthread_rwlock_t gate = PTHREAD_RWLOCK_INITIALIZER;
-static _Atomic bool is_open;
-
-static void gate_keep(void)
-{
-    pthread_rwlock_rdlock(&gate);
-    while (!is_open)
-        es_sleep(10);
-    pthread_rwlock_unlock(&gate);
-}
-
-/* ?close keeps all requests waiting, until ?open. */
-static void gate_get(es_http *request)
-{
-    is_open |= es_http_query(request, "open") != NULL;
-    if (es_http_query(request, "close")) {
-        es_spawn(gate_keep);
-        while (pthread_rwlock_trywrlock(&gate) == 0) {
-            pthread_rwlock_unlock(&gate);
-            es_sleep(1);
-        }
-    } else if (!is_open) {
-        es_http_configure(request, .request_ms = 100);
-        pthread_rwlock_wrlock(&gate);
-        pthread_rwlock_unlock(&gate);
-    }
-    es_http_reply(request, 204, NULL, "");
-}
-
-/* Crashes with a block of 2 MB, unless it frees the last one. */
+/* Crashes with a block of 200 MiB, unless it frees the last one. */
 static void leak_get(es_http *request)
 {
-    static void *volatile block;
+    static void *volatile blocks[10];
+    static int count;
     if (!es_http_query(request, "free")) {
-        block = malloc(2000000);
+        blocks[count++] = malloc(200 << 20);
         abort();
     }
-    free(block);
+    free(blocks[--count]);
     es_http_reply(request, 204, NULL, "");
 }

@@ -23,7 +23,7 @@ CLIENTS = 4
 ROUNDS = max(1000 // int(os.environ.get('ES_ROUNDS_DIVISOR', 100)) // CLIENTS, 1)  # of each client
 BUGS = ['null', 'heap_overflow', 'local_overflow', 'bad_free', 'double_free', 'use_after_free', 'assertion', 'division',
         'recursion', 'endless_allocation']
-PACKAGES = {'Ordinary': ['sqlite3'], 'Owning': ['sqlite3'], 'Failing': [], 'Ids': [],
+PACKAGES = {'Ordinary': ['sqlite3'], 'Owning': ['sqlite3'], 'Failing': [], 'Ids': [], 'Hanging': [],
             'Libraries': ['libcrypto', 'glib-2.0', 'libpcre2-8', 'json-c', 'libarchive']}
 
 
@@ -104,7 +104,7 @@ class Ordinary(Bugs):
 
 class Owning(Bugs):
     owns_allocations = True
-    contained = {f'/{name}': f'{name}_get' for name in ('library', 'locked', 'gate', 'leak')}
+    contained = {f'/{name}': f'{name}_get' for name in ('library', 'locked', 'leak')}
 
     def test_a_bug_fails_only_its_request_and_what_is_kept_works_or_names_es_unowned(self):
         """The bugs between the requests reuse all memory that is free."""
@@ -121,22 +121,17 @@ class Owning(Bugs):
         self.wait_until(self.log, lambda log: 'pass it to es_disown()' in log)
         self.assertNotIn('es_contain', self.log())
 
-    def test_stranded_processes_and_leaks_fail_the_liveness_probe_while_they_last(self):
+    def test_leaks_fail_the_liveness_probe_while_they_last(self):
         self.owns_allocations = False  # or nothing leaks
-        self.edit('STRANDED_MAX = 64, STRANDED_MS = 20000, LEAKED_BYTES_MAX = 1 << 30', 'STRANDED_MAX = 1, STRANDED_MS = 100, LEAKED_BYTES_MAX = 1 << 20')
-        self.edit('.grace_ms = 30000', '.grace_ms = 0')
         self.serve_with('routes_contained.c', self.contained)
-        self.expect('GET /gate?close', 204)
-        for count in 1, 2:
-            self.expect('GET /gate', 503)
-            self.wait_until(lambda: self.expect('GET /test/node', 200)['stranded'], lambda stranded: stranded == count)
-            self.expect('GET /live', 204)
-        self.wait_until(lambda: self.ask('GET /live')[0], lambda status: status == 503)
+        for count in range(1, 7):  # the threshold is lower in a small cgroup
+            self.expect('GET /leak', 500)
+            status, body = self.ask('GET /live')
+            if status != 204:
+                break
+        self.assertEqual(status, 503, count)
+        self.assertIn('leaked', body['error'])
         self.assertIn('\nengset_needs_restart 0\n', self.shell('engset metrics web_shop'))
-        self.expect('GET /gate?open', 204)
-        self.wait_until(lambda: self.ask('GET /live')[0], lambda status: status == 204)
-        self.expect('GET /leak', 500)
-        self.expect('GET /live', 503)
         self.expect('GET /leak?free', 204)
         self.expect('GET /live', 204)
 
@@ -218,6 +213,87 @@ class Failing(Routes):
                         lambda log: re.search(r'\(/failing/{how}\) crashed.*\n( .*\n)* +leaked +100\d\d\d bytes.*es_own', log))
         output = self.attempt('engset doctor web_shop --for 500ms').stdout
         self.assertRegex(' '.join(output.split()), r'/failing/{how} has leaked \d+00000 bytes .*es_alloc\(\).*es_own\(\)')
+
+
+class Hanging(Routes):
+    LATE_MAX, STUCK_MAX = 16, 64
+    HANG = 'GET /backend?limit_ms=100'
+
+    def serve_hanging(self, grace_ms, late_max=LATE_MAX):
+        self.edit('.grace_ms = 30000', f'.grace_ms = {grace_ms}')
+        self.edit(f'.late_max = {self.LATE_MAX}', f'.late_max = {late_max}')
+        rows = {f'{method} /{name}': f'{name}_{method.lower()}' for name in ('backend', 'gate') for method in ('PUT', 'GET', 'DELETE')}
+        self.serve_with('routes_hanging.c', rows | {'GET /waiting': 'waiting_get', 'GET /locked_backend': 'locked_backend_get'})
+        self.expect('PUT /backend', 204)
+
+    def metric(self, name):
+        return int(re.search(f'^{re.escape(name)} (.*)', self.shell('engset metrics web_shop'), re.M)[1])
+
+    def stranded(self):
+        return self.expect('GET /test/node', 200)['stranded']
+
+    def wait_for_rejection(self):
+        self.wait_until(lambda: self.expect(self.HANG, 503)['error'], lambda error: 'overloaded' in error)
+
+    def check_reports(self, cause, waits_in):
+        line = f'GET /backend rejects requests with 503: {cause}.*backend_get'
+        self.wait_until(self.log, lambda log: re.search(line, log))
+        findings = json.loads(self.attempt('engset doctor web_shop --json --for 500ms').stdout)['findings']
+        self.assertRegex(str(findings), f'GET /backend has rejected requests .*: {cause}.*backend_get')
+        self.assertGreater(self.metric(f'http_shed_requests_total{{route="GET /backend",waits_in="{waits_in}"}}'), 0)
+
+    def check_recovery(self):
+        self.expect('GET /live', 204)
+        self.expect('GET /items', 200)
+        self.expect('DELETE /backend', 204)
+        self.wait_until(lambda: self.expect('GET /waiting', 200), lambda count: count == 0)
+        request = f'GET /backend?limit_ms={test_http.LONG_MS}'
+        self.wait_until(lambda: [self.ask(request)[0] for _ in range(10)], lambda statuses: set(statuses) == {204})
+
+    def test_a_route_sheds_while_killed_handlers_have_not_returned_and_is_named(self):
+        self.serve_hanging(grace_ms=0)
+        self.at_once(self.LATE_MAX, lambda: self.expect(self.HANG, 503))
+        self.wait_for_rejection()
+        self.wait_until(lambda: self.metric('engset_stranded_processes'), lambda count: count >= self.LATE_MAX)
+        self.wait_for_rejection()
+        self.check_reports(r'\d+ of its handlers are late', 'backend_get')
+        self.check_recovery()
+
+    def test_a_route_does_not_get_the_last_threads(self):
+        self.env['ES_SPARE_THREADS'] = '24'
+        self.serve_hanging(grace_ms=test_http.LONG_MS, late_max=0)
+        self.wait_for_rejection()
+        self.assertIn(self.expect('GET /waiting', 200), range(18, 24))
+        self.check_reports("its handlers hold too many of the node's last threads", '(threads)')
+        self.check_recovery()
+
+    def test_a_burst_waits_for_threads(self):
+        self.env['ES_SPARE_THREADS'] = '24'
+        self.serve_hanging(grace_ms=test_http.LONG_MS)
+        with concurrent.futures.ThreadPoolExecutor(40) as clients:
+            responses = []
+            for count in range(1, 41):
+                responses.append(clients.submit(self.expect, f'GET /backend?limit_ms={test_http.LONG_MS}', 204))
+                self.wait_until(lambda: self.expect('GET /waiting', 200), lambda waiting: waiting >= min(count, 18))
+            self.check_recovery()
+        for response in responses:
+            response.result()
+
+    def test_the_liveness_probe_fails_for_a_deadlock_but_not_for_a_backend(self):
+        count = self.STUCK_MAX + 1
+        self.serve_hanging(grace_ms=0, late_max=0)
+        self.at_once(count, lambda: self.expect(self.HANG, 503))
+        self.at_once(count + 1, lambda: self.expect('GET /locked_backend?limit_ms=100', 503))
+        self.expect('PUT /gate', 204)
+        self.at_once(count, lambda: self.expect('GET /gate', 503))
+        self.wait_until(lambda: self.metric('engset_stranded_processes'), lambda stranded: stranded >= 3 * count)
+        self.wait_until(self.stranded, lambda stranded: stranded == count)
+        self.wait_until(lambda: self.ask('GET /live')[0], lambda status: status == 503)
+        self.assertEqual(self.metric('engset_needs_restart'), 0)
+        self.expect('DELETE /gate', 204)
+        self.wait_until(self.stranded, lambda stranded: stranded == 0)
+        self.assertGreaterEqual(self.metric('engset_stranded_processes'), 2 * count)
+        self.check_recovery()
 
 
 class Ids(Routes):
