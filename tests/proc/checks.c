@@ -234,7 +234,7 @@ static bool is_stopped(void (*error)(void), const char *condition)
     X(a_process_runs_twice, "esi_process_may_become")                                      \
     X(a_process_waits_that_does_not_run, "esi_process_may_become")                         \
     X(a_stranded_process_becomes_runnable, "esi_process_may_become")                       \
-    X(a_process_ends_without_a_reason, "self->is_doomed")                                  \
+    X(a_process_ends_without_a_reason, "esi_process_is_doomed(self)")                      \
     X(a_process_is_gone_while_it_has_a_stack, "!p->fiber.stack")                           \
     X(a_process_with_a_resource_ends_without_a_stack, "p->extra->owned")                   \
     X(a_control_block_is_freed_twice, "p->id != 0")                                        \
