@@ -1,7 +1,8 @@
 /* backtrace/module.c - a sorted array of address ranges behind one atomic pointer.
  *
  * A writer builds a new table and publishes it. Readers, which include signal handlers, only follow the
- * pointer. Old tables are kept until esi_modules_free(), since a handler may be reading one. */
+ * pointer. Old tables are kept until esi_modules_free(), since a handler may be reading one. Each upgrade adds
+ * two of them, so they share the entries of the modules, which are far larger than the ranges. */
 #include "backtrace/module.h"
 
 #include <errno.h>
@@ -19,19 +20,25 @@ struct range {
     const struct esi_module *module;
 };
 
+struct shared_entry {
+    struct shared_entry *next;
+    struct esi_module module;
+};
+
 struct table {
     struct table *older;
     int module_count, range_count;
     int modules_max, ranges_max;
     unsigned unloads; /* when it was built */
     esi_module_describe *describe;
-    struct esi_module *modules;
-    struct range *ranges; /* sorted, not overlapping */
+    struct esi_module *modules; /* NULL once the ranges point to shared entries */
+    struct range *ranges;       /* sorted, not overlapping */
 };
 
 static struct table *_Atomic current;
-static struct table *newest;        /* all tables, through `older` */
-static _Atomic unsigned generation; /* relaxed: as `has_loaded` */
+static struct table *newest;                /* all tables, through `older` */
+static struct shared_entry *shared_entries; /* the oldest first */
+static _Atomic unsigned generation;         /* relaxed: as `has_loaded` */
 static unsigned long long
     loads_at_start;             /* how many modules were loaded before the program, or this library */
 static _Atomic bool has_loaded; /* relaxed: code in a new module runs after a table was built for it */
@@ -116,14 +123,40 @@ static void free_table(struct table *table)
     esi_free(table);
 }
 
+/* Returns the shared entry that equals `module`, and adds it if necessary. NULL: no memory. The entries were
+ * zeroed, with their padding. */
+static const struct esi_module *entry_share(const struct esi_module *module)
+{
+    struct shared_entry **link = &shared_entries;
+    for (; *link; link = &(*link)->next) {
+        if (memcmp(&(*link)->module, module, sizeof *module) == 0)
+            return &(*link)->module;
+    }
+    *link = esi_alloc_zeroed(1, sizeof **link);
+    return *link ? memcpy(&(*link)->module, module, sizeof *module) : NULL;
+}
+
+/* Replaces the table's own entries with shared ones. False: no memory. */
+static bool table_share_entries(struct table *table)
+{
+    for (int i = 0; i < table->range_count; i++) {
+        table->ranges[i].module = entry_share(table->ranges[i].module);
+        if (!table->ranges[i].module)
+            return false;
+    }
+    esi_free(table->modules);
+    table->modules = NULL;
+    return true;
+}
+
 /* Returns an earlier table of the same modules at the same addresses, or NULL. A program that loads and unloads
- * a module again and again so needs no more memory. The entries were zeroed, with their padding. */
+ * a module again and again so needs no more memory. */
 static struct table *find_equal(const struct table *table)
 {
     struct table *other = newest;
-    while (other && (other->module_count != table->module_count || other->range_count != table->range_count ||
-                     memcmp(other->modules, table->modules,
-                            (size_t)table->module_count * sizeof *table->modules) != 0))
+    while (other &&
+           (other->range_count != table->range_count ||
+            memcmp(other->ranges, table->ranges, (size_t)table->range_count * sizeof *table->ranges) != 0))
         other = other->older;
     return other;
 }
@@ -151,6 +184,10 @@ bool esi_modules_build(esi_module_describe *describe)
         return false;
     }
     esi_dso_find(add_module, table, NULL);
+    if (!table_share_entries(table)) {
+        free_table(table);
+        return false;
+    }
     atomic_store_explicit(&generation, table->unloads, memory_order_relaxed);
     struct table *equal = find_equal(table);
     if (equal) {
@@ -172,6 +209,11 @@ void esi_modules_free(void)
         struct table *older = newest->older;
         free_table(newest);
         newest = older;
+    }
+    while (shared_entries) {
+        struct shared_entry *next = shared_entries->next;
+        esi_free(shared_entries);
+        shared_entries = next;
     }
 }
 

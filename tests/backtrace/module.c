@@ -2,6 +2,7 @@
  * are loaded and unloaded. */
 #include <dlfcn.h>
 #include <errno.h>
+#include <malloc.h>
 #include "case.h"
 #include "backtrace/module.h"
 #include "base/fail.h"
@@ -56,6 +57,19 @@ TEST(test_a_module_that_is_loaded_later_is_in_the_next_table)
     dlclose(library);
 }
 
+/* Old tables are never freed, so each copy of an entry would stay for good. */
+TEST(test_tables_share_the_entry_of_a_module_that_has_not_changed)
+{
+    stop(state); /* an earlier test has built an equal table */
+    assert_int_equal(start(state), 0);
+    const struct esi_module *before = esi_module_of((uintptr_t)&start);
+    uintptr_t function;
+    void *library = open_library(&function);
+    assert_true(esi_modules_build(NULL));
+    assert_ptr_equal(esi_module_of((uintptr_t)&start), before);
+    dlclose(library);
+}
+
 TEST(test_the_generation_grows_after_a_module_was_unloaded)
 {
     uintptr_t function;
@@ -106,6 +120,31 @@ TEST(test_without_memory_the_earlier_table_stays)
         assert_ptr_equal(esi_module_of((uintptr_t)&start), before);
     }
     assert_true(n > 1);
+}
+
+/* Without a table, each entry needs memory too. */
+static void build_with_each_failure(void)
+{
+    for (uint64_t n = 1;; n++) {
+        esi_modules_free();
+        esi_fail_after(n);
+        const bool is_built = esi_modules_build(NULL);
+        const bool has_failed = esi_fail_stop();
+        assert_int_equal(is_built, !has_failed);
+        if (is_built)
+            return;
+    }
+}
+
+TEST(test_neither_a_failed_build_nor_a_freed_table_leaves_memory)
+{
+    enum { WARM_UP = 10, BUILDS = 100 }; /* glibc's cache of freed blocks counts as used */
+    for (int i = 0; i < WARM_UP; i++)
+        build_with_each_failure();
+    const size_t before = mallinfo2().uordblks;
+    for (int i = 0; i < BUILDS; i++)
+        build_with_each_failure();
+    assert_in_range(mallinfo2().uordblks, 0, before + BUILDS * sizeof(struct esi_module) / 2);
 }
 
 int main(void)
