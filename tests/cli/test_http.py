@@ -83,10 +83,10 @@ class Service(test_new.Installed):
         self.database = 'web_shop.db'
         self.make_project('web-shop --template http')
 
-    def edit(self, old, new):
-        routes = self.folder / 'src/routes.c'
-        self.assertIn(old, routes.read_text())
-        routes.write_text(routes.read_text().replace(old, new))
+    def edit(self, old, new, name='routes.c'):
+        source = self.folder / 'src' / name
+        self.assertIn(old, source.read_text())
+        source.write_text(source.read_text().replace(old, new))
 
     def add_migration(self, number, sql):
         self.edit('NOT NULL)"}', f'NOT NULL)"}}, {{{number}, .sql = "{sql}"}}')
