@@ -10,6 +10,8 @@ enum { WAIT_MS = 500 };
 ES_ATOMS(began, result);
 ES_SQL(database, .address = "never_created.db", .size = 2, .transaction_idle_ms = ES_INFINITY,
        ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
+ES_SQL(larger, .address = "never_created.db", .size = 4, .transaction_idle_ms = ES_INFINITY,
+       ES_MIGRATIONS({1, .sql = "CREATE TABLE t (n INTEGER)"}));
 
 static es_err run(const char *sql)
 {
@@ -102,4 +104,36 @@ SIMULATED_STORY(a_handler_keeps_it_while_it_is_on_time_or_has_no_late_max, "")
     EXPECT(run("INSERT INTO t VALUES (2)") != ES_OK);
     EXPECT_INT(run_in(handler, "COMMIT"), ES_OK);
     EXPECT_INT(row_count(), 1);
+}
+
+static void waits_for_write_lock(void)
+{
+    static const char route;
+    esi_handler_begin(es_self().id, &route);
+    EXPECT_INT(es_sql_run(&larger, 100 * WAIT_MS, "INSERT INTO t VALUES (1)", es_nil(), NULL), ES_OK);
+}
+
+static void holds_write_lock(void)
+{
+    static const char route;
+    esi_handler_begin(es_self().id, &route);
+    EXPECT_INT(es_sql_run(&larger, WAIT_MS, "BEGIN IMMEDIATE", es_nil(), NULL), ES_OK);
+    waits();
+}
+
+/* The statement gets the first connection of the two for writers. */
+SIMULATED_STORY(a_late_statement_outside_a_transaction_does_not_shield_it, "")
+{
+    es_start(&larger, 0);
+    EXPECT_INT(es_sql_run(&larger, WAIT_MS, "BEGIN DEFERRED", es_nil(), NULL), ES_OK);
+    const es_pid holder = es_spawn(holds_write_lock);
+    es_sleep(WAIT_MS);
+    EXPECT_INT(es_sql_run(&larger, WAIT_MS, "ROLLBACK", es_nil(), NULL), ES_OK);
+    es_sleep(WAIT_MS);
+    const es_pid waiter = es_spawn(waits_for_write_lock);
+    es_sleep(WAIT_MS);
+    esi_handler_mark_late(holder.id, true);
+    esi_handler_mark_late(waiter.id, true);
+    EXPECT_INT(es_sql_run(&larger, WAIT_MS, "INSERT INTO t VALUES (2)", es_nil(), NULL), ES_OK);
+    EXPECT_GONE(waiter);
 }
