@@ -66,7 +66,8 @@ def module_of(template, version):
 
 class Template:
     """A subclass has open(), which returns a new client, and use(client), which returns the version that has served it."""
-    faults = {'crash': 'crashed', 'error': 'are errors', 'hang': 'timed out', 'slow': 'it answers in'}
+    # `hang` follows `slow`, since the handlers that it leaves keep the breaker of version 2 open until a request succeeds.
+    faults = {'crash': 'crashed', 'error': 'are errors', 'slow': 'it answers in', 'hang': 'timed out'}
 
     def launch(self, *arguments):
         self.port = reserve_port()
