@@ -5,6 +5,7 @@
 
 #include "http/backlog.h"
 #include "http/request.h"
+#include "http/thread_queue.h"
 #include "listener/protocol.h"
 
 /* The slow path of the next function. */
@@ -15,7 +16,8 @@ static inline bool esi_http_admit(es_http *r)
 {
     const void *route = esi_http_route_key(r);
     const bool has_threads = esi_protocol_host()->begin_handler(route, r->route ? r->route->pattern : NULL);
-    return (has_threads && !esi_http_backlog_may_exist(route)) || esi_http_admit_slowly(r);
+    const bool is_calm = has_threads && esi_http_queued_count == 0 && !esi_http_backlog_may_exist(route);
+    return is_calm || esi_http_admit_slowly(r);
 }
 
 #endif

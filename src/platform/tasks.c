@@ -4,12 +4,14 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
+#include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -55,6 +57,17 @@ int64_t esi_tasks_left(int64_t max, int64_t enough)
         return max - of_machine;
     const int64_t of_user = tasks_of_user();
     return of_user < 0 ? -1 : MAX(max - of_user, 0);
+}
+
+bool esi_tasks_may_be_unlimited(void)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct sets[_LINUX_CAPABILITY_U32S_3];
+    if (getuid() == 0)
+        return true;
+    if (prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != 0 || syscall(SYS_capget, &header, sets) != 0)
+        return false; /* a filter may kill for that call */
+    return sets[0].effective & (CAP_TO_MASK(CAP_SYS_ADMIN) | CAP_TO_MASK(CAP_SYS_RESOURCE));
 }
 
 bool esi_task_may_have_child(void)

@@ -9,6 +9,9 @@
  * a smaller number that is still that large. Tasks that /proc hides are not counted. -1: it cannot be found out. */
 int64_t esi_tasks_left(int64_t max, int64_t enough);
 
+/* Is the program privileged, so that the kernel may ignore its RLIMIT_NPROC? In a user namespace it still applies. */
+bool esi_tasks_may_be_unlimited(void);
+
 /* False: the calling thread is the parent of no OS process. */
 bool esi_task_may_have_child(void);
 

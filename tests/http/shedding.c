@@ -1,6 +1,8 @@
 /* shedding.c - what .late_max does to a route whose handlers are late. The clock is virtual. */
 #include "bounds.h"
 #include "http/backlog.h"
+#include "http/thread_queue.h"
+#include "proc/affinity/thread_gate.h"
 #include "simulated_client.h"
 
 enum { LATE_MAX = 3, LIMIT_MS = 100, GRACE_MS = 2 * SECOND, WORK_MS = 300 };
@@ -47,6 +49,16 @@ static void endless_get(es_http *request)
     es_http_respond(request, es_http_is_late(request) ? 500 : 200, NULL, "");
 }
 
+static int free_thread_count, served_count;
+static es_pid front;
+
+static void numbered_get(es_http *request)
+{
+    EXPECT_INT(atoi(es_http_query(request, "number")), served_count++);
+    es_sleep(SECOND - SOON_MS);
+    es_http_respond(request, 200, NULL, "");
+}
+
 static void before(es_http *request)
 {
     before_count++;
@@ -66,18 +78,18 @@ static void cleanup(es_http *request)
     cleanup_count++;
 }
 
-#define SITE                                                                                          \
-    .listener = {.address = "127.0.0.1:0"}, .request_ms = LIMIT_MS, .before = before, .after = after, \
-    .cleanup = cleanup,                                                                               \
-    ES_ROUTES({"GET /backend/{rest...}", backend_get}, {"GET /other", backend_get},                   \
-              {"GET /queue", mixed_get}, {"GET /endless", endless_get}, {"GET /live", es_http_live},  \
-              {"GET /metrics", es_http_metrics})
-ES_HTTP(web, SITE, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
-ES_HTTP(twin, SITE, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
-ES_HTTP(plain, SITE, .grace_ms = GRACE_MS);
-ES_HTTP(unlimited, SITE, .grace_ms = GRACE_MS, .late_max = ES_INFINITY);
-ES_HTTP(impatient, SITE, .late_max = LATE_MAX);
-ES_HTTP(invalid, SITE, .late_max = -2);
+#define SITE                                                                                         \
+    .listener = {.address = "127.0.0.1:0"}, .before = before, .after = after, .cleanup = cleanup,    \
+    ES_ROUTES({"GET /backend/{rest...}", backend_get}, {"GET /other", backend_get},                  \
+              {"GET /queue", mixed_get}, {"GET /endless", endless_get}, {"GET /live", es_http_live}, \
+              {"GET /metrics", es_http_metrics}, {"GET /numbered", numbered_get})
+ES_HTTP(web, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
+ES_HTTP(twin, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
+ES_HTTP(plain, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS);
+ES_HTTP(unlimited, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = ES_INFINITY);
+ES_HTTP(impatient, SITE, .request_ms = LIMIT_MS, .late_max = LATE_MAX);
+ES_HTTP(patient, SITE, .request_ms = SECOND);
+ES_HTTP(invalid, SITE, .request_ms = LIMIT_MS, .late_max = -2);
 
 int count_stuck(void) __asm__("__wrap_esi_stuck_count");
 
@@ -86,10 +98,30 @@ int count_stuck(void)
     return stuck_count;
 }
 
+enum esi_gate check_gate(const void *route, uint64_t *holder) __asm__("__wrap_esi_thread_gate_check");
+
+enum esi_gate check_gate(const void *route, uint64_t *holder)
+{
+    const es_http_route *row = route;
+    *holder = 0;
+    if (row->function != numbered_get)
+        return ESI_GATE_OPEN;
+    if (es_pid_is_none(front))
+        front = es_self();
+    EXPECT(es_pid_equal(front, es_self())); /* another one might take the next thread */
+    if (free_thread_count == 0)
+        return ESI_GATE_WAIT;
+    free_thread_count--;
+    front = ES_NO_PID;
+    return ESI_GATE_OPEN;
+}
+
 static void begin(const es_behaviour *site)
 {
     backend_hangs = true;
     before_count = after_count = cleanup_count = work_count = return_count = stuck_count = 0;
+    free_thread_count = served_count = 0;
+    front = ES_NO_PID;
     mutex = (es_mutex){0};
     site_start(site);
 }
@@ -326,6 +358,47 @@ SIMULATED_STORY(a_handler_that_checks_its_deadline_skips_the_work, "")
     EXPECT_INT(return_count, BACKLOG);
     EXPECT_INT(work_count, 1);
     EXPECT_INT(hear_status(ask(GET("/endless")), 2 * SECOND), 200);
+    end();
+}
+
+/* ---- threads ---- */
+
+static int ask_and_await_queue(int number)
+{
+    char request[100];
+    snprintf(request, sizeof request, GET("/numbered?number=%d"), number);
+    const int before = esi_http_queued_count, fd = ask(request);
+    REPEAT_UNTIL(esi_http_queued_count > before || served_count > number, es_sleep(1));
+    return fd;
+}
+
+SIMULATED_STORY(requests_get_threads_in_order_and_then_have_their_whole_time, "")
+{
+    int fds[3];
+    begin(&patient);
+    esi_http_queued_count++; /* the real gate is open */
+    for (int i = 0; i < 3; i++)
+        fds[i] = ask_and_await_queue(i);
+    es_sleep(2 * SOON_MS);
+    EXPECT_INT(served_count, 0);
+    for (int i = 1; i <= 3; i++) {
+        free_thread_count++;
+        REPEAT_UNTIL(served_count == i, es_sleep(1));
+    }
+    for (int i = 0; i < 3; i++)
+        EXPECT_INT(hear_status(fds[i], SECOND + SOON_MS), 200);
+    EXPECT_INT(--esi_http_queued_count, 0);
+    end();
+}
+
+SIMULATED_STORY(a_request_that_gets_no_thread_is_rejected_before_it_is_late, "")
+{
+    begin(&web);
+    esi_http_queued_count++;
+    const int fd = ask_and_await_queue(0);
+    EXPECT(!is_shed(GET("/other")));
+    EXPECT(strstr(hear(fd, LIMIT_MS - 2 * SOON_MS), "\r\nRetry-After: 1\r\n"));
+    EXPECT_INT(--esi_http_queued_count, 0);
     end();
 }
 

@@ -104,7 +104,7 @@ PTHREAD_STORY(a_late_handler_that_keeps_locking_is_killed_at_an_unlock_all_the_s
 
 /* ---- stranded handlers ---- */
 
-static pthread_rwlock_t rwlock = PTHREAD_RWLOCK_INITIALIZER;
+static pthread_rwlock_t rwlock = PTHREAD_RWLOCK_INITIALIZER, rwlock_of_thread = PTHREAD_RWLOCK_INITIALIZER;
 static pthread_barrier_t backend; /* no signal ends a wait at a barrier */
 static _Atomic(int) begun_count;
 
@@ -121,13 +121,18 @@ static void holds_first_at_backend(void)
     pthread_mutex_unlock(&first);
 }
 
-static void *thread_holds_first(void *pipe_end)
+static void *thread_holds_locks(void *unused)
+{
+    pthread_rwlock_wrlock(&rwlock_of_thread);
+    holds_first_at_backend();
+    pthread_rwlock_unlock(&rwlock_of_thread);
+    return unused;
+}
+
+static void *thread_leaves_first(void *unused)
 {
     pthread_mutex_lock(&first);
-    begun_count++;
-    EXPECT_INT(read(*(int *)pipe_end, &(char){0}, 1), 0);
-    pthread_mutex_unlock(&first);
-    return NULL;
+    return unused;
 }
 
 static void holds_first_in_receive(void)
@@ -174,6 +179,19 @@ static void holds_second_needs_first(void)
     pthread_mutex_lock(&second);
     needs_first();
     pthread_mutex_unlock(&second);
+}
+
+static void *thread_holds_second_needs_first(void *unused)
+{
+    holds_second_needs_first();
+    return unused;
+}
+
+static void reads_behind_thread(void)
+{
+    begun_count++;
+    pthread_rwlock_rdlock(&rwlock_of_thread);
+    pthread_rwlock_unlock(&rwlock_of_thread);
 }
 
 static void holds_first_needs_second_later(void)
@@ -262,20 +280,41 @@ PTHREAD_STORY(nor_are_those_behind_a_process_that_waits_in_the_runtime)
     await_none_stranded();
 }
 
-PTHREAD_STORY(nor_are_those_behind_a_thread_that_reads)
+static pthread_t start_thread(void *(*function)(void *))
 {
-    int ends[2];
     pthread_t thread;
-    EXPECT_INT(pipe(ends), 0);
     const int before = begun_count;
-    EXPECT_INT(pthread_create(&thread, NULL, thread_holds_first, &ends[0]), 0);
+    EXPECT_INT(pthread_create(&thread, NULL, function, NULL), 0);
     REPEAT_UNTIL(begun_count > before, es_sleep(1));
+    return thread;
+}
+
+PTHREAD_STORY(nor_are_those_behind_threads_that_wait_for_a_backend)
+{
+    pthread_barrier_init(&backend, NULL, 2);
+    const pthread_t threads[] = {start_thread(thread_holds_locks),
+                                 start_thread(thread_holds_second_needs_first)};
     strand(needs_first, true);
+    strand(needs_second, true);
+    strand(reads_behind_thread, true);
     expect_stuck(0, 0);
-    close(ends[1]);
-    EXPECT_INT(pthread_join(thread, NULL), 0);
-    close(ends[0]);
+    pthread_barrier_wait(&backend);
     await_none_stranded();
+    for (size_t i = 0; i < COUNT_OF(threads); i++)
+        EXPECT_INT(pthread_join(threads[i], NULL), 0);
+}
+
+PTHREAD_STORY(those_behind_a_thread_that_waits_for_an_exited_one_are_counted)
+{
+    pthread_t thread;
+    EXPECT_INT(pthread_create(&thread, NULL, thread_leaves_first, NULL), 0);
+    EXPECT_INT(pthread_join(thread, NULL), 0);
+    thread = start_thread(thread_holds_second_needs_first);
+    strand(needs_second, true);
+    expect_stuck(1, 0);
+    pthread_mutex_unlock(&first); /* glibc does not check the owner */
+    await_none_stranded();
+    EXPECT_INT(pthread_join(thread, NULL), 0);
 }
 
 PTHREAD_STORY(those_behind_a_forgotten_unlock_are_counted)

@@ -1,14 +1,19 @@
 /* overflow_threads.c - threads that sleep in the kernel exceed the spares, and one route does not take the last ones. */
+#include <sys/param.h>
+#include <sys/resource.h>
 #include "../boundary/boundary.h"
 #include "bounds.h"
 #include "expect.h"
 #include "proc/affinity/thread_gate.h"
+#include "proc/affinity/thread_limit.h"
 #include "proc/node/status.h"
 #include "proc/process/handler.h"
 #include "proc/schedule/no_thread.h"
 #include "proc/schedule/schedule.h"
+#include "proc/schedule/scheduler.h"
+#include "proc/schedule/worker_slots.h"
 
-enum { SPARES = 256, HANGS_AFTER_MS = 4000, PROCESSES_MAX = 400 };
+enum { SPARES = 256, HANGS_AFTER_MS = 4000, PROCESSES_MAX = 600 };
 
 static const char first_route, second_route;
 static _Atomic(int) begun_count, is_released;
@@ -225,4 +230,90 @@ NODE_STORY(threads_that_the_limit_of_spares_does_not_bound_leave_it_open, .sched
         EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
     }
     release_all();
+}
+
+/* ---- stranded handlers ---- */
+
+static pthread_barrier_t backend; /* no signal ends a wait at a barrier */
+
+static void handler_hangs(const char *route)
+{
+    esi_handler_begin(es_self().id, route);
+    begun_count++;
+    pthread_barrier_wait(&backend);
+}
+
+/* Strands handlers until there are `total`, `batch` at a time. */
+static void strand_handlers(int total, int batch)
+{
+    while (pid_count < total) {
+        const int before = pid_count;
+        start(handler_hangs, &first_route, MIN(batch, total - before));
+        for (int i = before; i < pid_count; i++)
+            es_send_exit(pids[i], es_am_kill);
+        REPEAT_UNTIL(esi_node_stranded_count() == pid_count, es_sleep(1));
+    }
+}
+
+static void release_stranded(void)
+{
+    pthread_barrier_wait(&backend);
+    REPEAT_UNTIL(esi_node_stranded_count() == 0, es_sleep(1));
+    release_all();
+}
+
+static void age_stranded(int64_t time_s)
+{
+    pthread_rwlock_rdlock(&esi_workers_lock);
+    for (struct esi_worker *w = esi_worker_next_active(0); w; w = esi_worker_next_active(w->index + 1)) {
+        if (w->stranded_ns)
+            w->stranded_ns -= (uint64_t)time_s * 1000000000;
+    }
+    pthread_rwlock_unlock(&esi_workers_lock);
+}
+
+NODE_STORY(stranded_handlers_take_no_spares, .schedulers = 1, .spare_thread_limit = 4)
+{
+    if (ESI_TSAN) /* it defines the functions of pthreads in the program */
+        return;
+    pthread_barrier_init(&backend, NULL, 7 * 2 + 1);
+    strand_handlers(7 * 2, 4);
+    start_others(2);
+    EXPECT_INT(gate_of(&first_route), ESI_GATE_OPEN);
+    release_stranded();
+}
+
+NODE_STORY(their_route_tries_again_until_no_thread_is_left_and_then_needs_a_restart, .schedulers = 1,
+           .dedicated_thread_limit = 4)
+{
+    const int all = esi_worker_slots_allowed() - 1, most = all * 7 / 8 + 1;
+    if (ESI_TSAN)
+        return;
+    pthread_barrier_init(&backend, NULL, (unsigned)all - 3 + 1);
+    strand_handlers(most, SPARES - 1);
+    AWAIT_GATE(&first_route, ESI_GATE_REJECT);
+    EXPECT_INT(gate_of(&second_route), ESI_GATE_OPEN);
+    age_stranded(300);
+    AWAIT_GATE(&first_route, ESI_GATE_OPEN);
+    strand_handlers(all - 4, SPARES - 1);
+    AWAIT_GATE(&first_route, ESI_GATE_REJECT);
+    EXPECT(!esi_thread_gate_is_exhausted());
+    EXPECT_INT(node_info().stranded, 0);
+    strand_handlers(all - 3, 1);
+    age_stranded(300);
+    REPEAT_UNTIL(node_info().stranded == all - 3, es_sleep(10));
+    EXPECT_INT(gate_of(&first_route), ESI_GATE_REJECT);
+    release_stranded();
+}
+
+TEST(ulimit_u_does_not_bind_root)
+{
+    struct rlimit before;
+    assert_int_equal(getrlimit(RLIMIT_NPROC, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NPROC, &(struct rlimit){1, before.rlim_max}), 0);
+    esi_thread_limit_start();
+    const int left = esi_thread_tasks_left();
+    assert_int_equal(setrlimit(RLIMIT_NPROC, &before), 0);
+    if (getuid() == 0)
+        assert_true(left > 1);
 }

@@ -5,7 +5,10 @@
  * some. A route that holds its share starts no further handler.
  *
  * A burst of slow calls looks like a hung backend until the first time limit expires. So new handlers only wait, without
- * a thread, until late ones (process/handler.h) hold the share. */
+ * a thread, until late ones (process/handler.h) hold the share.
+ *
+ * A stranded handler may never return, although its backend has recovered. So five minutes after the last one, the
+ * route may try again with a new share, while any threads are left. */
 #ifndef PROC_AFFINITY_THREAD_GATE_H
 #define PROC_AFFINITY_THREAD_GATE_H
 
@@ -23,6 +26,9 @@ bool esi_thread_gate_may_be_closed(void);
 /* Decides whether a handler of `route` may start. Unless the gate is open, `*holder` gets the id of a handler of that
  * route that holds a thread. A process, in the runtime. */
 enum esi_gate esi_thread_gate_check(const void *route, uint64_t *holder);
+
+/* Are so few threads left that no route may try again? Any thread. */
+bool esi_thread_gate_is_exhausted(void);
 
 /* Reads the limits of the OS, if the gate needs them. Call from: the watchdog. */
 void esi_thread_gate_tick(uint64_t now_ns);

@@ -1,8 +1,10 @@
 /* proc/fault/lock_wait.c - finds the processes that wait for a lock which an ended process may have held. */
 #include "proc/fault/lock_wait.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
@@ -55,13 +57,13 @@ worker_holds_lock(const volatile struct esi_worker *w)
 
 /* glibc waits so for a mutex, a stream and its own locks. A timed wait looks like one for a condition or a
  * semaphore. */
-static bool futex_is_for_lock(const struct esi_worker *w, uintptr_t operation, uintptr_t value)
+static bool futex_is_for_lock(bool awaits_lock, uintptr_t operation, uintptr_t value)
 {
     enum { CONTENDED = 2 };
     const int command = (int)operation & FUTEX_CMD_MASK;
     if ((uint32_t)value != CONTENDED)
         return false;
-    return command == FUTEX_WAIT || (command == FUTEX_WAIT_BITSET && worker_awaits_lock(w));
+    return command == FUTEX_WAIT || (command == FUTEX_WAIT_BITSET && awaits_lock);
 }
 
 static bool frame_is_in_lock_function(struct esi_frame frame, struct esi_stack_span stack)
@@ -90,7 +92,7 @@ static uintptr_t lock_of_thread(const struct esi_worker *w, struct esi_stack_spa
     *word = arguments[0];
     if (frame_is_in_lock_function(frame, stack))
         return LOCK_UNKNOWN;
-    return futex_is_for_lock(w, arguments[1], arguments[2]) ? arguments[0] : 0;
+    return futex_is_for_lock(worker_awaits_lock(w), arguments[1], arguments[2]) ? arguments[0] : 0;
 }
 
 /* ---- its holder ---- */
@@ -176,17 +178,32 @@ bool esi_worker_sleeps_for_lock(const struct esi_worker *w)
     return lock_of_thread(w, (struct esi_stack_span){0, 0}, &word) != 0;
 }
 
-bool esi_lock_has_working_thread(const void *address)
+/* 0: the lock does not show one. A pthread_rwlock_t has small numbers in that place. */
+static pid_t mutex_holder(const void *address)
+{
+    enum { RWLOCK_WORD_MAX = 3 };
+    const union holder holder = holder_read((uintptr_t)address);
+    return holder_is_tid(&holder) && holder.mutex.tid > RWLOCK_WORD_MAX ? holder.mutex.tid : 0;
+}
+
+/* kill() also finds a thread of another OS process, which may share the mutex. */
+bool esi_lock_has_lost_holder(const void *address)
 {
     struct esi_left_lock left;
     if (esi_left_lock_find((uintptr_t)address, &left))
-        return false;
-    const union holder holder = holder_read((uintptr_t)address);
-    if (!holder_is_tid(&holder) || esi_thread_state_of(holder.mutex.tid) == ESI_THREAD_UNKNOWN)
-        return false;
+        return true;
+    const pid_t tid = mutex_holder(address);
+    return tid && kill(tid, 0) != 0 && errno == ESRCH;
+}
+
+const void *esi_lock_awaited_by_holder(const void *address)
+{
     struct esi_frame frame;
-    const long call = esi_system_call_of(holder.mutex.tid, &frame);
-    return call == ESI_SYSTEM_CALL_HIDDEN ? !esi_thread_waits_in_futex(holder.mutex.tid) : call != SYS_futex;
+    uintptr_t arguments[ESI_SYSTEM_CALL_ARGUMENTS];
+    const pid_t tid = mutex_holder(address);
+    if (!tid || esi_system_call_read(tid, &frame, arguments) != SYS_futex)
+        return NULL;
+    return futex_is_for_lock(false, arguments[1], arguments[2]) ? (const void *)arguments[0] : NULL;
 }
 
 /* False: no memory. Under `lock`. */

@@ -38,11 +38,14 @@ void esi_lock_waits_start(void);
 /* Checks `runner`, which has not come back for long. True: it waits for such a lock. Call from: the watchdog. */
 bool esi_lock_wait_check(struct esi_worker *worker, const struct esi_runner *runner);
 
-/* Does the thread of `worker` seem to sleep in the kernel for a lock? Call from: the watchdog, as the next. */
+/* Does the thread of `worker` seem to sleep in the kernel for a lock? Call from: the watchdog, as the next two. */
 bool esi_worker_sleeps_for_lock(const struct esi_worker *worker);
 
-/* For a lock that no living process holds. Is it a mutex of a thread of the program that does not wait in futex(2)? */
-bool esi_lock_has_working_thread(const void *address);
+/* These are for a lock that no living process holds. Has its holder exited, as far as the lock shows? */
+bool esi_lock_has_lost_holder(const void *address);
+
+/* Returns the mutex for which the holder of that mutex waits. NULL: none is known. */
+const void *esi_lock_awaited_by_holder(const void *address);
 
 /* Returns a copy of the waits that go on, for free(), and writes their number. Without memory there are none. With
  * `only_new` it copies those that no such call has copied with the same evidence. The waits for one ended process stand

@@ -3,8 +3,9 @@
  * A restart does not repair a hung backend, and all replicas would restart together. So a stranded process is *stuck*
  * only if
  *
- *   - it computes, or
- *   - it waits for a lock, and that lock's holder has exited, is stuck itself, or waits in a cycle.
+ *   - it computes;
+ *   - it waits for a lock, and that lock's holder has exited, is stuck itself, or waits in a cycle; or
+ *   - the node has run out of threads, so that it cannot find out whether the backend is back: affinity/thread_gate.h.
  *
  * Any other wait may end by itself. That includes a wait for a condition variable, since many libraries wait so for a
  * thread of their own that talks to the backend. */

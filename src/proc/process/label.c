@@ -40,6 +40,7 @@ void esi_label_set(uint64_t id, const char *text)
     /* seq_cst and release pair with the acquires in get(): a reader that sees a new word does not find the
      * old pid after it. */
     atomic_store_explicit(&entry->id, 0, memory_order_seq_cst);
+#pragma GCC unroll 4 /* each HTTP request sets a label */
     for (int i = 0; i < WORDS; i++)
         atomic_store_explicit(&entry->words[i], words[i], memory_order_release);
     atomic_store_explicit(&entry->id, id, memory_order_release);

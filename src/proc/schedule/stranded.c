@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 #include "base/assert.h"
+#include "platform/clock.h"
 #include "proc/process/end_change.h"
 #include "proc/process/handler.h"
 #include "proc/schedule/library_wait.h"
@@ -27,6 +28,7 @@ void esi_stranded_begin(struct esi_worker *w)
 {
     esi_assert(!w->is_stranded);
     w->is_stranded = true;
+    w->stranded_ns = esi_clock_now_ns();
     w->has_stranded_handler = esi_handler_route(esi_worker_current_id(w)) != NULL;
     handler_count += w->has_stranded_handler;
 }
@@ -80,8 +82,10 @@ static bool stranded_rejoin_node(struct esi_worker *w)
     esi_assert(w->is_stranded);
     const bool rejoins = is_up && !w->is_abandoned;
     w->is_stranded = !rejoins;
-    if (rejoins)
+    if (rejoins) {
         handler_count -= w->has_stranded_handler;
+        w->stranded_ns = 0;
+    }
     pthread_spin_unlock(&w->pinned_lock);
     if (rejoins) {
         atomic_fetch_sub_explicit(&esi_node.stranded_count, 1, memory_order_relaxed);
