@@ -3,6 +3,7 @@
 
 #include "http/fields.h"
 #include "http/route.h"
+#include "listener/protocol.h"
 
 static const char *request_decode(es_bin text, char plus)
 {
@@ -95,8 +96,9 @@ int64_t es_http_deadline_ns(es_http *r)
     return esi_deadline_after_debugger(r->start.deadline_ns, r->start.limits.request_ms);
 }
 
+/* The clock would not do: a handler that skips its work could then still respond before the connection's timer. */
 bool es_http_is_late(es_http *r)
 {
-    const int64_t deadline_ns = es_http_deadline_ns(r);
-    return deadline_ns != ES_INFINITY && es_now_ns() >= deadline_ns;
+    (void)r;
+    return esi_protocol_host()->is_late(es_self().id);
 }

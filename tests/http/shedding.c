@@ -42,6 +42,15 @@ static void mixed_get(es_http *request)
     es_sleep(ES_INFINITY);
 }
 
+/* Wakes up at the moment of its time limit. */
+static void punctual_get(es_http *request)
+{
+    while (es_now_ns() < es_http_deadline_ns(request))
+        es_sleep(1);
+    const bool is_late = es_http_is_late(request);
+    es_http_respond(request, is_late ? 500 : 200, NULL, "");
+}
+
 static void endless_get(es_http *request)
 {
     es_http_configure(request, .request_ms = ES_INFINITY);
@@ -82,7 +91,8 @@ static void cleanup(es_http *request)
     .listener = {.address = "127.0.0.1:0"}, .before = before, .after = after, .cleanup = cleanup,    \
     ES_ROUTES({"GET /backend/{rest...}", backend_get}, {"GET /other", backend_get},                  \
               {"GET /queue", mixed_get}, {"GET /endless", endless_get}, {"GET /live", es_http_live}, \
-              {"GET /metrics", es_http_metrics}, {"GET /numbered", numbered_get})
+              {"GET /metrics", es_http_metrics}, {"GET /numbered", numbered_get},                    \
+              {"GET /punctual", punctual_get})
 ES_HTTP(web, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(twin, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(plain, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS);
@@ -361,6 +371,16 @@ SIMULATED_STORY(a_handler_that_checks_its_deadline_skips_the_work, "")
     end();
 }
 
+SIMULATED_STORY(the_client_of_a_handler_that_finds_itself_late_gets_503, "")
+{
+    begin(&unlimited);
+    for (int i = 0; i < 20; i++) {
+        const int64_t status = hear_status(ask(GET("/punctual")), LIMIT_MS + 2 * SOON_MS);
+        EXPECT(status == 200 || status == 503);
+    }
+    end();
+}
+
 /* ---- threads ---- */
 
 static int ask_and_await_queue(int number)
@@ -397,7 +417,9 @@ SIMULATED_STORY(a_request_that_gets_no_thread_is_rejected_before_it_is_late, "")
     esi_http_queued_count++;
     const int fd = ask_and_await_queue(0);
     EXPECT(!is_shed(GET("/other")));
+    before_count = 0;
     EXPECT(strstr(hear(fd, LIMIT_MS - 2 * SOON_MS), "\r\nRetry-After: 1\r\n"));
+    EXPECT_INT(before_count, 0);
     EXPECT_INT(--esi_http_queued_count, 0);
     end();
 }
