@@ -36,7 +36,8 @@ static void validity_report(struct esi_finding *finding, const char *subject, co
 
 static void certificate_report(void *finding, const char *listener, struct esi_certificate_times times)
 {
-    static const char reload[] = "Replace the files, and call the listener with `reload`.";
+    static const char reload[] = "Replace the files, and run `engset call NODE PROCESS reload` for the "
+                                 "listener, which `engset tree` shows.";
     validity_report(finding, "The certificate", listener, times.own,
                     listener ? reload : "Replace it and its key. The node needs no restart.");
     validity_report(finding, "The certificate of an authority", listener, times.issuer,
