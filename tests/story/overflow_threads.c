@@ -193,6 +193,28 @@ NODE_STORY(threads_that_have_overflowed_count_for_the_gate, .schedulers = 1, .de
     release_all();
 }
 
+static _Atomic(int) os_thread_limit; /* 0: the real one */
+
+int real_tasks_left(void) __asm__("__real_esi_thread_tasks_left");
+int tasks_left(void) __asm__("__wrap_esi_thread_tasks_left");
+
+int tasks_left(void)
+{
+    return os_thread_limit ? os_thread_limit - esi_node.worker_count : real_tasks_left();
+}
+
+NODE_STORY(the_limit_of_the_os_closes_it_too_and_is_read_again, .schedulers = 1)
+{
+    os_thread_limit = 41;
+    start_handlers(&first_route, 35);
+    AWAIT_GATE(&first_route, ESI_GATE_WAIT);
+    start_others(2);
+    os_thread_limit = 44; /* the handlers now hold less than seven eighths of what they can get */
+    AWAIT_GATE(&first_route, ESI_GATE_OPEN);
+    os_thread_limit = 0;
+    release_all();
+}
+
 static void handler_blocks_in_section(const char *route)
 {
     esi_handler_begin(es_self().id, route);
