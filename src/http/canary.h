@@ -40,6 +40,11 @@ static inline void esi_http_canary_count_crash(void)
     esi_protocol_host()->report(ESI_SPLIT_CRASH);
 }
 
+static inline void esi_http_canary_count_shed(void)
+{
+    esi_protocol_host()->report(ESI_SPLIT_SHED);
+}
+
 /* A timeout after the response has begun counts as a further request. */
 static inline void esi_http_canary_count_timeout(bool has_responded)
 {

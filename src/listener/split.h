@@ -29,6 +29,7 @@ enum esi_split_event {
     ESI_SPLIT_TIMEOUT,
     ESI_SPLIT_CRASH,
     ESI_SPLIT_CANCEL, /* the client has caused a delay, so the work does not count */
+    ESI_SPLIT_SHED,   /* it was rejected, since it would have timed out. It counts as if it had */
 };
 
 /* Returns the value of a cookie or header in the head of a request. Size 0: there is none. */

@@ -51,6 +51,14 @@ static void punctual_get(es_http *request)
     es_http_respond(request, is_late ? 500 : 200, NULL, "");
 }
 
+static void begun_get(es_http *request)
+{
+    if (es_http_query(request, "streams"))
+        EXPECT_INT(es_http_try_begin(request, 202, "text/plain"), ES_OK);
+    es_send(test, ES_TUPLE(began, es_self()));
+    es_sleep(GRACE_MS / 2);
+}
+
 static void endless_get(es_http *request)
 {
     es_http_configure(request, .request_ms = ES_INFINITY);
@@ -92,7 +100,7 @@ static void cleanup(es_http *request)
     ES_ROUTES({"GET /backend/{rest...}", backend_get}, {"GET /other", backend_get},                  \
               {"GET /queue", mixed_get}, {"GET /endless", endless_get}, {"GET /live", es_http_live}, \
               {"GET /metrics", es_http_metrics}, {"GET /numbered", numbered_get},                    \
-              {"GET /punctual", punctual_get})
+              {"GET /punctual", punctual_get}, {"GET /begun", begun_get})
 ES_HTTP(web, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(twin, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS, .late_max = LATE_MAX);
 ES_HTTP(plain, SITE, .request_ms = LIMIT_MS, .grace_ms = GRACE_MS);
@@ -178,7 +186,7 @@ SIMULATED_STORY(a_route_that_hangs_rejects_requests_without_the_middleware, "")
     begin(&web);
     make_late(GET("/backend/"), LATE_MAX - 1);
     for (int i = 0; i < 3; i++)
-        EXPECT(!is_shed(GET("/backend/?cached&status=404")));
+        EXPECT(!is_shed(GET("/backend/?cached&status=500")));
     make_late(GET("/backend/"), 1);
     EXPECT(!is_shed(GET("/backend/")));
     before_count = after_count = cleanup_count = 0;
@@ -226,12 +234,15 @@ SIMULATED_STORY(a_route_whose_other_requests_succeed_does_not_shed, "")
     end();
 }
 
-SIMULATED_STORY(an_error_is_no_success, "")
+SIMULATED_STORY(an_error_of_the_server_is_no_success_but_one_of_the_client_is, "")
 {
     begin(&web);
     make_late(GET("/backend/"), LATE_MAX);
-    EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=400")), SOON_MS), 400);
+    EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=500")), SOON_MS), 500);
     EXPECT(is_shed(GET("/backend/?cached")));
+    es_sleep(SECOND);
+    for (int i = 0; i < 3; i++)
+        EXPECT_INT(hear_status(ask(GET("/backend/?cached&status=499")), SOON_MS), 499);
     end();
 }
 
@@ -378,6 +389,25 @@ SIMULATED_STORY(the_client_of_a_handler_that_finds_itself_late_gets_503, "")
         const int64_t status = hear_status(ask(GET("/punctual")), LIMIT_MS + 2 * SOON_MS);
         EXPECT(status == 200 || status == 503);
     }
+    end();
+}
+
+static bool may_lose_transaction(const es_behaviour *site, const char *request)
+{
+    es_pid handler = ES_NO_PID;
+    listener = es_start(site, 0);
+    ask(request);
+    EXPECT(got(ES_TUPLE(began, &handler)));
+    es_sleep(2 * LIMIT_MS);
+    return esi_is_revocable(handler);
+}
+
+SIMULATED_STORY(only_a_handler_whose_client_has_had_503_may_lose_its_transaction, "")
+{
+    begin(&web);
+    EXPECT(may_lose_transaction(&unlimited, GET("/begun")));
+    EXPECT(!may_lose_transaction(&twin, GET("/begun?streams")));
+    EXPECT(!may_lose_transaction(&plain, GET("/begun")));
     end();
 }
 

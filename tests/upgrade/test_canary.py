@@ -296,6 +296,16 @@ class Http(Template, Node):
         self.assertIn('canary_calls_total{version="2",outcome="crash"} 120\n', self.body)
         self.assertIn('http_requests_total{status="500"} 120\n', self.body)
 
+    def test_a_request_that_is_shed_counts_as_a_slow_timeout(self):
+        """As a quick error, it would make a version that repairs the route look slow."""
+        def count(series):
+            return float((re.search(f'^{series} (.*)', self.engset('metrics', 'app'), re.M) or [0, 0])[1])
+        self.launch('--set', 'app.request_ms=1000')
+        with self.fault('hang1'), self.step(50):
+            shed_count = self.soon(lambda: self.sample(20) and count('http_shed_requests_total.route="GET /health".*'))
+            self.assertGreaterEqual(count('canary_calls_total{version="1",outcome="timeout"}'), 16 + shed_count)
+            self.assertGreaterEqual(count('canary_call_seconds_sum{version="1"}'), 16 + shed_count)
+
     def test_errors_that_begin_at_the_last_step_reject_the_version(self):
         self.launch()
         command = self.begin(50, '--steps', 50, '--step-calls', 100)

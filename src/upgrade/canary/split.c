@@ -152,7 +152,10 @@ static void split_take_report(es_pid connection, const struct esi_split_client *
     const bool begins = event < ESI_SPLIT_OK;
     if (node) {
         struct split_work *work = ESI_CONTAINER_OF(node, struct split_work, by_pid);
-        work_end(work, begins ? ESI_SPLIT_CANCEL : event, esi_active_now_ns() - work->begun_ns);
+        if (event == ESI_SPLIT_SHED)
+            work_end(work, ESI_SPLIT_TIMEOUT, ESI_TRIAL_TIMEOUT_MS * (int64_t)ESI_NS_PER_MS);
+        else
+            work_end(work, begins ? ESI_SPLIT_CANCEL : event, esi_active_now_ns() - work->begun_ns);
     }
     if (client->serial != serial)
         return;
