@@ -40,19 +40,19 @@ def extract(version, directory, *paths):
         os_process.run('tar', '-xf', archive.name, cwd=directory)
 
 
-def install(version, build):
-    """Returns the prefix. The libraries and the command are built without optimization, once for a build directory."""
+def install(version, build, buildtype='plain'):
+    """Returns the prefix. The libraries and the command are built once for a build directory, by default without optimization."""
     if given := os.environ.get('ES_RELEASES_DIR'):
         return pathlib.Path(given, version).resolve(strict=True)
-    prefix = build / 'releases' / version
-    work = prefix.with_name(f'{version}.work')
+    prefix = build / 'releases' / (version if buildtype == 'plain' else f'{version}-{buildtype}')
+    work = prefix.with_name(f'{prefix.name}.work')
     prefix.parent.mkdir(exist_ok=True)
-    with open(prefix.with_name(f'{version}.lock'), 'w') as lock:
+    with open(prefix.with_name(f'{prefix.name}.lock'), 'w') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (prefix / 'complete').exists():
             shutil.rmtree(work, ignore_errors=True)
             extract(version, work)
-            os_process.run('meson', 'setup', 'build', '--buildtype=plain', '-Dc_args=-w', '-Dlibdir=lib', f'--prefix={prefix}',
+            os_process.run('meson', 'setup', 'build', f'--buildtype={buildtype}', '-Dc_args=-w', '-Dlibdir=lib', f'--prefix={prefix}',
                            '-Dtests=disabled', '-Dexamples=disabled', '-Dhouse=disabled', cwd=work, timeout=BUILD_S)
             os_process.run('meson', 'install', '-C', 'build', cwd=work, timeout=BUILD_S)
             shutil.rmtree(work)
