@@ -28,6 +28,8 @@ static const struct row {
     {"the credit has a bound", "T4 a S S S a1000 A"},
     {"a kill does not make a backlog drain", "T5 a K S a1000 A"},
     {"a success beside a backlog that drains earns a little", "T5 a R S a20 A"},
+    {"the first return leaves only that little", "T5 a S R a20 A"},
+    {"a later return takes nothing", "T6 a R S S R a40 A"},
     {"several add up", "T5 a R S S S a60 A"},
     {"a backlog drains for a second after a return", "T5 R +1000 a S2 a20 A"},
     {"and no longer", "T5 R +1003 a S2 a1000 A"},
