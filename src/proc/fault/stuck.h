@@ -21,8 +21,7 @@ void esi_stuck_start(void);
  * ESI_NO_DEADLINE. Call from: the watchdog. */
 uint64_t esi_stuck_tick(uint64_t now_ns, uint64_t lived_ns);
 
-/* Return the last count of all, and that of the HTTP handlers among them. Any thread. */
+/* Returns the last count. Any thread. */
 int esi_stuck_count(void);
-int esi_stuck_handler_count(void);
 
 #endif

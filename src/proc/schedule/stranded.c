@@ -12,7 +12,7 @@
 /* A worker's `handover` and the node's lock are taken under it. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
-static _Atomic(int) handler_count;
+static _Atomic(int) handler_count, stuck_handler_count;
 
 void esi_stranded_lock(void)
 {
@@ -33,9 +33,16 @@ void esi_stranded_begin(struct esi_worker *w)
     handler_count += w->has_stranded_handler;
 }
 
-int esi_stranded_handler_count(void)
+void esi_stranded_set_stuck_handlers(int count)
 {
-    return handler_count;
+    stuck_handler_count = count;
+}
+
+/* The stuck ones were counted up to a second ago, and may have returned since. */
+int esi_stranded_waiting_handlers(void)
+{
+    const int count = handler_count - stuck_handler_count;
+    return count > 0 ? count : 0;
 }
 
 /* relaxed: a thread that the end of `p` wakes is ordered by that signal. */

@@ -18,8 +18,11 @@ void esi_stranded_begin(struct esi_worker *worker);
 void esi_stranded_let_continue(struct esi_worker *worker, const struct esi_process *p);
 void esi_stranded_allow_interrupt(struct esi_worker *worker);
 
-/* Returns how many of the stranded processes are HTTP handlers. Any thread, as the next. */
-int esi_stranded_handler_count(void);
+/* Sets how many of the stranded HTTP handlers are stuck: proc/fault/stuck.h. Call from: the watchdog. */
+void esi_stranded_set_stuck_handlers(int count);
+
+/* Returns the number of the other stranded HTTP handlers. Any thread, as the next. */
+int esi_stranded_waiting_handlers(void);
 
 bool esi_worker_is_stranded(struct esi_worker *worker);
 
