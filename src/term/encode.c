@@ -130,12 +130,11 @@ static uint8_t *put_pid(const struct esi_encoder *e, uint8_t *at, es_pid pid)
 {
     if (e->alias && !pid.node && pid.id == e->alias->here && e->alias->there.node)
         pid = e->alias->there;
-    uint64_t serial = esi_pid_serial(pid);
+    const uint64_t external = esi_pid_external(pid);
     at = put_u8(at, ESI_EXT_NEW_PID);
     at = put_node(e, at, pid.node);
-    /* A pid of this node has 28 bits of number and 33 of serial: see decode.c. */
-    at = put_u32(at, esi_pid_number(pid) | (uint32_t)(serial >> 32) << 28);
-    at = put_u32(at, (uint32_t)serial);
+    at = put_u32(at, (uint32_t)external);
+    at = put_u32(at, (uint32_t)(external >> 32));
     return put_u32(at, creation_of(e, pid.node, pid.creation));
 }
 

@@ -5,6 +5,16 @@
 #ifndef TERM_EXTERNAL_H
 #define TERM_EXTERNAL_H
 
+#include <engset/term.h>
+
+/* Returns serial:4 id:4 of a pid, as other nodes see it. One of this node has 28 bits of number and 33 of serial, so
+ * the highest bit of the serial goes into the id. */
+static inline uint64_t esi_pid_external(es_pid pid)
+{
+    const uint64_t serial = esi_pid_serial(pid);
+    return serial << 32 | (serial >> 32) << 28 | esi_pid_number(pid);
+}
+
 /* The byte in front of a term that stands alone. */
 enum { ESI_EXTERNAL_VERSION = 131 };
 

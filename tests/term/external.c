@@ -341,6 +341,22 @@ TEST(test_pids_and_references_of_this_node_come_back_as_its_own)
     esi_node_set(es_am_nonode_nohost, 0);
 }
 
+TEST(test_another_node_puts_the_pids_of_this_one_in_the_same_order)
+{
+    const es_pid young = {(UINT64_C(77) << 28) + 5, 0, 0}, old = {(UINT64_C(1) << 60) + (3 << 28) + 6, 0, 0};
+    const int order = es_compare(es_lend(young), es_lend(old));
+    struct bytes bytes = encoded(es_lend(ES_TUPLE(young, old)));
+    struct decoded there;
+    es_atom name;
+    assert_int_equal(es_atom_make("a@b", 3, &name), ES_OK);
+    esi_node_set(name, 7);
+    assert_int_equal(decode(bytes.at, bytes.size, &there), ES_OK);
+    assert_int_equal(es_compare(es_tuple_get(there.term, 0), es_tuple_get(there.term, 1)), order);
+    decoded_free(&there);
+    free(bytes.at);
+    esi_node_set(es_am_nonode_nohost, 0);
+}
+
 /* A program can fill an es_ref by hand. */
 TEST(test_a_reference_with_an_impossible_number_of_words_has_valid_bytes)
 {
