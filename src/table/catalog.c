@@ -5,6 +5,7 @@
 #include "base/aged.h"
 #include "platform/random.h"
 #include "proc/node/hooks.h"
+#include "proc/node/status.h"
 #include "proc/process/charge.h"
 #include "proc/process/memory.h"
 
@@ -14,7 +15,8 @@
 
 enum { PROCESS_SLOTS_MAX = 1 << 28 };
 
-/* base/aged.h: the memory of the first tables has three generations left. */
+/* base/aged.h: the memory of the first tables has three generations left. Not in a simulated world, where
+ * a sweep would take a retired table for a leak. */
 enum { AGED_TABLES = 2 };
 #define AGED_ID ((UINT64_C(1) << 60) - 4 * ESI_TABLES_MAX)
 
@@ -72,7 +74,7 @@ es_err esi_catalog_take(struct esi_term_table **out)
     for (int i = 0; i < ESI_SHARDS; i++)
         esi_spin_init(&table->shards[i].lock);
     const uint64_t index = tables.count++;
-    table->last_id = index + ESI_AGED_START(index < AGED_TABLES ? AGED_ID : 0);
+    table->last_id = index + ESI_AGED_START(index < AGED_TABLES && !esi_node_is_simulated() ? AGED_ID : 0);
     atomic_store(sparse_at(esi_catalog, index), (uintptr_t)table);
     *out = table;
     return ES_OK;
