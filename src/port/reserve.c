@@ -47,13 +47,18 @@ void esi_fd_reserve_refill(void)
         reserve_update();
 }
 
+bool esi_fd_reserve_can_admit(void)
+{
+    return count > ROLLBACK_COUNT;
+}
+
 /* accept(2) fails for the lack of a descriptor even if no connection waits. */
 bool esi_fd_reserve_admit(int listener)
 {
-    if (count <= ROLLBACK_COUNT || poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, 0) != 1)
+    if (!esi_fd_reserve_can_admit() || poll(&(struct pollfd){.fd = listener, .events = POLLIN}, 1, 0) != 1)
         return false;
     const uint32_t before = esi_uninterrupted_lock(&lock);
-    const bool has_one = count > ROLLBACK_COUNT;
+    const bool has_one = esi_fd_reserve_can_admit();
     if (has_one)
         reserve_adjust(count - 1);
     esi_uninterrupted_unlock(&lock, before);

@@ -13,6 +13,9 @@ void esi_fd_reserve_keep(bool keeps);
 /* Replaces what was used, while there are free descriptors. */
 void esi_fd_reserve_refill(void);
 
+/* True: the reserve has more than a rollback needs. */
+bool esi_fd_reserve_can_admit(void);
+
 /* Frees one descriptor if a connection waits at `listener`. False: none waits, or the rest is for a rollback. */
 bool esi_fd_reserve_admit(int listener);
 
