@@ -243,8 +243,8 @@ static void expect_stuck(int handler_count, int other_count)
 {
     EXPECT(ends_with(leaves_read_lock, es_am_normal));
     strand(writes, true);
-    REPEAT_UNTIL(esi_stuck_handler_count() == handler_count + 1, es_sleep(10));
     REPEAT_UNTIL(esi_stuck_count() == handler_count + other_count + 1, es_sleep(10));
+    REPEAT_UNTIL(node_info().stranded >= handler_count + other_count + 1, es_sleep(10));
     pthread_rwlock_unlock(&rwlock);
 }
 

@@ -134,13 +134,21 @@ static void *watches_stall(void *out_begun_count)
     return NULL;
 }
 
+static pthread_t watcher;
+static int stalled_count;
+
+/* With ASan, pthread_create() leaves the address of errno on the stack. While such a process waits, a thread that sleeps
+ * in futex(2) may be waiting for it, and exceeds any limit. */
+static void starts_watcher(void)
+{
+    EXPECT_INT(pthread_create(&watcher, NULL, watches_stall, &stalled_count), 0);
+}
+
 NODE_STORY(nothing_exceeds_an_explicit_limit, .schedulers = 1, .spare_thread_limit = 8)
 {
-    pthread_t thread;
-    int stalled_count = 0;
-    EXPECT_INT(pthread_create(&thread, NULL, watches_stall, &stalled_count), 0);
+    wait_for_end(es_spawn(starts_watcher));
     start_handlers(&first_route, 20);
-    EXPECT_INT(pthread_join(thread, NULL), 0);
+    EXPECT_INT(pthread_join(watcher, NULL), 0);
     EXPECT_INT(stalled_count, 8 + 1);
     release_all();
 }
