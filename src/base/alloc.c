@@ -1,18 +1,28 @@
 /* base/alloc.c - malloc, with failures that a test can request. */
+#include <errno.h>
 #include <stdlib.h>
 #include "base/alloc.h"
 #include "base/fail.h"
 
+/* Sets errno as malloc does. */
+static inline bool alloc_must_fail(void)
+{
+    if (!esi_fail_is_armed() || !esi_fail_injection())
+        return false;
+    errno = ENOMEM;
+    return true;
+}
+
 void *esi_alloc(size_t bytes)
 {
-    if (esi_fail_is_armed() && esi_fail_injection())
+    if (alloc_must_fail())
         return NULL;
     return malloc(bytes ? bytes : 1);
 }
 
 void *esi_alloc_zeroed(size_t count, size_t bytes)
 {
-    if (esi_fail_is_armed() && esi_fail_injection())
+    if (alloc_must_fail())
         return NULL;
     size_t all;
     /* calloc would fail too, but sanitizers end the program there */
@@ -23,7 +33,7 @@ void *esi_alloc_zeroed(size_t count, size_t bytes)
 
 void *esi_realloc(void *memory, size_t bytes)
 {
-    if (esi_fail_is_armed() && esi_fail_injection())
+    if (alloc_must_fail())
         return NULL;
     return realloc(memory, bytes ? bytes : 1);
 }

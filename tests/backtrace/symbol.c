@@ -163,6 +163,27 @@ TEST(test_without_memory_a_place_has_its_module_alone)
     assert_true(symbol.line > 0);
 }
 
+TEST(test_a_place_has_its_function_again_after_a_lack_of_memory)
+{
+    struct esi_symbol symbol;
+    bool has_failed = true;
+    for (uint64_t n = 1; has_failed; n++) {
+        esi_symbols_stop();
+        esi_fail_after(n);
+        esi_symbol_find((uintptr_t)&call_of_this, false, &symbol);
+        has_failed = esi_fail_stop();
+        esi_symbol_find((uintptr_t)&call_of_this, false, &symbol);
+        assert_string_equal(symbol.function, "call_of_this");
+    }
+}
+
+TEST(test_a_module_has_a_function_only_by_its_whole_name)
+{
+    assert_true(esi_symbol_exists((uintptr_t)&call_of_this, "call_of_this"));
+    assert_false(esi_symbol_exists((uintptr_t)&call_of_this, "call_of_th"));
+    assert_false(esi_symbol_exists(0, "call_of_this"));
+}
+
 TEST(test_a_damaged_line_table_is_read_within_its_bytes)
 {
     uint8_t bytes[512];
