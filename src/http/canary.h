@@ -23,10 +23,10 @@ static inline void esi_http_canary_cancel(void)
     esi_protocol_host()->report(ESI_SPLIT_CANCEL);
 }
 
-/* The handler continues after such a wait. */
-static inline void esi_http_canary_resume(void)
+/* Begins the measurement again: the handler continues after such a wait, or has marked its request as a probe. */
+static inline void esi_http_canary_resume(bool is_probe)
 {
-    esi_protocol_host()->report(ESI_SPLIT_REQUEST);
+    esi_protocol_host()->report(is_probe ? ESI_SPLIT_PROBE : ESI_SPLIT_REQUEST);
 }
 
 /* The response begins, which ends the measurement. */

@@ -20,10 +20,11 @@ struct esi_split_client {
 
 /* A connection has at most one piece of work at a time. Without one, an outcome other than a crash is ignored. */
 enum esi_split_event {
-    ESI_SPLIT_INIT, /* these four begin it */
+    ESI_SPLIT_INIT, /* these five begin it */
     ESI_SPLIT_PACKET,
     ESI_SPLIT_MESSAGE, /* any other callback */
     ESI_SPLIT_REQUEST,
+    ESI_SPLIT_PROBE, /* a request with .is_probe */
     ESI_SPLIT_OK,
     ESI_SPLIT_ERROR,
     ESI_SPLIT_TIMEOUT,

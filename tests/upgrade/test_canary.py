@@ -57,6 +57,8 @@ def module_of(template, version):
         file = project / f'src/{name}.c'
         assert place in file.read_text(), place
         file.write_text(file.read_text().replace(place, place + code))
+    if template == 'http':  # the tests use /health as a route of users
+        file.write_text(file.read_text().replace('es_http_configure(request, .is_probe = true);', ''))
     packages = {'tcp': '', 'http': 'engset-http engset-sql jansson', 'chat': 'engset-http engset-sql'}[template]
     flags = flags_of(f'engset-module {packages}')
     os_process.run('cc', '-g', '-include', 'unistd.h', f'-DVERSION="{version}"', '-DGUARDED=0', '-o', 'app.so', *project.glob('src/*.c'), *flags,

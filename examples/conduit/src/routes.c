@@ -15,6 +15,7 @@ static void cors_allow(es_http *request)
 /* For a load balancer. The query responds with 503 if the database is unavailable. */
 static void health_get(es_http *request)
 {
+    es_http_configure(request, .is_probe = true);
     if (api_query(request, "SELECT 1"))
         es_http_respond(request, 204, NULL, "");
 }

@@ -12,10 +12,11 @@ void esi_comparison_init(struct esi_comparison *c, int64_t now_ns)
         c->excesses[kind].begun_ns = now_ns;
 }
 
-/* One client causes work of several kinds, so the calls are those of the most frequent kind. */
+/* One client causes work of several kinds, so the calls are those of the most frequent kind. A probe is no
+ * client. */
 static void sum_add(struct esi_figures *sum, int kind, const struct esi_figures *f)
 {
-    if (kind != ESI_SPLIT_MESSAGE)
+    if (kind != ESI_SPLIT_MESSAGE && kind != ESI_SPLIT_PROBE)
         sum->calls = MAX(sum->calls, f->calls);
     sum->errors += f->errors;
     sum->crashes.count += f->crashes.count;

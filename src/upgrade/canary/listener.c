@@ -122,7 +122,8 @@ static es_err listener_open(es_pid pid, const struct esi_release_request *reques
 
 static void listener_print(void)
 {
-    static const char *const nouns[ESI_SPLIT_KINDS] = {"connections", "packets", "messages", "requests"};
+    static const char *const nouns[ESI_SPLIT_KINDS] = {"connections", "packets", "messages", "requests",
+                                                       "probes"};
     const char *const versions[ESI_SIDES] = {esi_version_current->name, trial.version->name};
     for (int kind = 0; kind < ESI_SPLIT_KINDS; kind++) {
         const struct esi_figures *sides = trial.comparison.kinds[kind].step;

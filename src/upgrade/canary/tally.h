@@ -6,7 +6,7 @@
 #include "upgrade/canary/routing_table.h"
 #include "upgrade/canary/sticky_users.h"
 
-enum { ESI_SPLIT_KINDS = ESI_SPLIT_REQUEST + 1 }; /* each is compared by itself */
+enum { ESI_SPLIT_KINDS = ESI_SPLIT_PROBE + 1 }; /* each is compared by itself */
 enum { ESI_TALLY_OUTCOMES = ESI_SPLIT_CANCEL - ESI_SPLIT_OK, ESI_SEEN_SETS = 256, ESI_SEEN_WAYS = 16 };
 
 /* One client may fail again and again in whichever version it has got, so it counts as evidence only once. */

@@ -3,11 +3,15 @@
 
 #include <engset/link.h>
 #include <engset/logger.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include "behaviour/reply_watch.h"
 #include "listener/response_counts.h"
 #include "proc/node/hooks.h"
 #include "proc/schedule/active_time.h"
 #include "upgrade/load/version.h"
+#include "upgrade/release/alarm.h"
 #include "upgrade/release/notes.h"
 
 struct watch {
@@ -17,7 +21,9 @@ struct watch {
     struct esi_excess excess;
 };
 
-static struct watch listeners[ESI_COUNTED_SERVERS_MAX]; /* by the index of their counts */
+enum { VIEWS_MAX = ESI_COUNTED_SERVERS_MAX * ESI_COUNTED_VIEWS };
+
+static struct watch listeners[VIEWS_MAX]; /* by the index of their counts, and then by view */
 static bool had_excess;
 
 /* ---- a server ---- */
@@ -81,7 +87,8 @@ static struct esi_errors server_take(void)
 /* Returns the responses of this period. */
 static struct esi_errors listener_read(int index)
 {
-    const struct esi_response_counts counts = esi_response_counts_read(index);
+    const struct esi_response_counts counts =
+        esi_response_counts_read(index / ESI_COUNTED_VIEWS, index % ESI_COUNTED_VIEWS);
     const struct esi_errors before = listeners[index].before;
     return (struct esi_errors){counts.successes + counts.errors - before.calls,
                                counts.errors - before.errors};
@@ -94,7 +101,7 @@ static struct esi_errors errors_add(struct esi_errors a, struct esi_errors b)
 
 void esi_responses_end_period(enum esi_responses_period period)
 {
-    for (int i = 0; i < ESI_COUNTED_SERVERS_MAX; i++) {
+    for (int i = 0; i < VIEWS_MAX; i++) {
         struct watch *watch = &listeners[i];
         const struct esi_errors responses = listener_read(i);
         if (period == ESI_RESPONSES_OF_GOOD)
@@ -110,6 +117,69 @@ void esi_responses_end_period(enum esi_responses_period period)
     server_unwatch();
     had_excess = false;
     esi_release_note_clear(ESI_NOTE_TRIAL_ERRORS);
+}
+
+/* ---- a restart ---- */
+
+enum { LINE_BYTES = ESI_COUNTED_NAME_BYTES + 48 };
+
+static char *inherited; /* ES_SUCCESSOR_RATES, until a release opens; NULL: none */
+
+/* Has a line "VIEW CALLS ERRORS NAME" for each server, followed by those of its probes. */
+char *esi_responses_describe(void)
+{
+    static const char start[] = "ES_SUCCESSOR_RATES=";
+    char *text = es_alloc(sizeof start + (size_t)VIEWS_MAX * LINE_BYTES);
+    char *end = stpcpy(text, start);
+    for (int i = 0; i < VIEWS_MAX; i++) {
+        const int view = i % ESI_COUNTED_VIEWS;
+        const char *name = esi_response_counts_name(i / ESI_COUNTED_VIEWS, view);
+        if (!name)
+            continue;
+        struct esi_errors good = listeners[i].old;
+        if (!esi_release_is_on_trial())
+            good = errors_add(good, listener_read(i));
+        end += snprintf(end, LINE_BYTES, "%d %lld %lld %s\n", view, (long long)good.calls,
+                        (long long)good.errors, name);
+    }
+    return text;
+}
+
+/* A server's line also sets the views that have no probe yet. */
+static void listeners_inherit(const char *server_name, const char *pattern, struct esi_errors good)
+{
+    struct watch *views =
+        &listeners[(ptrdiff_t)esi_response_counts_find_server(server_name) * ESI_COUNTED_VIEWS];
+    if (pattern) {
+        views[esi_response_counts_find_probe(server_name, pattern)].old = good;
+        return;
+    }
+    for (int view = 0; view < ESI_COUNTED_VIEWS; view++)
+        views[view].old = good;
+}
+
+/* Returns the number at `*text`, and moves past it and its space. */
+static int64_t number_take(char **text)
+{
+    const int64_t number = strtoll(*text, text, 10);
+    *text += **text == ' ';
+    return number;
+}
+
+void esi_responses_inherit(void)
+{
+    const char *server_name = NULL;
+    for (char *rest = inherited, *line; (line = strsep(&rest, "\n")) && *line;) {
+        const bool is_probe = number_take(&line) != 0;
+        const int64_t calls = number_take(&line);
+        const int64_t error_count = number_take(&line);
+        if (!is_probe)
+            server_name = line;
+        if (server_name && error_count >= 0 && error_count <= calls)
+            listeners_inherit(server_name, is_probe ? line : NULL, (struct esi_errors){calls, error_count});
+    }
+    free(inherited);
+    inherited = NULL;
 }
 
 /* ---- the verdict ---- */
@@ -133,7 +203,7 @@ static const struct watch *watches_update(void)
         server_follow();
         found = watch_update(&server.watch, server_take()) ? &server.watch : NULL;
     }
-    for (int i = 0; i < ESI_COUNTED_SERVERS_MAX; i++) {
+    for (int i = VIEWS_MAX - 1; i >= 0; i--) { /* view 0 comes last, and is reported */
         if (watch_update(&listeners[i], listener_read(i)))
             found = &listeners[i];
     }
@@ -164,4 +234,7 @@ __attribute__((constructor(150))) static void responses_register(void)
 {
     static struct esi_node_hooks hooks = {.without_processes = server_unwatch};
     esi_node_hooks_add(&hooks);
+    const char *rates = secure_getenv("ES_SUCCESSOR_RATES");
+    inherited = rates ? strdup(rates) : NULL;
+    (void)unsetenv("ES_SUCCESSOR_RATES"); /* it fails only for an invalid name */
 }

@@ -24,6 +24,13 @@ void esi_responses_end_period(enum esi_responses_period period);
  * sample of the version before it. */
 void esi_responses_watch_server(es_atom name, const struct esi_excess *excess, struct esi_errors old);
 
+/* Returns an environment variable that gives a successor the error rates of the known good version. The calling
+ * process owns it. */
+char *esi_responses_describe(void);
+
+/* In that successor, takes them over. Call from: the process that opens the release. */
+void esi_responses_inherit(void);
+
 /* Updates the note. True: the version on trial has excess errors. */
 bool esi_responses_check(void);
 

@@ -80,7 +80,7 @@ def roll_back(shop, count):
 
 
 def try_canary(shop, count):
-    with shop.clients(1, 'GET /health', 200):
+    with shop.clients(1, 'GET /items/0', 404):
         upgrade(shop, count, '--canary', '--steps', '100', '--step-seconds', '0.01', '--step-calls', '1')
 
 
