@@ -61,6 +61,11 @@ SWEEP(es_release_count_failure, TAKES_NOTHING)
     TRY_VOID(es_release_count_failure(es_release_version(), es_am_timeout));
 }
 
+SWEEP(es_release_falls_back, TAKES_NOTHING)
+{
+    EXPECT(!TRY(es_release_falls_back()));
+}
+
 SWEEP(es_release_predecessor, TAKES_NOTHING)
 {
     EXPECT(TRY(es_release_predecessor()).w == 0);

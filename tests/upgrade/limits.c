@@ -361,7 +361,7 @@ TEST(test_a_line_of_another_form_damages_the_record)
 static bool check_crashes(const char *lines, const char *crashes)
 {
     assert_int_equal(parse(lines), ES_OK);
-    return esi_record_check_crashes(&record, crashes, strlen(crashes), 1000);
+    return esi_record_check_crashes(&record, crashes, strlen(crashes), SIZE_MAX, 1000);
 }
 
 TEST(test_crashes_refuse_no_earlier_good_version_and_change_no_cause)

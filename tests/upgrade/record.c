@@ -1,5 +1,6 @@
 /* tests/upgrade/record.c - the files of a release folder, the digest, and the verdicts of a trial. */
 #include "case.h"
+#include "upgrade/release/attempts.h"
 #include "upgrade/release/record.h"
 #include "upgrade/trial/verdict.h"
 
@@ -78,7 +79,7 @@ TEST(a_cause_stays_one_line_and_the_lists_drop_their_oldest)
 static bool check_crashes(const char *crashes)
 {
     assert_int_equal(parse("engset-release 1\ngood 1\ngood 2\n"), ES_OK);
-    return esi_record_check_crashes(&record, crashes, strlen(crashes), 1000);
+    return esi_record_check_crashes(&record, crashes, strlen(crashes), SIZE_MAX, 1000);
 }
 
 TEST(one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version)
@@ -89,7 +90,76 @@ TEST(one_crash_refuses_a_trial_and_three_in_ten_minutes_a_good_version)
     assert_true(check_crashes("2 400\n2 900\n2 950\n"));
     assert_string_equal(esi_record_good(&record, 0), "1");
     assert_false(
-        esi_record_check_crashes(&record, "1 999\n1 999\n1 999\n", 18, 1000)); /* the only one stays */
+        esi_record_check_crashes(&record, "1 999\n1 999\n1 999\n", 18, 0, 1000)); /* the only one stays */
+}
+
+static bool check_short_runs(const char *crashes, size_t short_runs_at)
+{
+    assert_int_equal(parse("engset-release 1\ngood 1\ngood 2\n"), ES_OK);
+    return esi_record_check_crashes(&record, crashes, strlen(crashes), short_runs_at, 1000);
+}
+
+TEST(three_short_runs_refuse_a_good_version_only_if_the_clock_is_behind)
+{
+    assert_true(check_short_runs("2 1030\n2 1030\n2 1030\n", 0));
+    assert_true(check_short_runs("2 1030\n2 100\n2 990\n", 0));
+    assert_false(check_short_runs("2 1030\n2 1030\n2 1030\n", 7));
+    assert_false(check_short_runs("2 1030\n1 1030\n2 1030\n", 0));
+    assert_false(check_short_runs("2 100\n2 550\n2 1000\n", 0));
+    assert_false(check_short_runs("2 1030\n2 100\n2 550\n2 1000\n", 7));
+}
+
+static struct esi_attempts attempts;
+
+/* The sample never changes: each later version of Engset must read it. */
+TEST(the_attempts_of_format_1_are_read_and_written)
+{
+    static char text[ESI_ATTEMPTS_BYTES], again[ESI_ATTEMPTS_BYTES];
+    FILE *file = fopen(SAMPLES "/attempts-1.txt", "r");
+    assert_non_null(file);
+    esi_attempts_parse(text, fread(text, 1, sizeof text, file), &attempts);
+    assert_int_equal(fclose(file), 0);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_START, "1.10.0"), 3);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_TRIAL, "2.0.0-rc1"), 2);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_RUN, "1.10.0"), 41);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_WITHDRAWAL, "2.0.0-rc1"), 1);
+    (void)esi_attempts_print(&attempts, again);
+    assert_string_equal(again, text);
+}
+
+static int parse_attempts(const char *text)
+{
+    esi_attempts_parse(text, strlen(text), &attempts);
+    return attempts.count;
+}
+
+TEST(attempts_may_come_from_an_editor_and_damaged_lines_count_for_nothing)
+{
+    assert_int_equal(parse_attempts("\xef\xbb\xbf"
+                                    "engset-attempts 1\r\n\r\n start\t2  3 \r\ntrial 2 1"),
+                     2);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_START, "2"), 3);
+    assert_int_equal(parse_attempts("engset-attempts 1\nstart 2\nstart 2 -1\nstart 2 3x\nstart 2 3 4\n"
+                                    "start ../2 3\nboot 2 3\nstart 2 0\nstart 2 9999999999999999999\n"),
+                     0);
+    assert_int_equal(parse_attempts("engset-attempts 2\nstart 2 3\n"), 0);
+    assert_int_equal(parse_attempts(""), 0);
+}
+
+TEST(a_full_list_of_attempts_drops_the_one_that_was_changed_first)
+{
+    static char text[ESI_ATTEMPTS_BYTES];
+    char name[ESI_VERSION_BYTES];
+    attempts.count = 0;
+    for (int i = 0; i < 2 * ESI_ATTEMPTS_MAX; i++) {
+        snprintf(name, sizeof name, "%047d", i);
+        esi_attempts_set(&attempts, ESI_ATTEMPT_WITHDRAWAL, name, 999999999999999);
+        esi_attempts_set(&attempts, ESI_ATTEMPT_START, "1", i + 1);
+    }
+    esi_attempts_parse(text, esi_attempts_print(&attempts, text), &attempts);
+    assert_int_equal(attempts.count, ESI_ATTEMPTS_MAX);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_START, "1"), 2 * ESI_ATTEMPTS_MAX);
+    assert_int_equal(esi_attempts_get(&attempts, ESI_ATTEMPT_WITHDRAWAL, name), 999999999999999);
 }
 
 #define HASH "E3B0C44298FC1C149AFBF4C8996FB92427AE41E4649B934CA495991B7852B855"

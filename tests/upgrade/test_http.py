@@ -115,6 +115,61 @@ class Verdict(Case):
         self.soon(lambda: self.load() and 'excess errors' in self.log())
         self.assertIn('where the old version had 0 in', self.log())
 
+    def probe(self):
+        return [self.load(path, count=400) for path in ('/alive', '/ready', '/metrics')]
+
+    def test_probes_do_not_outweigh_the_errors_of_users(self):
+        self.version(1)
+        self.version(2, 'FAILS_EVERY=1')
+        self.serve_trials()
+        self.do('upgrade', 2)
+        self.load(count=20)
+        self.outlast_trial(self.probe)
+        self.assertIn('excess errors: 20 in 20 requests, where the old version had 0 in 200', self.do('status'))
+
+    def test_the_errors_of_a_probe_count_until_it_or_the_users_succeed_and_probes_alone_promote(self):
+        for number in 1, 2, 3:
+            self.version(number)
+        self.serve_trials()
+        for number, path in (2, '/ready'), (3, '/work'):
+            (self.home / 'unready').touch()
+            self.do('upgrade', number)
+            self.load('/ready', count=20)
+            self.outlast_trial(lambda: self.load('/alive', count=1200))
+            self.assertIn('excess errors: 20 in 20', self.do('status'))
+            (self.home / 'unready').unlink()
+            self.soon(lambda path=path, number=number: self.load(path) and self.is_promoted(number))
+
+    def test_probes_are_no_calls_of_a_canary(self):
+        self.version(1)
+        self.version(2)
+        self.serve()
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'web', '--steps', 50, '--step-seconds', '0.1', '--timeout', 2)
+        self.soon(lambda: self.load('/ready') and command.poll() is not None)
+        self.assertIn('too few calls', command.communicate()[0])
+
+    def test_but_their_errors_reject_it(self):
+        self.version(1)
+        self.version(2, 'IS_UNREADY')
+        self.serve()
+        command = self.background(self.ENGSET, 'upgrade', 'app', 2, '--proxy', 'web', '--steps', 50, '--step-seconds', '0.1')
+        self.soon(lambda: self.load('/ready') and command.poll() is not None)
+        self.assertRegex(command.communicate()[0], r'(?s) probes, [1-9]\d* errors.*version 2 is refused')
+
+    def test_a_successor_compares_with_the_errors_of_the_known_good_version(self):
+        self.version(1, 'FAILS_EVERY=100')
+        self.version(2, 'FAILS_EVERY=3')
+        self.serve_trials()
+        self.load('/ready')
+        self.do('upgrade', 2)
+        self.load(count=30)
+        self.kept.close()
+        self.other.close()
+        self.upgrade_by_restart('app', 2)
+        self.kept = self.connect()
+        self.outlast_trial(self.load)
+        self.assertIn('where the old version had 2 in 200', self.do('status'))
+
     def test_canary_takes_the_only_listener_and_lists_several(self):
         self.version(1)
         self.version(2, 'WITHOUT_ADMIN')

@@ -10,6 +10,7 @@
 #include "upgrade/canary/children.h"
 #include "upgrade/release/alarm.h"
 #include "upgrade/release/client_output.h"
+#include "upgrade/release/killed_trials.h"
 
 enum { POLL_MS = 5, GUEST_POLLS = 20, DRAIN_MS = 600000, PERCENT = 100, HALF_PERCENT = 50 };
 
@@ -87,6 +88,7 @@ static es_err trial_poll(struct trial *t)
     if (esi_release_has_spared_supervisor())
         return es_fail(ES_ECLOSED,
                        "a supervisor would have given up, perhaps because of the canary: see the log");
+    esi_killed_trials_update();
     t->polls++;
     const es_err error = t->polls % GUEST_POLLS == 0 ? esi_steps_renew_guests(t->plan) : ES_OK;
     if (error != ES_OK)

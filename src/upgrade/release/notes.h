@@ -12,6 +12,8 @@ enum esi_release_note {
     ESI_NOTE_TRIAL_DESCRIPTORS,
     ESI_NOTE_GOOD_IS_GONE,
     ESI_NOTE_TRIAL_LEFT,
+    ESI_NOTE_WITHDRAWN,
+    ESI_NOTE_START_SKIPPED,
     ESI_NOTE_OTHER_VERSIONS,
     ESI_NOTE_DATABASE_AHEAD, /* the first of one for each database */
     ESI_NOTES = ESI_NOTE_DATABASE_AHEAD + ESI_NOTED_DATABASES_MAX
@@ -27,6 +29,13 @@ static inline bool esi_release_note_is_warning(enum esi_release_note note)
 void esi_release_note_set(enum esi_release_note note, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void esi_release_note_clear(enum esi_release_note note);
+
+/* Clears the notes that explain why this version runs. */
+static inline void esi_release_notes_clear_history(void)
+{
+    esi_release_note_clear(ESI_NOTE_WITHDRAWN);
+    esi_release_note_clear(ESI_NOTE_START_SKIPPED);
+}
 
 /* Asks the release handler, if there is one, to check the conditions again. Does not wait. Any thread. */
 void esi_release_notes_renew(void);

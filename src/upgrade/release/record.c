@@ -3,14 +3,14 @@
 #include "upgrade/release/record.h"
 #include "base/assert.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include "upgrade/release/lines.h"
 
-enum { LINE_BYTES = ESI_VERSION_BYTES + ESI_REFUSAL_BYTES + 16, LOOP_CRASHES = 3, LOOP_S = 600 };
+enum { LINE_BYTES = ESI_VERSION_BYTES + ESI_REFUSAL_BYTES + 16 };
 
-static const char first_line[] = "engset-release 1", blanks[] = " \t";
+static const char first_line[] = "engset-release 1";
 
 const char *esi_record_good(const struct esi_record *record, int back)
 {
@@ -70,35 +70,10 @@ void esi_record_refuse(struct esi_record *record, const char *version, const cha
 
 /* ---- the text ---- */
 
-/* Copies the line at `*at` without the space at its end, and moves `*at` past it. False: it is too long, or
- * has a zero byte. */
-static bool record_line(const char *text, size_t size, size_t *at, char line[static LINE_BYTES])
-{
-    const char *start = text + *at, *end = memchr(start, '\n', size - *at);
-    size_t length = end ? (size_t)(end - start) : size - *at;
-    *at += length + 1;
-    while (length > 0 && isspace((unsigned char)start[length - 1]))
-        length--;
-    if (length >= LINE_BYTES || memchr(start, '\0', length))
-        return false;
-    memcpy(line, start, length);
-    line[length] = '\0';
-    return true;
-}
-
-/* Ends the first word of `text`, and returns the rest. */
-static char *record_split(char *text)
-{
-    char *rest = text + strcspn(text, blanks);
-    if (*rest)
-        *rest++ = '\0';
-    return rest + strspn(rest, blanks);
-}
-
 static bool record_take(struct esi_record *record, char *line)
 {
-    line += strspn(line, blanks);
-    char *version = record_split(line), *rest = record_split(version);
+    line += strspn(line, ESI_LINE_BLANKS);
+    char *version = esi_line_split(line), *rest = esi_line_split(version);
     bool is_good = strcmp(line, "good") == 0 && !*rest;
     if (!esi_version_name_is_valid(version) || (!is_good && strcmp(line, "refused") != 0))
         return false;
@@ -124,22 +99,16 @@ static es_err record_bad_line(const char *text, size_t size, int number)
     return es_fail(ES_ESYNTAX, "line %d is neither \"good VERSION\" nor \"refused VERSION CAUSE\"", number);
 }
 
-/* Returns the size of the byte order mark. */
-static size_t record_mark_bytes(const char *text, size_t size)
-{
-    return size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-}
-
 es_err esi_record_parse(const char *text, size_t size, struct esi_record *out)
 {
     char line[LINE_BYTES];
-    size_t at = record_mark_bytes(text, size), start = at;
+    size_t at = esi_lines_mark_bytes(text, size), start = at;
     out->good_count = out->refused_count = 0;
-    if (at == size || !record_line(text, size, &at, line) || strcmp(line, first_line) != 0)
+    if (at == size || !esi_lines_next(text, size, &at, line, sizeof line) || strcmp(line, first_line) != 0)
         return record_bad_line(text + start, size - start, 1);
     for (int number = 2; at < size; number++) {
         start = at;
-        if (!record_line(text, size, &at, line) || (*line && !record_take(out, line)))
+        if (!esi_lines_next(text, size, &at, line, sizeof line) || (*line && !record_take(out, line)))
             return record_bad_line(text + start, size - start, number);
     }
     return ES_OK;
@@ -161,16 +130,17 @@ es_err esi_record_parse_starts(const char *text, size_t size, char *out, size_t 
 {
     char line[LINE_BYTES];
     es_err error = ES_OK;
-    size_t at = record_mark_bytes(text, size), length = 0;
+    size_t at = esi_lines_mark_bytes(text, size), length = 0;
     *out = '\0';
-    if (at == size || !record_line(text, size, &at, line) || strcmp(line, ESI_STARTS_FORMAT) != 0)
+    if (at == size || !esi_lines_next(text, size, &at, line, sizeof line) ||
+        strcmp(line, ESI_STARTS_FORMAT) != 0)
         return es_fail(ES_ESYNTAX, "line 1 is not \"%s\": the file is ignored", ESI_STARTS_FORMAT);
     for (int number = 2; at < size && length + LINE_BYTES < capacity; number++) {
         *line = '\0';
-        if (record_line(text, size, &at, line) && !*line)
+        if (esi_lines_next(text, size, &at, line, sizeof line) && !*line)
             continue;
-        char *version = line + strspn(line, blanks), *hash = record_split(version);
-        if (esi_version_name_is_valid(version) && *hash && !*record_split(hash))
+        char *version = line + strspn(line, ESI_LINE_BLANKS), *hash = esi_line_split(version);
+        if (esi_version_name_is_valid(version) && *hash && !*esi_line_split(hash))
             length += (size_t)snprintf(out + length, capacity - length, "%s %s\n", version, hash);
         else if (error == ES_OK)
             error = es_fail(ES_ESYNTAX, "line %d is not \"VERSION HASH\", and is ignored", number);
@@ -188,28 +158,52 @@ bool esi_record_was_good(const struct esi_record *record, const char *version)
     return false;
 }
 
-bool esi_record_check_crashes(struct esi_record *record, const char *text, size_t size, int64_t now_s)
+/* The crashes of the known good version. */
+struct crashes {
+    int recent, in_short_runs;
+    bool is_clock_behind;
+};
+
+static void crashes_add(struct crashes *crashes, int64_t time_s, int64_t now_s, bool is_of_short_run)
+{
+    crashes->recent += time_s >= now_s - ESI_LOOP_S && time_s <= now_s;
+    crashes->in_short_runs += is_of_short_run;
+    crashes->is_clock_behind |= is_of_short_run && time_s > now_s;
+}
+
+/* A device without a clock begins each boot at the same time, so its crashes lie in the future. */
+static const char *crashes_explain_loop(const struct crashes *crashes)
+{
+    if (crashes->recent >= ESI_LOOP_COUNT)
+        return "the node has crashed with it three times within ten minutes";
+    if (crashes->is_clock_behind && crashes->in_short_runs >= ESI_LOOP_COUNT)
+        return "the node has crashed with it in three runs in a row, each within ten minutes";
+    return NULL;
+}
+
+bool esi_record_check_crashes(struct esi_record *record, const char *text, size_t size, size_t short_runs_at,
+                              int64_t now_s)
 {
     char line[LINE_BYTES];
     bool has_refused = false;
-    int recent = 0;
+    struct crashes crashes = {0};
     for (size_t at = 0; at < size && record->good_count > 0;) {
-        if (!record_line(text, size, &at, line))
+        const bool is_of_short_run = at >= short_runs_at;
+        if (!esi_lines_next(text, size, &at, line, sizeof line))
             continue;
-        const char *seconds = record_split(line);
+        const char *seconds = esi_line_split(line);
         if (!*seconds || !esi_version_name_is_valid(line) || esi_record_refusal(record, line))
             continue;
         if (strcmp(line, esi_record_good(record, 0)) == 0) {
-            const int64_t time_s = strtoll(seconds, NULL, 10);
-            recent += time_s >= now_s - LOOP_S && time_s <= now_s; /* the clock may be behind */
+            crashes_add(&crashes, strtoll(seconds, NULL, 10), now_s, is_of_short_run);
         } else if (!esi_record_was_good(record, line)) {
             esi_record_refuse(record, line, "the node has crashed during its trial");
             has_refused = true;
         }
     }
-    if (recent < LOOP_CRASHES || record->good_count < 2)
+    const char *reason = crashes_explain_loop(&crashes);
+    if (!reason || record->good_count < 2)
         return has_refused;
-    esi_record_refuse(record, esi_record_good(record, 0),
-                      "the node has crashed with it three times within ten minutes");
+    esi_record_refuse(record, esi_record_good(record, 0), reason);
     return true;
 }

@@ -7,6 +7,7 @@
 #include "upgrade/load/folder.h"
 
 enum { ESI_GOOD_MAX = 8, ESI_REFUSED_MAX = 64, ESI_REFUSAL_BYTES = 200 };
+enum { ESI_LOOP_COUNT = 3, ESI_LOOP_S = 600 }; /* so many failures, each within that time, are a loop */
 enum {
     ESI_RECORD_BYTES = 32 + (ESI_GOOD_MAX + ESI_REFUSED_MAX) * (ESI_VERSION_BYTES + ESI_REFUSAL_BYTES + 16)
 };
@@ -43,7 +44,9 @@ void esi_record_promote(struct esi_record *record, const char *version);
 void esi_record_refuse(struct esi_record *record, const char *version, const char *reason);
 
 /* Refuses versions for the crashes of the node in `text`: lines "VERSION SECONDS", with the time since 1970.
- * Other lines are ignored. True: it has refused one. */
-bool esi_record_check_crashes(struct esi_record *record, const char *text, size_t size, int64_t now_s);
+ * Other lines are ignored. Those from the offset `short_runs_at` on are of consecutive short runs. True: it has
+ * refused one. */
+bool esi_record_check_crashes(struct esi_record *record, const char *text, size_t size, size_t short_runs_at,
+                              int64_t now_s);
 
 #endif

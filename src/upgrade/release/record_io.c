@@ -6,19 +6,27 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 #include "base/text.h"
+#include "platform/clock.h"
 #include "port/reserve.h"
 #include "proc/node/status.h"
+#include "upgrade/release/attempts_io.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/state.h"
 
-enum { CRASHES_READ_BYTES = 8192 };
+enum { CRASHES_READ_BYTES = 8192, RETRY_MS = 1000 };
 
 static char crashed_good[ESI_VERSION_BYTES];
-static bool is_recorded;
+static bool is_recorded, was_empty;
 static _Atomic int crashes_fd = -1; /* -1: crashes of the node are not recorded */
+
+static struct {
+    char version[ESI_VERSION_BYTES]; /* "": this run is not short, or does not count */
+    int64_t end_ns;
+} short_run;
 
 static const char *record_io_path(const char *name, char out[static PATH_MAX + 16])
 {
@@ -103,10 +111,50 @@ void esi_release_node_crashes(void)
         (void)fsync(fd); /* the node ends in any case */
 }
 
+/* A crash handler cannot replace a file. So a short run notes in advance where its line would begin, unless the one
+ * before it has done that. */
+void esi_release_begin_short_run(void)
+{
+    const char *good = esi_release_good();
+    if (crashes_fd < 0 || esi_release_record.good_count < 2)
+        return;
+    const int64_t next = lseek(crashes_fd, 0, SEEK_END) + 1;
+    const int64_t noted = esi_attempts_read(ESI_ATTEMPT_RUN, good);
+    const bool continues = noted > 0 && noted <= next;
+    if (!continues && !esi_attempts_add(ESI_ATTEMPT_RUN, good, next - noted))
+        return;
+    snprintf(short_run.version, sizeof short_run.version, "%s", good);
+    short_run.end_ns = es_now_ns() + ESI_LOOP_S * (int64_t)ESI_NS_PER_S;
+}
+
+void esi_release_end_short_runs(void)
+{
+    if (*short_run.version && esi_attempts_forget(ESI_ATTEMPT_RUN, short_run.version))
+        *short_run.version = '\0';
+}
+
+int64_t esi_release_check_short_run(void)
+{
+    if (*short_run.version && es_now_ns() >= short_run.end_ns)
+        esi_release_end_short_runs();
+    if (!*short_run.version)
+        return ES_INFINITY;
+    return MAX((short_run.end_ns - es_now_ns()) / ESI_NS_PER_MS, RETRY_MS);
+}
+
 void esi_release_forget_crashes(void)
 {
+    esi_release_end_short_runs();
     if (crashes_fd >= 0 && ftruncate(crashes_fd, 0) != 0)
         es_log(ES_LOG_WARNING, "release: the file crashes cannot be emptied");
+}
+
+/* Returns the offset of the short runs' lines in the text that begins at `from` in the file. */
+static size_t record_io_find_short_runs(off_t from)
+{
+    const char *good = esi_release_good();
+    const int64_t noted = good ? esi_attempts_read(ESI_ATTEMPT_RUN, good) : 0;
+    return noted > 0 ? (size_t)MAX(noted - 1 - from, 0) : SIZE_MAX;
 }
 
 static void record_io_read_crashes(void)
@@ -123,15 +171,42 @@ static void record_io_read_crashes(void)
         return;
     const int good_count = esi_release_record.good_count;
     const char *first = from > 0 ? memchr(text, '\n', (size_t)got) : text; /* skips a partial line */
-    if (!first ||
-        !esi_record_check_crashes(&esi_release_record, first, (size_t)(text + got - first), time(NULL)))
+    if (!first || !esi_record_check_crashes(&esi_release_record, first, (size_t)(text + got - first),
+                                            record_io_find_short_runs(from + (first - text)), time(NULL)))
         return;
     const struct esi_refusal *refusal = &esi_release_record.refused[esi_release_record.refused_count - 1];
     es_log(ES_LOG_ERROR, "release: version %s is refused: %s", refusal->version, refusal->reason);
-    if (esi_release_record.good_count < good_count)
+    if (esi_release_record.good_count < good_count) {
         memcpy(crashed_good, refusal->version, sizeof crashed_good);
+        memcpy(short_run.version, refusal->version, sizeof short_run.version); /* it is forgotten below */
+    }
     if (esi_release_save() == ES_OK)
         esi_release_forget_crashes();
+}
+
+/* After a power cut, some file systems leave a file without its data, or with zeros. */
+static bool record_io_is_empty(es_bin bytes)
+{
+    for (size_t i = 0; i < bytes.size; i++) {
+        if (bytes.data[i] != 0 && bytes.data[i] != '\n')
+            return false;
+    }
+    return true;
+}
+
+/* The record stays until the application has started, so that a reset before that leads to the same choice. */
+static void record_io_set_aside(es_bin bytes)
+{
+    char path[PATH_MAX + 16];
+    const bool is_kept = es_file_write_all(record_io_path("record.empty", path), bytes) == ES_OK;
+    es_log(ES_LOG_WARNING,
+           "release: %s/record is empty, and is %s: the node has forgotten its good and refused versions",
+           esi_release_options.folder, is_kept ? "set aside as record.empty" : "ignored");
+}
+
+bool esi_release_record_was_empty(void)
+{
+    return was_empty;
 }
 
 es_err esi_release_read(void)
@@ -141,10 +216,15 @@ es_err esi_release_read(void)
     es_bin bytes = {0};
     esi_release_record.good_count = esi_release_record.refused_count = 0;
     crashed_good[0] = '\0';
+    short_run.version[0] = '\0';
+    was_empty = false;
     if (esi_node_is_simulated())
         return ES_OK;
     es_err error = es_file_read_all(record_io_path("record", path), &text);
-    if (error == ES_OK && es_get_bin(text, &bytes)) {
+    was_empty = error == ES_OK && es_get_bin(text, &bytes) && record_io_is_empty(bytes);
+    if (was_empty) {
+        record_io_set_aside(bytes);
+    } else if (error == ES_OK) {
         error = esi_record_parse((const char *)bytes.data, bytes.size, &esi_release_record);
         if (error != ES_OK)
             esi_fail_within(error, "%s is damaged, or from a later version of Engset; correct or remove it",
@@ -173,5 +253,6 @@ void esi_release_close_files(void)
 
 void esi_release_leave_files(void)
 {
+    short_run.version[0] = '\0';
     crashes_fd = -1;
 }

@@ -5,6 +5,15 @@
 
 #include "upgrade/load/version.h"
 
+/* Finds the newest version that has completed a start here, and still exists. */
+bool esi_starts_find_newest(char out[static ESI_VERSION_BYTES]);
+
+/* Returns how many of the newest good versions this start passes over, since their attempts did not end. */
+int esi_starts_skip_unfinished(void);
+
+/* The node stops. An attempt that it has counted has thereby ended. Any thread, after the last process. */
+void esi_starts_close(void);
+
 /* The node starts in `version`. `has_older`: another node could start in an earlier good version. */
 void esi_starts_begin(const struct esi_version *version, bool has_older);
 

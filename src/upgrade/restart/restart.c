@@ -25,11 +25,14 @@
 #include "proc/schedule/active_time.h"
 #include "upgrade/command/commands.h"
 #include "upgrade/release/alarm.h"
+#include "upgrade/release/attempts_io.h"
 #include "upgrade/release/client_output.h"
 #include "upgrade/release/record_io.h"
 #include "upgrade/release/state.h"
 #include "upgrade/restart/successor.h"
+#include "upgrade/trial/control.h"
 #include "upgrade/trial/peers.h"
+#include "upgrade/trial/responses.h"
 
 ES_ATOMS(moves, engset_release_command);
 
@@ -155,7 +158,7 @@ static void launch_kill(void *block)
         (void)waitpid(pid, NULL, 0); /* at worst a zombie stays */
 }
 
-/* Both lists and the fourth variable are memory of the caller. The first three are left for launch_spawn(). */
+/* Both lists, and the fourth and fifth variable, are memory of the caller. The first three are left for launch_spawn(). */
 static void launch_make_lists(struct launch *l)
 {
     size_t count = 0, variables = 0;
@@ -166,12 +169,13 @@ static void launch_make_lists(struct launch *l)
         l->arguments[i] = start.arguments + at;
     while (environ[variables])
         variables++;
-    l->environment = (char **)es_alloc((variables + 5) * sizeof(char *));
+    l->environment = (char **)es_alloc((variables + 6) * sizeof(char *));
     const size_t peers_bytes = sizeof "ES_SUCCESSOR_PEERS=" + l->peers.size;
     l->environment[3] = es_alloc(peers_bytes);
     snprintf(l->environment[3], peers_bytes, "ES_SUCCESSOR_PEERS=%.*s", (int)l->peers.size,
              l->peers.size ? (const char *)l->peers.data : "");
-    memcpy((void *)(l->environment + 4), (const void *)environ, variables * sizeof(char *));
+    l->environment[4] = esi_responses_describe();
+    memcpy((void *)(l->environment + 5), (const void *)environ, variables * sizeof(char *));
 }
 
 /* Starts the new OS process, and returns the socket to it. The socket belongs to no process: it closes when
@@ -195,6 +199,7 @@ static int64_t launch(struct launch *l)
     }
     es_free((void *)l->arguments);
     es_free(l->environment[3]);
+    es_free(l->environment[4]);
     es_free((void *)l->environment);
     return l->failure ? es_fail(ES_EOS, "%s cannot be started: %s", start.program,
                                 strerror_r(l->failure, reason, sizeof reason))
@@ -408,6 +413,7 @@ es_err esi_restart(const struct esi_release_request *request)
         snprintf(reason, sizeof reason, "%s", es_last_detail());
         if (l.pid)
             (void)!es_blocking(launch_kill, &l.pid, sizeof l.pid, ES_INFINITY);
+        (void)esi_attempts_forget(ESI_ATTEMPT_TRIAL, request->version); /* that kill was no reset */
         if (es_own_fd((int)socket) == ES_OK)
             es_close((int)socket);
         esi_successor_keep_listeners(false);
@@ -422,6 +428,7 @@ es_err esi_restart(const struct esi_release_request *request)
     drain.deadline_ns =
         es_now_ns() + (request->command.timeout_ms ? request->command.timeout_ms : DRAIN_MS) * ESI_NS_PER_MS;
     esi_release_leave_files();
+    esi_control_clear();
     esi_release_set_on_trial(false);
     drain_set_successor(l.pid);
     snprintf(result, sizeof result, "version %s runs in the OS process %d; the old one, %d, drains as %s",

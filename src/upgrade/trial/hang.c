@@ -87,7 +87,7 @@ es_pid esi_hang_since(int64_t time_ns)
 /* In the runtime. A probe may arrive when the callback has returned, or the trial is over. */
 static void hang_alarm(es_pid pid, bool has_input)
 {
-    if (!esi_release_is_on_trial() || !hang_is_in_callback(pid))
+    if (!esi_release_applies_rule(ESI_ALARM_HANG) || !hang_is_in_callback(pid))
         return;
     hanging = pid.id;
     is_for_input = has_input;

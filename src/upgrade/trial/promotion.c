@@ -58,6 +58,17 @@ static int64_t promotion_time_ns(int64_t min_ms, int64_t max_ms)
     return (trial_ms < min_ms ? min_ms : trial_ms) * ESI_NS_PER_MS;
 }
 
+int64_t esi_promotion_hang_ns(void)
+{
+    return promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
+}
+
+int64_t esi_promotion_period_ms(void)
+{
+    return promotion_time_ns(CHECK_MIN_MS, CHECK_MAX_MS) / ESI_NS_PER_MS +
+           esi_table_count() / PROCESSES_PER_MS;
+}
+
 static bool promotion_has_time_and_work(const struct esi_version *version)
 {
     const es_release_options *options = &esi_release_options;
@@ -101,7 +112,7 @@ static bool promotion_lacks_descriptors(const struct esi_version *version)
 
 static bool promotion_is_due(const struct esi_version *version)
 {
-    const int64_t hang_ns = promotion_time_ns(HANG_MIN_MS, HANG_MAX_MS);
+    const int64_t hang_ns = esi_promotion_hang_ns();
     esi_hang_scan();
     const int64_t now_ns = esi_active_now_ns();
     esi_hang_check(hang_ns);
@@ -134,8 +145,7 @@ bool esi_promotion_check(int64_t *wait_ms)
     const int64_t now_ns = es_now_ns();
     const bool checks = now_ns >= promotion.next_ns;
     if (checks)
-        promotion.next_ns = now_ns + promotion_time_ns(CHECK_MIN_MS, CHECK_MAX_MS) +
-                            esi_table_count() / PROCESSES_PER_MS * ESI_NS_PER_MS;
+        promotion.next_ns = now_ns + esi_promotion_period_ms() * ESI_NS_PER_MS;
     *wait_ms = (promotion.next_ns - now_ns + ESI_NS_PER_MS - 1) / ESI_NS_PER_MS;
     esi_active_watch(*wait_ms);
     return checks && promotion_is_due(esi_version_current);
