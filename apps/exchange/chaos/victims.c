@@ -1,5 +1,6 @@
 /* exchange/victims.c - chooses processes that work for a call, and makes them crash by a bug. */
 #include "victims.h"
+#include <engset/release.h>
 #include "exchange.h"
 
 ES_ATOMS(crash, killed, repeats, survives, farewells);
@@ -85,12 +86,16 @@ void victim_crash_repeatedly(es_pid victim, struct bug_bag *bag)
         return;
     const char *call_id = first.label + strlen("call ");
     exchange_note(repeats, call_id);
+    es_atom version = es_release_version();
     for (int count = 0; count < REPEATS_MAX; count++) {
         victim_crash(victim, bag);
         victim = victim_successor(call_id, victim);
         if (es_pid_is_none(victim) ||
             (es_process_info(victim, &info) && es_pid_equal(info.parent, es_whereis(farewells))))
             return;
+        if (!es_atom_equal(version, es_release_version())) /* the exchange counts again for each version */
+            count = -1;
+        version = es_release_version();
     }
     exchange_note(survives, call_id);
 }

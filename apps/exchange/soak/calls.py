@@ -10,11 +10,11 @@ from pathlib import Path
 
 from stage import Life, Node
 
-REPEATED, BAD_VERSION, NODE_KILL, PRESSURE, OVERLOAD, CRASH, SUPERVISOR, UNRELATED = CAUSES = (
-    'its crash repeated', 'it began in the bad version', 'its node was killed', 'memory or descriptors were short',
-    'its node was overloaded, and never took it', 'its process crashed, and that did not repeat', 'its supervisor was killed',
-    'no fault of its own')
-FORBIDDEN = CRASH, SUPERVISOR, UNRELATED  # these must hurt no call
+REPEATED, NODE_KILL, PRESSURE, OVERLOAD, BAD_VERSION, CRASH, SUPERVISOR, UNRELATED = CAUSES = (
+    'injected crashes hit it three times', 'its node was killed', 'memory or descriptors were short',
+    'its node was overloaded, and never took it', 'it met the bad version',
+    'its process crashed, and that did not repeat', 'its supervisor was killed', 'no fault of its own')
+FORBIDDEN = BAD_VERSION, CRASH, SUPERVISOR, UNRELATED  # these must hurt no call
 SUPERVISORS = ('partition', 'front', 'farewells')
 CRASHES_MAX = 3  # so many in a row end a call
 TRANSACTION_S = 40  # a telephone has given up a request by then
@@ -240,12 +240,14 @@ class Journal:
 def cause_of(call_id: str, call: Call, journals: list[Journal]) -> str:
     """The fault that explains why the call was hurt. `journals` are those of its node."""
     is_given_up = any(journal.lost.get(call_id) == 'crashed' for journal in journals)
+    # A crash that repeats may hit a successor before that is in the journal.
+    count = sum(len(journal.crashes.get(call_id, [])) if call_id in journal.repeats else journal.injected[call_id] for journal in journals)
+    if is_given_up and count >= CRASHES_MAX:
+        return REPEATED
     if any(call_id in journal.doomed for journal in journals) and (is_given_up or not call.answered):
         return BAD_VERSION
     if is_given_up:
-        # A crash that repeats may hit a successor before that is in the journal.
-        count = sum(len(journal.crashes.get(call_id, [])) if call_id in journal.repeats else journal.injected[call_id] for journal in journals)
-        return REPEATED if count >= CRASHES_MAX else CRASH
+        return CRASH
     if any(life.killed_at and call.has_failed_in(life.killed_at, life.killed_at) for life in call.node.lives):
         return NODE_KILL
     if any(call.has_failed_in(begin, end) for _, begin, end in call.node.pressed):

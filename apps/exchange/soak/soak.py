@@ -29,7 +29,7 @@ CRASHES_A_SECOND, RING_MS = 30, 600
 KILLS_AT = (5 / 20, 12 / 20)  # as parts of the run
 HANG_UP_PAUSE_S = 0.001  # between two callers who hang up at the end
 TRIM_S = 15  # a node gives back the memory that it has not needed between two checks, which are 5 s apart
-GO_BACK_S = 5  # how long a node may try the bad version
+TRIAL_S = 30  # how long version 2 stays on trial
 
 
 def say(text: str) -> None:
@@ -105,16 +105,26 @@ class Soak:
 
         self.stage.until(f'node {node.name} has taken the command {" ".join(command)}', succeeds)
 
+    def upgrade_to_good_version(self, node: Node) -> None:
+        self.change(node, 'upgrade to version 2', lambda: self.version_of(node) == '2.0.0', 'upgrade', '2.0.0', '--again')
+
+    def try_good_version(self, node: Node) -> None:
+        """Leaves it on trial under the faults, and then promotes it. A node that is killed meanwhile starts in version 1."""
+        life = node.lives[-1]
+        self.upgrade_to_good_version(node)
+        time.sleep(min(TRIAL_S, self.seconds / 10))
+        has_left = self.version_of(node) != '2.0.0'
+        if not life.killed_at:
+            self.run.good_trials.append(has_left)
+        while not self.stage.command(node, 'promote', '2.0.0')[0]:
+            if self.version_of(node) != '2.0.0':
+                self.upgrade_to_good_version(node)
+
     def try_bad_version(self, node: Node) -> None:
-        """The node goes back by itself only if the version crashes ten times as often as the injected faults make the good one crash."""
         begun = time.time()
         self.change(node, '', lambda: False, 'upgrade', '3.0.0', '--again')
-        end = time.monotonic() + min(GO_BACK_S, self.seconds / 20)
-        while (is_bad := self.version_of(node) == '3.0.0') and time.monotonic() < end:
-            time.sleep(0.2)
-        if is_bad:
-            self.change(node, '', lambda: self.version_of(node) != '3.0.0', 'rollback')
-        self.run.changes.append((begun, node, f'upgrade to the bad version, and back {"by command" if is_bad else "by itself"}'))
+        self.stage.until(f'node {node.name} has left the bad version', lambda: self.version_of(node) != '3.0.0')
+        self.run.changes.append((begun, node, 'upgrade to the bad version, and back by itself'))
 
     def change_versions(self, node: Node) -> None:
         """Every five minutes: to version 2, to the bad version 3 and back, and back to version 1."""
@@ -123,9 +133,7 @@ class Soak:
             first = (number + 0.3 + 0.05 * self.stage.nodes.index(node)) / rounds
             self.sleep_until(first)
             say(f'node {node.name} changes its version')
-            while self.version_of(node) != '2.0.0':
-                self.change(node, 'upgrade to version 2', lambda: self.version_of(node) == '2.0.0', 'upgrade', '2.0.0', '--again')
-                self.stage.command(node, 'promote', '2.0.0')
+            self.try_good_version(node)
             self.sleep_until(first + 0.2 / rounds)
             self.try_bad_version(node)
             self.sleep_until(first + 0.4 / rounds)
@@ -209,7 +217,7 @@ class Soak:
         ended = [run.calls[call_id] for call_id, cause in run.hurt.items() if cause == REPEATED]
         return dict([
             none('no telephone is left untold', untold),
-            none('no call is hurt by a single crash, by a killed supervisor, or without a fault',
+            none('no call is hurt by the bad version, a single crash or a killed supervisor, or without a fault',
                  [call_id for call_id, cause in run.hurt.items() if cause in FORBIDDEN]),
             none('no call outlives a crash that repeats', [call_id for journal in run.all_journals() for call_id in journal.survives]),
             ('such a crash has ended a call, with a BYE to both telephones', any(call.cut and call.told for call in ended)),

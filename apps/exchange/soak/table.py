@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from calls import CAUSES, FORBIDDEN, SUPERVISORS, Call, Journal
+from calls import CAUSES, FORBIDDEN, REPEATED, SUPERVISORS, Call, Journal
 from stage import Figures, Node
 
 GOAL_DELAY_S, GOAL_BYTES = 0.05, 6 * 1024
@@ -34,6 +34,7 @@ class Record:
     up: list[int] = field(default_factory=list)  # during the faults, at even intervals
     resident_kb: list[tuple[float, int]] = field(default_factory=list)  # the same of the first node, with the time
     changes: list[tuple[float, Node, str]] = field(default_factory=list)  # when each change of a version began, and what it was
+    good_trials: list[bool] = field(default_factory=list)  # of version 2, without a kill; True: the node fell back
     repeated_commands: int = 0
 
     def faults(self, kind: str) -> list[tuple[float, Node]]:
@@ -131,6 +132,7 @@ def loss_rows(run: Record) -> Iterable[tuple[str, str]]:
     wanted_s = sum(call.seconds_wanted(run.faults_end, run.faults_begin) for call in calls)
     all_lost_s, goal_s, takeovers = sum(lost_s.values()), GOAL_LOST * run.planned_s, run.takeovers()
     yield '**Calls carried**: the BYE reached the other telephone', part_of(len(calls) - len(run.hurt), len(calls))
+    yield 'defects per million calls', f'{1e6 * len(run.hurt) / len(calls):,.0f}' if calls else '-'
     yield 'seconds of calls carried', part_of(wanted_s - all_lost_s, wanted_s)
     yield ('re-INVITEs that reached the other telephone',
            part_of(sum(bool(call.proven) for call in calls), sum(bool(call.reinvites) for call in calls)))
@@ -139,9 +141,14 @@ def loss_rows(run: Record) -> Iterable[tuple[str, str]]:
     yield 'calls taken over by a new process / takeovers', f'{len(takeovers):,} / {sum(takeovers.values()):,}'
     yield (f'**Calls hurt, and seconds of calls lost**; goal: under {goal_s:,.0f} s',
            f'{len(run.hurt):,} calls, {all_lost_s:,.0f} s: {verdict(all_lost_s < goal_s)}')
+    made_to_repeat = {call_id for journal in run.all_journals() for call_id in journal.repeats}
+    repeated = {call_id for call_id, cause in run.hurt.items() if cause == REPEATED}
+    groups = {'its crash was made to repeat': repeated & made_to_repeat, 'three unrelated crashes hit it': repeated - made_to_repeat}
     for cause in CAUSES:
-        losses_s = [lost_s[call_id] for call_id, its in run.hurt.items() if its == cause]
-        yield f'{cause}; must be 0' if cause in FORBIDDEN else cause, f'{len(losses_s):,} calls, {sum(losses_s):,.0f} s'
+        if cause != REPEATED:
+            groups[f'{cause}; must be 0' if cause in FORBIDDEN else cause] = {call_id for call_id, its in run.hurt.items() if its == cause}
+    for title, call_ids in groups.items():
+        yield title, f'{len(call_ids):,} calls, {sum(lost_s[call_id] for call_id in call_ids):,.0f} s'
     yield ('of all these: ended before the first fault',
            f'{sum((run.calls[call_id].over or math.inf) < run.faults_begin for call_id in run.hurt):,} calls')
     yield 'of all these: a telephone was left untold; must be 0', f'{sum(call.is_untold for call in calls):,} calls'
@@ -169,6 +176,7 @@ def recovery_rows(run: Record) -> Iterable[tuple[str, str]]:
     yield row('a node is killed', [(life.killed_at, node) for node in run.nodes for life in node.lives if life.killed_at])
     for change in dict.fromkeys(what for _, _, what in run.changes):
         yield row(change, [(at, node) for at, node, what in run.changes if what == change])
+    yield 'false rollbacks, in the trials of version 2', f'{sum(run.good_trials)} of {len(run.good_trials)}'
     yield 'commands that failed, and were given again', str(run.repeated_commands)
 
 

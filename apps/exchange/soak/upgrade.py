@@ -2,7 +2,7 @@
 """upgrade.py - upgrades the exchange while telephones call through it.
 
 Scene 1: after the upgrade to version 2 a call is forwarded, version 1 is retired, and no call is lost.
-Scene 2: version 3 crashes, and the node goes back by itself and says why. Only a call that keeps meeting version 3 is lost.
+Scene 2: version 3 crashes, and the node goes back by itself and says why. No call is lost.
 Scene 3: a new OS process takes over, the old one ends with its last call, and no call is lost.
 Times are printed, not judged. Ends with 0 when all holds, 1 when something does not, 130 after Ctrl-C.
 """
@@ -18,7 +18,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from calls import BAD_VERSION, CRASHES_MAX, Call, Journal, cause_of
+from calls import Call, Journal
 from scene import Scene, positive, program, require
 from stage import PATIENCE_S
 
@@ -78,9 +78,7 @@ class Upgrade(Scene):
         *_, figures = csv.DictReader(self.text('load.csv').splitlines(), delimiter=';')
         self.say(f'SIPp: {len(calls)} calls made, {len(calls) - len(hurt)} successful, {len(hurt)} failed, '
                  f'{figures["Retransmissions(C)"]} messages repeated')
-        others = [call_id for call_id, call in hurt.items() if call.is_untold or cause_of(call_id, call, [self.journal]) != BAD_VERSION
-                  or len(self.journal.crashes.get(call_id, ())) < CRASHES_MAX]
-        require(not others, f'no call may be lost, unless it keeps crashing in version 3{self.examples(others)}')
+        require(not hurt, f'no call may be lost{self.examples(list(hurt))}')
         return calls
 
     def upgrade(self) -> str:
