@@ -29,7 +29,7 @@ MAY = {
     'es_run': 'starts it', 'es_run_simulated': 'starts it', 'es_simulate': 'starts it', 'es_simulate_cluster': 'starts several', 'es_loop_step': "the loop's thread", 'esi_loop_turn': "the loop's thread",
     'es_loop_fd': "the loop's thread", 'esi_outside_enter': 'of a thread that is no process', 'esi_outside_leave': 'the same',
     'es_wait_process': 'of a thread that is no process', 'esi_waiter_run': 'of a thread that is no process',
-    'esi_starts_try_older': 'when the node has ended', 'esi_starts_forget_failed': 'the same',
+    'esi_starts_try_older': 'when the node has ended', 'esi_starts_forget_failed': 'the same', 'esi_release_end_short_runs': 'the same',
     # Nothing is half done when they are left.
     'read_number': 'each finds the same, once',
     'es_gauge_add': 'one number', 'esi_metric_declare': 'one pointer, which each finds the same',
