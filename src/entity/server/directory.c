@@ -164,10 +164,11 @@ void esi_entry_refuse_calls(struct esi_directory_shard *shard, struct esi_entry 
         if (!call.reference)
             continue;
         request_unlink(shard, entry, block);
-        esi_message_free(block);
-        /* Without memory the caller waits for its timeout. */
-        esi_call_answer(self, call.caller, call.reference, es_lend(ES_TUPLE(outcome, text, call.reference)),
-                        true);
+        const es_term reason = es_lend(ES_TUPLE(outcome, text, call.reference));
+        if (esi_call_answer(self, call.caller, call.reference, reason, true) == ES_OK)
+            esi_message_free(block);
+        else /* the caller must not wait for its timeout, which is ten minutes for an alarm */
+            esi_call_refuse_without_memory(self, block);
     }
 }
 

@@ -22,7 +22,8 @@
 
 enum { ESI_PEERS_MAX = 2 * ESI_HOLDERS_MAX }; /* all members, and as many that have just left */
 
-/* The payload of a request's block. The block's term is the message for the server. */
+/* The payload of a request's block. The block's term is the message for the server. The order of the
+ * fields is that of esi_call_refuse_without_memory(). */
 struct esi_entity_request {
     uint64_t caller, reference, deadline_ns; /* of a call; otherwise 0 */
 };

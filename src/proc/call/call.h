@@ -77,6 +77,10 @@ void esi_print_whom(char *text, size_t size, es_term to);
 es_err esi_call_answer(struct esi_process *self, uint64_t caller, uint64_t reference, es_term answer,
                        bool is_down);
 
+/* Makes a call fail with system_limit. Takes its `request`, whose three words of payload begin with the caller and the
+ * reference, and uses it as the answer. In the runtime. */
+void esi_call_refuse_without_memory(const struct esi_process *self, struct esi_message *request);
+
 /* Tells the caller `from` what it would be told if the calling process had ended with `reason`. The
  * calling process goes on. ES_ENOMEM. Process only. */
 es_err esi_refuse_call(es_term from, es_term reason);
