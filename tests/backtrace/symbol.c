@@ -182,6 +182,7 @@ TEST(test_a_module_has_a_function_only_by_its_whole_name)
     assert_true(esi_symbol_exists((uintptr_t)&call_of_this, "call_of_this"));
     assert_false(esi_symbol_exists((uintptr_t)&call_of_this, "call_of_th"));
     assert_false(esi_symbol_exists(0, "call_of_this"));
+    assert_true(esi_symbol_exists((uintptr_t)&overload, "esi_as_term")); /* its name is mangled */
 }
 
 TEST(test_a_damaged_line_table_is_read_within_its_bytes)
