@@ -4,10 +4,11 @@
 The arguments are those of test_new.py, but BUILD may also be the prefix of an installation. The full run needs
 ES_ROUNDS_DIVISOR=1.
 
-One node gets each operation in six equal rounds, of which the first fills the caches. The *growth* of a resource is the median
-over the other five. A leak adds to every round, while a busy machine adds a thread or an arena to a few of them.
+One node gets each operation in six equal rounds, of which the first fills the caches. The *growth* of a resource comes from the
+other five. A leak adds to every round, while a busy machine adds a thread or an arena to a few of them.
 Memory and disk space are in bytes."""
 import collections
+import itertools
 import os
 import re
 import shutil
@@ -79,6 +80,14 @@ def bound_of(resource, operation, count):
     return count * per_operation + resource.noise
 
 
+def growth_of(values):
+    """Returns the growth per round. A leak raises both medians alike. The first ignores a single step, and the second a cache
+    that fills in most rounds and empties in the others."""
+    steps = [after - before for before, after in itertools.pairwise(values)]
+    slopes = [(after - before) / (j - i) for (i, before), (j, after) in itertools.combinations(enumerate(values), 2)]
+    return min(statistics.median(steps), statistics.median(slopes))
+
+
 def print_row(title, cells):
     print(f'{title:22}', *(f'{cell:>11}' for cell in cells), flush=True)
 
@@ -90,7 +99,7 @@ class Age(shop.Shop):
         for _ in range(1 + ROUNDS):
             operation.function(self, count)
             samples.append(self.usage())
-        growths = {name: statistics.median(after[name] - before[name] for before, after in zip(samples, samples[1:])) for name in samples[0]}
+        growths = {name: growth_of([sample[name] for sample in samples]) for name in samples[0]}
         rates = [f'{growths[resource.name] / count:z.2f}' for resource in RESOURCES]
         print_row(operation.function.__name__, [ROUNDS * count, *rates])
         for resource in RESOURCES:
@@ -109,6 +118,11 @@ class Age(shop.Shop):
         for operation in OPERATIONS:
             with self.subTest(operation.function.__name__):
                 self.check(operation)
+
+    def test_only_a_leak_is_growth(self):
+        for noise in [0, 0, 0, 9, 9, 9], [0, 9, 0, 9, 18, 0]:
+            self.assertEqual(growth_of(noise), 0)
+            self.assertEqual(growth_of([value + 5 * number for number, value in enumerate(noise)]), 5)
 
     def test_each_subcommand_is_polled_or_exempt(self):
         subcommands = re.findall(r'^  (\w+) ', self.engset('--help'), re.M)
