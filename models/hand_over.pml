@@ -2,6 +2,7 @@
  *
  *   worker, entering the runtime:   in_runtime = 1; barrier; lost?  then, under the lock: what was decided, and taking note of it
  *   watchdog, under the lock:       lost = what; barrier; in_runtime?  then: put back as it was, or: look again, and give away or strand
+ *                                   A worker that has seen `lost` and waits for the lock counts as outside.
  *   the end of a turn, no lock:     the watchdog exchanges NOT for TURN, the worker TURN for NOT
  *
  * Proved: the scheduler has one user at a time; who uses it holds it; a worker waits as stranded only if it was stranded; nobody is
@@ -10,7 +11,8 @@
  * BUG=2  an attempt that fails sets `lost` to NOT instead of what it was
  * BUG=3  the watchdog does not look again at what it read before it caught the worker
  * BUG=4  the end of a turn overwrites any value of `lost`
- * BUG=5  the worker clears any value of `lost` as if it were TURN */
+ * BUG=5  the worker clears any value of `lost` as if it were TURN
+ * BUG=6  the worker still counts as outside when it has given the lock back */
 #define NOT       0
 #define SCHEDULER 1
 #define STRANDED  2
@@ -25,7 +27,7 @@
 #define ATTEMPTS  4
 
 byte lost = NOT, holder = WORKER, lent = NOBODY, users = 0, slice = 0;
-bool in_runtime = true, is_locked = false, is_stranded = false, is_over = false;
+bool in_runtime = true, awaits_decision = false, is_locked = false, is_stranded = false, is_over = false;
 
 inline lock() { atomic { !is_locked -> is_locked = true } }
 inline unlock() { is_locked = false }
@@ -49,15 +51,18 @@ proctype Worker()
         atomic { if :: must_settle && (lost == TURN || BUG == 5) -> lost = NOT; must_settle = false :: else fi };
         if
         :: must_settle ->
+            awaits_decision = true;
 #if BUG == 1
-            lock(); unlock();
+            lock(); awaits_decision = false; unlock();
             decided = lost;
             if :: decided == SCHEDULER -> lost = NOT :: else fi
 #else
             lock();
+            awaits_decision = (BUG == 6);
             decided = lost;
             if :: decided == SCHEDULER -> lost = NOT :: else fi;
-            unlock()
+            unlock();
+            awaits_decision = false
 #endif
         :: else
         fi;
@@ -105,7 +110,7 @@ proctype Watchdog()
                 before = lost;
                 lost = SCHEDULER;
                 if
-                :: !in_runtime ->
+                :: !in_runtime || awaits_decision ->
                     assert(holder == WORKER || BUG == 0);
                     if
                     :: holder == WORKER -> holder = SPARE
@@ -123,7 +128,7 @@ proctype Watchdog()
                 before = lost;
                 lost = STRANDED;
                 if
-                :: !in_runtime ->
+                :: !in_runtime || awaits_decision ->
 #if BUG == 3
                     may = true;
 #else

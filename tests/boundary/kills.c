@@ -243,10 +243,18 @@ static void holds_a_lock(void)
     critical_section();
 }
 
+static void holds_another_lock(void)
+{
+    static pthread_mutex_t lost = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&lost);
+    critical_section();
+}
+
 INTERRUPT_STORY(an_endless_loop_is_interrupted_after_the_grace_period, "PRC-26 CRH-17")
 {
     kill_in(holds_a_lock, computes_forever);
     kill_in(is_called_back, computes_forever);
+    kill_in(holds_another_lock, yields_forever);
 }
 
 /* ---- what remains ---- */

@@ -2,7 +2,9 @@
 #include "watchdog_controls.h"
 #include <engset/node.h>
 #include <engset/receive.h>
+#include <engset/spawn.h>
 #include "case.h"
+#include "needs.h"
 #include "platform/clock.h"
 #include "proc/process/cycle.h"
 #include "proc/schedule/schedule.h"
@@ -77,4 +79,47 @@ TEST(a_forbidden_job_does_not_run_and_a_forced_one_is_due)
     watchdog_control(ESI_WATCH_NORMAL, ESI_WATCH_NORMAL);
     assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
     esi_cycle_hooks.tick = NULL;
+}
+
+static _Atomic(struct esi_worker *) yielding_worker;
+static _Atomic(uint64_t) yield_count;
+static _Atomic(bool) may_stop_yielding;
+
+static void yields_under_a_lock(void)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    pthread_mutex_lock(&mutex);
+    yielding_worker = esi_worker_self();
+    while (!may_stop_yielding) {
+        es_yield();
+        yield_count++;
+    }
+    pthread_mutex_unlock(&mutex);
+}
+
+static void looks_at_nothing(struct esi_worker *worker, void *unused)
+{
+    (void)worker;
+    (void)unused;
+}
+
+/* A handover and a kill both begin with such a catch. Nearly each attempt succeeds, however the cores are shared. */
+TEST(a_process_that_calls_the_runtime_in_a_tight_loop_can_be_caught)
+{
+    enum { ATTEMPTS = 200 };
+    if (ESI_TSAN)
+        skip_since("ThreadSanitizer defines the functions of pthreads, so no lock is counted");
+    assert_int_equal(es_node_start(&(es_options){.schedulers = 1}), ES_OK);
+    watchdog_control(ESI_WATCH_FORBIDDEN, ESI_WATCH_NORMAL);
+    es_spawn(yields_under_a_lock);
+    int caught = 0;
+    for (int i = 0; i < ATTEMPTS; i++) {
+        for (const uint64_t before = yield_count; yield_count == before;)
+            usleep(50);
+        caught += esi_worker_look_at(yielding_worker, looks_at_nothing, NULL);
+    }
+    may_stop_yielding = true;
+    watchdog_control(ESI_WATCH_NORMAL, ESI_WATCH_NORMAL);
+    assert_int_equal(es_node_stop(ES_INFINITY), ES_OK);
+    assert_in_range(caught, ATTEMPTS / 10, ATTEMPTS);
 }

@@ -10,11 +10,19 @@
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/wait.h"
 
+/* The watchdog may get this core only now, and can take the scheduler only from a thread outside the runtime. */
+static void yield_core(void)
+{
+    esi_leave_here();
+    sched_yield();
+    esi_enter_here();
+}
+
 /* The holder of a lock keeps its thread. The others go on when the watchdog gives them another one. */
 static inline void yield_give_way(struct esi_process *self)
 {
     if (esi_worker_now()->use.lock_count && !esi_node_has_one_thread())
-        sched_yield();
+        yield_core();
     else if (!esi_kill_defer_yield(self))
         esi_switch_out(self, ESI_REQUEST_GIVE_WAY);
 }
