@@ -1,6 +1,7 @@
 /* proc/fault/where.c - caches the texts of places by their address. */
 #include "proc/fault/where.h"
 
+#include <string.h>
 #include "backtrace/module.h"
 #include "backtrace/symbol.h"
 #include "proc/fault/error_trace.h"
@@ -13,9 +14,13 @@ static bool is_it(const struct esi_where *where, uintptr_t pc, void (*function)(
 
 const struct esi_where *esi_where_of(struct esi_where *known, uintptr_t pc, void (*function)(void))
 {
-    struct esi_where *where = &known[(pc ^ pc >> 4) % ESI_WHERE_KNOWN];
-    if (is_it(where, pc, function))
-        return where;
+    for (int i = 0; i < ESI_WHERE_KNOWN; i++) {
+        if (is_it(&known[i], pc, function))
+            return &known[i];
+    }
+    /* The oldest entry goes. If the address chose the entry, two places could evict each other at each crash. */
+    memmove(&known[1], &known[0], (ESI_WHERE_KNOWN - 1) * sizeof *known);
+    struct esi_where *where = &known[0];
     struct esi_symbol symbol;
     struct esi_text text;
     uintptr_t place = esi_place_for_people(pc, function);
