@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 #include "platform/valgrind.h"
@@ -62,18 +63,40 @@ void esi_shadow_map(void)
     esi_high_memory.bytes = end - (uintptr_t)getpagesize() - esi_high_memory.start;
 }
 
-static void shadow_zero(uint8_t *at, const uint8_t *end)
+typedef uint64_t shadow_vector __attribute__((vector_size(16), may_alias));
+enum { LINE_VECTORS = 4, LINE_BYTES = LINE_VECTORS * sizeof(shadow_vector), GROUP_BYTES = 8 * LINE_BYTES };
+
+/* `at` is aligned to a vector. */
+static inline __attribute__((always_inline)) bool shadow_is_zero(const uint8_t *at, size_t bytes)
 {
-    typedef uint64_t pair __attribute__((vector_size(16), aligned(1), may_alias));
-    for (; end - at >= 4 * (ptrdiff_t)sizeof(pair); at += 4 * sizeof(pair)) {
-        const pair *pairs = (const pair *)at;
-        const pair all = pairs[0] | pairs[1] | pairs[2] | pairs[3];
-        if (all[0] | all[1])
-            memset(at, 0, 4 * sizeof(pair));
-    }
+    const shadow_vector *vectors = (const shadow_vector *)(const void *)at;
+    shadow_vector all = vectors[0];
+#pragma GCC unroll 32
+    for (size_t i = 1; i < bytes / sizeof all; i++)
+        all |= vectors[i];
+    return !(all[0] | all[1]);
+}
+
+static void shadow_zero_bytes(uint8_t *at, const uint8_t *end)
+{
     for (; at < end; at++)
         if (*at)
             *at = 0;
+}
+
+/* Writes no page that is 0. The poison of a stack lies at its top, so whole groups are skipped up to the first. */
+static void shadow_zero(uint8_t *at, const uint8_t *end)
+{
+    const ptrdiff_t unaligned = MIN((ptrdiff_t)(-(uintptr_t)at % LINE_BYTES), end - at);
+    shadow_zero_bytes(at, at + unaligned);
+    at += unaligned;
+    while (end - at >= GROUP_BYTES && shadow_is_zero(at, GROUP_BYTES))
+        at += GROUP_BYTES;
+    for (; end - at >= LINE_BYTES; at += LINE_BYTES) {
+        if (!shadow_is_zero(at, LINE_BYTES))
+            memset(at, 0, LINE_BYTES);
+    }
+    shadow_zero_bytes(at, end);
 }
 
 void esi_shadow_clear(uintptr_t low, uintptr_t high)

@@ -226,7 +226,8 @@ bool esi_callers_end_at_sp(const struct esi_process *p)
 }
 
 /* Functions that return, and jumps, have cleared the shadow below this frame. But a coroutine may have been abandoned on
- * the local array of a function that has returned. The margin is for one that does not use makecontext(). */
+ * the local array of a function that has returned. The margin is for one that does not use makecontext().
+ * Compiled code records nowhere how deep it has been, so all of the margin is read. */
 void esi_callers_abandon(const struct esi_process *self)
 {
     enum { MARGIN_BYTES = 16 << 10, ALIGNMENT = 512 };
