@@ -32,6 +32,7 @@ benchmark table_lookup, table_lookup_bin, table_lookup_1m, table_overwrite, tabl
     table_memory_bin; /* tables.c */
 
 benchmark shape_pairs, shape_pipeline, shape_farm, shape_phases, shape_channels, shape_par; /* shapes.c */
+benchmark flow_feed, flow_split;
 
 benchmark stream_scatter, stream_lanes; /* streams.c */
 benchmark barber_shop;                  /* savina/barber.c */

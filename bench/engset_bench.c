@@ -36,6 +36,10 @@ static const char NS[] = "ns_per_op", BYTES[] = "bytes";
     {#shape "_3us", 96000, 4800, shape, NULL, NS, false},     \
     {#shape "_10us", 32000, 1600, shape, NULL, NS, false},    \
     {#shape "_40us", 8000, 400, shape, NULL, NS, false}
+#define FLOW_ROWS(flow)                                    \
+    {#flow "_0.1us", 1280000, 64000, flow, NULL, NS, true}, \
+    {#flow "_0.3us", 640000, 32000, flow, NULL, NS, true},  \
+    {#flow "_1us", 320000, 16000, flow, NULL, NS, true}
 /* clang-format on */
 
 static const struct {
@@ -92,6 +96,8 @@ static const struct {
     SHAPE_ROWS(shape_phases),
     SHAPE_ROWS(shape_channels),
     SHAPE_ROWS(shape_par),
+    FLOW_ROWS(flow_feed),
+    FLOW_ROWS(flow_split),
     {"crash_restart", 200000, 10000, crash_restart, NULL, NS, false},
     {"fault_restart", FAULTS, 10000, fault_restart, NULL, NS, false},
     {"exit_restart", 200000, 10000, exit_restart, NULL, NS, false},

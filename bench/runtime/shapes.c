@@ -177,3 +177,53 @@ double shape_par(int64_t count)
         expect(values[i] == count / WORKERS);
     return since(start_ns, count);
 }
+
+/* ---- flows: no reply paces the source ---- */
+
+/* Sums so many results, and sends the sum on. */
+static void sink(es_term argument)
+{
+    es_pid to;
+    int64_t count, total = 0;
+    expect(es_match(argument, ES_TUPLE(&to, &count)));
+    for (int64_t i = 0; i < count; i++)
+        total += increment(receive_result());
+    es_send(to, ES_TUPLE(result, total));
+}
+
+double flow_feed(int64_t count)
+{
+    int64_t total = 0, start_ns = shape_start();
+    es_pid sinks[WORKERS];
+    for (int i = 0; i < WORKERS; i++)
+        sinks[i] = es_spawn(sink, ES_TUPLE(es_self(), count / WORKERS));
+    for (int64_t i = 0; i < count; i++)
+        es_send(sinks[i % WORKERS], ES_TUPLE(result, i));
+    for (int i = 0; i < WORKERS; i++)
+        total += receive_result();
+    expect(total == count * (count + 1) / 2);
+    return since(start_ns, count);
+}
+
+static void splitter(es_term argument)
+{
+    es_pid joiner, branches[STAGES];
+    expect(es_match(argument, &joiner));
+    for (int i = 0; i < STAGES; i++)
+        branches[i] = es_spawn(stage, es_spawn(stage, joiner));
+    for (;;) {
+        const int64_t value = increment(receive_result());
+        es_send(branches[value % STAGES], ES_TUPLE(result, value));
+    }
+}
+
+double flow_split(int64_t count)
+{
+    enum { HOPS = 4 }; /* the splitter, two stages, and the sink */
+    const int64_t items = count / HOPS, start_ns = shape_start();
+    const es_pid first = es_spawn(splitter, es_spawn(sink, ES_TUPLE(es_self(), items)));
+    for (int64_t i = 0; i < items; i++)
+        es_send(first, ES_TUPLE(result, i));
+    expect(receive_result() == items * (items - 1) / 2 + items * HOPS);
+    return since(start_ns, count);
+}
