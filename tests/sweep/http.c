@@ -141,6 +141,7 @@ SWEEP_ROUTE(esi_http_respond, 0, es_http_respond(request, 200, "text/plain", ES_
 SWEEP_ROUTE(es_http_error, 0, es_http_error(request, 400, "no"))
 SWEEP_ROUTE(es_http_status, 0, EXPECT_INT(es_http_status(request), 0))
 SWEEP_ROUTE(es_http_is_late, 0, EXPECT(!es_http_is_late(request)))
+SWEEP_ROUTE(es_http_identify, 0, es_http_identify(request))
 SWEEP_ROUTE(es_http_live, 0, es_http_live(request))
 SWEEP_ROUTE(es_http_metrics, 0, es_http_metrics(request))
 SWEEP_ROUTE(es_http_respond_file, REAL, es_http_respond_file(request, "/etc", "services"))
