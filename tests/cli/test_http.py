@@ -231,7 +231,6 @@ class Sqlite(Service):
         self.assertNotIn('refused', self.log())
 
     def test_the_readme_holds(self):
-        self.assertLessEqual(test_new.lines_of_c(self.folder), 400)
         self.assertIn('a library is missing', self.shell('make test LIBRARIES=absent', 2))
         self.assertIn('all tests passed', self.shell('make test'))
         self.make_run(f'--set web_shop.listen={self.port} --set web_shop.request_ms={LONG_MS}', 'listener')

@@ -30,8 +30,8 @@ def setUpModule():
     os_process.run('meson', 'install', '-C', BUILD, '--no-rebuild', '--quiet', '--destdir', ROOT.name, timeout=None)
 
 
-def lines_of_c(project):
-    return sum(len(file.read_text().splitlines()) for file in project.glob('src/*'))
+def line_count(*files):
+    return sum(len(file.read_text().splitlines()) for file in files)
 
 
 class Installed(unittest.TestCase):
@@ -181,6 +181,71 @@ class Server(Installed):
         output = self.shell('erl -noshell -name e1@127.0.0.1 -dist_listen false '
                             f'-eval "io:write([{", ".join(calls)}]), halt()."')
         self.assertIn(','.join(results).split('<')[0], output)
+
+
+class Rules(Installed):
+    """The variables and targets that engset.mk promises."""
+
+    def prepend(self, *lines):
+        makefile = self.folder / 'Makefile'
+        makefile.write_text(makefile.read_text().replace('\ninclude ', '\n'.join(['', *lines, 'include '])))
+
+    def append(self, *lines):
+        with open(self.folder / 'Makefile', 'a') as makefile:
+            print(*lines, sep='\n', file=makefile)
+
+    def test_an_http_project_is_small(self):
+        self.make_project('shop --template http')
+        self.assertLessEqual(line_count(*self.folder.glob('src/*')), 340)
+        self.assertLessEqual(line_count(self.folder / 'Makefile'), 20)
+
+    def test_no_two_templates_repeat_a_handler(self):
+        bodies = []
+        for template in 'http', 'chat', 'entities':
+            self.make_project(f'my_{template} --template {template}')
+            for file in self.folder.glob('src/*.c'):
+                bodies += re.findall(r'^[\w ]*void \w+\(es_http \*\w+\)\n(\{.*?^})', file.read_text(), re.S | re.M)
+        self.assertGreater(len(bodies), 15)
+        self.assertEqual([body for body in bodies if bodies.count(body) > 1], [])
+
+    def test_the_makefile_and_the_command_line_choose_the_release_but_the_environment_does_not(self):
+        def release(options=''):
+            return re.search(r'-t "(.*?)"', self.shell(f'make -n release {options}'))[1]
+        self.make_project('shop')
+        self.env |= {'RELEASE': 'stable', 'VERSION': '12'}
+        self.shell('mkdir -p build/release/4 build/release/10 dist/6')
+        self.assertEqual(release(), 'build/release/11')
+        self.prepend('RELEASE = dist')
+        self.assertEqual(release(), 'dist/7')
+        self.prepend('VERSION = 1.2')
+        self.assertEqual(release(), 'dist/1.2')
+        self.assertEqual(release('RELEASE=other VERSION=3'), 'other/3')
+
+    def test_flags_and_libraries_reach_both_builds_from_either_side_of_the_include(self):
+        self.make_project('shop')
+        for name in 'first', 'last':
+            (self.folder / f'{name}.pc').write_text(f'Name: a\nDescription: a\nVersion: 1\nCflags: -DOF_{name}\nLibs: -L/{name} -l{name}\n')
+        self.env['PKG_CONFIG_PATH'] += ':.'
+        for add, name in (self.prepend, 'first'), (self.append, 'last'):
+            add(f'LIBRARIES += {name}', *(f'{variable} += -{variable}_{name}' for variable in ('CPPFLAGS', 'CFLAGS', 'LDFLAGS', 'LDLIBS')))
+        for target, output in ('', 'build/test-guarded'), ('release', 'build/shop.so'):
+            command = re.search(f'^my-cc .* -o {output} .*', self.shell(f'make -n CC=my-cc {target}'), re.M)[0]
+            for name in 'first', 'last':
+                self.assertRegex(command, f'-CPPFLAGS_{name} .*-DOF_{name} .*-CFLAGS_{name} .*-LDFLAGS_{name} '
+                                          f'.* -o .*-LDLIBS_{name} .*-l{name} .*-rpath=\\S*/{name}')
+
+    def test_a_project_extends_the_rules(self):
+        self.make_project('shop')
+        self.append('START := nice $(START)', '$(call object,src/counter.c): table.txt', 'table.txt: ; echo making $@ for $(TEST)')
+        self.assertIn('making table.txt for build/test-guarded\n', self.shell('make -n'))
+        self.assertIn('\nnice engset run build/release --name shop --no-cluster\n', self.shell('make -n run ARGS=--no-cluster'))
+        self.shell('mkdir -p build/release && make clean && test ! -e build')
+
+    def test_an_error_names_what_is_missing(self):
+        self.make_project('shop')
+        self.assertIn('set NAME', self.shell('make NAME=', 2))
+        self.assertIn('a library is missing', self.shell('make LIBRARIES=absent', 2))
+        self.assertIn('set PKG_CONFIG_PATH', self.shell('PKG_CONFIG_PATH= PKG_CONFIG_LIBDIR=. make', 2))
 
 
 class Editing(Installed):

@@ -10,7 +10,7 @@ FOLDER = Path(__file__).resolve().parent / 'templates'
 COMMON = {
     '.gitattributes': ['common/gitattributes'],
     '.gitignore': ['common/gitignore'],
-    'Makefile': ['common/rules.mk', 'common/seeds.mk'],
+    'Makefile': ['common/project.mk', 'common/libraries.mk', 'common/include.mk', 'common/seeds.mk'],
     'compile_flags.txt': ['common/compile_flags.txt'],
 }
 # Not for the template elixir, whose VM starts the node.
@@ -44,15 +44,14 @@ WEB = SERVICE | {
     'compile_flags.txt': ['common/compile_flags.txt'],
     'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'common/image.docker', 'http/image.docker',
                    'common/start.docker'],
-    'src/request_id.c': ['http/request_id.c'],
 }
 HTTP = WEB | {f'src/{name}': [f'http/{name}'] for name in ('api.c', 'api.h', 'application.c', 'routes.c')} | {
-    'Makefile': ['common/rules.mk', 'http/rules.mk', 'common/libraries.mk', 'http/test.mk'],
+    'Makefile': ['common/project.mk', 'http/libraries.mk', 'common/include.mk', 'http/test.mk'],
     'README.md': ['http/start.md', 'common/deploy.md', 'common/service.md'],
     'test/test.c': ['http/test.c'],
 }
 CHAT = WEB | {f'src/{name}': [f'chat/{name}'] for name in ('application.c', 'chat.h', 'room.c', 'routes.c', 'session.c', 'socket.c')} | {
-    'Makefile': ['common/rules.mk', 'chat/rules.mk', 'common/libraries.mk', 'http/test.mk'],
+    'Makefile': ['common/project.mk', 'chat/libraries.mk', 'common/include.mk', 'chat/rules.mk', 'http/test.mk'],
     'README.md': ['chat/start.md', 'common/deploy.md', 'common/service.md'],
     'cluster.sh': ['chat/cluster.sh'],
     'page/chat.css': ['chat/chat.css'],
@@ -66,7 +65,7 @@ ENTITIES = WEB | {f'src/{name}': [f'entities/{name}']
     '.gitignore': ['common/gitignore', 'http/gitignore', 'entities/gitignore'],
     'Dockerfile': ['common/build.docker', 'http/build.docker', 'common/install.docker', 'entities/build.docker', 'common/image.docker',
                    'entities/image.docker', 'http/image.docker', 'common/start.docker'],
-    'Makefile': ['common/rules.mk', 'entities/rules.mk', 'common/libraries.mk', 'entities/seeds.mk'],
+    'Makefile': ['common/project.mk', 'entities/libraries.mk', 'common/include.mk', 'entities/seeds.mk'],
     'README.md': ['entities/start.md', 'common/deploy.md', 'common/service.md', 'entities/kubernetes.md'],
     'kubernetes/manifests.yaml': ['entities/manifests.yaml'],
     'kubernetes/pod.sh': ['entities/pod.sh'],

@@ -22,9 +22,6 @@ ES_ATOMS(fetch, page, unavailable, store, stored, push, changed, check, logged_o
 
 extern const es_behaviour database, web, room_server, session_server, socket_server;
 
-/* For .before of ES_HTTP(). */
-void request_identify(es_http *request);
-
 /* Runs one statement, and writes its rows to `*rows` (may be NULL), which the caller owns until es_drop().
  * ES_ERANGE: a value cannot be stored. Any other error means that the database is unavailable, and is
  * logged. */

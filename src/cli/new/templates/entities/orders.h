@@ -36,8 +36,5 @@ extern bool (*webhook_post)(void *curl, const char *url, const char *key, const 
 
 es_err webhook_setup(void);
 
-/* For .before of ES_HTTP(). */
-void request_identify(es_http *request);
-
 /* As json_pack() of jansson, but returns a line of JSON. The process owns it until es_free(), or its exit. */
 char *encode_json(const char *format, ...);

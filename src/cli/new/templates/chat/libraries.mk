@@ -1,0 +1,2 @@
+# The libraries, by their names in pkg-config. Add yours.
+LIBRARIES = engset-http engset-sql
