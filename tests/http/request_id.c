@@ -41,17 +41,37 @@ static void empty_get(es_http *request)
     es_http_respond(request, 204, NULL, "");
 }
 
-#define SITE \
-    .listener = {.address = "127.0.0.1:0"}, .request_ms = ES_INFINITY, ES_ROUTES({"GET /", empty_get})
+static void identified_get(es_http *request)
+{
+    es_http_identify(request);
+    empty_get(request);
+}
+
+static void invalid_header_get(es_http *request)
+{
+    EXPECT_INT(es_http_try_add_header(request, "Date", "today"), ES_EINVAL);
+}
+
+static void exit_get(es_http *request)
+{
+    (void)request;
+    es_exit(es_am_shutdown);
+}
+
+#define SITE                                                             \
+    .listener = {.address = "127.0.0.1:0"}, .request_ms = ES_INFINITY,   \
+    ES_ROUTES({"GET /", empty_get}, {"GET /identified", identified_get}, \
+              {"GET /invalid_header", invalid_header_get}, {"GET /exit", exit_get})
 ES_HTTP(site, SITE, .before = es_http_identify);
+ES_HTTP(bare_site, SITE);
 ES_HTTP(full_site, SITE, .before = identify_with_full_metadata);
 
 /* ---- the client ---- */
 
-static struct id id_of(const char *headers)
+static struct id response_id(const char *path, const char *headers, const char *status)
 {
     char text[1000];
-    snprintf(text, sizeof text, "GET / HTTP/1.0\r\n%s\r\n", headers);
+    snprintf(text, sizeof text, "GET %s HTTP/1.0\r\n%s\r\n", path, headers);
     const int fd = ask(text);
     size_t size = 0;
     for (int64_t count; (count = es_read(fd, text + size, sizeof text - 1 - size, ES_INFINITY)) > 0;)
@@ -59,9 +79,20 @@ static struct id id_of(const char *headers)
     text[size] = '\0';
     es_close(fd);
     struct id id = {""};
-    EXPECT(strstr(text, " 204 ") != NULL);
+    EXPECT(strstr(text, status) != NULL);
     EXPECT_INT(sscanf(strstr(text, "X-Request-Id: ") ?: "", "X-Request-Id: %99[^\r]", id.text), 1);
     return id;
+}
+
+static struct id id_of(const char *headers)
+{
+    return response_id("/", headers, " 204 ");
+}
+
+static void expect_response(const char *path, const char *status)
+{
+    const struct id id = response_id(path, TRACEPARENT, status);
+    EXPECT_TEXT(id.text, TRACE);
 }
 
 static void expect_id(const char *headers, const char *expected)
@@ -139,6 +170,19 @@ STORY(a_request_whose_log_metadata_is_full_still_succeeds, "")
 {
     site_start(&full_site);
     expect_new_id("");
+}
+
+STORY(a_handler_may_call_the_middleware, "")
+{
+    site_start(&bare_site);
+    expect_response("/identified", " 204 ");
+}
+
+STORY(the_errors_of_the_library_have_the_id, "")
+{
+    site_start(&site);
+    expect_response("/invalid_header", " 500 ");
+    expect_response("/exit", " 500 ");
 }
 
 /* ---- new IDs ---- */
