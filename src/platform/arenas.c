@@ -53,7 +53,7 @@ void esi_arenas_trim(bool is_urgent)
         trimmer.is_stopping = false;
         /* After a failure the next request tries again. */
         trimmer.is_started =
-            esi_thread_open(arenas_main, NULL, "engset-trim", NULL, &trimmer.thread) == ES_OK;
+            esi_thread_open_small(arenas_main, NULL, "engset-trim", NULL, &trimmer.thread) == ES_OK;
     }
 }
 

@@ -3,6 +3,7 @@
 #include "platform/thread.h"
 
 #include <errno.h>
+#include <link.h>
 #include <sched.h>
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -14,7 +15,9 @@
 #include "base/assert.h"
 #include "platform/bare.h"
 #include "base/unmap.h"
+#include "platform/priority.h"
 #include "platform/proc_self.h"
+#include "platform/sanitize.h"
 #include "platform/thread_count.h"
 
 /* ---- the alternate signal stack ---- */
@@ -117,6 +120,7 @@ struct opening {
     const char *name;
     bool has_own_descriptors;
     es_err err;
+    pid_t id;
     sem_t ready;
 };
 
@@ -130,7 +134,9 @@ static void *thread_main(void *given)
     has_own_descriptors = opening->has_own_descriptors;
     snprintf(name, sizeof name, "%s", opening->name);
     (void)pthread_setname_np(pthread_self(), name); /* only for display */
+    esi_thread_follow_model();
     es_err err = esi_thread_altstack_install(&altstack);
+    opening->id = esi_thread_id();
     opening->err = err;
     sem_post(&opening->ready);
     if (err != ES_OK)
@@ -184,7 +190,7 @@ static es_err thread_start(struct opening opening, const sigset_t *unblocked,
         pthread_join(handle, NULL);
         return opening.err;
     }
-    *out = (struct esi_thread){.handle = handle};
+    *out = (struct esi_thread){.handle = handle, .id = opening.id};
     return ES_OK;
 }
 
@@ -193,6 +199,45 @@ es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *
 {
     return thread_start((struct opening){.run = run, .argument = argument, .name = name}, unblocked, NULL,
                         out);
+}
+
+/* The runtime needs far less. The rest is for a malloc() or a signal handler of the program. */
+enum { SMALL_STACK_BYTES = 512 << 10 };
+
+/* glibc takes the thread-local variables of the modules that were loaded at the start from each thread's stack. */
+static size_t static_tls_bytes;
+
+static int thread_add_tls(struct dl_phdr_info *module, size_t size, void *unused)
+{
+    (void)size, (void)unused;
+    for (int i = 0; i < module->dlpi_phnum; i++) {
+        if (module->dlpi_phdr[i].p_type == PT_TLS)
+            static_tls_bytes += module->dlpi_phdr[i].p_memsz + module->dlpi_phdr[i].p_align;
+    }
+    return 0;
+}
+
+/* A thread may be opened under locks that must not be held with the loader's. */
+__attribute__((constructor(110))) static void thread_measure_tls(void)
+{
+    dl_iterate_phdr(thread_add_tls, NULL);
+}
+
+es_err esi_thread_open_small(void (*run)(void *argument), void *argument, const char *name,
+                             const sigset_t *unblocked, struct esi_thread *out)
+{
+    const size_t small_bytes = SMALL_STACK_BYTES + static_tls_bytes;
+    size_t default_bytes = 0;
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes) != 0)
+        return ES_ENOMEM;
+    (void)pthread_attr_getstacksize(&attributes, &default_bytes); /* cannot fail */
+    if (small_bytes < default_bytes && !ESI_ASAN && !ESI_TSAN)
+        (void)pthread_attr_setstacksize(&attributes, small_bytes); /* it is above the minimum */
+    const es_err error = thread_start((struct opening){.run = run, .argument = argument, .name = name},
+                                      unblocked, &attributes, out);
+    pthread_attr_destroy(&attributes);
+    return error;
 }
 
 enum { SHIFT_STEP_BYTES = 64, SHIFT_MAX_BYTES = 1 << 20 };

@@ -1,7 +1,7 @@
 /* platform/thread.h - OS threads for the runtime.
  *
  * They have no asynchronous signals, a name, and an alternate signal stack, so that a handler also runs when
- * a process has used up its own stack. */
+ * a process has used up its own stack. Their scheduling policy is the node's (priority.h). */
 #ifndef PLATFORM_THREAD_H
 #define PLATFORM_THREAD_H
 
@@ -14,6 +14,7 @@
 
 struct esi_thread {
     pthread_t handle;
+    pid_t id;    /* as esi_thread_id() */
     void *stack; /* the mapping of esi_thread_open_distinct(), or NULL */
     size_t stack_bytes;
 };
@@ -29,8 +30,14 @@ void esi_thread_spare_faults(sigset_t *mask);
 ES_CHECKED es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *name,
                                   const sigset_t *unblocked, struct esi_thread *out);
 
-/* The same for a thread whose pthread_t differs from those of the last 16,000 such threads. A lock of stdio
- * knows its owner by that address, and glibc gives the address of a joined thread to the next new one. */
+/* The same with a small stack, which matters under mlockall(). Only for a thread that runs none of the program's
+ * code. */
+ES_CHECKED es_err esi_thread_open_small(void (*run)(void *argument), void *argument, const char *name,
+                                        const sigset_t *unblocked, struct esi_thread *out);
+
+/* As esi_thread_open(), for a thread whose pthread_t differs from those of the last 16,000 such threads. A
+ * lock of stdio knows its owner by that address, and glibc gives the address of a joined thread to the next new
+ * one. */
 ES_CHECKED es_err esi_thread_open_distinct(void (*run)(void *argument), void *argument, const char *name,
                                            const sigset_t *unblocked, struct esi_thread *out);
 

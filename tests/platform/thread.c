@@ -16,6 +16,7 @@
 #include "platform/clock.h"
 #include "platform/park.h"
 #include "platform/priority.h"
+#include "platform/sanitize.h"
 #include "platform/thread.h"
 
 static struct report {
@@ -182,6 +183,34 @@ static void test_a_thread_that_runs_is_not_blocked_whatever_its_name(void **stat
     assert_int_equal(esi_thread_state_of(-1), ESI_THREAD_UNKNOWN);
 }
 
+enum { LOCALS_BYTES = 1 << 20, USABLE_BYTES = 400 << 10 };
+
+/* glibc takes it from each thread's stack. */
+static __thread volatile char large_local[LOCALS_BYTES];
+
+static void measures_its_stack(void *size_bytes)
+{
+    volatile char frame[USABLE_BYTES];
+    pthread_attr_t attributes;
+    frame[0] = large_local[0];
+    large_local[0] = frame[0];
+    pthread_getattr_np(pthread_self(), &attributes);
+    pthread_attr_getstacksize(&attributes, size_bytes);
+    pthread_attr_destroy(&attributes);
+}
+
+static void test_a_small_stack_has_space_beside_large_thread_locals(void **state)
+{
+    (void)state;
+    struct esi_thread thread;
+    size_t size_bytes = 0;
+    if (ESI_ASAN || ESI_TSAN)
+        skip_since("with a sanitizer, no stack is small");
+    assert_int_equal(esi_thread_open_small(measures_its_stack, &size_bytes, "small", NULL, &thread), ES_OK);
+    esi_thread_join(&thread);
+    assert_in_range(size_bytes, LOCALS_BYTES + USABLE_BYTES, 2 * LOCALS_BYTES);
+}
+
 /* By this name the library recognises heaptrack. */
 __attribute__((visibility("default"))) void heaptrack_stop(void);
 void heaptrack_stop(void)
@@ -200,6 +229,8 @@ static void test_under_heaptrack_a_thread_keeps_the_shared_descriptors(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        /* first, since glibc reuses the larger stacks of joined threads */
+        cmocka_unit_test(test_a_small_stack_has_space_beside_large_thread_locals),
         cmocka_unit_test(test_a_thread_blocks_all_but_faults_and_what_it_was_told),
         cmocka_unit_test(test_a_thread_has_an_alternate_stack_that_holds_a_frame),
         cmocka_unit_test(test_removing_an_alternate_stack_brings_back_the_one_before),
