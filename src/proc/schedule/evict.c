@@ -15,7 +15,7 @@ static void resident_take(struct esi_worker *w, struct esi_process *p, struct es
 {
     esi_list_remove(&p->in_queue);
     atomic_fetch_sub_explicit(&w->pinned_count, 1, memory_order_relaxed);
-    esi_affinity_release(p, p->affinity);
+    esi_affinity_abandon(p);
     esi_list_push_back(taken, &p->in_queue);
 }
 
