@@ -32,7 +32,12 @@ enum esi_log_level {
     ESI_LOG_DEBUG
 };
 
-enum esi_log_format { ESI_LOG_TEXT, ESI_LOG_JSON };
+/* The values of ES_LOG. DATED is text whose lines and reports begin with the date and time. */
+enum esi_log_format { ESI_LOG_TEXT, ESI_LOG_JSON, ESI_LOG_DATED, ESI_LOG_SYSLOG };
+
+/* A *folded* log shows the repeated failures of a child only as counts (supervise/repeats.h). Text and syslog are
+ * folded. All other readers get each failure, and no count. */
+enum esi_log_audience { ESI_LOG_TO_ALL, ESI_LOG_TO_UNFOLDED, ESI_LOG_TO_FOLDED };
 
 /* Logs a message, formatted as by printf, at `level` (enum esi_log_level). An event below the program's level
  * costs a load and a branch, and its arguments are not evaluated. */
@@ -96,12 +101,25 @@ struct esi_log_event {
     struct esi_log_who who;
     const struct esi_log_field *fields;
     int field_count;
+    enum esi_log_audience audience;
 };
+
+static inline bool esi_log_is_for(const struct esi_log_event *event, bool is_folded)
+{
+    return event->audience != (is_folded ? ESI_LOG_TO_UNFOLDED : ESI_LOG_TO_FOLDED);
+}
 
 /* Formats an event as a line without the line end: text (in colour, as for a terminal), or one JSON object,
  * which is complete even if its fields were cut. */
 void esi_log_text(struct esi_text *text, const struct esi_log_event *event, bool is_coloured);
 void esi_log_json(struct esi_text *text, const struct esi_log_event *event);
+
+/* Formats an event for a stream or a file. Unlike esi_log_text(), it also shows the time of a report. */
+void esi_log_line(struct esi_text *text, const struct esi_log_event *event, enum esi_log_format format,
+                  bool is_coloured);
+
+/* As esi_log_text(), without the time and the level that begin a line. */
+void esi_log_body(struct esi_text *text, const struct esi_log_event *event);
 
 /* Returns the level of that name ("none": ESI_LOG_NOTHING, "all": ESI_LOG_DEBUG), or `otherwise`. `name` may
  * be NULL. */
@@ -179,5 +197,10 @@ bool esi_log_limit_admits(struct esi_log_limit *limit, uint32_t per_second, uint
 bool esi_log_has_reader(int level);
 __attribute__((format(printf, 4, 5))) void esi_log_at(const char *file, int line, int level,
                                                       const char *format, ...);
+
+/* As esi_log(), for some of the readers. */
+#define esi_log_to(audience, level, ...) esi_log_to_at((audience), __FILE__, __LINE__, (level), __VA_ARGS__)
+__attribute__((format(printf, 5, 6))) void esi_log_to_at(enum esi_log_audience audience, const char *file,
+                                                         int line, int level, const char *format, ...);
 
 #endif

@@ -10,7 +10,8 @@
 
 struct head {
     uint32_t size; /* size of the whole record, a multiple of 8; 0: the rest of the ring is empty */
-    int32_t level, line;
+    int16_t level, audience;
+    int32_t line;
     uint16_t field_count, metadata_size; /* the metadata follow the fields */
     uint64_t ns;
 };
@@ -115,8 +116,13 @@ static void put_record(struct esi_log_ring *ring, uint64_t at, size_t size, cons
                        const struct word words[WORDS_MAX], int field_count)
 {
     char *to = ring->bytes + at % SIZE;
-    struct head head = {(uint32_t)size,        e->level, e->line, (uint16_t)field_count,
-                        ring_metadata_size(e), e->ns};
+    struct head head = {.size = (uint32_t)size,
+                        .level = (int16_t)e->level,
+                        .audience = (int16_t)e->audience,
+                        .line = e->line,
+                        .field_count = (uint16_t)field_count,
+                        .metadata_size = ring_metadata_size(e),
+                        .ns = e->ns};
     if (at != ring->end)
         memset(ring->bytes + ring->end % SIZE, 0, sizeof head.size);
     memcpy(to, &head, sizeof head);
@@ -183,6 +189,7 @@ static void ring_unpack(struct esi_log_record *out)
     memcpy(&head, out->bytes, sizeof head);
     *e = (struct esi_log_event){.ns = head.ns,
                                 .level = head.level,
+                                .audience = (enum esi_log_audience)head.audience,
                                 .line = head.line,
                                 .fields = out->fields,
                                 .field_count = head.field_count};

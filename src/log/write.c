@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "base/log_frame.h"
+#include "log/identifier.h"
 
 /* ---------------------------------------------------------------- lines */
 
@@ -55,24 +56,34 @@ static bool has_become_journal(struct esi_log_handler *o)
     return true;
 }
 
+static enum esi_log_format write_format_of(const struct esi_log_handler *o)
+{
+    if (o->about.is_default)
+        return esi_log_format_now();
+    return o->about.format == ES_LOG_JSON ? ESI_LOG_JSON : ESI_LOG_TEXT;
+}
+
+bool esi_write_is_folded(const struct esi_log_handler *o)
+{
+    return o->about.write != esi_write_journal && write_format_of(o) != ESI_LOG_JSON;
+}
+
 bool esi_write_lines(struct esi_log_handler *o, const struct esi_log_event *event)
 {
     struct esi_text line;
     if (has_become_journal(o))
         return o->about.write(o, event);
+    const enum esi_log_format format = write_format_of(o);
+    if (format == ESI_LOG_SYSLOG)
+        return esi_write_syslog(o, event);
     esi_handler_follow(o);
-    bool is_json =
-        o->about.is_default ? esi_log_format_now() == ESI_LOG_JSON : o->about.format == ES_LOG_JSON;
     esi_text_init(&line, o->out, sizeof o->out - 1);
     if (o->is_torn) /* ends the line that was only partly written */
         esi_text_char(&line, '\n');
     size_t begin = line.length;
     struct esi_text own;
     esi_text_init(&own, o->out + begin, sizeof o->out - 1 - begin);
-    if (is_json)
-        esi_log_json(&own, event);
-    else
-        esi_log_text(&own, event, o->about.is_default && esi_log_is_coloured());
+    esi_log_line(&own, event, format, o->about.is_default && esi_log_is_coloured());
     if (o->about.is_default && o->about.descriptor == STDERR_FILENO)
         esi_log_frame(&own, '0' + event->level);
     o->out[begin + own.length] = '\n';
@@ -197,7 +208,8 @@ bool esi_write_journal(struct esi_log_handler *o, const struct esi_log_event *ev
     struct esi_text to;
     esi_text_init(&to, o->out, sizeof o->out);
     write_put_number(&to, "PRIORITY", event->level);
-    put_field(&to, "SYSLOG_IDENTIFIER", program_invocation_short_name, strlen(program_invocation_short_name));
+    const char *identifier = esi_log_identifier();
+    put_field(&to, "SYSLOG_IDENTIFIER", identifier, strlen(identifier));
     write_put_message(&to, event);
     put_field(&to, "ENGSET_CODE", event->code, event->code ? strlen(event->code) : 0);
     put_field(&to, "CODE_FILE", event->file, event->file ? strlen(event->file) : 0);

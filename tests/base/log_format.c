@@ -248,6 +248,34 @@ TEST(test_a_report_has_its_code_and_one_aligned_line_a_field)
                         "\"sixteen_letters!\":\"b c\"}");
 }
 
+static const char *line_in(const char *format, struct esi_log_event event)
+{
+    struct esi_text text;
+    setenv("ES_LOG", format, 1);
+    esi_log_configure();
+    esi_text_init(&text, bytes, sizeof bytes);
+    esi_log_line(&text, &event, esi_log_format_now(), false);
+    return bytes;
+}
+
+TEST(test_a_dated_line_and_each_report_have_the_date_and_the_zone)
+{
+    const struct esi_log_field fields[] = {{"at", "here", 4}, {"decision", "d", 1}};
+    struct esi_log_event event = event_with(fields, 1);
+    event.ns = UINT64_C(981173106789) * 1000000; /* 2001-02-03T04:05:06.789Z */
+    assert_string_equal(line_in("dated", event), "2001-02-03T04:05:06.789+00:00 NTC m at=here");
+    set_zone("WEST5:30");
+    assert_string_equal(line_in("text", event), "22:35:06.789 NTC m at=here");
+    event.code = "E0101";
+    assert_string_equal(line_in("dated", event),
+                        "2001-02-02T22:35:06.789-05:30 notice[E0101]: m\n  at              here");
+    event.field_count = 2;
+    assert_string_equal(line_in("text", event), "notice[E0101]: m\n"
+                                                "  at              here\n"
+                                                "  time            2001-02-02T22:35:06.789-05:30\n"
+                                                "  decision        d");
+}
+
 TEST(test_each_name_of_the_log_is_reserved_also_if_the_event_lacks_it)
 {
     static const char *const own[] = {"ts",    "level",       "code", "node", "pid", "name",

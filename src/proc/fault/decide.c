@@ -9,7 +9,7 @@
 #include "proc/fault/report_text.h"
 #include "proc/process/process.h"
 
-enum { HELD_MAX = 16 };
+enum { HELD_MAX = ESI_REPORTS_HELD_MAX };
 #define HELD_NS ESI_NS_PER_S
 
 /* Reports of processes whose supervisor is told of their end. Each waits a limited time for the supervisor's
@@ -18,9 +18,10 @@ static struct {
     pthread_mutex_t lock; /* guards the fields below; held for a few reads, never taken under another lock */
     struct held {
         struct esi_report_text *report; /* NULL: free */
-        uint64_t id, decider, until_ns;
+        uint64_t id, decider, until_ns, number;
     } slots[HELD_MAX];
     _Atomic(int) count;
+    _Atomic(uint64_t) next_number;
 } held = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static _Atomic(esi_report_waker *) the_waker;
@@ -62,7 +63,7 @@ static bool put_aside(struct esi_report_text *r, uint64_t decider)
     for (int i = 0; i < HELD_MAX && !is_held; i++) {
         if (held.slots[i].report)
             continue;
-        held.slots[i] = (struct held){r, r->id, decider, esi_clock_now_ns() + HELD_NS};
+        held.slots[i] = (struct held){r, r->id, decider, esi_clock_now_ns() + HELD_NS, held.next_number++};
         /* relaxed: the signal that tells the supervisor of the end makes the count visible to it. Other
          * threads may see it late. */
         atomic_fetch_add_explicit(&held.count, 1, memory_order_relaxed);
@@ -139,18 +140,62 @@ void esi_report_undecided(uint64_t decider)
         esi_report_text_publish(r);
 }
 
+uint64_t esi_report_next_number(void)
+{
+    return held.next_number;
+}
+
+int esi_report_list_held(uint64_t decider, struct esi_held_report out[ESI_REPORTS_HELD_MAX])
+{
+    int count = 0;
+    pthread_mutex_lock(&held.lock);
+    for (int i = 0; i < HELD_MAX; i++) {
+        const struct held *slot = &held.slots[i];
+        if (slot->report && slot->decider == decider)
+            out[count++] =
+                (struct esi_held_report){slot->id, slot->number, esi_report_text_cause(slot->report)};
+    }
+    pthread_mutex_unlock(&held.lock);
+    return count;
+}
+
+/* The lock is held. NULL: no report of that process is held. */
+static struct held *decide_find(uint64_t id)
+{
+    for (int i = 0; i < HELD_MAX; i++) {
+        if (held.slots[i].report && held.slots[i].id == id)
+            return &held.slots[i];
+    }
+    return NULL;
+}
+
+void esi_report_fold(uint64_t id)
+{
+    pthread_mutex_lock(&held.lock);
+    const struct held *slot = decide_find(id);
+    if (slot)
+        slot->report->audience = ESI_LOG_TO_UNFOLDED;
+    pthread_mutex_unlock(&held.lock);
+}
+
+void esi_report_release(uint64_t id)
+{
+    pthread_mutex_lock(&held.lock);
+    struct held *slot = decide_find(id);
+    struct esi_report_text *r = slot ? decide_take(slot) : NULL;
+    pthread_mutex_unlock(&held.lock);
+    if (r)
+        esi_report_text_publish(r);
+}
+
 bool esi_report_decide(uint64_t id, const char *decision, bool is_done)
 {
     struct esi_report_text *r = NULL;
-    bool found = false;
     if (held_count() == 0)
         return false;
     pthread_mutex_lock(&held.lock);
-    for (int i = 0; i < HELD_MAX && !found; i++) {
-        struct held *slot = &held.slots[i];
-        if (!slot->report || slot->id != id)
-            continue;
-        found = true;
+    struct held *slot = decide_find(id);
+    if (slot) {
         esi_report_text_set_decision(slot->report, decision);
         if (is_done)
             r = decide_take(slot);
@@ -158,5 +203,5 @@ bool esi_report_decide(uint64_t id, const char *decision, bool is_done)
     pthread_mutex_unlock(&held.lock);
     if (r)
         esi_report_text_publish(r);
-    return found;
+    return slot != NULL;
 }

@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+enum { ESI_REPORTS_HELD_MAX = 16 };
+
 struct esi_report_text;
 struct esi_process;
 
@@ -23,6 +25,23 @@ void esi_report_publish_decided(struct esi_report_text *report, struct esi_proce
  * earlier one. `is_done`: no other decision follows, and the report is written. False: no report of this
  * process is held; it was never made, or is already written. In the runtime. */
 bool esi_report_decide(uint64_t id, const char *decision, bool is_done);
+
+/* A report that waits for a decision: its process, its number, and esi_report_text_cause(). */
+struct esi_held_report {
+    uint64_t id, number, cause;
+};
+
+/* Reports are numbered in the order in which they begin to wait. Returns the next number. Any thread. */
+uint64_t esi_report_next_number(void);
+
+/* Lists the reports that wait for `decider`, and returns their number. In the runtime. */
+int esi_report_list_held(uint64_t decider, struct esi_held_report out[ESI_REPORTS_HELD_MAX]);
+
+/* Keeps the report of the process `id` out of folded logs (base/log.h), if it is still held. In the runtime. */
+void esi_report_fold(uint64_t id);
+
+/* Writes the report of the process `id` without a further decision, if it is still held. In the runtime. */
+void esi_report_release(uint64_t id);
 
 /* Is any report held? If not, the caller need not build the text of a decision. Any thread. */
 bool esi_report_is_held(void);

@@ -1,6 +1,6 @@
 /* proc/fault/report.h - writes a report of each crash for the reader of the log.
  *
- * A crash gives one report of at most 16 lines, written in one piece. If the supervisor of the process
+ * A crash gives one report of at most 18 lines, written in one piece. If the supervisor of the process
  * (ESI_FLAG_DECIDES) is told of the end, the report waits for its decision, at most one second, and includes
  * it. With ES_LOG=json a report is one object on one line, with the same fields. At most 20 reports a second
  * are written; then one line says how many were suppressed. ES_REPORTS=0 switches reports off. ES_REPORTS=all

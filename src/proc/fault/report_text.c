@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include "base/character.h"
+#include "base/fnv.h"
 #include "base/log_frame.h"
 #include "base/unmap.h"
 #include "proc/fault/crash_history.h"
@@ -94,6 +95,7 @@ struct esi_report_text *esi_report_text_begin(int level, const char *code, uint6
     }
     d->level = level;
     d->code = code;
+    d->audience = ESI_LOG_TO_ALL;
     d->id = id;
     d->ns = esi_log_now_ns();
     d->name.w = 0;
@@ -142,6 +144,19 @@ void esi_report_text_set_decision(struct esi_report_text *d, const char *decisio
     d->arena_used += length;
 }
 
+uint64_t esi_report_text_cause(const struct esi_report_text *d)
+{
+    static const char *const keys[] = {"assertion", "error", "at", "called by", "detail"};
+    uint64_t hash = ESI_FNV_OF_NOTHING;
+    for (int i = 0; i < d->field_count; i++) {
+        for (size_t k = 0; k < sizeof keys / sizeof *keys; k++) {
+            if (strcmp(d->fields[i].key, keys[k]) == 0)
+                hash = esi_fnv_add(hash, d->fields[i].value, d->fields[i].length);
+        }
+    }
+    return hash | 1;
+}
+
 bool esi_report_text_may_wait(const struct esi_report_text *d)
 {
     return d != &emergency;
@@ -155,14 +170,18 @@ static void report_text_put_out(esi_report_sink *sink, struct esi_report_text *d
 {
     struct esi_text out;
     esi_text_init(&out, d->out_bytes, sizeof d->out_bytes);
-    if (atomic_load_explicit(&is_json, memory_order_relaxed))
-        esi_log_json(&out, event);
-    else
-        esi_log_text(&out, event, false);
     if (sink) {
+        if (atomic_load_explicit(&is_json, memory_order_relaxed))
+            esi_log_json(&out, event);
+        else
+            esi_log_text(&out, event, false);
         sink(out.bytes, out.length);
         return;
     }
+    const enum esi_log_format format = esi_log_format_now();
+    if (!esi_log_is_for(event, format != ESI_LOG_JSON))
+        return;
+    esi_log_line(&out, event, format, false);
     esi_log_frame(&out, '0' + event->level);
     esi_log_write(&out);
 }
@@ -185,7 +204,8 @@ void esi_report_text_publish(struct esi_report_text *d)
                                   .message = d->heading.bytes,
                                   .message_length = d->heading.length,
                                   .fields = d->fields,
-                                  .field_count = d->field_count};
+                                  .field_count = d->field_count,
+                                  .audience = d->audience};
     esi_text_init(&event.who.pid, pid, sizeof pid);
     esi_print_short(&event.who.pid, esi_from_local_pid(d->id));
     esi_text_init(&event.who.name, name, sizeof name);

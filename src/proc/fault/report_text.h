@@ -29,6 +29,7 @@ struct esi_report_text {
     es_atom name; /* of a process that has crashed, as the next two; 0: none */
     char label[ESI_LOG_LABEL_BYTES], metadata[ESI_REPORT_TEXT_METADATA_BYTES];
     size_t metadata_size;
+    enum esi_log_audience audience;
     char heading_bytes[ESI_REPORT_TEXT_HEADING_BYTES];
     struct esi_text heading;
     int field_count;
@@ -66,6 +67,9 @@ void esi_report_text_say(struct esi_report_text *d, const char *key, const char 
 
 /* Adds the supervisor's decision as the last field. It replaces an earlier decision. */
 void esi_report_text_set_decision(struct esi_report_text *d, const char *decision);
+
+/* Returns a hash of the fields that say where and why the process has failed. It is never 0. */
+uint64_t esi_report_text_cause(const struct esi_report_text *d);
 
 /* May the report wait for a decision? Not if it uses the reserved memory. */
 bool esi_report_text_may_wait(const struct esi_report_text *d);

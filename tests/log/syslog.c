@@ -1,0 +1,146 @@
+/* syslog.c - ES_LOG=syslog, with a socket of the test in place of /dev/log. */
+#include <engset.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include "case.h"
+#include "log/handler.h"
+#include "log/identifier.h"
+
+enum { PATIENCE_MS = 60000 };
+
+static char directory[] = "/tmp/engset-syslog-XXXXXX";
+static struct sockaddr_un address = {.sun_family = AF_UNIX};
+static int daemon_socket = -1;
+
+static void daemon_start(void)
+{
+    daemon_socket = socket(AF_UNIX, SOCK_DGRAM, 0);
+    assert_int_equal(bind(daemon_socket, (struct sockaddr *)&address, sizeof address), 0);
+}
+
+static void daemon_stop(void)
+{
+    close(daemon_socket);
+    unlink(address.sun_path);
+}
+
+/* Returns the next datagram, or "" if there is none. */
+static const char *daemon_receive(void)
+{
+    static char datagram[ESI_LOG_OUT_BYTES];
+    assert_int_equal(es_log_flush(PATIENCE_MS), ES_OK);
+    const ssize_t length = recv(daemon_socket, datagram, sizeof datagram - 1, MSG_DONTWAIT);
+    datagram[length > 0 ? length : 0] = '\0';
+    return datagram;
+}
+
+static void expect_datagram(int priority, const char *text)
+{
+    char expected[400];
+    snprintf(expected, sizeof expected, "<%d>Feb  3 04:05:06 test_log_syslog[%d]: %s", priority, getpid(),
+             text);
+    assert_string_equal(daemon_receive(), expected);
+}
+
+static uint64_t clock_fixed(void)
+{
+    return UINT64_C(981173106) * 1000000000; /* 2001-02-03T04:05:06Z */
+}
+
+static int start(void **state)
+{
+    (void)state;
+    strcpy(strrchr(directory, '-'), "-XXXXXX");
+    assert_non_null(mkdtemp(directory));
+    snprintf(address.sun_path, sizeof address.sun_path, "%s/log", directory);
+    esi_syslog_path = address.sun_path;
+    setenv("TZ", "UTC", 1);
+    tzset();
+    setenv("ES_LOG", "syslog", 1);
+    unsetenv("ES_LOG_LEVEL");
+    esi_log_configure();
+    esi_log_set_clock(clock_fixed);
+    daemon_start();
+    return 0;
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    daemon_stop();
+    return rmdir(directory);
+}
+
+FIXTURE(start, stop)
+
+TEST(an_event_has_its_priority_and_cannot_forge_a_line)
+{
+    es_log_with(ES_LOG_WARNING, ES_LOG_FIELDS({"call", "17"}), "full\n<0>forged");
+    es_log(ES_LOG_EMERGENCY, "fire");
+    expect_datagram(28, "full\\n<0>forged call=17");
+    expect_datagram(24, "fire");
+}
+
+TEST(each_line_of_a_report_is_a_datagram_unless_it_is_folded)
+{
+    const struct esi_log_field field = {"at", "here", 4};
+    struct esi_log_event report = {.ns = clock_fixed(),
+                                   .level = ESI_LOG_ERROR,
+                                   .code = "E0101",
+                                   .message = "m",
+                                   .message_length = 1,
+                                   .fields = &field,
+                                   .field_count = 1};
+    esi_log_pass(&report);
+    report.audience = ESI_LOG_TO_UNFOLDED;
+    esi_log_pass(&report);
+    esi_log_to(ESI_LOG_TO_FOLDED, ESI_LOG_ERROR, "a count");
+    expect_datagram(27, "error[E0101]: m");
+    expect_datagram(27, "  at              here");
+    expect_datagram(27, "a count");
+}
+
+TEST(events_without_a_daemon_are_counted_when_it_is_back)
+{
+    for (int outage = 0; outage < 2; outage++) {
+        daemon_stop();
+        es_log(ES_LOG_NOTICE, "one");
+        es_log(ES_LOG_NOTICE, "two");
+        assert_int_equal(es_log_flush(PATIENCE_MS), ES_OK);
+        daemon_start();
+        es_log(ES_LOG_NOTICE, "three");
+        expect_datagram(28, "2 events before this one could not be written and are lost");
+        expect_datagram(29, "three");
+    }
+}
+
+/* If each event waited for the daemon, the flush would time out. */
+TEST(events_for_a_full_socket_are_counted_when_it_has_space)
+{
+    enum { EVENTS = 5000 };
+    char text[80];
+    int received = 0;
+    for (int i = 0; i < EVENTS; i++)
+        es_log(ES_LOG_NOTICE, "burst");
+    while (daemon_receive()[0])
+        received++;
+    assert_in_range(received, 1, EVENTS - 1);
+    es_log(ES_LOG_NOTICE, "after");
+    snprintf(text, sizeof text, "%d events before this one could not be written and are lost",
+             EVENTS - received);
+    expect_datagram(28, text);
+    expect_datagram(29, "after");
+}
+
+TEST(only_engset_run_takes_the_name_of_its_application)
+{
+    char *own_name = program_invocation_short_name;
+    char runner[] = "engset-node-guarded";
+    esi_log_note_application("ignored");
+    assert_string_equal(esi_log_identifier(), own_name);
+    program_invocation_short_name = runner;
+    esi_log_note_application("shop");
+    program_invocation_short_name = own_name;
+    es_log(ES_LOG_NOTICE, "named");
+    assert_non_null(strstr(daemon_receive(), ":06 shop["));
+}
