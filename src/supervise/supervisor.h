@@ -8,6 +8,7 @@
 #include "behaviour/gen.h"
 #include "proc/fault/decide.h"
 #include "supervise/child_list.h"
+#include "supervise/repeats.h"
 #include "supervise/restart.h"
 #include "supervise/snapshot.h"
 
@@ -32,6 +33,10 @@ struct esi_supervisor {
     esi_sup_failure *if_it_fails;
     es_term crash;
     struct esi_sup_entry entry;
+    struct esi_repeats repeats;
+    uint64_t reports_before_retry; /* esi_report_next_number() when the last retry began */
+    bool start_was_retry;
+    bool has_repeats_timer; /* it leads to esi_sup_check_repeats() */
     int64_t restart_ns;     /* when the last restart began */
     uint64_t failed_ticket; /* of the child whose restart has failed last */
     int leader_check_ms;    /* of the timer that leads to esi_sup_check_leader(); 0: none */
@@ -87,8 +92,9 @@ void esi_sup_say(struct esi_supervisor *s, const struct esi_child *child, const 
 struct esi_ended {
     es_pid pid;
     es_term reason;
-    int64_t at_ns; /* when the supervisor learned of it */
-    bool is_held;  /* its crash report waits for the decision */
+    int64_t at_ns;  /* when the supervisor learned of it */
+    bool is_held;   /* its crash report waits for the decision */
+    bool is_folded; /* repeats.h */
 };
 
 /* True: reports or warnings are on. Otherwise no esi_ended is made. */
@@ -110,6 +116,15 @@ void esi_sup_restarted(struct esi_supervisor *s, const struct esi_ended *ended, 
 /* A start failed. Reports that wait for a decision of this supervisor wait no longer. */
 void esi_sup_undecided(void);
 
+/* Counts the end of a child with a backoff, before the decision is told, and sets `ended->is_folded`. */
+void esi_sup_count_end(struct esi_supervisor *s, const struct esi_child *child, struct esi_ended *ended);
+
+/* Counts and logs the failed restart of a child with a backoff, and releases its crash report. */
+void esi_sup_say_retry_failed(struct esi_supervisor *s, const struct esi_child *child, es_term reason);
+
+/* For the cast check_repeats. */
+void esi_sup_check_repeats(struct esi_supervisor *s);
+
 /* Logs that a child is up. */
 void esi_sup_is_up(struct esi_supervisor *s, const struct esi_child *child);
 
@@ -120,8 +135,9 @@ void esi_sup_is_up(struct esi_supervisor *s, const struct esi_child *child);
 struct esi_child *esi_sup_admit(struct esi_supervisor *s, const es_child_spec *spec, es_term *fault);
 
 /* Whether a start may use the places that are reserved above the limit of processes (proc/process/table.h).
- * Every start may, except that of a new child on request. */
-enum esi_sup_urgency { ESI_START_NEW, ESI_START_URGENT };
+ * Every start may, except that of a new child on request. A RETRY is the restart of a child with a backoff. If it
+ * fails, the caller releases the crash report, which may be folded. */
+enum esi_sup_urgency { ESI_START_NEW, ESI_START_URGENT, ESI_START_RETRY };
 
 /* Starts a child. ES_OK: it is up. ES_EIGNORE: its init returned `ignore`, and it is down. On other errors
  * its state is unchanged, and the caller does with `*why` what `if_it_fails` does. If the start function ends
