@@ -35,8 +35,8 @@ enum esi_log_level {
 /* The values of ES_LOG. DATED is text whose lines and reports begin with the date and time. */
 enum esi_log_format { ESI_LOG_TEXT, ESI_LOG_JSON, ESI_LOG_DATED, ESI_LOG_SYSLOG };
 
-/* A *folded* log shows the repeated failures of a child only as counts (supervise/repeats.h). Text and syslog are
- * folded. All other readers get each failure, and no count. */
+/* A *folded* log shows the repeated failures of a child only as counts (supervise/repeats.h). Text and syslog
+ * are folded. All other readers get each failure, and no count. */
 enum esi_log_audience { ESI_LOG_TO_ALL, ESI_LOG_TO_UNFOLDED, ESI_LOG_TO_FOLDED };
 
 /* Logs a message, formatted as by printf, at `level` (enum esi_log_level). An event below the program's level

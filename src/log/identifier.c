@@ -1,7 +1,7 @@
 /* identifier.c - chooses the name under which the journal and syslog show the program.
  *
- * `engset run` executes engset-node or engset-node-guarded, whose names say nothing about the service. Any other
- * program keeps its own name, by which its operators select its events. */
+ * `engset run` executes engset-node or engset-node-guarded, whose names say nothing about the service. Any
+ * other program keeps its own name, by which its operators select its events. */
 #include "log/identifier.h"
 
 #include <errno.h>

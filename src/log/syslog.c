@@ -2,8 +2,8 @@
  *
  *     <28>Jan  4 12:41:07 shop[812]: kv <0.101.0> mailbox over its limit call=17
  *
- * The socket is not connected, so the daemon may start late, or start again. Each line of a report is a datagram
- * of its own, since daemons truncate long messages and escape line feeds. */
+ * The socket is not connected, so the daemon may start late, or start again. Each line of a report is a
+ * datagram of its own, since daemons truncate long messages and escape line feeds. */
 #include "log/handler.h"
 
 #include <errno.h>
@@ -55,8 +55,8 @@ static size_t syslog_format_header(char header[static HEADER_BYTES], const struc
 }
 
 /* The kernel may queue as few as ten datagrams, which one report exceeds. So the handler's thread gives the
- * daemon some time, unless that has already failed. A worker thread, which writes if the handler has no thread,
- * never waits. */
+ * daemon some time, unless that has already failed. A worker thread, which writes if the handler has no
+ * thread, never waits. */
 static bool syslog_send(struct esi_log_handler *handler, struct iovec parts[2])
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};

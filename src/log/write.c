@@ -53,19 +53,8 @@ static bool has_become_journal(struct esi_log_handler *o)
     o->about.descriptor = descriptor;
     o->about.owns_descriptor = true;
     o->about.write = esi_write_journal;
+    o->about.kind = ESI_HANDLER_JOURNAL;
     return true;
-}
-
-static enum esi_log_format write_format_of(const struct esi_log_handler *o)
-{
-    if (o->about.is_default)
-        return esi_log_format_now();
-    return o->about.format == ES_LOG_JSON ? ESI_LOG_JSON : ESI_LOG_TEXT;
-}
-
-bool esi_write_is_folded(const struct esi_log_handler *o)
-{
-    return o->about.write != esi_write_journal && write_format_of(o) != ESI_LOG_JSON;
 }
 
 bool esi_write_lines(struct esi_log_handler *o, const struct esi_log_event *event)
@@ -73,7 +62,7 @@ bool esi_write_lines(struct esi_log_handler *o, const struct esi_log_event *even
     struct esi_text line;
     if (has_become_journal(o))
         return o->about.write(o, event);
-    const enum esi_log_format format = write_format_of(o);
+    const enum esi_log_format format = esi_handler_format(o);
     if (format == ESI_LOG_SYSLOG)
         return esi_write_syslog(o, event);
     esi_handler_follow(o);

@@ -1,4 +1,5 @@
-/* platform/priority.h - sets how the kernel schedules a thread: its policy, and the length of its time slices.
+/* platform/priority.h - sets how the kernel schedules a thread: its policy, and the length of its time
+ * slices.
  *
  * From Linux 6.12 on, a thread that wakes up preempts one with longer slices. That changes no thread's share of the
  * processor. Older kernels ignore the request, and no code depends on it. */
@@ -18,12 +19,13 @@ enum esi_slices {
  * that it starts inherit them. Any thread. */
 void esi_thread_set_slices(pid_t tid, enum esi_slices slices);
 
-/* A new thread inherits the policy and the priority of its creator, which may be a process that has changed them
- * for itself. So the runtime's threads take them from a *model*, a thread that never runs the program's code. The
- * model also follows `chrt -a` and `renice`. 0: there is none. Any thread. */
+/* A new thread inherits the policy and the priority of its creator, which may be a process that has changed
+ * them for itself. So the runtime's threads take them from a *model*, a thread that never runs the program's
+ * code. The model also follows `chrt -a` and `renice`. 0: there is none. Any thread. */
 void esi_thread_set_model(pid_t tid);
 
-/* Gives the calling thread the policy, the priority and the nice value of the model, as far as the kernel allows. */
+/* Gives the calling thread the policy, the priority and the nice value of the model, as far as the kernel
+ * allows. */
 void esi_thread_follow_model(void);
 
 /* Is the policy of the thread `tid` SCHED_FIFO or SCHED_RR? */

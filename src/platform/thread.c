@@ -204,7 +204,8 @@ es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *
 /* The runtime needs far less. The rest is for a malloc() or a signal handler of the program. */
 enum { SMALL_STACK_BYTES = 512 << 10 };
 
-/* glibc takes the thread-local variables of the modules that were loaded at the start from each thread's stack. */
+/* glibc takes the thread-local variables of the modules that were loaded at the start from each thread's
+ * stack. */
 static size_t static_tls_bytes;
 
 static int thread_add_tls(struct dl_phdr_info *module, size_t size, void *unused)

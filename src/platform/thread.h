@@ -30,14 +30,14 @@ void esi_thread_spare_faults(sigset_t *mask);
 ES_CHECKED es_err esi_thread_open(void (*run)(void *argument), void *argument, const char *name,
                                   const sigset_t *unblocked, struct esi_thread *out);
 
-/* The same with a small stack, which matters under mlockall(). Only for a thread that runs none of the program's
- * code. */
+/* The same with a small stack, which matters under mlockall(). Only for a thread that runs none of the
+ * program's code. */
 ES_CHECKED es_err esi_thread_open_small(void (*run)(void *argument), void *argument, const char *name,
                                         const sigset_t *unblocked, struct esi_thread *out);
 
 /* As esi_thread_open(), for a thread whose pthread_t differs from those of the last 16,000 such threads. A
- * lock of stdio knows its owner by that address, and glibc gives the address of a joined thread to the next new
- * one. */
+ * lock of stdio knows its owner by that address, and glibc gives the address of a joined thread to the next
+ * new one. */
 ES_CHECKED es_err esi_thread_open_distinct(void (*run)(void *argument), void *argument, const char *name,
                                            const sigset_t *unblocked, struct esi_thread *out);
 

@@ -1,10 +1,10 @@
-/* supervise/repeats.h - counts the failures of a child that keeps failing for the same reason, so that a folded
- * log (base/log.h) need not show each of them.
+/* supervise/repeats.h - counts the failures of a child that keeps failing for the same reason, so that a
+ * folded log (base/log.h) need not show each of them.
  *
  * A *series* consists of the consecutive failures of one child with equal exit reasons and causes. Its first
- * failures are logged in full. The others are *folded*: a line gives their number every five minutes, and when
- * the series ends. It ends when the child fails differently, has run for a minute, or has been down for five
- * minutes without failing, and when the supervisor exits.
+ * failures are logged in full. The others are *folded*: a line gives their number every five minutes, and
+ * when the series ends. It ends when the child fails differently, has run for a minute, or has been down for
+ * five minutes without failing, and when the supervisor exits.
  *
  * All functions run on behalf of the supervisor. Those that may log run in the runtime. */
 #ifndef SUPERVISE_REPEATS_H
@@ -38,8 +38,8 @@ bool esi_repeats_add(struct esi_repeats *repeats, const struct esi_failure *fail
 /* Notes that `child` has been started. */
 void esi_repeats_note_start(struct esi_repeats *repeats, const struct esi_child *child, int64_t now_ns);
 
-/* Logs the counts that are due, and ends the series that are over. Call it before each esi_repeats_add(). True: a
- * series is being folded, so call it again in ESI_REPEATS_CHECK_MS. */
+/* Logs the counts that are due, and ends the series that are over. Call it before each esi_repeats_add().
+ * True: a series is being folded, so call it again in ESI_REPEATS_CHECK_MS. */
 bool esi_repeats_check(struct esi_repeats *repeats, const struct esi_child_list *children, int64_t now_ns);
 
 #endif

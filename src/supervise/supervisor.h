@@ -135,8 +135,8 @@ void esi_sup_is_up(struct esi_supervisor *s, const struct esi_child *child);
 struct esi_child *esi_sup_admit(struct esi_supervisor *s, const es_child_spec *spec, es_term *fault);
 
 /* Whether a start may use the places that are reserved above the limit of processes (proc/process/table.h).
- * Every start may, except that of a new child on request. A RETRY is the restart of a child with a backoff. If it
- * fails, the caller releases the crash report, which may be folded. */
+ * Every start may, except that of a new child on request. A RETRY is the restart of a child with a backoff.
+ * If it fails, the caller releases the crash report, which may be folded. */
 enum esi_sup_urgency { ESI_START_NEW, ESI_START_URGENT, ESI_START_RETRY };
 
 /* Starts a child. ES_OK: it is up. ES_EIGNORE: its init returned `ignore`, and it is down. On other errors

@@ -1,5 +1,5 @@
-/* policy.c - the scheduling policy that a process gives its thread reaches no other process. SCHED_BATCH stands for
- * a real-time policy where it can, since it needs no privilege. */
+/* policy.c - the scheduling policy that a process gives its thread reaches no other process. SCHED_BATCH
+ * stands for a real-time policy where it can, since it needs no privilege. */
 #include <sched.h>
 #include <sys/mman.h>
 #include <sys/resource.h>

@@ -144,3 +144,14 @@ TEST(only_engset_run_takes_the_name_of_its_application)
     es_log(ES_LOG_NOTICE, "named");
     assert_non_null(strstr(daemon_receive(), ":06 shop["));
 }
+
+/* It is the last test, since the default handler cannot be added again. */
+TEST(the_journal_is_not_folded)
+{
+    assert_int_equal(es_log_remove_handler("default"), ES_OK);
+    assert_int_equal(es_log_add_journal("journal", ES_LOG_NOTICE, address.sun_path), ES_OK);
+    esi_log_to(ESI_LOG_TO_FOLDED, ESI_LOG_ERROR, "a count");
+    esi_log_to(ESI_LOG_TO_UNFOLDED, ESI_LOG_ERROR, "a failure");
+    assert_non_null(strstr(daemon_receive(), "MESSAGE=a failure\n"));
+    assert_int_equal(es_log_remove_handler("journal"), ES_OK);
+}

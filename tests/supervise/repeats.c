@@ -1,10 +1,12 @@
-/* repeats.c - a text log only counts the repeated failures of a child with a backoff, and hides nothing else. */
+/* repeats.c - a text log only counts the repeated failures of a child with a backoff, and hides nothing
+ * else. */
 #include <engset.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include "bounds.h"
 #include "expect.h"
 #include "proc/fault/report.h"
+#include "proc/node/counters.h"
 #include "substring.h"
 
 enum { RETRY_MS = 2000, MINUTE_MS = 60000, FULL = 5 };
@@ -173,6 +175,7 @@ SIMULATED_STORY(json_and_handlers_get_each_failure_and_no_count, "")
     const es_pid supervisor = supervisor_open(&root);
     json_log = memfd_create("json", 0);
     handled_reports = handled_counts = 0;
+    const int64_t errors_before = (int64_t)esi_counters.log_errors;
     EXPECT_INT(es_log_add_descriptor("json", ES_LOG_NOTICE, ES_LOG_JSON, json_log), ES_OK);
     EXPECT_INT(es_log_add_handler("own", ES_LOG_NOTICE, handler_count, NULL), ES_OK);
     sensor_break(0, ABSENT);
@@ -185,6 +188,7 @@ SIMULATED_STORY(json_and_handlers_get_each_failure_and_no_count, "")
                0);
     EXPECT_INT(handled_reports, 40);
     EXPECT_INT(handled_counts, 0);
+    EXPECT_INT((int64_t)esi_counters.log_errors - errors_before, 40);
     /* The two children fail at the same moments. */
     EXPECT_INT(text_times("error[E0101]"), 2 * FULL);
     EXPECT_INT(text_times("child b could not be restarted"), FULL);

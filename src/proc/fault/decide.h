@@ -37,7 +37,8 @@ uint64_t esi_report_next_number(void);
 /* Lists the reports that wait for `decider`, and returns their number. In the runtime. */
 int esi_report_list_held(uint64_t decider, struct esi_held_report out[ESI_REPORTS_HELD_MAX]);
 
-/* Keeps the report of the process `id` out of folded logs (base/log.h), if it is still held. In the runtime. */
+/* Keeps the report of the process `id` out of folded logs (base/log.h), if it is still held. In the
+ * runtime. */
 void esi_report_fold(uint64_t id);
 
 /* Writes the report of the process `id` without a further decision, if it is still held. In the runtime. */
