@@ -17,6 +17,9 @@ static const char sql_create[] =
 static const char sql_create_starts[] = "CREATE TABLE engset_migration_starts (number BIGINT PRIMARY KEY, "
                                         "format INTEGER NOT NULL, checksum BIGINT NOT NULL)";
 
+/* As ESI_PQ_ON_PRIMARY of stores/postgres_session.h. For SQLite it is only a comment. */
+#define ON_PRIMARY "/*NO LOAD BALANCE*/ "
+
 struct migration {
     int64_t number, checksum;
     char *sql;
@@ -82,17 +85,24 @@ static bool session_finds(struct session *s, const char *sql)
     return has_row;
 }
 
+static void session_begin(struct session *s, const struct esi_sql_driver *driver)
+{
+    session_script(s, driver->begin_migration);
+    if (driver->lift_timeouts)
+        session_script(s, driver->lift_timeouts);
+}
+
 /* Begins a transaction that has the lock. A statement that waits for it would hold a snapshot, for which CREATE INDEX
  * CONCURRENTLY waits in turn. */
 static void session_lock(struct session *s, const struct esi_sql_driver *driver)
 {
-    session_script(s, driver->begin_migration);
+    session_begin(s, driver);
     while (driver->find_rival && session_finds(s, driver->find_rival)) {
         session_script(s, "ROLLBACK");
         es_sleep(LOCK_POLL_MS);
         if (es_now_ns() >= s->deadline_ns)
             s->error = es_fail(ES_ETIMEOUT, "another node has not finished its migrations in time");
-        session_script(s, driver->begin_migration);
+        session_begin(s, driver);
     }
 }
 
@@ -104,9 +114,9 @@ static void session_read_tables(struct session *s, const struct esi_sql_driver *
     es_drop(s->starts);
     s->applied = s->starts = es_none();
     if (session_finds(s, driver->find_table))
-        s->applied = session_query(s, "SELECT * FROM engset_migrations ORDER BY 1", ES_NIL);
+        s->applied = session_query(s, ON_PRIMARY "SELECT * FROM engset_migrations ORDER BY 1", ES_NIL);
     if (session_finds(s, driver->find_starts))
-        s->starts = session_query(s, "SELECT * FROM engset_migration_starts ORDER BY 1", ES_NIL);
+        s->starts = session_query(s, ON_PRIMARY "SELECT * FROM engset_migration_starts ORDER BY 1", ES_NIL);
     for (es_term row, rest = s->applied; es_get_cons(rest, &row, &rest);) {
         if (!es_match(row, ES_MAP("format", FORMAT)))
             s->error = es_fail(
@@ -252,7 +262,8 @@ static struct session lock_open(const struct session *model, const struct esi_sq
     lock.options.file_id = 0;
     lock = session_open(&lock);
     session_lock(&lock, driver);
-    session_script(&lock, "SELECT 1"); /* it replaces the last query, and so releases its snapshot */
+    /* It replaces the last query, and so releases its snapshot. */
+    session_script(&lock, ON_PRIMARY "SELECT 1");
     return lock;
 }
 

@@ -53,7 +53,7 @@ class Relay:
         response = b''
         while data := (source := select.select([client, server], [], [])[0][0]).recv(1 << 20):
             if source is client:
-                if b'NO LOAD BALANCE' in data:
+                if b'transaction_read_only' in data:
                     self.role_queries += 1
                     time.sleep(self.queue_s)
                 server.sendall(data)

@@ -1,12 +1,14 @@
-"""test_cache.py DRIVER - what PostgreSQL prepares by default and with .prepares_statements, and what a schema change then does.
+"""test_cache.py DRIVER UNTAPPED - what PostgreSQL prepares by default and with .prepares_statements, and what a schema change then does.
 
 The differential test runs 20 seeds, and 1,000 with ES_ROUNDS_DIVISOR=1. ES_TEST_SEED runs one."""
 import itertools
 import os
 import random
 import re
+import sys
 import time
 import unittest
+import unittest.mock
 
 import test_sql
 from test_sql import ITEMS, LIMIT_MS, PATIENT, RAISE, SHORT_MS, binary
@@ -14,6 +16,7 @@ import postgres
 import runner
 from waiting import soon
 
+UNTAPPED = sys.argv.pop(1)
 SEEDS = range(1000 if os.environ.get('ES_ROUNDS_DIVISOR') == '1' else 20)
 if 'ES_TEST_SEED' in os.environ:
     SEEDS = [int(os.environ['ES_TEST_SEED'])]
@@ -275,6 +278,54 @@ class Prepared(Case):
         node.rows('ROLLBACK')
         self.assertEqual(node.rows(sql, binary('a')), [{'m': 'a'}])
 
+    def test_so_it_is_if_it_has_waited_for_the_lock_of_that_migration(self):
+        migrator = self.start([])
+        self.script("CREATE TYPE mood AS ENUM ('a'); CREATE TABLE t (m mood)")
+        for sql, begins in itertools.product(['SELECT 1 FROM t WHERE m = $1', 'INSERT INTO t VALUES ($1)', 'UPDATE t SET m = $1'], [False, True]):
+            node = self.start([])
+            self.warm(node, sql, binary('a'))
+            for step in ('BEGIN', 'ALTER TYPE mood RENAME TO former', "CREATE TYPE mood AS ENUM ('a')",
+                         'ALTER TABLE t ALTER m TYPE mood USING m::text::mood', 'DROP TYPE former'):
+                migrator.rows(step)
+            if begins:
+                node.rows('BEGIN')
+            node.post(sql, binary('a'))
+            self.server.await_answer("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'relation'", '1')
+            migrator.rows('COMMIT')
+            answer = node.receive('a')
+            self.assertIn(answer.error, ['ES_OK', 'ES_EBUSY'] if begins else ['ES_OK'], answer.term)
+            node.close()
+
+    def test_a_transaction_that_chooses_a_schema_uses_no_statement_of_another(self):
+        node, sql = self.start([]), 'SELECT status FROM orders WHERE id = $1'
+        for tenant in 'ab':
+            self.script(f"CREATE ROLE {tenant}; CREATE SCHEMA AUTHORIZATION {tenant}; SET ROLE {tenant}; CREATE TYPE status AS ENUM ('{tenant}');"
+                        f"CREATE TABLE orders AS SELECT 1 AS id, '{tenant}'::status AS status")
+            self.addCleanup(self.script, f'DROP OWNED BY {tenant}; DROP ROLE {tenant}')
+        for choice, *parameters in (['SET LOCAL search_path = {}'], ["set local schema '{}'"], ['/* tenant */ SET LOCAL ROLE {}'],
+                                    ['SET LOCAL SESSION AUTHORIZATION {}'], ["SELECT set_config('search_path', '{}', true)"],
+                                    ['SELECT SET_CONFIG($2, $1, true)', '<<"{}">>', '<<"role">>']):
+            for tenant in 'ab' * len(OFTEN):
+                node.rows('BEGIN')
+                node.rows(choice.format(tenant), *(each.format(tenant) for each in parameters))
+                node.rows('SELECT 1')
+                self.assertEqual(node.rows(sql, 1), [{'status': tenant}])
+                node.rows('COMMIT')
+
+    def test_neither_such_a_transaction_nor_another_setting_ends_the_preparing(self):
+        node = self.start()
+
+        def is_prepared():
+            for step in ['BEGIN'], ['SET LOCAL ROLE shop'], ['COMMIT'], ['BEGIN'], ['SET LOCAL app.tenant = 1'], ["SELECT 'role'"]:
+                node.rows(*step)
+            node.rows('SELECT set_config($1, $2, true), $3::text, $4::bytea', binary('app.tenant'), 1, 'null', '{blob,<<"role">>}')
+            for _ in OFTEN:
+                node.rows(LOOK_UP, 1)
+            statements = self.prepared(node)
+            node.rows('COMMIT')
+            return LOOK_UP in statements
+        soon(is_prepared)
+
     def test_an_upgrade_that_adds_a_column_under_load_fails_no_query_on_any_node(self):
         nodes = [self.start(size=3) for _ in range(2)]
         star = 'SELECT * FROM items WHERE id = 1'
@@ -362,6 +413,18 @@ class Prepared(Case):
         for _ in OFTEN:
             node.fails('ES_EINVAL', 'SELECT * FROM v')
         self.assertEqual(self.server.ask('SELECT last_value FROM s'), str(len(OFTEN)))
+
+    def test_nor_is_one_whose_error_looks_like_that_of_a_stale_statement(self):
+        """Without the tap only a row shows that it has run."""
+        sql = "SELECT nextval('s'), CASE WHEN n = $1 THEN array_in('{1}', n::oid, -1) IS NULL END FROM generate_series(1, 2) n"
+        self.script('CREATE SEQUENCE s')
+        for driver, failing_row in (test_sql.DRIVER, 1), (test_sql.DRIVER, 2), (UNTAPPED, 2):
+            self.script('ALTER SEQUENCE s RESTART')
+            with unittest.mock.patch.object(test_sql, 'DRIVER', driver):
+                node = self.start([])
+            for _ in OFTEN:
+                self.assertIn('cache lookup failed for type', node.fails('ES_EINVAL', sql, failing_row))
+            self.assertEqual(self.server.ask('SELECT last_value FROM s'), str(failing_row * len(OFTEN)))
 
     def test_a_wrong_statement_keeps_its_error_in_a_transaction(self):
         node = self.start([])

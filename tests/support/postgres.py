@@ -23,6 +23,7 @@ LIMIT_S = 120
 # Debian keeps the server's programs out of PATH, in a folder for each version.
 INITDB = shutil.which('initdb') or max(glob.glob('/usr/lib/postgresql/*/bin/initdb'), default=None)
 PGBOUNCER = shutil.which('pgbouncer') or shutil.which('/usr/sbin/pgbouncer')
+PGPOOL = shutil.which('pgpool') or shutil.which('/usr/sbin/pgpool')
 
 
 class Server:
@@ -179,3 +180,29 @@ class Pooler(Server):
     def stop(self, how=signal.SIGKILL):
         """At other signals it may wait for its clients."""
         super().stop(how)
+
+
+class Pgpool(Server):
+    """Pgpool-II before `servers`, one of which is the primary. It sends all the reads that it may to `reader`."""
+
+    def __init__(self, servers, reader):
+        super().__init__(password=reader.password)
+        self.servers, self.reader = servers, reader
+
+    def create(self):
+        settings = {'backend_clustering_mode': 'streaming_replication', 'listen_addresses': '127.0.0.1', 'port': self.port,
+                    'num_init_children': 8, 'pcp_listen_addresses': '', 'pool_passwd': '', 'pid_file_name': self.folder / 'pid',
+                    'sr_check_user': 'shop', 'sr_check_password': self.password, 'connect_timeout': 1000 * LIMIT_S,
+                    'failover_on_backend_error': 'off'}
+        # Version 4.4 has renamed socket_dir, and 4.7 logdir.
+        settings |= dict.fromkeys(['socket_dir', 'unix_socket_directories', 'pcp_socket_dir', 'logdir', 'work_dir'], self.folder)
+        for number, server in enumerate(self.servers):
+            settings |= {f'backend_hostname{number}': '127.0.0.1', f'backend_port{number}': server.port,
+                         f'backend_weight{number}': int(server is self.reader)}
+        files = {'pgpool.conf': ''.join(f"{key} = '{value}'\n" for key, value in settings.items()), 'pcp.conf': ''}
+        for name, text in files.items():
+            (self.folder / name).write_text(text)
+            (self.folder / name).chmod(0o644)
+
+    def command(self):
+        return PGPOOL, '-n', '-f', self.folder / 'pgpool.conf', '-F', self.folder / 'pcp.conf'
