@@ -82,15 +82,22 @@ static bool address_from_pod_name(const char *host, es_address *out)
     return address_from_label(host, '.', out) || address_from_label(host, ':', out);
 }
 
-/* Returns the number of addresses, or an error of es_resolve(). */
+/* Returns the number of addresses, or an error of es_resolve(). The name of a pod stands for its address if
+ * the lookup fails. That gets only half of the time, so that a silent name server leaves the caller some. */
 static int64_t addresses_look_up(const char *host, es_address out[ESI_ADDRESSES_MAX], int64_t deadline_ns)
 {
     if (esi_address_from_digits(host, out))
         return 1;
-    const int64_t count = es_resolve(host, NULL, out, ESI_ADDRESSES_MAX, deadline_ns);
-    if (count == ES_ENOTFOUND && address_from_pod_name(host, out))
-        return 1;
-    return count;
+    es_address of_pod;
+    if (!address_from_pod_name(host, &of_pod))
+        return es_resolve(host, NULL, out, ESI_ADDRESSES_MAX, deadline_ns);
+    const int64_t now_ns = es_now_ns();
+    const int64_t half_ns = deadline_ns > now_ns ? now_ns + (deadline_ns - now_ns) / 2 : deadline_ns;
+    const int64_t count = es_resolve(host, NULL, out, ESI_ADDRESSES_MAX, half_ns);
+    if (count > 0)
+        return count;
+    out[0] = of_pod;
+    return 1;
 }
 
 es_err esi_addresses_of_host(const char *host, struct esi_addresses *out, int64_t deadline_ns)

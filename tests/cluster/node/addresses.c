@@ -65,6 +65,37 @@ SHORT_STORY(a_node_calls_each_address_of_a_name)
     }
 }
 
+static es_err lookup_error; /* ES_OK: the name server works */
+
+int64_t __real_es_resolve(const char *name, const char *service, es_address *out, int64_t max,
+                          int64_t deadline_ns);
+int64_t __wrap_es_resolve(const char *name, const char *service, es_address *out, int64_t max,
+                          int64_t deadline_ns);
+int64_t __wrap_es_resolve(const char *name, const char *service, es_address *out, int64_t max,
+                          int64_t deadline_ns)
+{
+    while (lookup_error == ES_ETIMEOUT && es_now_ns() < deadline_ns)
+        es_sleep(1);
+    return lookup_error == ES_OK ? __real_es_resolve(name, service, out, max, deadline_ns) : lookup_error;
+}
+
+SHORT_STORY(the_name_of_a_pod_stands_for_its_address_in_time_if_the_name_server_fails)
+{
+    static const es_err errors[] = {ES_EOS, ES_ETIMEOUT};
+    const es_address expected = address_of("127.0.0.3", 0);
+    struct esi_addresses found;
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        const int64_t deadline_ns = in_ms(100);
+        lookup_error = errors[i];
+        EXPECT(esi_addresses_of_host("127-0-0-3.default.pod.cluster.local", &found, deadline_ns) == ES_OK);
+        EXPECT(found.count == 1);
+        EXPECT(esi_addresses_have(&found, &expected));
+        EXPECT(es_now_ns() < deadline_ns);
+        EXPECT(esi_addresses_of_host("localhost", &found, deadline_ns) == errors[i]);
+    }
+    lookup_error = ES_OK;
+}
+
 SHORT_STORY(a_node_calls_the_address_in_the_name_of_a_pod_that_has_no_record)
 {
     static const char *const hosts[] = {"127.0.0.3", "[::1]"};
