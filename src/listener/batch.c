@@ -1,6 +1,7 @@
 /* batch.c - decides whether a connection's output waits for that of later messages: batch.h. */
 #include "listener/batch.h"
 
+#include <sys/param.h>
 #include "behaviour/gen.h"
 #include "proc/mailbox/block.h"
 #include "proc/mailbox/deliver.h"
@@ -17,18 +18,23 @@ enum { RESTING_BYTES_MAX = 1 << 10 };
 /* When a hold ends, the messages that are in the mailbox already still share its write. Otherwise they would begin the next
  * hold immediately. With many subscribers that one would expire while the others are written, and so on for each message. But
  * a long mailbox must not break the bound of the delay. */
-enum { LATE_MESSAGES_MAX = 128 };
+enum { LATE_MESSAGES_MAX = 127 };
 
-/* The signal becomes a notification. */
+/* The signal becomes a notification only if nothing else would make the connection check its output. That is
+ * then the next message, so no es_receive in a callback finds it. */
 static void batch_arrive(struct esi_process *self, struct esi_message *signal)
 {
     struct esi_connection *c = esi_notifier_context_of(self);
     if (c) {
         c->awaits_idle = false;
-        c->late_messages = 0;
+        c->late_messages = MIN(self->mailbox.count, LATE_MESSAGES_MAX);
+    }
+    if (!c || !c->needs_wakeup || self->mailbox.count > 0) {
+        esi_message_free(signal);
+        return;
     }
     signal->kind = NULL;
-    esi_deliver(self, signal);
+    esi_deliver_first(self, signal);
 }
 
 /* False: there is no memory. */
@@ -51,11 +57,13 @@ static bool batch_await_idle(struct esi_connection *c, bool may_rest)
     return has_memory;
 }
 
-/* The mailbox is empty only if an es_receive in a callback has taken the notification. */
+/* An es_receive in a callback may have taken the late messages. */
 static bool batch_takes_late_message(struct esi_connection *c)
 {
-    c->late_messages++;
-    return c->late_messages < LATE_MESSAGES_MAX && !esi_gen_is_idle();
+    if (c->late_messages == 0)
+        return false;
+    c->late_messages--;
+    return !esi_gen_is_idle();
 }
 
 bool esi_batch_hold(struct esi_connection *c, bool is_after_call)
@@ -63,6 +71,7 @@ bool esi_batch_hold(struct esi_connection *c, bool is_after_call)
     const size_t queued = esi_connection_queued(c);
     if (queued == 0 || queued >= HELD_BYTES_MAX || c->failure.w)
         return false;
+    c->needs_wakeup = true;
     if (c->is_holding)
         return c->awaits_idle || batch_takes_late_message(c);
     if (!esi_connection_send_at_exit(c))

@@ -2,27 +2,28 @@
 #include "client.h"
 #include "real_node.h"
 
-ES_ATOMS(stop, crash, die, spin, steal, flush);
+ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush);
 
 enum { MS = 1000000, HOLD_NS = 20 * MS, BURST = 16 };
 
 /* ---- the writes of a simulated server. Clients write nothing here ---- */
 
-static int write_count;
+static _Atomic int handled_count;
+static int write_count, handled_at_first_write;
 static int64_t write_ns;
 
 ssize_t __real_esi_sim_send(int fd, const void *data, size_t size, int flags);
 ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags);
 ssize_t __wrap_esi_sim_send(int fd, const void *data, size_t size, int flags)
 {
+    if (write_count == 0)
+        handled_at_first_write = handled_count;
     write_count++;
     write_ns = es_now_ns();
     return __real_esi_sim_send(fd, data, size, flags);
 }
 
 /* ---- a subscriber: it writes each binary, and obeys atoms ---- */
-
-static _Atomic int handled_count;
 
 static es_answer subscriber_info(session *self, es_term message)
 {
@@ -36,8 +37,16 @@ static es_answer subscriber_info(session *self, es_term message)
         es_send_exit(es_self(), es_am_kill);
     if (es_is(message, spin))
         es_send(es_self(), spin);
-    if (es_is(message, steal))
-        EXPECT(got(ES_ANY));
+    if (es_is(message, listens)) {
+        es_receive {
+            es_case(ES_ANY)
+                es_connection_write("stray");
+            es_after(2 * HOLD_NS / MS) {
+            }
+        }
+    }
+    if (es_is(message, dawdle))
+        es_sleep(2 * HOLD_NS / MS);
     if (es_is(message, flush)) {
         EXPECT_INT(es_connection_flush(), 0);
         es_sleep(ES_INFINITY);
@@ -236,11 +245,40 @@ STORY(a_callback_that_waits_can_flush_held_output_first, "")
     EXPECT_INT(rest_of(client.fd), 0);
 }
 
-SIMULATED_STORY(output_is_sent_although_a_callback_receives_the_notification, "")
+SIMULATED_STORY(a_callback_receives_nothing_if_a_hold_ends_while_it_runs_or_before, "")
 {
     const struct client client = client_of(&batching);
-    send_together(client.server, "x", steal);
+    send_together(client.server, "x", listens);
     EXPECT_READ(client.fd, "x");
+    send_together(client.server, "y", dawdle);
+    es_send(client.server, listens);
+    EXPECT_READ(client.fd, "y");
+    EXPECT_INT(es_try_ask(client.server, "z", patience_ms(), 0), ES_OK);
+    EXPECT_READ(client.fd, "<z>");
+}
+
+/* The hold ends while `waiting` messages are in the mailbox. Returns how many of them share its write. */
+static int late_messages_of(struct client client, int waiting)
+{
+    EXPECT_INT(es_suspend(client.server), ES_OK);
+    es_send(client.server, "x");
+    es_send(client.server, dawdle);
+    for (int i = 0; i < waiting; i++)
+        es_send(client.server, ping);
+    write_count = 0;
+    handled_count = 0;
+    EXPECT_INT(es_resume(client.server), ES_OK);
+    EXPECT_READ(client.fd, "x");
+    packets_of(client.server);
+    return handled_at_first_write - 2;
+}
+
+SIMULATED_STORY(at_most_127_waiting_messages_delay_the_write_at_the_end_of_each_hold, "")
+{
+    const struct client client = client_of(&batching);
+    EXPECT_INT(late_messages_of(client, 200), 127);
+    EXPECT_INT(late_messages_of(client, 100), 100);
+    EXPECT_INT(late_messages_of(client, 256), 127);
 }
 
 STORY(the_reply_to_a_packet_follows_held_output, "")
