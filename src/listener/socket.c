@@ -131,6 +131,23 @@ static bool settings_have_address(const struct settings *s)
     return s->address || s->port >= 0;
 }
 
+/* If `text` is invalid, might its author have meant a host name? */
+static bool address_may_have_name(const char *text)
+{
+    char with_digits[TEXT_BYTES];
+    es_address unused;
+    if (isalpha((unsigned char)*text))
+        return strncmp(text, "unix:", strlen("unix:")) != 0;
+    if (*text == ':' || strncmp(text, "*:", strlen("*:")) == 0)
+        return false;
+    const bool has_brackets = *text == '[';
+    const char *end = strchr(text, has_brackets ? ']' : ':');
+    if (!end)
+        return false;
+    snprintf(with_digits, sizeof with_digits, "[::]%s", has_brackets ? end + 1 : end);
+    return es_address_parse(with_digits, &unused) == ES_OK;
+}
+
 /* An operator cannot follow the advice of es_address_parse() on names. */
 static es_err address_read(const char *text, es_address *out)
 {
@@ -140,10 +157,9 @@ static es_err address_read(const char *text, es_address *out)
         snprintf(digits, sizeof digits, "127.0.0.1:%s", text + strlen(local));
         return es_address_parse(digits, out);
     }
+    const bool may_have_name = address_may_have_name(text);
     const es_err error = es_address_parse(text, out);
-    if (error == ES_OK || strncmp(text, "unix:", strlen("unix:")) == 0)
-        return error;
-    if (!isalpha((unsigned char)*text) && !strstr(es_last_detail(), "es_resolve()"))
+    if (error == ES_OK || !may_have_name)
         return error;
     return es_fail(error,
                    "'%.60s' is not an address: write a port, or digits as in 127.0.0.1:8080. 0.0.0.0:8080 "

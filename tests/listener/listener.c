@@ -180,6 +180,12 @@ STORY(the_setting_may_name_localhost_and_another_name_gets_advice_for_an_operato
     EXPECT_IN(printed(shop_start(ES_T("localhost.invalid:80"))), "write a port, or digits");
     EXPECT_IN(printed(shop_start(ES_T("1host.invalid:80"))), "write a port, or digits");
     EXPECT(!strstr(printed(shop_start(ES_T("unix:"))), "write a port"));
+    EXPECT_IN(printed(shop_start(ES_T("[host]:80"))), "write a port, or digits");
+    EXPECT_IN(printed(shop_start(ES_T("*:80"))), "no host");
+    EXPECT_IN(printed(shop_start(ES_T(":80"))), "no host");
+    EXPECT_IN(printed(shop_start(ES_T("127.0.0.1"))), "no port");
+    EXPECT_IN(printed(shop_start(ES_T("[::1]80"))), "no port");
+    EXPECT_IN(printed(shop_start(ES_T("127.0.0.1:65536"))), "the port is no number");
 
     EXPECT_EQUAL(shop_start(ES_T("LocalHost:0")), es_nil());
     EXPECT_INT(es_listener_address(door, &at), ES_OK);
