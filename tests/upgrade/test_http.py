@@ -202,6 +202,14 @@ class Requests(Case):
             self.do('promote')
             self.do('upgrade', 3, '--again')
 
+    def test_a_plan_does_not_name_the_memory_that_the_library_keeps_after_a_timeout(self):
+        self.version(1)
+        self.version(2)
+        self.serve('--set', 'app.request_ms=50')
+        self.soon(lambda: self.get('/slow', self.connect()) and 'the probe runs' in self.log())
+        (self.home / 'go').touch()
+        self.assertNotRegex(self.do('upgrade', 2, '--verbose'), 'esi_|persistent')
+
     def test_the_timeout_for_requests_also_applies_after_a_canary(self):
         self.version(1)
         self.version(2, 'WITHOUT_STATS')
