@@ -147,6 +147,10 @@ class Setup(Case):
             return ES_OK;
         }''' + till(code='return es_reply(es_table_size(cache));')
 
+    def hooks(self):
+        entries = self.soon(lambda: [entry for entry in json.loads(self.do('status', '--json'))['status'] if entry['kind'] in ('version', 'retired')])
+        return {entry['version']: entry['may_have_hooks'] for entry in entries}
+
     def test_the_current_setup_may_run_again_after_a_rejection_and_the_purge_warns(self):
         for repeats in 'true', 'false':
             self.doCleanups()
@@ -154,7 +158,7 @@ class Setup(Case):
             for number in 1, 2:
                 self.version(number, self.HOOK, application=f'.setup = setup, .repeats_setup = {repeats}')
             self.start()
-            self.assertIn('before you purge 2', self.do('upgrade', 2, status=1))
+            self.assertNotIn('warning', self.do('upgrade', 2, status=1))
             self.assertEqual(self.call(), '1' if repeats == 'true' else '2')
             self.assertIn('warning: the .setup of version 2', self.do('purge'))
 
@@ -163,12 +167,25 @@ class Setup(Case):
             self.version(number, till() + 'static es_err setup(void) { return ES_OK; }', application='.setup = setup, .repeats_setup = true')
         self.start('--auto-purge')
         self.assertNotIn('hook', self.do('upgrade', 2))
-        self.assertIn('before you purge 2', self.do('rollback'))
+        self.assertEqual(self.hooks(), {'1': False, '2': False})
+        self.assertNotIn('a hook', self.do('rollback') + self.do('status') + self.log())
         self.soon(lambda: 'version 2 is retired' in self.log())
+        self.assertEqual(self.hooks(), {'1': False, '2': True})
         self.do('upgrade', 3)
         self.do('promote')
         self.soon(lambda: 'version 1 is unloaded' in self.log())
         self.assertIn('warning: the .setup of version 2', self.do('purge'))
+
+    def test_a_purge_warns_of_each_selected_version_before_it_unloads_any(self):
+        for number in 1, 2, 3, 4:
+            self.version(number, till() + 'static es_err setup(void) { return ES_OK; }', application='.setup = setup')
+        self.start()
+        for number in 2, 3, 4:
+            self.do('upgrade', number)
+            self.do('rollback')
+        self.assertEqual(self.hooks(), {'1': False, '2': True, '3': True, '4': True})
+        for arguments, expected in ([4], ['warning', 'unloaded']), ([], ['warning', 'warning', 'unloaded', 'unloaded']):
+            self.assertEqual(re.findall(r'warning|(?<=is )unloaded', self.do('purge', *arguments)), expected)
 
     def test_a_table_outlives_its_version_only_if_the_current_one_may_use_it(self):
         self.version(1, 'ES_ATOMS(cache);' + till(code='return es_reply(es_table_size(cache));'))
@@ -365,7 +382,7 @@ class Reload(Case):
         self.do('upgrade', 4, '--reload-config')
         self.fall_back()
         self.assertEqual(self.values()[0], 'a')
-        self.soon(lambda: 'files now differ' in self.log() and 'before you purge 4' in self.log())
+        self.soon(lambda: 'files now differ' in self.log() and 'runs version 3' in self.do('status') and 'under way' not in self.do('status'))
         self.assertNotIn('differ', self.do('rollback', 3))
         self.assertEqual(self.values()[0], 'a')
         self.do('rollback', 2)

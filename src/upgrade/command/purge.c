@@ -140,21 +140,11 @@ static es_err purge_check_holders(const char *name, struct esi_span span, struct
                    purge_advice(&p, holders));
 }
 
-static void purge_warn_of_setup(const char *name, struct esi_setup_runs setup)
-{
-    if (esi_setup_may_have_hooks(setup))
-        esi_release_log("warning: the .setup of version %s has run after that of version %s. A hook that it "
-                        "has given to a library now points to unloaded code: restart the node if it has, "
-                        "unless a .setup of the current version has replaced that hook since",
-                        name, esi_version_current->name);
-}
-
 static es_err purge_loaded(struct esi_version *version, bool kills)
 {
     const es_err error = purge_check_holders(version->name, esi_version_span(version), version->setup, kills);
     if (error != ES_OK)
         return error;
-    purge_warn_of_setup(version->name, version->setup);
     return purge_unload(version, true);
 }
 
@@ -167,7 +157,6 @@ static es_err purge_retired(struct esi_retired *retired, bool kills)
     es_err error = purge_check_holders(name, retired->objects.span, retired->setup, kills);
     if (error != ES_OK)
         return error;
-    purge_warn_of_setup(name, retired->setup);
     esi_setup_release(retired->objects.span, retired->setup);
     error = esi_version_unload_retired(retired, &obstacle);
     if (error == ES_OK)
@@ -175,23 +164,54 @@ static es_err purge_retired(struct esi_retired *retired, bool kills)
     return error;
 }
 
-/* Returns true if the request applies to the version `name`. Counts such versions, and warns before the
- * first. */
-static bool purge_selects(const struct esi_release_request *request, const char *name, int *count)
+static bool purge_selects(const struct esi_release_request *request, const char *name)
 {
-    if (request->command.version && strcmp(request->version, name) != 0)
+    return !request->command.version || strcmp(request->version, name) == 0;
+}
+
+static bool purge_selects_loaded(const struct esi_release_request *request, const struct esi_version *version)
+{
+    if (!version->end || version->is_builtin || purge_is_in_use(version))
         return false;
-    if (++*count == 1)
+    return purge_selects(request, version->name);
+}
+
+static void purge_warn_of_setup(const char *name, struct esi_setup_runs setup)
+{
+    if (esi_setup_may_have_hooks(setup))
+        esi_release_log("warning: the .setup of version %s has run after that of version %s. A hook that it "
+                        "has given to a library will point to unloaded code: restart the node if it has, "
+                        "unless a .setup of the current version has replaced that hook since",
+                        name, esi_version_current->name);
+}
+
+/* Sends all warnings before anything is unloaded: such a hook may crash the node. Returns the number of the
+ * versions that the request selects. */
+static int purge_warn(const struct esi_release_request *request)
+{
+    int count = 0;
+    for (const struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
+        if (!purge_selects_loaded(request, v))
+            continue;
+        purge_warn_of_setup(v->name, v->setup);
+        count++;
+    }
+    for (const struct esi_retired *r = esi_retired_newest(); r; r = r->older) {
+        if (!purge_selects(request, r->name))
+            continue;
+        purge_warn_of_setup(r->name, r->setup);
+        count++;
+    }
+    if (count > 0)
         esi_release_reply("you guarantee that no thread, signal handler, library or malloc() block refers to "
                           "what is purged");
-    return true;
+    return count;
 }
 
 es_err esi_command_purge(const struct esi_release_request *request)
 {
     const struct esi_version *named = esi_version_named(request->version);
     es_err error = esi_changeover_settle(ANSWER_MS);
-    int count = 0;
     if (error != ES_OK)
         return error;
     if (named && purge_is_in_use(named))
@@ -199,16 +219,16 @@ es_err esi_command_purge(const struct esi_release_request *request)
                        named == esi_version_current ? "current" : "known good");
     if (named && named->is_builtin)
         return es_fail(ES_EINVAL, "version %s is in the executable, which cannot be unloaded", named->name);
+    const int count = purge_warn(request);
     for (struct esi_version *v = esi_versions; v < esi_versions + ESI_VERSIONS; v++) {
-        if (!v->end || v->is_builtin || purge_is_in_use(v) || !purge_selects(request, v->name, &count))
+        if (!purge_selects_loaded(request, v))
             continue;
         es_err result = purge_loaded(v, request->command.kill);
         error = result == ES_OK ? error : result;
     }
     for (struct esi_retired *r = esi_retired_newest(), *older; r; r = older) {
         older = r->older;
-        es_err result =
-            purge_selects(request, r->name, &count) ? purge_retired(r, request->command.kill) : ES_OK;
+        es_err result = purge_selects(request, r->name) ? purge_retired(r, request->command.kill) : ES_OK;
         error = result == ES_OK ? error : result;
         if (result == ES_EBUSY && esi_holders_have_silent()) /* hundreds more might each wait for it */
             break;

@@ -33,7 +33,10 @@ static void json_add_field(struct esi_text *json, const struct esi_status_field 
     esi_text_str(json, ",\"");
     esi_text_str(json, field->key);
     esi_text_str(json, "\":");
-    esi_text_i64(json, field->number);
+    if (field->is_boolean)
+        esi_text_str(json, field->number ? "true" : "false");
+    else
+        esi_text_i64(json, field->number);
 }
 
 void esi_status_reply(const char *kind, const struct esi_status_field *fields, const char *format, ...)

@@ -3,12 +3,14 @@
 #ifndef UPGRADE_COMMAND_STATUS_ENTRY_H
 #define UPGRADE_COMMAND_STATUS_ENTRY_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct esi_status_field {
     const char *key;  /* NULL ends them */
     const char *text; /* NULL: the value is `number` */
     int64_t number;
+    bool is_boolean; /* `number` is written as true or false */
 };
 #define ESI_STATUS_FIELDS(...) ((const struct esi_status_field[]){__VA_ARGS__, {0}})
 
