@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include "base/fnv.h"
 #include "behaviour/say.h"
 #include "behaviour/why.h"
@@ -113,6 +114,22 @@ static uint64_t settings_hash_tls(const es_tls_options *tls)
     for (size_t i = 0; i < sizeof strings / sizeof *strings; i++) {
         const char *string = strings[i] ? strings[i] : "";
         hash = esi_fnv_add(hash, string, strlen(string) + 1);
+    }
+    return hash;
+}
+
+/* A pipe cannot be read again, so it never counts as replaced. */
+static uint64_t settings_hash_files(const es_tls_options *tls)
+{
+    const char *const paths[] = {tls->ca_file, tls->certificate_file, tls->key_file};
+    uint64_t hash = 0;
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        struct stat about;
+        if (!paths[i] || stat(paths[i], &about) != 0 || !S_ISREG(about.st_mode))
+            continue;
+        const int64_t facts[] = {(int64_t)about.st_ino, about.st_size, about.st_ctim.tv_sec,
+                                 about.st_ctim.tv_nsec};
+        hash = esi_fnv_add(hash, facts, sizeof facts);
     }
     return hash;
 }
@@ -342,6 +359,7 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
     out->requested = out->address;
     out->max_connections = s.max_connections;
     out->tls_hash = settings_hash_tls(&s.tls);
+    out->files_hash = settings_hash_files(&s.tls);
     out->tls_context = spec->tls ? spec->tls->transport()->context(&s.tls) : 0;
     if (out->tls_context < 0)
         return (es_err)out->tls_context;
@@ -368,6 +386,18 @@ static es_err socket_check_address(const struct esi_listener_socket *socket, con
     return ES_OK;
 }
 
+static es_err socket_renew_tls(struct esi_listener_socket *socket, const es_listener_spec *spec,
+                               const es_tls_options *tls)
+{
+    const uint64_t files_hash = settings_hash_files(tls);
+    const es_err error = spec->tls->transport()->renew(socket->tls_context, tls);
+    if (error != ES_OK)
+        return error;
+    socket->tls_hash = settings_hash_tls(tls);
+    socket->files_hash = files_hash;
+    return ES_OK;
+}
+
 es_err esi_listener_socket_reload(const es_behaviour *listener, struct esi_listener_socket *socket)
 {
     const es_listener_spec *spec = listener->calls;
@@ -377,12 +407,27 @@ es_err esi_listener_socket_reload(const es_behaviour *listener, struct esi_liste
     if (error == ES_OK)
         error = socket_check_address(socket, spec, &s);
     if (error == ES_OK && spec->tls)
-        error = spec->tls->transport()->renew(socket->tls_context, &s.tls);
+        error = socket_renew_tls(socket, spec, &s.tls);
     if (error != ES_OK)
         return error;
     socket->max_connections = s.max_connections;
-    socket->tls_hash = settings_hash_tls(&s.tls);
     return ES_OK;
+}
+
+bool esi_listener_socket_has_new_files(const es_behaviour *listener, const struct esi_listener_socket *socket)
+{
+    const es_listener_spec *spec = listener->calls;
+    struct settings s;
+    if (!spec->tls || settings_init(&s, spec) != ES_OK)
+        return false;
+    return settings_hash_files(&s.tls) != socket->files_hash;
+}
+
+es_err esi_listener_socket_renew(const es_behaviour *listener, struct esi_listener_socket *socket)
+{
+    struct settings s;
+    const es_err error = settings_init(&s, listener->calls);
+    return error == ES_OK ? socket_renew_tls(socket, listener->calls, &s.tls) : error;
 }
 
 /* ---- another version ---- */
@@ -437,10 +482,9 @@ es_err esi_listener_socket_update(const es_behaviour *listener, struct esi_liste
     struct esi_listener_config config;
     es_err error = socket_read_config(socket, listener, &s, &config);
     if (error == ES_OK && spec->tls && config.tls_hash != socket->tls_hash)
-        error = spec->tls->transport()->renew(socket->tls_context, &s.tls);
+        error = socket_renew_tls(socket, spec, &s.tls);
     if (error != ES_OK)
         return error;
-    socket->tls_hash = config.tls_hash;
     socket->max_connections = config.max_connections;
     const bool is_same =
         config.address.length == socket->requested.length &&

@@ -20,6 +20,7 @@ struct esi_listener_socket {
     es_address requested; /* `address` before the bind; length 0: another has bound the socket */
     int64_t tls_context;
     uint64_t tls_hash;       /* of the options of that context */
+    uint64_t files_hash;     /* of the identity, size and time of its files, before they were read */
     int64_t max_connections; /* of the setting; 0: it has none */
     char name[32];           /* for es_release_pass_fd(), and its tag in the store; "": it has none */
 };
@@ -30,6 +31,13 @@ es_err esi_listener_socket_open(const es_behaviour *listener, struct esi_listene
 
 /* As es_listener_reload(). */
 es_err esi_listener_socket_reload(const es_behaviour *listener, struct esi_listener_socket *socket);
+
+/* Has a TLS file been replaced since it was read? */
+bool esi_listener_socket_has_new_files(const es_behaviour *listener,
+                                       const struct esi_listener_socket *socket);
+
+/* Reads the TLS files again. The errors are those of es_listener_reload(). */
+es_err esi_listener_socket_renew(const es_behaviour *listener, struct esi_listener_socket *socket);
 
 /* What a description and its setting amount to. */
 struct esi_listener_config {

@@ -23,12 +23,13 @@
 ES_ATOMS(config_file, secret_file, setting_warning, setting_error);
 
 struct reader {
-    const char *source;      /* begins each message: an option, a variable or a path */
-    const char *form;        /* of the option's value */
-    const char *application; /* whose .env is in `defaults`; NULL: none */
-    es_term defaults;        /* a map, or none */
-    es_pid client;           /* gets the messages, and nothing is set; ES_NO_PID: the program starts */
-    es_builder *values;      /* as for esi_settings_read_again(); NULL: they are not needed */
+    const char *source;         /* begins each message: an option, a variable or a path */
+    const char *form;           /* of the option's value */
+    const char *application;    /* whose .env is in `defaults`; NULL: none */
+    es_term defaults;           /* a map, or none */
+    es_pid client;              /* gets the messages, and nothing is set; ES_NO_PID: the program starts */
+    es_builder *values, *files; /* of a reading; NULL: it is not needed */
+    es_term former_files;       /* as for esi_settings_read_again(); only with a client */
     /* A list of what was read: {config_file, Path}, {secret_file, Source, Name, Key, Path}, or the key and the entry of a value
      * from elsewhere. NULL: it is not needed, or a file is being read. */
     es_builder *steps;
@@ -410,6 +411,21 @@ static void config_refuse_zeros(const struct reader *r, const char *text, size_t
     reader_exit(r, r->source);
 }
 
+/* A failed export leaves a blank file. At a reload that would reset all its settings. */
+static void config_note_content(const struct reader *r, const char *text)
+{
+    const es_term path = es_lend(ES_T(r->source));
+    const bool is_blank = text[strspn(text, " \t\r\n")] == '\0';
+    if (!is_blank && r->files) {
+        es_build(r->files, path);
+        es_build(r->files, true);
+    }
+    if (is_blank && !es_pid_is_none(r->client) && !es_is_none(es_map_get(r->former_files, path))) {
+        es_fail(ES_EINVAL, "the file has become empty: restore it, or write #{} to remove its settings");
+        reader_exit(r, r->source);
+    }
+}
+
 /* Returns the term of the file, which the caller owns; es_none(): it has none. */
 static es_term config_parse(const struct reader *r)
 {
@@ -423,6 +439,7 @@ static es_term config_parse(const struct reader *r)
         reader_exit(r, error == ES_EOS ? "--config" : r->source);
     config_refuse_zeros(r, text, length);
     const size_t skipped = strncmp(text, mark, strlen(mark)) == 0 ? strlen(mark) : 0;
+    config_note_content(r, text + skipped);
     esi_enter();
     error = esi_parse_config(text + skipped, length - skipped, &result);
     esi_leave();
@@ -430,10 +447,11 @@ static es_term config_parse(const struct reader *r)
         reader_exit(r, r->source);
     if (result.line)
         reader_warn(r, "line %zu: ${...} is not expanded: use --set-env to read a variable", result.line);
-    if (length == 0) /* a failed export leaves such a file */
+    if (length == 0)
         reader_warn(r, "the file is empty, and changes no setting");
     else if (es_is_none(all))
-        reader_warn(r, "the file has only whitespace and comments, and changes no setting%s",
+        reader_warn(r, "the file has only whitespace and comments, and %s%s",
+                    es_pid_is_none(r->client) ? "changes no setting" : "so gives no setting a value",
                     strstr(text, "%{") ? ": a map begins with #{, not with Elixir's %{" : "");
     es_free(text);
     return all;
@@ -793,7 +811,8 @@ static void environment_read_with_needs(struct reader *r, const es_application *
 
 /* ---- all sources ---- */
 
-/* {Steps, Values} of the start, from esi_keep_outside(); w 0: there are none. Written before any application starts. */
+/* {Steps, Reading} of the start, from esi_keep_outside(); w 0: there are none. Written before any
+ * application starts. */
 static es_term at_start;
 
 static es_term builder_finish(es_builder *builder)
@@ -802,12 +821,30 @@ static es_term builder_finish(es_builder *builder)
     return es_builder_finish(builder);
 }
 
+static void reader_begin_reading(struct reader *r)
+{
+    r->values = es_builder_new();
+    r->files = es_builder_new();
+    es_build_map(r->values);
+    es_build_map(r->files);
+}
+
+/* The caller owns the result. */
+static es_term reader_finish_reading(struct reader *r)
+{
+    const es_term values = builder_finish(r->values), files = builder_finish(r->files);
+    const es_term reading = es_keep(ES_TUPLE(values, files));
+    es_drop(values);
+    es_drop(files);
+    return reading;
+}
+
 static void reader_keep_start(struct reader *r)
 {
-    const es_term steps = builder_finish(r->steps), values = builder_finish(r->values);
-    es_must(esi_keep_outside(es_lend(ES_TUPLE(steps, values)), &at_start));
+    const es_term steps = builder_finish(r->steps), reading = reader_finish_reading(r);
+    es_must(esi_keep_outside(es_lend(ES_TUPLE(steps, reading)), &at_start));
     es_drop(steps);
-    es_drop(values);
+    es_drop(reading);
 }
 
 void esi_settings_read(const es_application *application, es_args args)
@@ -815,7 +852,7 @@ void esi_settings_read(const es_application *application, es_args args)
     struct reader r = {.defaults = es_none()};
     if (esi_version_hooks) {
         es_build_list(r.steps = es_builder_new());
-        es_build_map(r.values = es_builder_new());
+        reader_begin_reading(&r);
     }
     environment_read_with_needs(&r, application);
     for (int i = 1; i < args.count; i++)
@@ -849,11 +886,11 @@ static bool step_repeat(struct reader *r, es_term step)
     return false;
 }
 
-es_term esi_settings_read_again(es_pid client)
+es_term esi_settings_read_again(es_pid client, es_term former_files)
 {
-    struct reader r = {.defaults = es_none(), .client = client, .values = es_builder_new()};
+    struct reader r = {.defaults = es_none(), .client = client, .former_files = former_files};
     bool has_file = false;
-    es_build_map(r.values);
+    reader_begin_reading(&r);
     for (es_term steps = at_start.w ? es_tuple_get(at_start, 0) : es_nil(), step;
          es_get_cons(steps, &step, &steps);)
         has_file |= step_repeat(&r, step);
@@ -862,7 +899,7 @@ es_term esi_settings_read_again(es_pid client)
         reader_exit(&r, "there is nothing to read");
     }
     es_drop(r.defaults);
-    return builder_finish(r.values);
+    return reader_finish_reading(&r);
 }
 
 static void settings_forget(void)

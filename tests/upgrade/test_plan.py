@@ -6,6 +6,7 @@ import socket
 import ssl
 
 from release_node import BUILD, FIXTURES, PATIENCE_S, Node, flags_of, main, os_process
+from ports import reserve_port
 
 ONE, TWO = 'CHILD(a, .args = "one")', 'CHILD(a, .args = "two")'
 DOOR = '{.id = "door", ES_START(door)}'
@@ -303,6 +304,43 @@ class Plan(Node):
         self.assertEqual(visit(), b'')
         self.plan(verb='rollback')
         self.assertEqual(visit(), b'1\n')
+
+    def test_a_reload_renews_the_certificates_that_were_replaced_in_place(self):
+        names = 'door', 'back'
+        listeners = ''.join(f'''ES_LISTENER({name}, .server = &echo, .setting = "{name}",
+                                    ES_LISTENER_TLS(.certificate_file = "{name}.pem", .key_file = "{name}.key"));''' for name in names)
+        for number in 1, 2, 3:
+            self.version(number, DOOR, '{.id = "back", ES_START(back)}', package='engset-tls', above='#include <engset/tls.h>\n' + listeners)
+
+        def issue(name):
+            os_process.run(*f'openssl req -x509 -newkey ed25519 -nodes -subj /CN=s -keyout {name}.key -out {name}.pem'.split(), cwd=self.home)
+            return (self.home / f'{name}.pem').read_text()
+
+        def served():
+            return [ssl.get_server_certificate(('127.0.0.1', port), timeout=PATIENCE_S) for port in ports]
+
+        def reload(*arguments):
+            return [action for action, _, field in self.plan(*arguments, '--reload-config') if field == 'tls']
+        first, ports = [issue(name) for name in names], [reserve_port() for _ in names]
+        (self.home / 'config').write_text('#{app => #{door => %d, back => %d}}' % tuple(ports))
+        self.start('--config', self.home / 'config')
+        self.assertEqual(reload(2, '--dry-run'), [])
+        second = [issue(name) for name in names]
+        self.plan(2)
+        self.assertEqual(reload(3, '--dry-run'), ['update', 'update'])
+        self.assertEqual(served(), first)
+        self.assertEqual(reload(3), ['update', 'update'])
+        self.assertEqual(served(), second)
+        self.assertEqual(reload(2), [])
+        (self.home / 'back.pem').write_text(first[0])
+        self.assertEqual(reload(3), ['warning'])
+        self.assertEqual(served(), second)
+        third = issue('back')
+        self.assertEqual(reload(3, '--all', '--dry-run'), ['update'])
+        self.assertEqual(served(), second)
+        reload(3, '--all')
+        self.plan(verb='rollback')
+        self.assertEqual(served(), [second[0], third])
 
     def test_pools_services_databases_metrics_and_contracts_are_compared(self):
         for n, label in (1, ''), (2, ', "language"'):

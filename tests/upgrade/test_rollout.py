@@ -57,6 +57,19 @@ class Rollout(Cluster):
         self.engset('rollback', 'a', '2', '--all')
         self.assertEqual(self.versions(), '1/1 1/1 1/1')
 
+    def test_a_reload_resumes_but_does_not_pass_over_a_node_whose_files_differ(self):
+        config = self.home / 'config'
+        config.write_text('#{app => #{key => 1}}')
+        self.begin(*LISTED, '--config', config)
+        config.write_text('#{app => #{key => 2}}')
+        self.assertIn('the files differ from its settings', self.engset('upgrade', 'a', '1', '--all', '--reload-config', status=1))
+        self.engset('upgrade', 'b', '2', '--reload-config')
+        self.assertRegex(self.engset(*UPGRADE, '--reload-config'), r'b@\S+ version 2 runs already')
+        self.assertEqual(self.versions(), '2/1 2/1 2/1')
+        config.write_text('#{app => ')
+        self.assertIn('line 1', self.engset(*UPGRADE, '--reload-config', status=1))
+        self.engset(*UPGRADE)
+
     def test_no_node_changes_if_the_last_one_fails_its_check_or_is_down(self):
         self.begin(*LISTED)
         (self.home / 'c/check_fails').touch()
