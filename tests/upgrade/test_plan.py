@@ -334,6 +334,7 @@ class Plan(Node):
         self.assertEqual(reload(2), [])
         (self.home / 'back.pem').write_text(first[0])
         self.assertEqual(reload(3), ['warning'])
+        self.assertRegex(json.dumps(self.output), 'keeps its old certificate: [^"]*back')
         self.assertEqual(served(), second)
         third = issue('back')
         self.assertEqual(reload(3, '--all', '--dry-run'), ['update'])
