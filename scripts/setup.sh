@@ -74,6 +74,7 @@ test|python3-prometheus-client|file /usr/lib/python3/dist-packages/prometheus_cl
 test|systemd|cmd systemd-socket-activate|optional|passes sockets to a node
 test-all|prometheus|cmd prometheus|optional|scrapes the template http; the tests do not need the service that Debian starts
 test-all|pgbouncer|cmd /usr/sbin/pgbouncer|optional|a pooler in the tests of entities and SQL; they do not need the service that Debian starts
+test-all|pgpool2|cmd /usr/sbin/pgpool|optional|a pooler that balances reads, in the same tests; they do not need its service either
 test-all|promtool|cmd promtool|optional|checks the metrics and the alert rules
 test-all|shellcheck|cmd shellcheck|optional|checks the scripts
 test-all|spin|cmd spin|optional|checks the models of the lock-free parts

@@ -64,7 +64,8 @@ class Unit(Project):
         unit = self.folder / 'web_shop.service'
         unit.write_text(unit.read_text().replace('ExecStart=engset ', f'ExecStart={self.bin}/engset '))
         shutil.copy(unit, test_new.ROOT.name)  # systemd takes no path with a blank
-        self.assertEqual(os_process.output('systemd-analyze', 'verify', pathlib.Path(test_new.ROOT.name, unit.name)), '')
+        output = os_process.output('systemd-analyze', 'verify', pathlib.Path(test_new.ROOT.name, unit.name))
+        self.assertEqual(re.sub(r'(?m)^(/usr)?/lib/systemd/.*\n', '', output), '')  # it also warns of the system's own units
 
     def test_the_command_of_the_unit_takes_its_settings_from_the_environment(self):
         self.make_project('web-shop')
@@ -180,6 +181,7 @@ class Image(Containers):
         self.make_project('shop --template tcp')
         self.build()
         node = self.run_image(SHOP_LIMIT=5)
+        self.assertRegex(node.log(), r'(?m)^\d{4}-\d\d-\d\dT.*serves')
         with socket.create_connection(('127.0.0.1', self.port), LIMIT_S) as client, client.makefile() as replies:
             client.sendall(b'ADD 5\nADD 1\nQUIT\n')
             self.assertEqual(replies.read(), 'OK 5\nERROR out of range\nBYE 3\n')
