@@ -67,7 +67,7 @@
         m(start_error), m(shutdown_error), m(reached_max_restart_intensity), m(connection_closed),           \
         m(nxdomain), m(nodistribution), m(net_tick_timeout), m(disconnect), m(connection_setup_failed),      \
         m(get_status_failed), m(send_net_tick_failed), m(child_exit), m(use_after_free),                     \
-        m(use_after_return), m(via)
+        m(use_after_return), m(via), m(fd_ready)
 
 #define ESI_AM_NUMBER(name)             ESI_AM_##name
 #define ESI_AM_NUMBER_OTHER(name, text) ESI_AM_##name
@@ -471,5 +471,6 @@ enum { ESI_PREDEFINED_ATOMS(ESI_AM_NUMBER, ESI_AM_NUMBER_OTHER), ESI_AM_COUNT };
 #define es_am_use_after_free                ESI_AM(use_after_free)
 #define es_am_use_after_return              ESI_AM(use_after_return)
 #define es_am_via                           ESI_AM(via)
+#define es_am_fd_ready                      ESI_AM(fd_ready)
 
 #endif

@@ -2,8 +2,8 @@
  *
  * Data that the kernel has in memory are read at once. Where the kernel would have to wait for a disk,
  * another thread does the work. The functions read and write the whole number of bytes: they continue after
- * short reads and writes. Paths are bytes, as the system has them. Use engset/stream.h for pipes and sockets,
- * and es_wait_fd() for terminals.
+ * short reads and writes. Paths are bytes, as the system has them. Use engset/stream.h for pipes, sockets
+ * and terminals.
  *
  * Functions that return a number or an es_err fail with ES_ENOTFOUND (no such file), ES_EEXIST, ES_ENOMEM,
  * ES_ECLOSED (the descriptor is not open), ES_EINVAL (also for a negative offset) or ES_EOS, with the cause
@@ -27,7 +27,7 @@ ES_BEGIN_DECLS
 ES_API int64_t es_file_open(const char *path, int flags, int mode);
 
 /* Reads `size` bytes from the current position, or from `offset`. Returns the number of bytes, which is less
- * than `size` only at the end of the file. */
+ * than `size` only at the end of the file, or if a terminal, pipe or device has no more for now. */
 ES_API int64_t es_file_read(int fd, void *buffer, size_t size);
 ES_API int64_t es_file_pread(int fd, void *buffer, size_t size, int64_t offset);
 

@@ -1,4 +1,4 @@
-/* engset/stream.h - reads and writes streams: TCP and Unix connections, pipes. Also data as messages.
+/* engset/stream.h - reads and writes streams: connections, pipes and terminals. Also data as messages.
  *
  *     int64_t got = es_read(fd, buffer, sizeof buffer, es_deadline_in_ms(5000));
  *     if (got <= 0)
@@ -20,6 +20,10 @@
  * not. The flags of a socket never change. A pipe that blocks gets O_NONBLOCK for the moment of a read or
  * write, if it is a FIFO or Linux is older than 6.4. es_active() needs an owner (es_own_fd()). The other
  * calls work without one, and then make more system calls.
+ *
+ * A terminal, such as a serial line from es_file_open(), is a stream too. Its termios settings never change.
+ * After a hang-up a read returns 0, and a write fails with ES_ECLOSED. A terminal that blocks is treated as a
+ * FIFO is.
  *
  * A descriptor, or the error in its place, fits an int, and needs no cast in C.
  *
@@ -128,9 +132,9 @@ ES_API int64_t es_write_packet(int fd, const void *data, size_t size, int64_t de
  * messages requested with ES_INFINITY count, and a limit that drops messages then loses data.
  *
  * With ES_INFINITY messages are delivered without limit, as fast as the data arrive: use it only for a peer
- * that waits for responses. 0 makes the descriptor passive immediately, without a message. Unix sockets and
- * pipes have the same messages. Unlike in Erlang, the descriptor stays open after tcp_closed, until
- * es_close().
+ * that waits for responses. 0 makes the descriptor passive immediately, without a message. Unix sockets,
+ * pipes and terminals have the same messages. Unlike in Erlang, the descriptor stays open after tcp_closed,
+ * until es_close().
  *   ES_ENOTFOUND  the caller does not own `fd`
  *   ES_ECLOSED    `fd` is not open, or no longer open
  *   ES_EINVAL     `count` is negative; `fd` is not a stream
@@ -156,8 +160,9 @@ ES_API es_err es_active(int fd, int64_t count);
  * Process only. Source: gen_tcp:controlling_process/2. */
 ES_API es_err es_fd_give(int fd, es_pid pid);
 
-/* Waits until `fd`, any descriptor that can be polled, is readable (POLLIN) or writable (POLLOUT). `events`
- * is one of them, or both. Returns the events that occurred, as poll(2) does, including POLLHUP and POLLERR.
+/* Waits until `fd`, any descriptor that can be polled, has one of `events`: POLLIN (readable), POLLOUT
+ * (writable) or POLLPRI (urgent data, or a change of a file in /sys or /proc). Returns the events that
+ * occurred, as poll(2) does, including POLLHUP and POLLERR.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  `fd` is not open, or es_close() closed it
  *   ES_EINVAL   `events` has another value
@@ -165,6 +170,28 @@ ES_API es_err es_fd_give(int fd, es_pid pid);
  *
  * Process only. */
 ES_API int64_t es_wait_fd(int fd, int events, int64_t deadline_ns);
+
+/* Requests one message for the caller, when `fd` has one of `events`, which are those of es_wait_fd(). Does
+ * not wait. The caller need not own `fd`.
+ *
+ *   {fd_ready, Fd, Events, Tag}   Events are as es_wait_fd() returns them, or POLLNVAL if `fd` was closed
+ *
+ * A descriptor that is ready already causes the message immediately. Read or write without blocking, since
+ * another process may have been faster, and then request the next message. These messages do not count
+ * against the caller's message limit.
+ *
+ * A process has at most one request for each descriptor. A further call replaces it, and `events` of 0 cancel
+ * it. A message that has reached the mailbox stays there, also after a close, when its number may belong to
+ * another file. To recognise such a message, give each file its own `tag`.
+ *
+ * A request ends when its process exits. It outlasts a hibernation, an upgrade and es_fd_give(). If there is
+ * no memory for the message, the process exits with `system_limit`.
+ *   ES_ECLOSED  `fd` is not open
+ *   ES_EINVAL   `events` has another value; `fd` is negative, or is a file on disk that waits for POLLPRI
+ *   ES_ELIMIT, ES_ENOMEM, ES_EOS
+ *
+ * After an error the caller has no request for `fd`. Process only. Source: enif_select(). */
+ES_API ES_CHECKED es_err es_notify_fd(int fd, int events, int64_t tag);
 
 /* For Engset's other libraries: as es_wait_fd(), without its two calls of poll(2). ES_OK: `fd` may be ready.
  * Process only. */
@@ -184,8 +211,8 @@ ES_API void esi_unwatch_fd(int fd, uint64_t mark);
 ES_API bool esi_wrap_import(const void *address, const char *name, void (*wrapper)(void),
                             void (**original)(void));
 
-/* Waits until one of `count` descriptors is ready, as poll(2) does. The `events` of each entry are POLLIN,
- * POLLOUT or both, and an entry with a negative `fd` is ignored. Sets each `revents`, and returns how many of
+/* Waits until one of `count` descriptors is ready, as poll(2) does. The `events` of each entry are those of
+ * es_wait_fd(), and an entry with a negative `fd` is ignored. Sets each `revents`, and returns how many of
  * them are not 0. A descriptor that is not open, or that es_close() has closed, has POLLNVAL.
  *   ES_ETIMEOUT
  *   ES_EINVAL    `events` has another value

@@ -257,6 +257,8 @@ static uint32_t ready_from(uint32_t events)
         ready |= ESI_POLL_HANGUP;
     if (events & (EPOLLRDHUP | EPOLLPRI))
         ready |= ESI_POLL_STAYS;
+    if (events & EPOLLPRI)
+        ready |= ESI_POLL_URGENT;
     return ready;
 }
 

@@ -22,7 +22,7 @@ enum {
     ESI_POLL_STAYS = 16,
     /* interest only, not combined: an event for all of these, each time that something new comes */
     ESI_POLL_EDGE = 32,
-    /* interest only, for a real descriptor: each of the two causes of ESI_POLL_STAYS */
+    /* for a real descriptor: each of the two causes of ESI_POLL_STAYS; the first is interest only */
     ESI_POLL_END = 64,
     ESI_POLL_URGENT = 128,
 };

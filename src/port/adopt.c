@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include "port/pause.h"
 #include "port/stream.h"
+#include "port/terminal.h"
 #include "proc/process/fd_claim.h"
 
 /* -1 and errno: `fd` is not a socket. */
@@ -26,7 +27,11 @@ static enum esi_descriptor_kind adopt_stream_kind(int fd)
     const int type = adopt_option(fd, SO_TYPE);
     if (type >= 0)
         return type == SOCK_STREAM ? ESI_FD_ADOPTED_SOCKET : ESI_FD_FOREIGN;
-    return fstat(fd, &file) == 0 && S_ISFIFO(file.st_mode) ? ESI_FD_ADOPTED_PIPE : ESI_FD_FOREIGN;
+    if (fstat(fd, &file) != 0)
+        return ESI_FD_FOREIGN;
+    if (S_ISFIFO(file.st_mode))
+        return ESI_FD_ADOPTED_PIPE;
+    return S_ISCHR(file.st_mode) && esi_is_terminal(fd) ? ESI_FD_ADOPTED_TERMINAL : ESI_FD_FOREIGN;
 }
 
 /* Framing and data that were read ahead must not pass to the next file with the number. */
@@ -84,9 +89,11 @@ es_err esi_adopt_stream(struct esi_process *self, const char *call, int fd, stru
         return adopt_record(self, call, fd, kind, out);
     if (fcntl(fd, F_GETFD) < 0)
         return esi_fail(self, ES_ECLOSED, "%s: descriptor %d is closed", call, fd);
-    return esi_fail(self, ES_EINVAL,
-                    "%s: descriptor %d is no stream: it must be a connected stream socket or a pipe", call,
-                    fd);
+    return esi_fail(
+        self, ES_EINVAL,
+        "%s: descriptor %d is no stream: it must be a terminal, a connected stream socket or a pipe; "
+        "wait for others with es_wait_fd() or es_notify_fd()",
+        call, fd);
 }
 
 es_err esi_adopt_listener(struct esi_process *self, int fd, struct esi_descriptor **out)

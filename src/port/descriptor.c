@@ -70,6 +70,8 @@ static void mark_ready(struct esi_descriptor *d, uint32_t ready)
         struct esi_fd_waiter *w = ESI_CONTAINER_OF(it, struct esi_fd_waiter, in_waiters);
         if (w->is_exclusive && has_woken_exclusive && !wakes_all)
             continue;
+        if (w->wanted & ready & ESI_POLL_URGENT)
+            w->was_urgent = true;
         if (!w->is_ready && (w->wanted & ready)) {
             has_woken_exclusive |= w->is_exclusive;
             w->is_ready = w->process ? true : w->ready(w->tag);
@@ -115,6 +117,8 @@ static void close_list(struct esi_descriptor *d)
         w->is_closed = true;
         if (w->process)
             esi_wake(w->process);
+        else if (w->reports_close && !w->is_ready)
+            w->is_ready = w->ready(w->tag);
     }
 }
 
@@ -233,7 +237,7 @@ static void edge_ready(struct esi_descriptor *d, uint32_t ready)
     if (ready & ESI_POLL_OUT)
         wake_slot(d, ESI_OUT);
     if (atomic_load_explicit(&d->waiter_count, memory_order_relaxed))
-        wake_list(d, ready & ESI_POLL_STAYS ? ready | ESI_POLL_IN : ready);
+        wake_list(d, ready);
     if ((ready & (ESI_POLL_IN | ESI_POLL_STAYS)) && atomic_load_explicit(&d->stream, memory_order_relaxed))
         esi_stream_ready(d);
 }

@@ -25,15 +25,16 @@ enum esi_descriptor_kind {
     ESI_FD_UNIX,    /* a connection, or one end of a socket pair */
     ESI_FD_PIPE,    /* one end of a pipe */
     /* The program has made these (adopt.h). They may block, and may have any options. */
-    ESI_FD_ADOPTED_SOCKET,
     ESI_FD_ADOPTED_PIPE,
+    ESI_FD_ADOPTED_TERMINAL,
+    ESI_FD_ADOPTED_SOCKET,
     ESI_FD_ADOPTED_LISTENER,
     ESI_FD_LISTENER, /* accepts connections */
 };
 
 static inline bool esi_kind_is_stream(enum esi_descriptor_kind kind)
 {
-    return kind >= ESI_FD_TCP && kind <= ESI_FD_ADOPTED_PIPE;
+    return kind >= ESI_FD_TCP && kind <= ESI_FD_ADOPTED_SOCKET;
 }
 
 static inline bool esi_kind_is_listener(enum esi_descriptor_kind kind)
@@ -52,17 +53,21 @@ enum esi_direction { ESI_IN, ESI_OUT };
 
 /* A process in esi_fd_wait(), or a watch, in the list of a descriptor. fd.c adds and removes it; events and
  * closing only mark it. So a process that was woken but has not run yet still learns that the descriptor was
- * closed. The descriptor's lock guards the last four fields. */
+ * closed. The descriptor's lock guards the fields from `in_waiters` on. */
 struct esi_fd_waiter {
     struct esi_descriptor *descriptor;
     struct esi_process *process; /* NULL: a watch */
     bool (*ready)(void *tag);    /* callback of a watch, called with its tag */
     void *tag;
     struct esi_list in_waiters;
-    uint32_t wanted; /* its only writer may read it without the lock */
+    uint16_t wanted; /* its only writer may read it without the lock */
     bool is_ready;   /* an event came, and the poller no longer watches for it */
     bool is_closed;
-    bool is_exclusive; /* fd.h */
+    bool is_exclusive;  /* fd.h */
+    bool reports_close; /* a close calls `ready` too */
+    /* The poller has reported the POLLPRI that is wanted. Files in /proc report each change only once, so a later
+     * poll(2) may not find it. */
+    bool was_urgent;
 };
 
 struct esi_descriptor {

@@ -11,6 +11,7 @@
 #include "proc/process/process.h"
 
 struct esi_descriptor;
+struct esi_fd_waiter;
 
 /* Waits until `fd` may be ready for `wanted` (ESI_POLL_IN, ESI_POLL_OUT or both). Only a system call tells
  * whether it is. The deadline is as in engset/port.h. Call from: the process itself, in the runtime. Does not
@@ -50,8 +51,19 @@ void esi_fd_watch_end(struct esi_fd_watch *watch);
 /* A watch in the caller's memory. At first `watch` (descriptor.h) has only `descriptor`, `ready` and `tag`.
  * Each call replaces `wanted`. 0 ends the watch, and is due after an error, too. Only a call that adds an
  * event can fail. Call in the runtime. */
-struct esi_fd_waiter;
 es_err esi_fd_watch_set(struct esi_fd_waiter *watch, uint32_t wanted);
+
+/* For a watch with other fields than those, and a `wanted` that never changes. Leaving is due after an error, too;
+ * `ready` is then not running and will not be called. Errors as for esi_descriptor_wait(). Call in the runtime. */
+ES_CHECKED es_err esi_fd_waiter_enter(struct esi_fd_waiter *w, uint32_t generation);
+void esi_fd_waiter_leave(struct esi_fd_waiter *w);
+
+/* The events of poll(2) that the public functions accept. */
+enum { ESI_FD_EVENTS = POLLIN | POLLOUT | POLLPRI };
+#define ESI_FD_EVENTS_RULE "events may be POLLIN, POLLOUT or both, and POLLPRI"
+
+/* Converts events of poll(2) to `wanted`. */
+uint16_t esi_fd_wanted(int events);
 
 /* The events of poll(2) that `fd` has now, 0 if there are none, or an error. The process itself, in the
  * runtime. */

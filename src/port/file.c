@@ -344,6 +344,8 @@ static int64_t read_file(struct esi_process *self, const char *call, int fd, cha
             count = read_piece(self, fd, buffer + done, size - done, from);
         if (count < 0 && *es_errno() == EINTR)
             continue;
+        if (count < 0 && done > 0 && kind_of_work(fd) == ESI_JOB_STREAM)
+            break; /* these bytes cannot be read again */
         if (count < 0)
             return failed_at(self, call, fd, *es_errno());
         if (count == 0)

@@ -19,6 +19,7 @@
 #include "port/address.h"
 #include "port/adopt.h"
 #include "port/nonblocking.h"
+#include "port/terminal.h"
 #include "proc/process/own.h"
 #include "proc/schedule/schedule.h"
 #include "proc/schedule/worker.h"
@@ -254,11 +255,17 @@ struct pieces {
     size_t count, done, size;
 };
 
+/* For this file, a terminal is one more kind of pipe: send(2) works on neither. */
 static ssize_t write_pipe_now(struct esi_descriptor *d, const struct iovec *pieces, size_t count)
 {
-    return atomic_load_explicit(&d->kind, memory_order_relaxed) == ESI_FD_PIPE
-               ? esi_os_writev(d->fd, pieces, (int)count)
-               : esi_nonblocking_transfer(d->fd, true, pieces, (int)count);
+    switch (atomic_load_explicit(&d->kind, memory_order_relaxed)) {
+    case ESI_FD_PIPE:
+        return esi_os_writev(d->fd, pieces, (int)count);
+    case ESI_FD_ADOPTED_TERMINAL:
+        return esi_terminal_write(d->fd, pieces, (int)count);
+    default:
+        return esi_nonblocking_transfer(d->fd, true, pieces, (int)count);
+    }
 }
 
 /* A node with its own threads is not affected by SIGPIPE. A driven node runs on a thread of the program, and
@@ -292,7 +299,8 @@ static ssize_t write_now(struct esi_descriptor *d, const struct pieces *p)
     start->iov_base = (char *)start->iov_base + done;
     start->iov_len -= done;
     const uint8_t kind = atomic_load_explicit(&d->kind, memory_order_relaxed);
-    const bool is_pipe = kind == ESI_FD_PIPE || kind == ESI_FD_ADOPTED_PIPE;
+    const bool is_pipe =
+        kind == ESI_FD_PIPE || kind == ESI_FD_ADOPTED_PIPE || kind == ESI_FD_ADOPTED_TERMINAL;
     ssize_t written;
     do
         written = is_pipe ? write_pipe(d, start, count)

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "platform/os.h"
 #include "port/nonblocking.h"
+#include "port/terminal.h"
 
 enum { READ_AT_ONCE = 4096 };
 
@@ -67,6 +68,8 @@ ssize_t esi_stream_read_now(struct esi_descriptor *d, void *buffer, size_t size)
             count = esi_os_read(d->fd, buffer, size);
         else if (kind == ESI_FD_ADOPTED_PIPE)
             count = esi_nonblocking_transfer(d->fd, false, &(struct iovec){buffer, size}, 1);
+        else if (kind == ESI_FD_ADOPTED_TERMINAL)
+            count = esi_terminal_read(d->fd, buffer, size);
         else
             count = esi_os_recv(d->fd, buffer, size, MSG_DONTWAIT);
     } while (count < 0 && *es_errno() == EINTR);

@@ -177,7 +177,7 @@ STORY(what_makes_no_sense_is_refused, "")
     int pair[2];
     make_pair(pair);
     EXPECT(es_wait_fd(pair[0], 0, 0) == ES_EINVAL);
-    EXPECT(es_wait_fd(pair[0], POLLPRI, 0) == ES_EINVAL);
+    EXPECT(es_wait_fd(pair[0], POLLRDHUP, 0) == ES_EINVAL);
     EXPECT(strstr(es_last_detail(), "POLLIN") != NULL);
     EXPECT(es_wait_fd(12345, POLLIN, in_ms(1000)) == ES_ECLOSED);
     EXPECT(es_wait_fd(-1, POLLIN, in_ms(1)) < 0);

@@ -87,7 +87,7 @@ STORY(the_deadline_holds_and_wrong_events_are_refused, "")
     EXPECT(es_wait_fds(NULL, 0, in_ms(1)) == ES_ETIMEOUT);
     fds[2].events = POLLOUT;
     EXPECT(es_wait_fds(fds, 4, 0) == 1);
-    fds[2].events = POLLPRI;
+    fds[2].events = POLLRDHUP;
     EXPECT(es_wait_fds(fds, 4, 0) == ES_EINVAL);
     EXPECT(detail_says("POLLIN, POLLOUT or both"));
 }

@@ -351,6 +351,26 @@ SWEEP(es_wait_fd, REAL)
         EXPECT(es_wait_fd(pair[0], POLLIN, soon()) == POLLIN);
 }
 
+/* The message may be the allocation that fails. */
+static es_err notify_and_receive(int pair[2])
+{
+    const es_err error = es_notify_fd(pair[0], POLLIN, 0);
+    if (error != ES_OK)
+        return error;
+    EXPECT(es_write(pair[1], "x", 1, soon()) == 1);
+    EXPECT(got(ES_TUPLE(es_am_fd_ready, pair[0], POLLIN, 0)));
+    return es_notify_fd(pair[0], POLLIN, 1);
+}
+
+SWEEP(es_notify_fd, REAL | MAY_END)
+{
+    int pair[2];
+    a_pair(pair);
+    if (!went_well(TRY(notify_and_receive(pair))))
+        EXPECT(notify_and_receive(pair) == ES_OK);
+    EXPECT(got(ES_TUPLE(es_am_fd_ready, pair[0], POLLIN, 1)));
+}
+
 SWEEP(esi_wait_fd_unchecked, REAL)
 {
     int pair[2];

@@ -38,6 +38,8 @@ enum {
     ESI_ATTACHMENT_GROUP,
     ESI_ATTACHMENT_CHAN_WAITER, /* its channels: chan/waiter.h */
     ESI_ATTACHMENT_DESCRIPTOR,
+    /* of es_notify_fd(); the key's id is the descriptor's number */
+    ESI_ATTACHMENT_FD_REQUEST,
     ESI_ATTACHMENT_NOTIFIER, /* listener/notifier.h */
     ESI_ATTACHMENT_JOB,      /* a blocking call that runs in another thread: port/blocking.h */
     ESI_ATTACHMENT_CHILD,    /* the key's id is the reference's */
