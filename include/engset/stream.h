@@ -162,7 +162,8 @@ ES_API es_err es_fd_give(int fd, es_pid pid);
 
 /* Waits until `fd`, any descriptor that can be polled, has one of `events`: POLLIN (readable), POLLOUT
  * (writable) or POLLPRI (urgent data, or a change of a file in /sys or /proc). Returns the events that
- * occurred, as poll(2) does, including POLLHUP and POLLERR.
+ * occurred, as poll(2) does, including POLLHUP and POLLERR. Linux reports a change in /proc only once, so one
+ * that happens between two waits may be missed.
  *   ES_ETIMEOUT
  *   ES_ECLOSED  `fd` is not open, or es_close() closed it
  *   ES_EINVAL   `events` has another value
@@ -187,7 +188,7 @@ ES_API int64_t es_wait_fd(int fd, int events, int64_t deadline_ns);
  * A request ends when its process exits. It outlasts a hibernation, an upgrade and es_fd_give(). If there is
  * no memory for the message, the process exits with `system_limit`.
  *   ES_ECLOSED  `fd` is not open
- *   ES_EINVAL   `events` has another value; `fd` is negative, or is a file on disk that waits for POLLPRI
+ *   ES_EINVAL   `events` has another value; `fd` is negative; only POLLPRI is requested of a file on disk
  *   ES_ELIMIT, ES_ENOMEM, ES_EOS
  *
  * After an error the caller has no request for `fd`. Process only. Source: enif_select(). */

@@ -16,6 +16,7 @@
 #include "proc/mailbox/deliver.h"
 #include "proc/mailbox/send.h"
 #include "proc/mailbox/signal.h"
+#include "proc/process/end_state.h"
 #include "proc/schedule/schedule.h"
 
 struct fd_request {
@@ -190,7 +191,7 @@ static es_err notify_replace(struct esi_process *self, int fd, int events, int64
         request_end(self, earlier);
     if (events & ~ESI_FD_EVENTS)
         return esi_fail(self, ES_EINVAL, "notify_fd: " ESI_FD_EVENTS_RULE);
-    if (events == 0 || self->is_ending) /* a destructor receives no message */
+    if (events == 0 || esi_process_is_ending(self)) /* a destructor receives no message */
         return ES_OK;
     return notify_when_ready(self, fd, events, tag);
 }

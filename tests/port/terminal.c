@@ -11,6 +11,52 @@
 /* The slave is the serial line, and the master its peer. Both block. */
 static int master, slave;
 
+/* ---- a shell's terminal ---- */
+
+static void background_read(void *unused)
+{
+    (void)unused;
+    char byte;
+    const bool has_failed = es_read(slave, &byte, 1, soon()) == ES_EOS && *es_errno() == EIO;
+    _exit(has_failed ? 0 : 1);
+}
+
+/* Runs the node as a background job. Returns 0 if that job exits with 0. */
+static int shell_run(void)
+{
+    if (setsid() < 0 || ioctl(slave, TIOCSCTTY, 0) != 0)
+        return 2;
+    const pid_t job = fork();
+    if (job == 0) {
+        setpgid(0, 0);
+        signal(SIGTTIN, SIG_DFL);
+        _exit(3 + es_run(background_read, NULL, &(es_options){.schedulers = 1}));
+    }
+    int status = -1;
+    waitpid(job, &status, WUNTRACED);
+    if (WIFSTOPPED(status))
+        kill(job, SIGKILL);
+    return status == 0 ? 0 : 1;
+}
+
+/* It is the first test, because ThreadSanitizer allows no thread after a fork() beside one. */
+TEST(a_read_in_a_background_job_does_not_stop_the_node_with_changed_flags)
+{
+    assert_int_equal(openpty(&master, &slave, NULL, NULL, NULL), 0);
+    assert_int_equal(write(master, "ls\n", 3), 3);
+    const pid_t shell = fork();
+    if (shell == 0)
+        _exit(shell_run());
+    int status = -1;
+    assert_int_equal(waitpid(shell, &status, 0), shell);
+    assert_int_equal(fcntl(slave, F_GETFL) & O_NONBLOCK, 0);
+    assert_int_equal(status, 0);
+    close(master);
+    close(slave);
+}
+
+/* ---- serial lines ---- */
+
 static void mode_set(tcflag_t local_flags, cc_t minimum)
 {
     struct termios mode;
@@ -180,47 +226,4 @@ REAL_STORY(es_file_read_returns_the_bytes_that_it_has_consumed, 1, "")
         EXPECT_INT(es_file_read(readers[i], bytes, sizeof bytes), ES_EOS);
         EXPECT_INT(*es_errno(), EAGAIN);
     }
-}
-
-/* ---- a shell's terminal ---- */
-
-static void background_read(void *unused)
-{
-    (void)unused;
-    char byte;
-    const bool has_failed = es_read(slave, &byte, 1, soon()) == ES_EOS && *es_errno() == EIO;
-    _exit(has_failed ? 0 : 1);
-}
-
-/* Runs the node as a background job. Returns 0 if that job exits with 0. */
-static int shell_run(void)
-{
-    if (setsid() < 0 || ioctl(slave, TIOCSCTTY, 0) != 0)
-        return 2;
-    const pid_t job = fork();
-    if (job == 0) {
-        setpgid(0, 0);
-        signal(SIGTTIN, SIG_DFL);
-        _exit(3 + es_run(background_read, NULL, &(es_options){.schedulers = 1}));
-    }
-    int status = -1;
-    waitpid(job, &status, WUNTRACED);
-    if (WIFSTOPPED(status))
-        kill(job, SIGKILL);
-    return status == 0 ? 0 : 1;
-}
-
-TEST(a_read_in_a_background_job_does_not_stop_the_node_with_changed_flags)
-{
-    assert_int_equal(openpty(&master, &slave, NULL, NULL, NULL), 0);
-    assert_int_equal(write(master, "ls\n", 3), 3);
-    const pid_t shell = fork();
-    if (shell == 0)
-        _exit(shell_run());
-    int status = -1;
-    assert_int_equal(waitpid(shell, &status, 0), shell);
-    assert_int_equal(fcntl(slave, F_GETFL) & O_NONBLOCK, 0);
-    assert_int_equal(status, 0);
-    close(master);
-    close(slave);
 }
