@@ -1,5 +1,5 @@
-/* gateway.c - a field gateway. It polls a sensor on a serial line, receives datagrams, and stores both in a spool
- * file. It feeds a hardware watchdog only while its workers make progress. README.md has the commands.
+/* gateway.c - a field gateway. It polls a sensor on a serial line, receives datagrams, and stores both in a
+ * spool file. It feeds a hardware watchdog only while its workers make progress. README.md has the commands.
  *
  * With -DVERSION='"2"' this file is a version for `engset run`. Otherwise it is a program. */
 #include <engset.h>

@@ -7,8 +7,8 @@
 
 #include "port/descriptor.h"
 
-/* Returns the record of `fd`, a stream socket, a pipe or a terminal. The error text names `call`. ES_EINVAL: it is
- * something else. ES_ECLOSED: it is not open. ES_ELIMIT, ES_ENOMEM. */
+/* Returns the record of `fd`, a stream socket, a pipe or a terminal. The error text names `call`. ES_EINVAL:
+ * it is something else. ES_ECLOSED: it is not open. ES_ELIMIT, ES_ENOMEM. */
 ES_CHECKED es_err esi_adopt_stream(struct esi_process *self, const char *call, int fd,
                                    struct esi_descriptor **out);
 

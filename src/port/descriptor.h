@@ -65,8 +65,8 @@ struct esi_fd_waiter {
     bool is_closed;
     bool is_exclusive;  /* fd.h */
     bool reports_close; /* a close calls `ready` too */
-    /* The poller has reported the POLLPRI that is wanted. Files in /proc report each change only once, so a later
-     * poll(2) may not find it. */
+    /* The poller has reported the POLLPRI that is wanted. Files in /proc report each change only once, so a
+     * later poll(2) may not find it. */
     bool was_urgent;
 };
 

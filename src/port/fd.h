@@ -53,8 +53,9 @@ void esi_fd_watch_end(struct esi_fd_watch *watch);
  * event can fail. Call in the runtime. */
 es_err esi_fd_watch_set(struct esi_fd_waiter *watch, uint32_t wanted);
 
-/* For a watch with other fields than those, and a `wanted` that never changes. Leaving is due after an error, too;
- * `ready` is then not running and will not be called. Errors as for esi_descriptor_wait(). Call in the runtime. */
+/* For a watch with other fields than those, and a `wanted` that never changes. Leaving is due after an error,
+ * too; `ready` is then not running and will not be called. Errors as for esi_descriptor_wait(). Call in the
+ * runtime. */
 ES_CHECKED es_err esi_fd_waiter_enter(struct esi_fd_waiter *w, uint32_t generation);
 void esi_fd_waiter_leave(struct esi_fd_waiter *w);
 

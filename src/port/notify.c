@@ -1,13 +1,14 @@
 /* notify.c - es_notify_fd(): sends a message once when a descriptor is ready.
  *
- * A request is an attachment of its process, and a watch in the descriptor's list (fd.h). An event or a close only
- * sends the request's signal. The process does all the rest when that signal arrives: it finds out what has happened,
- * and either ends the request with a message, or lets it wait again. So no other thread frees a request, and an event
- * needs no memory.
+ * A request is an attachment of its process, and a watch in the descriptor's list (fd.h). An event or a close
+ * only sends the request's signal. The process does all the rest when that signal arrives: it finds out what
+ * has happened, and either ends the request with a message, or lets it wait again. So no other thread frees a
+ * request, and an event needs no memory.
  *
- * I1  While the watch `is_ready`, the signal belongs to the process's inbox. Otherwise it belongs to the request. The
- *     descriptor's lock guards that flag.
- * I2  A signal may outlive its request. It is not freed before it arrives, so no later request has its address. */
+ * I1  While the watch `is_ready`, the signal belongs to the process's inbox. Otherwise it belongs to the
+ *     request. The descriptor's lock guards that flag.
+ * I2  A signal may outlive its request. It is not freed before it arrives, so no later request has its
+ *     address. */
 #include <engset/stream.h>
 
 #include <errno.h>
@@ -80,8 +81,8 @@ static int request_check(struct fd_request *request)
 {
     struct esi_fd_waiter *watch = &request->watch;
     struct esi_descriptor *d = watch->descriptor;
-    /* A close is noted before the number is free. So if none is noted below, these are the events of our file. After
-     * a failure there are none, and the poller reports again. */
+    /* A close is noted before the number is free. So if none is noted below, these are the events of our
+     * file. After a failure there are none, and the poller reports again. */
     struct pollfd one = {.fd = d->fd, .events = (short)request->events};
     int events = esi_os_poll(&one, 1, 0) > 0 ? one.revents : 0;
     const es_err error = esi_descriptor_make(d->fd, &d); /* notices a plain close(2) */

@@ -1,7 +1,7 @@
 /* terminal.c - makes a terminal read and write as a stream socket does.
  *
- * The result of a system call does not identify a hang-up. A read then returns 0 on a serial line, but fails with EIO
- * on the master of a pseudo-terminal. Both results also have other causes. So poll(2) decides. */
+ * The result of a system call does not identify a hang-up. A read then returns 0 on a serial line, but fails
+ * with EIO on the master of a pseudo-terminal. Both results also have other causes. So poll(2) decides. */
 #include "port/terminal.h"
 
 #include <errno.h>
@@ -26,8 +26,9 @@ bool esi_is_terminal(int fd)
     return isatty(fd) || (errno == EIO && terminal_has_hung_up(fd));
 }
 
-/* In a background job, these signals would stop the node during the call, and leave the shell's terminal with
- * O_NONBLOCK. While they are blocked, a read fails with EIO, and a write succeeds. */
+/* In a background job, these signals would stop a driven node during the call, and leave the shell's terminal
+ * with O_NONBLOCK. While they are blocked, as in a worker thread, a read fails with EIO, and a write
+ * succeeds. */
 static ssize_t terminal_transfer(int fd, bool is_write, const struct iovec *pieces, int count)
 {
     sigset_t job_control;
@@ -41,7 +42,8 @@ static ssize_t terminal_transfer(int fd, bool is_write, const struct iovec *piec
     return result;
 }
 
-/* Why has a read returned 0? Outside canonical mode, a terminal with VMIN=0 does so whenever it has no data. */
+/* Why has a read returned 0? Outside canonical mode, a terminal with VMIN=0 does so whenever it has no
+ * data. */
 static bool terminal_is_at_end(int fd)
 {
     struct termios mode;

@@ -248,9 +248,20 @@ static void requests_and_exits(es_term has_event)
         event_fake(pair[0]);
 }
 
+/* The signal of the first request arrives during the second. */
+static void request_replace_after_event(void)
+{
+    request(pair[0], POLLIN, 1);
+    event_fake(pair[0]);
+    request(pair[0], POLLIN, 2);
+    EXPECT(!there_is(ES_ANY));
+    request(pair[0], 0, 0);
+}
+
 static void requesters_end(void)
 {
     pair_open();
+    request_replace_after_event();
     const es_pid killed = requester_start();
     es_send_exit(killed, es_am_kill);
     wait_for_end(killed);

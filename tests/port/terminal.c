@@ -13,12 +13,25 @@ static int master, slave;
 
 /* ---- a shell's terminal ---- */
 
-static void background_read(void *unused)
+static void background_read(void)
 {
-    (void)unused;
     char byte;
     const bool has_failed = es_read(slave, &byte, 1, soon()) == ES_EOS && *es_errno() == EIO;
     _exit(has_failed ? 0 : 1);
+}
+
+/* A driven node, whose thread has the program's signal mask. */
+static void job_run(void)
+{
+    setpgid(0, 0);
+    signal(SIGTTIN, SIG_DFL);
+    if (es_node_start(&(es_options){.is_driven = true}) != ES_OK)
+        _exit(2);
+    es_spawn(background_read);
+    for (;;) {
+        poll(&(struct pollfd){.fd = es_loop_fd(), .events = POLLIN}, 1, -1);
+        es_loop_step(1000000);
+    }
 }
 
 /* Runs the node as a background job. Returns 0 if that job exits with 0. */
@@ -27,11 +40,8 @@ static int shell_run(void)
     if (setsid() < 0 || ioctl(slave, TIOCSCTTY, 0) != 0)
         return 2;
     const pid_t job = fork();
-    if (job == 0) {
-        setpgid(0, 0);
-        signal(SIGTTIN, SIG_DFL);
-        _exit(3 + es_run(background_read, NULL, &(es_options){.schedulers = 1}));
-    }
+    if (job == 0)
+        job_run();
     int status = -1;
     waitpid(job, &status, WUNTRACED);
     if (WIFSTOPPED(status))
