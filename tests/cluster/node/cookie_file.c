@@ -74,12 +74,14 @@ static bool is_safe(uid_t owner, gid_t group, mode_t mode)
     return esi_secret_file_is_safe(&(struct stat){.st_uid = owner, .st_gid = group, .st_mode = mode});
 }
 
-CASE(a_group_may_read_only_a_file_of_root_and_only_if_it_is_ours, 1, "")
+CASE(a_group_may_read_only_a_file_of_root_and_only_if_it_is_ours_or_that_of_root, 1, "")
 {
     gid_t foreign = 1;
     while (foreign == getegid() || group_member(foreign))
         foreign++;
     assert_true(is_safe(0, getegid(), 0440) && is_safe(0, getegid(), 0640) && is_safe(7, foreign, 0600));
+    assert_true(is_safe(0, 0, 0440)); /* as LoadCredential= makes it */
+    assert_false(is_safe(7, 0, 0440));
     assert_false(is_safe(0, foreign, 0440) || is_safe(7, getegid(), 0440));
     for (int bit = 0; bit < 5; bit++)
         assert_false(is_safe(0, getegid(), 0440 | 1 << bit));
@@ -139,7 +141,7 @@ static int remove_home(void **state)
 static void checks_groups(void *unused)
 {
     (void)unused;
-    if (!is_safe(0, 2000, 0440) || is_safe(0, 2001, 0440))
+    if (!is_safe(0, 2000, 0440) || is_safe(0, 2001, 0440) || !is_safe(0, 0, 0440))
         es_exit(es_am_error);
 }
 
