@@ -76,6 +76,7 @@ static struct {
     uint64_t ignored;     /* ignored signals, for requests that do not state them */
     char node_status[48]; /* the path of the node's status in /proc */
     bool has_served;
+    bool is_emulated;      /* as by qemu-user, whose clone(2) does only what fork(2) does */
     int64_t idle_since_ns; /* since the last request, or the end of the last child */
 } server;
 
@@ -328,7 +329,8 @@ static BARE void child_server_become(const struct esi_child_request *request, ch
         child_server_give_up(ESI_CHILD_STEP_DIRECTORY);
     /* These descriptors close on exec, but the server may continue slightly earlier. Its socket must not stay
      * open in the child. */
-    close_from(3);
+    if (!server.is_emulated)
+        close_from(3);
     child_server_inherit(request);
     change_user(request);
     SYS(prctl, PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L); /* after change_user(), since that resets it */
@@ -378,6 +380,22 @@ static BARE long launch(const struct esi_child_request *request, char **argument
     return __clone(begin_child, server.stack + STACK_BYTES, memory | CLONE_VFORK | SIGCHLD, &launch);
 }
 
+/* An emulator ignores CLONE_VFORK, so the server waits until execve() or the child's exit closes a pipe. */
+static BARE long launch_emulated(const struct esi_child_request *request, char **arguments, const int *fds)
+{
+    int ends[2];
+    char unused;
+    if (SYS(pipe2, ends, O_CLOEXEC) != 0)
+        return -1;
+    const long pid = launch(request, arguments, fds);
+    const int code = errno;
+    ESI_BARE_CLOSE(ends[1]);
+    SYS(read, ends[0], &unused, sizeof unused);
+    ESI_BARE_CLOSE(ends[0]);
+    errno = code;
+    return pid;
+}
+
 static BARE struct esi_child_answer child_server_failed(enum esi_child_step step, int code)
 {
     return (struct esi_child_answer){.kind = ESI_CHILD_FAILED, .step = (int32_t)step, .value = code};
@@ -392,7 +410,8 @@ static BARE struct esi_child_answer child_server_start(const struct esi_child_re
     if (!poll_for(fds[ESI_CHILD_FD_LINE], FROM_CHILD + (uint64_t)(c - server.children)))
         return child_server_failed(ESI_CHILD_STEP_SERVER, errno);
     child_server_find_strings(request, arguments);
-    long pid = launch(request, arguments, fds);
+    long pid =
+        server.is_emulated ? launch_emulated(request, arguments, fds) : launch(request, arguments, fds);
     if (pid < 0)
         return child_server_failed(ESI_CHILD_STEP_FORK, errno);
     if (server.trial->step) {
@@ -720,8 +739,9 @@ static BARE bool set_up(int socket)
            poll_for(server.socket, FROM_NODE) && poll_for(server.signals, FROM_SIGNAL);
 }
 
-static BARE void child_server_run(int socket, const char *node_status)
+static BARE void child_server_run(int socket, const char *node_status, bool is_emulated)
 {
+    server.is_emulated = is_emulated;
     for (size_t i = 0; i < sizeof server.node_status; i++)
         server.node_status[i] = node_status[i];
     esi_this_worker = NULL; /* errno would note its use there, in memory that is unmapped */
@@ -758,8 +778,11 @@ es_err esi_child_server_begin(int *out, int *pid)
     if (made == 0) {
         SYS(rt_sigprocmask, SIG_SETMASK, &all, &before, SIGNAL_SET_BYTES);
         made = SYS(clone, 0L, NULL, NULL, NULL, NULL);
+        const bool is_emulated = made < 0 && errno == EINVAL; /* qemu-user insists on the signal */
+        if (is_emulated)
+            made = SYS(clone, (long)SIGCHLD, NULL, NULL, NULL, NULL);
         if (made == 0)
-            child_server_run(pair[1], node_status);
+            child_server_run(pair[1], node_status, is_emulated);
         int code = errno;
         SYS(rt_sigprocmask, SIG_SETMASK, &before, NULL, SIGNAL_SET_BYTES);
         errno = code;
