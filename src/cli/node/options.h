@@ -14,6 +14,7 @@ struct esi_command_line {
     es_args settings;           /* of run: the options of settings, behind the program's name */
     es_options node_options;    /* of run */
     bool has_no_cluster;        /* of run */
+    bool keeps_pid;             /* of run */
     es_discovery discovery;     /* of run */
     es_release_command command; /* of the others */
     es_join_options join;

@@ -20,6 +20,7 @@
 #include "cluster/node/address.h"
 #include "cluster/node/identity.h"
 #include "platform/clock.h"
+#include "platform/loopback.h"
 #include "platform/os.h"
 #include "port/share.h"
 #include "proc/process/own.h"
@@ -30,7 +31,8 @@ enum {
     REGISTER_MS = 5000,
     PAUSE_MS = 2000,
     TRIES = 100 /* 2 s: a node that ends may still have the name */,
-    TRY_AGAIN_MS = 20
+    TRY_AGAIN_MS = 20,
+    LOOPBACK_POLL_MS = 500
 };
 
 static int64_t register_deadline(void)
@@ -48,6 +50,7 @@ static int registration = -1;
 static pthread_mutex_t registration_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Atomic(bool) is_ending;
 static _Atomic(bool) awaits_mapper; /* esi_registration_allow_mapper() */
+static _Atomic(bool) may_await_loopback;
 
 /* Starts a port mapper in this node. False: another one has taken the port. */
 static bool start_mapper(void)
@@ -169,6 +172,11 @@ void esi_registration_allow_mapper(bool is_allowed)
     awaits_mapper = !is_allowed;
 }
 
+void esi_registration_allow_delay(bool is_allowed)
+{
+    may_await_loopback = is_allowed;
+}
+
 void esi_registration_await(const char *node)
 {
     char name[ESI_NODE_NAME_MAX + 1];
@@ -188,6 +196,16 @@ void esi_registration_end(void)
     esi_uninterrupted_unlock(&registration_lock, before);
 }
 
+static void registration_await_loopback(const char *name)
+{
+    es_log(ES_LOG_WARNING, "join: the loopback interface is down, so commands and nodes cannot find %s yet",
+           name);
+    while (!is_ending && esi_loopback_is_down())
+        es_sleep(LOOPBACK_POLL_MS);
+    if (!is_ending)
+        es_log(ES_LOG_NOTICE, "join: the loopback interface is up");
+}
+
 void esi_registration_main(es_term argument)
 {
     char name[ESI_NODE_NAME_MAX + 1] = "";
@@ -200,17 +218,23 @@ void esi_registration_main(es_term argument)
     memcpy(name, text.data, text.size);
     is_ending = false;
     mapper.count = mapper_loopback.count = node_listeners.count = 0;
-    int64_t fd = register_here(name, (uint16_t)port, &creation);
+    const bool awaits_loopback = may_await_loopback && esi_loopback_is_down();
+    int64_t fd = awaits_loopback ? ES_ENOTFOUND : register_here(name, (uint16_t)port, &creation);
     if (fd == ES_ENOTFOUND) {
         creation = esi_creation_new();
     } else if (fd < 0) {
         char detail[256];
-        snprintf(detail, sizeof detail, "%s", es_last_detail());
+        const bool is_down = (fd == ES_EOS || fd == ES_ETIMEOUT) && esi_loopback_is_down();
+        snprintf(detail, sizeof detail, "%s",
+                 is_down ? "the loopback interface is down: run `ip link set lo up` first"
+                         : es_last_detail());
         stop_mapper();
         es_send(caller, ES_TUPLE(not_registered, fd, detail));
         return;
     }
     es_send(caller, ES_TUPLE(registered, creation));
+    if (awaits_loopback)
+        registration_await_loopback(name);
     for (;;) {
         if (fd >= 0)
             wait_for_loss((int)fd);

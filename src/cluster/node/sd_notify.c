@@ -13,6 +13,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "platform/environment.h"
+#include "platform/keeper.h"
 
 /* systemd: a datagram to a Unix socket. A name that begins with @ is abstract. */
 static es_err notify_systemd(const char *text)
@@ -59,7 +60,12 @@ es_err esi_sd_notify_hand_over(int pid)
     char text[32];
     snprintf(text, sizeof text, "MAINPID=%d", pid);
     is_handed_over = true;
-    return notify_systemd(text);
+    return esi_keeper_pid() ? ES_OK : notify_systemd(text); /* a keeper remains the main process */
+}
+
+es_err esi_sd_notify_started(void)
+{
+    return notify_systemd("READY=1");
 }
 
 es_err es_ready(bool is_ready)

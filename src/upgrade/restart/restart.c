@@ -4,6 +4,7 @@
 #include <engset/link.h>
 #include <engset/logger.h>
 #include <engset/stream.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -18,8 +19,10 @@
 #include "cluster/service/vacate.h"
 #include "listener/listener.h"
 #include "platform/clock.h"
+#include "platform/keeper.h"
 #include "platform/proc_self.h"
 #include "platform/program.h"
+#include "port/reserve.h"
 #include "proc/node/status.h"
 #include "proc/process/process.h"
 #include "proc/schedule/active_time.h"
@@ -119,7 +122,46 @@ struct launch {
     int socket;
     pid_t pid;
     int failure; /* an errno */
+    long leaked_count;
 };
+
+/* Returns the number of descriptors that a new program would inherit, apart from the standard ones. */
+static long inheritable_count(DIR *descriptors, bool sets_cloexec)
+{
+    long count = 0;
+    rewinddir(descriptors);
+    for (const struct dirent *entry; (entry = readdir(descriptors));) {
+        const int fd = (int)strtol(entry->d_name, NULL, 10);
+        if (fd <= STDERR_FILENO || fcntl(fd, F_GETFD) != 0)
+            continue;
+        count++;
+        if (sets_cloexec)
+            (void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* it fails if the descriptor has been closed */
+    }
+    return count;
+}
+
+/* A leak through fopen() would outlive the restart that is to end it. A program may also rely on inheriting a few
+ * descriptors, such as the lock of flock(1), so they stay unless they take half of the limit. Returns how many
+ * the successor does not get. */
+static long launch_withhold_leaked(void)
+{
+    DIR *descriptors = opendir(ESI_PROC_SELF("fd"));
+    if (!descriptors)
+        return 0;
+    const bool is_leak = inheritable_count(descriptors, false) > sysconf(_SC_OPEN_MAX) / 2;
+    const long count = is_leak ? inheritable_count(descriptors, true) : 0;
+    closedir(descriptors);
+    return count;
+}
+
+static void launch_kill(void *block)
+{
+    const pid_t pid = *(pid_t *)block;
+    if (waitpid(pid, NULL, WNOHANG) == 0 && kill(pid, SIGKILL) == 0)
+        (void)waitpid(pid, NULL, 0); /* at worst a zombie stays */
+    esi_keeper_remove(pid);
+}
 
 /* In a thread of es_blocking(). */
 static void launch_spawn(void *block)
@@ -136,6 +178,7 @@ static void launch_spawn(void *block)
     snprintf(program, sizeof program, "ES_PROGRAM=%s", start.program);
     l->environment[0] = variable;
     l->environment[1] = program;
+    l->leaked_count = launch_withhold_leaked();
     l->failure = ENOMEM;
     if (posix_spawn_file_actions_init(&actions) != 0)
         return;
@@ -143,19 +186,17 @@ static void launch_spawn(void *block)
     if (l->environment[2] && posix_spawnattr_init(&attributes) == 0) {
         if (posix_spawnattr_setsigmask(&attributes, &none) == 0 &&
             posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK) == 0 &&
+            esi_keeper_pass_on(&actions) &&
             esi_successor_describe(l->version, l->socket, l->node, &actions, variable))
             l->failure = posix_spawn(&l->pid, path, &actions, &attributes, l->arguments, l->environment);
         (void)posix_spawnattr_destroy(&attributes); /* only frees */
     }
     free(l->environment[2]);
     (void)posix_spawn_file_actions_destroy(&actions); /* only frees */
-}
-
-static void launch_kill(void *block)
-{
-    const pid_t pid = *(pid_t *)block;
-    if (waitpid(pid, NULL, WNOHANG) == 0 && kill(pid, SIGKILL) == 0)
-        (void)waitpid(pid, NULL, 0); /* at worst a zombie stays */
+    if (l->failure == 0 && !esi_keeper_add(l->pid)) {
+        l->failure = errno;
+        launch_kill(&l->pid);
+    }
 }
 
 /* Both lists, and the fourth and fifth variable, are memory of the caller. The first three are left for launch_spawn(). */
@@ -169,13 +210,14 @@ static void launch_make_lists(struct launch *l)
         l->arguments[i] = start.arguments + at;
     while (environ[variables])
         variables++;
-    l->environment = (char **)es_alloc((variables + 6) * sizeof(char *));
+    l->environment = (char **)es_alloc((variables + 7) * sizeof(char *));
     const size_t peers_bytes = sizeof "ES_SUCCESSOR_PEERS=" + l->peers.size;
     l->environment[3] = es_alloc(peers_bytes);
     snprintf(l->environment[3], peers_bytes, "ES_SUCCESSOR_PEERS=%.*s", (int)l->peers.size,
              l->peers.size ? (const char *)l->peers.data : "");
     l->environment[4] = esi_responses_describe();
     memcpy((void *)(l->environment + 5), (const void *)environ, variables * sizeof(char *));
+    l->environment[5 + variables] = esi_keeper_variable();
 }
 
 /* Starts the new OS process, and returns the socket to it. The socket belongs to no process: it closes when
@@ -197,6 +239,10 @@ static int64_t launch(struct launch *l)
         if (l->failure)
             close(pair[0]);
     }
+    if (l->leaked_count > 0)
+        esi_release_log(
+            "the new OS process does not inherit %ld descriptors, which this one seems to have leaked",
+            l->leaked_count);
     es_free((void *)l->arguments);
     es_free(l->environment[3]);
     es_free(l->environment[4]);
@@ -270,6 +316,7 @@ static void drain_check_successor(void)
     if (!pid || waitpid(pid, &status, WNOHANG) == 0)
         return;
     drain.successor = 0;
+    esi_keeper_remove(pid);
     if (status == 0 || (WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM)) {
         esi_release_log("the new OS process %d has stopped; this one drains, and then exits", (int)pid);
         esi_registration_allow_mapper(true);
@@ -322,7 +369,7 @@ static es_err restart_check(const struct esi_release_request *request)
     if (getpid() == 1)
         return es_fail(ES_EINVAL,
                        "this node is PID 1: its container would stop with it, and the new OS process too. "
-                       "Start a new container instead");
+                       "Start a new container instead, or use engset run --keep-pid");
     if (!esi_release_options.node || esi_node_is_simulated())
         return es_fail(ES_EINVAL,
                        "this node cannot pass on its name: start it with engset run, or with .node "
@@ -367,6 +414,9 @@ static es_err restart_hand_over(int socket, struct launch *l)
     /* A port mapper here would end with the drain, and the new OS process could not be found for a moment. */
     esi_registration_allow_mapper(false);
     es_err error = esi_release_join(&esi_release_options, l->node, true);
+    /* The successor may call this node, which accepts no connection while the reserve is lent. */
+    if (esi_fd_reserve_is_lent())
+        esi_fd_reserve_keep(false);
     if (error == ES_OK)
         error = restart_go(socket);
     if (error == ES_OK) {
@@ -390,13 +440,10 @@ static es_err restart_hand_over(int socket, struct launch *l)
     return es_fail(error, "%s", reason);
 }
 
-es_err esi_restart(const struct esi_release_request *request)
+static es_err restart_run(const struct esi_release_request *request)
 {
     const char *node = esi_release_options.node;
     char old_name[NODE_BYTES], result[2 * NODE_BYTES], reason[ESI_DETAIL_BYTES];
-    es_err error = restart_check(request);
-    if (error != ES_OK)
-        return error;
     const int at = (int)strcspn(node, "@");
     snprintf(old_name, sizeof old_name, "%.*s_old%d%s", at, node, (int)getpid(), node + at);
     struct launch l = {.version = request->version, .node = old_name, .peers = request->peers};
@@ -406,7 +453,7 @@ es_err esi_restart(const struct esi_release_request *request)
         esi_successor_keep_listeners(false);
         return (es_err)socket;
     }
-    error = restart_await((int)socket, ESI_SUCCESSOR_LOADED);
+    es_err error = restart_await((int)socket, ESI_SUCCESSOR_LOADED);
     if (error == ES_OK)
         error = restart_hand_over((int)socket, &l);
     if (error != ES_OK) {
@@ -436,4 +483,16 @@ es_err esi_restart(const struct esi_release_request *request)
     restart_await_client(result);
     esi_release_log("%s", result);
     return ES_OK;
+}
+
+es_err esi_restart(const struct esi_release_request *request)
+{
+    es_err error = restart_check(request);
+    if (error != ES_OK)
+        return error;
+    esi_fd_reserve_lend(); /* only a restart ends a leak of descriptors */
+    error = restart_run(request);
+    if (error != ES_OK)
+        esi_fd_reserve_keep(true);
+    return error;
 }
