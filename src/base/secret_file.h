@@ -22,8 +22,8 @@ static inline bool esi_secret_file_is_our_group(gid_t group)
 }
 
 /* Only the owner has rights to it, as Erlang demands. Or it belongs to root, and a group of this program may
- * read it: Kubernetes mounts a secret so. Or the group is root's: systemd's LoadCredential= gives the unit's user
- * access through an ACL, whose mask appears as the rights of the group. */
+ * read it: Kubernetes mounts a secret so. Or the group is root's: systemd's LoadCredential= gives the unit's
+ * user access through an ACL, whose mask appears as the rights of the group. */
 static inline bool esi_secret_file_is_safe(const struct stat *file)
 {
     const mode_t of_others = file->st_mode & (S_IRWXG | S_IRWXO);

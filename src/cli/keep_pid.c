@@ -1,16 +1,20 @@
-/* keep_pid.c - the keeper: an OS process that stands for the node before an init system, also across restarts.
+/* keep_pid.c - the keeper: an OS process that stands for the node before an init system, also across
+ * restarts.
  *
  *   init -- keeper -- node -- successor        the keeper adopts the successor when the node exits
  *
- * Signals. The keeper forwards each signal to each node; during a restart there are two. The nodes have a process
- * group of their own, so Ctrl-C or a signal for the keeper's group does not also reach them directly. A shutdown's
- * kill(-1, SIGTERM) does, and proc/node/stop_signal.c does not take those two for a first and a second signal.
+ * Signals. The keeper forwards each signal to each node; during a restart there are two. The nodes have a
+ * process group of their own, so Ctrl-C or a signal for the keeper's group does not also reach them directly.
+ * A shutdown's kill(-1, SIGTERM) does, and proc/node/stop_signal.c does not take those two for a first and a
+ * second signal.
  *
- * Death. PR_SET_PDEATHSIG would kill a successor when its predecessor exits. Instead the nodes hold the read end of
- * a pipe, the lifeline, for which O_ASYNC sends SIGKILL to their group. Only the keeper has the write end.
+ * Death. PR_SET_PDEATHSIG would kill a successor when its predecessor exits. Instead the nodes hold the read
+ * end of a pipe, the lifeline, for which O_ASYNC sends SIGKILL to their group. Only the keeper has the write
+ * end.
  *
- * Successors. A node reports its successors through a second pipe (platform/keeper.h). It does so before it exits,
- * so the keeper reads the reports after it has reaped a node, and then knows whether another one is left. */
+ * Successors. A node reports its successors through a second pipe (platform/keeper.h). It does so before it
+ * exits, so the keeper reads the reports after it has reaped a node, and then knows whether another one is
+ * left. */
 #include "cli/keep_pid.h"
 
 #include <errno.h>
@@ -85,8 +89,8 @@ static void nodes_signal(const struct keeper *k, int number)
         (void)kill(k->nodes[i], number); /* it may have exited */
 }
 
-/* A node that is no child of the keeper is the child of another node, or that node has died before it could report
- * that it has reaped it. */
+/* A node that is no child of the keeper is the child of another node, or that node has died before it could
+ * report that it has reaped it. */
 static bool nodes_have_child(const struct keeper *k)
 {
     siginfo_t unused;
@@ -105,8 +109,8 @@ static void keeper_raise(int number)
     sigemptyset(&one);
     sigaddset(&one, number);
     (void)raise(number); /* the number is valid */
-    sigprocmask(SIG_UNBLOCK, &one, NULL);
-    sigprocmask(SIG_BLOCK, &one, NULL);
+    keeper_check(sigprocmask(SIG_UNBLOCK, &one, NULL) == 0, "change its signal mask");
+    keeper_check(sigprocmask(SIG_BLOCK, &one, NULL) == 0, "change its signal mask");
 }
 
 static _Noreturn void keeper_exit_as(int status)
@@ -139,8 +143,8 @@ static void keeper_forward(struct keeper *k, int number)
         k->was_sent_term = true;
     if (number != SIGTSTP)
         return;
-    /* A shell waits for the keeper to stop. Where no shell could continue it, the kernel does not stop it, and the
-     * nodes must continue too. Otherwise this SIGCONT merges with the pending one. */
+    /* A shell waits for the keeper to stop. Where no shell could continue it, the kernel does not stop it,
+     * and the nodes must continue too. Otherwise this SIGCONT merges with the pending one. */
     keeper_raise(SIGTSTP);
     (void)kill(getpid(), SIGCONT); /* a program may always signal itself */
 }
@@ -163,20 +167,21 @@ static _Noreturn void keeper_run(struct keeper *k)
     }
 }
 
-/* An inherited socket or pipe must close when the node closes it. Before Linux 5.9 they stay open. */
+/* An inherited socket or pipe must close when the node closes it. */
 static void keeper_close_inherited(const struct keeper *k, int lifeline)
 {
     const int last = MAX(lifeline, MAX(k->reports, k->signals));
     for (int fd = STDERR_FILENO + 1; fd < last; fd++)
         if (fd != lifeline && fd != k->reports && fd != k->signals)
             close(fd);
-    (void)close_range((unsigned)last + 1, ~0u, 0); /* see above */
+    (void)close_range((unsigned)last + 1, ~0u, 0); /* before Linux 5.9 these stay open */
 }
 
 /* ---- the first node ---- */
 
-/* A background process group is stopped when it reads from its controlling terminal. setsid() would avoid that too,
- * but a session leader acquires the first serial line that it opens, and hangs it up when it exits. */
+/* A background process group is stopped when it reads from its controlling terminal. setsid() would avoid
+ * that too, but a session leader acquires the first serial line that it opens, and hangs it up when it
+ * exits. */
 static void node_leave_terminal(void)
 {
     const int terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
@@ -224,7 +229,7 @@ void esi_keep_pid(void)
     sigfillset(&handled);
     sigdelset(&handled, SIGTTIN);
     sigdelset(&handled, SIGTTOU);
-    sigprocmask(SIG_BLOCK, &handled, &before);
+    keeper_check(sigprocmask(SIG_BLOCK, &handled, &before) == 0, "change its signal mask");
     const sighandler_t on_child = signal(SIGCHLD, SIG_DFL); /* with SIG_IGN there would be no exit status */
     keeper_check(prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L) == 0, "adopt orphans");
     keeper_check(pipe(lifeline) == 0, "open a pipe");
@@ -238,7 +243,7 @@ void esi_keep_pid(void)
     if (node == 0) {
         node_prepare(keeper, lifeline, reports);
         (void)signal(SIGCHLD, on_child); /* it was the action before */
-        sigprocmask(SIG_SETMASK, &before, NULL);
+        keeper_check(sigprocmask(SIG_SETMASK, &before, NULL) == 0, "change its signal mask");
         return;
     }
     keeper_close_inherited(&k, lifeline[WRITE_END]);

@@ -1,6 +1,7 @@
 /* platform/loopback.c - reads the flags of the interface `lo`.
  *
- * An attempt to connect would not tell: while `lo` is down, a packet for 127.0.0.1 takes the default route. */
+ * An attempt to connect would not tell: while `lo` is down, a packet for 127.0.0.1 takes the default
+ * route. */
 #include "platform/loopback.h"
 
 #include <net/if.h>

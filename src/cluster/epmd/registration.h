@@ -15,8 +15,8 @@ void esi_registration_main(es_term argument);
 /* While it is not allowed, the registrar starts no port mapper, as with .never_mapper. Any thread. */
 void esi_registration_allow_mapper(bool is_allowed);
 
-/* While it is allowed, a registrar that finds the loopback interface down answers Caller immediately, and registers
- * the node when that interface is up. Any thread. */
+/* While it is allowed, a registrar that finds the loopback interface down answers Caller immediately, and
+ * registers the node when that interface is up. Any thread. */
 void esi_registration_allow_delay(bool is_allowed);
 
 /* Waits, for at most 5 s, while the port mapper of this host does not know `node`. Process only. */

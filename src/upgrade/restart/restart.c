@@ -125,11 +125,14 @@ struct launch {
     long leaked_count;
 };
 
-/* Returns the number of descriptors that a new program would inherit, apart from the standard ones. */
-static long inheritable_count(DIR *descriptors, bool sets_cloexec)
+/* Returns the number of descriptors that a new program would inherit, apart from the standard ones. With
+ * `sets_cloexec` it will not inherit them. */
+static long inheritable_count(bool sets_cloexec)
 {
     long count = 0;
-    rewinddir(descriptors);
+    DIR *descriptors = opendir(ESI_PROC_SELF("fd"));
+    if (!descriptors)
+        return 0;
     for (const struct dirent *entry; (entry = readdir(descriptors));) {
         const int fd = (int)strtol(entry->d_name, NULL, 10);
         if (fd <= STDERR_FILENO || fcntl(fd, F_GETFD) != 0)
@@ -138,21 +141,17 @@ static long inheritable_count(DIR *descriptors, bool sets_cloexec)
         if (sets_cloexec)
             (void)fcntl(fd, F_SETFD, FD_CLOEXEC); /* it fails if the descriptor has been closed */
     }
+    closedir(descriptors);
     return count;
 }
 
-/* A leak through fopen() would outlive the restart that is to end it. A program may also rely on inheriting a few
- * descriptors, such as the lock of flock(1), so they stay unless they take half of the limit. Returns how many
- * the successor does not get. */
+/* A leak through fopen() would outlive the restart that is to end it. A program may also rely on inheriting a
+ * few descriptors, such as the lock of flock(1), so they stay unless they take half of the limit. Returns how
+ * many the successor does not get. */
 static long launch_withhold_leaked(void)
 {
-    DIR *descriptors = opendir(ESI_PROC_SELF("fd"));
-    if (!descriptors)
-        return 0;
-    const bool is_leak = inheritable_count(descriptors, false) > sysconf(_SC_OPEN_MAX) / 2;
-    const long count = is_leak ? inheritable_count(descriptors, true) : 0;
-    closedir(descriptors);
-    return count;
+    const bool is_leak = inheritable_count(false) > sysconf(_SC_OPEN_MAX) / 2;
+    return is_leak ? inheritable_count(true) : 0;
 }
 
 static void launch_kill(void *block)
