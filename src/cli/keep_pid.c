@@ -61,16 +61,15 @@ static void nodes_add(struct keeper *k, pid_t pid)
         (void)kill(pid, SIGTERM); /* it may have exited */
 }
 
-/* False: it is not a node. */
-static bool nodes_remove(struct keeper *k, pid_t pid)
+/* Does nothing for an orphan. */
+static void nodes_remove(struct keeper *k, pid_t pid)
 {
     for (size_t i = 0; i < k->count; i++) {
         if (k->nodes[i] == pid) {
             k->nodes[i] = k->nodes[--k->count];
-            return true;
+            return;
         }
     }
-    return false;
 }
 
 static void nodes_read_reports(struct keeper *k)
@@ -129,8 +128,7 @@ static void keeper_reap(struct keeper *k)
     int status;
     for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
         nodes_read_reports(k);
-        if (!nodes_remove(k, pid))
-            continue;
+        nodes_remove(k, pid);
         if (!nodes_have_child(k))
             keeper_exit_as(status);
     }

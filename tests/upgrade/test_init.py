@@ -169,10 +169,11 @@ class KeepPid(Appliance):
     def test_a_job_of_a_shell_stops_and_continues_as_a_whole(self):
         self.start(start_new_session=False, preexec_fn=lambda: (os.setpgid(0, 0), signal.signal(signal.SIGTSTP, signal.SIG_DFL)))
         node = self.pid()
-        self.node.send_signal(signal.SIGTSTP)
-        self.soon(lambda: is_stopped(self.node.pid) and is_stopped(node))
-        self.node.send_signal(signal.SIGCONT)
-        self.assertEqual(self.pid(), node)
+        for _ in range(2):
+            self.node.send_signal(signal.SIGTSTP)
+            self.soon(lambda: is_stopped(self.node.pid) and is_stopped(node))
+            self.node.send_signal(signal.SIGCONT)
+            self.assertEqual(self.pid(), node)
 
     def stop_as_a_shutdown_does(self):
         """Sends SIGTERM to both OS processes. The signals are handled in the order of their numbers."""
@@ -273,6 +274,7 @@ class Loopback(Appliance):
         self.await_log('the loopback interface is down')
         os_process.run(*network, 'ip', 'link', 'set', 'lo', 'up')
         self.soon(lambda: 'runs version 1' in os_process.output(*network, ENGSET, 'status', 'app', env=self.env, status=None))
+        self.await_log('the loopback interface is up')
         self.assertEqual(self.node.stop(signal.SIGTERM), 0)
 
     def test_it_takes_commands_once_the_interface_is_up(self):
