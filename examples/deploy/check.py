@@ -72,7 +72,8 @@ def check_unit(program: str) -> None:
         unit.write_text((HERE / 'greeter.service').read_text().replace('/usr/local/bin/greeter', program))
         done = os_process.run('systemd-analyze', 'verify', unit, status=None)
     # Keys that systemd does not know are a warning to it.
-    assert done.returncode == 0 and not done.stderr, done.stderr
+    remarks = [line for line in done.stderr.splitlines() if not line.startswith(('/lib/systemd/', '/usr/lib/systemd/'))]  # of other units
+    assert done.returncode == 0 and not remarks, done.stderr
 
 
 def check_image(program: str) -> None:

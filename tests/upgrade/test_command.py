@@ -103,6 +103,7 @@ class Commands(Node):
             if 'on trial' not in printed:
                 self.assertFalse(record.endswith(f'good {other}\n'))
             good = record.split()[-1]
+            (self.home / 'app/attempts').unlink(missing_ok=True)  # three killed trials in a row would refuse the version
             self.start_in(good)
 
     def test_only_the_nodes_on_the_list_give_commands(self) -> None:
