@@ -7,4 +7,7 @@
 /* Each ES_HTTP() has a copy, by which the server finds the routes of its version. The state is one word. */
 extern const struct esi_server_calls esi_http_connection_calls;
 
+/* For struct esi_http_hooks. */
+bool esi_http_connection_has_responded(es_pid connection, es_pid handler, int64_t timeout_ms);
+
 #endif

@@ -2,6 +2,7 @@
  * real requests, but cannot make a fallback due at this moment: no failure counts during the steps. */
 #include "upgrade/steps/running_requests.h"
 #include "bounds.h"
+#include "listener/http_hooks.h"
 #include "proc/schedule/schedule.h"
 #include "story.h"
 #include "upgrade/release/alarm.h"
@@ -19,16 +20,24 @@ static void connection_main(void)
     es_sleep(ES_INFINITY);
 }
 
-bool __wrap_esi_is_http_request(const void *function);
-bool __wrap_esi_is_http_request(const void *function)
+bool __wrap_esi_version_is_http_request(const void *function);
+bool __wrap_esi_version_is_http_request(const void *function)
 {
     return (uintptr_t)function == (uintptr_t)request_main;
 }
 
-bool __wrap_esi_is_http_connection(const void *function);
-bool __wrap_esi_is_http_connection(const void *function)
+static bool never_responds(es_pid connection, es_pid handler, int64_t timeout_ms)
 {
-    return (uintptr_t)function == (uintptr_t)connection_main;
+    (void)connection, (void)handler;
+    es_sleep(timeout_ms);
+    return false;
+}
+
+const struct esi_http_hooks *__wrap_esi_version_http_hooks(const void *function);
+const struct esi_http_hooks *__wrap_esi_version_http_hooks(const void *function)
+{
+    static const struct esi_http_hooks hooks = {.has_responded = never_responds};
+    return (uintptr_t)function == (uintptr_t)connection_main ? &hooks : NULL;
 }
 
 static void alarm_main(void)

@@ -82,6 +82,15 @@ const struct esi_part *esi_version_part(const struct esi_version *version, int k
 /* Finds the behaviour whose processes run `function`. NULL: there is none. */
 const struct esi_part *esi_version_part_by_main(const struct esi_version *version, const void *function);
 
+/* Returns the ES_HTTP() whose connections `part` serves. NULL: there is none. */
+const struct esi_http_site *esi_version_http_site(const struct esi_part *part);
+
+/* Is `function` that of a request's process, in an ES_HTTP() of a loaded version? */
+bool esi_version_is_http_request(const void *function);
+
+/* Returns the hooks of the ES_HTTP() whose connections run `function`. NULL: no loaded version has one. */
+const struct esi_http_hooks *esi_version_http_hooks(const void *function);
+
 /* A module may define further applications. NULL stands before the first and after the last. Any thread. */
 const es_application *esi_version_next_application(const struct esi_version *version,
                                                    const es_application *after);

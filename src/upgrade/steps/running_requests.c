@@ -1,14 +1,10 @@
-/* running_requests.c - asks the connection of each request whether its client still waits: http/exchange.h. */
+/* running_requests.c - asks the connection of each request whether its client still waits. */
 #include "upgrade/steps/running_requests.h"
 
 #include <engset/link.h>
-#include <engset/receive.h>
+#include "listener/http_hooks.h"
 #include "proc/process/kin.h"
-#include "upgrade/load/http_sites.h"
 #include "upgrade/release/alarm.h"
-
-ES_ATOM(http_tag, "$http");
-ES_ATOMS(ask_responded, responded);
 
 enum { POLL_MS = 5 };
 
@@ -18,17 +14,8 @@ static bool request_is_awaited(es_pid request)
     es_info info, connection;
     if (!es_process_info(request, &info) || !es_process_info(info.parent, &connection))
         return false;
-    if (!esi_is_http_connection(connection.function))
-        return false;
-    es_send(info.parent,
-            ES_TUPLE(http_tag, 0, ES_TUPLE(ask_responded, request, es_self()))); /* it is repeated */
-    es_receive {
-        es_case(ES_TUPLE(responded, request))
-            return false;
-        es_after(POLL_MS) {
-        }
-    }
-    return true;
+    const struct esi_http_hooks *http = esi_version_http_hooks(connection.function);
+    return http && !http->has_responded(info.parent, request, POLL_MS);
 }
 
 bool esi_running_requests_await(const struct esi_upgrade_plan *plan)
@@ -38,7 +25,7 @@ bool esi_running_requests_await(const struct esi_upgrade_plan *plan)
     es_info info;
     for (uint64_t index = 0; esi_kin_next(&index, &process);) {
         if (!es_process_info(process.pid, &info) || esi_version_at((uintptr_t)info.function) != plan->from ||
-            !esi_is_http_request(info.function))
+            !esi_version_is_http_request(info.function))
             continue;
         while (request_is_awaited(process.pid)) {
             if (esi_release_alarm_is_raised())
