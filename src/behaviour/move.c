@@ -185,6 +185,8 @@ es_err esi_move_prepare(struct esi_move *move)
 {
     struct esi_gen *gen = esi_gen_self();
     gen->at = ESI_AT_NOTHING;
+    if (gen->kind->move_begins)
+        gen->kind->move_begins();
     move_defer_frees(true);
     es_err error = move_has_work(move, gen) ? gen->kind->prepare(gen, move) : ES_OK;
     move_defer_frees(false);
@@ -237,6 +239,8 @@ void esi_move_commit(struct esi_move *move)
         gen->kind->configure(gen);
         gen->is_configuring = false;
     }
+    if (gen->kind->move_ends)
+        gen->kind->move_ends();
     esi_gen_less(gen);
 }
 
@@ -252,5 +256,7 @@ void esi_move_undo(struct esi_move *move)
     self->defers_frees = false; /* after a crash */
     esi_tentative_undo(self, esi_message_of(move));
     esi_leave();
+    if (gen->kind->move_ends)
+        gen->kind->move_ends();
     esi_gen_less(gen);
 }

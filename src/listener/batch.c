@@ -1,6 +1,7 @@
 /* batch.c - decides whether a connection's output waits for that of later messages: batch.h. */
 #include "listener/batch.h"
 
+#include <engset/receive.h>
 #include <sys/param.h>
 #include "behaviour/gen.h"
 #include "proc/mailbox/block.h"
@@ -80,4 +81,19 @@ bool esi_batch_hold(struct esi_connection *c, bool is_after_call)
     const bool may_rest = !is_after_call && queued <= RESTING_BYTES_MAX;
     c->is_holding = c->awaits_idle || batch_await_idle(c, may_rest);
     return c->is_holding;
+}
+
+void esi_batch_cancel_wakeup(struct esi_connection *c)
+{
+    if (!c->batches_output || c->is_http)
+        return;
+    c->needs_wakeup = false;
+    for (;;) {
+        es_receive {
+            es_case(esi_notification()) {
+            }
+            es_after(0)
+                return;
+        }
+    }
 }

@@ -13,4 +13,8 @@
  * the runtime. */
 bool esi_batch_hold(struct esi_connection *c, bool is_after_call);
 
+/* Keeps the end of a hold away from the callbacks of a change of version. It may drop other notifications
+ * too, so the connection must get a turn afterwards. Call from: the same. */
+void esi_batch_cancel_wakeup(struct esi_connection *c);
+
 #endif

@@ -1,5 +1,11 @@
 /* batch.c - .batches_output: messages share a write, within bounds, and no exit loses their output. */
+#include "behaviour/move.h"
+#include "behaviour/part.h"
 #include "client.h"
+#include "platform/clock.h"
+#include "proc/node/hooks.h"
+#include "proc/schedule/schedule.h"
+#include "proc/schedule/when_idle.h"
 #include "real_node.h"
 
 ES_ATOMS(stop, crash, die, spin, listens, dawdle, flush);
@@ -257,6 +263,149 @@ SIMULATED_STORY(a_callback_receives_nothing_if_a_hold_ends_while_it_runs_or_befo
     EXPECT_READ(client.fd, "<z>");
 }
 
+/* ---- callbacks that no message causes ---- */
+
+static int listened_count, stray_count;
+static bool is_listening, is_undone;
+
+static void listen_for_anything(void)
+{
+    if (!is_listening)
+        return;
+    es_receive {
+        es_case(ES_ANY)
+            stray_count++;
+        es_after(2 * HOLD_NS / MS) {
+        }
+    }
+    listened_count++;
+}
+
+static void curious_configure(session *self)
+{
+    (void)self;
+    listen_for_anything();
+}
+
+static es_err curious_code_change(session *self, es_term old, es_term extra)
+{
+    (void)self, (void)old, (void)extra;
+    listen_for_anything();
+    return ES_OK;
+}
+
+static void curious_terminate(session *self, es_term reason)
+{
+    (void)self, (void)reason;
+    listen_for_anything();
+}
+
+ES_SERVER(curious, session, .init = session_init, .packet = session_packet, .info = subscriber_info,
+          .configure = curious_configure, .code_change = curious_code_change, .terminate = curious_terminate);
+ES_SERVER(write_only, session, .init = session_init, .info = subscriber_info, .configure = curious_configure,
+          .code_change = curious_code_change);
+ES_LISTENER(curious_listener, .server = &curious, LOOPBACK, .batches_output = true);
+ES_LISTENER(write_only_listener, .server = &write_only, LOOPBACK, .batches_output = true);
+ES_LISTENER(prompt_curious_listener, .server = &curious, LOOPBACK);
+
+/* Takes the steps of an upgrade, from a server to the same one. */
+static bool moves_at_safe_point(struct esi_process *self)
+{
+    const struct esi_gen *gen = self->react_state;
+    esi_leave();
+    const struct esi_part *part = esi_part_of(gen->behaviour);
+    struct esi_route route = {.from = part, .to = part, .old = es_from_atom(es_am_undefined)};
+    const struct esi_routes routes = {&route, 1, es_from_atom(es_am_undefined)};
+    struct esi_move *move = esi_move_new(&routes);
+    EXPECT_INT(esi_move_prepare(move), ES_OK);
+    if (is_undone)
+        esi_move_undo(move);
+    else
+        esi_move_commit(move);
+    esi_enter();
+    return true;
+}
+
+static void move_begin(es_pid server)
+{
+    esi_behaviour_hooks.safe_point = moves_at_safe_point;
+    esi_enter();
+    struct esi_process *p = esi_process_slot(server.id);
+    p->flags |= ESI_FLAG_SAFE_POINT;
+    esi_wake(p);
+    esi_leave();
+}
+
+static struct client quiet_client_of(const es_behaviour *listener)
+{
+    is_listening = false;
+    const struct client client = client_of(listener);
+    is_listening = true;
+    listened_count = stray_count = 0;
+    return client;
+}
+
+/* The hold of "x" ends before the next callback if the server rests, and otherwise during it. */
+static void hold_begin(struct client client, bool rests)
+{
+    handled_count = 0;
+    es_send(client.server, rests ? es_bytes("x", 1) : es_bytes(big, 2 << 10));
+    while (handled_count == 0)
+        es_yield();
+}
+
+static void expect_held_output(struct client client, bool rests)
+{
+    char bytes[2 << 10];
+    const size_t size = rests ? 1 : sizeof bytes;
+    EXPECT_INT(es_read_exactly(client.fd, bytes, size, soon()), size);
+}
+
+static void expect_quiet_moves(const es_behaviour *listener, bool rests)
+{
+    const struct client client = quiet_client_of(listener);
+    for (int i = 0; i < 3; i++) {
+        is_undone = i == 1;
+        listened_count = 0;
+        hold_begin(client, rests);
+        move_begin(client.server);
+        expect_held_output(client, rests);
+        EXPECT_INT(listened_count, is_undone ? 1 : 2);
+        EXPECT_INT(stray_count, 0);
+        es_sleep(1);
+    }
+    is_listening = false;
+}
+
+SIMULATED_STORY(the_callbacks_of_an_upgrade_receive_nothing_and_held_output_follows_a_commit_or_an_undo, "")
+{
+    for (int rests = 0; rests < 2; rests++) {
+        expect_quiet_moves(&curious_listener, rests);
+        expect_quiet_moves(&write_only_listener, rests);
+    }
+}
+
+SIMULATED_STORY(input_is_read_although_a_callback_of_an_upgrade_has_received_its_notification, "")
+{
+    const struct client client = quiet_client_of(&prompt_curious_listener);
+    is_undone = false;
+    move_begin(client.server);
+    es_sleep(1);
+    say(client.fd, "x");
+    EXPECT_READ(client.fd, "x");
+    EXPECT_INT(stray_count, 1);
+    is_listening = false;
+}
+
+SIMULATED_STORY(terminate_receives_nothing_if_a_hold_ends_while_it_runs, "")
+{
+    const struct client client = quiet_client_of(&curious_listener);
+    send_together(client.server, "x", stop);
+    EXPECT_READ(client.fd, "x");
+    EXPECT_INT(listened_count, 1);
+    EXPECT_INT(stray_count, 0);
+}
+
 /* The hold ends while `waiting` messages are in the mailbox. Returns how many of them share its write. */
 static int late_messages_of(struct client client, int waiting)
 {
@@ -287,4 +436,23 @@ STORY(the_reply_to_a_packet_follows_held_output, "")
     EXPECT_INT(es_try_ask(client.server, "news", patience_ms(), 0), ES_OK);
     say(client.fd, "reply");
     EXPECT_READ(client.fd, "<news>reply");
+}
+
+/* A node may stop before its scheduler is idle. The queue moves to a scheduler that no thread uses. */
+SIMULATED_STORY(a_scheduler_that_stops_frees_the_signals_of_its_holds, "")
+{
+    static struct esi_scheduler stopped;
+    const struct esi_process *self = esi_enter();
+    struct esi_when_idle *queue = &esi_worker_self()->scheduler->when_idle;
+    for (int i = 0; i < 2; i++) {
+        struct esi_message *signal = esi_message_new(ESI_WHEN_IDLE_BYTES);
+        signal->to = self->id;
+        esi_when_idle_send(signal, false);
+    }
+    stopped.when_idle.first = queue->first;
+    queue->first = NULL;
+    queue->next_ns = ESI_NO_DEADLINE;
+    esi_when_idle_fini(&stopped);
+    esi_leave();
+    EXPECT(!stopped.when_idle.first);
 }
