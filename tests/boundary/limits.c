@@ -7,6 +7,7 @@
 #include "expect.h"
 #include "library.h"
 #include "listener/protocol.h"
+#include "proc/libc/held_locks.h"
 
 ES_ATOMS(inside, ping, pong, observer);
 
@@ -630,6 +631,31 @@ THREAD_STORY(the_kill_does_not_wait_for_a_lock_whose_next_owner_is_notified)
     EXPECT_INT(pthread_mutex_lock(&mutex), EOWNERDEAD);
     pthread_mutex_consistent(&mutex);
     pthread_mutex_unlock(&mutex);
+}
+
+static pthread_mutex_t robust_mutexes[ESI_HELD_LOCKS_MAX];
+
+/* The thread's table of locks has no entry left for the ordinary one. */
+static void holds_after_many_robust_mutexes(void)
+{
+    for (int i = 0; i < ESI_HELD_LOCKS_MAX; i++)
+        robust_mutex_lock(&robust_mutexes[i]);
+    pthread_mutex_lock(&mutex);
+    serves_until_go();
+    pthread_mutex_unlock(&mutex);
+    for (int i = 0; i < ESI_HELD_LOCKS_MAX; i++)
+        pthread_mutex_unlock(&robust_mutexes[i]);
+    waits();
+}
+
+THREAD_STORY(the_kill_waits_for_an_ordinary_lock_after_any_number_of_robust_ones)
+{
+    begin();
+    const es_pid pid = start(holds_after_many_robust_mutexes);
+    expire(pid);
+    expect_responsive(pid);
+    expect_killed_after(pid, go);
+    expect_all_unlocked();
 }
 
 /* ---- the memory limit ---- */

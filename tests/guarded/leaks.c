@@ -184,6 +184,24 @@ REAL_STORY(the_node_counts_leaked_bytes_until_some_code_frees_them, 1, "")
     EXPECT_INT(leaked_bytes() - before, 0);
 }
 
+static void leaves_two_blocks(void)
+{
+    blocks[0] = malloc(1000);
+    blocks[1] = malloc(300);
+    es_exit(es_am_badarg);
+}
+
+REAL_STORY(a_free_credits_only_its_own_block_of_a_leak, 1, "")
+{
+    const int64_t before = leaked_bytes();
+    wait_for_end(es_spawn(leaves_two_blocks));
+    EXPECT_INT(leaked_bytes() - before, 1300);
+    free(blocks[1]);
+    EXPECT_INT(leaked_bytes() - before, 1000);
+    free(blocks[0]);
+    EXPECT_INT(leaked_bytes() - before, 0);
+}
+
 /* ---- .counts_malloc ---- */
 
 static _Atomic(long) allocated_count;
