@@ -56,6 +56,24 @@ NODE_STORY(the_thread_of_a_pinned_process_exits_after_an_abnormal_exit, .schedul
     }
 }
 
+/* The child would get its PR_SET_PDEATHSIG. */
+NODE_STORY(a_thread_that_is_a_parent_stays_and_gets_the_policy_of_the_node, .schedulers = 1)
+{
+    const int node_policy = sched_getscheduler(0);
+    es_pin();
+    const pid_t parent_tid = gettid(), child = fork();
+    if (child == 0)
+        _exit(0); /* it is a child until it is reaped */
+    EXPECT(policy_set(node_policy == SCHED_BATCH ? SCHED_OTHER : SCHED_BATCH));
+    es_unpin();
+    const pid_t tid = thread_after(ENDING_EXIT);
+    if (tid == parent_tid) { /* on a slow machine the watchdog may have moved the scheduler */
+        REPEAT_UNTIL(sched_getscheduler(tid) == node_policy || !thread_exists(tid), es_sleep(1));
+        EXPECT(thread_exists(tid));
+    }
+    EXPECT_INT(waitpid(child, NULL, 0), child);
+}
+
 /* ---- the threads of the pool ---- */
 
 static void policy_read(void *out)
