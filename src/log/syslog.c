@@ -22,9 +22,10 @@ enum { HEADER_BYTES = 160, IDENTIFIER_BYTES = 64, SEND_TIMEOUT_US = 500000 };
 
 const char *esi_syslog_path = "/dev/log";
 
-/* Replaces stderr as the handler's descriptor. False: errno gives the reason. */
-static bool syslog_open(struct esi_log_handler *handler)
+bool esi_syslog_open(struct esi_log_handler *handler)
 {
+    if (handler->about.owns_descriptor)
+        return true;
     const struct timeval timeout = {.tv_usec = SEND_TIMEOUT_US};
     const int descriptor = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (descriptor < 0)
@@ -103,8 +104,7 @@ static void syslog_explain_once(struct esi_log_handler *handler)
 
 bool esi_write_syslog(struct esi_log_handler *handler, const struct esi_log_event *event)
 {
-    const bool is_open = handler->about.owns_descriptor || syslog_open(handler);
-    if (is_open && syslog_send_lines(handler, event))
+    if (esi_syslog_open(handler) && syslog_send_lines(handler, event))
         return true;
     syslog_explain_once(handler);
     return false;

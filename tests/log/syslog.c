@@ -1,5 +1,6 @@
 /* syslog.c - ES_LOG=syslog, with a socket of the test in place of /dev/log. */
 #include <engset.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include "case.h"
@@ -72,6 +73,20 @@ static int stop(void **state)
 }
 
 FIXTURE(start, stop)
+
+/* It is the first test, since the socket stays open. */
+TEST(the_first_event_needs_no_free_descriptor)
+{
+    struct rlimit limit;
+    esi_handlers_map(); /* as at the start of a node */
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, limit.rlim_max}), 0);
+    es_log(ES_LOG_ERROR, "no descriptors");
+    const es_err error = es_log_flush(PATIENCE_MS);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &limit), 0);
+    assert_int_equal(error, ES_OK);
+    expect_datagram(27, "no descriptors");
+}
 
 TEST(an_event_has_its_priority_and_cannot_forge_a_line)
 {
