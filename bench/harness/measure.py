@@ -6,7 +6,7 @@ import subprocess
 import sys
 from typing import Any, Callable
 
-from harness.samples import REPEATS_MAX, RUNS_PER_REPEAT, is_noisy
+from harness.samples import REPEATS_MAX, RUNS_PER_REPEAT, is_inverted, is_noisy, value_of
 from harness.sections import MAIN, OTHERS, PEERS, SAVINA, Section, benchmarks_of, rows_in
 from report import ROOT, Run, last_run, peer_titles, rows_of_run, table
 
@@ -40,6 +40,12 @@ def add_runs(run: Run, more: Run) -> None:
     run['unsteady'] += more['unsteady']
 
 
+def noisy_rows(run: Run) -> set[str]:
+    scattered = {result['bench'] for result in run['results'] if is_noisy(result['runs'])}
+    inverted = {name for name, row in rows_of_run(run).items() if is_inverted(value_of(row['engset']), value_of(row.get('guarded', '-')))}
+    return scattered | inverted
+
+
 def measure_sections(sections: tuple[Section, ...]) -> Part:
     names = rows_in(sections)
     run = run_rows(names)
@@ -48,7 +54,7 @@ def measure_sections(sections: tuple[Section, ...]) -> Part:
     if missing := [name for name in (*names, *programs) if name not in measured]:
         sys.exit(f'the run lacks {", ".join(missing)}, so nothing is written. scripts/setup.sh bench installs the peers')
     for _ in range(REPEATS_MAX):
-        noisy = [result['bench'] for result in run['results'] if result['bench'] in names and is_noisy(result['runs'])]
+        noisy = sorted(noisy_rows(run) & set(names), key=names.index)
         if noisy:
             add_runs(run, run_rows(noisy, ES_BENCH_REPEAT=str(RUNS_PER_REPEAT)))
     rows = rows_of_run(run)

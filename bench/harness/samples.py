@@ -4,6 +4,7 @@ from typing import Callable, Sequence, TypeVar
 
 DIGITS = 3  # significant ones
 SPREAD_MAX = 1.5
+INVERSION_MAX = 1.05  # by this factor the guarded build may beat the plain one, as it does in rows where both are equal
 REPEATS_MAX = 2  # of a noisy row
 RUNS_PER_REPEAT = 2  # an odd number of runs stays odd
 # By the unit's name in build/bench.json.
@@ -23,6 +24,14 @@ def is_noisy(runs: Sequence[float]) -> bool:
     outer = max(len(runs) - 3, 0) // 2
     middle = sorted(runs)[outer:len(runs) - outer]
     return middle[-1] > SPREAD_MAX * middle[0]
+
+
+def is_inverted(plain: float, guarded: float, is_rate: bool = False) -> bool:
+    """The guarded build does all the work of the plain one, so a clearly better median is probably noise. 0: not measured."""
+    if not plain or not guarded:
+        return False
+    advantage = guarded / plain if is_rate else plain / guarded
+    return advantage > INVERSION_MAX
 
 
 def with_unit(value: float, unit: str) -> str:
@@ -54,9 +63,10 @@ def ratio_of(above: str, below: str) -> str:
     return f'{value_of(above) / value_of(below):.2f}'
 
 
-def alternate(subjects: dict[str, Subject], measure: Callable[[Subject], Figures], count: int) -> dict[str, list[Figures]]:
-    """Measures each subject `count` times, and all of them again while a figure is noisy. The order is reversed each time, so that
-    none always runs last."""
+def alternate(subjects: dict[str, Subject], measure: Callable[[Subject], Figures], count: int,
+              is_rate: bool = False) -> dict[str, list[Figures]]:
+    """Measures each subject `count` times, and all of them again while a figure is noisy, or the first figure of the subjects
+    "Engset" and "guarded" is inverted. The order is reversed each time, so that none always runs last."""
     results: dict[str, list[Figures]] = {name: [] for name in subjects}
     order = list(subjects)
     for rounds in (count, *[RUNS_PER_REPEAT] * REPEATS_MAX):
@@ -64,6 +74,9 @@ def alternate(subjects: dict[str, Subject], measure: Callable[[Subject], Figures
             for name in order:
                 results[name].append(measure(subjects[name]))
             order.reverse()
+        medians = {name: statistics.median(figures[0] for figures in runs) for name, runs in results.items()}
+        if is_inverted(medians.get('Engset', 0), medians.get('guarded', 0), is_rate):
+            continue
         if not any(is_noisy(figure) for runs in results.values() for figure in zip(*runs)):
             break
     return results

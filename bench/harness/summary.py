@@ -1,4 +1,5 @@
 """summary.py - makes the speed table of the project's README.md, and its claim about speed, from the tables of bench/README.md."""
+import decimal
 import re
 import statistics
 from typing import NamedTuple
@@ -57,7 +58,7 @@ def http_results(tables: list[str]) -> dict[str, Result]:
 
 
 def ratios_with_database(tables: list[str]) -> list[float]:
-    """For each workload with queries, Go's processor time over that of the guarded build. Both include PostgreSQL's."""
+    """For each workload with queries, Go's processor time over that of our slower build. Both include PostgreSQL's."""
     servers = http_results(tables)
     ratios = []
     for table in tables:
@@ -66,7 +67,8 @@ def ratios_with_database(tables: list[str]) -> list[float]:
             if label.endswith(DATABASE_US):
                 database_ns = {heading.split()[0]: 1e3 * value_of(cell) for heading, cell in zip(headings[1:], cells) if 'ratio' not in heading}
                 server = servers[label.removesuffix(DATABASE_US)]
-                ratios.append((server.peers['Go'] + database_ns['Go']) / (server.guarded + database_ns['guarded']))
+                ours_ns = max(server.plain + database_ns['Engset'], server.guarded + database_ns['guarded'])
+                ratios.append((server.peers['Go'] + database_ns['Go']) / ours_ns)
     return ratios
 
 
@@ -93,11 +95,22 @@ def speed_table(rows: Rows, http_tables: list[str], stamp: str) -> str:
         f'the plain build, {plain:.2f} times.'])
 
 
+def to_tenths(ratio: float) -> str:
+    """Rounds the two decimals of the tables as a reader would: 1.45 becomes 1.5."""
+    return str(decimal.Decimal(f'{ratio:.2f}').quantize(decimal.Decimal('0.1'), decimal.ROUND_HALF_UP))
+
+
+def compared_with_go(ratios: list[float]) -> str:
+    lowest, highest = to_tenths(min(ratios)), to_tenths(max(ratios))
+    if lowest != highest:
+        return f'{lowest} to {highest} times as fast as Go'
+    return 'about as fast as Go' if lowest == '1.0' else f'about {lowest} times as fast as Go'
+
+
 def claim(rows: Rows, http_tables: list[str]) -> str:
-    """Speaks of the guarded build, which a new project uses."""
-    ratios = {name: result.peers['Go'] / result.guarded for name, result in http_results(http_tables).items()}
-    lowest, highest = (f'{pick(ratios_with_database(http_tables)):.1f}' for pick in (min, max))
-    with_database = lowest if lowest == highest else f'{lowest} to {highest}'
-    spawn = rounded(value_of(rows['spawn_seq']['guarded']), 'ns_per_op')
-    return (f"With memory checks on, a process starts in {spawn}. HTTP runs at {ratios[PLAINTEXT]:.1f} times Go's rate, "
-            f'or {with_database} times counting PostgreSQL.')
+    """Speaks of the guarded build, which a new project uses. Where that beats the plain build, the plain one's result counts."""
+    spawn, http = main_results(rows)['spawn_seq'], http_results(http_tables)[PLAINTEXT]
+    spawn_ns, request_ns = max(spawn.plain, spawn.guarded), max(http.plain, http.guarded)
+    return (f'With memory checks on, a process starts in {rounded(spawn_ns, spawn.unit)}. '
+            f'The HTTP server is {compared_with_go([http.peers["Go"] / request_ns])}. '
+            f"With PostgreSQL queries it is {compared_with_go(ratios_with_database(http_tables))}, if you count the database's time too.")

@@ -210,7 +210,8 @@ def test_one_run_writes_every_table_with_one_stamp(root, temp):
     assert re.findall(r'commit ([0-9a-f]{7,})', page) == [head] and 'Abacus' in page and 'Erlang/OTP 7, Go 1.2.3, Tokio 1.1' in page, page
     assert cells_after(page, '`broadcast`') == ['100 ns', '200 ns', '300 ns', '300 ns', '300 ns', '3.00', '1.50'], page
     assert cells_after(page, '| GET |') == ['2.00 µs', '3.00 µs', '1.50'], page
-    assert "starts in 200 ns. HTTP runs at 2.0 times Go's rate, or 0.5 to 0.9 times counting PostgreSQL." in readme, readme
+    assert ('starts in 200 ns. The HTTP server is about 2.0 times as fast as Go. '
+            'With PostgreSQL queries it is 0.5 to 0.9 times as fast as Go, if') in readme, readme
     assert cells_after(readme, 'one PostgreSQL query') == ['10.0 µs', '50.0 µs', 'Go 25.0 µs'], readme
     assert 'the guarded build is 1.50 times as fast' in readme and readme.count('our worst') == 1, readme
     assert {'ping-pong', 'Erlang/OTP 7', 'Go 1.2.3'} <= chart_texts(temp / 'bench/chart.svg')
@@ -226,16 +227,45 @@ def test_equal_ratios_are_not_claimed_as_a_range(root, temp):
     (temp / 'scripts/bench-http').write_text(re.sub(r'(12|36|25),000', '20,000', CANNED_HTTP))
     commit(temp)
     output_in(temp, temp / 'bench/readme-bench')
-    assert "Go's rate, or 0.7 times counting PostgreSQL." in (temp / 'README.md').read_text()
+    assert 'queries it is about 0.7 times as fast as Go, if' in (temp / 'README.md').read_text()
+
+
+def test_the_headline_is_rounded_and_never_better_than_the_plain_build(root, temp):
+    copy_with_canned_scripts(root, temp, {'spawn_seq guarded': [50] * 7})
+    script = CANNED_HTTP.replace('100,000', '57,900').replace('| 40 | 50 | 45 |', '| 52 | 10 | 45 |')
+    (temp / 'scripts/bench-http').write_text(re.sub(r'(12|20|36|25),000', '80,000', script))
+    commit(temp)
+    output_in(temp, temp / 'bench/readme-bench')
+    readme = (temp / 'README.md').read_text()
+    assert 'in 100 ns. The HTTP server is about 1.5 times as fast as Go. With PostgreSQL queries it is about as fast as Go,' in readme, readme
+
+
+def test_a_row_that_the_guarded_build_wins_is_repeated_at_most_twice(root, temp):
+    copy_with_canned_scripts(root, temp, {'call guarded': [90, 90, 110, 110, 110], 'timers guarded': [90] * 7, 'big guarded': [97] * 3})
+    output_in(temp, temp / 'bench/readme-bench')
+    page = (temp / 'bench/README.md').read_text()
+    assert [line for line in calls(temp) if line.startswith(('big', 'call', 'timers'))] == ['call timers', 'timers']
+    assert [cells_after(page, name)[1] for name in ('`call`', '`timers`', '`big`')] == ['110 ns', '90.0 ns', '97.0 ns'], page
+
+
+def test_http_and_kv_repeat_a_row_that_the_guarded_build_wins(root, temp):
+    script = f'''
+import runpy
+for path in 'bench/http/bench-http', 'bench/kv/bench-kv':
+    alternate = runpy.run_path({str(root)!r} + '/' + path)['alternate']
+    runs = [alternate({{'Engset': 100, 'guarded': guarded}}, lambda figure: [figure], 3) for guarded in (90, 97, 103, 110)]
+    print([len(each['guarded']) for each in runs])
+'''
+    assert output_in(temp, sys.executable, '-c', script).splitlines() == ['[3, 3, 3, 7]', '[7, 3, 3, 3]']  # rates, and times
 
 
 def test_a_ratio_is_the_quotient_of_the_printed_medians(root, temp):
     # The median of the three ratios is 1.17, and the quotient of the exact medians 1.03.
     copy_with_canned_scripts(root, temp, {'call engset': [1004, 1200, 850], 'call go': [1200, 1036, 995],
-                                          'call erlang': [5000] * 3, 'call tokio': [5000] * 3})
+                                          'call erlang': [5000] * 3, 'call tokio': [5000] * 3, 'call guarded': [2000] * 3})
     output_in(temp, temp / 'bench/readme-bench')
     page = (temp / 'bench/README.md').read_text()
-    assert cells_after(page, '`call`') == ['1.00 µs', '200 ns', '5.00 µs', '1.04 µs', '5.00 µs', '1.04', '5.20'], page
+    assert cells_after(page, '`call`') == ['1.00 µs', '2.00 µs', '5.00 µs', '1.04 µs', '5.00 µs', '1.04', '0.52'], page
     assert_ratios_are_quotients(page)
 
 
