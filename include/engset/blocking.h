@@ -1,9 +1,10 @@
 /* engset/blocking.h - calls that block a thread, made without a delay for other processes.
  *
- * es_cooperate() lets a library wait without a thread. ES_BLOCKING leaves the call in the process, and gives it a
- * thread. es_blocking() moves the call to another thread, so that it can have a deadline. A process may also make a
- * blocking call directly: its scheduler then stands still until the watchdog gives it to another thread
- * (docs/how-to/blocking-calls.md). Files and name lookups have calls of their own: engset/file.h, engset/resolve.h. */
+ * es_cooperate() lets a library wait without a thread. ES_BLOCKING leaves the call in the process, and gives
+ * it a thread. es_blocking() moves the call to another thread, so that it can have a deadline. A process may
+ * also make a blocking call directly: its scheduler then stands still until the watchdog gives it to another
+ * thread (docs/how-to/blocking-calls.md). Files and name lookups have calls of their own: engset/file.h,
+ * engset/resolve.h. */
 #ifndef ENGSET_BLOCKING_H
 #define ENGSET_BLOCKING_H
 
@@ -16,15 +17,17 @@ ES_BEGIN_DECLS
  * only the calling process wait, and not its thread. `library` is the name of its file ("libpq.so.5"), or the
  * part before a dot or a version ("libpq"). Call it before the library is used.
  *
- * The program thereby promises that the library keeps no thread-local state in another library, and no lock that
- * it implements itself, across a wait. The process keeps its thread during the wait if the library uses
- * thread-local state of its own, or has the address of errno. While a process holds a pthread lock, a wait blocks
- * the thread. So does each wait in ES_BLOCKING, in a destructor and in a simulated world.
+ * The program thereby promises that the library keeps no thread-local state in another library, and no lock
+ * that it implements itself, across a wait. The process keeps its thread during the wait if the library uses
+ * thread-local state of its own, or has the address of errno. While a process holds a pthread lock, a wait
+ * blocks the thread. So does each wait in ES_BLOCKING, in a destructor and in a simulated world.
  *
  * If a process is killed in such a wait, the library's call fails: on a connected stream socket as after a
- * reset by the peer, and otherwise with EINTR. The process ends when it next waits or receives, at the latest.
+ * reset by the peer, and otherwise with EINTR. The process ends when it next waits or receives, at the
+ * latest.
  *   ES_ENOTFOUND  the library is not loaded
- *   ES_EINVAL     it is libssl, libcrypto, libc or Engset itself, or the name is empty or has more than 47 bytes
+ *   ES_EINVAL     it is libssl, libcrypto, libc or Engset itself, or the name is empty or has more than 47
+ *                 bytes
  *   ES_ELIMIT     32 libraries are named already
  *   ES_EOS        the kernel has refused mprotect(2)
  *   ES_ENOMEM
@@ -50,8 +53,8 @@ ES_API void esi_module_cooperate(const void *address);
 ES_API bool esi_blocking_begin(void);
 ES_API void esi_blocking_end(const bool *is_outermost);
 
-/* Runs the block that follows in a thread that the process has to itself. The other processes continue in another
- * thread immediately.
+/* Runs the block that follows in a thread that the process has to itself. The other processes continue in
+ * another thread immediately.
  *
  *     ES_BLOCKING {
  *         status = sqlite3_step(statement);
@@ -62,14 +65,14 @@ ES_API void esi_blocking_end(const bool *is_outermost);
  * even if nothing in it blocks. `break` and `continue` leave the block, not a loop around it; `return` and
  * `goto` may also leave it, and so may longjmp() unless the program is linked with -static.
  *
- * The block may call Engset, and wait. Such a call takes a scheduler back, and a call that blocks after it delays
- * other processes as it does outside a block. Put that one into an inner block: blocks nest. A fault, es_exit() and
- * an exit signal act as in any code, and the destructors of es_own() run in the same thread.
+ * The block may call Engset, and wait. Such a call takes a scheduler back, and a call that blocks after it
+ * delays other processes as it does outside a block. Put that one into an inner block: blocks nest. A fault,
+ * es_exit() and an exit signal act as in any code, and the destructors of es_own() run in the same thread.
  *
- * Past es_options.dedicated_thread_limit the block takes a spare thread, and without one it keeps its scheduler.
- * If other processes then share its thread, the process first moves to another one, provided that it can. In a
- * simulated world, in a node that the program's loop drives, and in a thread outside the runtime it is a plain
- * block. Any thread. */
+ * Past es_options.dedicated_thread_limit the block takes a spare thread, and without one it keeps its
+ * scheduler. If other processes then share its thread, the process first moves to another one, provided that
+ * it can. In a simulated world, in a node that the program's loop drives, and in a thread outside the runtime
+ * it is a plain block. Any thread. */
 #define ES_BLOCKING ESI_BLOCKING(ESI_COUNTER)
 
 /* The loop has no condition, so that the compiler knows that the block runs, and once. */
@@ -86,10 +89,10 @@ ES_API void esi_blocking_end(const bool *is_outermost);
  *
  * If this process ends, or the deadline passes first, the function continues alone with its copy. Therefore
  * it may use only data in the block, and data that live as long as the program. It is not a process:
- * es_self() is ES_NO_PID there, and a fault ends the node. At most es_options.blocking_thread_limit such calls
- * (32) run at a time, and further ones wait for their turn. Files and name lookups have threads of their own. In
- * a simulated world, and if no thread can be created, the calling thread runs the function, and the deadline
- * does not count. The deadline is from es_deadline_in_ms(), or ES_INFINITY.
+ * es_self() is ES_NO_PID there, and a fault ends the node. At most es_options.blocking_thread_limit such
+ * calls (32) run at a time, and further ones wait for their turn. Files and name lookups have threads of
+ * their own. In a simulated world, and if no thread can be created, the calling thread runs the function, and
+ * the deadline does not count. The deadline is from es_deadline_in_ms(), or ES_INFINITY.
  *   ES_ETIMEOUT  `*block` is unchanged
  *   ES_ENOMEM
  *   ES_EINVAL    `function` is NULL

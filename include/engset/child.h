@@ -14,9 +14,9 @@
  * and the C library's own signals (32, 33).
  *
  * A small OS process beside the node, "engset-children", starts the children. It is forked for the first one,
- * which takes some milliseconds, and more in a large node. When the node's rights have changed since then, the
- * next child gets a new one, and the old one ends with its last child. Without /proc each child gets a new one.
- * One that has had no child for a minute ends. Give up rights in all threads: see engset/rights.h.
+ * which takes some milliseconds, and more in a large node. When the node's rights have changed since then,
+ * the next child gets a new one, and the old one ends with its last child. Without /proc each child gets a
+ * new one. One that has had no child for a minute ends. Give up rights in all threads: see engset/rights.h.
  *
  * Do not call fork() in a process's code to continue without exec: the copy has none of the node's other
  * threads, and its first call of the runtime ends it with a message.

@@ -10,8 +10,8 @@ ES_BEGIN_DECLS
  * NULL: 0), in the order of getaddrinfo(3). Writes up to `max` of them and returns how many there are.
  * Numeric addresses are parsed at once. Names are looked up in another thread while this process waits, as
  * the system is configured (/etc/hosts, DNS ...). A simulated world knows only the name `localhost`. After a
- * time-out the lookup continues alone, and its answer is dropped. Callers that ask for the same name and service
- * at the same time share one lookup. Deadlines are as in engset/stream.h.
+ * time-out the lookup continues alone, and its answer is dropped. Callers that ask for the same name and
+ * service at the same time share one lookup. Deadlines are as in engset/stream.h.
  *   ES_ENOTFOUND  no such name or service, or the name has no address
  *   ES_ETIMEOUT   there was no answer by `deadline_ns`
  *   ES_EINVAL     the name is empty or too long

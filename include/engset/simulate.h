@@ -117,8 +117,8 @@ ES_API int es_simulate_cluster(int machines, void (*first)(void *shared), size_t
  * cluster. Any thread. */
 ES_API int es_simulated_machine(void);
 
-/* For libengset-sql. The first returns whether the caller is in a simulated world. The second runs `cleanup` at the end
- * of that world, and is called at most once in each. Process only. */
+/* For libengset-sql. The first returns whether the caller is in a simulated world. The second runs `cleanup`
+ * at the end of that world, and is called at most once in each. Process only. */
 ES_API bool esi_is_simulated(void);
 ES_API void esi_simulation_at_end(void (*cleanup)(void));
 

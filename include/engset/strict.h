@@ -49,9 +49,9 @@
 
 /* ESI_WATCHED(function)(arguments) is a call in a macro, about which gcc warns also with -isystem.
  *
- * gcc says nothing about a call whose first token is written in a system header. The line marker, which has no
- * flag 3, makes the rest of this file an ordinary header, and so the parenthesis an ordinary token. Its number
- * is that of the next line. The pragma keeps -Wpedantic quiet about the marker. */
+ * gcc says nothing about a call whose first token is written in a system header. The line marker, which has
+ * no flag 3, makes the rest of this file an ordinary header, and so the parenthesis an ordinary token. Its
+ * number is that of the next line. The pragma keeps -Wpedantic quiet about the marker. */
 #if defined(__GNUC__) && !defined(__clang__) && !defined(__cplusplus) && __INCLUDE_LEVEL__ > 0
 #pragma GCC system_header
 # 58 __FILE__

@@ -153,7 +153,8 @@ enum {
  * program ends. For inline functions. Any thread. */
 ES_API void esi_freed_was_read(uint64_t word);
 
-/* Ends the caller, which asked for the bytes of a literal of ES_BINARY(). For inline functions. Any thread. */
+/* Ends the caller, which asked for the bytes of a literal of ES_BINARY(). For inline functions. Any
+ * thread. */
 ES_API ES_NORETURN void esi_segments_were_read(void);
 
 static inline unsigned esi_tag(uint64_t word)
