@@ -138,6 +138,13 @@ TEST(test_processes_that_talk_get_a_trial_only_if_several_chains_wait)
     assert_int_equal(here.placement.wake_mask + 1, 4); /* turns of 40 us */
 }
 
+TEST(test_receivers_of_batches_get_a_trial_if_they_compute_a_little)
+{
+    enum { LITTLE_NS = 18 }; /* a message and 0.1 us of work */
+    esi_node.idle_count = 1;
+    assert_true(begins_to_share(LITTLE_NS, 150, 150));
+}
+
 TEST(test_a_trial_counts_the_work_of_all_schedulers)
 {
     esi_node.idle_count = 1;
@@ -158,7 +165,7 @@ TEST(test_a_sender_that_only_fills_a_mailbox_on_another_core_does_no_work)
     assert_true(begins_to_share(BETWEEN_NS, 100, 100));
     esi_placement_note_receiver(&receiver);
     assert_ptr_equal(esi_placement_of_sender(&here, now_ns), &here);
-    assert_false(run_for_a_millisecond(TALK_NS));
+    assert_false(run_for_a_millisecond(3 * TALK_NS)); /* its cache lines move */
 }
 
 TEST(test_a_penalty_shortens_the_turn_and_is_no_work)

@@ -10,7 +10,9 @@
 
 /* Sharing pays from SHARE_NS a reduction on, and is worth a trial from TRY_NS on. A process of the queue
  * may also be worth a steal if it brings a chain: CHAIN_PICKS processes in a row, which inherit its turn. */
-enum { TRY_NS = 40, SHARE_NS = 200, CHAIN_PICKS = 16 };
+enum { TRY_NS = 12, SHARE_NS = 200, CHAIN_PICKS = 16 };
+/* A scheduler that only sends to another core stays below this, although its cache lines move. */
+enum { FLOOD_NS = 40 };
 /* So many measurements in a row must reach TRY_NS: a single one may see only a part of the program. They must also
  * reach TRY_PICK_NS between switches, since a shorter run costs less than the move of its process. */
 enum { SLOW_COUNT = 4, TRY_PICK_NS = 500 };
@@ -104,7 +106,7 @@ static enum esi_sharing placement_propose(struct esi_scheduler *s, const struct 
  * does more reductions than ever, but only fills a mailbox. */
 static uint32_t placement_work(const struct esi_placement *p, const struct measurement *m)
 {
-    const bool floods = p->has_sent_away && !m->has_chains && m->reduction_ns < TRY_NS;
+    const bool floods = p->has_sent_away && !m->has_chains && m->reduction_ns < FLOOD_NS;
     /* A process that loses its scheduler leaves its penalties there, but not its reductions. */
     return floods || p->penalties > p->reductions ? 0 : p->reductions - p->penalties;
 }
