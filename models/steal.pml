@@ -5,6 +5,7 @@
  * linked as in base/list.h, each process by its one node; `length` is written under the lock and read without it. Who holds the lock but the
  * thief does all that it does under it in one step. Where the code asks how
  * long somebody waited or whose turn it is, either may be so. How a sleeper is woken in the poller or its park is in sleep.pml.
+ * A process that waits may itself take the first of the line, before it has left its stack (wait.c).
  *
  * Proved: a process is run by one worker at a time, and stands in one list at most; nobody is lost: when all sleep, nobody is runnable, and
  * lists, lengths and next slots are empty.
@@ -15,7 +16,8 @@
  * BUG=5  who yields is in the line before its stack is left
  * BUG=6  a thief gives the first of its loot a turn, and forgets the rest
  * BUG=7  a thief reads the slot and empties it in two steps
- * BUG=8  the holder reads the slot and fills it in two steps */
+ * BUG=8  the holder reads the slot and fills it in two steps
+ * BUG=9  a process that waits takes the first of the line without the lock */
 #define N        4
 #define NONE     N
 #define LINE(k)  (N + k)
@@ -162,7 +164,19 @@ inline steal()
     fi
 }
 
-/* A slice of `p`, and worker.c, serve(). */
+/* esi_runq_take_plain() */
+inline take_plain()
+{
+    atomic {
+        !is_locked[me] || BUG == 9;
+        if
+        :: !IS_EMPTY(LINE(me)) && IS_EMPTY(YOUNG(me)) -> rest = after[LINE(me)]; remove(rest); length[me]--
+        :: else
+        fi
+    }
+}
+
+/* A slice of `p`, and worker.c, serve(). Afterwards `rest` is the process that runs without the loop, or NONE. */
 inline run_it()
 {
     atomic { assert(!runs[p] && state[p] == ALIVE); runs[p] = true };
@@ -179,6 +193,9 @@ inline run_it()
     :: atomic { yields < 1 -> yields++; runs[p] = false }; put(me, p)
 #endif
     :: atomic { p < 2 && waits < 1 -> waits++; runs[p] = false; state[p] = WAITING }
+    :: atomic { p < 2 && waits < 1 && slot[me] == NONE && length[me] > 0 -> waits++ };
+        take_plain();
+        atomic { runs[p] = false; state[p] = WAITING }
     :: atomic { runs[p] = false; state[p] = GONE }
     fi
 }
@@ -205,7 +222,11 @@ proctype Worker(byte me)
         :: p != NONE || !HAS_BACKLOG(1 - me)
         fi;
         if
-        :: p != NONE -> run_it(); p = NONE
+        :: p != NONE ->
+            do
+            :: p != NONE -> run_it(); atomic { p = rest; rest = NONE }
+            :: else -> break
+            od
         :: else ->                                                      /* esi_scheduler_sleep() */
             atomic { idle_count++; is_idle[me] = true };
             if

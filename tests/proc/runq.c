@@ -270,9 +270,72 @@ static void test_an_event_can_be_stolen_or_removed(void **state)
     expect_turns("2");
 }
 
+/* Puts process 0 first in the normal line, with a stack. */
+static void put_plain(void)
+{
+    static struct esi_stack stack;
+    processes[0].fiber.stack = &stack;
+    put(0);
+}
+
+static void test_only_a_ready_process_with_a_stack_is_taken_without_the_loop(void **state)
+{
+    (void)state;
+    assert_null(esi_runq_take_plain(&queue));
+    put_plain();
+    put(1);
+    processes[0].suspend_count = 1;
+    assert_null(esi_runq_take_plain(&queue));
+    processes[0].suspend_count = 0;
+    assert_ptr_equal(esi_runq_take_plain(&queue), &processes[0]);
+    assert_null(esi_runq_take_plain(&queue));
+    expect_turns("1");
+}
+
+static void test_no_process_is_taken_without_the_loop_while_another_line_waits(void **state)
+{
+    (void)state;
+    processes[1].priority = ES_PRIORITY_HIGH;
+    processes[2].priority = ES_PRIORITY_LOW;
+    for (int other = 1; other <= 4; other++) {
+        put_plain();
+        if (other == 3)
+            put_child(other, 100);
+        else if (other == 4)
+            put_event(other);
+        else
+            put(other);
+        assert_null(esi_runq_take_plain(&queue));
+        expect_turns(other == 2 ? "02" : (char[]){(char)('0' + other), '0', '\0'});
+    }
+}
+
+static void test_a_long_queue_stays_cold_until_its_last_process_has_run(void **state)
+{
+    (void)state;
+    enum { LONG = 1000 };
+    static struct esi_process crowd[LONG];
+    for (int i = 0; i < LONG; i++) {
+        crowd[i].priority = ES_PRIORITY_NORMAL;
+        esi_list_init(&crowd[i].in_queue);
+        esi_runq_put(&queue, &crowd[i]);
+    }
+    for (int i = 0; i < LONG; i++) {
+        bool goes_on = false;
+        assert_ptr_equal(esi_runq_take(&queue, &goes_on), &crowd[i]);
+        assert_int_equal(queue.cold_count > 0, i < LONG - 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_only_a_ready_process_with_a_stack_is_taken_without_the_loop,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_no_process_is_taken_without_the_loop_while_another_line_waits,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_long_queue_stays_cold_until_its_last_process_has_run, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(
             siblings_come_in_the_order_of_their_birth_and_before_who_was_born_earlier, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_sibling_comes_in_front_when_the_last_born_has_been_taken, set_up,

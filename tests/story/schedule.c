@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include <signal.h>
 #include <sys/time.h>
+#include "proc/schedule/scheduler.h"
 #include "story.h"
 #include "bounds.h"
 #include "without_watchdog.h"
@@ -143,6 +144,45 @@ STORY_WITH(what_a_low_one_holds_comes_to_the_high_one_that_waits_for_it, 1, "PRC
     es_spawn_opt(ES_WITH(.priority = ES_PRIORITY_HIGH), asks, ES_TUPLE(es_self(), low));
     EXPECT(got(done));
     atomic_store(&is_over, true);
+}
+
+/* ---- a long queue of processes that each wait again ---- */
+
+enum { LISTENERS = 8 * ESI_SLICES_A_LOOK };
+static int64_t heard_count, last_heard, due_ns;
+
+static void hears_once(es_term argument)
+{
+    int64_t number;
+    EXPECT(es_match(argument, &number));
+    EXPECT(got(go));
+    if (number > 0 && number < LISTENERS - 1) /* the last one is in the next slot */
+        EXPECT_INT(last_heard, number - 1);
+    last_heard = number;
+    heard_count++;
+    while (es_now_ns() < due_ns)
+        continue;
+    EXPECT(got(done));
+}
+
+STORY_WITH(a_long_queue_keeps_its_order_and_delays_a_timer_by_few_turns, 1, "", play_without_watchdog)
+{
+    static es_pid listeners[LISTENERS];
+    heard_count = 0;
+    for (int64_t i = 0; i < LISTENERS; i++) {
+        listeners[i] = es_spawn(hears_once, i);
+        es_yield();
+    }
+    es_sleep(1);
+    es_set_priority(ES_PRIORITY_HIGH);
+    for (int i = 0; i < LISTENERS; i++)
+        es_send(listeners[i], go);
+    due_ns = es_deadline_in_ms(20);
+    es_sleep(1);
+    EXPECT_COMPARE(heard_count, <=, 2 * ESI_SLICES_A_LOOK);
+    REPEAT_UNTIL(heard_count == LISTENERS, es_sleep(1));
+    for (int i = 0; i < LISTENERS; i++)
+        es_send(listeners[i], done);
 }
 
 /* ---- processes that do not return to the runtime ---- */
