@@ -13,7 +13,7 @@ enum { RETRY_MS = 2000, MINUTE_MS = 60000, FULL = 5 };
 
 ES_ATOMS(a, tick, absent, jammed);
 
-enum fault { NO_FAULT, ABSENT, ABSENT_ELSEWHERE, JAMMED, ABSENT_IN_INIT, REJECTED_IN_INIT, KILLED };
+enum fault { NO_FAULT, ABSENT, ABSENT_ELSEWHERE, JAMMED, MUTE, ABSENT_IN_INIT, REJECTED_IN_INIT, KILLED };
 
 /* A child's argument is its index here. */
 static struct {
@@ -37,6 +37,11 @@ static es_answer sensor_init(int64_t *index, es_term args)
     return es_ok();
 }
 
+static void stays_mute(void)
+{
+    es_sleep(RETRY_MS / 2);
+}
+
 /* The two errors have one reason. */
 static es_answer sensor_info(int64_t *index, es_term message)
 {
@@ -48,6 +53,8 @@ static es_answer sensor_info(int64_t *index, es_term message)
         es_must(es_file_open("/nonexistent/broker", O_RDONLY, 0));
     if (fault == JAMMED)
         es_exit(jammed);
+    if (fault == MUTE)
+        es_drop(es_call(es_spawn(stays_mute), tick, 0));
     es_send_exit(es_self(), es_am_kill);
     return es_noreply();
 }
@@ -198,6 +205,16 @@ SIMULATED_STORY(json_and_handlers_get_each_failure_and_no_count, "")
     EXPECT_INT(es_log_remove_handler("json"), ES_OK);
     EXPECT_INT(es_log_remove_handler("own"), ES_OK);
     close(json_log);
+    text_close();
+}
+
+SIMULATED_STORY(timeouts_of_calls_to_different_pids_are_one_failure, "")
+{
+    const es_pid supervisor = supervisor_open(&root);
+    sensor_break(0, MUTE);
+    sensor_await(0, 20);
+    supervisor_stop(supervisor, es_am_shutdown);
+    EXPECT_INT(text_counted("a"), 20 - FULL);
     text_close();
 }
 

@@ -144,11 +144,23 @@ void esi_report_text_set_decision(struct esi_report_text *d, const char *decisio
     d->arena_used += length;
 }
 
+/* Hashes a text without its digits: a detail may name a pid, a port or a count that differs each time. */
+static uint64_t report_text_hash_words(uint64_t hash, const char *text, size_t length)
+{
+    for (size_t i = 0; i < length; i++) {
+        if (text[i] < '0' || text[i] > '9')
+            hash = esi_fnv_add(hash, &text[i], 1);
+    }
+    return hash;
+}
+
 uint64_t esi_report_text_cause(const struct esi_report_text *d)
 {
-    static const char *const keys[] = {"assertion", "error", "at", "called by", "detail"};
+    static const char *const keys[] = {"assertion", "error", "at", "called by"};
     uint64_t hash = ESI_FNV_OF_NOTHING;
     for (int i = 0; i < d->field_count; i++) {
+        if (strcmp(d->fields[i].key, "detail") == 0)
+            hash = report_text_hash_words(hash, d->fields[i].value, d->fields[i].length);
         for (size_t k = 0; k < sizeof keys / sizeof *keys; k++) {
             if (strcmp(d->fields[i].key, keys[k]) == 0)
                 hash = esi_fnv_add(hash, d->fields[i].value, d->fields[i].length);
