@@ -215,10 +215,10 @@ for word in "$@"; do
         --list) list=yes ;;
         build) groups="$groups build" ;;
         test | demo | bench | tools | package) groups="$groups build $word" ;;
-        test-all | coverage) groups="$groups build test $word" ;;
+        test-all | test-long | coverage) groups="$groups build test $word" ;;
         soak) groups="$groups build demo soak" ;;
         docs | ci | bare) groups="$groups $word" ;;
-        *) say "no such group: $word (build test test-all coverage bare demo soak bench tools package docs ci)" >&2; exit 2 ;;
+        *) say "no such group: $word (build test test-all test-long coverage bare demo soak bench tools package docs ci)" >&2; exit 2 ;;
     esac
 done
 [ -n "$groups" ] || groups=' build'

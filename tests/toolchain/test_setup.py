@@ -19,6 +19,13 @@ def test_the_named_programs_configure_the_build(root: pathlib.Path, temp: pathli
     return said if status else ''
 
 
+def test_each_group_can_be_named(root: pathlib.Path, _: pathlib.Path) -> str:
+    script = root / 'scripts/setup.sh'
+    groups = set(re.findall(r'^([\w-]+)\|.*\|(?:required|optional)\|', script.read_text(), re.M))
+    status, said = source_tree.run(script, '--list', *sorted(groups))
+    return said if status else ''
+
+
 def test_another_c_library_gets_one_sentence(root: pathlib.Path, temp: pathlib.Path) -> str:
     (temp / 'features.h').write_text('#include_next <features.h>\n#undef __GLIBC__\n#undef __GLIBC_MINOR__\n')
     status, said = source_tree.run('meson', 'setup', temp / 'build', root, env=user_build.environment(CFLAGS=f'-I{temp}'))
