@@ -49,7 +49,7 @@ class Installed(unittest.TestCase):
     def shell(self, command, status=0):
         result = self.attempt(command)
         self.assertEqual(result.returncode, status, f'{command}\n{result.stdout}')
-        self.assertNotIn('warning', result.stdout)  # each way back has that one
+        self.assertNotIn('warning', result.stdout)
         return result.stdout
 
     def start(self, command, ready):
