@@ -23,7 +23,7 @@
  *
  * A terminal, such as a serial line from es_file_open(), is a stream too. Its termios settings never change.
  * After a hang-up a read returns 0, and a write fails with ES_ECLOSED. A terminal that blocks is treated as a
- * FIFO is.
+ * FIFO is, but a write to a pseudo-terminal's slave keeps its flags if /proc can reopen it.
  *
  * A descriptor, or the error in its place, fits an int, and needs no cast in C.
  *

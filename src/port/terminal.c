@@ -5,8 +5,13 @@
 #include "port/terminal.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <linux/major.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <termios.h>
 #include <unistd.h>
 #include "port/nonblocking.h"
@@ -64,11 +69,39 @@ ssize_t esi_terminal_read(int fd, void *buffer, size_t size)
     return count;
 }
 
+/* Opens the blocking terminal `fd` again, with O_NONBLOCK. -1: use `fd` itself.
+ *
+ * On a shell's terminal, stdout, stderr and other programs share the flags. If a write set O_NONBLOCK there,
+ * a concurrent printf() would not wait for that write, but fail with EAGAIN and lose its output.
+ *
+ * Only the slave of a pseudo-terminal can be opened again without side effects. A serial line would raise
+ * DTR, and a master would create another terminal. */
+static int terminal_reopen(int fd)
+{
+    const int flags = fcntl(fd, F_GETFL);
+    if (flags < 0 || (flags & O_NONBLOCK))
+        return -1;
+    struct stat file;
+    if (fstat(fd, &file) != 0 || major(file.st_rdev) != UNIX98_PTY_SLAVE_MAJOR)
+        return -1;
+    if (terminal_has_hung_up(fd))
+        return -1; /* it may belong to the next session */
+    struct flock lock = {.l_type = F_WRLCK};
+    if (fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK)
+        return -1; /* a close would release the program's record locks */
+    char path[48];
+    snprintf(path, sizeof path, "/proc/thread-self/fd/%d", fd);
+    return open(path, (flags & O_ACCMODE) | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+}
+
 /* A master whose slave is closed accepts data until its buffer is full, and then fails with EAGAIN. */
 ssize_t esi_terminal_write(int fd, const struct iovec *pieces, int count)
 {
-    const ssize_t written = terminal_transfer(fd, true, pieces, count);
-    if (written < 0 && terminal_has_hung_up(fd))
-        errno = EPIPE;
+    const int reopened = terminal_reopen(fd);
+    const ssize_t written = terminal_transfer(reopened >= 0 ? reopened : fd, true, pieces, count);
+    const int code = written < 0 && terminal_has_hung_up(fd) ? EPIPE : errno;
+    if (reopened >= 0)
+        close(reopened);
+    errno = code;
     return written;
 }

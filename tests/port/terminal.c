@@ -2,7 +2,9 @@
 #include <engset/file.h>
 #include <errno.h>
 #include <poll.h>
+#include <pthread.h>
 #include <pty.h>
+#include <stdatomic.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "expect.h"
@@ -162,6 +164,58 @@ REAL_STORY(a_write_waits_for_space, 1, "")
         same++;
     EXPECT_INT((int64_t)same, MUCH_BYTES);
     wait_for_end(writer);
+}
+
+static atomic_bool is_watching;
+
+/* Returns `result` if the slave has had O_NONBLOCK, otherwise NULL. */
+static void *flags_watch(void *result)
+{
+    while (is_watching) {
+        if (fcntl(slave, F_GETFL) & O_NONBLOCK)
+            return result;
+        sched_yield();
+    }
+    return NULL;
+}
+
+/* With that flag, a printf() of another thread would fail, even if the terminal has free space. */
+REAL_STORY(a_write_to_a_shared_pseudo_terminal_never_changes_its_flags, 1, "")
+{
+    static char much[MUCH_BYTES];
+    terminal_open();
+    pthread_t watcher;
+    is_watching = true;
+    EXPECT_INT(pthread_create(&watcher, NULL, flags_watch, &slave), 0);
+    for (int i = 0; i < 50; i++) {
+        const es_pid writer = es_spawn(writes_much);
+        EXPECT_INT(es_read_exactly(master, much, sizeof much, soon()), MUCH_BYTES);
+        wait_for_end(writer);
+    }
+    is_watching = false;
+    void *has_changed;
+    EXPECT_INT(pthread_join(watcher, &has_changed), 0);
+    EXPECT(!has_changed);
+}
+
+REAL_STORY(a_write_keeps_a_record_lock_and_respects_the_access_mode_and_a_revocation, 1, "")
+{
+    char path[64];
+    terminal_open();
+    EXPECT_INT(ttyname_r(slave, path, sizeof path), 0);
+    const int reader = open(path, O_RDONLY | O_NOCTTY | O_CLOEXEC);
+    EXPECT(es_write(reader, "x", 1, soon()) < 0);
+    close(reader);
+
+    struct flock lock = {.l_type = F_WRLCK};
+    EXPECT_INT(fcntl(slave, F_SETLK, &lock), 0);
+    put(slave, "x");
+    EXPECT_INT(fcntl(slave, F_OFD_GETLK, &lock), 0);
+    EXPECT_INT(lock.l_type, F_WRLCK);
+    EXPECT_INT(fcntl(slave, F_SETLK, &(struct flock){.l_type = F_UNLCK}), 0);
+
+    if (ioctl(slave, TIOCVHANGUP) == 0) /* it needs privileges */
+        EXPECT_INT(es_write(slave, "x", 1, soon()), ES_ECLOSED);
 }
 
 REAL_STORY(lines_arrive_as_packets_and_messages_until_the_hang_up, 1, "")
