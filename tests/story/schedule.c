@@ -9,6 +9,7 @@
 #include "proc/schedule/scheduler.h"
 #include "story.h"
 #include "bounds.h"
+#include "expect.h"
 #include "without_watchdog.h"
 
 ES_ATOMS(ready, done, ask, answer);
@@ -660,6 +661,7 @@ int main(void)
         cmocka_unit_test(normal_waits_for_high_but_low_gets_its_share_beside_normal),
         cmocka_unit_test(equal_processes_get_equal_shares),
         cmocka_unit_test(what_a_low_one_holds_comes_to_the_high_one_that_waits_for_it),
+        cmocka_unit_test(a_long_queue_keeps_its_order_and_delays_a_timer_by_few_turns),
         cmocka_unit_test(children_run_in_the_order_of_their_birth_and_grandchildren_before_their_uncles),
         cmocka_unit_test(a_flooded_receiver_runs_before_the_queue_but_the_one_that_it_floods_does_not),
         cmocka_unit_test(requests_that_are_repeated_after_each_refusal_do_not_stay_in_the_servers_mailbox),
