@@ -10,7 +10,7 @@
  *
  * Death. PR_SET_PDEATHSIG would kill a successor when its predecessor exits. Instead the nodes hold the read
  * end of a pipe, the lifeline, for which O_ASYNC sends SIGKILL to their group. Only the keeper has the write
- * end.
+ * end. The server of child programs leaves that group, since it stops the children after the node's death.
  *
  * Successors. A node reports its successors through a second pipe (platform/keeper.h). It does so before it
  * exits, so the keeper reads the reports after it has reaped a node, and then knows whether another one is

@@ -25,6 +25,7 @@
 #include <unistd.h>
 #include "base/assert.h"
 #include "platform/bare.h"
+#include "platform/keeper.h"
 #include "platform/proc_self.h"
 #include "platform/sanitize.h"
 #include "platform/thread_rights.h"
@@ -794,6 +795,9 @@ es_err esi_child_server_begin(int *out, int *pid)
         errno = code;
         return ES_EOS;
     }
+    /* A keeper's death kills the node's process group. The server must outlive that, to stop the children. */
+    if (esi_keeper_pid())
+        (void)setpgid((pid_t)made, (pid_t)made); /* it fails only if the server has exited */
     *out = pair[0];
     *pid = (int)made;
     return ES_OK;

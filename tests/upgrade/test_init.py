@@ -100,6 +100,13 @@ class KeepPid(Appliance):
         self.soon(lambda: all(map(procfs.has_ended, nodes)))
         self.assertNotIn('gracefully', self.log())
 
+    def test_a_child_program_gets_its_stop_signal_when_it_is_killed(self):
+        self.start()
+        self.assertEqual(self.ask('probe', 'child'), '0')
+        self.await_log('the child runs')
+        self.node.kill()
+        self.await_log('the child got SIGTERM')
+
     def test_it_stops_both_nodes_of_a_restart_and_waits_for_them(self):
         nodes = self.draining()
         self.assertEqual(self.node.stop(signal.SIGTERM), 0)
