@@ -71,10 +71,7 @@ class Service(test_new.Installed):
         self.soon(lambda: self.machine.run(f'ls /proc/{old}/exe 2>/dev/null', status=None) == '')
         self.soon(lambda: self.show('MainPID') == new)
 
-    def test_a_stop_after_a_restart_lets_a_request_finish(self):
-        self.install()
-        self.machine.run('systemctl start shop')
-        self.restart()
+    def check_stop_lets_a_request_finish(self):
         body = b'{"name": "tea", "price": 3}'
         with socket.create_connection(('127.0.0.1', PORT), LIMIT_S) as client, client.makefile() as replies:
             client.sendall(b'POST /items HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n' % len(body))
@@ -86,6 +83,18 @@ class Service(test_new.Installed):
             self.assertIn('HTTP/1.1 201', replies.read())
         self.soon(lambda: self.show('ActiveState') != 'deactivating')
         self.assertEqual(self.show('Result'), 'success', self.journal())
+
+    def test_a_stop_after_a_restart_lets_a_request_finish(self):
+        self.install()
+        self.machine.run('systemctl start shop')
+        self.restart()
+        self.check_stop_lets_a_request_finish()
+
+    def test_a_stop_needs_no_gnu_tail(self):
+        """BusyBox's tail rejects --pid. If ExecStop= returns early, systemd sends a second SIGTERM."""
+        self.install()
+        self.machine.run('ln -s /bin/false /usr/local/bin/tail; systemctl start shop')
+        self.check_stop_lets_a_request_finish()
 
     def test_a_successor_that_dies_is_started_again(self):
         self.install()
